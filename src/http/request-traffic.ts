@@ -86,7 +86,8 @@ export function noteSlow(
   const subject = subjectOfRequest(ctx, route)
   const sender = { address: clientAddressOf(ctx, deps.trustedProxies), clientName: '' }
   const request = { timeMs: deps.clock.nowMs(), durationMs, fullName: route.name, isRoute: true } as const
-  deps.services.traffic.slow.add(caller.entityId, { ...request, ...sender, ...subject })
+  // The console counts and searches all keys, which would hide the slow requests of the application.
+  if (ctx.state.session === null) deps.services.traffic.slow.add(caller.entityId, { ...request, ...sender, ...subject })
   return subject
 }
 

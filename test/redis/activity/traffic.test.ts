@@ -86,6 +86,16 @@ test('slow commands and requests are in one list, with their key and script, but
   expect((await insi.withKey(await node.http.createKey()).activity.slow()).commands).toEqual([])
 })
 
+test('the requests of the console are not among the slow ones', async () => {
+  const signedIn = await node.http.call('private', '/db/api/v1/console/session', { token: key, method: 'POST' })
+  const headers = { authorization: 'session', cookie: String(signedIn.headers['set-cookie']).split(';')[0] ?? '' }
+  writeMs = 1_000
+  const { status } = await node.http.call('private', '/db/api/v1/set', { headers, body: { key: 'page', value: '' } })
+
+  expect(status).toBe(200)
+  expect((await insi.activity.slow()).commands.filter((one) => one.key === 'page')).toEqual([])
+})
+
 test('a command is not slow because it has waited', async () => {
   const [worker, producer] = [await node.connect(key), await node.connect(key)]
   const job = worker.line('BLPOP jobs 0')
