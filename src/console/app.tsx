@@ -8,6 +8,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { AdminClient } from '../client/admin-client.ts'
 import { ClientError } from '../client/errors.ts'
 import { isIssued } from '../contract/key-shapes.ts'
+import { ActivityPage } from './activity/activity-page.tsx'
 import { linkTo, useView } from './address.ts'
 import { AuditLogPage } from './audit-page.tsx'
 import { ClusterPage } from './cluster-page.tsx'
@@ -43,6 +44,7 @@ const TABS: readonly Tab[] = [
     isFor: (identity) => may(identity, 'subscribe') || may(identity, 'publish'),
     Page: EventsPage,
   },
+  { page: 'activity', title: 'Activity', isFor: () => true, Page: ActivityPage },
   {
     page: 'keys',
     title: 'API keys',

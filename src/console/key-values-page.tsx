@@ -21,6 +21,8 @@ import { drafts, ValueField, valueOf } from './value-field.tsx'
 
 /** Changes that arrive faster are shown together. */
 const REFRESH_INTERVAL_MS = 500
+/** A search in values reads all of them again. */
+const SEARCH_REFRESH_INTERVAL_MS = 15_000
 const TENANTS_SHOWN = 10
 
 interface PageProps {
@@ -54,7 +56,12 @@ function StorePage({ db, identity, page }: PageProps & Place) {
     },
     [reload, key],
   )
-  useChanges(store, key === undefined ? [prefix] : [prefix, key], refresh)
+  useChanges(
+    store,
+    key === undefined ? [prefix] : [prefix, key],
+    value === '' ? REFRESH_INTERVAL_MS : SEARCH_REFRESH_INTERVAL_MS,
+    refresh,
+  )
   const mayWrite = may(identity, 'write')
   return (
     <KeyBrowser
@@ -108,6 +115,7 @@ function rowsIn(store: KeyValueStore, list: ListKeys, previewFields: number): Li
 function useChanges(
   store: KeyValueStore,
   prefixes: readonly string[],
+  intervalMs: number,
   onChange: (keys: ReadonlySet<string> | null) => void,
 ): void {
   const isVisible = useVisibility()
@@ -129,7 +137,7 @@ function useChanges(
       for await (const { changes, gap } of watch) {
         if (gap !== undefined) keys = null
         for (const { key } of changes) keys?.add(key)
-        timer ??= setTimeout(report, REFRESH_INTERVAL_MS)
+        timer ??= setTimeout(report, intervalMs)
       }
     }
     // Without the watch, everything is still up to date when it is opened, and saving detects changes made by others.
@@ -138,7 +146,7 @@ function useChanges(
       closing.abort()
       clearTimeout(timer)
     }
-  }, [store, prefixes.join('\0'), isVisible, onChange])
+  }, [store, prefixes.join('\0'), isVisible, intervalMs, onChange])
 }
 
 /** Leads to the databases that have keys, and leads root to the tenants that have data. */

@@ -28,7 +28,10 @@ export function ApiKeysPage() {
   return (
     <>
       <div class="bar">
-        <p class="dim">Give each app and page its own API key with only the permissions it needs.</p>
+        <p class="dim">
+          Give each app and page its own API key with only the permissions it needs. Its use appears here within a
+          minute.
+        </p>
         <NewApiKey
           onDone={(key) => {
             setCreated(key)

@@ -138,6 +138,11 @@ function EntityRow({ entity, onChange }: EntityProps) {
           <span class="dim">{status === 'deleting' ? 'being deleted' : 'being restored'}</span>
         ) : (
           <>
+            <Button
+              label="Activity"
+              class="small secondary outline"
+              onClick={() => open({ page: 'activity', tenant: token.slice(0, KEY_ID_CHARS) })}
+            />
             <Limits entity={entity} onChange={onChange} />
             <Restore entity={entity} onChange={onChange} />
             <Deletion entity={entity} onChange={onChange} />

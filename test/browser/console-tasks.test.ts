@@ -1,5 +1,6 @@
 // Tasks that someone must be able to do in less than a minute, with nothing but the console and without having seen it before.
 import { Queue, Worker } from 'bullmq'
+import { Redis } from 'ioredis'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -9,6 +10,7 @@ import type { Page } from './chromium.ts'
 import { press, shows, submit } from './console-page.ts'
 
 const SESSION_COUNT = 2_000
+const SLOW_SCRIPT = '-- Wait a moment\nfor at = 1, tonumber(ARGV[1]) do end'
 
 let cluster: ProcessCluster
 let chromium: Chromium
@@ -268,13 +270,77 @@ test('find, change, add and remove members of each type, and run a command', asy
   await shows(page, 'their database 0 is a cache')
 })
 
-test('find out why a node is unhealthy', async () => {
+test('see which queue is backed up, who is connected, what is slow and which key is hot, on a phone', async () => {
+  const { key } = await root.entities.create('on-call')
+  const insi = root.withKey(key)
+  const queue = String.raw`<b>jobs\x41`
+  await insi.redis(['RPUSH', queue, 'first', 'second', 'third'], { db: 2 })
+  await insi.redis([
+    ['XGROUP', 'CREATE', 'orders', '<i>billing', 0, 'MKSTREAM'],
+    ['XADD', 'orders', '*', 'order', 1],
+  ])
+  const isSlow = async (): Promise<boolean> =>
+    (await insi.activity.slow()).commands.some(({ key: name }) => name === 'report')
+  for (let count = 1e6; !(await isSlow()); count *= 2) await insi.redis(['EVAL', SLOW_SCRIPT, 1, 'report', count])
+  const workers = cluster.layout.nodes.map(
+    ({ redisPort }) => new Redis({ port: redisPort, host: '127.0.0.1', password: key, connectionName: '<u>worker' }),
+  )
+  const hotKey = Buffer.from('hot\xff', 'latin1')
+  try {
+    await workers[0]?.set(hotKey, 'in demand')
+    await Promise.all(workers.flatMap((worker) => Array.from({ length: 1_000 }, () => worker.get(hotKey))))
+    const page = await signedIn(key)
+    await page.resize(390)
+    await click(page, 'Activity')
+    await shows(page, '<i>billing: 1 behind')
+    await insi.redis(['RPUSH', 'later', 'job'])
+    await shows(page, 'later')
+    await click(page, String.raw`<b>jobs\x5cx41`)
+    await shows(page, 'second')
+    await click(page, 'Activity')
+    for (const [show, text] of Object.entries({
+      queues: 'Bull Board',
+      clients: 'node0, node1, node2',
+      slow: 'Wait a moment',
+      hot: 'from samples',
+    })) {
+      await eventually('the question is there', () =>
+        page.run(`document.querySelector('a[href$="show=${show}"]').click(); return true`),
+      )
+      await shows(page, text)
+      expect(
+        await page.run(
+          "return [...document.querySelectorAll('html, .wide')].some((one) => one.scrollWidth > one.clientWidth)",
+        ),
+      ).toBe(false)
+    }
+    await shows(page, '<u>worker')
+    await click(page, String.raw`hot\xff`)
+    await shows(page, 'in demand')
+  } finally {
+    for (const worker of workers) worker.disconnect()
+  }
+})
+
+test('a restricted API key is told why it cannot see the activity', async () => {
+  const { key } = await shop.keys.create('carts', { permissions: ['read'], keyPrefixes: ['cart:'] })
+  const page = await signedIn(key)
+  await click(page, 'Activity')
+  await shows(page, 'This page needs an API key that may read everything.')
+})
+
+test('find out why a node is unhealthy, and see the activity of a tenant without it', async () => {
   const page = await signedIn(cluster.rootKey)
   await shows(page, 'All nodes are working.')
   await cluster.kill('node2')
   await shows(page, 'node2, connection: the node does not respond')
   await press(page, 'What to do')
   await shows(page, 'Diagnose')
+  await shop.redis(['RPUSH', 'parcels', 'one'])
+  await page.run("location.hash = '#page=tenants&find=shop'")
+  await press(page, 'Activity')
+  await shows(page, 'parcels')
+  await shows(page, 'No answer from node2.')
 })
 
 test('see the sizes of files, and delete a folder', async () => {

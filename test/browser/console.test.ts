@@ -354,6 +354,7 @@ test('every page is accessible, on a desktop and on a phone', async () => {
     cache: '',
     files: '',
     events: '',
+    activity: 'There are no lists',
     tenants: 'shop',
     audit: 'entity.create',
     cluster: 'node2',

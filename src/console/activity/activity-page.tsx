@@ -1,0 +1,147 @@
+// Answers the four questions of a developer on call. Each has a short answer at the top, which leads to its table.
+import type { ComponentChildren } from 'preact'
+import { ClientError } from '../../client/errors.ts'
+import { ACTIVITY_ROWS_MAX } from '../../contract/limits.ts'
+import { linkTo, useView } from '../address.ts'
+import { counted, nameText, number } from '../format.ts'
+import { Empty, Problem, useInterval, useLoaded } from '../parts.tsx'
+import type { Loaded } from '../parts.tsx'
+import { insi } from '../session.ts'
+import type { Identity } from '../session.ts'
+import { tally } from './client-groups.ts'
+import { Clients, Growth, HotKeys, Queues, ROWS_SHOWN, SlowCommands, escapedKeyOf, lagOf, rateText } from './tables.tsx'
+import type { Answers } from './tables.tsx'
+
+const REFRESH_INTERVAL_MS = 3_000
+
+type Summary = readonly [figure: ComponentChildren, subject: string]
+
+interface Question {
+  readonly title: string
+  readonly error: unknown
+  /** Undefined until there is an answer. */
+  readonly summary: Summary | undefined
+  readonly details: ComponentChildren
+}
+
+export function ActivityPage({ identity }: { readonly identity: Identity }) {
+  const { show = 'queues' } = useView()
+  const { activity } = insi
+  const limit = ROWS_SHOWN
+  const queues = useAnswer((signal) => activity.collections({ limit, signal }))
+  const clients = useAnswer((signal) => activity.clients({ limit: ACTIVITY_ROWS_MAX, signal }))
+  const slow = useAnswer((signal) => activity.slow({ limit, signal }))
+  const hot = useAnswer((signal) => activity.hotKeys({ limit, signal }))
+  if (isRefusal(queues.error)) {
+    return (
+      <Empty title="This page needs an API key that may read everything.">
+        <p>It shows the names of all keys and clients. Sign in with an API key that is not restricted to some keys.</p>
+      </Empty>
+    )
+  }
+  const questions = new Map([
+    ['queues', questionOf('Which queue is backed up?', queues, fullestQueue, Queues)],
+    ['clients', questionOf('Who is connected?', clients, clientCount, Clients)],
+    ['slow', questionOf('What is slow?', slow, slowestCommand, SlowCommands)],
+    ['hot', questionOf('Which key is hot?', hot, hottestKey, HotKeys)],
+  ])
+  const shown = questions.get(show)
+  const silentNodes = [...new Set([clients, slow, hot].flatMap(({ value }) => value?.silentNodes ?? []))]
+  return (
+    <div class="activity">
+      {identity.kind === 'root' ? (
+        <p class="dim">
+          This only covers the root key’s own data. <a href={linkTo({ page: 'tenants' })}>Choose a tenant</a> to see its
+          activity.
+        </p>
+      ) : null}
+      <nav class="questions" aria-label="Questions">
+        {[...questions].map(([name, { error, summary, title }]) => (
+          <a
+            key={name}
+            href={linkTo({ page: 'activity', show: name })}
+            aria-current={name === show ? 'true' : undefined}
+          >
+            <small>{title}</small>
+            <strong>{error === undefined ? (summary?.[0] ?? '…') : 'Unknown'}</strong>
+            <span>{error === undefined ? nameText(summary?.[1] ?? '') : 'The request failed.'}</span>
+          </a>
+        ))}
+      </nav>
+      {silentNodes.length === 0 ? null : (
+        <p role="status" class="problem">
+          No answer from {silentNodes.join(', ')}. Clients, slow commands and hot keys only cover the other nodes.
+        </p>
+      )}
+      <Problem error={shown?.error} />
+      {shown?.details}
+    </div>
+  )
+}
+
+const isRefusal = (error: unknown): boolean => error instanceof ClientError && error.code === 'PERMISSION_DENIED'
+
+function useAnswer<Answer>(load: (signal: AbortSignal) => Promise<Answer>): Loaded<Answer> {
+  const loaded = useLoaded(load, [])
+  // Repeated refusals would appear among the problems of the cluster.
+  useInterval(isRefusal(loaded.error) ? doNothing : loaded.reload, REFRESH_INTERVAL_MS)
+  return loaded
+}
+
+function doNothing(): void {}
+
+function questionOf<Answer extends object>(
+  title: string,
+  { error, value }: Loaded<Answer>,
+  summaryOf: (answer: Answer) => Summary,
+  Details: (answer: Answer) => ComponentChildren,
+): Question {
+  return { title, error, summary: value && summaryOf(value), details: value && <Details {...value} /> }
+}
+
+/** The longest of those that grow, or else of all. Streams keep what has been read, so only their lag counts. */
+function fullestQueue({ collections }: Answers['collections']): Summary {
+  const all = collections
+    .map((one) => ({ ...one, backlog: one.type === 'stream' ? lagOf(one) : one.members }))
+    .filter(({ backlog }) => backlog > 0)
+    .toSorted((one, other) => other.backlog - one.backlog)
+  const found = all.find(({ growthPerMinute }) => (growthPerMinute ?? 0) > 0) ?? all[0]
+  if (found === undefined) return ['None', 'Nothing is waiting.']
+  const figure = (
+    <>
+      {number(found.backlog)}{' '}
+      {found.type === 'stream' ? (
+        <small>behind</small>
+      ) : (
+        <small>
+          <Growth of={found} unit="/min" />
+        </small>
+      )}
+    </>
+  )
+  return [figure, escapedKeyOf(found)]
+}
+
+function clientCount({ clients, count }: Answers['clients']): Summary {
+  const names = clients.length < count ? '' : tally(clients.map(({ name }) => name || 'no name'))
+  return [counted(count, 'client'), names]
+}
+
+function slowestCommand({ commands: [slowest] }: Answers['slow']): Summary {
+  if (slowest === undefined) return ['Nothing', 'All commands were fast.']
+  const { command, durationMs, key, keyEncoding } = slowest
+  return [
+    `${number(Math.round(durationMs))} ms`,
+    key === null ? command : `${command} ${escapedKeyOf({ key, keyEncoding })}`,
+  ]
+}
+
+function hottestKey({ keys: [hottest] }: Answers['hotKeys']): Summary {
+  if (hottest === undefined) return ['None', 'No key is used much.']
+  const figure = (
+    <>
+      {rateText(hottest.readsPerSecond + hottest.writesPerSecond)} <small>per second</small>
+    </>
+  )
+  return [figure, escapedKeyOf(hottest)]
+}

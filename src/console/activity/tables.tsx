@@ -1,0 +1,240 @@
+// The tables of the page Activity.
+import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
+import type { Activity } from '../../client/activity.ts'
+import { bytesOf } from '../../client/bytes.ts'
+import type { ConnectedClient, HotKey } from '../../contract/insight-routes.ts'
+import { linkTo } from '../address.ts'
+import { placeOf } from '../databases.tsx'
+import { counted, duration, hexOf, nameText, number } from '../format.ts'
+import { TypeBadge } from '../key-rows.tsx'
+import { folderOf } from '../key-tree.ts'
+import { Empty, Filter, Table } from '../parts.tsx'
+import { groupsOf, hostOf, tally } from './client-groups.ts'
+
+export const ROWS_SHOWN = 50
+const SCRIPT_HASH_CHARS = 8
+
+export type Answers = {
+  readonly [Name in 'clients' | 'collections' | 'hotKeys' | 'slow']: Awaited<ReturnType<Activity[Name]>>
+}
+type Collection = Answers['collections']['collections'][number]
+type NamedKey = Pick<HotKey, 'key' | 'keyEncoding'>
+
+export function Queues({ collections }: Answers['collections']) {
+  const longest = collections[0]?.members ?? 0
+  return (
+    <>
+      <Rows
+        label="Queues"
+        rows={collections}
+        empty="There are no lists, sorted sets or streams."
+        columns={{
+          Key: (one) => <KeyLink of={one} />,
+          Type: ({ type }) => <TypeBadge type={type} />,
+          Length: ({ members }) => <Bar text={number(members)} share={members / longest} />,
+          'Last minute': (one) => <Growth of={one} />,
+          'Consumer groups': (one) => (one.groups.length === 0 ? null : <Groups {...one} />),
+        }}
+      />
+      <p class="dim">
+        These are the longest lists, sorted sets and streams. To retry jobs, use Bull Board, Flower or Sidekiq’s web UI.
+      </p>
+    </>
+  )
+}
+
+export const lagOf = ({ groups }: Collection): number => Math.max(0, ...groups.map(({ lag }) => lag))
+
+function Groups({ groupCount, groups }: Collection) {
+  return (
+    <>
+      {groups.map(({ consumers, lag, name, pending }, at) => (
+        <div key={at}>
+          {nameText(name)}:{' '}
+          {lag === 0 ? <span class="good">up to date</span> : <b class="warn">{number(lag)} behind</b>}
+          <span class="dim">
+            , {number(pending)} pending, {counted(consumers, 'consumer')}
+          </span>
+        </div>
+      ))}
+      {groupCount > groups.length ? <div class="dim">and {number(groupCount - groups.length)} more</div> : null}
+    </>
+  )
+}
+
+export function Growth({ of, unit = '' }: { readonly of: Collection; readonly unit?: string }) {
+  const { growthPerMinute: growth, type } = of
+  if (growth === null || growth === 0) return <span class="dim">{growth === 0 ? 'steady' : 'measuring …'}</span>
+  const text = `${growth > 0 ? '▲ +' : '▼ −'}${number(Math.abs(growth))}${unit}`
+  // A stream also grows while its readers keep up.
+  if (type === 'stream' && lagOf(of) === 0) return <span class="dim">{text}</span>
+  return growth > 0 ? <b class="bad">{text}</b> : <span class="good">{text}</span>
+}
+
+const least = (values: readonly number[]): string => duration(Math.min(...values) * 1_000)
+
+export function Clients({ clients, count }: Answers['clients']) {
+  const [wanted, setWanted] = useState('')
+  const isWanted = ({ address, lastCommand, library, name, node, state }: ConnectedClient): boolean =>
+    [name, library, address, node, state, lastCommand].join(' ').toLowerCase().includes(wanted.toLowerCase())
+  const groups = groupsOf(clients.filter(isWanted)).map(([, group]) => group)
+  return (
+    <>
+      <div class="bar">
+        <Filter
+          label="Find clients"
+          placeholder="Find by name, address or command"
+          value={wanted}
+          onChange={setWanted}
+        />
+      </div>
+      {count > clients.length ? (
+        <p>The table only counts the {number(clients.length)} clients that were active last.</p>
+      ) : null}
+      <Rows
+        label="Clients"
+        rows={groups.slice(0, ROWS_SHOWN)}
+        empty={wanted === '' ? 'No client is connected.' : `No client matches “${wanted}”.`}
+        columns={{
+          Client: ([first]) => (
+            <>
+              {first?.name ? nameText(first.name) : <i>no name</i>}{' '}
+              <small class="dim">
+                {nameText(first?.library || (first?.protocol === 'redis' ? '' : (first?.protocol ?? '')))}
+              </small>
+            </>
+          ),
+          Connections: ({ length }) => number(length),
+          From: (group) => tally(group.map(({ address }) => hostOf(address))),
+          Nodes: (group) => tally(group.map(({ node }) => node)),
+          State: (group) => tally(group.map(({ state }) => state)),
+          'Last command': (group) => nameText(tally(group.map(({ lastCommand }) => lastCommand || 'none'))),
+          Idle: (group) => least(group.map(({ idleSeconds }) => idleSeconds)),
+          Newest: (group) => `${least(group.map(({ ageSeconds }) => ageSeconds))} ago`,
+        }}
+      />
+      <p class="dim">
+        {groups.length > ROWS_SHOWN ? `${number(groups.length - ROWS_SHOWN)} more names are not shown. ` : ''}
+        Connections with the same name share a row. Name them with <code>CLIENT SETNAME</code>.
+      </p>
+    </>
+  )
+}
+
+export function SlowCommands({ commands }: Answers['slow']) {
+  const longestMs = commands[0]?.durationMs ?? 0
+  return (
+    <>
+      <Rows
+        label="Slow commands"
+        rows={commands}
+        empty="No command was slow."
+        columns={{
+          Command: ({ command, script, scriptName }) => (
+            <>
+              {nameText(command)}{' '}
+              <small class="dim" title={script ?? undefined}>
+                {nameText(scriptName ?? script?.slice(0, SCRIPT_HASH_CHARS) ?? '')}
+              </small>
+            </>
+          ),
+          Key: ({ db, key, keyEncoding, space }) =>
+            key === null ? null : db === null || space === null ? (
+              nameText(escapedKeyOf({ key, keyEncoding }))
+            ) : (
+              <KeyLink of={{ db, key, keyEncoding, space }} />
+            ),
+          Took: ({ durationMs }) => (
+            <Bar text={`${number(Math.round(durationMs))} ms`} share={durationMs / longestMs} />
+          ),
+          When: ({ timeMs }) => `${duration(Math.max(0, Math.round((Date.now() - timeMs) / 1_000) * 1_000))} ago`,
+          Client: ({ address, clientName }) => nameText(`${clientName} ${hostOf(address)}`),
+          Node: ({ node }) => node,
+        }}
+      />
+      <p class="dim">These are the latest commands and requests that took at least 100 ms, slowest first.</p>
+    </>
+  )
+}
+
+export const rateText = (perSecond: number): string =>
+  number(perSecond < 10 ? Number(perSecond.toFixed(1)) : Math.round(perSecond))
+
+export function HotKeys({ keys, windowSeconds }: Answers['hotKeys']) {
+  const highest = Math.max(...keys.flatMap(({ readsPerSecond, writesPerSecond }) => [readsPerSecond, writesPerSecond]))
+  const barOf = (perSecond: number) => <Bar text={rateText(perSecond)} share={perSecond / highest} />
+  return (
+    <>
+      <Rows
+        label="Hot keys"
+        rows={keys}
+        empty="No key is used much."
+        columns={{
+          Key: (one) => <KeyLink of={one} />,
+          'Reads per second': ({ readsPerSecond }) => barOf(readsPerSecond),
+          'Writes per second': ({ writesPerSecond }) => barOf(writesPerSecond),
+        }}
+      />
+      <p class="dim">
+        These are estimates from samples of the last {counted(windowSeconds, 'second')}. The keys that a script declares
+        count as writes.
+      </p>
+    </>
+  )
+}
+
+interface RowsProps<Row> {
+  readonly label: string
+  readonly rows: readonly Row[]
+  readonly empty: string
+  /** Returns the cell of each column. */
+  readonly columns: Readonly<Record<string, (row: Row) => ComponentChildren>>
+}
+
+/** On a phone, each cell has the title of its column before it. */
+function Rows<Row>({ columns, empty, label, rows }: RowsProps<Row>) {
+  if (rows.length === 0) return <Empty title={empty} />
+  return (
+    <Table label={label} columns={Object.keys(columns)}>
+      {rows.map((row, at) => (
+        <tr key={at}>
+          {Object.entries(columns).map(([title, cellOf]) => (
+            <td key={title} data-title={title}>
+              {cellOf(row)}
+            </td>
+          ))}
+        </tr>
+      ))}
+    </Table>
+  )
+}
+
+function Bar({ share, text }: { readonly text: string; readonly share: number }) {
+  return (
+    <span class="amount">
+      <span>{text}</span>
+      <span class="share" style={{ scale: `${share || 0} 1` }} />
+    </span>
+  )
+}
+
+/** As the pages Values and Cache name it. */
+export function escapedKeyOf({ key, keyEncoding }: NamedKey): string {
+  if (keyEncoding === undefined) return key.replaceAll(/\\(?=x[\da-fA-F]{2})|^\\(?=x$)/g, String.raw`\x5c`)
+  const characters = Array.from(bytesOf({ value: key, encoding: keyEncoding }), (byte) =>
+    /[ -[\]-~]/.test(String.fromCharCode(byte)) ? String.fromCharCode(byte) : String.raw`\x` + hexOf([byte]),
+  )
+  return characters.join('') || String.raw`\x`
+}
+
+function KeyLink({ of }: { readonly of: NamedKey & Pick<HotKey, 'db' | 'space'> }) {
+  const [{ db, space }, key] = [of, escapedKeyOf(of)]
+  const place = placeOf(space === 'cache' ? 'cache' : 'values', db)
+  return (
+    <>
+      <a href={linkTo({ ...place, prefix: folderOf(key), key })}>{nameText(key)}</a>
+      {db === 0 && space === 'value' ? null : <small class="dim"> DB {db}</small>}
+    </>
+  )
+}
