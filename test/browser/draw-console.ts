@@ -1,17 +1,20 @@
 // `CHROMIUM=/usr/bin/chromium npm run pictures`: makes the pictures of the console in the documentation, with a cluster that has data.
 import { writeFile } from 'node:fs/promises'
+import { setTimeout } from 'node:timers/promises'
 import { connect } from '../../src/client/client.ts'
 import type { Operation } from '../../src/client/transactions.ts'
 import bundlePrograms from '../support/bundle-programs.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import { startBusyShop } from './busy-shop.ts'
 import { Chromium } from './chromium.ts'
 import { shows, submit } from './console-page.ts'
 
 const NAMES = ['ada', 'grace', 'linus', 'margaret', 'alan', 'barbara', 'ken', 'radia']
 const ITEMS = ['green tea', 'teapot', 'kettle', 'honey']
 const CITIES = ['London', 'New York', 'Helsinki', 'Boston']
-/** Long enough for a chart. */
-const LOAD_MS = 60_000
+/** Long enough for a chart, and for the growth of the queues in the last minute. */
+const LOAD_MS = 70_000
+const EVENT_INTERVAL_MS = 50
 const WIDTH_PX = 1400
 const HEIGHT_PX = 640
 
@@ -43,7 +46,7 @@ function ordersAndProfiles(): Operation[] {
 }
 
 await bundlePrograms()
-const cluster = await ProcessCluster.running(3)
+const cluster = await ProcessCluster.running(3, { hasRedis: true })
 const chromium = await Chromium.start()
 try {
   const urlOf = (nodeId: string, port: 'publicPort' | 'privatePort'): string =>
@@ -64,6 +67,7 @@ try {
     const page = await chromium.open(`${urlOf('node0', 'privatePort')}/${hash}`)
     await page.resize(WIDTH_PX, HEIGHT_PX)
     await page.prefer(colors)
+    await page.run("document.documentElement.style.scrollbarWidth = 'none'")
     await shows(page, 'Sign in')
     await submit(page, { key: token })
     await shows(page, text)
@@ -72,13 +76,19 @@ try {
     await writeFile(new URL(`../../docs/pictures/${name}.png`, import.meta.url), await page.picture())
   }
   await draw('console-values', key, '#page=values&prefix=profile%3A&key=profile%3Amargaret', 'favorites')
+  const stopShop = await startBusyShop(
+    cluster.layout.nodes.map(({ redisPort }) => redisPort),
+    key,
+  )
   const endMs = performance.now() + LOAD_MS
   for (let at = 1; performance.now() < endMs; at++) {
     await shop.events.publish(at % 3 === 0 ? 'order.paid' : 'order.new', { order: at, item: ITEMS[at % ITEMS.length] })
-    await shop.values.getMany(NAMES.map((name) => `profile:${name}`))
+    await setTimeout(EVENT_INTERVAL_MS)
   }
+  await draw('console-activity', key, '#page=activity', 'bull:emails:wait')
   await draw('console-events', key, '#page=events&topic=order.*', 'order.paid', 'dark')
   await draw('console-cluster', cluster.rootKey, '#page=cluster', 'Slowest requests')
+  await stopShop()
   root.close()
 } finally {
   await chromium.stop()
