@@ -1,6 +1,6 @@
 // Uploads files in parts, with interruptions.
 import { randomBytes } from 'node:crypto'
-import { readdir } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import http from 'node:http'
 import path from 'node:path'
 import { SignJWT } from 'jose'
@@ -73,13 +73,14 @@ test('what arrives before a connection is lost is kept', async () => {
     headers: { Authorization: token, 'Content-Length': content.length },
   })
   request.on('error', () => {})
-  await new Promise<void>((resolve) => request.write(content.subarray(0, MIB), () => resolve()))
-  const before = await eventually('a part has arrived', async () => {
-    // Asking ends the request, as if its connection had been lost.
-    const { received_bytes: sizeBytes } = (await received('c')) as { received_bytes: number }
-    return sizeBytes > 0 ? sizeBytes : undefined
-  })
-  expect(before).toBeLessThanOrEqual(MIB)
+  const earlier = await unfinished()
+  request.write(content.subarray(0, 2 * MIB))
+  const file = path.join(node.directory, 'blob-content', await untilArriving(earlier))
+  await eventually('bytes have arrived', async () => ((await stat(file)).size > 1024 ? true : undefined))
+  // Asking ends the request, as if its connection had been lost.
+  const { received_bytes: before } = (await received('c')) as { received_bytes: number }
+  expect(before).toBeGreaterThan(0)
+  expect(before).toBeLessThanOrEqual(2 * MIB)
   expect((await append('c', before, content.length, content.subarray(before))).json()).toEqual({
     received_bytes: content.length,
   })
