@@ -12,7 +12,7 @@ let node: HttpNode
 let key: string
 async function start(config = '', clock?: VirtualClock): Promise<void> {
   node = await HttpNode.start({ config, ...(clock === undefined ? {} : { clock }) })
-  key = await node.createKey('a tenant')
+  key = await node.createKey('the pet shop')
 }
 beforeEach(() => start())
 afterEach(() => node.stop())
@@ -68,7 +68,7 @@ test('the page may run its own script and style, contact its own node, and nothi
 test('the page stores nothing and contains no secrets', async () => {
   const { text } = await node.call('private', '/', { token: ROOT_KEY })
   expect(text).not.toMatch(/localStorage|sessionStorage|document\.cookie|indexedDB/)
-  for (const secret of [ROOT_KEY, SECRET, key, 'a tenant']) expect(text).not.toContain(secret)
+  for (const secret of [ROOT_KEY, SECRET, key, 'the pet shop']) expect(text).not.toContain(secret)
 })
 
 test('the page fits on a phone and follows the color scheme of the browser', async () => {
@@ -97,7 +97,7 @@ test('after signing in, the page can use the data with a cookie that scripts can
   )
   expect((await ask(cookie)).status).toBe(200)
   expect((await node.call('public', '/db/api/v1/get?key=k', { token: key })).json()).toEqual({ data: 'v' })
-  expect((await ask(cookie, '/db/api/v1/keys/own')).json()).toMatchObject({ kind: 'entity', entity: 'a tenant' })
+  expect((await ask(cookie, '/db/api/v1/keys/own')).json()).toMatchObject({ kind: 'entity', entity: 'the pet shop' })
   expect((await ask(cookie, '/db/api/v1/admin/overview')).status).toBe(401)
   expect((await ask(await signIn(ROOT_KEY), '/db/api/v1/admin/overview')).status).toBe(200)
 })
@@ -105,7 +105,7 @@ test('after signing in, the page can use the data with a cookie that scripts can
 test('root can act for an entity, but only while the session of root lasts', async () => {
   const forEntity = { authorization: `session:${key}` }
   const cookie = await signIn(ROOT_KEY)
-  expect((await ask(cookie, '/db/api/v1/keys/own', forEntity)).json()).toMatchObject({ entity: 'a tenant' })
+  expect((await ask(cookie, '/db/api/v1/keys/own', forEntity)).json()).toMatchObject({ entity: 'the pet shop' })
   const other = await node.createKey('another tenant')
   expect((await ask(await signIn(other), '/db/api/v1/keys/own', forEntity)).status).toBe(401)
   expect((await ask('', '/db/api/v1/keys/own', forEntity)).status).toBe(401)

@@ -80,17 +80,17 @@ test.each([
   expect((await ask('overview')).json()).toMatchObject({ problems: [{ runbook }] })
 })
 
-test('a slow write is listed with its entity and phases, without what the client sent', async () => {
+test('a slow write is listed with its entity and phases, without its value', async () => {
   const token = await node.createKey('shop')
   const propose = node.replicator.propose.bind(node.replicator)
   node.replicator.propose = (command) => {
     clock.advance(250)
     return propose(command)
   }
-  const body = { key: 'private key', value: 'private value' }
+  const body = { key: 'page', value: 'private value' }
   const { headers } = await node.call('public', '/db/api/v1/set', { token, body })
   expect(headers['server-timing']).toBeUndefined()
-  await node.call('public', '/db/api/v1/get?key=private', { token })
+  await node.call('public', '/db/api/v1/get?key=page', { token })
   const answer = await ask('requests')
   expect(answer.json()).toMatchObject({
     nodes: [
@@ -99,6 +99,7 @@ test('a slow write is listed with its entity and phases, without what the client
           {
             route: 'value.set',
             entity: 'shop',
+            key: 'page',
             status: 200,
             request_id: headers['x-request-id'],
             duration_ms: 250,
