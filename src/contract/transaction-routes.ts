@@ -69,7 +69,7 @@ export const TRANSACTIONS = {
     errors: ['READ_TIMEOUT', 'NODE_QUARANTINED'],
     meaning:
       'Runs operations in order in a single commit. They are independent: if one fails, the others still take effect. A batch of only ' +
-      '`get` operations writes nothing, and reads all keys at the same revision. Operations on the cache are a commit of their own.',
+      '`get` operations writes nothing, and reads all keys at the same revision. The cache has its own revisions.',
   }),
   txn: route('write', DATA, {
     name: 'txn',

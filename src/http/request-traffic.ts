@@ -1,4 +1,4 @@
-// Tells the services about the traffic of a tenant which keys a request uses, and how MONITOR shows it.
+// Records a request in its tenant's hot keys and slow commands, and for MONITOR.
 import { EVENTS } from '../contract/event-routes.ts'
 import type { Route } from '../contract/route.ts'
 import { TRANSACTIONS } from '../contract/transaction-routes.ts'

@@ -241,7 +241,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
   audit: {
     summary: 'Show who changed API keys, limits or cluster members, or flushed a database.',
     details:
-      'The newest change comes first. With -o json, also prints the IDs of the keys and requests. See "Audit log" in docs/API.md.',
+      'The newest change comes first. With -o json, also prints the IDs of the API keys and requests. See "Audit log" in docs/API.md.',
     flags: [
       flag('--since <duration>', 'Only changes within this period, such as 24h.'),
       flag('--tenant <name>', 'Only changes to this tenant.', { formerName: 'entity' }),
@@ -251,7 +251,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
     failure: 'Reading the audit log failed',
     examples: {
       'insic --root audit --since 24h': 'everything since yesterday',
-      'insic --root audit --tenant myapp --action key': 'who created, rotated or revoked its keys',
+      'insic --root audit --tenant myapp --action key': 'who created, rotated or revoked its API keys',
     },
     load: async () => (await import('../actions/observing.ts')).audit,
   },

@@ -1,4 +1,4 @@
-// Tells the services about the traffic of a tenant which keys a command uses, and how MONITOR shows it.
+// Records a command in its tenant's hot keys and for MONITOR, and names the key and script of a slow one.
 import { hash as digest } from 'node:crypto'
 import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import { REDACTED } from '../../services/traffic/command-feeds.ts'

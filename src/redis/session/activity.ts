@@ -6,7 +6,7 @@ import type { NotedCommand } from '../../services/traffic/slow-commands.ts'
 import { clientsOf } from './all-clients.ts'
 import type { ConnectionDeps } from './connection.ts'
 
-/** A script can contain secrets, which a key that only runs it must not see. */
+/** A script can contain secrets, which an API key that only runs it must not see. */
 export const maySeeScripts = (caller: Caller): boolean => mayUse(caller, { needs: ['manage'] })
 
 export function activityOf(deps: ConnectionDeps, caller: Caller): ActivityReports {

@@ -37,7 +37,7 @@ class SampleRate {
   /** In the current second. */
   sampleCount = 0
   stepSamples = STEP_SAMPLES_MAX
-  /** With which each tenant begins a second. */
+  /** The weight with which each tenant begins a second. */
   firstWeight = 1
   #sinceMs = 0
 

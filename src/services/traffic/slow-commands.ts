@@ -1,11 +1,11 @@
-// The latest slow Redis commands and HTTP requests of each tenant on this node. It has no values.
+// The latest slow Redis commands and HTTP requests of each tenant on this node. Values are never kept.
 import { RecentMap } from '../../base/recent-map.ts'
 import { SLOW_COMMANDS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { shortKeyFields, shortText } from './names.ts'
 
-/** Beyond this, the tenants are forgotten whose commands were slow longest ago. */
+/** Beyond this, the tenants with the oldest slow commands are forgotten. */
 const NODE_COMMANDS_MAX = 8_192
 
 /** What a command was about. */
