@@ -1,9 +1,16 @@
 // Shows what a tenant's application does, on all nodes together. Every call needs an API key that may read everything.
 import { COLLECTIONS, TRAFFIC } from '../contract/insight-routes.ts'
+import type { LongCollection } from '../contract/insight-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
+
+/** Fewer are normal, for example the jobs that are running. */
+const BACKLOG_MIN = 50
+const FORECAST_MINUTES = 10
+/** Even a sorted set that is consumed is often a schedule or a history, so mainly its growth counts. */
+const SORTED_SET_WEIGHT = 0.01
 
 export interface ActivityOptions extends CallOptions {
   /** How many rows to return. */
@@ -34,4 +41,20 @@ export class Activity extends Resource {
     const { limit, ...call } = checked(options, 'limit')
     return this.http.ask(TRAFFIC.hotKeys, { limit }, call)
   }
+}
+
+/** How many members wait, or 0 if few do. Streams keep what has been read, and a sorted set that nobody takes from is no queue. */
+export function backlogOf({ groups, isConsumed, members, type }: LongCollection): number {
+  const count = { list: members, zset: isConsumed ? members : 0, stream: Math.max(0, ...groups.map(({ lag }) => lag)) }
+  return count[type] < BACKLOG_MIN ? 0 : count[type]
+}
+
+/** Those with a backlog come first, by how large it will soon be. The others keep their order. */
+export function backedUpFirst(collections: readonly LongCollection[]): LongCollection[] {
+  const weightOf = (one: LongCollection): number => {
+    const backlog = backlogOf(one)
+    const growth = Math.min(backlog, Math.max(0, one.growthPerMinute ?? 0))
+    return backlog * (one.type === 'zset' ? SORTED_SET_WEIGHT : 1) + FORECAST_MINUTES * growth
+  }
+  return collections.toSorted((one, other) => weightOf(other) - weightOf(one))
 }

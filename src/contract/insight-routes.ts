@@ -165,6 +165,8 @@ const LONG_COLLECTION = object({
   members: count(1200),
   /** How much `members` has changed in the last minute. Null in the first seconds in which the node knows the key. */
   growthPerMinute: nullable(integer(300)),
+  /** The node has seen it shrink repeatedly, as a queue with workers does. */
+  isConsumed: named('consumed', boolean()),
   /** The consumer groups of a stream, as in XINFO GROUPS. Bytes of a name that are not text are escaped. */
   groups: listOf(object({ name: string('workers'), lag: count(), pending: count(), consumers: count() })),
   /** Includes the groups that are not listed. */
@@ -180,7 +182,8 @@ export const COLLECTIONS = route('read', ACTIVITY, {
   output: object({ collections: listOf(LONG_COLLECTION) }),
   meaning:
     "Lists the tenant's longest lists, sorted sets and streams in all databases, longest first. `growth_per_minute` is the change in the " +
-    'last minute. It can be null for five seconds after the node has started or first seen the key. A stream has the first ' +
+    'last minute. It can be null for five seconds after the node has started or first seen the key. ' +
+    '`consumed` is true once the node has seen it shrink repeatedly. A stream has the first ' +
     `${ACTIVITY_GROUPS_MAX} of its \`group_count\` consumer groups, as in \`XINFO GROUPS\`. The list ends early after 64 KiB of keys, and ` +
     `while the node searches a very large tenant for the shorter ones. ${FOR_READERS}`,
 })

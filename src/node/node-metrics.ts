@@ -97,7 +97,11 @@ export async function entitySamples(
 }
 
 function lengthSamples(entity: string, longest: readonly MeasuredKey[]) {
-  const growing = longest.slice(LONGEST_COUNT).filter(({ growthPerMinute }) => (growthPerMinute ?? 0) > 0)
+  const isQueue = ({ isConsumed, type }: MeasuredKey): boolean => type === 'list' || (type === 'zset' && isConsumed)
+  const growing = longest
+    .slice(LONGEST_COUNT)
+    .filter(({ growthPerMinute }) => (growthPerMinute ?? 0) > 0)
+    .sort((one, other) => Number(isQueue(other)) - Number(isQueue(one)))
   const samples = [...longest.slice(0, LONGEST_COUNT), ...growing.slice(0, GROWING_COUNT)].map(
     ({ db, members, name, type }) => [{ entity, db: String(db), key: keyLabelOf(name), type }, members] as const,
   )

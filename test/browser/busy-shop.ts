@@ -19,8 +19,8 @@ export async function startBusyShop(ports: readonly number[], apiKey: string): P
   const reports = new Redis({ ...optionsOf(1), connectionName: 'reports' })
   const queues = await Promise.all(
     QUEUES.map(async ({ addedPerTick, name, waitingCount, workMs }, at) => {
-      const queue = new Queue(name, { connection: optionsOf(at), streams: { events: { maxLen: 100 } } })
-      const job = { name: 'send', data: { to: 'ada@example.com' }, opts: { removeOnComplete: true, removeOnFail: 20 } }
+      const queue = new Queue(name, { connection: optionsOf(at) })
+      const job = { name: 'send', data: { to: 'ada@example.com' } }
       const add = (length: number) => queue.addBulk(Array.from({ length }, () => job))
       for (let left = waitingCount; left > 0; left -= 200) await add(Math.min(200, left))
       const work = async ({ id }: { readonly id?: string }): Promise<void> => {

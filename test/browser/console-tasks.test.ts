@@ -293,8 +293,16 @@ test('see which queue is backed up, who is connected, what is slow and which key
     await page.resize(390)
     await click(page, 'Activity')
     await shows(page, '<i>billing: 1 behind')
-    await insi.redis(['RPUSH', 'later', 'job'])
+    await shows(page, 'None found')
+    const jobs = Array.from({ length: 200 }, (_, at) => at)
+    await insi.redis([
+      ['ZADD', 'finished', ...jobs.flatMap((at) => [at, at])],
+      ['RPUSH', 'later', ...jobs.slice(100)],
+    ])
     await shows(page, 'later')
+    expect(await page.run("return document.querySelector('.questions span:last-child:not(strong *)').innerText")).toBe(
+      'later',
+    )
     await click(page, String.raw`<b>jobs\x5cx41`)
     await shows(page, 'second')
     await click(page, 'Activity')

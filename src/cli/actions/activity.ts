@@ -1,6 +1,6 @@
 // activity and monitor: show a tenant what its application does.
 import { escapeBytes } from '../../base/escaped-bytes.ts'
-import { Activity } from '../../client/activity.ts'
+import { Activity, backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { STREAM_ACCEPT } from '../../client/transport/event-stream.ts'
 import { COLLECTIONS, MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
 import type { LongCollection, SlowCommand } from '../../contract/insight-routes.ts'
@@ -31,14 +31,12 @@ type Load = (client: Activity, limit: number | undefined) => Promise<Report>
 const REPORTS = {
   async queues(client, limit) {
     const { collections: all } = await client.collections()
-    const rowCount = limit || all.length
-    const growing = all.filter((one) => growthOf(one) > 0).sort((one, other) => growthOf(other) - growthOf(one))
-    const chosen = [...new Set([...growing.slice(0, Math.ceil(rowCount / 2)), ...all])].slice(0, rowCount)
-    const collections = all.filter((one) => chosen.includes(one))
+    const collections = backedUpFirst(all).slice(0, limit || all.length)
     return {
-      title: 'Longest lists, sorted sets and streams',
-      headings: ['MEMBERS', 'PER MINUTE', 'KEY', 'TYPE', 'DB', 'CONSUMER GROUPS'],
+      title: 'Lists, sorted sets and streams, backed-up ones first',
+      headings: ['BACKLOG', 'MEMBERS', 'PER MINUTE', 'KEY', 'TYPE', 'DB', 'CONSUMER GROUPS'],
       rows: collections.map((one) => [
+        backlogOf(one) || null,
         one.members,
         growthOf(one) > 0 ? `+${growthOf(one)}` : one.growthPerMinute,
         keyText(one),

@@ -1,5 +1,6 @@
 // Answers the four questions of a developer on call. Each has a short answer at the top, which leads to its table.
 import type { ComponentChildren } from 'preact'
+import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { ClientError } from '../../client/errors.ts'
 import { ACTIVITY_ROWS_MAX } from '../../contract/limits.ts'
 import { linkTo, useView } from '../address.ts'
@@ -9,7 +10,7 @@ import type { Loaded } from '../parts.tsx'
 import { insi } from '../session.ts'
 import type { Identity } from '../session.ts'
 import { tally } from './client-groups.ts'
-import { Clients, Growth, HotKeys, Queues, ROWS_SHOWN, SlowCommands, escapedKeyOf, lagOf, rateText } from './tables.tsx'
+import { Clients, Growth, HotKeys, Queues, ROWS_SHOWN, SlowCommands, escapedKeyOf, rateText } from './tables.tsx'
 import type { Answers } from './tables.tsx'
 
 const REFRESH_INTERVAL_MS = 3_000
@@ -28,7 +29,7 @@ export function ActivityPage({ identity }: { readonly identity: Identity }) {
   const { show = 'queues' } = useView()
   const { activity } = insi
   const limit = ROWS_SHOWN
-  const queues = useAnswer((signal) => activity.collections({ limit, signal }))
+  const queues = useAnswer((signal) => activity.collections({ signal }))
   const clients = useAnswer((signal) => activity.clients({ limit: ACTIVITY_ROWS_MAX, signal }))
   const slow = useAnswer((signal) => activity.slow({ limit, signal }))
   const hot = useAnswer((signal) => activity.hotKeys({ limit, signal }))
@@ -99,17 +100,12 @@ function questionOf<Answer extends object>(
   return { title, error, summary: value && summaryOf(value), details: value && <Details {...value} /> }
 }
 
-/** The longest of those that grow, or else of all. Streams keep what has been read, so only their lag counts. */
 function fullestQueue({ collections }: Answers['collections']): Summary {
-  const all = collections
-    .map((one) => ({ ...one, backlog: one.type === 'stream' ? lagOf(one) : one.members }))
-    .filter(({ backlog }) => backlog > 0)
-    .toSorted((one, other) => other.backlog - one.backlog)
-  const found = all.find(({ growthPerMinute }) => (growthPerMinute ?? 0) > 0) ?? all[0]
-  if (found === undefined) return ['None', 'Nothing is waiting.']
+  const [found] = backedUpFirst(collections)
+  if (found === undefined || backlogOf(found) === 0) return ['None found', 'No list or consumer group is far behind.']
   const figure = (
     <>
-      {number(found.backlog)}{' '}
+      {number(backlogOf(found))}{' '}
       {found.type === 'stream' ? (
         <small>behind</small>
       ) : (

@@ -1,6 +1,7 @@
 // The tables of the page Activity.
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
+import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import type { Activity } from '../../client/activity.ts'
 import { bytesOf } from '../../client/bytes.ts'
 import type { ConnectedClient, HotKey } from '../../contract/insight-routes.ts'
@@ -27,7 +28,7 @@ export function Queues({ collections }: Answers['collections']) {
     <>
       <Rows
         label="Queues"
-        rows={collections}
+        rows={backedUpFirst(collections).slice(0, ROWS_SHOWN)}
         empty="There are no lists, sorted sets or streams."
         columns={{
           Key: (one) => <KeyLink of={one} />,
@@ -38,13 +39,12 @@ export function Queues({ collections }: Answers['collections']) {
         }}
       />
       <p class="dim">
-        These are the longest lists, sorted sets and streams. To retry jobs, use Bull Board, Flower or Sidekiq’s web UI.
+        These are the longest lists, sorted sets and streams, backed-up ones first. To retry jobs, use Bull Board,
+        Flower or Sidekiq’s web UI.
       </p>
     </>
   )
 }
-
-export const lagOf = ({ groups }: Collection): number => Math.max(0, ...groups.map(({ lag }) => lag))
 
 function Groups({ groupCount, groups }: Collection) {
   return (
@@ -64,11 +64,10 @@ function Groups({ groupCount, groups }: Collection) {
 }
 
 export function Growth({ of, unit = '' }: { readonly of: Collection; readonly unit?: string }) {
-  const { growthPerMinute: growth, type } = of
+  const growth = of.growthPerMinute
   if (growth === null || growth === 0) return <span class="dim">{growth === 0 ? 'steady' : 'measuring …'}</span>
   const text = `${growth > 0 ? '▲ +' : '▼ −'}${number(Math.abs(growth))}${unit}`
-  // A stream also grows while its readers keep up.
-  if (type === 'stream' && lagOf(of) === 0) return <span class="dim">{text}</span>
+  if (backlogOf(of) === 0) return <span class="dim">{text}</span>
   return growth > 0 ? <b class="bad">{text}</b> : <span class="good">{text}</span>
 }
 

@@ -26,6 +26,10 @@ export interface Ranked {
   readonly sinceMs: number
   /** For each recent step with a change: its number, and then the length before it. */
   readonly before: number[]
+  /** It has shrunk twice, between a step and a minute apart. A cleanup now and then does not count. */
+  isConsumed: boolean
+  /** The first of these two times. */
+  shrunkMs: number
 }
 
 type Length = Omit<QueueHead, 'key'>
@@ -76,6 +80,10 @@ export class LengthRanking {
         while ((before[0] ?? step) < step - MINUTE_MS / STEP_MS) before.splice(0, 2)
         before.push(step, Math.max(0, known.members))
       }
+      if ((length?.members ?? NONE) < known.members) {
+        if (timeMs - known.shrunkMs > MINUTE_MS) known.shrunkMs = timeMs
+        else if (timeMs - known.shrunkMs >= STEP_MS) known.isConsumed = true
+      }
       known.members = length?.members ?? NONE
       known.type = length?.type ?? known.type
       known.expiresAtMs = length?.expiresAtMs ?? 0
@@ -99,7 +107,7 @@ export class LengthRanking {
 
   #add(name: string, { expiresAtMs, members, type }: Length, sinceMs: number, before: number[]): void {
     if (members <= this.#forgotten) return
-    this.#keep({ name, type, members, expiresAtMs, sinceMs, before })
+    this.#keep({ name, type, members, expiresAtMs, sinceMs, before, isConsumed: false, shrunkMs: 0 })
     if (this.#all.size < 2 * KEPT_COUNT && this.sizeBytes < 2 * KEPT_BYTES) return
     const sorted = [...this.#all.values()].sort(longestFirst)
     this.#all.clear()

@@ -336,7 +336,8 @@ export class LongestCollections {
 
 function describe({ ranked, space }: { readonly ranked: Ranked; readonly space: Space }, nowMs: number) {
   const storedKey = Buffer.from(ranked.name, 'latin1')
-  const { members, type } = ranked
+  const { isConsumed, members, type } = ranked
   const db = databaseOfKey(space, storedKey).number
-  return { storedKey, name: nameOf(storedKey), space, db, type, members, growthPerMinute: growthOf(ranked, nowMs) }
+  const growthPerMinute = growthOf(ranked, nowMs)
+  return { storedKey, name: nameOf(storedKey), space, db, type, members, growthPerMinute, isConsumed }
 }

@@ -133,6 +133,12 @@ test('the metric has the ten longest, and five more that grow', async () => {
   ])
 })
 
+test('finished jobs do not push a growing list out of the metric', async () => {
+  const members = [1, 'a', 2, 'b', 3, 'c']
+  await client.sendAll([...Array.from({ length: 20 }, (_, at) => ['ZADD', `done:${at}`, ...members]), push('wait', 2)])
+  expect(await samples()).toContain('db="0",key="wait",type="list"} 2')
+})
+
 test('the metric escapes names, and has no API key that is part of one', async () => {
   await client.sendAll([push('"a"\n\\', 3), push(Buffer.of(0xff), 2), ['SELECT', 1], ['ZADD', `rate:${token}`, 1, 'a']])
   expect(await samples()).toEqual([

@@ -279,22 +279,37 @@ There are more. Use --limit to see them.
   expect((await insic('--root audit')).stdout).toBe('No changes found.\n')
 })
 
-test('activity queues shows a growing queue, although others are longer', async () => {
-  const still = { space: 'value', db: 0, type: 'zset', growth_per_minute: 0, groups: [], group_count: 0 }
+test('activity queues begins with what is backed up, although finished jobs are longer and grow faster', async () => {
+  const still = {
+    space: 'value',
+    db: 0,
+    type: 'zset',
+    growth_per_minute: 0,
+    consumed: false,
+    groups: [],
+    group_count: 0,
+  }
   const groups = [1, 700, 3, 0].map((lag) => ({ name: `g${lag}`, lag, pending: 2, consumers: 1 }))
   const collections = [
+    { ...still, key: 'completed', members: 90_000, growth_per_minute: 900 },
+    { ...still, key: 'events', type: 'stream', members: 10_000, growth_per_minute: 2_000, consumed: true },
+    { ...still, key: '/w==', key_encoding: 'base64', members: 8_000, growth_per_minute: null, consumed: true },
+    { ...still, key: 'stuck', type: 'list', members: 5_000 },
     { ...still, key: 'log', type: 'stream', members: 900, growth_per_minute: -5, groups, group_count: 4 },
-    { ...still, key: '/w==', key_encoding: 'base64', members: 800, growth_per_minute: null },
-    { ...still, key: 'board', members: 700 },
-    { ...still, key: 'wait', type: 'list', members: 40, growth_per_minute: 30 },
+    { ...still, key: 'ranked', members: 500, growth_per_minute: 200, consumed: true },
+    { ...still, key: 'wait', type: 'list', members: 400, growth_per_minute: 300 },
+    { ...still, key: 'active', type: 'list', members: 4, growth_per_minute: 1, consumed: true },
   ]
   server.script = () => json({ collections })
-  expect((await insic('--root activity queues --rows 3')).stdout.split('\n')).toEqual([
-    'Longest lists, sorted sets and streams',
-    'MEMBERS  PER MINUTE  KEY   TYPE    DB  CONSUMER GROUPS',
-    '900      -5          log   stream  0   g700 (lag 700, pending 2), g3 (lag 3, pending 2), g1 (lag 1, pending 2), 1 more',
-    '800      -           \\xff  zset    0   -',
-    '40       +30         wait  list    0   -',
+  expect((await insic('--root activity queues --rows 6')).stdout.split('\n')).toEqual([
+    'Lists, sorted sets and streams, backed-up ones first',
+    'BACKLOG  MEMBERS  PER MINUTE  KEY        TYPE    DB  CONSUMER GROUPS',
+    '5000     5000     0           stuck      list    0   -',
+    '400      400      +300        wait       list    0   -',
+    '500      500      +200        ranked     zset    0   -',
+    '700      900      -5          log        stream  0   g700 (lag 700, pending 2), g3 (lag 3, pending 2), g1 (lag 1, pending 2), 1 more',
+    '8000     8000     -           \\xff       zset    0   -',
+    '-        90000    +900        completed  zset    0   -',
     '',
   ])
 })

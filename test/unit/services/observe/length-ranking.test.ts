@@ -73,3 +73,15 @@ test('a queue that runs empty and comes back has shrunk', () => {
   ranking.onWrite('jobs', list(3), true, START_MS + 2_000)
   expect(growthsAt(ranking, 3)).toEqual({ jobs: -497 })
 })
+
+test('a collection is consumed if it keeps shrinking, but not if it only grows or is cleaned up now and then', () => {
+  const ranking = new LengthRanking(START_MS)
+  for (let second = 0; second < 600; second += 1) {
+    const write = (name: string, members: number) =>
+      ranking.onWrite(name, list(members), second === 0, START_MS + second * 1_000)
+    write('finished', second + 1)
+    write('cleaned', (second % 120) + 1)
+    write('workers stopped', second < 10 ? 20 - second : second + 20)
+  }
+  expect(ranking.at(START_MS).flatMap(({ isConsumed, name }) => (isConsumed ? name : []))).toEqual(['workers stopped'])
+})
