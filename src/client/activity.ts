@@ -30,7 +30,7 @@ export class Activity extends Resource {
     return this.http.ask(TRAFFIC.clients, { limit }, call)
   }
 
-  /** The latest commands and requests that took at least 100 ms, slowest first. */
+  /** The latest commands and requests that took at least 100 ms, slowest first. Those of the last five minutes come before older ones. */
   async slow(options: ActivityOptions = {}): Promise<OutputOf<typeof TRAFFIC.slow>> {
     const { limit, ...call } = checked(options, 'limit')
     return this.http.ask(TRAFFIC.slow, { limit }, call)

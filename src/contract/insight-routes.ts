@@ -257,7 +257,8 @@ export const TRAFFIC = {
     fields: [ROWS],
     output: object({ commands: listOf(SLOW_COMMAND), silentNodes: SILENT_NODES }),
     meaning:
-      `Lists the tenant's Redis commands and HTTP requests that took at least 100 ms, slowest first. Each node remembers the last ${SLOW_COMMANDS_MAX}. ` +
+      `Lists the tenant's Redis commands and HTTP requests that took at least 100 ms, slowest first. ` +
+      `Those of the last five minutes come before older ones. Each node remembers the last ${SLOW_COMMANDS_MAX}. ` +
       '`key` is the first key or the prefix. `script_name` is the comment that a script begins with, and needs the permission `manage`. ' +
       FOR_READERS,
   }),

@@ -1,5 +1,6 @@
 // Records a request in its tenant's hot keys and slow commands, and for MONITOR.
 import { EVENTS } from '../contract/event-routes.ts'
+import { COLLECTIONS } from '../contract/insight-routes.ts'
 import type { Route } from '../contract/route.ts'
 import { TRANSACTIONS } from '../contract/transaction-routes.ts'
 import type { Caller } from '../services/core/caller.ts'
@@ -86,8 +87,9 @@ export function noteSlow(
   const subject = subjectOfRequest(ctx, route)
   const sender = { address: clientAddressOf(ctx, deps.trustedProxies), clientName: '' }
   const request = { timeMs: deps.clock.nowMs(), durationMs, fullName: route.name, isRoute: true } as const
-  // The console counts and searches all keys, which would hide the slow requests of the application.
-  if (ctx.state.session === null) deps.services.traffic.slow.add(caller.entityId, { ...request, ...sender, ...subject })
+  // The console and the list of queues read all keys, which would hide the slow requests of the application.
+  if (ctx.state.session === null && route !== COLLECTIONS)
+    deps.services.traffic.slow.add(caller.entityId, { ...request, ...sender, ...subject })
   return subject
 }
 

@@ -429,6 +429,7 @@ insi-client:
       - zset
     members: number
     growthPerMinute: number | null
+    isConsumed: boolean
     groups:
       ReadonlyArray of:
         name: string

@@ -1675,6 +1675,7 @@ routes:
             - stream
           members: integer
           growth_per_minute: integer or null
+          consumed: boolean
           groups:
             array of:
               name: string

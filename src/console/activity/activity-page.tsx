@@ -10,7 +10,17 @@ import type { Loaded } from '../parts.tsx'
 import { insi } from '../session.ts'
 import type { Identity } from '../session.ts'
 import { tally } from './client-groups.ts'
-import { Clients, Growth, HotKeys, Queues, ROWS_SHOWN, SlowCommands, escapedKeyOf, rateText } from './tables.tsx'
+import {
+  Clients,
+  Growth,
+  HotKeys,
+  Queues,
+  ROWS_SHOWN,
+  SlowCommands,
+  agoText,
+  escapedKeyOf,
+  rateText,
+} from './tables.tsx'
 import type { Answers } from './tables.tsx'
 
 const REFRESH_INTERVAL_MS = 3_000
@@ -125,11 +135,13 @@ function clientCount({ clients, count }: Answers['clients']): Summary {
 
 function slowestCommand({ commands: [slowest] }: Answers['slow']): Summary {
   if (slowest === undefined) return ['Nothing', 'All commands were fast.']
-  const { command, durationMs, key, keyEncoding } = slowest
-  return [
-    `${number(Math.round(durationMs))} ms`,
-    key === null ? command : `${command} ${escapedKeyOf({ key, keyEncoding })}`,
-  ]
+  const { command, durationMs, key, keyEncoding, timeMs } = slowest
+  const figure = (
+    <>
+      {number(Math.round(durationMs))} ms <small>{agoText(timeMs)}</small>
+    </>
+  )
+  return [figure, key === null ? command : `${command} ${escapedKeyOf({ key, keyEncoding })}`]
 }
 
 function hottestKey({ keys: [hottest] }: Answers['hotKeys']): Summary {

@@ -121,8 +121,11 @@ export function Clients({ clients, count }: Answers['clients']) {
   )
 }
 
+export const agoText = (timeMs: number): string =>
+  `${duration(Math.max(0, Math.round((Date.now() - timeMs) / 1_000) * 1_000))} ago`
+
 export function SlowCommands({ commands }: Answers['slow']) {
-  const longestMs = commands[0]?.durationMs ?? 0
+  const longestMs = Math.max(...commands.map(({ durationMs }) => durationMs))
   return (
     <>
       <Rows
@@ -147,12 +150,15 @@ export function SlowCommands({ commands }: Answers['slow']) {
           Took: ({ durationMs }) => (
             <Bar text={`${number(Math.round(durationMs))} ms`} share={durationMs / longestMs} />
           ),
-          When: ({ timeMs }) => `${duration(Math.max(0, Math.round((Date.now() - timeMs) / 1_000) * 1_000))} ago`,
+          When: ({ timeMs }) => agoText(timeMs),
           Client: ({ address, clientName }) => nameText(`${clientName} ${hostOf(address)}`),
           Node: ({ node }) => node,
         }}
       />
-      <p class="dim">These are the latest commands and requests that took at least 100 ms, slowest first.</p>
+      <p class="dim">
+        These are the latest commands and requests that took at least 100 ms, slowest first. Those of the last five
+        minutes come before older ones.
+      </p>
     </>
   )
 }

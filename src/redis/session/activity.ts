@@ -6,6 +6,9 @@ import type { NotedCommand } from '../../services/traffic/slow-commands.ts'
 import { clientsOf } from './all-clients.ts'
 import type { ConnectionDeps } from './connection.ts'
 
+/** Otherwise, a spike of last week would hide what is slow now. */
+const RECENT_MS = 5 * 60_000
+
 /** A script can contain secrets, which an API key that only runs it must not see. */
 export const maySeeScripts = (caller: Caller): boolean => mayUse(caller, { needs: ['manage'] })
 
@@ -25,7 +28,10 @@ export function activityOf(deps: ConnectionDeps, caller: Caller): ActivityReport
     async slow(limit) {
       const { answers, silentNodes } = await byNode('slow', { isReset: false })
       const commands = answers.flatMap(({ answer, node }) => answer.map((one) => shown(one, node, caller)))
-      return { commands: commands.sort((one, other) => other.durationMs - one.durationMs).slice(0, limit), silentNodes }
+      const sinceMs = deps.services.clock.nowMs() - RECENT_MS
+      const isRecent = ({ timeMs }: SlowCommand): number => Number(timeMs >= sinceMs)
+      commands.sort((one, other) => isRecent(other) - isRecent(one) || other.durationMs - one.durationMs)
+      return { commands: commands.slice(0, limit), silentNodes }
     },
 
     async hotKeys(limit) {

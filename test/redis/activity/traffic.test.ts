@@ -14,9 +14,17 @@ let key: string
 let insi: InsiClient
 /** How far the clock of the node is ahead, and how much each write adds to that. */
 let [aheadMs, writeMs] = [0, 0]
+/** How far its time of day is ahead. */
+let skippedMs = 0
 
 beforeAll(async () => {
-  node = await RedisNode.start({ clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + aheadMs } })
+  node = await RedisNode.start({
+    clock: {
+      ...systemClock,
+      nowMs: () => systemClock.nowMs() + skippedMs,
+      monotonicMs: () => systemClock.monotonicMs() + aheadMs,
+    },
+  })
   const { replicator } = node.http
   const propose = replicator.propose.bind(replicator)
   replicator.propose = (command) => ((aheadMs += writeMs), propose(command))
@@ -157,4 +165,18 @@ test('only an API key that may read everything sees the activity', async () => {
     expect(((await (await node.connect(token)).line('MONITOR')) as Error).message).toContain('NOPERM')
     expect((await node.http.call('public', '/monitor', { token })).text).toContain('NOPERM')
   }
+})
+
+// This is the last test, because the time of a node never goes back.
+test('what is slow now comes before a longer wait of the past', async () => {
+  const client = await node.connect(key)
+  writeMs = 3_000
+  await client.line('SET past 1')
+  skippedMs = 6 * 60_000
+  writeMs = 1_000
+  await client.line('SET now 1')
+  writeMs = 0
+
+  const keys = (await insi.activity.slow()).commands.map((one) => one.key)
+  expect(keys.filter((one) => one === 'past' || one === 'now')).toEqual(['now', 'past'])
 })
