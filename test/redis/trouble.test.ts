@@ -124,6 +124,16 @@ test('the rest of a pipeline that has begun waits for a second of its rate limit
   expect(counts).toEqual([1, 100, 100, 50])
 })
 
+test('a pipeline gets its turn although other requests never leave enough of the rate limit for all of it', async () => {
+  const denial = { limit: 20, burst: 20, retryAfterMs: 1 }
+  let takenCount = 0
+  using _ = replace(node.http.services.admission, {
+    limitKey: (_caller, _class, count) => (count > 1 ? denial : ((takenCount += count), null)),
+  })
+  expect((await lines(...Array<string>(20).fill('RPUSH list 1'))).at(-1)).toBe(20)
+  expect(takenCount).toBe(20)
+})
+
 describe('if the cluster cannot be reached', () => {
   const cutOff = () => replace(node.http.services.transactions, { read: () => Promise.reject(insiError('NO_LEADER')) })
 

@@ -61,20 +61,27 @@ function take(connection: RedisConnection, rateClass: RateClass, count: number):
   return undefined
 }
 
-/** `first` is the verdict for all `count` operations. */
+/**
+ * `first` is the verdict for all `count` operations. Steady small requests take each token as soon as there is one, so after waiting in
+ * vain, this collects its tokens in smaller parts.
+ */
 async function takeSlowly(
   connection: RedisConnection,
   ask: (part: number) => Verdict,
   count: number,
   first: Verdict,
 ): Promise<void> {
-  let partMax = count
+  let [partMax, hasWaited] = [count, false]
   for (let [left, isFirst] = [count, true]; left > 0; isFirst = false) {
     const part = Math.min(left, partMax)
     const denial = await (isFirst ? first : ask(part))
-    if (denial === null) left -= part
+    if (denial === null) [left, partMax, hasWaited] = [left - part, 2 * part, false]
     else if (part > denial.burst && denial.burst >= 1) partMax = Math.floor(denial.burst)
-    else await wait(connection, denial)
+    else if (hasWaited && part > 1) [partMax, hasWaited] = [Math.ceil(part / 2), false]
+    else {
+      await wait(connection, denial)
+      hasWaited = true
+    }
   }
   requireValid(connection)
 }
