@@ -344,3 +344,5 @@ export const SLOW_COMMANDS_MAX = 128
 export const MONITORS_MAX = 128
 export const MONITORS_PER_ENTITY_MAX = 8
 export const MONITOR_ARGUMENT_BYTES_MAX = 1024
+/** What all monitors of a tenant together get from one node. */
+export const MONITOR_BYTES_PER_SECOND_MAX = 2 * 1024 * 1024

@@ -477,7 +477,7 @@ export const LIMITS = {
     name: 'limit on the clients that run MONITOR',
     size: () => `${FIXED.MONITORS_PER_ENTITY_MAX} for a tenant and ${FIXED.MONITORS_MAX} in all, on each node`,
     remedy: 'none',
-    effect: '`ERR too many clients are running MONITOR`',
+    effect: '`ERR too many clients are running MONITOR`. Those of a tenant share 2 MiB of lines a second',
     isCauseOf: error('', /^ERR too many clients are running MONITOR/),
   },
   messageMemory: {

@@ -1,8 +1,8 @@
 // Keeps the latest commands of a tenant on this node as lines of MONITOR, but only while a node keeps asking for them. Commands never wait
-// for a monitor: what it does not fetch in time is dropped.
+// for a monitor: what it does not fetch in time is dropped. So is what would keep the node and its links to the others too busy.
 import { isIPv6 } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { MONITOR_ARGUMENT_BYTES_MAX } from '../../contract/limits.ts'
+import { MONITOR_ARGUMENT_BYTES_MAX, MONITOR_BYTES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
 const UNREAD_MS_MAX = 5_000
@@ -30,7 +30,9 @@ export type FeedLine = readonly [text: string, content: Content]
 export interface FeedPosition {
   /** A feed that begins again has another one. */
   readonly feedId: number
+  readonly readerId: number
   readonly lineCount: number
+  readonly refusedCount: number
 }
 
 export interface FeedPage {
@@ -76,13 +78,21 @@ interface Feed {
   readonly id: number
   readonly lines: FeedLine[]
   droppedCount: number
+  /** Commands that got no line, because the allowance was used up. */
+  refusedCount: number
   sizeBytes: number
+  /** A line uses this up once for each reader. */
+  allowedBytes: number
+  readMs: number
+  /** When each has last asked, the earliest first. */
+  readonly readers: Map<number, number>
   end?: Timer
 }
 
 export class CommandFeeds {
   readonly #clock: Clock
   readonly #feeds = new Map<EntityId, Feed>()
+  #lastReaderId = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -95,27 +105,65 @@ export class CommandFeeds {
   add(entityId: EntityId, sender: Sender, args: readonly (Buffer | string)[], content: Content): void {
     const feed = this.#feeds.get(entityId)
     if (feed === undefined) return
+    if (feed.allowedBytes <= 0) return void (feed.refusedCount += 1)
     const text = monitorLine(this.#clock.nowMs(), sender, args)
     feed.lines.push([text, content])
     feed.sizeBytes += LINE_BYTES + text.length
+    feed.allowedBytes -= (LINE_BYTES + text.length) * feed.readers.size
     this.#trim(feed)
   }
 
   /** Without a position, it begins with the next command. */
   read(entityId: EntityId, after: FeedPosition | undefined): FeedPage {
-    const feed = this.#feeds.get(entityId) ?? { id: this.#clock.nowMs(), lines: [], droppedCount: 0, sizeBytes: 0 }
-    this.#feeds.set(entityId, feed)
+    const feed = this.#feeds.get(entityId) ?? this.#begin(entityId)
     feed.end?.cancel()
     feed.end = this.#clock.after(UNREAD_MS_MAX, () => this.#feeds.delete(entityId), { unref: true })
     this.#trim(feed)
-    const { droppedCount, id, lines } = feed
-    const start = after?.feedId === id ? after.lineCount - droppedCount : lines.length
-    const next = { feedId: id, lineCount: droppedCount + lines.length }
-    return { lines: lines.slice(Math.max(0, start)), skippedCount: Math.max(0, -start), next }
+    const { droppedCount, id, lines, refusedCount } = feed
+    const lineCount = droppedCount + lines.length
+    const known = after?.feedId === id ? after : { readerId: (this.#lastReaderId += 1), lineCount, refusedCount }
+    this.#noteRead(feed, known.readerId)
+    const start = known.lineCount - droppedCount
+    return {
+      lines: lines.slice(Math.max(0, start)),
+      skippedCount: Math.max(0, -start) + refusedCount - known.refusedCount,
+      next: { feedId: id, readerId: known.readerId, lineCount, refusedCount },
+    }
+  }
+
+  #begin(entityId: EntityId): Feed {
+    const counts = { droppedCount: 0, refusedCount: 0, sizeBytes: 0, allowedBytes: FEED_BYTES_MAX }
+    const feed: Feed = {
+      id: this.#clock.nowMs(),
+      lines: [],
+      readMs: this.#clock.monotonicMs(),
+      readers: new Map(),
+      ...counts,
+    }
+    this.#feeds.set(entityId, feed)
+    return feed
+  }
+
+  #noteRead(feed: Feed, readerId: number): void {
+    const [{ readers }, nowMs] = [feed, this.#clock.monotonicMs()]
+    const bytesPerMs = ((this.#feedBytesMax / FEED_BYTES_MAX) * MONITOR_BYTES_PER_SECOND_MAX) / 1_000
+    feed.allowedBytes = Math.min(this.#feedBytesMax, feed.allowedBytes + (nowMs - feed.readMs) * bytesPerMs)
+    feed.readMs = nowMs
+    readers.delete(readerId)
+    readers.set(readerId, nowMs)
+    for (const [id, readMs] of readers) {
+      if (nowMs - readMs < UNREAD_MS_MAX) return
+      readers.delete(id)
+    }
+  }
+
+  /** If many tenants are monitored, each gets less. */
+  get #feedBytesMax(): number {
+    return Math.min(FEED_BYTES_MAX, NODE_BYTES_MAX / this.#feeds.size)
   }
 
   #trim(feed: Feed): void {
-    while (feed.sizeBytes > Math.min(FEED_BYTES_MAX, NODE_BYTES_MAX / this.#feeds.size)) {
+    while (feed.sizeBytes > this.#feedBytesMax) {
       const dropped = feed.lines.splice(0, Math.ceil(feed.lines.length / 4))
       feed.droppedCount += dropped.length
       for (const [text] of dropped) feed.sizeBytes -= LINE_BYTES + text.length

@@ -91,3 +91,36 @@ test('a monitor that falls behind learns how many lines it has missed', () => {
   expect(lines.length + skippedCount).toBe(2_000)
   expect(feeds.read(1, end)).toMatchObject({ lines: [], skippedCount: 0 })
 })
+
+test.each([
+  [1, 1],
+  [1, 24],
+  [64, 2],
+])(
+  'what %i tenants with %i monitors each get from a node is limited, and nothing is missed silently',
+  (count, each) => {
+    const feeds = new CommandFeeds(clock)
+    const tenants = Array.from({ length: count }, (_, id) => id)
+    const monitors = tenants.flatMap((id) =>
+      Array.from({ length: each }, () => ({ id, after: feeds.read(id, undefined).next, lineCount: 0 })),
+    )
+    const args = [Buffer.alloc(999, 'x')]
+    let lastSecondBytes = 0
+    for (let round = 0; round < 20; round += 1) {
+      nowMs += 100
+      for (const id of tenants)
+        for (let at = 0; at < 400; at += 1) feeds.add(id, { db: 0, address: '', port: 1 }, args, 'keys')
+      for (const one of monitors) {
+        const { lines, next, skippedCount } = feeds.read(one.id, one.after)
+        one.after = next
+        one.lineCount += lines.length + skippedCount
+        if (round >= 10) lastSecondBytes += lines.length * 1_000
+      }
+    }
+
+    const limitBytes = Math.min(count, 16) * 2 * 1024 * 1024
+    expect(lastSecondBytes / limitBytes).toBeLessThan(1)
+    expect(lastSecondBytes / limitBytes).toBeGreaterThan(0.8)
+    expect(new Set(monitors.map(({ lineCount }) => lineCount))).toEqual(new Set([8_000]))
+  },
+)
