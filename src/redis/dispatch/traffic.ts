@@ -74,6 +74,8 @@ function contentOf({ fullName, group, script }: TableEntry): Content {
 /** The first key of a slow command, and its script. */
 export function subjectOfCommand({ caller, deps }: RedisConnection, request: Request): Subject {
   const { args, command, context } = request
+  // SPUBLISH has its topic in the place of a key.
+  if (!needsDatabase(command.access)) return {}
   const [, source] = args
   if (command.script === undefined || source === undefined) {
     const [stored] = command.keys[0] === 0 ? storedKeysOf(request) : []

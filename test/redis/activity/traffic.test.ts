@@ -107,6 +107,16 @@ test('the requests of the console are not among the slow ones', async () => {
   expect((await insi.activity.slow()).commands.filter((one) => one.key === 'page')).toEqual([])
 })
 
+test('the topic of a slow message is not shown as a key', async () => {
+  const client = await node.connect(key)
+  writeMs = 1_000
+  await client.line('SPUBLISH private 1')
+
+  expect((await insi.activity.slow()).commands).toContainEqual(
+    expect.objectContaining({ command: 'SPUBLISH', key: null }),
+  )
+})
+
 test('a command is not slow because it has waited', async () => {
   const [worker, producer] = [await node.connect(key), await node.connect(key)]
   const job = worker.line('BLPOP jobs 0')
