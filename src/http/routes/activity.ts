@@ -1,11 +1,19 @@
 // The routes that show a tenant what its application does.
+import { delay } from '../../base/clock.ts'
 import type { NetworkList } from '../../base/network-list.ts'
 import { insiError } from '../../contract/errors.ts'
 import { keyFields } from '../../contract/encoded-key.ts'
 import { COLLECTIONS, MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
-import { ACTIVITY_COLLECTIONS_MAX, ACTIVITY_ROWS_MAX, ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import {
+  ACTIVITY_COLLECTIONS_MAX,
+  ACTIVITY_INTERVAL_MS,
+  ACTIVITY_ROWS_MAX,
+  ITERATE_LIMIT_DEFAULT,
+  WAITING_MS_MAX,
+} from '../../contract/limits.ts'
 import { requireEverything } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
+import { Turns } from '../../services/fairness/turns.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
 import { wantsEventStream } from '../event-handshake.ts'
 import { sendStreamHead } from '../event-stream.ts'
@@ -17,13 +25,18 @@ import { serveSubscription } from './redis-subscriptions.ts'
 const rowsOf = (limit: number | null): number => Math.min(limit || ITERATE_LIMIT_DEFAULT, ACTIVITY_ROWS_MAX)
 
 export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): Handlers {
-  const reportsFor = (caller: Caller) => {
+  const turns = new Turns<string>({ runningMax: 1, waitingMax: WAITING_MS_MAX / ACTIVITY_INTERVAL_MS })
+  const begin = (caller: Caller, report: string): Promise<void> => {
     requireEverything(caller)
-    return deps.activityOf(caller)
+    return new Promise((resolve, reject) => {
+      const pause = (): Promise<void> => (resolve(), delay(deps.clock, ACTIVITY_INTERVAL_MS))
+      turns.run(`${caller.entityId} ${report}`, pause).catch(reject)
+    })
   }
+  const reportsFor = (caller: Caller, report: string) => begin(caller, report).then(() => deps.activityOf(caller))
   return {
     ...routeHandler(COLLECTIONS, async (input, { caller, consistency, signal }) => {
-      requireEverything(caller)
+      await begin(caller, 'collections')
       const limit = Math.min(rowsOf(input.limit), ACTIVITY_COLLECTIONS_MAX)
       const all = await deps.services.collections.list(caller, {
         limit,
@@ -33,9 +46,15 @@ export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): H
       })
       return { collections: all.map((one) => ({ ...one, ...keyFields(one.name) })) }
     }),
-    ...routeHandler(TRAFFIC.clients, ({ limit }, { caller }) => reportsFor(caller).clients(rowsOf(limit))),
-    ...routeHandler(TRAFFIC.slow, ({ limit }, { caller }) => reportsFor(caller).slow(rowsOf(limit))),
-    ...routeHandler(TRAFFIC.hotKeys, ({ limit }, { caller }) => reportsFor(caller).hotKeys(rowsOf(limit))),
+    ...routeHandler(TRAFFIC.clients, async ({ limit }, { caller }) =>
+      (await reportsFor(caller, 'clients')).clients(rowsOf(limit)),
+    ),
+    ...routeHandler(TRAFFIC.slow, async ({ limit }, { caller }) =>
+      (await reportsFor(caller, 'slow')).slow(rowsOf(limit)),
+    ),
+    ...routeHandler(TRAFFIC.hotKeys, async ({ limit }, { caller }) =>
+      (await reportsFor(caller, 'hotKeys')).hotKeys(rowsOf(limit)),
+    ),
     [MONITOR.name]: (ctx) => {
       requireEverything(callerOf(ctx))
       if (ctx.req.method === 'HEAD') return sendStreamHead(ctx)

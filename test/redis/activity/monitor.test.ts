@@ -98,11 +98,14 @@ test('ends with RESET, and with a login that may not read everything', async () 
     await monitoring(),
     await monitoring(),
   ]
-  await Promise.all([
-    reset.line('RESET'),
-    narrowed.send('AUTH', narrow),
-    moved.send('AUTH', await node.http.createKey()),
-  ])
+  // A line of MONITOR can arrive before the reply.
+  const expectReply = async (monitor: RedisClient, reply: string, ...command: string[]): Promise<void> => {
+    const first = await monitor.send(...command)
+    await eventually(`it gets ${reply}`, () => [first, ...monitor.others].includes(reply) || undefined)
+  }
+  await expectReply(reset, 'RESET', 'RESET')
+  await expectReply(narrowed, 'OK', 'AUTH', narrow)
+  await expectReply(moved, 'OK', 'AUTH', await node.http.createKey())
   await client.line('SET later 1')
 
   expect(await seenBy(witness)).toContain('0 "SET" "later" "1"')

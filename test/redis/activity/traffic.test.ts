@@ -3,6 +3,7 @@ import { hash } from 'node:crypto'
 import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/index.ts'
 import type { InsiClient } from '../../../src/client/index.ts'
+import { ACTIVITY_INTERVAL_MS } from '../../../src/contract/limits.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 import { run } from '../../unit/cli/run.ts'
@@ -115,6 +116,12 @@ test('the topic of a slow message is not shown as a key', async () => {
   expect((await insi.activity.slow()).commands).toContainEqual(
     expect.objectContaining({ command: 'SPUBLISH', key: null }),
   )
+})
+
+test('a tenant cannot keep a node busy with reports', async () => {
+  const startMs = systemClock.monotonicMs()
+  await Promise.all(Array.from({ length: 4 }, () => insi.activity.hotKeys()))
+  expect(systemClock.monotonicMs() - startMs).toBeGreaterThan(2 * ACTIVITY_INTERVAL_MS)
 })
 
 test('a command is not slow because it has waited', async () => {
