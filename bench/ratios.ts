@@ -31,8 +31,10 @@ type Measure = (target: Target, seconds: number) => Promise<number>
 
 const PEERS = {
   etcd: 'etcd, 3 nodes',
-  durable: 'Valkey, syncing every write',
-  memory: 'Valkey, no disk',
+  replicated: 'Valkey, 3 servers that sync',
+  'replicated memory': 'Valkey, 3 servers in memory',
+  durable: 'Valkey, 1 server that syncs',
+  memory: 'Valkey, 1 server in memory',
 } as const
 
 type Row = readonly [name: string, peer: keyof typeof PEERS, ours: Measure, theirs?: Measure]
@@ -147,7 +149,8 @@ function rowsOf(folder: string, notes: string[]): Row[] {
       measure({ ...target, redisPort: target.followerRedisPort ?? target.redisPort ?? 0 }, seconds)
 
   // Insi's cache is database 1.
-  const cache = ['--dbnum', '1', '-t']
+  const cache = ['--dbnum', '1']
+  const set = ['SET', 'key:__rand_int__', VALUE]
   return [
     ['durable SET', 'etcd', redis(1, '-t', 'set'), etcd(1)],
     ['durable SET, 1,024 in flight', 'etcd', redis(16, '-t', 'set'), etcd(16)],
@@ -160,30 +163,29 @@ function rowsOf(folder: string, notes: string[]): Row[] {
       withKeys(0, redis(16, '-t', 'get')),
       etcd(1, '-together=16', '-get'),
     ],
-    ['durable SET', 'durable', redis(1, '-t', 'set')],
-
-    ['BullMQ, adding jobs', 'durable', addedPerSecond],
-    ['BullMQ, processing jobs', 'durable', processedPerSecond],
+    ['durable SET', 'replicated', redis(1, ...set)],
     [
       'HSET through a follower',
-      'durable',
+      'replicated',
       withMembers('HSET', onFollower(redis(1, 'HSET', 'HSET', 'key:__rand_int__', '__rand_int__'))),
     ],
     [
       'ZADD through a follower',
-      'durable',
+      'replicated',
       withMembers('ZADD', onFollower(redis(1, 'ZADD', 'ZADD', '__rand_int__', 'key:__rand_int__'))),
     ],
-    ['one client through a follower: GET', 'durable', onFollower(oneClient(0, 'GET', 'one'))],
-    ['one client through a follower: SET', 'durable', onFollower(oneClient(0, 'SET', 'one', VALUE))],
-    ['one client through a follower: LPUSH', 'durable', onFollower(oneClient(0, 'LPUSH', 'list', VALUE))],
+    ['one client through a follower: SET', 'replicated', onFollower(oneClient(0, 'SET', 'one', VALUE))],
+    ['one client through a follower: LPUSH', 'replicated', onFollower(oneClient(0, 'LPUSH', 'list', VALUE))],
     // Last, because its keys expire later.
-    ["a rate limiter's script", 'durable', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
+    ["a rate limiter's script", 'replicated', redis(1, 'EVAL', LIMITER, '1', 'limit:__rand_int__')],
+    ['one client through a follower: cache SET', 'replicated memory', onFollower(oneClient(1, 'SET', 'one', VALUE))],
+    ['cache SET', 'replicated memory', redis(1, ...cache, ...set)],
+    ['BullMQ, adding jobs', 'durable', addedPerSecond],
+    ['BullMQ, processing jobs', 'durable', processedPerSecond],
+    ['one client through a follower: GET', 'memory', onFollower(oneClient(0, 'GET', 'one'))],
     ['one client through a follower: cache GET', 'memory', onFollower(oneClient(1, 'GET', 'one'))],
-    ['one client through a follower: cache SET', 'memory', onFollower(oneClient(1, 'SET', 'one', VALUE))],
-    ['cache SET', 'memory', redis(1, ...cache, 'set')],
-    ['cache GET on a follower', 'memory', withKeys(1, onFollower(redis(1, ...cache, 'get')))],
-    ['cache GET on a follower, 1,024 in flight', 'memory', withKeys(1, onFollower(redis(16, ...cache, 'get')))],
+    ['cache GET on a follower', 'memory', withKeys(1, onFollower(redis(1, ...cache, '-t', 'get')))],
+    ['cache GET on a follower, 1,024 in flight', 'memory', withKeys(1, onFollower(redis(16, ...cache, '-t', 'get')))],
   ]
 }
 
@@ -194,11 +196,20 @@ const connect = ({ redisPort = 0, token }: Target, db: number): Redis =>
 function oneClient(db: number, name: string, ...args: string[]): Measure {
   return async (target, seconds) => {
     const client = connect(target, db)
+    const { awaitedCount } = target
+    const send = (): Promise<unknown> =>
+      awaitedCount === undefined
+        ? client.call(name, ...args)
+        : client
+            .pipeline()
+            .call(name, ...args)
+            .wait(awaitedCount, 0)
+            .exec()
     try {
       await client.set('one', VALUE)
       const startMs = performance.now()
       let count = 0
-      for (; performance.now() - startMs < (seconds * 1_000) / 2; count += 1) await client.call(name, ...args)
+      for (; performance.now() - startMs < (seconds * 1_000) / 2; count += 1) await send()
       return (1_000 * count) / (performance.now() - startMs)
     } finally {
       client.disconnect()
@@ -242,16 +253,30 @@ function withKeys(db: number, measure: Measure): Measure {
 function redis(depth: number, ...command: readonly string[]): Measure {
   /** The last result for each port, because the tool takes a number of requests instead of a time. */
   const speeds = new Map<number | undefined, number>()
-  return async ({ redisPort, token }, seconds) => {
+  return async ({ awaitedCount, redisPort, token }, seconds) => {
+    const wait = awaitedCount === undefined ? [] : [';', 'WAIT', awaitedCount, 0]
+    // The tool counts WAIT as a request.
+    const perWrite = wait.length === 0 ? 1 : 2
     const once = async (count: number): Promise<number> => {
       const login = token === '' ? [] : ['-a', token]
-      const sizes = ['-c', CONNECTIONS, '-n', Math.ceil(count), '-P', depth, '-d', VALUE_BYTES, '-r', KEYS]
+      const sizes = [
+        '-c',
+        CONNECTIONS,
+        '-n',
+        Math.ceil(count) * perWrite,
+        '-P',
+        depth,
+        '-d',
+        VALUE_BYTES,
+        '-r',
+        KEYS,
+      ]
       const { stdout } = await run(
         'valkey-benchmark',
-        ['-p', redisPort, ...login, ...sizes, '--csv', ...command].map(String),
+        ['-p', redisPort, ...login, ...sizes, '--csv', ...command, ...wait].map(String),
       )
       // The last columns are "rps" and six latencies.
-      return Number(stdout.trim().replaceAll('"', '').split(',').at(-7))
+      return Number(stdout.trim().replaceAll('"', '').split(',').at(-7)) / perWrite
     }
     const speed = await once((speeds.get(redisPort) ?? (await once(PROBE_REQUESTS))) * seconds)
     speeds.set(redisPort, speed)
@@ -265,7 +290,8 @@ async function startPeer(peer: keyof typeof PEERS, folder: string, targets: Targ
 
   const missing = ['valkey-server', 'valkey-cli', 'valkey-benchmark'].filter((program) => !has(program, '--version'))
   if (missing.length > 0) return `needs ${missing.join(', ')}`
-  if (peer !== 'etcd') return added(targets, await startValkey(peer === 'durable'))
+  if (peer !== 'etcd')
+    return added(targets, await startValkey(!peer.endsWith('memory'), peer.startsWith('replicated') ? 2 : 0))
   const etcd = findEtcd()
   if (etcd === null || !has('go', 'version')) return 'needs etcd and go'
   await run('go', ['build', '-o', folder, '.'], { cwd: path.join(ROOT, 'bench/etcd-load') })

@@ -16,6 +16,8 @@ export interface Target {
   readonly redisPort?: number
   /** The same of a follower. */
   readonly followerRedisPort?: number
+  /** Only for Valkey with replicas: `WAIT` for this many follows each write. */
+  readonly awaitedCount?: number
   readonly token: string
   readonly pids: readonly number[]
   /** The Insi nodes, starting with the leader. */
@@ -184,21 +186,29 @@ export async function startInsi(
   }
 }
 
-/** Starts one Valkey process. By default, it syncs every write to disk, as Insi and etcd do. */
-export async function startValkey(isDurable = true): Promise<Target> {
-  const [redisPort = 0] = await freePorts(1)
+/** Starts Valkey. By default, it is one process that syncs every write to disk, as Insi and etcd do. */
+export async function startValkey(isDurable = true, replicaCount = 0): Promise<Target> {
+  const ports = await freePorts(1 + replicaCount)
+  const [redisPort = 0] = ports
   const folder = mkdtempSync(path.join(tmpdir(), 'valkey-bench-'))
-  const settings = ['--port', String(redisPort), '--bind', '127.0.0.1', '--dir', folder, '--save', '']
   const durable = isDurable
     ? ['--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', '0']
     : []
-  const child = spawn('valkey-server', [...settings, ...durable], { stdio: 'ignore' })
-  await until('Valkey', async () => {
-    const { status } = spawnSync('valkey-cli', ['-p', String(redisPort), 'ping'])
-    return status === 0
+  const children = ports.map((port) => {
+    const directory = mkdtempSync(path.join(folder, 'server-'))
+    const settings = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', '']
+    const role =
+      port === redisPort ? ['--repl-diskless-sync-delay', '0'] : ['--replicaof', '127.0.0.1', String(redisPort)]
+    return spawn('valkey-server', [...settings, ...durable, ...role], { stdio: 'ignore' })
   })
-  const target = { name: 'valkey, 1 process', url: '', token: '', redisPort, pids: pidsOf([child]) }
-  return { ...target, stop: () => stopAll([child], folder) }
+  await until('Valkey', async () => {
+    const { status, stdout } = spawnSync('valkey-cli', ['-p', String(redisPort), 'info', 'replication'])
+    return status === 0 && String(stdout).split('state=online').length > replicaCount
+  })
+  // Like Insi, it waits for a majority of the disks, or for all copies in memory.
+  const wait = replicaCount === 0 ? {} : { awaitedCount: isDurable ? Math.ceil(replicaCount / 2) : replicaCount }
+  const name = `valkey, ${ports.length} process${replicaCount > 0 ? 'es' : ''}`
+  return { name, url: '', token: '', redisPort, ...wait, pids: pidsOf(children), stop: () => stopAll(children, folder) }
 }
 
 /** Looks for the etcd binary in PATH and $KUBEBENCH/bin. */
