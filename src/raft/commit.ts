@@ -19,13 +19,12 @@ export function maybeCommit(core: Core, lead: Leadership): void {
   const isChangeDone = core.commitIndex < core.memberships.currentIndex && index >= core.memberships.currentIndex
   core.commitIndex = index
   lead.uncommitted.committed(index)
-  // Let the others know as soon as possible, so that they can apply the entries.
-  lead.appendDue = true
   if (isChangeDone) finishChange(core, lead)
 }
 
 /** Called when the latest configuration has been committed. Removed members receive one more message and are then forgotten. */
 function finishChange(core: Core, lead: Leadership): void {
+  lead.announce(core.commitIndex)
   sendPending(core, lead)
   lead.dropLeaving()
   if (!lead.selfIsVoter) finishOwnRemoval(core, lead)

@@ -77,6 +77,8 @@ export class Leadership {
   idleSinceTick: number
   /** There may be something new to send. Messages are created once, when the owner takes the effects. */
   appendDue = false
+  /** Members that lack this commit index get a message for it. A later one waits for the next message. */
+  announcedIndex: LogIndex = 0
   /**
    * The term may not be durable yet. This only happens if a single voter wins without asking anyone. Its messages then have to wait until
    * the term is durable. Otherwise it could lead the same term again after a crash, but with different entries.
@@ -102,6 +104,11 @@ export class Leadership {
     this.setMembership(membership, this.termStartIndex, nowTick)
     // If there are other voters, their votes prove that the term is durable, because the requests had to wait for it.
     this.holdsMessages = this.voterPeers.length === 0
+  }
+
+  announce(commitIndex: LogIndex): void {
+    this.announcedIndex = commitIndex
+    this.appendDue = true
   }
 
   /** Activates `membership`. New members are probed from `nextIndex`, the latest entry, as after an election (§5.3). */

@@ -23,7 +23,7 @@ import {
   tickElection,
 } from './election.ts'
 import { handleAppendEntries, handleInstallSnapshot, handleReceiving, refuseStaleLeader } from './follower.ts'
-import { proposeCommands, hasPending, sendPending } from './replicate.ts'
+import { proposeCommands, hasPending, hasUnsentCommit, sendPending } from './replicate.ts'
 import {
   handleAppendEntriesResponse,
   handleInstallSnapshotResponse,
@@ -159,6 +159,16 @@ export class Raft {
   /** Call this when the connection to `member` has broken. If it was the leader, a new one is elected sooner. */
   disconnected(member: MemberId): void {
     handleDisconnect(this.#core, member)
+  }
+
+  /** Whether a member has not been sent the commit index. It gets it with the next message, or after announceCommit(). */
+  get hasUnsentCommit(): boolean {
+    const core = this.#core
+    return core.leadership !== null && hasUnsentCommit(core, core.leadership)
+  }
+
+  announceCommit(): void {
+    this.#core.leadership?.announce(this.#core.commitIndex)
   }
 
   /** Call this when the log is durable up to `index`. `term` is the term of that entry, in case it has been replaced in the meantime. */

@@ -48,6 +48,8 @@ export function handleReadIndexResponse(core: Core, message: ReadIndexResponse):
 export function maybeStartReadRound(core: Core, lead: Leadership): boolean {
   if (!isReadRoundDue(core, lead)) return false
   lead.reads.startRound(core.commitIndex)
+  // A learner may be waiting for it, and gets no message of the round.
+  lead.announce(core.commitIndex)
   // A single voter is a quorum by itself.
   confirmReads(core, lead)
   return lead.reads.isRoundInFlight

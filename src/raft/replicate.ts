@@ -18,7 +18,7 @@ import { ENTRY_OVERHEAD_BYTES } from './leadership.ts'
 const NO_ENTRIES: readonly Entry[] = []
 
 /**
- * Sends members what they need: the entries that fit into their windows, the latest commit index, and a new round of reads if necessary.
+ * Sends members what they need: the entries that fit into their windows, the announced commit index, and a new round of reads if necessary.
  */
 export function sendPending(core: Core, lead: Leadership): void {
   const isRoundStarted = maybeStartReadRound(core, lead)
@@ -37,8 +37,14 @@ export function sendPending(core: Core, lead: Leadership): void {
 export function hasPending(core: Core, lead: Leadership): boolean {
   if (isReadRoundDue(core, lead)) return true
   return (
-    lead.appendDue && lead.peerList.some((peer) => peer.canSend && (hasEntries(core, peer) || lacksCommit(core, peer)))
+    lead.appendDue &&
+    lead.peerList.some((peer) => peer.canSend && (hasEntries(core, peer) || lacks(peer, lead.announcedIndex)))
   )
+}
+
+/** Whether announcing the commit index would send anything. */
+export function hasUnsentCommit(core: Core, lead: Leadership): boolean {
+  return lead.peerList.some((peer) => peer.canSend && lacks(peer, core.commitIndex))
 }
 
 /** Sends heartbeats to all members, including paused ones (§5.2). Their responses end the pauses. */
@@ -53,8 +59,7 @@ function sendEntries(core: Core, lead: Leadership, peer: Progress): boolean {
   if (peer.state === 'replicate' && peer.nextIndex < core.log.firstIndex) requestSnapshot(core, peer)
   while (peer.canSend) {
     if (!hasEntries(core, peer)) {
-      // Send the commit index without waiting for the next heartbeat, so that followers can apply entries immediately.
-      if (!lacksCommit(core, peer)) return false
+      if (!lacks(peer, lead.announcedIndex)) return false
       sendEmpty(core, lead, peer)
       return true
     }
@@ -68,8 +73,8 @@ function hasEntries(core: Core, peer: Progress): boolean {
 }
 
 /** Members that are being probed receive the commit index with the probes and heartbeats, so they do not need an additional message. */
-function lacksCommit(core: Core, peer: Progress): boolean {
-  return peer.state === 'replicate' && peer.commitSent < core.commitIndex
+function lacks(peer: Progress, commitIndex: LogIndex): boolean {
+  return peer.state === 'replicate' && peer.commitSent < commitIndex
 }
 
 /** Sends a message with entries. Returns false if the entries have been removed from the log. */

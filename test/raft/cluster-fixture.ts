@@ -109,6 +109,7 @@ export class Cluster {
     if (this.#crashed.has(id)) return
     const node = this.node(id)
     const { raft } = node
+    if (raft.hasUnsentCommit) raft.announceCommit()
     if (!raft.hasEffects() && !this.#hasNewLog(node)) {
       this.#apply(node)
       return

@@ -102,14 +102,20 @@ export class TestNode {
   /** Takes the effects, makes everything durable, and returns all messages that were sent. */
   sent(): Message[] {
     const messages: Message[] = []
-    while (this.raft.hasEffects()) {
+    while (this.#hasEffects()) {
       const { messages: early, durableMessages } = this.take()
       messages.push(...early)
       this.persist()
       messages.push(...durableMessages)
     }
     this.persist()
-    return this.raft.hasEffects() ? [...messages, ...this.sent()] : messages
+    return this.#hasEffects() ? [...messages, ...this.sent()] : messages
+  }
+
+  /** Does not let the commit index wait for the next entries. */
+  #hasEffects(): boolean {
+    if (this.raft.hasUnsentCommit) this.raft.announceCommit()
+    return this.raft.hasEffects()
   }
 
   /** Like sent(), but returns only messages of one type. */

@@ -56,6 +56,8 @@ test('§5.3: once an entry is committed, the leader informs the followers withou
   node.propose('a')
   node.sent()
   node.answer({ matchIndex: 2 })
+  expect(node.raft.hasUnsentCommit).toBe(true)
+  node.raft.announceCommit()
   expect(node.raft.hasEffects()).toBe(true)
   const news = node.sentOf('AppendEntries')
   expect(news.map(({ to, leaderCommit, entries }) => ({ to, leaderCommit, count: entries.length }))).toEqual([
@@ -63,6 +65,22 @@ test('§5.3: once an entry is committed, the leader informs the followers withou
     { to: '3', leaderCommit: 2, count: 0 },
   ])
   expect(node.raft.hasEffects()).toBe(false)
+})
+
+test('§5.3: until it is announced, the commit index waits for the next entries', () => {
+  const node = new TestNode()
+  node.lead()
+  for (const from of ['2', '3']) node.answer({ from, matchIndex: 1 })
+  node.propose('a')
+  node.sent()
+  node.answer({ matchIndex: 2 })
+  expect(node.take().messages).toEqual([])
+  node.propose('b')
+  expect(node.take().messages).toMatchObject([
+    { to: '2', leaderCommit: 2, entries: [{ index: 3 }] },
+    { to: '3', leaderCommit: 2, entries: [{ index: 3 }] },
+  ])
+  expect(node.raft.hasUnsentCommit).toBe(false)
 })
 
 test('§5.3: a follower rejects entries if it has no entry with prevLogTerm at prevLogIndex', () => {

@@ -60,6 +60,17 @@ test('responses from learners do not confirm a round', () => {
   expect(readStatesOf(node)).toEqual([])
 })
 
+test.each(['3', '4'])('member %s gets the commit index at once if it waits for a read', (from) => {
+  const node = new TestNode({ learners: ['4'] })
+  node.lead()
+  node.answer({ from, matchIndex: 1 })
+  node.propose('a')
+  node.sent()
+  node.answer({ matchIndex: 2 })
+  node.receive({ type: 'ReadIndexRequest', from, to: '1', term: 1, requestId: 1 })
+  expect(node.take().messages).toContainEqual(expect.objectContaining({ to: from, leaderCommit: 2 }))
+})
+
 test('a new leader holds reads until an entry of its term is committed', () => {
   const node = new TestNode({ terms: [1, 1], commitIndex: 1 })
   node.becomeLeader()

@@ -6,6 +6,7 @@
 //                                   +<----- persisted ------------+
 //
 // Only one flush runs at a time (group commit). All changes made in the meantime share the next one.
+import type { Timer } from '../../base/clock.ts'
 import { asError, InsiError, messageOf } from '../../base/errors.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { HardState, MemberId, Message, ReadState, SnapshotMeta } from '../../raft/types.ts'
@@ -18,6 +19,8 @@ const INBOX_MESSAGES_MAX = 8_192
 const DURABLE_MESSAGES_MAX = 8_192
 /** Maximum number of messages per turn, so that proposals and ticks do not have to wait long. */
 const TURN_MESSAGES_MAX = 1_024
+/** How long the commit index waits for the next entries. A message of its own is a third of the traffic for one client's write. */
+export const COMMIT_DELAY_MS = 2
 
 /** Callbacks of the loop. They are called synchronously during a turn. */
 export interface LoopHooks {
@@ -53,6 +56,7 @@ export class ReplicaLoop {
   #flush: Promise<void> | null = null
   #areFlushesHeld = false
   #flushingSinceMs: number | null = null
+  #commitTimer: Timer | null = null
 
   constructor(deps: LoopDeps) {
     this.#deps = deps
@@ -92,6 +96,7 @@ export class ReplicaLoop {
       this.#deps.hooks.beforeEffects()
       this.#carryOutEffects()
       this.#startFlushIfDue()
+      this.#announceCommitSoon()
       this.#deps.hooks.afterEffects()
     })
     this.#isInTurn = false
@@ -127,6 +132,7 @@ export class ReplicaLoop {
     const hasFailed = this.#isStopped
     this.#isStopped = true
     this.#inbox = []
+    this.#commitTimer?.cancel()
     await this.#flush
     if (!hasFailed && this.#needsFlush() && !this.#areFlushesHeld) await this.#runFlush()
   }
@@ -156,6 +162,18 @@ export class ReplicaLoop {
       this.#sendWhenDurable(effects.durableMessages)
       if (effects.readStates.length > 0) hooks.onReadStates(effects.readStates)
       if (effects.snapshotsToSend.length > 0) hooks.onSnapshotsToSend(effects.snapshotsToSend)
+    }
+  }
+
+  #announceCommitSoon(): void {
+    if (this.#deps.raft.hasUnsentCommit) {
+      this.#commitTimer ??= this.#deps.clock.after(COMMIT_DELAY_MS, () => {
+        this.#commitTimer = null
+        this.tell((raft) => raft.announceCommit())
+      })
+    } else {
+      this.#commitTimer?.cancel()
+      this.#commitTimer = null
     }
   }
 
