@@ -64,3 +64,7 @@ export function compareBytes(one: Uint8Array, other: Uint8Array): number {
   for (let at = 0; at < length; at += 1) if (one[at] !== other[at]) return (one[at] ?? 0) - (other[at] ?? 0)
   return one.length - other.length
 }
+
+/** Shares their memory. */
+export const bufferOf = (bytes: Uint8Array): Buffer =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

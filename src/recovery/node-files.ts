@@ -8,6 +8,7 @@ import { NodeIdentity } from '../replication/membership/identity.ts'
 import { StateMachine } from '../state/state-machine.ts'
 import { lockDirectory, LOCK_DIRECTORY } from '../storage/directory-lock.ts'
 import type { Disk } from '../storage/disk.ts'
+import { WriteBehindStores } from '../storage/write-behind.ts'
 import { ReplaceableLevelStore } from '../storage/leveldb/replaceable-level-store.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
 import { BLOB_DIRECTORIES } from '../storage/blob-files.ts'
@@ -32,7 +33,8 @@ export async function openState(
   directory: string,
   options?: Parameters<typeof ReplaceableLevelStore.open>[1],
 ): Promise<StateMachine> {
-  return StateMachine.open(await ReplaceableLevelStore.open(path.join(directory, STATE_DIRECTORY), options))
+  const stores = await ReplaceableLevelStore.open(path.join(directory, STATE_DIRECTORY), options)
+  return StateMachine.open(new WriteBehindStores(stores))
 }
 
 /** Opens the readable part of a damaged state. */

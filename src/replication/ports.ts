@@ -55,6 +55,8 @@ export interface ReplicatedState {
   stamp(command: Uint8Array, timeMs: number): void
   /** A rolling hash of all effects up to `index`. Only available for the latest checkpoints (multiples of STATE_HASH_INTERVAL). */
   hashAt(index: LogIndex): number | undefined
+  /** Resolves when everything applied has left the memory. Undefined if it already has. Called regularly. If it rejects, the node stops. */
+  written(): Promise<void> | undefined
   /** Makes everything applied durable and resolves with its index. Called before the log is truncated. */
   sync(): Promise<LogIndex>
   openSnapshot(): Promise<OutgoingSnapshot>

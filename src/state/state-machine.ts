@@ -160,6 +160,11 @@ export class StateMachine {
     return this.#state.checkpoints.at(index)
   }
 
+  /** Implements the ReplicatedState interface. */
+  written(): Promise<void> | undefined {
+    return this.#state.store.written?.()
+  }
+
   async sync(): Promise<LogIndex> {
     const { store, applied } = this.#state
     await store.batch([], { sync: true })

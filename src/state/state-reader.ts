@@ -165,6 +165,11 @@ export class StateReader {
     return this.#current().store.shared
   }
 
+  /** Resolves when those threads see everything that has been applied so far. Undefined if they already do. */
+  written(): Promise<void> | undefined {
+    return this.#current().store.written?.()
+  }
+
   /** Whether a collection has ever been stored, as a value or in the cache. */
   get hasCollections(): boolean {
     return this.#current().applied.hasCollections || this.cache.#current().applied.hasCollections

@@ -2,7 +2,7 @@
 import { isExpired } from '../base/expiry.ts'
 import { PREFIXES, dataKey } from '../storage/keyspace.ts'
 import { openShared } from '../storage/leveldb/shared-level.ts'
-import type { StoreAddress } from '../storage/ordered-store.ts'
+import type { OrderedStore, StoreAddress } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import type { RecordContent } from '../storage/record.ts'
 import type { EntityId } from './commands/commands.ts'
@@ -13,7 +13,10 @@ export type { SharedStore, StoreAddress } from '../storage/ordered-store.ts'
 export type ReadValue = (entityId: EntityId, key: Uint8Array, nowMs: number) => RecordContent | undefined
 
 export async function openThreadReader(address: StoreAddress): Promise<ReadValue> {
-  const store = await openShared(address)
+  return valueReaderOf(await openShared(address))
+}
+
+export function valueReaderOf(store: Pick<OrderedStore, 'get'>): ReadValue {
   return (entityId, key, nowMs) => {
     const storeKey = dataKey(PREFIXES.value, entityId, key)
     const bytes = store.get(storeKey)

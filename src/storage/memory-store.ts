@@ -1,6 +1,7 @@
 // An OrderedStore in memory. Keys are strings with one character per byte, so that string order equals byte order.
 import sortedBtree from 'sorted-btree'
 import { assert, must } from '../base/assert.ts'
+import { bufferOf } from '../base/bytes-map.ts'
 import { InsiError } from '../base/errors.ts'
 import { latin1Of } from '../base/latin1.ts'
 import { PREFIXES, STORE_PREFIX, entityIdOfKey, expiryKey, isExpiryKey } from './keyspace.ts'
@@ -223,10 +224,6 @@ function storedOf(value: Uint8Array): Stored {
 function valueOf<Value extends Stored | undefined>(stored: Value): Value extends Stored ? Buffer : Buffer | undefined
 function valueOf(stored: Stored | undefined): Buffer | undefined {
   return typeof stored === 'string' ? Buffer.from(stored, 'latin1') : stored
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 function closedError(): InsiError {

@@ -120,6 +120,11 @@ export interface OrderedStore {
   scan(range: RangeOptions): StoreIterator
   /** Writes all `ops` atomically, after all earlier batches. With `sync`, resolves when this and all earlier batches are durable. */
   batch(ops: readonly WriteOp[], options: { readonly sync: boolean }): Promise<void>
+  /**
+   * For a store that writes behind: starts writing all batches so far, and resolves when other threads see them. Undefined if they already
+   * do. Its owner calls this regularly.
+   */
+  written?(): Promise<void> | undefined
   /** A consistent snapshot, for several reads that must see the same data. */
   snapshot(): StoreSnapshot
   /**

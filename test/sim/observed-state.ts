@@ -82,7 +82,7 @@ export class ObservedState implements ReplicatedState {
       () => this.inner.loaded,
       () => {},
     )
-    return this.#committed.compareState(this.#nodeId, this.appliedIndex, this.stores.current(), reader)
+    return this.#committed.compareState(this.#nodeId, this.appliedIndex, this.inner.loaded.store, reader)
   }
 
   get timeMs(): number {
@@ -104,6 +104,10 @@ export class ObservedState implements ReplicatedState {
 
   hashAt(index: LogIndex): number | undefined {
     return this.inner.hashAt(index)
+  }
+
+  written(): Promise<void> | undefined {
+    return this.inner.written()
   }
 
   sync(): Promise<LogIndex> {
@@ -139,7 +143,7 @@ export class ObservedState implements ReplicatedState {
   }
 
   #reportState(): void {
-    const record = this.stores.current().get(APPLIED_KEY)
+    const record = this.inner.loaded.store.get(APPLIED_KEY)
     if (record !== undefined) this.#committed.state(this.#nodeId, this.inner.appliedIndex, record)
   }
 }

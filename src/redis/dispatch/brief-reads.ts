@@ -9,6 +9,7 @@ import { foundAt } from '../executor/attempt.ts'
 import { CollectionCall } from '../executor/collection-call.ts'
 import { SEED_COUNT } from '../executor/formats.ts'
 import type { Answer, Question } from '../executor/formats.ts'
+import { BriefWork } from '../executor/main-thread.ts'
 import { Overlay } from '../executor/overlay.ts'
 import { ENTRY_CEILING } from '../executor/ceiling.ts'
 import { textsOf } from '../protocol/arguments.ts'
@@ -17,23 +18,16 @@ import { ReplyWriter } from '../protocol/reply-writer.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import type { Request } from './request.ts'
 
-/** What commands can read and return before the node does something else. This takes a few milliseconds. */
-const BRIEF_BYTES_MAX = 2 * 1024 * 1024
-/** Reading and decoding a record, handling an argument, or looking at a member takes about as long as copying this much. */
-const RECORD_BYTES = 16 * 1024
-const ARGUMENT_BYTES = 2 * 1024
-const MEMBER_BYTES = 128
-
 /** Gives commands the state of this node, as long as they are brief. Then it throws NoRoom. */
 export class BriefReads {
   readonly #connection: RedisConnection
   readonly #entries: Entries
-  #leftBytes: number
+  readonly #work: BriefWork
 
-  constructor(connection: RedisConnection, entries: Entries, bytesMax = BRIEF_BYTES_MAX) {
+  constructor(connection: RedisConnection, entries: Entries, bytesMax?: number) {
     this.#connection = connection
     this.#entries = entries
-    this.#leftBytes = bytesMax
+    this.#work = new BriefWork(bytesMax)
   }
 
   callTo(context: PlanContext, out: ReplyWriter, overlay = this.#newOverlay()): CollectionCall {
@@ -45,7 +39,7 @@ export class BriefReads {
       grants: this.#connection.caller.grants,
       out,
       seed,
-      replyBytesMax: this.#leftBytes,
+      replyBytesMax: this.#work.leftBytes,
     })
   }
 
@@ -56,14 +50,14 @@ export class BriefReads {
     const out = new ReplyWriter()
     out.version = this.#connection.out.version
     try {
-      this.#spend(args.length * ARGUMENT_BYTES)
+      this.#work.onArguments(args.length)
       const overlay = this.#newOverlay()
       this.callTo(context, out, overlay).run('get', must(command.run, 'it has no plan'), textsOf(args))
       const { deps, tenant } = this.#connection
       deps.services.keyReads.add(this.#connection.caller.entityId, overlay.tally)
       tenant.hitCount += overlay.tally[context.space].hit
       tenant.missCount += overlay.tally[context.space].miss
-      this.#leftBytes -= out.sizeBytes
+      this.#work.leftBytes -= out.sizeBytes
       return out.take()
     } catch (error) {
       return error instanceof NoRoom ? null : asError(error)
@@ -74,7 +68,7 @@ export class BriefReads {
     const nowMs = this.#connection.deps.services.clock.nowMs()
     const batch = { nowMs, cacheTtlMs: 0, notifyBits: 0, ceiling: ENTRY_CEILING, idStart: Buffer.alloc(0), records: [] }
     const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
-    overlay.onVisit = (count) => this.#spend(count * MEMBER_BYTES)
+    overlay.onVisit = (count) => this.#work.onMembers(count)
     return overlay
   }
 
@@ -92,12 +86,7 @@ export class BriefReads {
     // The primary of the cache only sends the keys that a command names.
     if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
     const found = foundAt(this.#entries, entityId, place, nowMs)
-    this.#spend(RECORD_BYTES + (found.value?.length ?? 0))
+    this.#work.onRecord(found)
     return { type: 'records', records: [found] }
-  }
-
-  #spend(sizeBytes: number): void {
-    this.#leftBytes -= sizeBytes
-    if (this.#leftBytes < 0) throw new NoRoom()
   }
 }

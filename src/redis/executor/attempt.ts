@@ -26,7 +26,20 @@ import { NeedsBothSpaces } from './batch-claim.ts'
 import type { BatchClaim } from './batch-claim.ts'
 import { Flush } from './flush.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
-import type { Answer, Effects, Engine, Found, Place, Pool, Question, Ceiling, TokenTime, Work } from './formats.ts'
+import type {
+  Answer,
+  Batch,
+  Effects,
+  Engine,
+  Found,
+  Place,
+  Pool,
+  Question,
+  Ceiling,
+  TokenTime,
+  Work,
+} from './formats.ts'
+import { runInMainThread } from './main-thread.ts'
 
 /** Records that are read at once, which may not be needed after all. */
 const READ_BYTES_MAX = 4 * 1024 * 1024
@@ -65,6 +78,8 @@ export class Attempt {
   readonly #nowMs: number
   /** Null unless a job has flushed. */
   #flush: Flush | null = null
+  /** Whether a thread has read values from the store itself. */
+  #hasReadStore = false
   /** Why a question could not be answered. */
   #failure: { readonly error: unknown } | null = null
 
@@ -116,13 +131,10 @@ export class Attempt {
     })
   }
 
-  async #run(requests: readonly SeededWork[], { jobCountMax, pool, ceiling, time }: Allowance): Promise<Effects> {
-    const { config, engine, random } = this.#deps
-    const isFrozen = this.#snapshots !== null && this.#lock?.spaces.includes('value') !== true
-    // A head from this thread could be newer than the pages that the other one finds.
-    const isNeeded = ({ space }: Place): boolean => isFrozen || space === 'cache' || engine.readsValues !== true
-    const records = await this.#fetch(requests.flatMap(({ hints }) => hints.filter(isNeeded)))
-    const batch = batchFormat.encode({
+  async #run(requests: readonly SeededWork[], allowance: Allowance): Promise<Effects> {
+    const { ceiling, jobCountMax, time } = allowance
+    const { config, random, replicator } = this.#deps
+    const batch: Batch = {
       entityId: this.#caller.entityId,
       nowMs: this.#nowMs,
       valueBytesMax: config.limits.redisValueSizeBytesMax,
@@ -135,10 +147,36 @@ export class Attempt {
       ceiling,
       events: config.events,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),
-      isFrozen,
-      records,
+      isFrozen: this.#snapshots !== null && this.#lock?.spaces.includes('value') !== true,
+      records: [],
       requests,
-    })
+    }
+    const find = (place: Place): Found | undefined => this.#findAtOnce(place)
+    const pause = (): Promise<void> => new Promise((resolve) => replicator.channel.schedule(resolve))
+    // Only threads measure the time of signed tokens.
+    const effects =
+      this.#snapshots === null && time === undefined ? await runInMainThread(batch, { find, pause }) : null
+    return effects ?? this.#runInThread(batch, requests, allowance)
+  }
+
+  #findAtOnce(place: Place): Found | undefined {
+    const { reader, services } = this.#deps
+    if (place.space === 'cache' && !services.cacheGroup.isLeading) return undefined
+    try {
+      return foundAt(reader, this.#caller.entityId, place, this.#nowMs)
+    } catch {
+      // It has to fail the batch, not a command. That happens when a thread asks for the record.
+      return undefined
+    }
+  }
+
+  async #runInThread(batch: Batch, requests: readonly Work[], { pool, time }: Allowance): Promise<Effects> {
+    const { engine, reader } = this.#deps
+    this.#hasReadStore = engine.readsValues === true && !batch.isFrozen
+    if (this.#hasReadStore) await reader.written()
+    // A head from this thread could be newer than the pages that the other one finds.
+    const isNeeded = ({ space }: Place): boolean => space === 'cache' || !this.#hasReadStore
+    const records = await this.#fetch(requests.flatMap(({ hints }) => hints.filter(isNeeded)))
     const answer = async (question: Buffer): Promise<Buffer> => {
       try {
         return answerFormat.encode(await this.#answer(questionFormat.decode(question)))
@@ -148,7 +186,7 @@ export class Attempt {
         return answerFormat.encode({ type: 'end' })
       }
     }
-    const effects = await engine.run(batch, answer, pool, time).catch(asError)
+    const effects = await engine.run(batchFormat.encode({ ...batch, records }), answer, pool, time).catch(asError)
     if (this.#failure !== null) throw this.#failure.error
     if (effects instanceof Error) throw effects
     return effectsFormat.decode(effects)
@@ -202,6 +240,8 @@ export class Attempt {
           isWanted,
         )
         this.revision = revision ?? 0
+        // The next batch will probably wait for this. The replica handles a failure.
+        if (this.#hasReadStore) this.#deps.reader.written()?.catch(() => {})
         return revision !== null
       })
     }

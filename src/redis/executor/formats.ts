@@ -208,6 +208,9 @@ export async function encodeJobs(all: readonly Job[], pause: () => Promise<void>
   return [textList.encode([...texts.keys()]), ...pieces, writer.finish()]
 }
 
+/** The number of texts follows the version. */
+export const hasScripts = (jobs: Buffer): boolean => jobs[1] !== 0
+
 export function decodeJobs(data: Buffer): Job[] {
   const { jobs, texts } = jobList.decode(data)
   return jobs.map((job) => ({

@@ -1,4 +1,5 @@
 // Runs the commands of one job against an overlay, and those that its scripts call.
+import { must } from '../../base/assert.ts'
 import { seededInt } from '../../base/hash-mix.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
@@ -34,7 +35,7 @@ const [OUTCOME_BYTES, LENGTH_BYTES_MAX] = [32, 5]
 interface JobParts {
   readonly batch: Batch
   readonly job: Job
-  readonly lua: Lua
+  readonly lua: Lua | null
   readonly overlay: Overlay
   readonly spaces: readonly Space[]
   readonly seed: number
@@ -111,7 +112,7 @@ export class JobRun {
   }
 
   #script([name, , count, ...others]: JobCommand['args'], source: Buffer, { number }: Scope): ScriptValue {
-    const { lua } = this.#parts
+    const lua = must(this.#parts.lua, 'scripts only run in a thread')
     const { hasNoWrites, text } = withoutShebang(source)
     if (word(name) === 'SCRIPT') return lua.check(text)
     if (number === null) throw new RedisError(NO_DATABASE)
@@ -147,7 +148,7 @@ export class JobRun {
     const { batch, job, overlay } = this.#parts
     const { access, list, plan, run } = entry
     overlay.tidy()
-    overlay.onCommand?.()
+    overlay.onCommand?.(args.length)
     if (entry.name === 'SELECT') {
       scope.number = null
       scope.number = databaseNumberOf(args.map(bytesOf)[1])

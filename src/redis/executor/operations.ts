@@ -19,6 +19,8 @@ import type { Overlay } from './overlay.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 const PREPARED_COUNT = 1_024
+/** A string is read only once, but commands can go through it many times. This much takes as long as looking at a member. */
+const BYTES_PER_VISIT = 128
 
 /** Gives the results that the operations would have if they were stored now. */
 export function runOperations(overlay: Overlay, operations: readonly PlannedOperation[]): CommandResult[] {
@@ -45,13 +47,18 @@ export function runOperations(overlay: Overlay, operations: readonly PlannedOper
 /** The bytes of a string. */
 export function stringOf(overlay: Overlay, space: Space, content: Content, start?: number, end?: number): Buffer {
   const long = longOf(content)
-  if (long === undefined) return start === undefined ? content.payload : content.payload.subarray(start, end)
+  if (long === undefined) {
+    const bytes = start === undefined ? content.payload : content.payload.subarray(start, end)
+    overlay.onVisit(Math.floor(bytes.length / BYTES_PER_VISIT))
+    return bytes
+  }
   overlay.countRead(Math.max(0, Math.min(end ?? Infinity, lengthOf(long)) - (start ?? 0)))
   return readLong(long, overlay.pagesOf(space), start, end)
 }
 
 export function storeString(overlay: Overlay, { key, space }: Place, payload: Buffer, expiresAtMs: number): void {
   overlay.notifyIfNew({ key, space })
+  overlay.onVisit(Math.floor(payload.length / BYTES_PER_VISIT))
   if (payload.length <= PEER_VALUE_SIZE_BYTES_MAX) return overlay.store(space, key, { payload, expiresAtMs })
   // A large commit keeps earlier releases away, which cannot read it.
   if (!overlay.batch.ceiling.isLarge) throw new NoRoom()

@@ -76,7 +76,7 @@ export class Overlay {
   /** Called with the number of members that a command has looked at. */
   onVisit = (count: number): void => void (this.#visitCount += count)
   /** Called before each command. */
-  onCommand: (() => void) | undefined
+  onCommand: ((argumentCount: number) => void) | undefined
   /** Called with the size of all that has been read and changed so far. */
   onProgress: ((sizeBytes: number) => void) | undefined
   /** The same, with the memory that the job may need before the next call. It can throw a Refusal. */

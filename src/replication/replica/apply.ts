@@ -20,14 +20,26 @@ export class ApplyLoop {
   #ended: Promise<void> = Promise.resolve()
   #isStopped = false
   #busySinceMs: number | null = null
+  #writingSinceMs: number | null = null
 
   constructor(deps: ApplyDeps) {
     this.#deps = deps
   }
 
-  /** Monotonic start time of the current batch or task. Null if there is none. */
+  /** Monotonic start time of the current write to the store, or else of the current batch or task. Null if there is none. */
   get busySinceMs(): number | null {
-    return this.#busySinceMs
+    return this.#writingSinceMs ?? this.#busySinceMs
+  }
+
+  /** Passes the batches since the last tick on to the store. */
+  tick(nowMs: number): void {
+    const written = this.#writingSinceMs === null && !this.#isStopped ? this.#deps.state.written() : undefined
+    if (written === undefined) return
+    this.#writingSinceMs = nowMs
+    written.then(
+      () => (this.#writingSinceMs = null),
+      (error: unknown) => (this.#isStopped ? undefined : this.#fail(error)),
+    )
   }
 
   /** Continues if there is anything to apply. Cheap, because it is called after every turn. */
@@ -70,11 +82,15 @@ export class ApplyLoop {
         this.#busySinceMs = null
       }
     } catch (error) {
-      this.#isStopped = true
-      this.#deps.onFatal(asError(error))
+      this.#fail(error)
     } finally {
       this.#isRunning = false
     }
+  }
+
+  #fail(error: unknown): void {
+    this.#isStopped = true
+    this.#deps.onFatal(asError(error))
   }
 
   #nextBatch(): readonly Entry[] | undefined {

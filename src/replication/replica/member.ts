@@ -95,6 +95,7 @@ export class ReplicaMember {
 
   tick(nowMs: number): void {
     this.#proposalRelay.tick(nowMs)
+    this.#apply.tick(nowMs)
     this.keeper.tick(nowMs)
     this.rooms.tick(nowMs)
     this.time.tick(nowMs)

@@ -4,6 +4,7 @@ import { readdir } from 'node:fs/promises'
 import path from 'node:path'
 import { Level } from 'level'
 import { assert } from '../../base/assert.ts'
+import { bufferOf } from '../../base/bytes-map.ts'
 import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { latin1Of } from '../../base/latin1.ts'
@@ -422,10 +423,6 @@ function storageError(error: unknown): InsiError {
 function codeOf(error: unknown): string {
   const code = (error as { readonly code?: unknown } | undefined)?.code
   return typeof code === 'string' ? code : ''
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 /** The number of the log that LevelDB is writing to. */

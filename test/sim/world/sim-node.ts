@@ -17,6 +17,7 @@ import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
 import type { Services } from '../../../src/services/services.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import type { DiskRoomWatch } from '../../../src/storage/disk-space.ts'
+import { WriteBehindStores } from '../../../src/storage/write-behind.ts'
 import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 import { copyDisk, EMPTY_DISK, putDisk } from './disk-copy.ts'
 import type { DiskCopy } from './disk-copy.ts'
@@ -41,6 +42,8 @@ const DISK_SIZE_BYTES = 256 * 1024
 const CACHE_SIZE_BYTES = 4 * 1024
 /** Maximum duration of a call to the database. */
 const STATE_MS_MAX = 4
+/** A slower database leaves more batches in memory. */
+const BATCH_MS_MAXES = [1, 30, 100]
 /** How far wall clocks may be ahead or behind. */
 const CLOCK_SKEW_MS_MAX = 3_600_000
 
@@ -302,8 +305,11 @@ export class SimNode {
       await new Promise<void>((resolve) => this.hang.whenOver('state', () => clock.run(resolve)))
     }
     const pause = (): Promise<void> | undefined => (random.int(16) === 0 ? work() : undefined)
-    const stores = new SlowStores(this.#stores, { work, isVisibleEarly: () => random.int(2) === 0 })
-    const machine = await StateMachine.open(stores, { pause })
+    const batchMsMax = random.pick(BATCH_MS_MAXES)
+    const write = (): Promise<void> => delay(clock, random.int(batchMsMax)).then(work)
+    const stores = new SlowStores(this.#stores, { work: write, isVisibleEarly: () => random.int(2) === 0 })
+    const machine = await StateMachine.open(new WriteBehindStores(stores), { pause })
+    machine.setDamageListener(() => trace.reach('damage found'))
     const state = new ObservedState(machine, this.#stores, {
       nodeId: this.nodeId,
       committed,

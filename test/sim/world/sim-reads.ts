@@ -34,14 +34,17 @@ const DENIED = 'the entity is deleted'
 
 /** Reads from the state of a node. Call this after the read barrier, like the services do. */
 export async function observe(
-  { reader, applyingThrough: through }: { readonly reader: StateReader; readonly applyingThrough: LogIndex },
+  state: { readonly reader: StateReader; readonly applyingThrough: LogIndex },
   request: ReadRequest,
   wallMs: number,
 ): Promise<Observation> {
+  const { reader, applyingThrough } = state
   const nowMs = Math.max(wallMs, reader.timeMs)
   const asOf = reader.appliedIndex
   const isActive = reader.entity(request.entityId)?.status === 'active'
-  return { asOf, through, nowMs, text: isActive ? await answerOf(reader, request, nowMs) : DENIED }
+  const text = isActive ? await answerOf(reader, request, nowMs) : DENIED
+  // A count scans the store, which can begin later.
+  return { asOf, through: request.type === 'count' ? state.applyingThrough : applyingThrough, nowMs, text }
 }
 
 async function answerOf(reader: StateReader, request: ReadRequest, nowMs: number): Promise<string> {

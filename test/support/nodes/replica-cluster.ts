@@ -19,7 +19,7 @@ import { STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { ownMarker } from '../../../src/storage/marker-file.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
-import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
+import { openState } from '../../../src/recovery/node-files.ts'
 import { eventually } from '../eventually.ts'
 import { freePorts } from '../connections/ports.ts'
 import type { TcpProxy } from '../connections/tcp-proxy.ts'
@@ -90,7 +90,7 @@ export class ReplicaCluster {
     const identity = await NodeIdentity.open({ disk, nodeId, random: systemRandom })
     const create = identity.clusterId === null
     const log = await SegmentedLog.open({ disk, directory: 'log', random: systemRandom, create })
-    const state = await StateMachine.open(await ReplaceableLevelStore.open(path.join(root, 'state')))
+    const state = await openState(root)
     const raftAddress = this.addressOf(nodeId)
     const { memberId } = identity
     const { commandVersion } = REPLICA_DEFAULTS
