@@ -10,6 +10,7 @@ import { StateMachine } from '../../src/state/state-machine.ts'
 import { PLANTED_CACHE_BUGS } from './planted-cache-bugs.ts'
 import { PLANTED_REDIS_BUGS } from './planted-redis-bugs.ts'
 import { PLANTED_SERVICE_BUGS } from './planted-service-bugs.ts'
+import { PLANTED_STORE_BUGS } from './planted-store-bugs.ts'
 import { replaceMethod } from './replace-method.ts'
 import type { PlantedBug } from './world/sim-world.ts'
 
@@ -206,6 +207,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   CUT_BEFORE_SYNC,
   KEPT_LEADERSHIP,
   ...PLANTED_SERVICE_BUGS,
+  ...PLANTED_STORE_BUGS,
   ...PLANTED_REDIS_BUGS,
   ...PLANTED_CACHE_BUGS,
 ]

@@ -285,6 +285,8 @@ class Simulation {
   #checkLogs(): void {
     this.#throwIfViolated()
     this.#report(findLogMismatch(this.#nodes))
+    // No fault changes the records of a running node.
+    if (this.#trace.reached.has('damage found')) this.#report('a read or a snapshot has found damaged records')
     this.#throwIfViolated()
   }
 

@@ -43,6 +43,14 @@ export class Counter {
     return number
   }
 
+  /** Returns what checks that a number is not older than the call. Not for the cache. */
+  since(where: string): (number: number) => void {
+    const { newest } = this.#era
+    return (number) => {
+      if (number < newest) this.#trace.violate(`${this.#name} ${where} has an old value: ${number} after ${newest}`)
+    }
+  }
+
   /** Notes a number that a watcher has heard of. It may be old, but no later read may return an older one. */
   hear(number: number): void {
     this.#era.newest = Math.max(this.#era.newest, number)

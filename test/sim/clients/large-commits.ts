@@ -1,5 +1,6 @@
 // Scripts change more keys than fit into a log entry, if the thresholds are tiny. Reads, lists, notices and backups must never show half
 // of a script or flush, and each script must take effect once and keep its reply.
+import { must } from '../../../src/base/assert.ts'
 import { BOTH_SPACES } from '../../../src/contract/limits.ts'
 import { SourceFailed } from '../../../src/services/blobs/content-exchange.ts'
 import type { KeyFeed } from '../../../src/services/changes/key-feed.ts'
@@ -95,6 +96,7 @@ export const largeCommits: Application = (tenant) => {
   }
 
   const backUp = async ({ backups }: Services): Promise<void> => {
+    const checkAge = must(groups[0], 'there are groups').written.since('in a backup')
     const backup = await backups.begin(ROOT_CALLER, 'linearizable')
     let text = ''
     try {
@@ -108,6 +110,7 @@ export const largeCommits: Application = (tenant) => {
     }
     trace.reach('backup made')
     see('flushed', text)
+    checkAge(see('values', text))
     // A backup leaves out the cache entries that an ordinary mixed write is changing.
     const hasWholeCache = isAlwaysLarge && tenant.lossCount === 0
     for (const { databases, name } of groups) see(name, text, KEY_COUNT * (hasWholeCache ? databases.length : 1))

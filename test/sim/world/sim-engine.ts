@@ -1,4 +1,5 @@
 // Runs the batches of the executor without a thread. It cannot block, so a batch starts again for each answer that it has not had yet.
+import { BytesMap } from '../../../src/base/bytes-map.ts'
 import { delay } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
@@ -6,26 +7,43 @@ import { answerFormat } from '../../../src/redis/executor/formats.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
 import { runBatch } from '../../../src/redis/executor/run-batch.ts'
 import { Lua } from '../../../src/redis/lua/lua.ts'
+import { valueReaderOf } from '../../../src/state/thread-reader.ts'
+import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
 
 const STEP_MS_MAX = 5
 
 let lua: Lua | undefined
 
-export function simEngine(clock: Clock, random: Random): Engine {
+/** With `database`, it reads values there, as a thread does in LevelDB. */
+export function simEngine(clock: Clock, random: Random, database?: () => OrderedStore): Engine {
   return {
+    readsValues: database !== undefined,
     async run(batch, answer) {
       const answers: Buffer[] = []
+      const readValue = database && valueReaderOf(readingOnce(database))
       for (;;) {
         await delay(clock, random.int(STEP_MS_MAX))
         const known = answers.values()
         const open: Buffer[] = []
-        const effects = runBatch((lua ??= new Lua()), batch, (question) => {
-          return known.next().value ?? (open.push(question), answerFormat.encode({ type: 'end' }))
-        })
+        const ask = (question: Buffer): Buffer =>
+          known.next().value ?? (open.push(question), answerFormat.encode({ type: 'end' }))
+        const effects = runBatch((lua ??= new Lua()), batch, ask, readValue)
         if (open[0] === undefined) return effects
         answers.push(await answer(open[0]))
       }
     },
     close: () => {},
+  }
+}
+
+/** A batch that starts again has to find the same records. */
+function readingOnce(database: () => OrderedStore): Pick<OrderedStore, 'get'> {
+  const known = new BytesMap<{ readonly value: Buffer | undefined }>()
+  return {
+    get: (key) => {
+      const read = known.get(key) ?? { value: database().get(key) }
+      known.set(key, read)
+      return read.value
+    },
   }
 }

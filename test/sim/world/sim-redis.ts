@@ -5,6 +5,7 @@ import { RedisConnection } from '../../../src/redis/session/connection.ts'
 import type { RedisDeps } from '../../../src/redis/cluster/deps.ts'
 import type { Thresholds } from '../../../src/redis/executor/ceiling.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
+import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
 import { simEngine } from './sim-engine.ts'
 
 /** The listener checks its connections regularly too. */
@@ -18,12 +19,15 @@ export type SimRedis = (token: string, database: number, commands: readonly Word
 export const arrayOf = (words: Words): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
 
-export function simRedis(node: Omit<RedisDeps, 'metrics' | 'nodeId'> & { readonly thresholds: Thresholds }): SimRedis {
+export function simRedis(
+  node: Omit<RedisDeps, 'metrics' | 'nodeId'> & { readonly thresholds: Thresholds },
+  database?: () => OrderedStore,
+): SimRedis {
   const { clock, config, random } = node
   const metrics = { onCommand: () => {}, onServerError: () => {} }
-  const service = createRedisService(node, simEngine(clock, random))
+  const service = createRedisService(node, simEngine(clock, random, database))
   const deps = connectionDepsOf({ ...node, metrics, nodeId: 'simulated' }, service)
-  return async (token, database, commands) => {
+  return async (token, number, commands) => {
     let replies = ''
     const socket = new Duplex({
       read: () => {},
@@ -35,7 +39,7 @@ export function simRedis(node: Omit<RedisDeps, 'metrics' | 'nodeId'> & { readonl
     Object.assign(socket, { remoteAddress: '127.0.0.1', setNoDelay: () => {}, setTimeout: () => {} })
     const connection = new RedisConnection(socket as Socket, deps.nextId(), deps)
     const check = clock.every(CHECK_MS, () => connection.check(config.limits.headersTimeoutMs))
-    socket.push([['AUTH', token], ['SELECT', `${database}`], ...commands, ['QUIT']].map(arrayOf).join(''))
+    socket.push([['AUTH', token], ['SELECT', `${number}`], ...commands, ['QUIT']].map(arrayOf).join(''))
     await new Promise((resolve) => socket.on('finish', () => socket.destroy()).on('close', resolve))
     check.cancel()
     // If AUTH has failed, its error is the reason for the others.

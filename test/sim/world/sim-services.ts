@@ -15,6 +15,7 @@ import { THRESHOLDS } from '../../../src/redis/executor/ceiling.ts'
 import type { Thresholds } from '../../../src/redis/executor/ceiling.ts'
 import { mountBlobFiles } from './sim-blob-files.ts'
 import type { SimDisk } from './sim-disk.ts'
+import type { WriteBehindStore } from '../../../src/storage/write-behind.ts'
 import { simRedis } from './sim-redis.ts'
 import type { SimRedis } from './sim-redis.ts'
 
@@ -67,10 +68,12 @@ export async function createSimServices(
   })
   state.setChangeListener(services.changes)
   const redisDeps = { clock, config: CONFIG, random, reader: state.reader, replicator: replica, services }
+  // The threads of the single executable cannot read the database.
+  const database = random.int(4) === 0 ? undefined : () => (state.loaded.store as WriteBehindStore).behind
   return {
     services,
     cache,
-    redis: simRedis({ ...redisDeps, log, thresholds, version: '1.2.3' }),
+    redis: simRedis({ ...redisDeps, log, thresholds, version: '1.2.3' }, database),
     start: () => {
       services.upkeep.start()
       services.subscriptions.start()
