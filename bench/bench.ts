@@ -25,7 +25,8 @@ const HELP = `npm run bench -- [options]
 Compares three nodes with etcd and Valkey.
   --seconds N      seconds per measurement (default 3)
   --runs N         measurements per row, of which the median is printed (default 3)
-  --warm-up N      seconds of load before each row is measured, also with --http (default 8)
+  --warm-up N      seconds of load before each row is measured, also with --http (default 8). Slow
+                   rows continue until they have sent 2,500 requests for each second
   --only TEXT      measure only the rows that contain TEXT
 To measure something else instead:
   --compare COMMIT processor time per operation, compared with another commit. With --only TEXT, only the rows that contain TEXT

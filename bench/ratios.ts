@@ -21,6 +21,8 @@ const VALUE = 'v'.repeat(VALUE_BYTES)
 const NAMES = Array.from({ length: KEYS }, (_, at) => `key:${String(at).padStart(12, '0')}`)
 const FILL_COUNT = 500
 const PROBE_REQUESTS = 10_000
+/** A warm-up takes longer if a row is slower than this, because V8 optimizes code only after many calls. */
+const WARM_UP_COUNT_PER_SECOND = 2_500
 /** gRPC can have many requests in flight on one connection. etcd gets the number with which it is fastest. */
 const ETCD_CONNECTIONS = [1, 8, 64]
 const LIMITER = `redis.call('set', KEYS[1], 0, 'EX', 60, 'NX')
@@ -79,8 +81,8 @@ export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: 
         const insi = await asTenant(added(targets, await startInsi(3)))
         for (const [name, , ours, theirs = ours] of own) {
           const rounds: (readonly [number, number])[] = []
-          await ours(insi, Math.max(1, warmUpSeconds))
-          await theirs(other, Math.max(1, warmUpSeconds))
+          await warmUp(ours, insi, warmUpSeconds)
+          await warmUp(theirs, other, warmUpSeconds)
           // The machine's speed varies, so a ratio compares runs that are only seconds apart.
           for (let at = 0; at < runCount; at += 1)
             rounds.push([await ours(insi, seconds), await theirs(other, seconds)])
@@ -108,6 +110,12 @@ export async function measureRatios({ only, runCount, seconds, warmUpSeconds }: 
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
+}
+
+async function warmUp(measure: Measure, target: Target, seconds: number): Promise<void> {
+  const stepSeconds = Math.max(1, seconds / 2)
+  for (let [count, stepCount] = [0, 0]; stepCount < 2 || count < seconds * WARM_UP_COUNT_PER_SECOND; stepCount += 1)
+    count += stepSeconds * (await measure(target, stepSeconds))
 }
 
 function rowsOf(folder: string, notes: string[]): Row[] {
@@ -209,7 +217,7 @@ function oneClient(db: number, name: string, ...args: string[]): Measure {
       await client.set('one', VALUE)
       const startMs = performance.now()
       let count = 0
-      for (; performance.now() - startMs < (seconds * 1_000) / 2; count += 1) await send()
+      for (; performance.now() - startMs < seconds * 1_000; count += 1) await send()
       return (1_000 * count) / (performance.now() - startMs)
     } finally {
       client.disconnect()
@@ -259,18 +267,7 @@ function redis(depth: number, ...command: readonly string[]): Measure {
     const perWrite = wait.length === 0 ? 1 : 2
     const once = async (count: number): Promise<number> => {
       const login = token === '' ? [] : ['-a', token]
-      const sizes = [
-        '-c',
-        CONNECTIONS,
-        '-n',
-        Math.ceil(count) * perWrite,
-        '-P',
-        depth,
-        '-d',
-        VALUE_BYTES,
-        '-r',
-        KEYS,
-      ]
+      const sizes = ['-c', CONNECTIONS, '-n', Math.ceil(count) * perWrite, '-P', depth, '-d', VALUE_BYTES, '-r', KEYS]
       const { stdout } = await run(
         'valkey-benchmark',
         ['-p', redisPort, ...login, ...sizes, '--csv', ...command, ...wait].map(String),
