@@ -49,6 +49,49 @@ test('a script that follows a chain of 20 keys runs once', async () => {
   expect([await client.send('EVAL', text, 0), batchCount]).toEqual(['link20', 1])
 })
 
+describe('the main thread', () => {
+  const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `member-${at}`)
+  const fill = async (): Promise<void> => {
+    for (let at = 0; at < 40; at += 1) await client.send('SADD', 'large', ...names(500).map((one) => `${one}-${at}`))
+    await client.send('SET', 'bits', Buffer.alloc(100_000, 1))
+    batchCount = 0
+  }
+
+  test('runs short commands, but no script', async () => {
+    expect([await exec('LPUSH list a', 'HSET hash a 1', 'EXPIRE hash 100'), batchCount]).toEqual([[1, 1, 1], 0])
+    expect([await exec('LPUSH list b', ['EVAL', 'return 7', '0']), batchCount]).toEqual([[2, 7], 1])
+  })
+
+  test.each([
+    ['reads many members', ['SUNIONSTORE', 'copy', 'large'], 20_000],
+    ['has many arguments', ['SADD', 'new', ...names(2_000)], 2_000],
+    ['goes through a string many times', ['BITOP', 'OR', 'copy', ...Array<string>(100).fill('bits')], 100_000],
+    ['lists keys', ['DBSIZE'], 3],
+  ])('leaves a transaction that %s to a thread, which runs it once', async (_, command, reply) => {
+    await fill()
+    expect(await exec('RPUSH log 1', command)).toEqual([1, reply])
+    expect(batchCount).toBeGreaterThan(0)
+    expect(await client.line('LLEN log')).toBe(1)
+  })
+
+  test('lets the node do something else during a long pipeline', async () => {
+    const { reader } = node.http.state
+    const get = reader.get.bind(reader)
+    let [readCount, mostCount] = [0, 0]
+    reader.get = (...args) => {
+      if (readCount === 0) setImmediate(() => (readCount = 0))
+      mostCount = Math.max(mostCount, (readCount += 1))
+      return get(...args)
+    }
+    const replies = await client
+      .sendAll(names(1_000).map((one) => ['RPUSH', one, 'a']))
+      .finally(() => (reader.get = get))
+    expect([new Set(replies), batchCount]).toEqual([new Set([1]), 0])
+    expect(mostCount).toBeGreaterThan(10)
+    expect(mostCount).toBeLessThan(200)
+  })
+})
+
 test('a script is compiled once for each tenant, and finds nothing of its last run', () => {
   const lua = new Lua()
   const run = () =>

@@ -7,7 +7,6 @@ import { reusedThreads } from '../support/nodes/reused-threads.ts'
 let node: RedisNode
 let key: string
 let client: RedisClient
-let batchCount = 0
 /** Runs once, after the next question of a batch has been answered. */
 let afterQuestion: (() => Promise<unknown>) | undefined
 beforeAll(async () => {
@@ -22,10 +21,7 @@ beforeAll(async () => {
         return answer
       }
       return {
-        run: (batch, answer, pool) => {
-          batchCount += 1
-          return threads.run(batch, (question) => answer(question).then(interrupted), pool)
-        },
+        run: (batch, answer, pool) => threads.run(batch, (question) => answer(question).then(interrupted), pool),
         close: () => threads.close(),
       }
     },
@@ -69,10 +65,10 @@ describe.each([0, 1])('in database %d', (number) => {
   })
 
   test('a mixed pipeline needs few batches', async () => {
-    const before = batchCount
+    const before = node.http.state.appliedIndex
     const replies = await lines(client, ...times(100, (at) => ['INCR n', `SADD set ${at}`, 'SCARD set']).flat())
     expect(replies).toEqual(times(100, (at) => [at + 1, 1, at + 1]).flat())
-    expect(batchCount - before).toBeLessThan(10)
+    expect(node.http.state.appliedIndex - before).toBeLessThan(10)
   })
 
   test('a read that is too large for a job keeps its place in a pipeline', async () => {

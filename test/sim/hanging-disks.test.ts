@@ -28,6 +28,16 @@ test('a leader with a hanging disk is replaced, and follows the new leader once 
   }
 }, 60_000)
 
+test('a leader is replaced if only its database hangs, although all writes fit into memory', async () => {
+  const cluster = new PlainCluster(1, 3)
+  await cluster.formed()
+  const former = cluster.pick('leader')
+  former.hang.begin(['state'])
+  cluster.write()
+  await cluster.until('another node leads', () => cluster.nodes.some((one) => one !== former && one.role === 'leader'))
+  expect(former.hang.isHanging).toBe(true)
+})
+
 test('a node that stops while its disk hangs no longer responds, so that no other node relies on it', async () => {
   const cluster = new PlainCluster(1, 3)
   await cluster.formed()

@@ -261,7 +261,12 @@ test('a hash whose fields cannot be removed is tried less and less often', async
   const { entityId } = await node.http.services.authenticator.authenticate(token)
   let [lookCount, jobCount] = [0, 0]
   reader.entitiesWithExpiredFields = () => ((lookCount += 1), [entityId])
-  steering.afterBatch = () => ((jobCount += 1), Promise.reject(valueLost(Buffer.from('h'))))
+  const get = reader.get.bind(reader)
+  reader.get = (...args) => {
+    if (String(args[2]) !== 'h') return get(...args)
+    jobCount += 1
+    throw valueLost(Buffer.from('h'))
+  }
   steering.clock.isFrozen = true
   try {
     steering.clock.skip(HOUR_MS)
@@ -270,7 +275,7 @@ test('a hash whose fields cannot be removed is tried less and less often', async
     await eventually('the node has looked again', () => lookCount > 2 || undefined)
     expect(jobCount).toBe(1)
   } finally {
-    steering.afterBatch = () => {}
+    reader.get = get
     steering.clock.isFrozen = false
   }
   steering.clock.skip(HOUR_MS)
