@@ -6,19 +6,31 @@ import type { RangeOptions, StoreEntry, StoreIterator, WriteOp } from './ordered
 const NO_BYTES = Buffer.alloc(0)
 const SKIPPED_COUNT_MAX = 1_000
 
-/** `stored` iterates over `range`. Later parts replace what earlier ones have. */
-export function withOps(
-  stored: StoreIterator,
-  range: RangeOptions,
-  parts: readonly BytesMap<WriteOp>[],
-): StoreIterator {
+/** The operations in `range`, or all, in the order of their keys. Later parts replace what earlier ones have. */
+export function sortedOps(parts: readonly BytesMap<WriteOp>[], range?: RangeOptions): WriteOp[] {
   const isInRange = ({ key }: WriteOp): boolean =>
-    compareBytes(key, range.start) >= 0 && compareBytes(key, range.end) < 0
+    range === undefined || (compareBytes(key, range.start) >= 0 && compareBytes(key, range.end) < 0)
   const ops = parts.flatMap((part, at) => {
     const later = parts.slice(at + 1)
     return part.values().filter((op) => isInRange(op) && !later.some((one) => one.get(op.key)))
   })
+  return ops.sort((one, other) => compareBytes(one.key, other.key))
+}
+
+/** `stored` iterates over `range`. `sorted` can also have operations outside of it. */
+export function withOps(stored: StoreIterator, range: RangeOptions, sorted: readonly WriteOp[]): StoreIterator {
+  const ops = sorted.slice(countBefore(sorted, range.start), countBefore(sorted, range.end))
   return ops.length === 0 ? stored : new MergedIterator(stored, range, ops)
+}
+
+function countBefore(sorted: readonly WriteOp[], key: Uint8Array): number {
+  let [low, high] = [0, sorted.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareBytes(sorted[middle]?.key ?? key, key) < 0) low = middle + 1
+    else high = middle
+  }
+  return low
 }
 
 class MergedIterator implements StoreIterator {
@@ -36,7 +48,7 @@ class MergedIterator implements StoreIterator {
     this.#stored = stored
     this.#keysOnly = keysOnly === true
     this.#direction = reverse === true ? -1 : 1
-    this.#ops = ops.sort((one, other) => this.#direction * compareBytes(other.key, one.key))
+    this.#ops = reverse === true ? ops : ops.reverse()
   }
 
   async next(countMax: number, sizeBytesMax = Number.POSITIVE_INFINITY): Promise<StoreEntry[]> {

@@ -6,7 +6,7 @@ import { assert, must } from '../base/assert.ts'
 import { BytesMap, bufferOf } from '../base/bytes-map.ts'
 import { InsiError } from '../base/errors.ts'
 import { STORE_PREFIX } from './keyspace.ts'
-import { withOps } from './merged-iterator.ts'
+import { sortedOps, withOps } from './merged-iterator.ts'
 import type {
   OrderedStore,
   RangeOptions,
@@ -24,6 +24,8 @@ const NEWEST_BYTES_MAX = 2 * 1024 * 1024
 const SEALED_COUNT_MAX = 4
 /** The memory for an operation besides its key and value. */
 const OP_BYTES = 256
+/** After this many ranges, a snapshot sorts all its operations once, because a large job reads thousands. */
+const FILTERED_RANGES_MAX = 2
 
 /** The last operation on each key. */
 type Part = BytesMap<WriteOp>
@@ -55,7 +57,7 @@ export class WriteBehindStore implements OrderedStore {
   }
 
   iterate(range: RangeOptions): StoreIterator {
-    return withOps(this.behind.iterate(range), range, this.#seal())
+    return withOps(this.behind.iterate(range), range, sortedOps(this.#seal(), range))
   }
 
   /** It begins at some later time. Merging it with older operations would tear batches apart, so it waits for them. */
@@ -74,21 +76,27 @@ export class WriteBehindStore implements OrderedStore {
   snapshot(): StoreSnapshot {
     const stored = this.behind.snapshot()
     let parts = this.#seal()
+    let sorted: WriteOp[] | undefined
+    let rangeCount = 0
     return {
       get: (key) => {
-        const op = this.#isEnded ? undefined : lastOpIn(parts, key)
+        this.#requireOpen()
+        const op = lastOpIn(parts, key)
         return op === undefined ? stored.get(key) : valueOf(op)
       },
-      iterate: (range) => withOps(stored.iterate(range), range, parts),
+      iterate: (range) => {
+        if ((rangeCount += 1) > FILTERED_RANGES_MAX) sorted ??= sortedOps(parts)
+        return withOps(stored.iterate(range), range, sorted ?? sortedOps(parts, range))
+      },
       close: () => {
-        parts = []
+        ;[parts, sorted] = [[], []]
         return stored.close()
       },
     }
   }
 
   async batch(ops: readonly WriteOp[], options: { readonly sync: boolean }): Promise<void> {
-    if (this.#isEnded) throw new InsiError('STORAGE_CLOSED', 'the store is closed')
+    this.#requireOpen()
     if (this.#failure !== null) throw this.#failure.error
     for (const { key } of ops) assert(key.length > 0 && key[0] !== STORE_PREFIX, 'the key is not reserved')
     for (const op of ops) {
@@ -132,6 +140,10 @@ export class WriteBehindStore implements OrderedStore {
   async close(): Promise<void> {
     await this.end()
     await this.behind.close()
+  }
+
+  #requireOpen(): void {
+    if (this.#isEnded) throw new InsiError('STORAGE_CLOSED', 'the store is closed')
   }
 
   /** Starts writing the newest batches. Returns all that may be unwritten. */

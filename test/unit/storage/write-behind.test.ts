@@ -68,13 +68,41 @@ test('reads see the same as in a store that has everything, however much has bee
       const expected = await linesOf(model.iterate(range), skippedCount, countMax)
       checks.push(async () => {
         expect(await linesOf(iterator, skippedCount, countMax)).toEqual(expected)
-        expect(await linesOf(snapshot.iterate(range), skippedCount, countMax)).toEqual(expected)
+        for (let count = 0; count < 3; count += 1)
+          expect(await linesOf(snapshot.iterate(range), skippedCount, countMax)).toEqual(expected)
         expect(snapshot.get(probe)).toEqual(value)
       })
     }
     for (const check of checks) await check()
   })
   await fc.assert(property, { seed: 1, numRuns: 200 })
+})
+
+test('a snapshot does not go back to older values while its store is being replaced or closed', async () => {
+  const store = new WriteBehindStore(new MemoryStore())
+  await store.batch([put(1, 1)], { sync: true })
+  await store.batch([put(1, 2)], UNSYNCED)
+  const snapshot = store.snapshot()
+  await store.end()
+  expect(() => snapshot.get(Buffer.of(1))).toThrow('closed')
+})
+
+test('many short reads of a snapshot do not each go through all that was unwritten', async () => {
+  const store = new WriteBehindStore(new MemoryStore())
+  let lookCount = 0
+  const opOf = (key: Buffer): WriteOp => ({
+    type: 'put',
+    value: key,
+    get key() {
+      lookCount += 1
+      return key
+    },
+  })
+  const keys = Array.from({ length: 200 }, (_, at) => Buffer.of(1 + at))
+  await store.batch(keys.map(opOf), UNSYNCED)
+  const snapshot = store.snapshot()
+  for (const key of keys) expect(await snapshot.iterate({ ...ALL, start: key }).next(1)).toEqual([{ key, value: key }])
+  expect(lookCount).toBeLessThan(50 * keys.length)
 })
 
 test('many batches are passed on as one', async () => {
