@@ -74,6 +74,24 @@ describe('the main thread', () => {
     expect(await client.line('LLEN log')).toBe(1)
   })
 
+  const times = <Item>(count: number, ...items: Item[]): Item[] => Array.from({ length: count }, () => items).flat()
+
+  test.each([
+    ['pads missing strings', [['BITOP', 'OR', 'copy', 'bits', ...times(100, 'missing')]]],
+    ['goes through many registers', times(100, ['PFCOUNT', 'missing'])],
+    ['compares a pattern again and again', times(2, ['SSCAN', 'long', '0', 'MATCH', `*${'a'.repeat(1_000)}b`])],
+    ['looks up many patterns', [['SORT', 'ones', ...times(100, 'GET', 'missing*')]]],
+    ['changes many members', times(10, ['SUNIONSTORE', 'copy', 'short'])],
+  ])('leaves a transaction that %s to a thread, although it reads little', async (_, commands) => {
+    await client.send('SET', 'bits', Buffer.alloc(100_000, 1))
+    await client.send('SADD', 'long', 'a'.repeat(3_000))
+    await client.send('RPUSH', 'ones', ...times(500, '1'))
+    await client.send('SADD', 'short', ...Array(500).keys())
+    batchCount = 0
+    expect(await exec('RPUSH log 1', ...commands)).toHaveLength(1 + commands.length)
+    expect(batchCount).toBe(1)
+  })
+
   test('lets the node do something else during a long pipeline', async () => {
     const { reader } = node.http.state
     const get = reader.get.bind(reader)

@@ -9,6 +9,8 @@ const BYTE_BITS = 8
 const NO_BYTES = Buffer.alloc(0)
 const BAD_OFFSET = 'ERR bit offset is not an integer or out of range'
 const OFFSET_END = 2 ** 32
+/** Going through this many bytes takes about as long as looking at a member of a collection. */
+const BYTES_PER_MEMBER = 64
 const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
 const bitAt = (bytes: Buffer, at: number): number =>
@@ -110,6 +112,7 @@ function combine(call: Call, [operationText, target = '', ...keys]: readonly str
     sources.reduce((most, { length }) => Math.max(most, length), 0),
     name === 'AND' ? 0xff : 0,
   )
+  call.spend((sources.length * result.length) / BYTES_PER_MEMBER)
   for (const bytes of sources)
     for (let at = 0; at < result.length; at += 1) result[at] = OPERATIONS[name](result[at] ?? 0, bytes[at] ?? 0)
   call.setString(target, result.length === 0 ? null : result)

@@ -12,6 +12,8 @@ import type { Entry, Tree } from '../trees/tree.ts'
 const SCAN_COUNT_MIN = 128
 /** Of a page with more than one member. */
 const SCAN_BYTES_MAX = 8 * 1024 * 1024
+/** Comparing this many characters takes about as long as looking at a member. */
+const EFFORT_PER_MEMBER = 32
 const ONLY_NAMES = { NOVALUES: 'HSCAN', NOSCORES: 'ZSCAN' }
 
 type Members = Pick<Tree, 'at' | 'count'> & { range(): Iterable<Entry> }
@@ -68,6 +70,7 @@ export function scan(
       .filter(([member]) => matches(member, effort))
       .flatMap(([member, value]) => (textOf === undefined ? member : [member, textOf(value)])),
   )
+  call.spend((REDIS_PATTERN_EFFORT_MAX - effort.left) / EFFORT_PER_MEMBER)
 }
 
 /** With a negative count, entries can be repeated. */

@@ -9,6 +9,9 @@ import { fail, floatOf, integerOf, oneOf, storeTargetIn } from './options.ts'
 import { SortedSet } from './sorted-set.ts'
 import type { Scored } from './sorted-set.ts'
 
+/** A pattern takes about as long as looking at this many members. */
+const PATTERN_MEMBERS = 4
+
 function optionsOf(args: readonly string[], mayStore: boolean) {
   const options = { order: 1, isAlpha: false, isSorted: true, offset: 0, count: -1, by: '#', gets: [] as string[] }
   let target: string | undefined
@@ -28,6 +31,7 @@ function optionsOf(args: readonly string[], mayStore: boolean) {
 
 /** What `#`, `key:*` or `key:*->field` means for a member. */
 function lookUpFor(call: Call, pattern: string, member: string): string | undefined {
+  call.spend(PATTERN_MEMBERS)
   const star = pattern.indexOf('*')
   if (star === -1) return pattern === '#' ? member : undefined
   const arrow = pattern.indexOf('->', star)

@@ -167,6 +167,7 @@ export class Tree {
   }
 
   #edit(target: string | number, edit: Edit): void {
+    this.#pages.visit(SEARCH_ENTRIES)
     const ends = { isFirst: true, isLast: true }
     const edited = this.#edited(this.root, target, edit, ends)
     if (edited === this.root) return

@@ -5,8 +5,11 @@ import type { Commands, More } from '../command.ts'
 import { Sketch } from './sketch.ts'
 
 const ALL: More = { keys: [1, -1, 1] }
+/** Even an empty sketch takes about as long as looking at this many members of a collection. */
+const SKETCH_MEMBERS = 256
 
 function unionOf(call: Call, keys: readonly string[]): Sketch {
+  call.spend(SKETCH_MEMBERS)
   const sketch = new Sketch()
   for (const key of new Set(keys)) {
     const stored = call.string(key)
