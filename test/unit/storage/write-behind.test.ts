@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { batchesFrom } from '../../../src/storage/ordered-store.ts'
 import type { RangeOptions, StoreIterator, WriteOp } from '../../../src/storage/ordered-store.ts'
 import { WriteBehindStore } from '../../../src/storage/write-behind.ts'
