@@ -121,32 +121,32 @@ export interface Struct<Value> extends Field<Readonly<Value>> {
 /** An object with the given fields, in this order. */
 export function struct<Value extends object>(fields: FieldsOf<Value>): Struct<Value> {
   const entries = Object.entries(fields) as [keyof Value, Field<Value[keyof Value]>][]
-
-  // Fields are much faster to use if they all have the same shape.
-  const members = entries.map(([name, { absent, read, write }]) => ({ name, field: { absent, read, write } }))
   const openAt = entries.findIndex(([, { isOpenEnded }]) => isOpenEnded === true)
   const [misplaced] = entries.find(([, { absent }], at) => openAt !== -1 && at > openAt && absent === undefined) ?? []
   assert(misplaced === undefined, `${String(misplaced)} follows an added field, so it must be one as well`)
-  return {
-    fields,
-    isOpenEnded: openAt !== -1,
-    write: (writer, value) => {
-      let count = members.length
-      if (openAt !== -1)
-        count = Math.max(openAt, members.findLastIndex(({ name, field }) => field.absent?.value !== value[name]) + 1)
-      for (const { name, field } of members) {
-        if ((count -= 1) < 0) break
-        field.write(writer, value[name])
-      }
-    },
-    read: (reader) => {
-      const value = {} as Value
-      for (const { name, field } of members) {
-        value[name] = field.absent !== undefined && reader.atEnd ? field.absent.value : field.read(reader)
-      }
-      return value
-    },
-  }
+  return { fields, isOpenEnded: openAt !== -1, ...compiled<Value>(entries as [string, Field<unknown>][], openAt) }
+}
+
+/** A loop over the fields would be shared by all structs, so V8 could not optimize it for any. The code only contains their names. */
+function compiled<Value>(entries: readonly [string, Field<unknown>][], openAt: number): Field<Value> {
+  const members = entries.map(([name, { absent }], at) => ({
+    at,
+    name: JSON.stringify(name),
+    isAdded: absent !== undefined,
+  }))
+  const isAbsent = ({ at, name }: (typeof members)[number]): string => `value[${name}] === field${at}.absent?.value`
+  const writes = members.map(({ at, name }) => {
+    const end = openAt !== -1 && at >= openAt ? `if (${members.slice(at).map(isAbsent).join(' && ')}) return; ` : ''
+    return `${end}field${at}.write(writer, value[${name}])`
+  })
+  const reads = members.map(
+    ({ at, isAdded, name }) =>
+      `${name}: ${isAdded ? `reader.atEnd ? field${at}.absent.value : ` : ''}field${at}.read(reader)`,
+  )
+  const code = `return { write: (writer, value) => { ${writes.join('; ')} }, read: (reader) => ({ ${reads.join(', ')} }) }`
+  // oxlint-disable-next-line typescript/no-implied-eval -- No data is part of the code.
+  const create = new Function(...members.map(({ at }) => `field${at}`), code) as (...fields: unknown[]) => Field<Value>
+  return create(...entries.map(([, field]) => field))
 }
 
 /** One of two formats. `isFirst` decides which one a value has. */
