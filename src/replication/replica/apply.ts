@@ -8,6 +8,8 @@ import type { MemberParts } from './member-parts.ts'
 
 /** Maximum number of entries per batch, so that reads and snapshots do not have to wait long. */
 const BATCH_ENTRIES_MAX = 1_024
+/** How long batches are gathered before the store gets them. The next tick is the one that writes them. */
+const WRITE_INTERVAL_MS = 90
 
 export interface ApplyDeps extends MemberParts {
   readonly onApplied: (entries: readonly Entry[], results: readonly ApplyResult[]) => void
@@ -21,6 +23,7 @@ export class ApplyLoop {
   #isStopped = false
   #busySinceMs: number | null = null
   #writingSinceMs: number | null = null
+  #nextWriteMs = 0
 
   constructor(deps: ApplyDeps) {
     this.#deps = deps
@@ -31,11 +34,13 @@ export class ApplyLoop {
     return this.#writingSinceMs ?? this.#busySinceMs
   }
 
-  /** Passes the batches since the last tick on to the store. */
+  /** Passes the latest batches on to the store. */
   tick(nowMs: number): void {
-    const written = this.#writingSinceMs === null && !this.#isStopped ? this.#deps.state.written() : undefined
+    if (this.#writingSinceMs !== null || this.#isStopped || nowMs < this.#nextWriteMs) return
+    const written = this.#deps.state.written()
     if (written === undefined) return
     this.#writingSinceMs = nowMs
+    this.#nextWriteMs = nowMs + WRITE_INTERVAL_MS
     written.then(
       () => (this.#writingSinceMs = null),
       (error: unknown) => (this.#isStopped ? undefined : this.#fail(error)),
