@@ -7,7 +7,7 @@ import { tryTxn } from '../state/apply/transactions.ts'
 import type { TriedTxn } from '../state/apply/transactions.ts'
 import { ChangeCollector, writeChangeOf } from '../state/changes.ts'
 import type { WriteChange } from '../state/changes.ts'
-import { isPage, mayBeQueue } from '../state/collection-records.ts'
+import { isPage, isPiece, mayBeQueue } from '../state/collection-records.ts'
 import type { CommandResult, TxnCommand } from '../state/commands/commands.ts'
 import { loadState } from '../state/loaded-state.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
@@ -17,6 +17,7 @@ import { PendingWrites } from '../state/pending-writes.ts'
 import type { Pause } from '../state/pending-writes.ts'
 import { SalvagedState } from '../state/salvage/salvaged-state.ts'
 import { StateMachine, pauseWhenLong } from '../state/state-machine.ts'
+import { storedPiece } from '../state/string-pieces.ts'
 import type { EntityTable } from '../state/tables/entity-table.ts'
 import { NOTICE_PREFIX, PREFIXES, entityIdOfKey, holdKey, prefixRange } from '../storage/keyspace.ts'
 import type { ReplaceableMemoryStore } from '../storage/memory-store.ts'
@@ -35,6 +36,8 @@ const CACHE_RESULTS_BYTES_MAX = 8 * 1024 * 1024
 interface MemoryParts {
   readonly entities: EntityTable
   readonly useOrder: UseOrder
+  /** Whether the replicated state does. */
+  readonly allowsStringPieces?: () => boolean
 }
 
 export class CacheMachine extends StateMachine {
@@ -184,6 +187,8 @@ export class CacheMachine extends StateMachine {
       const changes = new ChangeCollector(this.listener)
       const replacedRevisions: number[] = []
       for (const { key, type } of ops) {
+        const before = key[0] === PREFIXES.cache && isPiece(key) ? storedPiece(store, key as Buffer) : undefined
+        if (before !== undefined) changes.add({ type: 'piece', storeKey: key as Buffer, before })
         if (key[0] !== PREFIXES.cache || isPage(key)) continue
         const replaced = store.get(key)
         const isNew = replaced === undefined
@@ -204,8 +209,9 @@ export class CacheMachine extends StateMachine {
         if (lock !== null && tables.locks.get(entityIdOfKey(key)).splitRevision > lock.splitRevision)
           changes.add({ type: 'split', entityId: entityIdOfKey(key) })
       }
-      await written
       for (const change of changed.toSorted((one, other) => one.revision - other.revision)) changes.add(change)
+      changes.keepVersions(this.versions, store)
+      await written
       changes.tell()
     })
   }
@@ -259,6 +265,10 @@ export class CacheMachine extends StateMachine {
   /** Reads everything that is kept beside the store from it again. */
   reload(): Promise<void> {
     return this.exclusively(() => this.loadAgain())
+  }
+
+  protected override allowsStringPieces(): boolean {
+    return super.allowsStringPieces() || this.#parts.allowsStringPieces?.() === true
   }
 
   protected override async load(store: OrderedStore): Promise<LoadedState> {

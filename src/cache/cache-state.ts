@@ -33,7 +33,11 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number):
   const stores = new ReplaceableMemoryStore()
   const useOrder = new UseOrder()
   const residence = { isInMemory: false }
-  const machine = await CacheMachine.openEmpty(stores, { entities: new SharedEntities(reader), useOrder })
+  const machine = await CacheMachine.openEmpty(stores, {
+    entities: new SharedEntities(reader),
+    useOrder,
+    allowsStringPieces: () => reader.hasStringPieces,
+  })
   const storedCache = new StoredCacheReader(() => state.loaded)
   const gate = new CacheGate(reader, storedCache)
   state.gate = gate

@@ -2,19 +2,20 @@
 // entries there and moves them into memory.
 import { must } from '../base/assert.ts'
 import { latin1Of } from '../base/latin1.ts'
+import { chargedBytesOf, isInPieces } from '../state/collection-records.ts'
 import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../state/meta-records.ts'
 import { addToSum, markerChecksum, takeFromSum } from '../state/state-hash.ts'
+import { pieceStoreKeysOf } from '../state/string-pieces.ts'
 import { combinedUsage } from '../state/tables/usage.ts'
 import {
-  DATA_KEY_OFFSET,
   PREFIXES,
+  byPrefix,
   entityIdOfKey,
   isExpiryKey,
   parseExpiryKey,
   prefixRange,
   usageKey,
   wholeRange,
-  byPrefix,
 } from '../storage/keyspace.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, RangeOptions, StoreEntry, StoreIterator, StoreSnapshot } from '../storage/ordered-store.ts'
@@ -63,12 +64,13 @@ const isCacheExpiry = (key: Buffer): boolean => parseExpiryKey(key).storeKey[0] 
 const checksumOf = ({ key, value }: StoreEntry): number =>
   value.length === 0 ? markerChecksum(key) : recordChecksum(value)
 
-/** `omitted`: the store keys of cache entries to leave out. */
+/** `held`: the store keys of cache entries to leave out. */
 export async function wholeState(
   values: StoreSnapshot,
   entries: StoreSnapshot,
-  omitted: ReadonlySet<string>,
+  held: ReadonlySet<string>,
 ): Promise<Source> {
+  const omitted = new Set([...held].flatMap((text) => [text, ...piecesOf(entries, Buffer.from(text, 'latin1'))]))
   const usage = await usageIn(values, entries, omitted)
   const applied = decodeAppliedPoint(must(values.get(APPLIED_KEY), 'a state has an applied point'))
   let { contentSum } = applied
@@ -85,7 +87,9 @@ export async function wholeState(
   const hasCollections = applied.hasCollections || cached.hasCollections
   const hasLargeCommits = applied.hasLargeCommits || cached.hasLargeCommits
   const hasFieldTtls = applied.hasFieldTtls || cached.hasFieldTtls
-  const point = encodeAppliedPoint({ ...applied, contentSum, hasCollections, hasLargeCommits, hasFieldTtls })
+  const hasStringPieces = applied.hasStringPieces || cached.hasStringPieces
+  const formats = { hasCollections, hasLargeCommits, hasFieldTtls, hasStringPieces }
+  const point = encodeAppliedPoint({ ...applied, contentSum, ...formats })
   const records = async function* (): AsyncGenerator<StoreEntry> {
     yield { key: APPLIED_KEY, value: point }
     for await (const entry of entriesOf(values, wholeRange())) {
@@ -102,6 +106,12 @@ export async function wholeState(
     close: async () => {},
   })
   return { snapshot }
+}
+
+function piecesOf(entries: StoreSnapshot, key: Buffer): string[] {
+  const bytes = entries.get(key)
+  const record = bytes && decodeRecord(key, bytes)
+  return record && isInPieces(record) ? pieceStoreKeysOf(key, record.payload).map(latin1Of) : []
 }
 
 async function* cacheRecords(entries: StoreSnapshot, omitted: ReadonlySet<string>): AsyncGenerator<StoreEntry> {
@@ -121,7 +131,7 @@ async function usageIn(
   const omittedBytes = new Map<string, number>()
   for (const key of [...omitted].map((text) => Buffer.from(text, 'latin1'))) {
     const record = entries.get(key)
-    const sizeBytes = record === undefined ? 0 : key.length - DATA_KEY_OFFSET + decodeRecord(key, record).payload.length
+    const sizeBytes = record === undefined ? 0 : chargedBytesOf(key, decodeRecord(key, record))
     const name = latin1Of(usageKey(entityIdOfKey(key)))
     omittedBytes.set(name, (omittedBytes.get(name) ?? 0) + sizeBytes)
   }

@@ -1,9 +1,12 @@
 // The changes made by applying entries. Subscribers, watchers and open streams are notified of them.
 import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../storage/keyspace.ts'
-import { ownExpiryOf, summaryOf } from './collection-records.ts'
+import { isHeadOfPieces, ownExpiryOf, summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
+import type { RecordSource } from './string-pieces.ts'
+import { StringVersion } from './string-versions.ts'
+import type { StringVersions } from './string-versions.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 
 export type Change =
@@ -25,10 +28,12 @@ export type Change =
       readonly revision: number
       /** 0 if there was no record. A copy of the cache can skip the writes between that and `revision`. */
       readonly replacedRevision?: number
-      /** Null if the key was deleted, expired or evicted. Empty for a collection. */
+      /** Null if the key was deleted, expired or evicted. Empty for a collection, and with `version`. */
       readonly value: Uint8Array | null
       readonly expiresAtMs: number
       readonly collection?: CollectionSummary
+      /** Reads the value of a string in pieces. */
+      readonly version?: StringVersion
     }
   | {
       readonly type: 'blob'
@@ -90,9 +95,18 @@ export function writeChangeOf(
     value: record?.payload ?? null,
     expiresAtMs: record?.expiresAtMs ?? 0,
   }
-  return record?.isCollection === true
-    ? { ...change, value: NO_BYTES, expiresAtMs: ownExpiryOf(record), collection: summaryOf(record.payload as Buffer) }
-    : change
+  if (record?.isCollection !== true) return change
+  const head = record.payload as Buffer
+  return isHeadOfPieces(head)
+    ? { ...change, value: NO_BYTES, version: new StringVersion(storeKey, head, revision) }
+    : { ...change, value: NO_BYTES, expiresAtMs: ownExpiryOf(record), collection: summaryOf(head) }
+}
+
+/** A piece of a string has been replaced or removed. This comes before the write of its head, and listeners do not get it. */
+interface PieceChange {
+  readonly type: 'piece'
+  readonly storeKey: Buffer
+  readonly before: Buffer
 }
 
 export interface ChangeListener {
@@ -103,7 +117,8 @@ export interface ChangeListener {
 /** Collects the changes of a batch for the listener. */
 export class ChangeCollector {
   readonly #listener: ChangeListener | null
-  readonly #changes: Change[] = []
+  #changes: (Change | PieceChange)[] = []
+  #hasPieces = false
 
   constructor(listener: ChangeListener | null) {
     this.#listener = listener
@@ -114,8 +129,10 @@ export class ChangeCollector {
     return this.#listener !== null
   }
 
-  add(change: Change): void {
-    if (this.#listener !== null) this.#changes.push(change)
+  add(change: Change | PieceChange): void {
+    if (this.#listener === null) return
+    this.#changes.push(change)
+    this.#hasPieces ||= change.type === 'piece' || (change.type === 'write' && change.version !== undefined)
   }
 
   get count(): number {
@@ -127,8 +144,18 @@ export class ChangeCollector {
     this.#changes.length = count
   }
 
+  /** Call this after the last change, before anybody can read the batch in `store`. */
+  keepVersions(versions: StringVersions, store: RecordSource): void {
+    if (!this.#hasPieces) return
+    for (const change of this.#changes) {
+      if (change.type === 'piece') versions.onReplaced(change.storeKey, change.before)
+      else if (change.type === 'write' && change.version !== undefined) versions.onWritten(change.version, store)
+    }
+    this.#changes = this.#changes.filter(({ type }) => type !== 'piece')
+  }
+
   /** Notifies the listener. Call this when readers can see the batch. */
   tell(): void {
-    this.#listener?.onApplied(this.#changes)
+    this.#listener?.onApplied(this.#changes as Change[])
   }
 }

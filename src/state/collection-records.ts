@@ -20,6 +20,8 @@ const NUMBER_BYTES = 6
 export const PAGE_MARK = Buffer.of(MARK, 0xff)
 const PAGES_KEY_BYTES = PAGE_MARK.length + COLLECTION_ID_BYTES
 export const PAGE_KEY_BYTES = PAGES_KEY_BYTES + NUMBER_BYTES
+/** See string-pieces.ts. */
+export const PIECE_KEY_BYTES = PAGES_KEY_BYTES + 2
 const HAS_PAGES_OFFSET = 1 + NUMBER_BYTES
 const ID_OFFSET = HAS_PAGES_OFFSET + 1
 const PAGES_BYTES_OFFSET = ID_OFFSET + COLLECTION_ID_BYTES
@@ -127,13 +129,30 @@ export function fieldsDueMsOf(record: Expiring | undefined): number {
 
 export function summaryOf(payload: Buffer): CollectionSummary {
   const { memberCount, pagesBytes, type } = decodeHead(payload)
-  return { type, memberCount, sizeBytes: payload.length + pagesBytes }
+  return { type, memberCount, sizeBytes: (isHeadOfPieces(payload) ? 0 : payload.length) + pagesBytes }
 }
 
 const STRING_CODE = HEAD_TYPES.indexOf('string')
 
-export const isLongString = (record: Pick<RecordContent, 'isCollection' | 'payload'> | undefined): boolean =>
-  record?.isCollection === true && record.payload[0] === STRING_CODE
+type Payload = Pick<Expiring, 'isCollection' | 'payload'>
+
+export const isHeadOfPieces = (head: Uint8Array): boolean =>
+  head[0] === STRING_CODE && head.length === PAGES_BYTES_OFFSET + NUMBER_BYTES
+
+/** Whether a record is the head of a string that stands for a whole one. See string-pieces.ts. */
+export const isInPieces = (record: Payload | undefined): boolean =>
+  record?.isCollection === true && isHeadOfPieces(record.payload)
+
+export const isLongString = (record: Payload | undefined): boolean =>
+  record?.isCollection === true && record.payload[0] === STRING_CODE && !isHeadOfPieces(record.payload)
+
+/** The size of a record's payload, or of the string that it stands for. */
+export const valueBytesOf = (record: Payload): number =>
+  isInPieces(record) ? Buffer.from(record.payload).readUIntBE(1, NUMBER_BYTES) : record.payload.length
+
+/** What a record counts toward the quota. The head of a string counts for its pieces. */
+export const chargedBytesOf = (storeKey: Uint8Array, record: Payload): number =>
+  isPiece(storeKey) ? 0 : storeKey.length - DATA_KEY_OFFSET + valueBytesOf(record)
 
 /** Whether only releases with long values can read the record. */
 export function isOfLongValue(record: {
@@ -171,9 +190,12 @@ export function pagesKeyOf(storeKey: Buffer, record: RecordContent | undefined):
   return id && Buffer.concat([storeKey.subarray(0, DATA_KEY_OFFSET), PAGE_MARK, id])
 }
 
-/** Whether a store key is that of a page, or of the record that stands for removed pages. */
+/** Whether a store key is that of a page, of a piece, or of the record that stands for removed pages. */
 export const isPage = (storeKey: Uint8Array): boolean =>
   storeKey[DATA_KEY_OFFSET] === PAGE_MARK[0] && storeKey[DATA_KEY_OFFSET + 1] === PAGE_MARK[1]
+
+export const isPiece = (storeKey: Uint8Array): boolean =>
+  storeKey.length === DATA_KEY_OFFSET + PIECE_KEY_BYTES && isPage(storeKey)
 
 export const isPageKey = (key: Uint8Array): boolean => key[0] === PAGE_MARK[0] && key[1] === PAGE_MARK[1]
 
@@ -192,7 +214,7 @@ export class KeptPages {
 
   /** The store key of a page's head. Undefined if that has been left out. */
   headOf(storeKey: Buffer): Buffer | undefined {
-    if (storeKey.length !== DATA_KEY_OFFSET + PAGE_KEY_BYTES) return undefined
+    if (storeKey.length !== DATA_KEY_OFFSET + PAGE_KEY_BYTES && !isPiece(storeKey)) return undefined
     return this.#heads.get(storeKey.toString('latin1', 0, DATA_KEY_OFFSET + PAGES_KEY_BYTES))
   }
 

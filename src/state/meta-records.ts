@@ -36,6 +36,8 @@ const LARGE_VERSION = 4
 const FIELD_TTLS_VERSION = 5
 /** The same with headers of blobs. */
 const BLOB_HEADERS_VERSION = 6
+/** The same with strings in pieces. */
+const STRING_PIECES_VERSION = 7
 const APPLIED_SIZE_BYTES = 39
 const EVENTS_PER_ENTRY_IN_VERSION_1 = 1024
 
@@ -59,6 +61,8 @@ export interface AppliedPoint {
   readonly hasFieldTtls: boolean
   /** Whether blobs may have headers, or have been moved. Implies `hasFieldTtls`. */
   readonly hasBlobHeaders: boolean
+  /** Whether strings are stored in pieces when a part of them changes. Implies `hasBlobHeaders`. */
+  readonly hasStringPieces: boolean
 }
 
 /** The state before the first entry. */
@@ -74,9 +78,12 @@ export const INITIAL_POINT: AppliedPoint = {
   hasLargeCommits: false,
   hasFieldTtls: false,
   hasBlobHeaders: false,
+  hasStringPieces: false,
 }
 
-function versionOf({ hasBlobHeaders, hasCollections, hasFieldTtls, hasLargeCommits }: AppliedPoint): number {
+function versionOf(point: AppliedPoint): number {
+  const { hasBlobHeaders, hasCollections, hasFieldTtls, hasLargeCommits, hasStringPieces } = point
+  if (hasStringPieces) return STRING_PIECES_VERSION
   if (hasBlobHeaders) return BLOB_HEADERS_VERSION
   if (hasFieldTtls) return FIELD_TTLS_VERSION
   return hasLargeCommits ? LARGE_VERSION : hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION
@@ -110,9 +117,9 @@ export function unreadableState(found: string, cause?: unknown): InsiError {
 export function decodeAppliedPoint(record: Buffer): AppliedPoint {
   const reader = new ByteReader(decodeRecord(APPLIED_KEY, record).payload)
   const version = reader.uint8()
-  if (version < 1 || version > BLOB_HEADERS_VERSION) {
+  if (version < 1 || version > STRING_PIECES_VERSION) {
     throw unreadableState(
-      `format version ${version}, but this release only supports versions up to ${BLOB_HEADERS_VERSION}`,
+      `format version ${version}, but this release only supports versions up to ${STRING_PIECES_VERSION}`,
     )
   }
   const index = reader.uint48()
@@ -128,6 +135,7 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     hasLargeCommits: version >= LARGE_VERSION,
     hasFieldTtls: version >= FIELD_TTLS_VERSION,
     hasBlobHeaders: version >= BLOB_HEADERS_VERSION,
+    hasStringPieces: version >= STRING_PIECES_VERSION,
   }
 }
 

@@ -1,4 +1,5 @@
 // Lists and counts the values, cache entries and blobs of an entity, and adds up their sizes.
+import { must } from '../base/assert.ts'
 import { isExpired } from '../base/expiry.ts'
 import { isQueueType } from '../contract/collection-types.ts'
 import type { QueueType } from '../contract/collection-types.ts'
@@ -13,16 +14,26 @@ import {
 } from '../storage/keyspace.ts'
 import type { KeyRange } from '../storage/keyspace.ts'
 import { batchesFrom } from '../storage/ordered-store.ts'
-import type { RangeOptions } from '../storage/ordered-store.ts'
+import type { RangeOptions, StoreSnapshot } from '../storage/ordered-store.ts'
 import { decodeRecord, isHeadRecord } from '../storage/record.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
-import { PAGE_MARK, decodeHead, fieldsDueMsOf, isPage, ownExpiryOf, summaryOf } from './collection-records.ts'
+import {
+  PAGE_MARK,
+  decodeHead,
+  fieldsDueMsOf,
+  isInPieces,
+  isPage,
+  ownExpiryOf,
+  summaryOf,
+  valueBytesOf,
+} from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
 import { TEXT_END_BYTE, databaseOfKey, isMarked, nameOf } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
+import { readPieces } from './string-pieces.ts'
 
 /** Number of records read at a time. Other requests are processed between steps. */
 const STEP_COUNT_MAX = 1000
@@ -185,12 +196,29 @@ export async function listDueHashes(
 }
 
 export async function listRecords(state: LoadedState, options: ListOptions, nowMs: number): Promise<ListPage> {
-  const { store, applied } = state
+  const page = await readRecords(state, options, nowMs, null)
+  if (page !== null) return page
+  const snapshot = state.store.snapshot()
+  try {
+    return must(await readRecords(state, options, nowMs, snapshot), 'it has a snapshot')
+  } finally {
+    await snapshot.close()
+  }
+}
+
+/** Null if it needs a snapshot, because the pieces of a string have to match its head. */
+async function readRecords(
+  { applied, isFrozen, store }: LoadedState,
+  options: ListOptions,
+  nowMs: number,
+  snapshot: StoreSnapshot | null,
+): Promise<ListPage | null> {
   const atMs = Math.max(nowMs, applied.timeMs)
   const records: ListedRecord[] = []
   let sizeBytes = 0
   const range = { ...rangeAfterCursor(options), reverse: options.reverse }
-  const iterator = options.limit > BRIEF_COUNT_MAX ? store.scan(range) : store.iterate(range)
+  const iterator =
+    snapshot?.iterate(range) ?? (options.limit > BRIEF_COUNT_MAX ? store.scan(range) : store.iterate(range))
   try {
     for (;;) {
       options.signal?.throwIfAborted()
@@ -202,10 +230,17 @@ export async function listRecords(state: LoadedState, options: ListOptions, nowM
         const { payload, revision, expiresAtMs, isCollection, isLost } = record
         if (isExpired(expiresAtMs, atMs)) continue
         const key = storeKey.subarray(DATA_KEY_OFFSET)
-        sizeBytes += key.length + payload.length
+        sizeBytes += key.length + valueBytesOf(record)
         const isFull = records.length >= options.limit || (records.length > 0 && sizeBytes > options.sizeBytesMax)
         if (isFull) return { records, hasMore: true }
         if (isLost) throw valueLost(key)
+        if (isInPieces(record)) {
+          if (snapshot === null && isFrozen !== true) return null
+          const value = readPieces(snapshot ?? store, storeKey, payload)
+          if (value === null) throw valueLost(key)
+          records.push({ key, value, revision, expiresAtMs })
+          continue
+        }
         const due = isExpired(fieldsDueMsOf(record), atMs) && ({ hasExpiredFields: true } as const)
         const content = isCollection
           ? { value: Buffer.alloc(0), collection: { ...summaryOf(payload), ...due } }
@@ -222,11 +257,12 @@ export async function listRecords(state: LoadedState, options: ListOptions, nowM
 export async function* readSizes({ store }: LoadedState, keySet: KeySet, nowMs: number) {
   for await (const entries of batchesFrom(store.scan(rangeAfterCursor(keySet)))) {
     yield entries.flatMap(({ key, value }) => {
-      const { expiresAtMs, isCollection, isLost, payload } = decodeRecord(key, value)
-      const pagesBytes = isCollection && !isLost ? decodeHead(payload).pagesBytes : 0
+      const record = decodeRecord(key, value)
+      const { expiresAtMs, isCollection, payload } = record
+      const pagesBytes = isCollection && !isInPieces(record) ? decodeHead(payload).pagesBytes : 0
       return isExpired(expiresAtMs, nowMs)
         ? []
-        : { key: Buffer.from(key.subarray(DATA_KEY_OFFSET)), sizeBytes: payload.length, pagesBytes }
+        : { key: Buffer.from(key.subarray(DATA_KEY_OFFSET)), sizeBytes: valueBytesOf(record), pagesBytes }
     })
   }
 }

@@ -23,6 +23,7 @@ import { InstallingSnapshot, restoredRecords } from './snapshots/installing-snap
 import { StreamedSnapshot } from './snapshots/streamed-snapshot.ts'
 import { OUTDATED_STATE_HASH, STATE_HASH_INTERVAL } from './state-hash.ts'
 import { StateReader } from './state-reader.ts'
+import { StringVersions } from './string-versions.ts'
 
 /** How much work a batch does before it yields to the rest of the node. This takes 2 to 5 ms. */
 const UNPAUSED_BYTES_MAX = 2 * 1024 * 1024
@@ -41,6 +42,7 @@ export class StateMachine {
   readonly reader: StateReader
   protected readonly stores: ReplaceableStore
   protected readonly pause: Pause
+  protected readonly versions = new StringVersions()
   #state: LoadedState
   /** Null lets all commands into the log. */
   gate: CommandGate | null = null
@@ -198,6 +200,10 @@ export class StateMachine {
     await this.stores.close()
   }
 
+  protected allowsStringPieces(): boolean {
+    return this.#state.applied.hasStringPieces
+  }
+
   protected load(store: OrderedStore): Promise<LoadedState> {
     return loadState(store)
   }
@@ -234,8 +240,19 @@ export class StateMachine {
       applied
     const changes = new ChangeCollector(this.listener)
     const ids = { nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls, hasBlobHeaders }
+    const hasStringPieces = this.allowsStringPieces()
     const counts = { evictionCount: 0, readBytes: 0 }
-    const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
+    const tx: MutableEntryContext = {
+      writes,
+      tables,
+      changes,
+      index,
+      timeMs,
+      ...ids,
+      ...counts,
+      isCacheFull,
+      hasStringPieces,
+    }
     let { term } = applied
     const results: (CommandResult | undefined)[] = []
     const passed: (readonly [index: LogIndex, hash: number])[] = []
@@ -280,9 +297,11 @@ export class StateMachine {
       hasLargeCommits: tx.hasLargeCommits,
       hasFieldTtls: tx.hasFieldTtls,
       hasBlobHeaders: tx.hasBlobHeaders,
+      hasStringPieces: tx.hasStringPieces,
     }
     const ops = writes.ops()
     ops.push({ type: 'put', key: APPLIED_KEY, value: encodeAppliedPoint(point) })
+    changes.keepVersions(this.versions, store)
     await store.batch(ops, { sync: false })
     for (const [passedIndex, hash] of passed) checkpoints.record(passedIndex, hash)
     tables.commit()

@@ -8,10 +8,16 @@ import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
 import type { EventWindow, StoredEvent } from './apply/events.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
-import { ownExpiryOf, summaryOf } from './collection-records.ts'
+import { isHeadOfPieces, ownExpiryOf, summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
-import { BLOB_HEADERS_VERSION, FIELD_TTLS_VERSION, LARGE_COMMITS_VERSION, onceKeyOf } from './commands/command-codec.ts'
+import {
+  BLOB_HEADERS_VERSION,
+  FIELD_TTLS_VERSION,
+  LARGE_COMMITS_VERSION,
+  STRING_PIECES_VERSION,
+  onceKeyOf,
+} from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
@@ -39,6 +45,7 @@ import type {
   StoredRecord,
 } from './record-lists.ts'
 import { readAround } from './record-ranges.ts'
+import { readPieces } from './string-pieces.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 import { quotaCountAt } from './tables/entity-rows.ts'
 import type { SubscribersRow } from './tables/entity-rows.ts'
@@ -147,6 +154,7 @@ export class StateReader {
 
   /** Whether the release whose newest commands have this version can still read the state and the cache. */
   hasFormatsOf(commandVersion: number): boolean {
+    if (this.hasStringPieces || this.cache.hasStringPieces) return commandVersion >= STRING_PIECES_VERSION
     if (this.#current().applied.hasBlobHeaders) return commandVersion >= BLOB_HEADERS_VERSION
     if (this.hasFieldTtls || this.cache.hasFieldTtls) return commandVersion >= FIELD_TTLS_VERSION
     return commandVersion >= LARGE_COMMITS_VERSION || (!this.hasLargeCommits && !this.cache.hasLargeCommits)
@@ -158,6 +166,10 @@ export class StateReader {
 
   get hasFieldTtls(): boolean {
     return this.#current().applied.hasFieldTtls
+  }
+
+  get hasStringPieces(): boolean {
+    return this.#current().applied.hasStringPieces
   }
 
   /** For threads that read values themselves. */
@@ -275,18 +287,18 @@ export class StateReader {
 
   /**
    * The record, or undefined if it does not exist or has expired at `nowMs`. Throws InsiError VALUE_LOST, or RECORD_CORRUPT if its checksum
-   * is wrong.
+   * is wrong. With `asStored`, a string in pieces is not put together, and looks like a long string.
    */
-  get(space: Space, entityId: EntityId, key: Uint8Array, nowMs: number): StoredRecord | undefined {
+  get(space: Space, entityId: EntityId, key: Uint8Array, nowMs: number, asStored = false): StoredRecord | undefined {
     const reader = this.#readerOf(space)
     try {
-      return reader.#get(space, entityId, key, nowMs)
+      return reader.#get(space, entityId, key, nowMs, asStored)
     } catch (error) {
       return reader.#fail(error)
     }
   }
 
-  #get(space: Space, entityId: EntityId, key: Uint8Array, nowMs: number): StoredRecord | undefined {
+  #get(space: Space, entityId: EntityId, key: Uint8Array, nowMs: number, asStored: boolean): StoredRecord | undefined {
     const { store, applied } = this.#current()
     if (isHalfApplied(this.#current(), entityId)) throw new HalfApplied()
     const storeKey = dataKey(prefixOf(space), entityId, key)
@@ -299,7 +311,12 @@ export class StateReader {
     if (isExpired(expiresAtMs, Math.max(nowMs, applied.timeMs))) return undefined
     if (isLost) throw valueLost(key)
     const record = { value: payload, revision, expiresAtMs }
-    return isCollection ? { ...record, expiresAtMs: ownExpiryOf(stored), collection: summaryOf(payload) } : record
+    if (!isCollection) return record
+    if (asStored || !isHeadOfPieces(payload))
+      return { ...record, expiresAtMs: ownExpiryOf(stored), collection: summaryOf(payload) }
+    const value = readPieces(store, storeKey, payload)
+    if (value === null) throw valueLost(key)
+    return { ...record, value }
   }
 
   /** Undefined if there is none. Throws InsiError RECORD_CORRUPT. */

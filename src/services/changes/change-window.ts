@@ -5,11 +5,13 @@
 //
 //   watched     entities that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
 //   unwatched   all others                                    WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX
+import { must } from '../../base/assert.ts'
 import { Fifo, Slabs } from '../../base/fifo.ts'
 import type { HeadType } from '../../contract/collection-types.ts'
 import type { WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import { isMarked } from '../../state/database-keys.ts'
+import type { StringVersion } from '../../state/string-versions.ts'
 
 /** Number of other entities for which the node remembers only the time of their last change. */
 export const WATCH_FORGOTTEN_ENTITIES_MAX = 10_000
@@ -39,11 +41,14 @@ export class RecordedChange {
   readonly type: HeadType | undefined
   /** 0 unless it is a long string. */
   readonly longBytes: number
+  /** Has the value of a string in pieces. */
+  readonly version: StringVersion | undefined
   readonly #bytes: Buffer
   readonly #keyBytes: number
   readonly #hasValue: boolean
 
-  constructor({ space, key, value, expiresAtMs, collection }: WatchedChange, slabs: Slabs) {
+  constructor({ space, key, value, expiresAtMs, collection, version }: WatchedChange, slabs: Slabs) {
+    this.version = version
     this.type = collection?.type
     this.longBytes = collection?.type === 'string' ? collection.memberCount : 0
     this.space = space
@@ -70,13 +75,14 @@ export class RecordedChange {
     return start === end || this.#bytes.compare(prefix, start, end, start, end) === 0
   }
 
-  /** Null if the key was deleted, expired or evicted. */
+  /** Null if the key was deleted, expired or evicted. Throws if a version cannot be read. */
   get value(): Buffer | null {
+    if (this.version !== undefined) return must(this.version.read(), 'no piece is lost')
     return this.#hasValue ? this.#bytes.subarray(this.#keyBytes) : null
   }
 
   get sizeBytes(): number {
-    return CHANGE_OVERHEAD_BYTES + this.#bytes.length
+    return CHANGE_OVERHEAD_BYTES + this.#bytes.length + (this.version?.sizeBytes ?? 0)
   }
 }
 
@@ -86,12 +92,16 @@ export interface RecordedRevision {
   readonly revision: number
   readonly changes: RecordedChange[]
   sizeBytes: number
+  /** The part of that which later versions of its strings have too, and which therefore takes up no memory. */
+  sharedBytes: number
 }
 
 interface EntityChanges {
   /** All changes after this revision are available. */
   since: number
   readonly revisions: Fifo<RecordedRevision>
+  /** The newest version of each string in pieces. It counts in full, because it keeps all pieces if its key is deleted. */
+  readonly versions: Map<string, { readonly version: StringVersion; readonly recorded: RecordedRevision }>
   budget: Budget
 }
 
@@ -110,14 +120,14 @@ class Budget {
 
   add(recorded: RecordedRevision): void {
     this.#queue.push(recorded)
-    this.sizeBytes += recorded.sizeBytes
+    this.sizeBytes += recorded.sizeBytes - recorded.sharedBytes
   }
 
   /** Removes and returns the oldest revision if the budget is exceeded. */
   takeExcess(): RecordedRevision | undefined {
     if (this.#queue.length <= this.#revisionsMax && this.sizeBytes <= this.#bytesMax) return undefined
     const oldest = this.#queue.shift()
-    this.sizeBytes -= oldest?.sizeBytes ?? 0
+    if (oldest !== undefined) this.sizeBytes -= oldest.sizeBytes - oldest.sharedBytes
     return oldest
   }
 
@@ -173,11 +183,11 @@ export class ChangeWindow {
 
   /** Adds a change. The changes of an entity must be added in log order. */
   add(change: WatchedChange): void {
-    const { entityId, revision } = change
-    const { budget, revisions } = this.#entity(entityId)
+    const { entityId, revision, version } = change
+    const { budget, revisions, versions } = this.#entity(entityId)
     let recorded = revisions.newest()
     if (recorded?.revision !== revision) {
-      recorded = { entityId, revision, changes: [], sizeBytes: 0 }
+      recorded = { entityId, revision, changes: [], sizeBytes: 0, sharedBytes: 0 }
       revisions.push(recorded)
       budget.add(recorded)
     }
@@ -185,6 +195,13 @@ export class ChangeWindow {
     recorded.changes.push(added)
     recorded.sizeBytes += added.sizeBytes
     budget.sizeBytes += added.sizeBytes
+    if (version === undefined) return
+    const previous = versions.get(version.name)
+    versions.set(version.name, { version, recorded })
+    if (previous === undefined) return
+    const sharedBytes = previous.version.sizeBytes - previous.version.keptBytes
+    previous.recorded.sharedBytes += sharedBytes
+    budget.sizeBytes -= sharedBytes
   }
 
   /** Drops the oldest revisions until both budgets are met. */
@@ -219,16 +236,23 @@ export class ChangeWindow {
   #entity(entityId: EntityId): EntityChanges {
     const known = this.#entities.get(entityId)
     if (known !== undefined) return known
-    const entity = { since: this.since(entityId), revisions: new Fifo<RecordedRevision>(), budget: this.#unwatched }
+    const entity: EntityChanges = {
+      since: this.since(entityId),
+      revisions: new Fifo(),
+      versions: new Map(),
+      budget: this.#unwatched,
+    }
     this.#lastChanges.delete(entityId)
     this.#entities.set(entityId, entity)
     return entity
   }
 
   /** The oldest revision in a budget is also the oldest of its entity. */
-  #drop({ entityId, revision }: RecordedRevision): void {
+  #drop({ changes, entityId, revision }: RecordedRevision): void {
     const entity = this.#entities.get(entityId)
     if (entity === undefined) return
+    for (const { version } of changes)
+      if (version && entity.versions.get(version.name)?.version === version) entity.versions.delete(version.name)
     entity.revisions.shift()
     entity.since = revision
     if (entity.budget === this.#watched || entity.revisions.length > 0) return

@@ -302,7 +302,12 @@ export class WatchService {
         return true
       watcher.position += 1
       watcher.revision = recorded.revision
-      if (wanted.length > 0) this.#send(watcher, this.#sharedFrame(recorded, wanted, watcher))
+      const frame = wanted.length > 0 ? this.#sharedFrame(recorded, wanted, watcher) : undefined
+      if (frame === null) {
+        this.#close(watcher, STREAM_ENDS.changesLost)
+        return true
+      }
+      if (frame !== undefined) this.#send(watcher, frame)
       if (this.#deps.clock.monotonicMs() >= endMs) return false
     }
     if (!this.#isBehind(watcher)) this.#audiences.get(watcher.entityId)?.awake.delete(watcher)
@@ -323,7 +328,12 @@ export class WatchService {
     this.#framesBytes = 0
   }
 
-  #sharedFrame(recorded: RecordedRevision, changes: readonly RecordedChange[], { keyEncoding }: Watcher): EventFrame {
+  /** Null if the pieces of a string are damaged, or if a snapshot is replacing them. */
+  #sharedFrame(
+    recorded: RecordedRevision,
+    changes: readonly RecordedChange[],
+    { keyEncoding }: Watcher,
+  ): EventFrame | null {
     const frames = this.#frames.get(recorded) ?? []
     const known = frames.find(
       (shared) =>
@@ -332,7 +342,13 @@ export class WatchService {
         shared.changes.every((one, at) => one === changes[at]),
     )
     if (known !== undefined) return known.frame
-    const frame = frameOf(recorded.revision, changes, keyEncoding)
+    let frame: EventFrame
+    try {
+      frame = frameOf(recorded.revision, changes, keyEncoding)
+    } catch (error) {
+      if (changes.some(({ version }) => version !== undefined)) return null
+      throw error
+    }
     this.#framesBytes += frame.json.length
     this.#frames.set(recorded, [...frames, { changes, keyEncoding, frame }])
     return frame

@@ -5,7 +5,7 @@ import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { ParsedVariant } from '../../contract/parsed-input.ts'
 import type { OPERATIONS } from '../../contract/transaction-routes.ts'
 import type { OperationCommand, ReceiptCommand, Space } from '../../state/commands/commands.ts'
-import type { Copy, Put, Update } from '../../state/commands/update-codec.ts'
+import type { Copy, Patch, Put, Update } from '../../state/commands/update-codec.ts'
 import type { Caller } from './caller.ts'
 
 export type ParsedOperation = ParsedVariant<typeof OPERATIONS>
@@ -20,6 +20,7 @@ export type StoreOperation =
   | ({ readonly op: 'update'; readonly space: Space; readonly key: Buffer } & Update)
   | ({ readonly op: 'copy'; readonly space: Space; readonly key: Buffer } & Copy)
   | ({ readonly op: 'put'; readonly space: Space; readonly key: Buffer } & Put)
+  | ({ readonly op: 'patch'; readonly space: Space; readonly key: Buffer } & Patch)
   | { readonly op: 'notice'; readonly space: Space; readonly key: Buffer; readonly event: string }
   | ({ readonly op: 'receipt' } & Pick<ReceiptCommand, 'key' | 'sequence' | 'space' | 'value'>)
 
@@ -92,6 +93,10 @@ export function createCommandOf(
           isFree,
         } as const
         return writeTarget === target ? put : { ...put, evict }
+      }
+      case 'patch': {
+        const { expiresAtMs, isFree, ranges, sizeBytes } = operation
+        return { type: 'kv.patch', ...writeTarget, sizeBytes, ranges, expiresAtMs, isFree }
       }
       case 'notice':
         return { type: 'kv.notice', ...target, event: operation.event }

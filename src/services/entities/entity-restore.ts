@@ -11,12 +11,12 @@ import { insiError } from '../../contract/errors.ts'
 import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
 import { BACKUP_DURATION_MS_MAX, CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
-import { KeptPages, isTimed } from '../../state/collection-records.ts'
+import { KeptPages, isHeadOfPieces, isTimed } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { DEFAULT_CACHE_BITS } from '../../state/database-keys.ts'
 import { EntityFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
-import type { BackupRecord } from '../../state/snapshots/backup-records.ts'
+import type { BackupRecord, EntityDatum } from '../../state/snapshots/backup-records.ts'
 import { recordsInFrame } from '../../state/snapshots/snapshot-format.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
 import type { BlobService } from '../blobs/blobs.ts'
@@ -234,7 +234,11 @@ class EntityCopy {
     }
   }
 
-  async #add({ isPage, ...record }: RestoredRecord & { readonly isPage: boolean }): Promise<void> {
+  async #add({
+    chargedBytes,
+    isPage,
+    ...record
+  }: RestoredRecord & Pick<EntityDatum, 'chargedBytes' | 'isPage'>): Promise<void> {
     const sizeBytes = record.key.length + record.value.length
     if (this.#batchBytes + sizeBytes > RESTORE_BATCH_BYTES_MAX || this.#batch.length === RESTORE_BATCH_RECORDS_MAX) {
       await this.#flush()
@@ -242,7 +246,7 @@ class EntityCopy {
     this.#batch.push(record)
     this.#batchBytes += sizeBytes
     if (!isPage) this.counts[record.space === 'value' ? 'values' : 'cacheEntries'] += 1
-    this.counts[record.space === 'value' ? 'diskBytes' : 'memoryBytes'] += sizeBytes
+    this.counts[record.space === 'value' ? 'diskBytes' : 'memoryBytes'] += chargedBytes
   }
 
   async #flush(): Promise<void> {
@@ -261,6 +265,8 @@ class EntityCopy {
     const others = records.filter(({ space }) => space === 'value')
     if (!reader.hasFieldTtls && cached.some(({ isCollection, value }) => isCollection && isTimed(value)))
       await untilKnown(() => proposer.apply({ type: 'field-ttls.allow', timeMs: clock.nowMs() }))
+    if (!reader.hasStringPieces && cached.some(({ isCollection, value }) => isCollection && isHeadOfPieces(value)))
+      await untilKnown(() => proposer.apply({ type: 'string-pieces.allow', timeMs: clock.nowMs() }))
     if (cached.length > 0) await untilKnown(() => proposer.apply({ ...command, records: cached }))
     await untilKnown(() => proposer.apply({ ...command, records: others }))
   }

@@ -16,7 +16,9 @@ import {
 } from '../../contract/limits.ts'
 import type { ParsedInputOf } from '../../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../../contract/transaction-routes.ts'
-import { foundHead, refusalOfHead } from '../../state/collection-records.ts'
+import { changedSizeBytes } from '../../state/apply/updated.ts'
+import { foundHead, isHeadOfPieces, refusalOfHead } from '../../state/collection-records.ts'
+import { STRING_PIECES_VERSION } from '../../state/commands/command-codec.ts'
 import { isRead, machinesUsedBy } from '../../state/commands/command-needs.ts'
 import { accepted, rejected } from '../../state/commands/commands.ts'
 import type {
@@ -30,6 +32,7 @@ import type {
 } from '../../state/commands/commands.ts'
 import { operationSizeBytes } from '../../state/commands/operation-codec.ts'
 import type { Entries } from '../../state/state-reader.ts'
+import { WHOLE_STRING_BYTES_MAX, decodePieces, joinPieces, pieceKeyOf } from '../../state/string-pieces.ts'
 import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import { rejectionText } from './key-values.ts'
@@ -46,7 +49,9 @@ export interface TxnResult {
   readonly revision: number
 }
 
-type TransactionServiceDeps = Parts<'clock' | 'commandOf' | 'locks' | 'proposer' | 'readGate' | 'replicator'> & {
+type TransactionServiceDeps = Parts<
+  'clock' | 'commandOf' | 'locks' | 'proposer' | 'reader' | 'readGate' | 'replicator'
+> & {
   readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'readWithValues'>
 }
 interface Place {
@@ -61,7 +66,12 @@ export interface Ran {
   readonly succeeded: boolean
   readonly results: readonly CommandResult[]
 }
-type ReadRecord = (place: Pick<Get, 'key' | 'space'> & { readonly withValue: boolean }) => CommandResult
+interface Wanted extends Pick<Get, 'key' | 'space'> {
+  readonly withValue: boolean
+  /** Of a string in pieces, the result only has these bytes. */
+  readonly rangeIn?: (sizeBytes: number) => readonly [start: number, end: number]
+}
+type ReadRecord = (wanted: Wanted) => CommandResult
 
 /** More reads than this wait for the entity's turn. */
 const BRIEF_READS_MAX = 64
@@ -79,6 +89,7 @@ export class TransactionService {
   /** Reads do not wait for writes to be stored. */
   readonly #readTurns: Readonly<Record<Space, Turns>>
   readonly #leaderReads: Turns
+  #isAllowingPieces = false
 
   constructor(deps: TransactionServiceDeps) {
     this.#deps = deps
@@ -155,7 +166,9 @@ export class TransactionService {
     const commands = operations.map((operation) => this.#deps.commandOf(caller, operation))
     const [only] = commands
     if (compare.length === 0 && !isAtomic && commands.length === 1 && only !== undefined) {
-      return { succeeded: true, results: [await this.#deps.proposer.submitFor(caller, only)] }
+      const results = [await this.#deps.proposer.submitFor(caller, only)]
+      this.#allowPiecesAfter(commands, results)
+      return { succeeded: true, results }
     }
     checkSize(commands, compare)
     const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId, commands }
@@ -168,10 +181,25 @@ export class TransactionService {
       undefined,
     )
     if (!result.ok) throw rejectedTxn(result)
-    return {
-      succeeded: result.succeeded ?? true,
-      results: must(result.results, 'a batch returns the results of its operations'),
-    }
+    const results = must(result.results, 'a batch returns the results of its operations')
+    this.#allowPiecesAfter(commands, results)
+    return { succeeded: result.succeeded ?? true, results }
+  }
+
+  /** Lets the state machine store strings in pieces, once that would have saved work. If this fails, the next such write tries again. */
+  #allowPiecesAfter(commands: readonly OperationCommand[], results: readonly CommandResult[]): void {
+    const { clock, proposer, reader, replicator } = this.#deps
+    if (this.#isAllowingPieces || reader.hasStringPieces) return
+    const isWorthIt = results.some((result, at) => {
+      const command = commands[at]
+      if (command?.type !== 'kv.update' || !result.ok || result.record === undefined) return false
+      const isPartial = command.change.type === 'append' || command.change.type === 'splice'
+      return isPartial && changedSizeBytes(command.change, result.record.sizeBytes) > WHOLE_STRING_BYTES_MAX
+    })
+    if (!isWorthIt || replicator.channel.commandVersion < STRING_PIECES_VERSION) return
+    this.#isAllowingPieces = true
+    const end = (): void => void (this.#isAllowingPieces = false)
+    proposer.submit({ type: 'string-pieces.allow', timeMs: clock.nowMs() }).then(end, end)
   }
 
   /**
@@ -229,18 +257,25 @@ export class TransactionService {
       (entries) => {
         const nowMs = clock.nowMs()
         let readBytes = 0
-        const result = work(({ key, space, withValue }) => {
+        const result = work(({ key, rangeIn, space, withValue }) => {
           const revision = entries.revisionIn(space)
           try {
-            const record = entries.get(space, caller.entityId, key, nowMs)
+            const record = entries.get(space, caller.entityId, key, nowMs, !withValue || rangeIn !== undefined)
             readGate.keyReads.count(caller.entityId, space, record !== undefined)
             if (record === undefined) return { ok: true, revision, succeeded: true }
             const { collection, expiresAtMs, value } = record
             if (collection !== undefined) {
               const found = foundHead(collection, expiresAtMs)
-              return withValue
-                ? rejected(refusalOfHead(collection))
-                : accepted(revision, { succeeded: true, record: found })
+              if (!withValue) return accepted(revision, { succeeded: true, record: found })
+              if (rangeIn === undefined || !isHeadOfPieces(value)) return rejected(refusalOfHead(collection))
+              const { id, sizeBytes } = decodePieces(value)
+              const pieceAt = (number: number) =>
+                entries.get(space, caller.entityId, pieceKeyOf(id, number), nowMs)?.value
+              const part = joinPieces(sizeBytes, pieceAt, ...rangeIn(sizeBytes))
+              readBytes += part?.length ?? 0
+              return part
+                ? accepted(revision, { succeeded: true, record: { ...found, value: part } })
+                : rejected('VALUE_LOST')
             }
             readBytes += value.length
             const sizeBytes = value.length

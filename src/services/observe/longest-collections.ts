@@ -127,7 +127,7 @@ export class LongestCollections {
       const { space, storedKey } = one
       const groupsIn = (entries: Entries): ConsumerGroups =>
         readGroups(storedKey, (key) => {
-          const record = entries.get(space, entityId, key, clock.nowMs())
+          const record = entries.get(space, entityId, key, clock.nowMs(), true)
           readGate.count(caller, Math.max(RECORD_BYTES, record?.value.length ?? 0))
           return record
         })

@@ -15,6 +15,7 @@ export interface EntryContext extends EntryWrites {
   hasLargeCommits: boolean
   hasFieldTtls: boolean
   hasBlobHeaders: boolean
+  hasStringPieces: boolean
   /** Number of cache entries evicted by this log entry so far. */
   evictionCount: number
   /** Size of the values that this log entry has returned so far. */

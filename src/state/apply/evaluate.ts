@@ -7,6 +7,7 @@ import {
   BLOB_HEADERS_VERSION,
   LARGE_COMMITS_VERSION,
   OUTDATED_COMMAND_VERSION,
+  STRING_PIECES_VERSION,
   decodeCommand,
 } from '../commands/command-codec.ts'
 import { LOCKED, SEND_AGAIN, accepted, directOf, rejected } from '../commands/commands.ts'
@@ -68,6 +69,7 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   if ((data[0] ?? 0) >= LARGE_COMMITS_VERSION) tx.hasCollections = tx.hasLargeCommits = true
   if ((data[0] ?? 0) >= FIELD_TTLS_VERSION) tx.hasFieldTtls = true
   if ((data[0] ?? 0) >= BLOB_HEADERS_VERSION) tx.hasBlobHeaders = true
+  if ((data[0] ?? 0) >= STRING_PIECES_VERSION) tx.hasStringPieces = true
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
   const entityId = entityShortOfRoom(tx, command, data.length)
   if (entityId === undefined) return evaluate(tx, command)
@@ -124,6 +126,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'entity.purge': applyEntityPurge,
   'expiry.sweep': applyExpirySweep,
   'field-ttls.allow': (tx) => accepted(tx.index),
+  'string-pieces.allow': (tx) => accepted(tx.index),
   'blob.put': applyBlobPut,
   'blob.put-headers': applyBlobPut,
   'blob.move': applyBlobMove,

@@ -22,6 +22,7 @@ const STORING: ReadonlySet<Command['type']> = new Set([
   'kv.update',
   'kv.copy',
   'kv.put',
+  'kv.patch',
   'blob.put',
   'blob.put-headers',
 ])
@@ -78,6 +79,7 @@ function expandedBytes(command: Command): number {
   const parts = operationsIn(command)
   if (parts !== undefined) return parts.reduce((sum, part) => sum + expandedBytes(part), 0)
   if (command.type === 'kv.copy') return command.isMove ? 0 : Number.POSITIVE_INFINITY
+  if (command.type === 'kv.patch') return command.sizeBytes
   if (command.type !== 'kv.update') return 0
   return command.change.type === 'splice' ? command.change.offset : command.change.type === 'add' ? SUM_CHARS_MAX : 0
 }

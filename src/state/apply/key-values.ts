@@ -7,12 +7,14 @@ import type { RecordContent } from '../../storage/record.ts'
 import { writeChangeOf } from '../changes.ts'
 import {
   foundHead,
+  isInPieces,
   isLongString,
   isPage,
   ownExpiryOf,
   pagesKeyOf,
   refusalOfHead,
   summaryOf,
+  valueBytesOf,
 } from '../collection-records.ts'
 import { entriesUsedBy } from '../commands/command-needs.ts'
 import type { UsedEntries } from '../commands/command-needs.ts'
@@ -29,6 +31,7 @@ import type {
   FoundRecord,
   KvCommand,
   NoticeCommand,
+  PatchCommand,
   PutCommand,
   ReceiptCommand,
   RejectionCode,
@@ -38,24 +41,16 @@ import type { Put } from '../commands/update-codec.ts'
 import { MARK, nameOf } from '../database-keys.ts'
 import { eventsOfMove, eventsOfUpdate } from '../key-events.ts'
 import type { KeyEvent } from '../key-events.ts'
+import { WHOLE_STRING_BYTES_MAX } from '../string-pieces.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
 import { evictFor, isOverMemoryLimit } from './eviction.ts'
 import { notify } from './notices.ts'
 import { applyReceipt } from './once.ts'
-import {
-  applyNotice,
-  cellAt,
-  cellOf,
-  isEvictable,
-  isLost,
-  liveRecord,
-  prefixOf,
-  removeRecord,
-  writeRecord,
-} from './records.ts'
+import { applyNotice, cellAt, cellOf, isEvictable, liveRecord, prefixOf, removeRecord, writeRecord } from './records.ts'
 import type { Cell, RecordWrite } from './records.ts'
+import { wholeRecord, writeParts } from './string-parts.ts'
 import { bumped, changedSizeBytes, needsString, updated } from './updated.ts'
 
 /** Returns a promise only if cache entries have to be evicted. Never evicts those in `used`, by default the one that is being written. */
@@ -71,7 +66,9 @@ export function applyKv(
   const cell = cellOf(tx, command.space, command.entityId, command.key)
   const result = applyToCell(tx, cell, entity.limits, command)
   const mayEvict = 'evict' in command && command.evict && isOverMemoryLimit(result)
-  if (!mayEvict || !canEverFit(entity.limits, command, liveRecord(tx, cell)?.payload.length ?? 0)) return result
+  if (!mayEvict) return result
+  const record = liveRecord(tx, cell)
+  if (!canEverFit(entity.limits, command, record === undefined ? 0 : valueBytesOf(record))) return result
   const kept = used ?? entriesUsedBy(command.entityId, [command])
   return evictFor(tx, command.entityId, kept, () => applyToCell(tx, cell, entity.limits, command))
 }
@@ -83,6 +80,7 @@ const NEEDS_VALUE: ReadonlySet<KvCommand['type']> = new Set([
   'kv.bump',
   'kv.get',
   'kv.expire',
+  'kv.patch',
 ])
 
 const FOR_LONG_STRINGS: Partial<Record<KvCommand['type'], RejectionCode>> = {
@@ -97,11 +95,12 @@ function applyToCell(
   limits: EntityLimits,
   command: Exclude<KvCommand, NoticeCommand | ReceiptCommand>,
 ): CommandResult {
-  if (NEEDS_VALUE.has(command.type) && isLost(tx, cell)) return rejected('VALUE_LOST')
-  const record = liveRecord(tx, cell)
+  const needsBytes = command.type === 'kv.get' || command.type === 'kv.cas' || command.type === 'kv.bump'
+  const record = needsBytes ? wholeRecord(tx, cell) : liveRecord(tx, cell)
+  if (record?.isLost === true && NEEDS_VALUE.has(command.type)) return rejected('VALUE_LOST')
   const refusal = isLongString(record) ? FOR_LONG_STRINGS[command.type] : undefined
   if (refusal !== undefined) return rejected(refusal)
-  const isCollection = record?.isCollection === true && !isLongString(record)
+  const isCollection = record?.isCollection === true && !isLongString(record) && !isInPieces(record)
   if (isCollection && NEEDS_VALUE.has(command.type) && command.type !== 'kv.expire') return rejected('WRONG_TYPE')
   switch (command.type) {
     case 'kv.set':
@@ -111,11 +110,11 @@ function applyToCell(
       if (liveRecord(tx, cell) !== undefined) return rejected('KEY_EXISTS')
       return write(tx, cell, limits, command, command.value)
     case 'kv.cas':
-      return applyCas(tx, cell, limits, command)
+      return applyCas(tx, cell, limits, command, record)
     case 'kv.cas-revision':
       return applyCasRevision(tx, cell, limits, command)
     case 'kv.bump':
-      return applyBump(tx, cell, limits, command)
+      return applyBump(tx, cell, limits, command, record)
     case 'kv.expire':
       return applyExpire(tx, cell, limits, command)
     case 'kv.update':
@@ -124,8 +123,10 @@ function applyToCell(
       return applyCopy(tx, cell, limits, command)
     case 'kv.put':
       return applyPut(tx, cell, command.isFree ? UNLIMITED : limits, command)
+    case 'kv.patch':
+      return applyPatch(tx, cell, command.isFree ? UNLIMITED : limits, command)
     case 'kv.get':
-      return read(tx, cell)
+      return read(tx, record)
     case 'kv.delete':
       remove(tx, cell, ['del'])
       return accepted(tx.index)
@@ -153,8 +154,7 @@ function store(
   return undefined
 }
 
-function read(tx: EntryContext, cell: Cell): CommandResult {
-  const record = liveRecord(tx, cell)
+function read(tx: EntryContext, record: RecordContent | undefined): CommandResult {
   if (record === undefined) return accepted(tx.index)
   tx.readBytes += record.payload.length
   return accepted(tx.index, { value: record.payload })
@@ -186,8 +186,13 @@ export async function applyDeleteRange(
   return accepted(tx.index, { removedCount, done: removedCount < countMax && !tx.writes.isEntryFull })
 }
 
-function applyCas(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CasCommand): CommandResult {
-  const record = liveRecord(tx, cell)
+function applyCas(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  command: CasCommand,
+  record: RecordContent | undefined,
+): CommandResult {
   if (record === undefined) return rejected('CAS_KEY_MISSING')
   if (!record.payload.equals(command.oldValue)) return rejected('CAS_MISMATCH')
   return write(tx, cell, limits, command, command.newValue)
@@ -250,9 +255,19 @@ export function applyPut(
   return accepted(tx.index)
 }
 
+function applyPatch(tx: EntryContext, cell: Cell, limits: EntityLimits, command: PatchCommand): CommandResult {
+  const { evict = false, expiresAtMs } = command
+  return writeParts(tx, cell, command, { limits, expiresAtMs, evict }) ?? accepted(tx.index)
+}
+
 /** Keeps the expiration of an existing record. */
-function applyBump(tx: EntryContext, cell: Cell, limits: EntityLimits, command: BumpCommand): CommandResult {
-  const record = liveRecord(tx, cell)
+function applyBump(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  command: BumpCommand,
+  record: RecordContent | undefined,
+): CommandResult {
   const value = bumped(record?.payload, command)
   if (typeof value === 'string') return rejected(value)
   const { evict = false } = command
@@ -286,14 +301,17 @@ function canEverFit(limits: EntityLimits, command: KvCommand, currentBytes: numb
 
 function valueSizeBytes(command: KvCommand, currentBytes: number): number {
   if (command.type === 'kv.update') return changedSizeBytes(command.change, currentBytes)
+  if (command.type === 'kv.patch') return command.sizeBytes
   if ('newValue' in command) return command.newValue.length
   return 'value' in command ? (command.value?.length ?? 0) : 0
 }
 
 function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command: UpdateCommand): CommandResult {
   const { withValue } = command
-  if (needsValue(command) && isLost(tx, cell)) return rejected('VALUE_LOST')
-  const live = liveRecord(tx, cell)
+  const partial = applyPartial(tx, cell, limits, command)
+  if (partial !== undefined) return partial
+  const live = needsString(command) ? wholeRecord(tx, cell) : liveRecord(tx, cell)
+  if (live?.isLost === true && needsValue(command)) return rejected('VALUE_LOST')
   const current = live?.isCollection === true ? { ...live, expiresAtMs: ownExpiryOf(live) } : live
   if (current?.isCollection === true && needsString(command)) return rejected(refusalOfHead(summaryOf(current.payload)))
   const { next, succeeded } = updated(current, command, tx.timeMs)
@@ -301,8 +319,9 @@ function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command
   const { change, evict = false } = command
   if (next === null) remove(tx, cell, eventsOfUpdate(command, next))
   else if (next !== undefined) {
-    const kept = change.type === 'none' && current !== undefined ? unchanged(tx, cell, current) : { evict }
-    const rejection = store(tx, cell, eventsOfUpdate(command, next), { ...kept, ...next, limits })
+    const { expiresAtMs, value } = next
+    const content = change.type === 'none' && cell.stored ? unchanged(tx, cell, cell.stored) : { evict, value }
+    const rejection = store(tx, cell, eventsOfUpdate(command, next), { ...content, expiresAtMs, limits })
     if (rejection !== undefined) return rejection
   }
   if (current === undefined) return accepted(tx.index, { succeeded })
@@ -310,10 +329,33 @@ function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command
   return accepted(tx.index, { succeeded, record: foundRecord(current, withValue) })
 }
 
+/** Undefined unless the update only changes a part of a string that is worth storing in pieces. */
+function applyPartial(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  command: UpdateCommand,
+): CommandResult | undefined {
+  const { change, conditions, evict = false, expiry, withValue } = command
+  if (change.type !== 'append' && change.type !== 'splice') return undefined
+  const record = liveRecord(tx, cell)
+  if (record === undefined || withValue || conditions.length > 0 || expiry.type !== 'keep') return undefined
+  const found = { sizeBytes: valueBytesOf(record), expiresAtMs: record.expiresAtMs }
+  const sizeBytes = changedSizeBytes(change, found.sizeBytes)
+  const isWorthIt = tx.hasStringPieces && !record.isCollection && !record.isLost && sizeBytes > WHOLE_STRING_BYTES_MAX
+  if (!isWorthIt && !isInPieces(record)) return undefined
+  if (sizeBytes > command.valueBytesMax) return rejected('VALUE_TOO_LARGE')
+  const ranges = [{ offset: change.type === 'append' ? found.sizeBytes : change.offset, value: change.value }]
+  const rejection = writeParts(tx, cell, { sizeBytes, ranges }, { limits, expiresAtMs: found.expiresAtMs, evict })
+  if (rejection !== undefined) return rejection
+  for (const event of eventsOfUpdate(command, record)) notify(tx, cell, event)
+  return accepted(tx.index, { succeeded: true, record: found })
+}
+
 function applyCopy(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CopyCommand): CommandResult {
   const { entityId, isMove, isNew, key, space, target } = command
-  if (isLost(tx, cell)) return rejected('VALUE_LOST')
-  const source = liveRecord(tx, cell)
+  const source = isMove ? liveRecord(tx, cell) : wholeRecord(tx, cell)
+  if (source?.isLost === true) return rejected('VALUE_LOST')
   const to = cellOf(tx, space, entityId, target)
   if (source === undefined || (isNew && liveRecord(tx, to) !== undefined)) {
     return accepted(tx.index, { succeeded: false })

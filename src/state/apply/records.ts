@@ -5,23 +5,26 @@ import { InsiError } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
-import {
-  DATA_KEY_OFFSET,
-  PREFIXES,
-  dataKey,
-  entityIdOfKey,
-  evictionKey,
-  expiryKey,
-  fieldExpiryKey,
-} from '../../storage/keyspace.ts'
+import { PREFIXES, dataKey, entityIdOfKey, evictionKey, expiryKey, fieldExpiryKey } from '../../storage/keyspace.ts'
 import type { DataPrefix } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeHeadRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import { writeChangeOf } from '../changes.ts'
-import { fieldsDueMsOf, isPage, mayBeQueue, ownExpiryOf, pagesKeyOf, storedContentOf } from '../collection-records.ts'
+import {
+  chargedBytesOf,
+  fieldsDueMsOf,
+  isInPieces,
+  isPage,
+  isPiece,
+  mayBeQueue,
+  ownExpiryOf,
+  pagesKeyOf,
+  storedContentOf,
+} from '../collection-records.ts'
 import { accepted } from '../commands/commands.ts'
 import type { CommandResult, EntityId, EntityLimits, NoticeCommand, Space } from '../commands/commands.ts'
 import { nameOf } from '../database-keys.ts'
+import { pieceStoreKeysOf } from '../string-pieces.ts'
 import type { ExpiryIndex } from '../tables/expiry-index.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
@@ -72,11 +75,6 @@ export function valueLost(key: Uint8Array): InsiError {
   return new InsiError('VALUE_LOST', `The value of the key '${shownKey(key)}' was damaged on disk and is lost`)
 }
 
-/** Whether a cell's value was damaged. Commands that need such a value are rejected. */
-export function isLost(tx: EntryContext, cell: Cell): boolean {
-  return liveRecord(tx, cell)?.isLost === true
-}
-
 export interface RecordWrite {
   readonly limits: EntityLimits
   readonly value: Uint8Array
@@ -97,8 +95,7 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   const content = storedContentOf({ payload: write.value, expiresAtMs: write.expiresAtMs, isCollection })
   const { expiresAtMs, payload: value } = content
   const { usage } = tx.tables
-  const deltaBytes =
-    stored === undefined ? storeKey.length - DATA_KEY_OFFSET + value.length : value.length - stored.payload.length
+  const deltaBytes = chargedBytesOf(storeKey, content) - (stored === undefined ? 0 : chargedBytesOf(storeKey, stored))
   const rejection = quotaRejection(limits, space, usage.bytesIn(entityId, space), deltaBytes)
   if (rejection !== undefined) return rejection
   const previousExpiresAtMs = stored?.expiresAtMs ?? 0
@@ -118,6 +115,7 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   if (space === 'cache' && isKey && stored === undefined) tx.tables.cacheCount.change(tx, 1)
   if (deltaBytes !== 0) usage.charge(tx, entityId, space, deltaBytes)
   if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, content, stored?.revision))
+  if (!isKey) noteReplaced(tx, cell)
   if (write.keepsPages !== true) releasePages(tx, cell)
   return undefined
 }
@@ -135,7 +133,8 @@ export function applyNotice(
 export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): void {
   const { storeKey, space, entityId } = cell
   const raw = must(cell.raw, 'the cell has a record')
-  const { expiresAtMs, isLost, payload, revision } = must(cell.stored, 'the cell has a record')
+  const stored = must(cell.stored, 'the cell has a record')
+  const { expiresAtMs, isLost, revision } = stored
   notifyIfExpired(tx, cell)
   removeExpiry(tx, storeKey, expiresAtMs)
   moveFieldExpiry(tx, cell, 0)
@@ -144,10 +143,15 @@ export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): 
   if (isLost) tx.tables.lostValues.change(tx, entityId, -1)
   const isKey = !isPage(storeKey)
   if (space === 'cache' && isKey) tx.tables.cacheCount.change(tx, -1)
-  const releasedBytes = storeKey.length - DATA_KEY_OFFSET + payload.length
+  const releasedBytes = chargedBytesOf(storeKey, stored)
   if (releasedBytes !== 0) tx.tables.usage.charge(tx, entityId, space, -releasedBytes)
   if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, null, revision))
+  if (!isKey) noteReplaced(tx, cell)
   if (!keepsPages) releasePages(tx, cell)
+}
+
+function noteReplaced(tx: EntryContext, { storeKey, stored }: Cell): void {
+  if (stored?.isLost === false && isPiece(storeKey)) tx.changes.add({ type: 'piece', storeKey, before: stored.payload })
 }
 
 function notifyIfExpired(tx: EntryContext, cell: Cell): void {
@@ -158,11 +162,18 @@ function notifyIfExpired(tx: EntryContext, cell: Cell): void {
   for (const event of hasOwnTtl ? ['expired'] : ['hexpired', 'del']) notify(tx, cell, event)
 }
 
-/** Leaves the pages of a cell's collection to the removal of expired records. */
+/** Leaves the pages of a cell's collection to the removal of expired records. The pieces of a string are removed at once. */
 function releasePages(tx: EntryContext, { entityId, storeKey, stored }: Cell): void {
   const pagesKey = pagesKeyOf(storeKey, stored)
   // A purge removes all pages anyway.
   if (pagesKey === null || tx.tables.entities.entity(entityId)?.status === 'deleting') return
+  if (stored !== undefined && isInPieces(stored)) {
+    for (const key of pieceStoreKeysOf(storeKey, stored.payload)) {
+      const piece = cellAt(tx, key)
+      if (piece.stored !== undefined) removeRecord(tx, piece)
+    }
+    return
+  }
   const write = { limits: UNLIMITED, value: Buffer.alloc(0), expiresAtMs: Math.max(1, tx.timeMs), evict: false }
   writeRecord(tx, cellAt(tx, pagesKey), write)
 }

@@ -2,7 +2,8 @@
 import { must, unreachable } from '../../base/assert.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { READ_BYTES_PER_REQUEST_MAX } from '../../contract/limits.ts'
-import { isLongString } from '../collection-records.ts'
+import type { RecordContent } from '../../storage/record.ts'
+import { isLongString, valueBytesOf } from '../collection-records.ts'
 import { entriesUsedBy, isLarger } from '../commands/command-needs.ts'
 import type { UsedEntries } from '../commands/command-needs.ts'
 import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
@@ -20,8 +21,8 @@ import { applyEventPublish } from './events.ts'
 import { evictAgain } from './eviction.ts'
 import { applyKv } from './key-values.ts'
 import { afterForgetting } from './once.ts'
-import { cellOf, isLost, liveRecord } from './records.ts'
-import type { Cell } from './records.ts'
+import { cellOf, liveRecord } from './records.ts'
+import { wholeRecord } from './string-parts.ts'
 
 export async function applyTxn(tx: EntryContext, command: TxnCommand): Promise<CommandResult> {
   const { compare, entityId } = command
@@ -80,11 +81,12 @@ async function compareAll(
     if (tx.writes.isEntryFull) return rejected('TOO_MUCH_STORED_DATA')
     const { key, space } = must(compares[0], 'a group is not empty')
     const cell = cellOf(tx, space, entityId, key)
-    const needsValue = compares.some(({ type }) => type === 'value' || type === 'revision')
-    if (needsValue && isLost(tx, cell)) return rejected('VALUE_LOST')
-    const isCollection = liveRecord(tx, cell)?.isCollection === true && !isLongString(cell.stored)
-    if (isCollection && compares.some(({ type }) => type === 'value')) return rejected('WRONG_TYPE')
-    succeeded &&= compares.every((compare) => holds(tx, cell, compare))
+    const needsValue = compares.some(({ type }) => type === 'value')
+    const record = (needsValue ? wholeRecord : liveRecord)(tx, cell)
+    if (record?.isLost === true && (needsValue || compares.some(({ type }) => type === 'revision')))
+      return rejected('VALUE_LOST')
+    if (needsValue && record?.isCollection === true && !isLongString(record)) return rejected('WRONG_TYPE')
+    succeeded &&= compares.every((compare) => holds(record, compare))
     const pause = tx.writes.pause()
     if (pause !== undefined) await pause
   }
@@ -157,7 +159,10 @@ export function applyOperation(
   if (isFull) return rejected('TOO_MUCH_STORED_DATA')
   if (command.type === 'event.publish') return applyEventPublish(tx, command)
   const { entityId, key, space } = command
-  const storedSizeBytes = (): number | undefined => liveRecord(tx, cellOf(tx, space, entityId, key))?.payload.length
+  const storedSizeBytes = (): number | undefined => {
+    const record = liveRecord(tx, cellOf(tx, space, entityId, key))
+    return record && valueBytesOf(record)
+  }
   if (tx.isCacheFull && isLarger(command, storedSizeBytes)) return rejected('CACHE_FULL')
   return applyKv(tx, command, used)
 }
@@ -170,8 +175,7 @@ function placeOf({ key, space }: Compare): string {
   return space + latin1Of(key)
 }
 
-function holds(tx: EntryContext, cell: Cell, compare: Compare): boolean {
-  const record = liveRecord(tx, cell)
+function holds(record: RecordContent | undefined, compare: Compare): boolean {
   switch (compare.type) {
     case 'value':
       return record?.isCollection === false && record.payload.equals(compare.value)

@@ -15,7 +15,7 @@ import { assert } from '../../base/assert.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
 import { isSimple } from '../../contract/grant.ts'
-import { isOfLongValue, isTimed } from '../collection-records.ts'
+import { isHeadOfPieces, isOfLongValue, isTimed } from '../collection-records.ts'
 import { isMarked } from '../database-keys.ts'
 import { readOutdated } from '../legacy/outdated-commands.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
@@ -77,6 +77,9 @@ export const FIELD_TTLS_VERSION = 9
 /** The version that added the headers of blobs, and moving them. */
 export const BLOB_HEADERS_VERSION = 10
 
+/** The version that added strings in pieces. */
+export const STRING_PIECES_VERSION = 11
+
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'kv.update': 2,
@@ -102,6 +105,8 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'field-ttls.allow': FIELD_TTLS_VERSION,
   'blob.put-headers': BLOB_HEADERS_VERSION,
   'blob.move': BLOB_HEADERS_VERSION,
+  'string-pieces.allow': STRING_PIECES_VERSION,
+  'kv.patch': STRING_PIECES_VERSION,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */
@@ -150,6 +155,8 @@ function writeOnce(writer: ByteWriter, { entityId, fingerprint, idempotencyKey }
 function versionOf(command: Command): number {
   if (command.type === 'key.create' && command.grant !== null && !isSimple(command.grant.rules)) return RULES_VERSION
   if (command.type === 'restore.write') {
+    if (command.records.some(({ isCollection, value }) => isCollection && isHeadOfPieces(value)))
+      return STRING_PIECES_VERSION
     if (command.records.some(({ isCollection, value }) => isCollection && isTimed(value))) return FIELD_TTLS_VERSION
     if (command.records.some(isOfLongValue)) return LARGE_COMMITS_VERSION
   }

@@ -175,6 +175,8 @@ export const COMMAND_KINDS = {
   'expiry.sweep': steady(27, { ...entity, countMax }),
   /** Comes before the first hash whose fields have TTLs, also in the cache. It keeps earlier releases away, which cannot read one. */
   'field-ttls.allow': steady(63, {}),
+  /** The same for strings in pieces. From then on, a change of a part of a string stores it that way. */
+  'string-pieces.allow': steady(66, {}),
 
   /** Creates another key of an entity. Rejected with ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */
   'key.create': growing(20, {

@@ -1,5 +1,6 @@
 // Finds out what a command needs before it is applied: which data it uses, and whether it may take up more disk space.
 import { PREFIXES, dataKey } from '../../storage/keyspace.ts'
+import { valueBytesOf } from '../collection-records.ts'
 import type { StateReader } from '../state-reader.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
 import { directOf, operationsIn } from './commands.ts'
@@ -117,7 +118,7 @@ export function isLarger(command: KvCommand, storedSizeBytes: () => number | und
   if (command.type === 'kv.receipt') return false
   if (command.type === 'kv.notice') return false
   if (command.type === 'kv.setnx') return true
-  if (command.type === 'kv.put') return !command.isFree
+  if (command.type === 'kv.put' || command.type === 'kv.patch') return !command.isFree
   if (command.type === 'kv.copy') return !command.isMove || command.target.length > command.key.length
   if (command.type === 'kv.update') {
     const { change } = command
@@ -134,7 +135,8 @@ export function isLarger(command: KvCommand, storedSizeBytes: () => number | und
 /** Undefined if the key does not exist. */
 function storedSizeBytes({ entityId, key, space, timeMs }: KvCommand, reader: StateReader): number | undefined {
   try {
-    return reader.get(space, entityId, key, timeMs)?.value.length
+    const record = reader.get(space, entityId, key, timeMs, true)
+    return record && valueBytesOf({ payload: record.value, isCollection: record.collection !== undefined })
   } catch {
     // A damaged value is useless, so it can be replaced by a value of any size.
     return Number.POSITIVE_INFINITY

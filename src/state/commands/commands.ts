@@ -3,7 +3,7 @@
 import type { Space } from '../../contract/limits.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import type { DescribedCommand } from './command-kinds.ts'
-import type { Copy, Put, Update } from './update-codec.ts'
+import type { Copy, Patch, Put, Update } from './update-codec.ts'
 
 export type { EntityLimits } from './entity-codec.ts'
 
@@ -127,6 +127,11 @@ export interface PutCommand extends WriteCommand, Put {
   readonly type: 'kv.put'
 }
 
+/** The same for the changed parts of a string. */
+export interface PatchCommand extends WriteCommand, Patch {
+  readonly type: 'kv.patch'
+}
+
 /**
  * Publishes an event and stores it for subscribers that resume. It is kept until it is older than `retainMs` or newer events take up more
  * than `retainSizeBytes`. The result has its `eventId`. Rejected with EVENTS_LIMIT_EXCEEDED {current, limit}.
@@ -237,6 +242,7 @@ export type KvCommand =
   | UpdateCommand
   | CopyCommand
   | PutCommand
+  | PatchCommand
   | ReceiptCommand
   | NoticeCommand
 

@@ -10,7 +10,7 @@
 //     notice        event text
 //     expire        ttlMs u48
 //     get, delete   nothing
-//     update, copy, put: see update-codec.ts
+//     update, copy, put, patch: see update-codec.ts
 //   event.publish entityId u32 | retainMs u48 | retainSizeBytes u48 | topic text | data (the rest)
 //   txn           entityId u32 | comparisons | operations of then | operations of else
 //   batch         entityId u32 | operations
@@ -38,7 +38,7 @@ import type {
   UpdateCommand,
 } from './commands.ts'
 import { shortText } from './fixed-size-fields.ts'
-import { copy, put, update } from './update-codec.ts'
+import { copy, patch, put, update } from './update-codec.ts'
 
 const SPACE_CODES = { value: 0, cache: 1 } as const satisfies Readonly<Record<Space, number>>
 const EVICTING_CACHE_CODE = 2
@@ -50,6 +50,7 @@ const STRICT_CODE = 2
 
 /** Size of an operation excluding its byte strings, rounded up. */
 const FIXED_SIZE_BYTES = 64
+const RANGE_BYTES = 8
 
 interface Target {
   readonly space: Space
@@ -140,6 +141,7 @@ export const OPERATION_FORMATS: {
   'kv.update': { code: 10, ...keyAnd(update) },
   'kv.copy': { code: 11, ...keyAnd(copy) },
   'kv.put': { code: 61, write: keyAnd(put).write, read: readPut },
+  'kv.patch': { code: 67, ...keyAnd(patch) },
   'kv.notice': { code: 62, ...keyAnd(struct({ event: shortText })) },
   'kv.receipt': {
     code: 60,
@@ -216,6 +218,11 @@ export function operationSizeBytes(command: OperationCommand): number {
       return FIXED_SIZE_BYTES + command.key.length + updateSizeBytes(command)
     case 'kv.put':
       return FIXED_SIZE_BYTES + command.key.length + (command.value?.length ?? 0)
+    case 'kv.patch':
+      return command.ranges.reduce(
+        (sum, { value }) => sum + RANGE_BYTES + value.length,
+        FIXED_SIZE_BYTES + command.key.length,
+      )
     case 'kv.copy':
       return FIXED_SIZE_BYTES + command.key.length + command.target.length
     case 'event.publish':

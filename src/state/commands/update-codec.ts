@@ -1,4 +1,4 @@
-// The binary format of the commands kv.update, kv.copy and kv.put, after their key.
+// The binary format of the commands kv.update, kv.copy, kv.put and kv.patch, after their key.
 import { boolean, choice, nullable, struct, tagged } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { countedList, longBytes, shortBytes, uint32, uint48, uint8 } from './fixed-size-fields.ts'
@@ -56,3 +56,12 @@ export const put = struct({
   isFree: boolean,
 })
 export type Put = ValueOf<typeof put>
+
+export const patch = struct({
+  /** Of the whole string, which cannot shrink. New bytes outside of the ranges are 0. */
+  sizeBytes: uint32,
+  ranges: countedList(uint32, struct({ offset: uint32, value: longBytes })),
+  expiresAtMs: uint48,
+  isFree: boolean,
+})
+export type Patch = ValueOf<typeof patch>

@@ -1,9 +1,9 @@
 // Builds the new state during a salvage, in batches of limited size. Computes sums, usage and counts from the records added to it.
 import { must } from '../../base/assert.ts'
-import { DATA_KEY_OFFSET, byPrefix, entityIdOfKey, expiryKey, fieldExpiryKey } from '../../storage/keyspace.ts'
+import { byPrefix, entityIdOfKey, expiryKey, fieldExpiryKey } from '../../storage/keyspace.ts'
 import type { OrderedStore, StoreEntry } from '../../storage/ordered-store.ts'
 import type { RecordContent } from '../../storage/record.ts'
-import { fieldsDueMsOf, isTimed } from '../collection-records.ts'
+import { chargedBytesOf, fieldsDueMsOf, isInPieces, isTimed } from '../collection-records.ts'
 import type { EntryContext } from '../apply/entry-context.ts'
 import { ChangeCollector } from '../changes.ts'
 import { APPLIED_KEY, encodeAppliedPoint } from '../meta-records.ts'
@@ -27,6 +27,7 @@ export class SalvagedState {
   #nextEntityId: number
   #hasCollections: boolean
   #hasFieldTtls: boolean
+  #hasStringPieces: boolean
   hasBlobHeaders: boolean
 
   constructor(store: OrderedStore, applied: AppliedPoint) {
@@ -35,6 +36,7 @@ export class SalvagedState {
     this.#nextEntityId = applied.nextEntityId
     this.#hasCollections = applied.hasCollections
     this.#hasFieldTtls = applied.hasFieldTtls
+    this.#hasStringPieces = applied.hasStringPieces
     this.hasBlobHeaders = applied.hasBlobHeaders
     this.#writes = new PendingWrites(store, applied.stateHash, 0)
   }
@@ -68,8 +70,9 @@ export class SalvagedState {
   ): Promise<void> {
     this.#hasCollections ||= isCollection
     this.#hasFieldTtls ||= isCollection && isTimed(payload)
+    this.#hasStringPieces ||= isInPieces({ isCollection, payload })
     const entityId = entityIdOfKey(key)
-    const sizeBytes = key.length - DATA_KEY_OFFSET + payload.length
+    const sizeBytes = chargedBytesOf(key, { isCollection, payload })
     this.tables.usage.charge(
       this.tx,
       entityId,
@@ -118,6 +121,7 @@ export class SalvagedState {
       hasCollections: this.#hasCollections,
       hasFieldTtls: this.#hasFieldTtls,
       hasBlobHeaders: this.hasBlobHeaders,
+      hasStringPieces: this.#hasStringPieces,
     }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
     const ops = [applied, ...metaRecords].map(({ key, value }) => ({ type: 'put' as const, key, value }))

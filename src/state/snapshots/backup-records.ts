@@ -6,7 +6,7 @@ import { insiError } from '../../contract/errors.ts'
 import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, byPrefix } from '../../storage/keyspace.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord } from '../../storage/record.ts'
-import { isPage, ownExpiryOf } from '../collection-records.ts'
+import { chargedBytesOf, isPage, ownExpiryOf } from '../collection-records.ts'
 import type { KeptPages } from '../collection-records.ts'
 import { COMMAND_VERSION } from '../commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands/commands.ts'
@@ -27,6 +27,8 @@ export interface EntityDatum {
   readonly isLost: boolean
   readonly isCollection: boolean
   readonly isPage: boolean
+  /** What it counts toward the quota. */
+  readonly chargedBytes: number
 }
 
 /** What the restore of one entity takes from a backup. Everything else is derived from that, or stays as it is in the cluster. */
@@ -85,6 +87,7 @@ export function datumOf(
     isLost,
     isCollection,
     isPage: isPage(key),
+    chargedBytes: chargedBytesOf(key, record),
   }
 }
 

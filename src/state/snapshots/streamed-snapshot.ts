@@ -9,7 +9,13 @@ import { decodeRecord } from '../../storage/record.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import type { BlobRecord } from '../commands/blob-codec.ts'
 import type { EntityId } from '../commands/commands.ts'
-import { BLOB_HEADERS_VERSION, FIELD_TTLS_VERSION, RULES_VERSION, SETTINGS_VERSION } from '../commands/command-codec.ts'
+import {
+  BLOB_HEADERS_VERSION,
+  FIELD_TTLS_VERSION,
+  RULES_VERSION,
+  SETTINGS_VERSION,
+  STRING_PIECES_VERSION,
+} from '../commands/command-codec.ts'
 import { APPLIED_KEY, INSTALLED_KEY, decodeAppliedPoint } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { ContentAudit } from '../state-hash.ts'
@@ -50,7 +56,8 @@ export class StreamedSnapshot {
 
   /** A release must support this version of commands to read it. */
   get commandVersion(): number {
-    const { hasBlobHeaders, hasFieldTtls, hasLargeCommits } = this.#applied
+    const { hasBlobHeaders, hasFieldTtls, hasLargeCommits, hasStringPieces } = this.#applied
+    if (hasStringPieces) return STRING_PIECES_VERSION
     if (hasBlobHeaders) return BLOB_HEADERS_VERSION
     return hasFieldTtls ? FIELD_TTLS_VERSION : hasLargeCommits ? SETTINGS_VERSION : RULES_VERSION
   }

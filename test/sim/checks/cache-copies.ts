@@ -2,8 +2,9 @@
 import type { StateMachine } from '../../../src/state/state-machine.ts'
 import { PREFIXES, entityIdOfKey, prefixRange, DATA_KEY_OFFSET } from '../../../src/storage/keyspace.ts'
 import { entriesOf } from '../../../src/storage/ordered-store.ts'
+import type { StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
-import { firstDifference } from '../model/state-lines.ts'
+import { firstDifference, withWholeStrings } from '../model/state-lines.ts'
 import type { SimNode } from '../world/sim-node.ts'
 
 /** Call this when `leader` continues with an empty cache. No fault lasts as long as it has to wait for a copy otherwise. */
@@ -55,7 +56,9 @@ export async function findCopyMismatch(nodes: readonly SimNode[]): Promise<strin
 async function linesOf({ loaded, reader }: StateMachine): Promise<string[]> {
   const lines: string[] = []
   const sizes = new Map(loaded.tables.usage.entityIds().map((entityId) => [entityId, 0]))
-  for await (const { key, value } of entriesOf(loaded.store, prefixRange(PREFIXES.cache))) {
+  const entries: StoreEntry[] = []
+  for await (const entry of entriesOf(loaded.store, prefixRange(PREFIXES.cache))) entries.push(entry)
+  for (const { key, value } of withWholeStrings(entries)) {
     const [entityId, { payload }] = [entityIdOfKey(key), decodeRecord(key, value)]
     sizes.set(entityId, (sizes.get(entityId) ?? 0) + key.length - DATA_KEY_OFFSET + payload.length)
     lines.push(`${key.toString('hex')} = ${value.toString('base64')}`)

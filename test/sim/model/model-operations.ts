@@ -157,6 +157,7 @@ function neededBytes(command: KvCommand, currentBytes: number): number {
     const copyBytes = command.target.length + currentBytes
     return command.isMove ? copyBytes : keyBytes + currentBytes + copyBytes
   }
+  if (command.type === 'kv.patch') return keyBytes + command.sizeBytes
   if ('newValue' in command) return keyBytes + command.newValue.length
   return keyBytes + ('value' in command ? (command.value?.length ?? 0) : 0)
 }
@@ -211,6 +212,16 @@ function attempt(entity: ModelEntity, step: ModelStep, command: KvCommand): Comm
       return copy(entity, step, command, record)
     case 'kv.put':
       return putRecord(entity, step, command)
+    case 'kv.patch': {
+      if (record === undefined) return rejection('KEY_NOT_FOUND')
+      let value = record.value.padEnd(command.sizeBytes, '\0')
+      for (const { offset, value: part } of command.ranges)
+        value = value.slice(0, offset) + textOf(part) + value.slice(offset + part.length)
+      const full = command.isFree ? null : overQuota(entity, space, key, value)
+      if (full !== null) return full
+      entity.put(step, space, key, { value, revision: step.index, expiresAtMs: command.expiresAtMs, evictable })
+      return { ok: true, revision: step.index }
+    }
     case 'kv.get':
       return { ok: true, revision: step.index, ...(record === undefined ? {} : { value: bytesOf(record.value) }) }
     case 'kv.delete':

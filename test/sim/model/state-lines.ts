@@ -1,5 +1,7 @@
 // Converts the state of the model, and the database of a node, to sorted lines of text, so that they can be compared.
+import { isInPieces } from '../../../src/state/collection-records.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
+import { pieceStoreKeysOf } from '../../../src/state/string-pieces.ts'
 import { auditPayload } from '../../../src/state/tables/audit-table.ts'
 import { ContentAudit } from '../../../src/state/state-hash.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
@@ -17,7 +19,7 @@ import {
 } from '../../../src/storage/keyspace.ts'
 import { batchesOf } from '../../../src/storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry } from '../../../src/storage/ordered-store.ts'
-import { decodeRecord } from '../../../src/storage/record.ts'
+import { decodeRecord, encodeRecord } from '../../../src/storage/record.ts'
 import { byText } from './model-entity.ts'
 import type { ModelEntity } from './model-entity.ts'
 import type { ModelKey } from './model-keys.ts'
@@ -73,8 +75,8 @@ export async function linesOfStore(store: OrderedStore, reader: StateReader): Pr
   const lines: string[] = []
   for (const entityId of entityIds) lines.push(factsLine(entityId, factsOfReader(reader, entityId)))
   const audit = new ContentAudit()
-  for (const entry of entries) {
-    audit.add(entry)
+  for (const entry of entries) audit.add(entry)
+  for (const entry of withWholeStrings(entries)) {
     if (entry.key[0] === PREFIXES.meta) continue
     const line = lineOf(entry)
     if (line !== null) lines.push(line)
@@ -84,6 +86,23 @@ export async function linesOfStore(store: OrderedStore, reader: StateReader): Pr
   if (applied !== undefined && decodeAppliedPoint(applied).contentSum !== audit.sum)
     lines.push('the content sum is wrong')
   return lines.sort(byText)
+}
+
+/** The model has no pieces. Those that belong to no string remain. */
+export function withWholeStrings(entries: readonly StoreEntry[]): StoreEntry[] {
+  const byKey = new Map(entries.map((entry) => [entry.key.toString('latin1'), entry]))
+  for (const { key, value } of entries) {
+    const record = key[0] === PREFIXES.value || key[0] === PREFIXES.cache ? decodeRecord(key, value) : undefined
+    if (record === undefined || !isInPieces(record)) continue
+    const pieces = pieceStoreKeysOf(key, record.payload).map((pieceKey) => {
+      const piece = byKey.get(pieceKey.toString('latin1'))
+      byKey.delete(pieceKey.toString('latin1'))
+      return piece === undefined ? Buffer.from('(missing)') : decodeRecord(pieceKey, piece.value).payload
+    })
+    const whole = encodeRecord(key, record.revision, record.expiresAtMs, Buffer.concat(pieces))
+    byKey.set(key.toString('latin1'), { key, value: whole })
+  }
+  return [...byKey.values()]
 }
 
 /** Describes the first difference, or returns null. */

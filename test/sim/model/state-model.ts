@@ -169,6 +169,7 @@ export class StateModel {
         this.keys.sealedSecret = Buffer.from(command.sealed)
         return { ok: true, revision: step.index }
       case 'field-ttls.allow':
+      case 'string-pieces.allow':
         return { ok: true, revision: step.index }
       case 'cache.trim':
       case 'hold.begin':
@@ -242,6 +243,7 @@ export class StateModel {
           | 'audit.sweep'
           | 'key-secret.set'
           | 'field-ttls.allow'
+          | 'string-pieces.allow'
           | 'cache.trim'
           | 'hold.begin'
           | 'hold.end'

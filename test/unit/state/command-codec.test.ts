@@ -69,6 +69,13 @@ const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
     keepsPages: fc.boolean(),
     isFree: fc.boolean(),
   }),
+  evictable({
+    type: type('kv.patch'),
+    sizeBytes: fc.nat(),
+    ranges: fc.array(fc.record({ offset: fc.nat(), value: bytes }), { maxLength: 3 }),
+    expiresAtMs: uint48,
+    isFree: fc.boolean(),
+  }),
   evictable({ type: type('kv.setnx'), value: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas'), oldValue: bytes, newValue: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas-revision'), revision: uint48, newValue: bytes, ttlMs: uint48 }),
@@ -222,6 +229,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
     notifyBits: fc.option(fc.nat(0xffff_ffff)),
   }),
   fc.record({ type: type('field-ttls.allow'), timeMs: uint48 }),
+  fc.record({ type: type('string-pieces.allow'), timeMs: uint48 }),
   fc.record({ type: type('settings.set'), ...own, cacheBits: fc.nat(0xffff) }),
   fc.record({ type: type('cache.trim'), ...own, sizeBytes: uint48 }),
   fc.record({ type: type('limits.set'), timeMs: uint48, entityId, limits: partialLimits }),
@@ -523,6 +531,8 @@ describe('the command codec', () => {
       ['field-ttls.allow', 9, 63],
       ['blob.put-headers', 10, 64],
       ['blob.move', 10, 65],
+      ['string-pieces.allow', 11, 66],
+      ['kv.patch', 11, 67],
     ])
   })
 

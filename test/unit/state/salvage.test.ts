@@ -1,4 +1,4 @@
-import { encodeHead, isPage, pageKeyOf } from '../../../src/state/collection-records.ts'
+import { encodeHead, isPage, isPiece, pageKeyOf } from '../../../src/state/collection-records.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import type { SalvageReport } from '../../../src/state/salvage/salvage.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
@@ -157,6 +157,29 @@ describe('a damaged value', () => {
     await state.apply(sweep(9, { entityId: ENTITY, timeMs: 100_000 }))
     expect(state.reader.lostValueCount).toBe(0)
   })
+})
+
+test('a string that has lost a piece cannot be read, and deleting it frees all of it', async () => {
+  const at = { entityId: ENTITY, space: 'value', timeMs: 1_000 } as const
+  const key = Buffer.from('text')
+  const pieces = async () => (await contentOf(stores.current())).filter((one) => isPiece(one.key))
+  const patch = { type: 'kv.patch', ...at, key, sizeBytes: 10_000, ranges: [], expiresAtMs: 0, isFree: false } as const
+  const driver = await StateDriver.open(stores)
+  await driver.applyAll({ type: 'kv.set', ...at, key, value: key, ttlMs: 0 }, patch)
+  await damage((await pieces())[2]!.key)
+
+  const { state, report } = await salvaged()
+
+  expect(report.losses).toEqual(["a part of name-of-tenant's value for the key 'text'"])
+  expect(state.reader.usage(ENTITY).diskBytes).toBe(10 + 10_004)
+  expect(() => state.reader.get('value', ENTITY, key, 0)).toThrow(expect.objectContaining({ code: 'VALUE_LOST' }))
+  const lost = { code: 'VALUE_LOST' }
+  expect(await state.applyAll({ type: 'kv.get', ...at, key }, { ...patch, sizeBytes: 10_001 })).toMatchObject([
+    lost,
+    lost,
+  ])
+  await state.apply(del('text', at))
+  expect([await pieces(), state.reader.lostValueCount, state.reader.usage(ENTITY).diskBytes]).toEqual([[], 0, 10])
 })
 
 describe.each(['value', 'cache'] as const)('a collection with pages in the space %s', (space) => {

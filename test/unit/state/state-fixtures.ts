@@ -4,6 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import type { Entry } from '../../../src/raft/types.ts'
+import { isPiece, valueBytesOf } from '../../../src/state/collection-records.ts'
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type {
   AuditedCommand,
@@ -227,7 +228,7 @@ export async function recountUsage(store: OrderedStore): Promise<Map<number, [nu
     if (key[0] !== PREFIXES.value && key[0] !== PREFIXES.cache) continue
     const entityId = entityIdOfKey(key)
     const row = usage.get(entityId) ?? [0, 0]
-    row[key[0] === PREFIXES.value ? 0 : 1] += key.length - 5 + decodeRecord(key, value).payload.length
+    row[key[0] === PREFIXES.value ? 0 : 1] += isPiece(key) ? 0 : key.length - 5 + valueBytesOf(decodeRecord(key, value))
     usage.set(entityId, row)
   }
   return usage

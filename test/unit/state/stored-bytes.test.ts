@@ -89,6 +89,7 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
   ],
   'settings.change': [{ entityId, isProtected: null, notifyBits: 0xffff_fffe }, '000000010001fffffffe'],
   'field-ttls.allow': [{}, ''],
+  'string-pieces.allow': [{}, ''],
   'settings.set': [{ entityId, cacheBits: 5 }, '000000010005'],
   'entity.delete': [{ keyUuid }, '000475756964'],
   'entity.purge': [{ entityId, countMax: 2 }, '0000000100000002'],

@@ -9,6 +9,8 @@ import {
 } from '../../../../src/services/changes/change-window.ts'
 import type { WriteChange } from '../../../../src/state/changes.ts'
 import { Slabs } from '../../../../src/base/fifo.ts'
+import { encodePieces } from '../../../../src/state/string-pieces.ts'
+import { StringVersion } from '../../../../src/state/string-versions.ts'
 
 const BEGIN = 100
 
@@ -114,4 +116,22 @@ test('a change has every prefix of its key, and no other', () => {
   const has = (prefix: string): boolean => recorded.hasPrefix(Buffer.from(prefix))
   for (let length = 0; length <= key.length; length += 1) expect(has(key.slice(0, length))).toBe(true)
   for (const other of ['x', `${key.slice(0, 62)}x`, `${key.slice(0, 100)}x`, `${key}v`]) expect(has(other)).toBe(false)
+})
+
+test('only the newest version of each string in pieces counts in full', () => {
+  const window = new ChangeWindow(BEGIN)
+  const sizeBytes = WATCH_UNWATCHED_BYTES_MAX / 3
+  const write = (revision: number, id: number): void => {
+    const head = encodePieces({ id: Buffer.alloc(12, id), sizeBytes: Math.floor(sizeBytes) })
+    window.add({
+      ...change(1, revision, 'k', Buffer.alloc(0)),
+      version: new StringVersion(Buffer.alloc(6), head, revision),
+    })
+    window.trim()
+  }
+
+  for (let revision = 101; revision <= 200; revision++) write(revision, revision % 2)
+  expect(window.since(1)).toBe(BEGIN)
+  write(201, 2)
+  expect(held(window, 1)).toEqual(['200 k', '201 k'])
 })

@@ -1,0 +1,74 @@
+// Lets watchers read a string in pieces as it was after each write, without a copy for each. A version keeps the pieces that the next write
+// has replaced or removed. The others are those of the next version, or still in the store.
+import { latin1Of } from '../base/latin1.ts'
+import { decodePieces, joinPieces, pieceStoreKeyOf, storedPiece } from './string-pieces.ts'
+import type { RecordSource } from './string-pieces.ts'
+
+const NUMBER_BYTES = 2
+
+const nameOf = (pieceKey: Buffer): string => latin1Of(pieceKey.subarray(0, -NUMBER_BYTES))
+
+export class StringVersion {
+  /** The same for all versions of a string, also if its key is renamed. */
+  readonly name: string
+  readonly sizeBytes: number
+  /** Of the pieces that it keeps. */
+  keptBytes = 0
+  readonly #revision: number
+  readonly #kept = new Map<number, Buffer>()
+  #store: RecordSource | null = null
+  #next: StringVersion | null = null
+
+  constructor(headKey: Buffer, head: Buffer, revision: number) {
+    const { id, sizeBytes } = decodePieces(head)
+    this.name = nameOf(pieceStoreKeyOf(headKey, id, 0))
+    this.sizeBytes = sizeBytes
+    this.#revision = revision
+  }
+
+  /** Null if a piece is lost. Throws if the store is damaged or closed. */
+  read(): Buffer | null {
+    const found = new Map(this.#kept)
+    for (let later = this.#next; later !== null; later = later.#next)
+      for (const [number, piece] of later.#kept) if (!found.has(number)) found.set(number, piece)
+    const key = Buffer.from(this.name + '\0'.repeat(NUMBER_BYTES), 'latin1')
+    return joinPieces(this.sizeBytes, (number) => {
+      key.writeUInt16BE(number, this.name.length)
+      return found.get(number) ?? (this.#store ? storedPiece(this.#store, Buffer.from(key), this.#revision) : undefined)
+    })
+  }
+
+  begin(store: RecordSource, previous: StringVersion | undefined): void {
+    this.#store = store
+    if (previous !== undefined) previous.#next = this
+  }
+
+  keep(number: number, piece: Buffer): void {
+    if (this.#kept.has(number)) return
+    // It may share memory with a much larger buffer.
+    const copy = Buffer.allocUnsafeSlow(piece.length)
+    copy.set(piece)
+    this.#kept.set(number, copy)
+    this.keptBytes += piece.length
+  }
+}
+
+/** Call its methods in the order of the writes, before anybody can read them in the store. */
+export class StringVersions {
+  /** Only as long as somebody can still read them, or an earlier one. */
+  readonly #newest = new Map<string, WeakRef<StringVersion>>()
+  readonly #unused = new FinalizationRegistry<string>((name) => {
+    if (this.#newest.get(name)?.deref() === undefined) this.#newest.delete(name)
+  })
+
+  onWritten(version: StringVersion, store: RecordSource): void {
+    version.begin(store, this.#newest.get(version.name)?.deref())
+    this.#newest.set(version.name, new WeakRef(version))
+    this.#unused.register(version, version.name)
+  }
+
+  onReplaced(storeKey: Buffer, piece: Buffer): void {
+    const number = storeKey.readUInt16BE(storeKey.length - NUMBER_BYTES)
+    this.#newest.get(nameOf(storeKey))?.deref()?.keep(number, piece)
+  }
+}
