@@ -165,6 +165,7 @@ module.exports = {
         'state/key-events.ts',
         'state/state-reader.ts',
         'state/collection-records.ts',
+        'state/string-pieces.ts',
         'state/thread-reader.ts',
         'state/record-ranges.ts',
         'state/tables/lock-table.ts',

@@ -12,6 +12,7 @@ import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { CONNECTION_COUNT, RandomCommands } from './random-commands.ts'
 import type { Command } from './random-commands.ts'
+import { RandomStringParts } from './random-string-parts.ts'
 import { startValkey } from './valkey.ts'
 
 const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
@@ -95,7 +96,7 @@ async function listen(port: number, flags: string, key?: string) {
 }
 
 /** Resolves with the number of commands. */
-async function compare(seed: number): Promise<number> {
+async function compare(seed: number, random: Pick<RandomCommands, 'next'> = new RandomCommands(seed)): Promise<number> {
   const pairs = Array.from(
     { length: CONNECTION_COUNT },
     () => [new Connection(node.port), new Connection(valkeyPort)] as const,
@@ -108,7 +109,6 @@ async function compare(seed: number): Promise<number> {
       const start = [['HELLO', String(2 + ((at + (seed >> 1)) % 2))], ['FLUSHALL']]
       await Promise.all([ours.send([['AUTH', ROOT_KEY], ...start]), theirs.send(start)])
     }
-    const random = new RandomCommands(seed)
     for (let round = 0; round < ROUNDS_PER_SEED; round += 1) {
       const steps = random.next()
       for (const { commands, connection } of steps) {
@@ -137,6 +137,15 @@ test(
   `${REPLIES} replies are the same as those of Valkey`,
   async () => {
     for (let [seed, count] = [FIRST_SEED, 0]; count < REPLIES; seed += 1) count += await compare(seed)
+  },
+  60_000 + REPLIES * 5,
+)
+
+test(
+  'so are those to commands for parts of longer strings',
+  async () => {
+    for (let [seed, count] = [FIRST_SEED, 0]; count < REPLIES / 10; seed += 1)
+      count += await compare(seed, new RandomStringParts(seed))
   },
   60_000 + REPLIES * 5,
 )

@@ -1,4 +1,5 @@
 // The commands for the bits of strings. Bit 0 is the highest one of the first byte.
+import { must } from '../../base/assert.ts'
 import { checkValueSize } from '../protocol/errors.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
@@ -8,6 +9,7 @@ import { atLeast, bigIntegerOf, fail, integerOf, oneOf, upper } from './options.
 const BYTE_BITS = 8
 const NO_BYTES = Buffer.alloc(0)
 const BAD_OFFSET = 'ERR bit offset is not an integer or out of range'
+const GAP_BYTES_MAX = 256
 const OFFSET_END = 2 ** 32
 /** Going through this many bytes takes about as long as looking at a member of a collection. */
 const BYTES_PER_MEMBER = 64
@@ -28,27 +30,53 @@ function offsetOf(text = '', width?: number): number {
   return offset < OFFSET_END ? offset : fail(BAD_OFFSET)
 }
 
-/** Runs the operations on a copy of the bytes that they need. */
-function runAll(call: Call, key: string, operations: readonly FieldOperation[]): (bigint | null)[] {
-  let [start, end, writtenEnd] = [OFFSET_END, 0, 0]
-  for (const { name, offset, width } of operations) {
-    const itsEnd = Math.ceil((offset + width) / BYTE_BITS)
-    ;[start, end] = [Math.min(start, Math.floor(offset / BYTE_BITS)), Math.max(end, itsEnd)]
-    if (name !== 'GET') writtenEnd = Math.max(writtenEnd, itsEnd)
+/** Bytes of a string that operations need, from `start` on. */
+interface Span {
+  readonly start: number
+  end: number
+  before: Buffer
+  bytes: Buffer
+}
+
+const endOf = ({ offset, width }: FieldOperation): number => Math.ceil((offset + width) / BYTE_BITS)
+
+/** Operations that are close to each other share a span. They are in the order of their offsets. */
+function spansOf(operations: readonly FieldOperation[]): Map<FieldOperation, Span> {
+  const spans = new Map<FieldOperation, Span>()
+  let span: Span | undefined
+  for (const one of operations.toSorted((first, second) => first.offset - second.offset)) {
+    const start = Math.floor(one.offset / BYTE_BITS)
+    if (span === undefined || start > span.end + GAP_BYTES_MAX)
+      span = { start, end: 0, before: NO_BYTES, bytes: NO_BYTES }
+    span.end = Math.max(span.end, endOf(one))
+    spans.set(one, span)
   }
-  const before = call.string(key, start, end) ?? NO_BYTES
+  return spans
+}
+
+/** Runs the operations on copies of the bytes that they need. */
+function runAll(call: Call, key: string, operations: readonly FieldOperation[]): (bigint | null)[] {
+  const lengthBefore = call.lengthOf(key) ?? 0
+  const writtenEnd = operations.reduce((end, one) => (one.name === 'GET' ? end : Math.max(end, endOf(one))), 0)
   checkValueSize(writtenEnd, call.valueBytesMax)
-  const bytes = Buffer.concat([before], Math.max(before.length, writtenEnd - start))
+  const spans = spansOf(operations)
+  const all = [...new Set(spans.values())]
+  for (const span of all) {
+    span.before = call.string(key, span.start, span.end) ?? NO_BYTES
+    span.bytes = Buffer.concat([span.before], Math.max(span.before.length, Math.min(span.end, writtenEnd) - span.start))
+  }
   let isChanged = false
   const results = operations.map((one) => {
+    const { bytes, start } = must(spans.get(one), 'each has a span')
     const own = { ...one, offset: one.offset - start * BYTE_BITS }
     const read = (): bigint | null => runField(bytes, { ...own, name: 'GET' })
     const [old, result] = [read(), runField(bytes, own)]
-    isChanged ||= one.name !== 'GET' && result !== null && (bytes.length > before.length || read() !== old)
+    isChanged ||= one.name !== 'GET' && result !== null && (writtenEnd > lengthBefore || read() !== old)
     return result
   })
   call.notify('setbit', key, Number(isChanged))
-  if (!bytes.equals(before)) call.setBits(key, start, bytes)
+  // The last one comes first, so that the string only grows once.
+  for (const { before, bytes, start } of all.reverse()) if (!bytes.equals(before)) call.setBits(key, start, bytes)
   return results
 }
 
@@ -62,7 +90,7 @@ function rangeOf([startText = '0', endText, unit = 'BYTE', ...more]: readonly st
   const [first, last] = [integerOf(startText), integerOf(endText ?? '-1')]
   const unitBits = oneOf(unit, 'BYTE', 'BIT') === 'BIT' ? 1 : BYTE_BITS
   const isBackward = first < 0 && last < first
-  const bitsIn = ({ length }: Buffer): [start: number, end: number] => {
+  const bitsIn = (length: number): [start: number, end: number] => {
     const count = (length * BYTE_BITS) / unitBits
     const [start = 0, end = 0] = [first, last].map((at) => (at < 0 ? Math.max(0, count + at) : at))
     return [start * unitBits, Math.min(count, end + 1) * unitBits]
@@ -70,10 +98,18 @@ function rangeOf([startText = '0', endText, unit = 'BYTE', ...more]: readonly st
   return { bitsIn, isBackward }
 }
 
+/** The bytes that have a range of bits, the range in them, and the number of bits before them. */
+function readBits(call: Call, key: string, [start, end]: readonly [start: number, end: number]) {
+  const first = Math.floor(start / BYTE_BITS)
+  const bytes = (start < end && call.string(key, first, Math.ceil(end / BYTE_BITS))) || NO_BYTES
+  const skipped = first * BYTE_BITS
+  return { bytes, start: start - skipped, end: end - skipped, skipped }
+}
+
 function count(call: Call, [key = '', ...options]: readonly string[]): void {
   const { bitsIn, isBackward } = rangeOf(options)
-  const bytes = call.string(key) ?? NO_BYTES
-  const [start, end] = isBackward ? [0, 0] : bitsIn(bytes)
+  const length = call.lengthOf(key) ?? 0
+  const { bytes, end, start } = readBits(call, key, isBackward ? [0, 0] : bitsIn(length))
   let sum = 0
   for (let at = start; at < end;) {
     const isWhole = at % BYTE_BITS === 0 && at + BYTE_BITS <= end
@@ -87,14 +123,14 @@ function find(call: Call, [key = '', bitText, ...options]: readonly string[]): v
   const bit = integerOf(bitText)
   if (bit !== 0 && bit !== 1) fail('ERR The bit argument must be 1 or 0.')
   const { bitsIn } = rangeOf(options)
-  const bytes = call.string(key)
-  if (bytes === undefined) return call.out.integer(bit === 1 ? -1 : 0)
-  const [start, end] = bitsIn(bytes)
+  const length = call.lengthOf(key)
+  if (length === undefined) return call.out.integer(bit === 1 ? -1 : 0)
+  const { bytes, end, skipped, start } = readBits(call, key, bitsIn(length))
   let at = start
   while (at < end && bitAt(bytes, at) !== bit)
     at += at % BYTE_BITS === 0 && bytes[at / BYTE_BITS] === (bit === 1 ? 0 : 0xff) ? BYTE_BITS : 1
   // Without an end, zeros follow the string.
-  call.out.integer(at < end ? at : bit === 0 && options.length < 2 && start < end ? end : -1)
+  call.out.integer(at < end ? skipped + at : bit === 0 && options.length < 2 && start < end ? skipped + end : -1)
 }
 
 const OPERATIONS = {

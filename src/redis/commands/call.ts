@@ -26,6 +26,8 @@ export interface Call {
   typeOf(name: string): CollectionType | 'string' | 'none'
   /** Throws WRONGTYPE. */
   string(name: string, start?: number, end?: number): Buffer | undefined
+  /** Of a string. Throws WRONGTYPE. */
+  lengthOf(name: string): number | undefined
   /** Null deletes the key. Only `set` replaces its TTL. */
   setString(name: string, value: Buffer | null, event?: 'set' | 'pfadd'): void
   /** Like SET with a time. Without one, the key gets the standard TTL. */

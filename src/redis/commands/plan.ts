@@ -59,7 +59,7 @@ export interface CommandPlan {
 export type UpdateOperation = Extract<StoreOperation, { readonly op: 'update' }> & {
   /** Instead of those that follow from the change. Only for the executor. */
   readonly events?: readonly KeyEvent[]
-  /** Of a long string, the result only has these bytes. */
+  /** Of a string in pieces or a long one, the result only has these bytes. */
   readonly rangeIn?: (sizeBytes: number) => readonly [start: number, end: number]
 }
 

@@ -20,9 +20,10 @@ const SIZE_CODES: ReadonlySet<string> = new Set(['BODY_TOO_LARGE', 'CACHE_FULL',
 export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
-/** Only a job reports which changes are the connection's own. */
-const needsJob = ({ tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
-  tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')
+/** Only a job reports which changes are the connection's own, or reads a part of a string without the rest. */
+const needsJob = ({ deps, tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
+  (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
+  (operations.length > 1 && deps.reader.hasStringPieces && operations.some((one) => 'rangeIn' in one))
 
 /** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
 export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {

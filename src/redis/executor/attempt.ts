@@ -12,6 +12,7 @@ import { fitsIntoMargin, isQuotaCode } from '../../services/keys/quota-margin.ts
 import type { Changes, LargeCommits, OpenCommit } from '../../services/keys/large-commits.ts'
 import type { AuditTrail } from '../../services/core/audit-note.ts'
 import type { StoreOperation } from '../../services/core/operation-commands.ts'
+import { STRING_PIECES_VERSION } from '../../state/commands/command-codec.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 import type { Entries, Frozen } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
@@ -108,7 +109,9 @@ export class Attempt {
           reader.locksIn(space).phaseOf(entityId) === 'applying' || splitRevisionIn(space) !== before[space]
         if (isTorn && effects.reads.some((one) => one.space === space)) throw new HalfApplied()
       }
-      if (effects.hasFieldTtls && !reader.hasFieldTtls) await this.#allowFieldTtls()
+      if (effects.hasFieldTtls && !reader.hasFieldTtls) await this.#allow('field-ttls.allow')
+      if (!reader.hasStringPieces && effects.changes.some(({ patch }) => patch !== null))
+        await this.#allow('string-pieces.allow')
       if (effects.flushed.length === 0) return effects
       const flush = (this.#flush = new Flush(reader, entityId, effects, this.#nowMs))
       const removals = ceiling.isLarge ? [] : await flush.removals(ceiling)
@@ -121,13 +124,15 @@ export class Attempt {
     }
   }
 
-  async #allowFieldTtls(): Promise<void> {
-    const command = { type: 'field-ttls.allow', timeMs: this.#nowMs } as const
+  async #allow(type: 'field-ttls.allow' | 'string-pieces.allow'): Promise<void> {
+    const command = { type, timeMs: this.#nowMs }
     await this.#deps.services.proposer.submit(command, this.#leading?.isWanted).catch((error: unknown) => {
       if (!(error instanceof InsiError)) throw error
       // Whatever has become of this command, the jobs have changed nothing.
       if (error.code === 'OUTCOME_UNKNOWN') throw insiError('NO_LEADER')
-      throw error.code === 'UPGRADE_PENDING' ? new Refusal(NO_FIELD_TTLS) : error
+      if (error.code !== 'UPGRADE_PENDING') throw error
+      // The next attempt stores whole strings.
+      throw type === 'field-ttls.allow' ? new Refusal(NO_FIELD_TTLS) : insiError('NO_LEADER')
     })
   }
 
@@ -142,6 +147,7 @@ export class Attempt {
       notifyBits: this.#deps.reader.entity(this.#caller.entityId)?.notifyBits ?? 0,
       isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
       hasReplicas: this.#deps.replicator.channel.voters.count > 1,
+      mayPatch: replicator.channel.commandVersion >= STRING_PIECES_VERSION,
       jobCountMax,
       isBrief: time?.isBrief === true,
       ceiling,
@@ -212,7 +218,7 @@ export class Attempt {
     if (changes.length + events.length + notices.length === 0 && spaces.size < 2) {
       if (this.#snapshots !== null) return true
       const isSame = ({ key, revision, space }: Effects['reads'][number], entries: Entries): boolean =>
-        (entries.get(space, entityId, key, services.clock.nowMs())?.revision ?? 0) === revision
+        (entries.get(space, entityId, key, services.clock.nowMs(), true)?.revision ?? 0) === revision
       const holds = await services.transactions.read(this.#caller, reads, (_, entries) =>
         reads.every((one) => isSame(one, entries)),
       )
@@ -227,7 +233,8 @@ export class Attempt {
     ]
     const store = (isFree: (space: Space) => boolean): Promise<boolean> => {
       const operations = changes.map((one): StoreOperation => {
-        const { expiresAtMs, isCollection, key, keepsPages, space, value } = one
+        const { expiresAtMs, isCollection, key, keepsPages, patch, space, value } = one
+        if (patch !== null) return { op: 'patch', space, key, ...patch, expiresAtMs, isFree: isFree(space) }
         if (one.isDeleted || value !== null)
           return { op: 'put', space, key, value, expiresAtMs, isCollection, keepsPages, isFree: isFree(space) }
         return updateOf(key, { space, valueBytesMax: 0 }, { expiry: { type: 'at', ms: expiresAtMs } })
@@ -323,7 +330,7 @@ export class Attempt {
       const isAtQuota = error instanceof InsiError && isQuotaCode(error.code)
       if (!isAtQuota || !isOneKind || space === undefined || other !== undefined) throw error
       const sent = Buffer.concat(requests.map(({ jobs }) => jobs.subarray(-PEER_MESSAGE_SIZE_BYTES_MAX)))
-      const find = (where: Space, key: Buffer) => reader.get(where, entityId, key, services.clock.nowMs())
+      const find = (where: Space, key: Buffer) => reader.get(where, entityId, key, services.clock.nowMs(), true)
       const isWork = otherCount === 0 || isWorkersWrite(changes, { sent: latin1Of(sent), find })
       if (isWork && fitsIntoMargin(reader, entityId, space, addedBytes[space])) return store(() => true)
       throw error
@@ -398,7 +405,12 @@ export class Attempt {
 
 export function foundAt(entries: Entries, entityId: EntityId, { key, space }: Place, nowMs: number): Found {
   try {
-    const { collection, expiresAtMs = 0, revision = 0, value = null } = entries.get(space, entityId, key, nowMs) ?? {}
+    const {
+      collection,
+      expiresAtMs = 0,
+      revision = 0,
+      value = null,
+    } = entries.get(space, entityId, key, nowMs, true) ?? {}
     return { space, key, revision, value, expiresAtMs, isLost: false, isCollection: collection !== undefined }
   } catch (error) {
     if (!(error instanceof InsiError) || error.code !== 'VALUE_LOST') throw error

@@ -20,7 +20,7 @@ import type { Replies } from '../protocol/reply-writer.ts'
 import { Collection, copyOf, emptyState } from '../trees/collection.ts'
 import type { Content } from './effects.ts'
 import type { Place } from './formats.ts'
-import { runOperations, storeString, stringOf } from './operations.ts'
+import { runOperations, storeString, stringBytesOf, stringOf } from './operations.ts'
 import type { Overlay } from './overlay.ts'
 
 /** What a string adds to a reply besides its bytes, roughly. */
@@ -142,9 +142,19 @@ export class CollectionCall implements Call {
   }
 
   string(name: string, start?: number, end?: number): Buffer | undefined {
+    const content = this.#stringAt(name)
+    return content && stringOf(this.#parts.overlay, this.#parts.context.space, content, start, end)
+  }
+
+  lengthOf(name: string): number | undefined {
+    const content = this.#stringAt(name)
+    return content && stringBytesOf(content)
+  }
+
+  #stringAt(name: string): Content | undefined {
     const content = this.#contentOf(this.#keyOf(name))
     if ((content?.collection?.type ?? 'string') !== 'string') throw new RedisError(WRONG_TYPE)
-    return content && stringOf(this.#parts.overlay, this.#parts.context.space, content, start, end)
+    return content
   }
 
   setString(name: string, payload: Buffer | null, event: KeyEvent = 'set'): void {

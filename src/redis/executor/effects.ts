@@ -3,13 +3,15 @@ import { pageKeyOf } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { encodeState } from '../trees/collection.ts'
 import type { CollectionState, PageStore } from '../trees/collection.ts'
+import type { StringDraft } from '../trees/string-draft.ts'
 import type { Effects, Place } from './formats.ts'
 
 export interface Content {
-  /** Empty for a collection that has changed. */
+  /** Empty for a collection that has changed, and for a draft. */
   readonly payload: Buffer
   readonly expiresAtMs: number
   readonly collection?: CollectionState
+  readonly draft?: StringDraft
 }
 
 export interface Change extends Place {
@@ -17,6 +19,8 @@ export interface Change extends Place {
   readonly content: Content | undefined
   /** What is stored. Undefined if there is nothing, or if the batch has not read it. */
   readonly before: Before | undefined
+  /** The content is a draft, of which only the changes are sent. */
+  readonly isPatch: boolean
 }
 
 /** What a change needs to know of the record that it replaces. */
@@ -28,11 +32,11 @@ export interface Before {
   readonly payload: Buffer | null
 }
 
-export const beforeOf = ({ collection, payload }: Content, keepsPayload: boolean): Before => ({
-  sizeBytes: payload.length,
+export const beforeOf = ({ collection, draft, payload }: Content, keepsPayload: boolean): Before => ({
+  sizeBytes: draft?.sizeBytes ?? payload.length,
   id: collection?.id ?? null,
   pagesBytes: collection?.pagesBytes ?? 0,
-  payload: keepsPayload ? payload : null,
+  payload: keepsPayload && draft === undefined ? payload : null,
 })
 
 export type ChangedRecord = Effects['changes'][number]
@@ -47,10 +51,11 @@ export function recordsOf(
   const addedBytes = { value: 0, cache: 0 }
   // A collection can move to another key.
   const liveIds = new Set(all.map(({ content }) => content?.collection?.id))
-  const plain = { expiresAtMs: 0, isCollection: false, keepsPages: false }
-  for (const { before, content, key, space } of all) {
+  const plain = { expiresAtMs: 0, isCollection: false, keepsPages: false, patch: null }
+  for (const { before, content, isPatch, key, space } of all) {
     const encoded = content?.collection && encodeState(content.collection, pagesOf(space), newId)
-    const value = encoded?.head ?? content?.payload ?? null
+    const patch = (isPatch && content?.draft?.patch()) || null
+    const value = patch ? null : (encoded?.head ?? content?.draft?.read() ?? content?.payload ?? null)
     const { id: oldId, pagesBytes = 0, sizeBytes = 0 } = before ?? {}
     const keepsPages = Buffer.isBuffer(oldId) && liveIds.has(oldId)
     add(
@@ -62,10 +67,12 @@ export function recordsOf(
         expiresAtMs: content?.expiresAtMs ?? 0,
         isCollection: encoded !== undefined,
         keepsPages,
+        patch,
       },
       sizeBytes,
     )
     addedBytes[space] += (value === null ? 0 : key.length + value.length) + (encoded?.addedBytes ?? 0)
+    if (patch !== null) addedBytes[space] += key.length + patch.sizeBytes
     if (before !== undefined) addedBytes[space] -= key.length + sizeBytes
     // The old pages are only removed later, so it has to be a clear gain, like that of a trim.
     if (!keepsPages) addedBytes[space] -= pagesBytes / 2

@@ -7,7 +7,7 @@ import { CommitParts, workBytesOf } from './commit-parts.ts'
 import type { ChangedRecord } from './effects.ts'
 import type { Effects, Place, Ceiling } from './formats.ts'
 
-const REMOVAL = { isDeleted: true, value: null, expiresAtMs: 0, isCollection: false, keepsPages: false }
+const REMOVAL = { isDeleted: true, value: null, expiresAtMs: 0, isCollection: false, keepsPages: false, patch: null }
 
 /** Only valid while the entity's keys are claimed or locked. */
 export class Flush {

@@ -21,6 +21,7 @@ import { ANY_UPLOAD, PERMISSIONS, SPACES, isNarrow } from '../../contract/grant.
 import type { Grant, Rule } from '../../contract/grant.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
+import { patch } from '../../state/commands/update-codec.ts'
 import { RedisError, errorReplyText } from '../protocol/errors.ts'
 
 /** Byte strings are always read as buffers. */
@@ -313,6 +314,8 @@ export const batchFormat = payloadOf(
     notifyBits: uint,
     isProtected: boolean,
     hasReplicas: boolean,
+    /** Whether all nodes can change parts of a string. */
+    mayPatch: boolean,
     jobCountMax: uint,
     /** A job that takes more than a moment has no room. */
     isBrief: boolean,
@@ -356,7 +359,7 @@ export const effectsFormat = payloadOf(
         isSplit: boolean,
       }),
     ),
-    /** Without a value, only the expiration changes. */
+    /** Without a value or a patch, only the expiration changes. */
     changes: list(
       struct({
         ...place.fields,
@@ -365,6 +368,7 @@ export const effectsFormat = payloadOf(
         expiresAtMs: uint,
         isCollection: boolean,
         keepsPages: boolean,
+        patch: nullable(struct({ sizeBytes: patch.fields.sizeBytes, ranges: patch.fields.ranges })),
       }),
     ),
     /** The stored prefixes whose keys a flush removes, except for those that are `rewritten`, which are among the changes. */

@@ -6,12 +6,14 @@ import { bumped, changedSizeBytes, needsString, updated } from '../../state/appl
 import { accepted, rejected } from '../../state/commands/commands.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import { eventsOfMove, eventsOfUpdate } from '../../state/key-events.ts'
+import { STRING_PIECE_BYTES, WHOLE_STRING_BYTES_MAX } from '../../state/string-pieces.ts'
 import { isRead, mayCreateWithoutTtl } from '../commands/plan.ts'
 import type { PlannedOperation, UpdateOperation } from '../commands/plan.ts'
 import { NoRoom, checkValueSize } from '../protocol/errors.ts'
 import { emptyState } from '../trees/collection.ts'
 import type { CollectionState } from '../trees/collection.ts'
 import { lengthOf, readLong, writeLong } from '../trees/long-string.ts'
+import { StringDraft } from '../trees/string-draft.ts'
 import type { Content } from './effects.ts'
 import type { Place } from './formats.ts'
 import { sizeOf } from './overlay.ts'
@@ -48,7 +50,9 @@ export function runOperations(overlay: Overlay, operations: readonly PlannedOper
 export function stringOf(overlay: Overlay, space: Space, content: Content, start?: number, end?: number): Buffer {
   const long = longOf(content)
   if (long === undefined) {
-    const bytes = start === undefined ? content.payload : content.payload.subarray(start, end)
+    const { draft, payload } = content
+    const bytes = draft?.read(start, end) ?? (start === undefined ? payload : payload.subarray(start, end))
+    if (draft !== undefined) overlay.countRead(bytes.length)
     overlay.onVisit(Math.floor(bytes.length / BYTES_PER_VISIT))
     return bytes
   }
@@ -64,6 +68,11 @@ export function storeString(overlay: Overlay, { key, space }: Place, payload: Bu
   if (!overlay.batch.ceiling.isLarge) throw new NoRoom()
   const collection = writeLong(emptyState('string'), overlay.pagesOf(space), 0, payload)
   overlay.store(space, key, { payload: NO_BYTES, expiresAtMs, collection })
+}
+
+export function stringBytesOf(content: Content): number {
+  const long = longOf(content)
+  return long === undefined ? sizeOf(content) : lengthOf(long)
 }
 
 const longOf = (content: Content | undefined): CollectionState | undefined =>
@@ -88,6 +97,7 @@ function change(overlay: Overlay, operation: Exclude<PlannedOperation, { readonl
       return accepted(0)
     case 'count': {
       if (current?.collection !== undefined) return rejected(longOf(current) ? 'NOT_AN_INTEGER' : 'WRONG_TYPE')
+      if (current?.draft !== undefined) return rejected('NOT_AN_INTEGER')
       const value = bumped(current?.payload, { delta: operation.delta, min: null, isStrict: true })
       if (typeof value === 'string') return rejected(value)
       storeString(overlay, operation, value, current?.expiresAtMs ?? expiryAfter(null))
@@ -123,19 +133,17 @@ function update(overlay: Overlay, operation: UpdateOperation, current: Content |
   }
   const isPartial = change.type === 'append' || change.type === 'splice'
   if (isPartial) checkValueSize(changedSizeBytes(change, sizeBytes), operation.valueBytesMax)
-  if (current && long && isPartial) {
-    const collection = writeLong(
-      long,
-      overlay.pagesOf(space),
-      'offset' in change ? change.offset : sizeBytes,
-      change.value,
-    )
-    overlay.store(space, key, { ...current, payload: NO_BYTES, collection })
+  const written =
+    current &&
+    isPartial &&
+    withPart(overlay, space, current, 'offset' in change ? change.offset : sizeBytes, change.value)
+  if (current && written) {
+    overlay.store(space, key, written)
     notify(current)
     return accepted(0, { succeeded: true, record: { sizeBytes, expiresAtMs: current.expiresAtMs } })
   }
   const seen =
-    current && long && needsString(operation)
+    current && (long ?? current.draft) && needsString(operation)
       ? { ...current, payload: stringOf(overlay, space, current, ...(operation.rangeIn?.(sizeBytes) ?? [])) }
       : current
   const { next, succeeded } = updated(seen, operation, overlay.batch.nowMs)
@@ -148,6 +156,24 @@ function update(overlay: Overlay, operation: UpdateOperation, current: Content |
   if (seen === undefined) return accepted(0, { succeeded })
   const details = type === 'string' ? withValue && { value: seen.payload } : { type }
   return accepted(0, { succeeded, record: { sizeBytes, expiresAtMs: seen.expiresAtMs, ...details } })
+}
+
+/** Overwrites a string from `offset` on. Undefined if it is stored whole: it is short, most of it changes, or it becomes a long one. */
+function withPart(
+  overlay: Overlay,
+  space: Space,
+  content: Content,
+  offset: number,
+  value: Uint8Array,
+): Content | undefined {
+  const long = longOf(content)
+  const rest = { payload: NO_BYTES, expiresAtMs: content.expiresAtMs }
+  if (long !== undefined) return { ...rest, collection: writeLong(long, overlay.pagesOf(space), offset, value) }
+  const sizeBytes = Math.max(sizeOf(content), offset + value.length)
+  if (sizeBytes <= Math.max(WHOLE_STRING_BYTES_MAX, 2 * value.length) || sizeBytes > PEER_VALUE_SIZE_BYTES_MAX)
+    return undefined
+  overlay.onVisit(Math.floor((STRING_PIECE_BYTES + value.length) / BYTES_PER_VISIT))
+  return { ...rest, draft: (content.draft ?? StringDraft.ofWhole(content.payload)).written(offset, value) }
 }
 
 /** The others also work on a value that is lost. */

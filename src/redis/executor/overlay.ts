@@ -3,7 +3,7 @@ import { must } from '../../base/assert.ts'
 import { placeId } from '../../cache/claims.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
 import { emptyTally } from '../../services/core/key-reads.ts'
-import { COLLECTION_ID_BYTES, isPageKey, isTimed } from '../../state/collection-records.ts'
+import { COLLECTION_ID_BYTES, isHeadOfPieces, isPageKey, isTimed } from '../../state/collection-records.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { hasStoredPrefix } from '../../state/database-keys.ts'
 import { isNotified } from '../../state/key-events.ts'
@@ -12,6 +12,7 @@ import { MIB } from '../lua/lua-stack.ts'
 import { NoRoom, Refusal, tooMuchMemory } from '../protocol/errors.ts'
 import { decodeState } from '../trees/collection.ts'
 import type { PageStore } from '../trees/collection.ts'
+import { StringDraft } from '../trees/string-draft.ts'
 import { CommitParts } from './commit-parts.ts'
 import { beforeOf, recordsOf } from './effects.ts'
 import type { Change, ChangedRecord, Content } from './effects.ts'
@@ -44,7 +45,7 @@ interface Read {
   readonly content: Content | undefined
 }
 
-type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'notifyBits' | 'nowMs' | 'records' | 'ceiling'>
+type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'mayPatch' | 'notifyBits' | 'nowMs' | 'records' | 'ceiling'>
 
 type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 
@@ -233,11 +234,7 @@ export class Overlay {
 
   pagesOf(space: Space): PageStore {
     return (this.#pages[space] ??= new OverlayPages({
-      fetch: (key, following) => {
-        const { value } = this.#found(space, key, placeId(space, key), following)
-        this.#countFetched(value)
-        return value
-      },
+      fetch: (key, following) => this.#fetch(space, key, following),
       count: (sizeBytes) => this.#count(sizeBytes - OPERATION_BYTES),
       visit: (count) => this.onVisit(count),
     }))
@@ -299,14 +296,26 @@ export class Overlay {
     const known = this.#reads.get(id)
     if (known !== undefined) return known
     const found = this.#found(space, key, id)
-    const { expiresAtMs, isCollection, value: payload } = found
-    const content =
-      payload === null ? undefined : { payload, expiresAtMs, ...(isCollection && { collection: decodeState(payload) }) }
-    const read = { found, content }
+    const read = { found, content: this.#contentIn(found) }
     this.#reads.set(id, read)
     if (!this.batch.ceiling.isLarge) this.#count(key.length)
-    this.#countFetched(payload, key.length)
+    this.#countFetched(found.value, key.length)
     return read
+  }
+
+  #contentIn({ expiresAtMs, isCollection, space, value: payload }: Found): Content | undefined {
+    if (payload === null) return undefined
+    if (!isCollection) return { payload, expiresAtMs }
+    if (!isHeadOfPieces(payload)) return { payload, expiresAtMs, collection: decodeState(payload) }
+    const draft = StringDraft.ofHead(payload, (key, following) => this.#fetch(space, key, following))
+    return { payload: Buffer.alloc(0), expiresAtMs, draft }
+  }
+
+  /** A page or a piece. */
+  #fetch(space: Space, key: Buffer, following: () => readonly Buffer[]): Buffer | null {
+    const { value } = this.#found(space, key, placeId(space, key), following)
+    this.#countFetched(value)
+    return value
   }
 
   #found(space: Space, key: Buffer, id: string, following: () => readonly Buffer[] = () => []): Found {
@@ -355,15 +364,23 @@ export class Overlay {
     const stored = earlier ? undefined : (isLarge ? this.#read(space, key, id) : this.#reads.get(id))?.content
     // The state machine would report a change of only the expiration once more.
     const keepsPayload = !isLarge && !isNotified(this.batch.notifyBits, 'expire')
+    const isPatch =
+      content?.draft?.isBasedOn(this.#reads.get(id)?.found.value) === true &&
+      this.batch.mayPatch &&
+      !isLarge &&
+      !this.isFlushed(space, key)
+    if (!isPatch) content?.draft?.load()
     this.storeCount += 1
-    this.#changes.set(id, {
+    const change = {
       space,
       key,
       content,
       before: earlier?.before ?? (stored && beforeOf(stored, keepsPayload)),
-    })
+      isPatch,
+    }
+    this.#changes.set(id, change)
     if (!isLarge && !this.#replaced.has(id)) this.#replaced.set(id, earlier)
-    const addedBytes = sizeOf(content) - sizeOf(earlier?.content)
+    const addedBytes = sentBytesOf(change) - sentBytesOf(earlier)
     this.#count(earlier === undefined ? key.length + addedBytes : addedBytes - OPERATION_BYTES)
   }
 
@@ -397,7 +414,11 @@ export class Overlay {
   }
 }
 
+const sentBytesOf = (change: Change | undefined): number =>
+  change?.isPatch === true ? (change.content?.draft?.patchBytes ?? 0) : sizeOf(change?.content)
+
 /** Of the key's own record, roughly. */
 export function sizeOf(content: Content | undefined): number {
+  if (content?.draft !== undefined) return content.draft.sizeBytes
   return content?.payload.length || (content?.collection?.roots.reduce((sum, root) => sum + root.sizeBytes, 0) ?? 0)
 }

@@ -73,7 +73,7 @@ export class Transaction {
       await pace.pause()
       await transactions.read(caller, part, (_, entries) => {
         for (const { key } of part) {
-          const record = entries.get(space, entityId, key, clock.nowMs())
+          const record = entries.get(space, entityId, key, clock.nowMs(), true)
           readGate.count(caller, record?.value.length ?? 0)
           this.watched.push({ space, key, revision: record?.revision ?? 0 })
           if (record !== undefined) continue

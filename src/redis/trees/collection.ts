@@ -1,11 +1,12 @@
 // A hash, list, set, sorted set or stream: its trees, and the records that store them.
 //
 //   the content of a head   pack(the next page number in decimal, details, the root of each tree)
-//   the page of a huge node PIECES_MARK | pack(the numbers of the pages with its pieces, in decimal)
+//   the page of a cut node  PIECES_MARK | pack(the numbers of the pages with its pieces, in decimal)
 import type { HeadType } from '../../contract/collection-types.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import { PAGE_KEY_BYTES, PIECES_MARK, decodeHead, encodeHead } from '../../state/collection-records.ts'
 import type { FieldTimes } from '../../state/collection-records.ts'
+import { STRING_PIECE_BYTES } from '../../state/string-pieces.ts'
 import { EMPTY_NODE, decodeNode, encodeNode, hasSameChildren, pack, unpack } from './nodes.ts'
 import type { Child, Node } from './nodes.ts'
 import { Tree } from './tree.ts'
@@ -96,9 +97,10 @@ export function encodeState(state: CollectionState, store: PageStore, newId: () 
   const removedBytes = new Map<number, number>()
   let { id, nextPage } = state
   let addedBytes = 0
-  const remove = (page: number): void => {
+  const remove = (page: number, kept: readonly number[] = []): void => {
     if (state.id === null || page === 0) return
     for (const one of [page, ...store.piecesOf(state.id, page)]) {
+      if (kept.includes(one)) continue
       pages.set(one, null)
       removedBytes.set(one, store.sizeBytesOf(state.id, one))
       addedBytes -= PAGE_KEY_BYTES + store.sizeBytesOf(state.id, one)
@@ -110,6 +112,15 @@ export function encodeState(state: CollectionState, store: PageStore, newId: () 
     addedBytes += PAGE_KEY_BYTES + text.length
     return number
   }
+  /** A leaf of a long string that changes is stored in small pieces, and only those that differ are written. */
+  const rewrite = (storedId: Buffer, page: number, leaf: Node): number => {
+    const [stored, numbers] = [store.cached(storedId, page), store.piecesOf(storedId, page)]
+    const [before, texts] = [stored === undefined ? [] : piecesOfLeaf(stored), piecesOfLeaf(leaf)]
+    const kept = before.length === numbers.length ? numbers.filter((_, at) => before[at] === texts[at]) : []
+    remove(page, kept)
+    const all = texts.map((text, at) => (kept.includes(numbers[at] ?? 0) ? numbers[at] : add(text, numbers[at])))
+    return add(String.fromCharCode(PIECES_MARK) + pack(all.map(String)), page)
+  }
   for (let { freed } = state; freed !== null; freed = freed.others) remove(freed.page)
   const pageOf = ({ node, page }: Child): number => {
     if (node === null) return page
@@ -117,6 +128,7 @@ export function encodeState(state: CollectionState, store: PageStore, newId: () 
       for (const child of node.items as readonly Child[]) pageOf(child)
       return page
     }
+    if (state.type === 'string' && state.id !== null && node.isLeaf && page !== 0) return rewrite(state.id, page, node)
     id ??= newId()
     remove(page)
     const text = encodeNode(node, pageOf)
@@ -131,6 +143,15 @@ export function encodeState(state: CollectionState, store: PageStore, newId: () 
   const { fieldTimes, type } = state
   const head = encodeHead({ type, memberCount, id, pagesBytes: state.pagesBytes + addedBytes, content, fieldTimes })
   return { head, id, pages, removedBytes, addedBytes }
+}
+
+/** The first one has what comes before the bytes of the string, so that the others stay the same if it grows. */
+function piecesOfLeaf(leaf: Node): string[] {
+  const text = encodeNode(leaf, () => 0)
+  const start = text.length - (leaf.items.at(-1) as string).length
+  const pieces = [text.slice(0, start)]
+  for (let at = start; at < text.length; at += STRING_PIECE_BYTES) pieces.push(text.slice(at, at + STRING_PIECE_BYTES))
+  return pieces
 }
 
 /** The same content in new pages. */

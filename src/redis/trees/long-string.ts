@@ -1,4 +1,5 @@
 // A string that is too long for one record: a list of pieces of the same size, with its length as the details.
+import { latin1Of } from '../../base/latin1.ts'
 import { Collection, PIECE_BYTES } from './collection.ts'
 import type { CollectionState, PageStore } from './collection.ts'
 
@@ -27,13 +28,12 @@ export function writeLong(
   const length = Math.max(lengthOf(state), end)
   for (let rank = Math.floor(Math.min(offset, lengthOf(state)) / PIECE_BYTES); rank * PIECE_BYTES < end; rank += 1) {
     const [start, before] = [rank * PIECE_BYTES, members.at(rank)?.[1]]
-    const piece = Buffer.alloc(Math.min(PIECE_BYTES, length - start))
-    piece.write(before ?? '', 'latin1')
-    if (offset < start + piece.length)
-      piece.set(bytes.subarray(Math.max(0, start - offset), start + piece.length - offset), Math.max(0, offset - start))
-    const text = piece.toString('latin1')
+    const from = Math.min(PIECE_BYTES, Math.max(0, offset - start))
+    const part = latin1Of(bytes.subarray(Math.max(0, start - offset), Math.max(0, start + PIECE_BYTES - offset)))
+    if (before !== undefined && before.length >= from && before.startsWith(part, from)) continue
+    const text = (before ?? '').slice(0, from).padEnd(from, '\0') + part + (before ?? '').slice(from + part.length)
     if (before === undefined) members.insertAt(rank, text)
-    else if (text !== before) members.setAt(rank, text)
+    else members.setAt(rank, text)
   }
   string.details = String(length)
   return string.state ?? state

@@ -84,6 +84,7 @@ export class HttpNode {
   readonly metrics: Metrics
   readonly replicator: SingleNodeReplicator
   readonly state: StateMachine
+  readonly cacheState: CacheState
   readonly listeners: HttpListeners
   readonly redis: RedisService
   readonly connectionDeps: ConnectionDeps
@@ -102,6 +103,7 @@ export class HttpNode {
   ) {
     const config = configOf(`rootPrefix: the-root-prefix\n${options.config ?? ''}`)
     this.state = state
+    this.cacheState = cacheState
     this.directory = blobs.directory
     this.replicator = new SingleNodeReplicator(state)
     this.metrics = new Metrics({ version: '1.2.3', runtimeVersion: 'v26', nodeId: 'node0' })
