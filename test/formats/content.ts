@@ -59,6 +59,9 @@ const LARGE_WRITES = [
   // The length of the pattern does not divide that of a piece, so neighboring pieces differ.
   ['SET', 'long', Buffer.alloc(LONG_BYTES, 'a long value ')],
   ['APPEND', 'long', 'with an end'],
+  ['SET', 'pieces', Buffer.alloc(20_000, 'in pieces ')],
+  ['SETBIT', 'pieces', '40001', '0'],
+  ['APPEND', 'pieces', 'with an end'],
   ['RPUSH', 'wide', Buffer.alloc(100_000, 'a long member ')],
   ['HSETEX', 'timed', 'PX', `${NINE_YEARS_MS}`, 'FIELDS', '2', 'z', '1', 'a', '2'],
   ['PEXPIRE', 'timed', `${2 * NINE_YEARS_MS}`],
@@ -75,6 +78,7 @@ const LARGE_READS = [
   'GEOHASH places Berlin',
   `MGET 1 ${LARGE_COUNT / 2} ${LARGE_COUNT}`,
   'GET long',
+  'GET pieces',
   'LRANGE wide 0 -1',
   'HGETALL timed',
   'PEXPIRETIME timed',

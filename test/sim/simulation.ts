@@ -12,6 +12,7 @@ import { fieldTtls } from './clients/field-ttls.ts'
 import { files } from './clients/files.ts'
 import { TINY_THRESHOLDS, largeCommits } from './clients/large-commits.ts'
 import { scripts } from './clients/scripts.ts'
+import { stringParts } from './clients/string-parts.ts'
 import { Tenant } from './clients/tenant.ts'
 import type { Application } from './clients/tenant.ts'
 import { CommittedLog } from './checks/committed-log.ts'
@@ -38,7 +39,7 @@ const CONVERGE_MS_MAX = 30_000
 /** Each leader keeps the reply of a large commit for 30 s. */
 const FINISH_MS_MAX = 100_000
 /** Each run has some of them, in addition to the clients of workload.ts. */
-const APPLICATIONS = { scripts, blockingPops, largeCommits, cacheEntries, evictions, files, fieldTtls }
+const APPLICATIONS = { scripts, blockingPops, largeCommits, cacheEntries, evictions, files, fieldTtls, stringParts }
 const APPLICATION_RATE = 0.4
 /** The fraction of runs in which the nodes start with an earlier release. */
 const UPGRADE_RATE = 0.2

@@ -16,6 +16,8 @@ import type { SimWorld } from '../world/sim-world.ts'
 /** With the default settings, these databases have the values and the cache. */
 export const [VALUES, CACHE] = [0, 1]
 
+/** They leave no receipt. */
+const DIRECT_WRITES = new Set(['INCR', 'APPEND', 'SETRANGE', 'GETEX', 'GETDEL', 'COPY'])
 const POLL_MS = 50
 /** A node looks for the outcome of a job at least this long. */
 const PATIENCE_MS = 4_000
@@ -143,7 +145,7 @@ export class Tenant {
       // Receipts are lost with the cache, and forgotten when the cluster's clock jumps. A lane keeps its ID for a second.
       const isForgotten = node.clockSkewMs !== 0 || this.cacheLossesMs.some((atMs) => atMs > startMs - 1_000)
       const isEarly = clock.monotonicMs() - startMs < PATIENCE_MS && !node.isStopping
-      if (name !== 'INCR' && isEarly && !isForgotten) trace.violate(`a lost reply to ${name}`)
+      if (!DIRECT_WRITES.has(name) && isEarly && !isForgotten) trace.violate(`a lost reply to ${name}`)
       throw new InsiError('OUTCOME_UNKNOWN', reply)
     }
     if (!/^[:$*+]/.test(reply) || /^-/m.test(reply)) throw new Error(`${name} returned ${reply}`)
