@@ -14,6 +14,8 @@ const RETRY_MS = 50
 
 interface Offer {
   readonly pieces: readonly Buffer[]
+  /** Undefined unless it was offered as one buffer. */
+  readonly whole: Buffer | undefined
   readonly sizeBytes: number
   readonly onRead: () => void
   readonly end: (hasArrived: boolean) => void
@@ -51,12 +53,15 @@ export class Parcels {
     }
     onRead()
     const sizeBytes = data.reduce((sum, { length }) => sum + length, 0)
-    this.#offers.set(id, { pieces: data.flatMap((one) => piecesOf(one, PIECE_BYTES)), sizeBytes, onRead, end })
+    const [pieces, whole] = [data.flatMap((one) => piecesOf(one, PIECE_BYTES)), data.length === 1 ? data[0] : undefined]
+    this.#offers.set(id, { pieces, whole, sizeBytes, onRead, end })
     return { id, ended }
   }
 
   /** `address` is null for this node. Resolves with null if the node or the parcel is gone. */
   async fetch(address: string | null, id: number): Promise<Buffer | null> {
+    const whole = address === null ? this.#offers.get(id)?.whole : undefined
+    if (whole !== undefined) return whole
     let data: Buffer | undefined
     for (let [number, at] = [0, 0]; data === undefined || at < data.length; number += 1) {
       const answer = await this.#ask(address, { type: 'parcel', id, number })

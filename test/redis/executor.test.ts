@@ -2,6 +2,7 @@
 import { Redis } from 'ioredis'
 import { batchFormat } from '../../src/redis/executor/formats.ts'
 import { Lua } from '../../src/redis/lua/lua.ts'
+import { ReplyWriter } from '../../src/redis/protocol/reply-writer.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
@@ -110,24 +111,27 @@ describe('the main thread', () => {
   })
 })
 
+function replyOf(lua: Lua, text: string, argument = 0): string {
+  const out = new ReplyWriter()
+  lua.run(out, Buffer.from(text), { KEYS: [], ARGV: [Buffer.from(String(argument))] }, 1, () => null)
+  return out.take().toString().replaceAll('\r\n', ' ').trim()
+}
+
 test('a script is compiled once for each tenant, and finds nothing of its last run', () => {
   const lua = new Lua()
-  const run = () =>
-    lua.run(Buffer.from('math.n = (math.n or 0) + 1 return math.n'), { KEYS: [], ARGV: [] }, 1, () => null)
-  expect([run(), run(), lua.compileCount]).toEqual([1, 1, 1])
+  const run = () => replyOf(lua, 'math.n = (math.n or 0) + 1 return math.n')
+  expect([run(), run(), lua.compileCount]).toEqual([':1', ':1', 1])
   lua.use(7)
-  expect([run(), lua.compileCount]).toEqual([1, 2])
+  expect([run(), lua.compileCount]).toEqual([':1', 2])
 })
 
 test('a long script also finds nothing of its last run, or of others', () => {
   const lua = new Lua()
   const names = Array.from({ length: 500 }, (_, at) => `"name${at}"`)
   const long = `local t = {${names.join()}} t[1] = t[1] .. ("x"):rep(ARGV[1]) math.n = (math.n or 0) + 1 return {#t[1], t[500], math.n}`
-  const run = (text: string, size: number) =>
-    lua.run(Buffer.from(text), { KEYS: [], ARGV: [Buffer.from(String(size))] }, 1, () => null)
   for (const size of [0, 2_000_000, 1, 300_000]) {
-    expect(run(long, size)).toEqual([5 + size, Buffer.from('name499'), 1])
-    expect(run('local t = {} for n = 1, 50000 do t[n] = {n} end return #t', 0)).toBe(50_000)
+    expect(replyOf(lua, long, size)).toBe(`*3 :${5 + size} $7 name499 :1`)
+    expect(replyOf(lua, 'local t = {} for n = 1, 50000 do t[n] = {n} end return #t')).toBe(':50000')
   }
 })
 

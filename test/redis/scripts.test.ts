@@ -1,7 +1,6 @@
 // Lua scripts. The replies and errors are those of Valkey 9.1, unless a test says otherwise.
 import { ReplyWriter } from '../../src/redis/protocol/reply-writer.ts'
 import { Lua } from '../../src/redis/lua/lua.ts'
-import { writeValue } from '../../src/redis/lua/script-values.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
@@ -28,10 +27,9 @@ test.each([
   ['{map = {7, {map = {[{1}] = false}}}}', '*4 :1 :7 :2 *2 *1 :1 $-1', '%2 :1 :7 :2 %1 *1 :1 _'],
   ['{set = {a = false}}', '*1 $1 a', '~1 $1 a'],
 ])('%s has its own type in RESP3', (text, ...expected) => {
-  const value = lua.run(Buffer.from(`return ${text}`), { KEYS: [], ARGV: [] }, 1, () => null)
   const replies = ([2, 3] as const).map((version) => {
     const out = Object.assign(new ReplyWriter(), { version })
-    writeValue(out, value)
+    lua.run(out, Buffer.from(`return ${text}`), { KEYS: [], ARGV: [] }, 1, () => null)
     return out.take().toString().replaceAll('\r\n', ' ').trim()
   })
   expect(replies).toEqual(expected)

@@ -236,28 +236,41 @@ export const errorOfFailure = ({ code, text }: Failure): Error =>
 /** A key that a job has changed: its revision before the batch, and how many jobs of the batch have changed it. */
 const changed = struct({ ...seen.fields, jobCount: uint })
 
-export const outcomeFormat = payloadOf(
-  'the outcome of a job',
-  struct({
-    failure: nullable(failure),
-    /** One for each command, ready to be sent. Null if the job has failed, or if a watched key has changed. */
-    replies: nullable(longList(buffer)),
-    /** How many keys its scripts have read or changed, counted for each command. */
-    operationCount: uint,
-    /** How many messages they have published. */
-    eventCount: added(uint, 0),
-    /** A bit for each database that it has flushed. */
-    flushedBits: added(uint, 0),
-    /** If not 0, the real outcome has to be fetched from the leader. */
-    parcelId: added(uint, 0),
-    /** The last log entry that was applied before a job that has flushed. */
-    flushedAfter: added(uint, 0),
-    /** Receipts and large jobs lack these two. `revision` is that of the commit. */
-    revision: added(uint, 0),
-    changed: added(nullable(list(changed)), null),
-  }),
-)
+const outcome = struct({
+  failure: nullable(failure),
+  /** One for each command, ready to be sent. Null if the job has failed, or if a watched key has changed. */
+  replies: nullable(longList(buffer)),
+  /** How many keys its scripts have read or changed, counted for each command. */
+  operationCount: uint,
+  /** How many messages they have published. */
+  eventCount: added(uint, 0),
+  /** A bit for each database that it has flushed. */
+  flushedBits: added(uint, 0),
+  /** If not 0, the real outcome has to be fetched from the leader. */
+  parcelId: added(uint, 0),
+  /** The last log entry that was applied before a job that has flushed. */
+  flushedAfter: added(uint, 0),
+  /** Receipts and large jobs lack these two. `revision` is that of the commit. */
+  revision: added(uint, 0),
+  changed: added(nullable(list(changed)), null),
+})
+export const outcomeFormat = payloadOf('the outcome of a job', outcome)
 export type Outcome = ReturnType<typeof outcomeFormat.decode>
+
+/** The same bytes as `buffer`. */
+const pieces: Field<readonly Buffer[]> = {
+  write: (writer, all) => {
+    writer.varint(all.reduce((sum, { length }) => sum + length, 0))
+    for (const one of all) writer.raw(one)
+  },
+  read: (reader) => [buffer.read(reader)],
+}
+
+/** Saves a copy of each reply. */
+export const { encode: encodeOutcomeFromPieces } = payloadOf(
+  'the outcome of a job',
+  struct({ ...outcome.fields, replies: nullable(longList(pieces)) }),
+)
 
 export const EMPTY_OUTCOME: Outcome = {
   failure: null,
@@ -440,5 +453,7 @@ export interface Engine {
   /** Whether it reads values from the store itself. */
   readonly readsValues?: boolean
   run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>, pool?: Pool, time?: TokenTime): Promise<Buffer>
+  /** Makes sure from now on that a batch of writers does not have to wait for a start. */
+  prepare?(): void
   close(): void
 }

@@ -13,7 +13,7 @@ import { isRead, planContextOf } from '../commands/plan.ts'
 import type { PlanContext } from '../commands/plan.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { Lua } from '../lua/lua.ts'
-import { ReplyValue, writeValue } from '../lua/script-values.ts'
+import { ReplyValue } from '../lua/script-values.ts'
 import type { ScriptValue } from '../lua/script-values.ts'
 import { withoutShebang } from '../lua/shebang.ts'
 import { databaseNumberOf, integerOf, isArityMet, placesOf, word } from '../protocol/arguments.ts'
@@ -22,7 +22,7 @@ import { ReplyWriter } from '../protocol/reply-writer.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { batchListsOf } from './batch-lists.ts'
 import { CollectionCall } from './collection-call.ts'
-import { EMPTY_OUTCOME, SEED_COUNT, outcomeFormat } from './formats.ts'
+import { EMPTY_OUTCOME, SEED_COUNT, encodeOutcomeFromPieces } from './formats.ts'
 import type { Batch, Job, JobCommand } from './formats.ts'
 import { runOperations } from './operations.ts'
 import type { Overlay } from './overlay.ts'
@@ -58,6 +58,7 @@ export class JobRun {
   readonly #parts: JobParts
   readonly #outcome = { ...EMPTY_OUTCOME }
   #seedCount = 0
+  #replyBytes = 0
 
   constructor(parts: JobParts) {
     this.#parts = parts
@@ -66,32 +67,32 @@ export class JobRun {
   run(): Buffer {
     const { job, overlay } = this.#parts
     overlay.prepare(job.watched)
-    if (job.watched.every((one) => overlay.isUnchanged(one))) this.#outcome.replies = this.#replies()
-    const sizeBytes = (this.#outcome.replies ?? []).reduce((sum, { length }) => sum + length + LENGTH_BYTES_MAX, 0)
+    const replies = job.watched.every((one) => overlay.isUnchanged(one)) ? this.#replies() : null
+    const sizeBytes = this.#replyBytes + LENGTH_BYTES_MAX * (replies?.length ?? 0)
     overlay.noteCopy(sizeBytes)
-    return outcomeFormat.encode(this.#outcome, OUTCOME_BYTES + sizeBytes)
+    return encodeOutcomeFromPieces({ ...this.#outcome, replies }, OUTCOME_BYTES + sizeBytes)
   }
 
-  #replies(): Buffer[] {
+  /** Each in pieces. */
+  #replies(): Buffer[][] {
     const { commands, number, version } = this.#parts.job
     const scope: Scope = { number, isScript: false, isReadOnly: false }
     const out = new ReplyWriter()
     out.version = version === 3 ? 3 : 2
     const { replyBytesMax } = this.#parts.batch.ceiling
-    let sizeBytes = 0
     return commands.map(({ args, text }) => {
       try {
         if (args[0]?.length === 0) this.#sweep(out, args, scope)
         else if (text === null) this.#command(out, lookUp(args), args, scope)
-        else writeValue(out, this.#script(args, text, scope))
+        else this.#script(out, args, text, scope)
       } catch (error) {
-        out.take()
+        out.takeParts()
         out.error(textOf(error))
       }
-      sizeBytes += out.sizeBytes
+      this.#replyBytes += out.sizeBytes
       this.#parts.overlay.noteCopy(out.sizeBytes)
-      if (sizeBytes <= replyBytesMax) return out.take()
-      throw tooMuchToCopy(sizeBytes, replyBytesMax)
+      if (this.#replyBytes <= replyBytesMax) return out.takeParts()
+      throw tooMuchToCopy(this.#replyBytes, replyBytesMax)
     })
   }
 
@@ -111,32 +112,32 @@ export class JobRun {
     return seededInt(this.#parts.seed, this.#seedCount, SEED_COUNT)
   }
 
-  #script([name, , count, ...others]: JobCommand['args'], source: Buffer, { number }: Scope): ScriptValue {
+  #script(out: ReplyWriter, [name, , count, ...others]: JobCommand['args'], source: Buffer, { number }: Scope): void {
     const lua = must(this.#parts.lua, 'scripts only run in a thread')
     const { hasNoWrites, text } = withoutShebang(source)
-    if (word(name) === 'SCRIPT') return lua.check(text)
+    if (word(name) === 'SCRIPT') return lua.check(out, text)
     if (number === null) throw new RedisError(NO_DATABASE)
     const scope: Scope = { number, isScript: true, isReadOnly: hasNoWrites || word(name).endsWith('_RO') }
     const keyCount = integerOf(count)
     const lists = { KEYS: others.slice(0, keyCount), ARGV: others.slice(keyCount) }
-    return lua.run(text, lists, this.#nextSeed(), (args, version) => this.#call(args, version, scope))
+    lua.run(out, text, lists, this.#nextSeed(), (args, version) => this.#call(args, version, scope))
   }
 
   /** Runs a command for a script. */
   #call(args: readonly (string | undefined)[], version: 2 | 3, scope: Scope): ScriptValue {
     const reply = new ReplyValue(version)
-    const name = upper(args[0])
+    const name = COMMANDS.has(args[0] ?? '') ? (args[0] as string) : upper(args[0])
     try {
       // The script can ignore an error, and would then change the wrong database.
       if (name === 'SELECT') scope.number = null
-      const given = args.filter((one) => one !== undefined)
       if (args.length === 0) throw new RedisError('ERR Please specify at least one argument for this call')
-      if (given.length < args.length) throw new RedisError('ERR Command arguments must be strings or integers')
+      if (args.includes(undefined)) throw new RedisError('ERR Command arguments must be strings or integers')
       const named = COMMANDS.get(name) ?? fail(cannotCall(name))
       const entry = named.children === null || args.length === 1 ? named : named.children.get(upper(args[1]))
       if (entry === undefined || !isArityMet(entry.arity, args)) throw new RedisError(WRONG_COUNT)
-      const count = this.#command(reply, entry, given, scope)
-      this.#outcome[entry.access === 'publish' ? 'eventCount' : 'operationCount'] += count
+      const count = this.#command(reply, entry, args as readonly string[], scope)
+      if (entry.access === 'publish') this.#outcome.eventCount += count
+      else this.#outcome.operationCount += count
       return reply.value
     } catch (error) {
       return { err: Buffer.from(textOf(error)) }

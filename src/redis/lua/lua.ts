@@ -3,50 +3,18 @@
 import { createHash } from 'node:crypto'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { tooMuchToCopy } from '../protocol/errors.ts'
+import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import { interpreterCode } from './interpreter-code.ts'
 import { BIT } from './libraries/bit.ts'
 import { CJSON } from './libraries/cjson.ts'
 import { CMSGPACK } from './libraries/cmsgpack.ts'
 import { STRUCT } from './libraries/struct.ts'
 import { WIDE_NUMBERS, numberText } from './libraries/wide-numbers.ts'
-import { BOOLEAN, LuaError, LuaStack, MIB, NUMBER, STRING, ScriptEnd, TABLE, scriptMemory } from './lua-stack.ts'
-import type { LuaFunction } from './lua-stack.ts'
+import { LuaError, LuaStack, MIB, NUMBER, STRING, ScriptEnd, TABLE, scriptMemory } from './lua-stack.ts'
+import type { Api, LuaFunction } from './lua-stack.ts'
 import { PRELUDE } from './prelude.ts'
+import { ScriptReply } from './script-reply.ts'
 import type { Resp3Value, ScriptValue } from './script-values.ts'
-
-/** The functions of Lua's C API. Pointers and positions on the stack are numbers. */
-type Api = Readonly<Record<string, ApiFunction> & Record<`lua_${FrequentName}`, ApiFunction>>
-/** These are called directly, which is faster than by name. */
-type FrequentName =
-  | 'createtable'
-  | 'gettop'
-  | 'pushlstring'
-  | 'pushnumber'
-  | 'pushstring'
-  | 'rawget'
-  | 'rawgeti'
-  | 'rawset'
-  | 'rawseti'
-  | 'settop'
-  | 'tolstring'
-  | 'type'
-type ApiFunction = (...args: readonly number[]) => number
-
-/** Fields of the tables for replies and errors. */
-const FIELD_NAMES = [
-  'ok',
-  'err',
-  'where',
-  'double',
-  'big_number',
-  'verbatim_string',
-  'format',
-  'string',
-  'map',
-  'set',
-] as const
-type FieldName = (typeof FIELD_NAMES)[number]
 
 const LIBRARIES = { bit: BIT, cjson: CJSON, cmsgpack: CMSGPACK, struct: STRUCT, wide: WIDE_NUMBERS }
 
@@ -57,8 +25,6 @@ const OUT_OF_MEMORY = 4
 /** How often the steps are counted. */
 const STEPS_PER_COUNT = 10_000
 const PAGE_BYTES = 64 * 1024
-const VALUE_LEVELS_MAX = 100
-const VALUE_OVERHEAD_BYTES = 64
 const ERROR_BYTES_MAX = 4 * 1024
 const PRELUDE_NAME = 'prelude'
 /** Clients do not know the lines of the prelude. */
@@ -67,7 +33,6 @@ const PRELUDE_LINE = /^prelude:\d+: /
 const COMPILED = 0x1b
 const ZEROS = Buffer.alloc(4 * 1024)
 const NUMBER_BYTES = 8
-const SCRATCH_BYTES = 1024
 /** For compiled scripts together with their texts. */
 const COMPILED_KIB_MAX = 16 * 1024
 const [IMAGE_CODE_BYTES_MIN, IMAGE_CODE_BYTES_MAX] = [4 * 1024, 256 * 1024]
@@ -95,30 +60,16 @@ type Compiled = { readonly code: Buffer } | Image
 export class Lua {
   readonly #api: Api
   readonly #memory: Memory
-  /** All of the memory. Replaced when that grows. */
-  #bytes: Buffer
-  /** Where short texts are put for Lua to copy. */
-  readonly #scratch: number
+  readonly #stack: LuaStack
   readonly #table: Table
-  /** Of the main program, or of the coroutine that is running a command. */
-  #state: number
-  /** Where Lua stores the length of a string. */
-  readonly #length: number
-  readonly #names: ReadonlyMap<FieldName, number>
   /** Where the registry has math.randomseed. */
   readonly #randomSeed: number
   /** Before a script is loaded. */
   readonly #initial: Image
   readonly #heapStart: number
-  readonly #stack = new LuaStack({
-    call: (name, first = 0, second = 0) => this.#api[name]?.(this.#state, first, second) ?? 0,
-    textAt: (at) => this.#textOn(at),
-    pushBytes: (bytes) => this.#pushBytes(bytes),
-  })
   #run = NO_COMMAND
   /** Of the protocol, as the script has chosen it with redis.setresp(). */
   #version: 2 | 3 = 2
-  #returnedBytes = 0
   #entityId = 0
   /** By the entity and the text. */
   readonly #compiled = new RecentMap<string, Compiled>(
@@ -141,15 +92,10 @@ export class Lua {
     const { exports } = new Wasm.Instance(module, this.#importsOf(module))
     this.#api = exports as unknown as Api
     this.#memory = exports['memory'] as Memory
-    this.#bytes = Buffer.from(this.#memory.buffer)
     this.#table = exports['__indirect_function_table'] as Table
-    const api = this.#api
-    api['__wasm_call_ctors']?.()
-    this.#state = this.#call('luaL_newstate')
-    this.#call('luaL_openlibs', this.#state)
-    this.#length = this.#allocate(NUMBER_BYTES)
-    this.#scratch = this.#allocate(SCRATCH_BYTES)
-    this.#names = new Map(FIELD_NAMES.map((name) => [name, this.#textAt(name)]))
+    this.#api.__wasm_call_ctors()
+    this.#stack = new LuaStack(this.#api, Buffer.from(this.#memory.buffer))
+    this.#api.luaL_openlibs(this.#state)
     this.#addFunction('call', () => this.#command(true))
     this.#addFunction('pcall_command', () => this.#command(false))
     this.#addFunction('set_version', () => {
@@ -157,18 +103,18 @@ export class Lua {
       return 0
     })
     this.#addFunction('sha1hex', () => {
-      const text = this.#bytesAt(1) ?? Buffer.alloc(0)
-      this.#pushBytes(Buffer.from(createHash('sha1').update(text).digest('hex')))
+      const text = this.#stack.bytes(1) ?? Buffer.alloc(0)
+      this.#stack.pushBytes(Buffer.from(createHash('sha1').update(text).digest('hex')))
       return 1
     })
     this.#addFunction('rep_long', () => {
       const text = this.#stack.text(1)
       const sizeBytes = text.length * Math.floor(this.#stack.number(2))
       if (sizeBytes > scriptMemory.bytesMax) throw scriptMemory.error(sizeBytes)
-      const start = this.#allocate(sizeBytes + 1)
+      const start = this.#stack.allocate(sizeBytes + 1)
       this.#bytes.fill(text, start, start + sizeBytes, 'latin1')
       this.#api.lua_pushlstring(this.#state, start, sizeBytes)
-      this.#call('free', start)
+      this.#api.free(start)
       return 1
     })
     for (const [name, functions] of Object.entries(LIBRARIES)) this.#addLibrary(name, functions)
@@ -177,11 +123,11 @@ export class Lua {
       this.onSteps?.(STEPS_PER_COUNT)
     })
     this.#load(Buffer.from(PRELUDE), PRELUDE_NAME)
-    if (this.#call('lua_pcall', this.#state, 0, 2, 0) !== 0) throw new Error(String(this.#bytesAt(-1)))
-    this.#dump = this.#call('luaL_ref', this.#state, REGISTRY)
-    this.#randomSeed = this.#call('luaL_ref', this.#state, REGISTRY)
-    this.#call('lua_sethook', this.#state, hook, COUNT_HOOK, STEPS_PER_COUNT)
-    this.#heapStart = this.#call('emscripten_stack_get_base')
+    if (this.#api.lua_pcall(this.#state, 0, 2, 0) !== 0) throw new Error(String(this.#stack.bytes(-1)))
+    this.#dump = this.#api.luaL_ref(this.#state, REGISTRY)
+    this.#randomSeed = this.#api.luaL_ref(this.#state, REGISTRY)
+    this.#api.lua_sethook(this.#state, hook, COUNT_HOOK, STEPS_PER_COUNT)
+    this.#heapStart = this.#api.emscripten_stack_get_base()
     this.#initial = this.#takeImage()
   }
 
@@ -189,43 +135,52 @@ export class Lua {
     return this.#bytes.length
   }
 
+  get #bytes(): Buffer {
+    return this.#stack.memory
+  }
+
+  get #state(): number {
+    return this.#stack.state
+  }
+
   /** Call this before the scripts of an entity. Deletes what those of another one have left in memory. */
   use(entityId: number): void {
     if (entityId === this.#entityId) return
     this.#entityId = entityId
+    this.#stack.recentTexts.clear()
     this.#bytes.fill(0, this.#heapStart + this.#initial.heap.length)
   }
 
-  /** Returns the error of a script that cannot be compiled, and otherwise null. */
-  check(text: Uint8Array): ScriptValue {
+  /** Writes the error of a script that cannot be compiled, and otherwise null. */
+  check(out: ReplyWriter, text: Uint8Array): void {
     const code = this.#codeOf(text)
-    return 'failure' in code ? code.failure : null
+    if ('failure' in code) out.error(code.failure)
+    else out.null()
   }
 
-  /** Returns what the script returns, or its error. Throws what `run` throws. The same seed gives the same random numbers. */
+  /** Writes what the script returns, or its error. Throws what `run` throws. The same seed gives the same random numbers. */
   run(
+    out: ReplyWriter,
     text: Uint8Array,
     lists: { readonly KEYS: readonly Buffer[]; readonly ARGV: readonly Buffer[] },
     seed: number,
     run: RunCommand,
-  ): ScriptValue {
+  ): void {
     this.#run = run
     this.#version = 2
     try {
       const compiled = this.#codeOf(text)
-      if ('failure' in compiled) return compiled.failure
+      if ('failure' in compiled) return out.error(compiled.failure)
       this.#begin(compiled)
-      for (const [name, values] of Object.entries(lists)) {
-        this.#pushBytes(name)
-        this.#push(values)
-        this.#api.lua_rawset(this.#state, GLOBALS)
-      }
+      this.#setGlobal('KEYS', lists.KEYS)
+      this.#setGlobal('ARGV', lists.ARGV)
       this.#api.lua_rawgeti(this.#state, REGISTRY, this.#randomSeed)
       this.#api.lua_pushnumber(this.#state, seed)
-      this.#call('lua_call', this.#state, 1, 0)
-      const code = this.#call('lua_pcall', this.#state, 0, 1, 0)
+      this.#api.lua_call(this.#state, 1, 0)
+      const code = this.#api.lua_pcall(this.#state, 0, 1, 0)
       if (code === OUT_OF_MEMORY) throw scriptMemory.error()
-      return code === 0 ? this.#valueAt(-1) : this.#failure('ERR ')
+      if (code === 0) new ScriptReply(this.#stack, out, this.#version, this.replyBytesMax).write()
+      else out.error(this.#failure('ERR '))
     } catch (error) {
       if (error instanceof Wasm.RuntimeError || error instanceof RangeError) {
         throw new ScriptEnd('ERR the script calls too many functions within each other', { cause: error })
@@ -237,6 +192,12 @@ export class Lua {
     }
   }
 
+  #setGlobal(name: string, value: ScriptValue): void {
+    this.#stack.pushBytes(name)
+    this.#push(value)
+    this.#api.lua_rawset(this.#state, GLOBALS)
+  }
+
   /** Leaves the script on top of the stack. */
   #begin(compiled: Compiled): void {
     this.#reset('code' in compiled ? this.#initial : compiled)
@@ -246,13 +207,13 @@ export class Lua {
   /** The memory from the end of the heap up to `zerosEnd` must be zero. */
   #takeImage(zerosEnd = this.#bytes.length): Image {
     // Otherwise, each script would repeat the same part of a garbage collection.
-    this.#call('lua_gc', this.#state, COLLECT_ALL, 0)
+    this.#api.lua_gc(this.#state, COLLECT_ALL, 0)
     const all = new Uint8Array(this.#memory.buffer, 0, Math.min(zerosEnd, this.#bytes.length))
     let usedEnd = all.length
     while (ZEROS.equals(all.subarray(usedEnd - ZEROS.length, usedEnd))) usedEnd -= ZEROS.length
     // The last number may end with zeros.
     const end = all.subarray(0, usedEnd).findLastIndex((byte) => byte !== 0) + 1 + NUMBER_BYTES
-    return { data: all.slice(0, this.#call('emscripten_stack_get_end')), heap: all.slice(this.#heapStart, end) }
+    return { data: all.slice(0, this.#api.emscripten_stack_get_end()), heap: all.slice(this.#heapStart, end) }
   }
 
   #imageOf(code: Buffer): Image {
@@ -266,11 +227,10 @@ export class Lua {
   #reset({ data, heap }: Image): void {
     this.#bytes.set(data)
     this.#bytes.set(heap, this.#heapStart)
-    this.#call('stackRestore', this.#heapStart)
-    this.#returnedBytes = 0
+    this.#api.stackRestore(this.#heapStart)
   }
 
-  #codeOf(text: Uint8Array): Compiled | { readonly failure: ScriptValue } {
+  #codeOf(text: Uint8Array): Compiled | { readonly failure: string } {
     const known = this.#codes.get(text)
     if (known !== undefined) return known
     const id = `${this.#entityId} ${latin1Of(text)}`
@@ -286,71 +246,71 @@ export class Lua {
     return compiled
   }
 
-  #compile(text: Uint8Array): ScriptValue {
+  #compile(text: Uint8Array): Buffer | string {
     // Compiled code could do more than Lua.
-    if (text[0] === COMPILED) return errorOf(Buffer.from('ERR Error compiling script: compiled code is not allowed'))
+    if (text[0] === COMPILED) return 'ERR Error compiling script: compiled code is not allowed'
     this.compileCount += 1
     this.#reset(this.#initial)
     this.#api.lua_rawgeti(this.#state, REGISTRY, this.#dump)
-    const isCompiled = this.#load(text) === 0 && this.#call('lua_pcall', this.#state, 1, 1, 0) === 0
+    const isCompiled = this.#load(text) === 0 && this.#api.lua_pcall(this.#state, 1, 1, 0) === 0
     // A buffer from the shared pool would keep a much larger one in memory.
-    const code = isCompiled ? this.#bytesAt(-1) : undefined
+    const code = isCompiled ? this.#stack.bytes(-1) : undefined
     return code === undefined
       ? this.#failure('ERR Error compiling script (new function): ')
       : Buffer.alloc(code.length, code)
   }
 
-  #call(name: string, ...args: readonly number[]): number {
-    return this.#api[name]?.(...args) ?? 0
-  }
-
   /** The text of an error that nothing has caught. Those of commands also say where. */
-  #failure(start: string): ScriptValue {
+  #failure(start: string): string {
     if (this.#api.lua_type(this.#state, -1) !== TABLE) {
-      const text = this.#bytesAt(-1)?.toString('latin1').replace(PRELUDE_LINE, '') ?? 'unknown error'
+      const text = this.#stack.bytes(-1)?.toString('latin1').replace(PRELUDE_LINE, '') ?? 'unknown error'
       return errorOf(Buffer.from(start), Buffer.from(text, 'latin1'))
     }
-    return errorOf(this.#fieldAt('err') ?? Buffer.from('ERR unknown error'), this.#fieldAt('where') ?? Buffer.alloc(0))
+    const field = (name: string): Buffer | undefined => this.#stack.withField(name, STRING, () => this.#stack.bytes(-1))
+    return errorOf(field('err') ?? Buffer.from('ERR unknown error'), field('where') ?? Buffer.alloc(0))
   }
 
   #load(text: Uint8Array, name = 'user_script'): number {
-    return this.#call('luaL_loadbuffer', this.#state, this.#copied(text), text.length, this.#textAt(`@${name}`))
+    return this.#api.luaL_loadbuffer(this.#state, this.#copied(text), text.length, this.#textAt(`@${name}`))
   }
 
   /** The function that Lua calls for a command. */
   #command(isRaised: boolean): number {
+    const stack = this.#stack
     const args: (string | undefined)[] = []
     let sizeBytes = 0
-    for (let at = 1, count = this.#api.lua_gettop(this.#state); at <= count; at += 1) {
+    for (let at = 1, count = stack.top; at <= count; at += 1) {
+      const type = stack.type(at)
       // Redis writes numbers with all their digits, and Lua does not.
-      const isNumber = this.#api.lua_type(this.#state, at) === NUMBER
-      args.push(isNumber ? numberText(this.#stack.number(at)) : this.#textOn(at))
+      const text = type === STRING ? stack.text(at) : type === NUMBER ? numberText(stack.number(at)) : undefined
+      args.push(text)
       // Lua stores a text once, however often it is passed.
-      sizeBytes += args.at(-1)?.length ?? 0
+      sizeBytes += text?.length ?? 0
       if (sizeBytes > scriptMemory.bytesMax) throw scriptMemory.error()
     }
     const reply = this.#run(args, this.#version)
     this.#push(reply)
     if (!isRaised || reply === null || typeof reply !== 'object' || !('err' in reply)) return 1
-    this.#call('luaL_where', this.#state, 1)
+    this.#api.luaL_where(this.#state, 1)
     const where =
-      this.#bytesAt(-1)
+      this.#stack
+        .bytes(-1)
         ?.toString()
         .replace(/^(.+): $/, ' ($1)') ?? ''
     this.#api.lua_settop(this.#state, -2)
     this.#pushField('where', Buffer.from(where))
-    return this.#call('lua_error', this.#state)
+    return this.#api.lua_error(this.#state)
   }
 
   #push(value: ScriptValue): void {
-    if (value === null && this.#version === 3) this.#call('lua_pushnil', this.#state)
-    else if (value === null || typeof value === 'boolean') this.#call('lua_pushboolean', this.#state, Number(value))
+    if (value === null && this.#version === 3) this.#api.lua_pushnil(this.#state)
+    else if (value === null) this.#api.lua_pushboolean(this.#state, 0)
     else if (typeof value === 'number') this.#api.lua_pushnumber(this.#state, value)
-    else if (typeof value === 'string' || value instanceof Uint8Array) this.#pushBytes(value)
+    else if (typeof value === 'string' || value instanceof Uint8Array) this.#stack.pushBytes(value)
     else if (Array.isArray(value)) {
       this.#api.lua_createtable(this.#state, value.length, 0)
-      for (const [at, one] of (value as readonly ScriptValue[]).entries()) {
-        this.#push(one)
+      for (let at = 0; at < value.length; at += 1) {
+        this.#push(value[at] as ScriptValue)
         this.#api.lua_rawseti(this.#state, -2, at + 1)
       }
     } else {
@@ -361,13 +321,12 @@ export class Lua {
     }
   }
 
-  /** Commands only return doubles, maps and sets. */
   #pushResp3Field(value: Resp3Value): void {
     const stack = this.#stack
     stack.push('text' in value ? 'double' : value.sign === '%' ? 'map' : 'set')
     if ('text' in value) stack.push(Number(String(value.text).replace('inf', 'Infinity')))
     else {
-      this.#call('lua_checkstack', this.#state, 6)
+      this.#api.lua_checkstack(this.#state, 6)
       stack.pushTable()
       for (const [at, item] of value.items.entries()) {
         this.#push(item)
@@ -378,138 +337,16 @@ export class Lua {
     stack.setField()
   }
 
-  #pushBytes(bytes: Uint8Array | string): void {
-    const isShort = bytes.length <= SCRATCH_BYTES
-    const start = isShort ? this.#scratch : this.#allocate(bytes.length)
-    if (typeof bytes === 'string') this.#bytes.write(bytes, start, 'latin1')
-    else this.#bytes.set(bytes, start)
-    this.#api.lua_pushlstring(this.#state, start, bytes.length)
-    if (!isShort) this.#call('free', start)
-  }
-
   /** Sets a field of the table on top of the stack. */
-  #pushField(name: FieldName, value: Uint8Array): void {
-    this.#api.lua_pushstring(this.#state, this.#names.get(name) ?? 0)
-    this.#pushBytes(value)
+  #pushField(name: string, value: Uint8Array): void {
+    this.#stack.pushBytes(name)
+    this.#stack.pushBytes(value)
     this.#api.lua_rawset(this.#state, -3)
-  }
-
-  /** What a script returns. Like in Redis, fractions are cut off, and lists end before the first nil. */
-  #valueAt(at: number, level = 0): ScriptValue {
-    this.#countReturned(VALUE_OVERHEAD_BYTES)
-    const type = this.#api.lua_type(this.#state, at)
-    if (type === NUMBER) return Math.trunc(this.#call('lua_tonumber', this.#state, at))
-    if (type === BOOLEAN && this.#version === 3) return this.#stack.boolean(at)
-    if (type === BOOLEAN) return this.#call('lua_toboolean', this.#state, at) === 1 ? 1 : null
-    if (type === STRING) return this.#returned(this.#bytesAt(at) ?? Buffer.alloc(0))
-    if (type !== TABLE) return null
-    if (level > VALUE_LEVELS_MAX || this.#call('lua_checkstack', this.#state, 6) === 0) {
-      throw new ScriptEnd('ERR reached lua stack limit')
-    }
-    const err = this.#fieldAt('err')
-    if (err !== undefined) return { err: this.#returned(err) }
-    const ok = this.#fieldAt('ok')
-    if (ok !== undefined) return { ok: this.#returned(ok) }
-    const typed = this.#resp3ValueAt(level)
-    if (typed !== undefined) return typed
-    const values: ScriptValue[] = []
-    for (;;) {
-      this.#api.lua_rawgeti(this.#state, -1, values.length + 1)
-      const isEnd = this.#api.lua_type(this.#state, -1) === 0
-      if (!isEnd) values.push(this.#valueAt(-1, level + 1))
-      this.#api.lua_settop(this.#state, -2)
-      if (isEnd) return values
-    }
-  }
-
-  /** Undefined unless the table on top of the stack has a field that names a type. */
-  #resp3ValueAt(level: number): Resp3Value | undefined {
-    const stack = this.#stack
-    const textOf = (sign: ',' | '(' | '=', text: string): Resp3Value => ({
-      sign,
-      text: this.#returned(Buffer.from(text, 'latin1')),
-    })
-    const verbatim = (): Resp3Value | undefined => {
-      const [format, text] = [this.#fieldAt('format'), this.#fieldAt('string')]
-      return format && text && textOf('=', `${format.toString('latin1', 0, 3).padEnd(3)}:${text.toString('latin1')}`)
-    }
-    const itemsOf = (sign: '%' | '~'): Resp3Value => {
-      const items: ScriptValue[] = []
-      for (stack.push(undefined); this.#call('lua_next', this.#state, -2) !== 0; stack.pop()) {
-        // Tables are read on top of the stack, so the key needs a copy there.
-        this.#call('lua_pushvalue', this.#state, -2)
-        items.push(this.#valueAt(-1, level + 1))
-        stack.pop()
-        if (sign === '%') items.push(this.#valueAt(-1, level + 1))
-      }
-      return { sign, items }
-    }
-    return (
-      this.#withField('double', NUMBER, () =>
-        textOf(',', Object.is(stack.number(-1), -0) ? '-0' : numberText(stack.number(-1))),
-      ) ??
-      this.#withField('big_number', STRING, () => textOf('(', stack.text(-1).replaceAll(/[\r\n]/g, ' '))) ??
-      this.#withField('verbatim_string', TABLE, verbatim) ??
-      this.#withField('map', TABLE, () => itemsOf('%')) ??
-      this.#withField('set', TABLE, () => itemsOf('~'))
-    )
-  }
-
-  #returned(text: Buffer): Buffer {
-    this.#countReturned(text.length)
-    return text
-  }
-
-  /** A short script could return the same long text or list many times. */
-  #countReturned(sizeBytes: number): void {
-    this.#returnedBytes += sizeBytes
-    if (this.#returnedBytes > this.replyBytesMax) throw tooMuchToCopy(this.#returnedBytes, this.replyBytesMax)
-  }
-
-  /** A text in the table on top of the stack. */
-  #fieldAt(name: FieldName): Buffer | undefined {
-    return this.#withField(name, STRING, () => this.#bytesAt(-1))
-  }
-
-  /** Calls `read` with a field of that table on top of the stack, if it has this type. */
-  #withField<Value>(name: FieldName, type: number, read: () => Value): Value | undefined {
-    this.#api.lua_pushstring(this.#state, this.#names.get(name) ?? 0)
-    this.#api.lua_rawget(this.#state, -2)
-    const value = this.#api.lua_type(this.#state, -1) === type ? read() : undefined
-    this.#api.lua_settop(this.#state, -2)
-    return value
-  }
-
-  /** Undefined if it is not text. */
-  #bytesAt(at: number): Buffer | undefined {
-    const start = this.#startOf(at)
-    return start === 0
-      ? undefined
-      : Buffer.from(this.#bytes.subarray(start, start + this.#bytes.readUInt32LE(this.#length)))
-  }
-
-  /** The same with one character for each byte. */
-  #textOn(at: number): string | undefined {
-    const start = this.#startOf(at)
-    return start === 0
-      ? undefined
-      : this.#bytes.toString('latin1', start, start + this.#bytes.readUInt32LE(this.#length))
-  }
-
-  /** Where a text is in the memory, or 0. Also stores its length. */
-  #startOf(at: number): number {
-    return this.#api.lua_type(this.#state, at) === STRING ? this.#api.lua_tolstring(this.#state, at, this.#length) : 0
-  }
-
-  #allocate(sizeBytes: number): number {
-    const start = this.#call('malloc', sizeBytes)
-    if (start === 0) throw scriptMemory.error()
-    return start
   }
 
   /** Copies bytes into Lua's memory. */
   #copied(bytes: Uint8Array): number {
-    const start = this.#allocate(bytes.length + 1)
+    const start = this.#stack.allocate(bytes.length + 1)
     this.#bytes.set(bytes, start)
     this.#bytes[start + bytes.length] = 0
     return start
@@ -533,27 +370,27 @@ export class Lua {
           // The stack may be full.
           this.#api.lua_settop(this.#state, 0)
           stack.push(error.message)
-          return this.#call('lua_error', this.#state)
+          return this.#api.lua_error(this.#state)
         }
       }
       this.#addFunction(field, resultCount, -2)
     }
-    this.#call('lua_setfield', this.#state, GLOBALS, this.#textAt(name))
+    this.#api.lua_setfield(this.#state, GLOBALS, this.#textAt(name))
   }
 
   /** Adds a function to the table at a position. Lua passes its own state, because coroutines have another one. */
   #addFunction(name: string, run: () => number, tableAt = GLOBALS): void {
     const entry = this.#tableEntry(1, 1, (state) => {
       const outer = this.#state
-      this.#state = state
+      this.#stack.state = state
       try {
         return run()
       } finally {
-        this.#state = outer
+        this.#stack.state = outer
       }
     })
-    this.#call('lua_pushcclosure', this.#state, entry, 0)
-    this.#call('lua_setfield', this.#state, tableAt, this.#textAt(name))
+    this.#api.lua_pushcclosure(this.#state, entry, 0)
+    this.#api.lua_setfield(this.#state, tableAt, this.#textAt(name))
   }
 
   /** Makes a function callable from WebAssembly. That takes a module that imports and exports it. */
@@ -584,13 +421,13 @@ export class Lua {
           throw JUMP
         },
         invoke_vii: (entry: number, first: number, second: number) => {
-          const stack = this.#call('stackSave')
+          const stack = this.#api.stackSave()
           try {
             this.#table.get(entry)(first, second)
           } catch (error) {
             if (error !== JUMP) throw error
-            this.#call('stackRestore', stack)
-            this.#call('setThrew', 1, 0)
+            this.#api.stackRestore(stack)
+            this.#api.setThrew(1, 0)
           }
         },
         emscripten_memcpy_js: (to: number, from: number, length: number) => {
@@ -600,7 +437,7 @@ export class Lua {
           const missingBytes = wantedBytes - this.#memory.buffer.byteLength
           if (wantedBytes > scriptMemory.bytesMax) throw scriptMemory.error(wantedBytes)
           this.#memory.grow(Math.ceil(missingBytes / PAGE_BYTES))
-          this.#bytes = Buffer.from(this.#memory.buffer)
+          this.#stack.memory = Buffer.from(this.#memory.buffer)
           return 1
         },
         exit: () => {
@@ -612,8 +449,8 @@ export class Lua {
   }
 }
 
-function errorOf(...parts: readonly Buffer[]): ScriptValue {
-  return { err: Buffer.concat(parts).subarray(0, ERROR_BYTES_MAX) }
+function errorOf(...parts: readonly Buffer[]): string {
+  return Buffer.concat(parts).toString('utf8', 0, ERROR_BYTES_MAX)
 }
 
 // The parts of WebAssembly that we use. The types of Node.js do not describe them.

@@ -1,4 +1,5 @@
 // Numbers as bytes in Latin-1 text, with the most significant byte first.
+import { writeLatin1 } from '../../../base/latin1.ts'
 
 const view = new DataView(new ArrayBuffer(8))
 const bytes = Buffer.from(view.buffer)
@@ -10,7 +11,8 @@ export function integerBytes(value: number, size: number): string {
 }
 
 export function integerIn(text: string, isSigned: boolean): number {
-  bytes.fill(isSigned && text.charCodeAt(0) >= 0x80 ? 0xff : 0).write(text, 8 - text.length, 'latin1')
+  view.setBigInt64(0, isSigned && text.charCodeAt(0) >= 0x80 ? -1n : 0n)
+  writeLatin1(text, bytes, 8 - text.length)
   return Number(isSigned ? view.getBigInt64(0) : view.getBigUint64(0))
 }
 
@@ -22,6 +24,6 @@ export function floatBytes(value: number, size: number): string {
 }
 
 export function floatIn(text: string): number {
-  bytes.write(text, 'latin1')
+  writeLatin1(text, bytes, 0)
   return text.length === 4 ? view.getFloat32(0) : view.getFloat64(0)
 }

@@ -23,6 +23,18 @@ const FORMATS = {
 type Kind = keyof typeof FORMATS
 const KINDS = Object.keys(FORMATS) as readonly Kind[]
 
+/** By the first byte. A number that is not part of that byte follows in `size` bytes. */
+const HEADS = Array.from({ length: 256 }, (_, code) => {
+  for (const kind of KINDS) {
+    const { long, short, shortCount, sizes } = FORMATS[kind]
+    if (code >= short && code < short + shortCount)
+      return { kind, size: 0, value: code - (kind === 'signed' ? 256 : short) }
+    const size = sizes[code - long]
+    if (size !== undefined) return { kind, size, value: 0 }
+  }
+  return undefined
+})
+
 export const CMSGPACK: Readonly<Record<string, LuaFunction>> = {
   pack: (stack) => {
     const { top } = stack
@@ -101,7 +113,10 @@ class PackReader {
     if (code === NIL_CODE) return stack.push(undefined)
     if (code === FALSE_CODE || code === TRUE_CODE) return stack.push(code === TRUE_CODE)
     if (code === FLOAT_CODE || code === DOUBLE_CODE) return stack.push(floatIn(this.#take(code === FLOAT_CODE ? 4 : 8)))
-    const [kind, value] = this.#head(code)
+    const head = HEADS[code]
+    if (head === undefined) throw new LuaError('Bad data format in input.')
+    const { kind, size } = head
+    const value = size === 0 ? head.value : integerIn(this.#take(size), kind === 'signed')
     if (kind === 'unsigned' || kind === 'signed') return stack.push(value)
     if (kind === 'text') return stack.push(this.#take(value))
     if (level > UNPACKED_LEVELS_MAX) throw new LuaError('Too many nested tables in input.')
@@ -112,16 +127,6 @@ class PackReader {
       this.#pushValue(level + 1)
       stack.setField()
     }
-  }
-
-  #head(code: number): readonly [Kind, number] {
-    for (const kind of KINDS) {
-      const { long, short, shortCount, sizes } = FORMATS[kind]
-      if (code >= short && code < short + shortCount) return [kind, code - (kind === 'signed' ? 256 : short)]
-      const size = sizes[code - long]
-      if (size !== undefined) return [kind, integerIn(this.#take(size), kind === 'signed')]
-    }
-    throw new LuaError('Bad data format in input.')
   }
 
   #take(size: number): string {

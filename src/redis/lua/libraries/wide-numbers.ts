@@ -22,6 +22,7 @@ export const WIDE_NUMBERS: Readonly<Record<string, LuaFunction>> = {
 
 /** A number as the argument of a command. */
 export function numberText(value: number): string {
+  if (Number.isSafeInteger(value)) return String(value)
   if (Number.isInteger(value) && Math.abs(value) <= INTEGER_MAX) return BigInt(value).toString()
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'nan' : value < 0 ? '-inf' : 'inf'
   const [sign, scientific] = [value < 0 ? '-' : '', Math.abs(value).toExponential()]
