@@ -36,6 +36,7 @@ export function createRedisService(
   }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
+  questions.onThreads = () => engine.prepare?.()
   const jobs = new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, parcels: new Parcels(deps) })
   const sweeper = new FieldSweeper(deps, jobs)
   return {

@@ -16,6 +16,10 @@ const ANSWER_WAIT_MS = 1_000
 const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
 /** Cursors are numbers, and some clients store them in 53 bits. */
 const CURSOR_BYTES = 6
+/** Earlier releases answer it with null. */
+const ABOUT_THREADS = 'threads'
+/** A node that has restarted learns it after this time. */
+const ANNOUNCE_MS = 2_000
 
 /** How many connections have subscribed to each channel, and how many different patterns they have. */
 export interface ChannelCounts {
@@ -71,7 +75,7 @@ const COUNTS = object({
   patterns: optional(listOf(string())),
 })
 
-type QuestionsDeps = Pick<RedisDeps, 'random' | 'replicator'>
+type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
 
 export class ClusterQuestions {
   readonly #scripts = new LoadedScripts()
@@ -83,6 +87,9 @@ export class ClusterQuestions {
   subscriptionsOf = (_entityId: EntityId): readonly Subscribed[] => []
   /** The same. */
   answerAboutClients = (_question: ClientsQuestion): unknown => null
+  /** Called when any node has needed a thread. */
+  onThreads = (): void => {}
+  #announcedMs = -Infinity
   /** For questions whose answers contain all channels or connections of an entity. */
   readonly longAnswers = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
@@ -139,6 +146,15 @@ export class ClusterQuestions {
     await this.#askAll({ forgetScriptsOf: entityId }, anything)
   }
 
+  /** Tells all nodes that batches need a thread, because any of them can be the next leader. Call it as often as you like. */
+  announceThreads(): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs - this.#announcedMs < ANNOUNCE_MS) return
+    this.#announcedMs = nowMs
+    this.onThreads()
+    void this.#askAll({ about: ABOUT_THREADS, entityId: 0, details: {} }, anything)
+  }
+
   /** Of all nodes that respond in time. */
   channelCounts(entityId: EntityId): Promise<ChannelCounts> {
     return this.longAnswers.run(entityId, () => this.#channelCounts(entityId))
@@ -184,6 +200,10 @@ export class ClusterQuestions {
   }
 
   async #answer(question: Question): Promise<string> {
+    if ('about' in question && question.about === ABOUT_THREADS) {
+      this.onThreads()
+      return 'null'
+    }
     if ('about' in question) return JSON.stringify(await this.answerAboutClients(question))
     if ('channelsOf' in question) return this.#ownChannelsJson(question.channelsOf)
     if ('script' in question) {

@@ -177,7 +177,8 @@ export class Attempt {
   }
 
   async #runInThread(batch: Batch, requests: readonly Work[], { pool, time }: Allowance): Promise<Effects> {
-    const { engine, reader } = this.#deps
+    const { engine, questions, reader } = this.#deps
+    if (engine.prepare !== undefined && pool.endsWith('-writers')) questions.announceThreads()
     this.#hasReadStore = engine.readsValues === true && !batch.isFrozen
     if (this.#hasReadStore) await reader.written()
     // A head from this thread could be newer than the pages that the other one finds.

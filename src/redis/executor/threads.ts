@@ -1,6 +1,7 @@
 // Runs batches in threads, so that an endless script does not block the node. An entity has one batch at a time in each pool.
 import { MessageChannel, Worker } from 'node:worker_threads'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { NodeMemory } from '../../services/fairness/node-memory.ts'
 import { Turns } from '../../services/fairness/turns.ts'
@@ -24,6 +25,8 @@ const TIMES_MAX = 24
 /** For a brief batch whose script is stuck in a function of the interpreter. */
 const BRIEF_MS_MAX = 500
 const CHECK_MS = 250
+/** For new objects. V8 would take several times as much in each thread, which is no faster. */
+const YOUNG_MIB = 24
 const LARGE_IDLE_MS_MAX = 60_000
 /** A thread keeps much of the memory that it has needed. While the node is short of it, those that have handled this much end soon. */
 const [GROWN_KIB, SHORT_IDLE_MS_MAX] = [1024, 1_000]
@@ -33,16 +36,22 @@ const takesTooLong = (msMax: number, isToken: boolean): RedisError =>
     `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
   )
 
-interface Thread extends Omit<ThreadData, 'store'> {
+interface Sort extends Pick<ThreadData, 'kind'> {
+  /** The threads of a store end with it, when a snapshot has replaced it. */
+  readonly store: SharedStore | undefined
+}
+
+const isSame = (one: Sort, other: Sort): boolean => one.kind === other.kind && one.store === other.store
+
+interface Thread extends Sort, Omit<ThreadData, 'store'> {
   readonly worker: Worker
   usedMs: number
   hasGrown: boolean
-  readonly store: SharedStore | undefined
 }
 
 interface ThreadsOptions {
   /** Without it, threads ask for all records. */
-  readonly reader?: Pick<StateReader, 'hasCollections' | 'sharedStore'>
+  readonly reader?: Pick<StateReader, 'sharedStore'>
   readonly msMax?: number
   readonly memory?: Pick<NodeMemory, 'isExhausted' | 'isShort'>
 }
@@ -54,11 +63,15 @@ export class Threads implements Engine {
   readonly #reader: ThreadsOptions['reader']
   readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   readonly #idle: Thread[] = []
-  readonly #preparing: Timer
+  readonly #starting = new Set<Sort>()
+  /** Batches without a thread. At least as many are starting. */
+  readonly #waiting: (Sort & PromiseWithResolvers<Thread>)[] = []
+  readonly #checks: Timer
   /** For writers, including those that are starting. */
   #threadCount = 0
   /** The memory that ordinary batches are about to use. Large jobs have reserved theirs. */
   #promisedBytes = 0
+  #isPrepared = false
   #isClosed = false
 
   constructor(clock: Clock, { memory, msMax = SCRIPTS_MS_MAX, reader }: ThreadsOptions = {}) {
@@ -66,22 +79,52 @@ export class Threads implements Engine {
     this.#msMax = msMax
     this.#memory = memory
     this.#reader = reader
-    this.#preparing = clock.every(CHECK_MS, () => void this.#prepare().catch(() => {}), { unref: true })
+    this.#checks = clock.every(CHECK_MS, () => this.#check(), { unref: true })
   }
 
-  /** Starting a thread takes longer than an election, so each node has one before it becomes the leader. */
-  async #prepare(): Promise<void> {
+  /** Starting a thread takes longer than an election, so a node needs one before it becomes the leader. */
+  prepare(): void {
+    this.#isPrepared = true
+  }
+
+  #check(): void {
     const at = this.#idle.findIndex(({ hasGrown, kind, usedMs }) => {
       const idleMs = this.#clock.monotonicMs() - usedMs
       if (kind === 'large' && idleMs > LARGE_IDLE_MS_MAX) return true
       return hasGrown && idleMs > SHORT_IDLE_MS_MAX && this.#memory?.isShort() === true
     })
     if (at !== -1) void this.#idle.splice(at, 1)[0]?.worker.terminate()
-    if (this.#threadCount === 0 && this.#reader?.hasCollections === true)
-      this.#keep(await this.#start(this.#reader.sharedStore))
+    if (this.#threadCount === 0 && this.#isPrepared && this.#reader !== undefined)
+      void this.#add({ kind: 'writer', store: this.#reader.sharedStore })
+  }
+
+  /** If none is idle, it gets whichever is first: a new one, or one that has finished its batch. */
+  #take(sort: Sort): Thread | Promise<Thread> {
+    const at = this.#idle.findLastIndex((one) => isSame(one, sort))
+    if (at !== -1) return this.#idle.splice(at, 1)[0] as Thread
+    const waiting = { ...sort, ...Promise.withResolvers<Thread>() }
+    this.#waiting.push(waiting)
+    const countIn = (all: readonly Sort[]): number => all.filter((one) => isSame(one, sort)).length
+    if (countIn(this.#waiting) > countIn([...this.#starting])) void this.#add(sort)
+    return waiting.promise
+  }
+
+  async #add(sort: Sort): Promise<void> {
+    this.#starting.add(sort)
+    const thread = await this.#start(sort).catch(asError)
+    this.#starting.delete(sort)
+    if (thread instanceof Error) this.#nextWaiting(sort)?.reject(thread)
+    else this.#keep(thread)
+  }
+
+  #nextWaiting(sort: Sort): PromiseWithResolvers<Thread> | undefined {
+    const at = this.#waiting.findIndex((one) => isSame(one, sort))
+    return at === -1 ? undefined : this.#waiting.splice(at, 1)[0]
   }
 
   #keep(thread: Thread): void {
+    const waiting = this.#nextWaiting(thread)
+    if (waiting !== undefined) return waiting.resolve(thread)
     const others = this.#idle.filter((one) => one.kind === thread.kind)
     thread.usedMs = this.#clock.monotonicMs()
     if (this.#isClosed || others.length >= THREADS_MAX) void thread.worker.terminate()
@@ -100,16 +143,13 @@ export class Threads implements Engine {
 
   close(): void {
     this.#isClosed = true
-    this.#preparing.cancel()
+    this.#checks.cancel()
     for (const { worker } of this.#idle.splice(0)) void worker.terminate()
   }
 
   async #runNow(...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>): Promise<Buffer> {
-    const store = this.#reader?.sharedStore
     const kind = pool.endsWith('-writers') ? 'writer' : pool.endsWith('-readers') ? 'reader' : 'large'
-    // The others end with their store, which a snapshot has replaced.
-    const at = this.#idle.findLastIndex((one) => one.store === store && one.kind === kind)
-    const [thread = await this.#start(store, kind)] = at === -1 ? [] : this.#idle.splice(at, 1)
+    const thread = await this.#take({ kind, store: this.#reader?.sharedStore })
     const { answers, signal, worker } = thread
     const { promise, reject, resolve } = Promise.withResolvers<ThreadMessage>()
     // The longest wait for an answer or pause of the process does not count, because it may be an outage.
@@ -179,13 +219,14 @@ export class Threads implements Engine {
   }
 
   /** Resolves when the thread can run scripts. */
-  async #start(store: SharedStore | undefined, kind: Thread['kind'] = 'writer'): Promise<Thread> {
+  async #start({ kind, store }: Sort): Promise<Thread> {
     const { port1: answers, port2 } = new MessageChannel()
     const signal = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
     const options = {
       name: 'scripts',
       workerData: { answers: port2, kind, signal, store: store?.address } satisfies ThreadData,
       transferList: [port2],
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
     }
     // Bundles contain the program.
     const worker = new Worker(new URL('./batch-thread.ts', import.meta.url), options)
