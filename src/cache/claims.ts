@@ -7,8 +7,9 @@ import { directOf, operationsIn } from '../state/commands/commands.ts'
 import type { Command, EntityId, Space } from '../state/commands/commands.ts'
 import { isOperation } from '../state/commands/operation-codec.ts'
 
-/** Identifies a key among those of its entity. */
-export const placeId = (space: Space, key: Uint8Array): string => `${space} ${latin1Of(key)}`
+/** Identifies a key among those of its entity. No byte has the character that marks the cache. Maps find a joined string more slowly. */
+export const placeId = (space: Space, key: Uint8Array): string =>
+  space === 'value' ? latin1Of(key) : `\u0100${latin1Of(key)}`
 
 export interface Claim {
   /** See placeId(). Null for all keys of the entity in the space. */

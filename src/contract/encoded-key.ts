@@ -6,9 +6,14 @@ import type { ValueOfType } from './field-schemas.ts'
 
 export type KeyEncoding = ValueOfType<'keyEncoding'>
 
+const LOOPED_BYTES_MAX = 64
+
 /** Whether the key can be used without an encoding. */
 export function isTextKey(key: Buffer): boolean {
-  return key.length > 0 && !key.includes(0) && isUtf8(key)
+  // Most keys are short and ASCII, which is faster to check here.
+  let at = 0
+  while (at < key.length && at < LOOPED_BYTES_MAX && (key[at] ?? 0) > 0 && (key[at] ?? 0) < 0x80) at += 1
+  return key.length > 0 && (at === key.length || (!key.includes(0) && isUtf8(key)))
 }
 
 /** Without an encoding, the key must be text. */

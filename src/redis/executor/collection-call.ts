@@ -2,11 +2,11 @@
 import { assert } from '../../base/assert.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { seededInt } from '../../base/hash-mix.ts'
-import { latin1Of } from '../../base/latin1.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
 import { accessOf, requireAccess, requireKeys } from '../../services/authorization/grants.ts'
+import type { Database } from '../../state/database-keys.ts'
 import type { KeyEvent } from '../../state/key-events.ts'
 import { routeOf } from '../commands/access.ts'
 import type { AccessName } from '../commands/access.ts'
@@ -14,7 +14,6 @@ import type { Call } from '../commands/call.ts'
 import type { Run } from '../commands/command.ts'
 import { applied, targetOf, updateOf } from '../commands/plan.ts'
 import type { PlanContext, UpdateOperation } from '../commands/plan.ts'
-import { keyOf } from '../protocol/arguments.ts'
 import { RedisError, SAME_KEYS, WRONG_TYPE, checkValueSize, tooMuchToCopy } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { Collection, copyOf, emptyState } from '../trees/collection.ts'
@@ -101,7 +100,7 @@ export class CollectionCall implements Call {
   }
 
   notify(event: KeyEvent, name = '', count = 1): number {
-    if (count > 0) this.#notices.push({ event, name })
+    if (count > 0 && this.#parts.overlay.batch.notifyBits !== 0) this.#notices.push({ event, name })
     return count
   }
 
@@ -233,8 +232,8 @@ export class CollectionCall implements Call {
     return collection
   }
 
-  #keyOf(name: string, database: Parameters<typeof keyOf>[1] = this.#parts.context): Buffer {
-    const key = keyOf(Buffer.from(name, 'latin1'), database)
+  #keyOf(name: string, database: Database = this.#parts.context): Buffer {
+    const key = this.#parts.overlay.keys.keyOf(name, database)
     if (this.#parts.grants.length === 0) return key
     assert(this.#grants.length > 0, 'access is checked before keys')
     requireKeys(accessOf({ grants: this.#grants }), key)
@@ -246,8 +245,9 @@ export class CollectionCall implements Call {
     const { context, overlay } = this.#parts
     const content = overlay.contentOf(context.space, key)
     if (content === 'lost') throw insiError('VALUE_LOST')
-    if (this.#counted?.has(latin1Of(key)) === false) {
-      this.#counted.add(latin1Of(key))
+    const id = overlay.keys.idOf(context.space, key)
+    if (this.#counted?.has(id) === false) {
+      this.#counted.add(id)
       overlay.noteRead(context.space, content !== undefined)
     }
     return content

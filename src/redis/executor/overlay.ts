@@ -10,6 +10,7 @@ import { isNotified } from '../../state/key-events.ts'
 import type { KeyEvent } from '../../state/key-events.ts'
 import { MIB } from '../lua/lua-stack.ts'
 import { NoRoom, Refusal, tooMuchMemory } from '../protocol/errors.ts'
+import { RecentKeys } from '../protocol/recent-keys.ts'
 import { decodeState } from '../trees/collection.ts'
 import type { PageStore } from '../trees/collection.ts'
 import { StringDraft } from '../trees/string-draft.ts'
@@ -30,6 +31,8 @@ const RECORD_BYTES = 448
 const NOTICE_BYTES = 160
 /** The share of its memory in which a large job keeps what it has read. */
 const CACHED_SHARE = 1 / 6
+/** It keeps only this many small records that it can read itself. More would outlive V8's cheap collections. */
+const [SMALL_COUNT_MAX, SMALL_BYTES_MAX] = [128, 2 * 1024]
 const NAMED_KEYS_MAX = 64
 /** How often a reply is copied before it has left its thread, and a value before it is part of a reply. */
 const [REPLY_COPY_COUNT, VALUE_COPY_COUNT] = [3, 2]
@@ -51,10 +54,13 @@ type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 
 export class Overlay {
   readonly batch: Surroundings
+  readonly keys = new RecentKeys()
   readonly #ask: (question: Question) => Answer
   readonly #finder: RecordFinder | undefined
   readonly #stored = new Map<string, Found>()
   readonly #reads = new Map<string, Read>()
+  /** Only in a large job. */
+  #smallReads: Map<string, Read> | undefined
   readonly #changes = new Map<string, Change>()
   /** Flushed prefixes. Keys under them exist only if the batch has written them since. */
   readonly #flushed: Place[] = []
@@ -209,6 +215,7 @@ export class Overlay {
     const { isLarge, memoryBytesMax } = this.batch.ceiling
     if (!isLarge) return
     this.#readBytes = heldBytes
+    if ((this.#smallReads?.size ?? 0) >= SMALL_COUNT_MAX) this.#smallReads = undefined
     if (this.#cachedBytes < CACHED_SHARE * memoryBytesMax) return
     this.#cachedBytes = 0
     this.#reads.clear()
@@ -284,7 +291,7 @@ export class Overlay {
   }
 
   contentOf(space: Space, key: Buffer): Content | 'lost' | undefined {
-    const id = placeId(space, key)
+    const id = this.keys.idOf(space, key)
     const change = this.#changes.get(id)
     if (change !== undefined) return change.content
     if (this.isFlushed(space, key)) return undefined
@@ -293,12 +300,16 @@ export class Overlay {
   }
 
   #read(space: Space, key: Buffer, id = placeId(space, key)): Read {
-    const known = this.#reads.get(id)
+    const known = this.#smallReads?.get(id) ?? this.#reads.get(id)
     if (known !== undefined) return known
     const found = this.#found(space, key, id)
-    const read = { found, content: this.#contentIn(found) }
-    this.#reads.set(id, read)
-    if (!this.batch.ceiling.isLarge) this.#count(key.length)
+    const content = this.#contentIn(found)
+    const read = { found, content }
+    const { isLarge } = this.batch.ceiling
+    const isSmall = !content?.collection?.id && !content?.draft && (found.value?.length ?? 0) <= SMALL_BYTES_MAX
+    if (isLarge && isSmall && this.#finder?.serves(space) === true) (this.#smallReads ??= new Map()).set(id, read)
+    else this.#reads.set(id, read)
+    if (!isLarge) this.#count(key.length)
     this.#countFetched(found.value, key.length)
     return read
   }
@@ -357,7 +368,7 @@ export class Overlay {
   }
 
   store(space: Space, key: Buffer, content: Content | undefined): void {
-    const id = placeId(space, key)
+    const id = this.keys.idOf(space, key)
     const { isLarge } = this.batch.ceiling
     const earlier = this.#changes.get(id)
     // A large commit checks its quota in advance, so it has to know all that it replaces.

@@ -170,6 +170,35 @@ export function copyOf(state: CollectionState, store: PageStore): CollectionStat
   return { ...emptyState(type), details, fieldTimes, roots: roots.map(copied) }
 }
 
+/** The pages of one collection while a command runs. */
+class OwnPages implements Pages {
+  freed: Freed | null
+  readonly #id: Buffer | null
+  readonly #store: PageStore
+
+  constructor({ freed, id }: CollectionState, store: PageStore) {
+    this.freed = freed
+    this.#id = id
+    this.#store = store
+  }
+
+  read(page: number, following?: () => readonly number[]): Node {
+    return this.#store.read(this.#id as Buffer, page, following)
+  }
+
+  free(page: number): void {
+    if (page !== 0) this.freed = { page, others: this.freed }
+  }
+
+  count(sizeBytes: number): void {
+    this.#store.count(sizeBytes)
+  }
+
+  visit(count: number): void {
+    this.#store.visit(count)
+  }
+}
+
 /** A collection while a command runs. */
 export class Collection {
   /** False if the key is missing. */
@@ -181,7 +210,7 @@ export class Collection {
   readonly #store: PageStore
   #base: CollectionState
   #trees: Tree[] = []
-  #freed: Freed | null
+  #pages: OwnPages
 
   constructor(state: CollectionState, exists: boolean, store: PageStore) {
     this.exists = exists
@@ -190,7 +219,7 @@ export class Collection {
     this.#before = state
     this.#base = state
     this.#store = store
-    this.#freed = state.freed
+    this.#pages = new OwnPages(state, store)
   }
 
   /** The first tree. */
@@ -203,15 +232,7 @@ export class Collection {
   }
 
   tree(at: number): Tree {
-    const { id, roots } = this.#base
-    return (this.#trees[at] ??= new Tree(roots[at] ?? EMPTY_NODE, {
-      read: (page, following) => this.#store.read(id as Buffer, page, following),
-      free: (page) => {
-        if (page !== 0) this.#freed = { page, others: this.#freed }
-      },
-      count: (sizeBytes) => this.#store.count(sizeBytes),
-      visit: (count) => this.#store.visit(count),
-    }))
+    return (this.#trees[at] ??= new Tree(this.#base.roots[at] ?? EMPTY_NODE, this.#pages))
   }
 
   /** The average size of a member in the stored pages, with everything else in them. */
@@ -230,7 +251,7 @@ export class Collection {
     this.#base = emptyState(this.#base.type)
     this.fieldTimes = null
     this.#trees = []
-    this.#freed = null
+    this.#pages = new OwnPages(this.#base, this.#store)
   }
 
   /** Undefined if it has not changed, and null if it is gone. Only streams can be empty. */
@@ -242,6 +263,8 @@ export class Collection {
     for (let at = 0; at < Math.max(base.roots.length, this.#trees.length); at += 1)
       roots.push(this.#trees[at]?.root ?? base.roots[at] ?? EMPTY_NODE)
     if (base.type !== 'stream' && (roots[0]?.count ?? 0) === 0) return null
-    return { ...base, details: this.details, fieldTimes: this.fieldTimes, roots, freed: this.#freed }
+    const { id, nextPage, pagesBytes, type } = base
+    const { details, fieldTimes } = this
+    return { type, id, pagesBytes, nextPage, details, fieldTimes, roots, freed: this.#pages.freed }
   }
 }

@@ -272,24 +272,33 @@ function pagesAhead(parent: Node, at: number, aheadCount: number): number[] {
   return pages
 }
 
-function spliced(node: Node, at: number, count: number, keys: readonly string[], items: Node['items']): Node {
-  const allKeys = node.keys.toSpliced(at, count, ...keys)
+function spliced(node: Node, at: number, removedCount: number, keys: readonly string[], items: Node['items']): Node {
   const { isLeaf } = node
-  const next = {
-    isLeaf,
-    keys: allKeys,
-    items: node.items.toSpliced(at, count, ...items),
-    count: node.count,
-    sizeBytes: node.sizeBytes,
+  let { count, sizeBytes } = node
+  for (let one = at; one < Math.min(at + removedCount, node.items.length); one += 1) {
+    count -= countOf(node.items[one] ?? '')
+    sizeBytes -= sizeOfEntry(node.keys[one] ?? '', node.items[one] ?? '')
   }
-  const add = (sign: number, key = '', item: string | Child = ''): void => {
-    next.count += sign * (typeof item === 'string' ? 1 : item.count)
-    next.sizeBytes += sign * sizeOfEntry(key, item)
+  for (let one = 0; one < items.length; one += 1) {
+    count += countOf(items[one] ?? '')
+    sizeBytes += sizeOfEntry(keys[one] ?? '', items[one] ?? '')
   }
-  for (let one = at; one < Math.min(at + count, node.items.length); one += 1) add(-1, node.keys[one], node.items[one])
-  items.forEach((item, one) => add(1, keys[one], item))
-  if (!isLeaf && allKeys[0]) [next.sizeBytes, allKeys[0]] = [next.sizeBytes - allKeys[0].length, '']
-  return next
+  const allKeys = replaced(node.keys, at, removedCount, keys)
+  if (!isLeaf && allKeys[0]) {
+    sizeBytes -= allKeys[0].length
+    allKeys[0] = ''
+  }
+  return { isLeaf, keys: allKeys, items: replaced(node.items, at, removedCount, items), count, sizeBytes }
+}
+
+const countOf = (item: string | Child): number => (typeof item === 'string' ? 1 : item.count)
+
+/** Most edits replace one item, which is much faster with a plain copy. */
+function replaced<Item>(all: readonly Item[], at: number, count: number, items: readonly Item[]): Item[] {
+  if (count !== 1 || items.length !== 1 || at >= all.length) return all.toSpliced(at, count, ...items)
+  const copy = all.slice()
+  copy[at] = items[0] as Item
+  return copy
 }
 
 const childrenOf = ({ nodes }: Pieces, firstPage: number): Child[] =>

@@ -1,5 +1,6 @@
 // A stream. Its first tree has the packed fields and values of each entry under its ID, which is stored as 16 bytes. See stream-group.ts for
 // the other trees.
+import { writeLatin1 } from '../../../base/latin1.ts'
 import type { KeyEvent } from '../../../state/key-events.ts'
 import type { Collection } from '../../trees/collection.ts'
 import { pack, unpack } from '../../trees/nodes.ts'
@@ -14,6 +15,7 @@ export const PART_BITS = 64n
 export const PART_MAX = 2n ** PART_BITS - 1n
 export const ID_MAX = 2n ** (2n * PART_BITS) - 1n
 export const ID_BYTES = 16
+const ZERO_KEY = '\0'.repeat(ID_BYTES)
 const scratch = Buffer.alloc(ID_BYTES)
 
 export function keyOfId(id: StreamId): string {
@@ -24,7 +26,8 @@ export function keyOfId(id: StreamId): string {
 
 /** Of a key that ends with an ID. */
 export function idOfKey(key: string): StreamId {
-  scratch.write(key.slice(-ID_BYTES), 'latin1')
+  if (key === ZERO_KEY) return 0n
+  writeLatin1(key.slice(-ID_BYTES), scratch, 0)
   return (scratch.readBigUInt64BE() << PART_BITS) | scratch.readBigUInt64BE(ID_BYTES / 2)
 }
 
@@ -96,9 +99,13 @@ export class Stream {
   }
 
   /** Also creates the stream. */
-  change(changes: Partial<Details>): void {
-    const { addedCount, deletedId, lastId } = { ...this.details, ...changes }
-    this.collection.details = pack([keyOfId(lastId), keyOfId(deletedId), String(addedCount)])
+  change({ addedCount, deletedId, lastId }: Partial<Details>): void {
+    const [lastKey = ZERO_KEY, deletedKey = ZERO_KEY, count = '0'] = unpack(this.collection.details)
+    this.collection.details = pack([
+      lastId === undefined ? lastKey : keyOfId(lastId),
+      deletedId === undefined ? deletedKey : keyOfId(deletedId),
+      String(addedCount ?? count),
+    ])
   }
 
   /** 0 if it is empty. */
