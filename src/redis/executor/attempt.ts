@@ -178,7 +178,6 @@ export class Attempt {
 
   async #runInThread(batch: Batch, requests: readonly Work[], { pool, time }: Allowance): Promise<Effects> {
     const { engine, questions, reader } = this.#deps
-    if (engine.prepare !== undefined && pool.endsWith('-writers')) questions.announceThreads()
     this.#hasReadStore = engine.readsValues === true && !batch.isFrozen
     if (this.#hasReadStore) await reader.written()
     // A head from this thread could be newer than the pages that the other one finds.
@@ -194,6 +193,8 @@ export class Attempt {
       }
     }
     const effects = await engine.run(batchFormat.encode({ ...batch, records }), answer, pool, time).catch(asError)
+    // Not earlier, because nodes on the same machine would slow down the start of this thread.
+    if (engine.prepare !== undefined && pool.endsWith('-writers')) questions.announceThreads()
     if (this.#failure !== null) throw this.#failure.error
     if (effects instanceof Error) throw effects
     return effectsFormat.decode(effects)
