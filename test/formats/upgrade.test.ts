@@ -24,6 +24,7 @@ const WRITE_PAUSE_MS = 10
 
 const LATEST = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim()
 const FIRST_NUMBERED = '8a2dc695743cc2bfea1770a70f94f56e2f079dd0'
+const BEFORE_PIECES = 'bcfea4959110247afb781d881296702f7e5bc1bd'
 const BEFORE_NUMBERS = 'c5b82d34e2a707134caa5104d75a65f6f1ae4035'
 
 let checkout: string
@@ -263,6 +264,42 @@ describe('keepFormatsOf', () => {
 
       expect(await (await restart(INSID, 'none')).sendAll([['SELECT', 1], setField])).toEqual(['OK', 1])
       expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'impossible' } })
+      await expectNoWayBack(cluster, 'node0')
+    },
+    TEST_TIMEOUT_MS,
+  )
+
+  test.each(sampled([LATEST, BEFORE_PIECES]))(
+    'lets %s read and change strings of which this release has changed parts',
+    async (commit) => {
+      await build(commit)
+      const strings = Object.entries({ short: 20_000, long: 3_300_000 }).map(([key, size]) => ({
+        key,
+        value: ''.padEnd(size, 'a string '),
+      }))
+      const changeParts = async (client: Awaited<ReturnType<typeof restart>>, text: string): Promise<void> => {
+        for (const one of strings) {
+          const { key, value } = one
+          one.value = value.slice(0, 4_095) + text + value.slice(4_095 + text.length) + text.repeat(1_000)
+          const changes = [
+            ['SETRANGE', key, 4_095, text],
+            ['APPEND', key, text.repeat(500)],
+          ]
+          for (const database of [0, 1]) {
+            await client.sendAll([
+              ['SELECT', database],
+              ['SETNX', key, value],
+            ])
+            await client.sendAll(changes)
+            await client.sendAll([['MULTI'], ...changes, ['GETBIT', key, 0], ['EXEC']])
+            expect((await client.send('GET', key)) === one.value).toBe(true)
+          }
+        }
+      }
+      for (const [at, program] of [released(), INSID, released(), INSID].entries())
+        await changeParts(await restart(program), `round ${at}`)
+
+      await changeParts(await restart(INSID, 'none'), 'in pieces')
       await expectNoWayBack(cluster, 'node0')
     },
     TEST_TIMEOUT_MS,
