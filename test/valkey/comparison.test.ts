@@ -47,7 +47,7 @@ function comparable(replies: string): readonly string[] {
   return replies
     .replaceAll(MESSAGE, '')
     .replaceAll(/^:(\d{8,9})$/gm, (_, seconds: string) => `:about ${Math.round(Number(seconds) / 1e4)}`)
-    .replaceAll(/ script: (\w+, )?on @user_script:1\.| \(user_script:1\)/g, '')
+    .replaceAll(/ script: (\w+, )?on @user_script:\d\.| \(user_script:\d\)/g, '')
     .split('\r\n')
 }
 

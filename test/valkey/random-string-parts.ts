@@ -62,6 +62,18 @@ export class RandomStringParts {
           ['COPY', 'a', 'b', 'REPLACE'],
           ['BITOP', 'NOT', 'b', 'a'],
         ]),
+      () =>
+        random.pick([
+          ['RENAME', short, random.pick(['a', 'b', 'long'])],
+          ['COPY', short, 'long', 'REPLACE'],
+          ['COPY', 'long', 'copy', 'REPLACE'],
+          ['GETRANGE', 'copy', start, start + 9_000],
+          ['EXPIRE', key, random.pick([1e8, 1e8, 0])],
+          ['TTL', key],
+          ['PFADD', 'visitors', ...Array.from({ length: random.pick([1, 2_000]) }, () => random.int(1e6))],
+          ['SETRANGE', 'visitors', 0, 'HYLL'],
+          ['PFCOUNT', 'visitors'],
+        ]),
     ])()
     return words.map(String)
   }

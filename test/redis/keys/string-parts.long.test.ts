@@ -1,10 +1,10 @@
 // Changing a part of a string costs as much as the part, and nobody can tell how the string is stored. test/valkey compares the replies.
-import { isPage } from '../../../src/state/collection-records.ts'
+import { isPage, isPiece } from '../../../src/state/collection-records.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
 import { entityIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
 import { entriesOf } from '../../../src/storage/ordered-store.ts'
-import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
+import type { OrderedStore, StoreEntry } from '../../../src/storage/ordered-store.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
@@ -208,6 +208,24 @@ describe.each([
     await inPieces('s')
     await run('FLUSHDB')
     expect([await pieceCount(), await usedBytes()]).toEqual([0, 0])
+  })
+
+  test('a string that has lost a piece keeps the others if a job cannot rename it', async () => {
+    await inPieces('s')
+    const { entityId } = await caller()
+    const { store } = machines()[number]!.loaded
+    const pieces: StoreEntry[] = []
+    for await (const one of entriesOf(store, wholeRange()))
+      if (isPiece(one.key) && entityIdOfKey(one.key) === entityId) pieces.push(one)
+    const lost = pieces.at(-1)!
+    await store.batch([{ type: 'del', key: lost.key }], { sync: false })
+    try {
+      await client.send('EVAL', `redis.pcall('RENAME', 's', 't')`, 0)
+
+      expect(await run('GETRANGE s 0 2; EXISTS t')).toEqual(['caa', 0])
+    } finally {
+      await store.batch([{ type: 'put', ...lost }], { sync: false })
+    }
   })
 
   test('at its quota, a string can change but not grow', async () => {
