@@ -41,7 +41,7 @@ export const PLANTED_CACHE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'mixed write of an earlier primary not finished',
-    seed: 2,
+    seed: 9,
     application: cacheEntries,
     symptom: /mixed .* an old value/,
     activate: () =>
