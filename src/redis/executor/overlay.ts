@@ -1,5 +1,6 @@
 // The records that a batch sees: the stored ones, which it asks for when it needs them, and its own changes.
 import { must } from '../../base/assert.ts'
+import { hashOfBytes } from '../../base/hash-mix.ts'
 import { placeId } from '../../cache/claims.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
 import { emptyTally } from '../../services/core/key-reads.ts'
@@ -31,7 +32,7 @@ const RECORD_BYTES = 448
 const NOTICE_BYTES = 160
 /** The share of its memory in which a large job keeps what it has read. */
 const CACHED_SHARE = 1 / 6
-/** It keeps only this many small records that it can read itself. More would outlive V8's cheap collections. */
+/** Of the small records that it has read once, it keeps only this many. More would outlive V8's cheap collections. */
 const [SMALL_COUNT_MAX, SMALL_BYTES_MAX] = [128, 2 * 1024]
 const NAMED_KEYS_MAX = 64
 /** How often a reply is copied before it has left its thread, and a value before it is part of a reply. */
@@ -61,6 +62,8 @@ export class Overlay {
   readonly #reads = new Map<string, Read>()
   /** Only in a large job. */
   #smallReads: Map<string, Read> | undefined
+  /** Of the keys that have been among those. */
+  #smallHashes: Set<number> | undefined
   readonly #changes = new Map<string, Change>()
   /** Flushed prefixes. Keys under them exist only if the batch has written them since. */
   readonly #flushed: Place[] = []
@@ -218,6 +221,7 @@ export class Overlay {
     if ((this.#smallReads?.size ?? 0) >= SMALL_COUNT_MAX) this.#smallReads = undefined
     if (this.#cachedBytes < CACHED_SHARE * memoryBytesMax) return
     this.#cachedBytes = 0
+    this.#smallHashes = undefined
     this.#reads.clear()
     this.#stored.clear()
     for (const pages of Object.values(this.#pages)) pages.forget()
@@ -307,11 +311,18 @@ export class Overlay {
     const read = { found, content }
     const { isLarge } = this.batch.ceiling
     const isSmall = !content?.collection?.id && !content?.draft && (found.value?.length ?? 0) <= SMALL_BYTES_MAX
-    if (isLarge && isSmall && this.#finder?.serves(space) === true) (this.#smallReads ??= new Map()).set(id, read)
+    if (isLarge && isSmall && this.#finder?.serves(space) === true && this.#isFirstRead(key))
+      (this.#smallReads ??= new Map()).set(id, read)
     else this.#reads.set(id, read)
     if (!isLarge) this.#count(key.length)
     this.#countFetched(found.value, key.length)
     return read
+  }
+
+  #isFirstRead(key: Buffer): boolean {
+    const hashes = (this.#smallHashes ??= new Set())
+    const { size } = hashes
+    return hashes.add(hashOfBytes(key)).size > size
   }
 
   #contentIn({ expiresAtMs, isCollection, space, value: payload }: Found): Content | undefined {
