@@ -10,7 +10,7 @@ const SOURCE = 'docs/PERFORMANCE.md'
 const COMPARISONS = [
   ['Durable writes', 'durable SET', 'etcd'],
   ['Durable reads', 'durable GET', 'etcd'],
-  ['BullMQ jobs processed', 'BullMQ, processing jobs', 'Valkey, syncing every write'],
+  ['BullMQ jobs processed', 'BullMQ, processing jobs', 'Valkey, 1 server that syncs'],
 ] as const
 
 const rounded = (figure = ''): string => Number(figure).toLocaleString('en-US', { maximumSignificantDigits: 2 })
