@@ -4,7 +4,7 @@ import { decodeMembership } from '../../raft/membership.ts'
 import type { Entry, LogIndex, Membership, Term } from '../../raft/types.ts'
 import type { Disk } from '../../storage/disk.ts'
 import { isUnfinishedCreation, segmentsIn } from './recovery.ts'
-import { RecordKind, entryKindOf, findRecord, isZero, readRecord } from './record.ts'
+import { RecordKind, correctRecord, entryKindOf, findRecord, isZero, readRecord } from './record.ts'
 import type { LogRecord } from './record.ts'
 import { SEGMENT_HEADER_BYTES, decodeSegmentHeader } from './segment.ts'
 import { corruptionOf } from './tail.ts'
@@ -68,6 +68,10 @@ export class LogRemains {
       if (isZero(bytes, offset, bytes.length)) return
       const isInterrupted = corruptionOf({ bytes, salt: header.salt, offset, batchStart }) === undefined
       if (isLast && isInterrupted) return
+      if (correctRecord(bytes, offset, header.salt)) {
+        this.faults.push(`${this.#directory}/${name} at offset ${offset}`)
+        continue
+      }
       this.#damaged(name, offset)
       const next = findRecord(bytes, offset + 1, header.salt)
       if (next === undefined) return

@@ -15,12 +15,16 @@
 // records so far, and any set of changes becomes durable with a single write. Each segment has its own random salt and mark, so that no one
 // can store a payload that looks like a record.
 import { crc32 } from 'node:zlib'
+import { findFlippedBit, flipBit } from '../../base/flipped-bit.ts'
 import type { EntryKind } from '../../raft/types.ts'
 
 export const RECORD_HEADER_BYTES = 36
 const MARK_OFFSET = 33
 const MARK_BYTES = 3
 const TWO_POW_32 = 0x1_0000_0000
+const CRC32_POLYNOMIAL = 0xed_b8_83_20
+/** In a larger record, other damage would too often look like one flipped bit. */
+const CORRECTED_BYTES_MAX = 32 * 1024
 
 /** The kinds of records. The numbers are stored on disk, so they must never be reused. */
 export const RecordKind = {
@@ -120,6 +124,25 @@ export function readRecord(buffer: Buffer, offset: number, salt: number): LogRec
     batchStart: buffer.readUInt32LE(offset + 12),
     sizeBytes,
   }
+}
+
+/** If one flipped bit explains why the record at `offset` is not valid, corrects it in `buffer`. Returns whether it has. */
+export function correctRecord(buffer: Buffer, offset: number, salt: number): boolean {
+  const corrects = (bit: number): boolean => {
+    flipBit(buffer, bit)
+    const isSmall = (claimedSizeBytes(buffer, offset, salt) ?? Infinity) <= CORRECTED_BYTES_MAX
+    if (isSmall && readRecord(buffer, offset, salt) !== undefined) return true
+    flipBit(buffer, bit)
+    return false
+  }
+  const start = offset + RECORD_HEADER_BYTES
+  if (start > buffer.length) return false
+  for (let bit = 8 * offset; bit < 8 * start; bit += 1) if (corrects(bit)) return true
+  const end = offset + (claimedSizeBytes(buffer, offset, salt) ?? Infinity)
+  if (end > Math.min(buffer.length, offset + CORRECTED_BYTES_MAX)) return false
+  const difference = (crc32(buffer.subarray(offset + 4, end), salt) ^ buffer.readUInt32LE(offset)) >>> 0
+  const bit = findFlippedBit(difference, { polynomial: CRC32_POLYNOMIAL, start, end })
+  return bit !== undefined && corrects(bit)
 }
 
 /** The first valid record at or after `from`, at any offset. */

@@ -19,14 +19,14 @@ async function setMany(name: string): Promise<void> {
   for (let at = 0; at < 50; at++) expect((await cluster.set('node0', `${name}-${at}`, `value ${at}`)).status).toBe(200)
 }
 
-/** Flips a bit of the log entry that sets `key`. */
-async function damageEntryOf(key: string): Promise<void> {
+/** Flips bits of the log entry that sets `key`. */
+async function damageEntryOf(key: string, bits = 0b1): Promise<void> {
   const [name = ''] = await readdir(directory('log'))
   const at = (await readFile(directory('log', name))).indexOf(key)
   expect(at).toBeGreaterThan(0)
   const file = await open(directory('log', name), 'r+')
   const { buffer } = await file.read(Buffer.alloc(1), 0, 1, at)
-  await file.write(Buffer.from([must(buffer[0], 'one byte was read') ^ 1]), 0, 1, at)
+  await file.write(Buffer.from([must(buffer[0], 'one byte was read') ^ bits]), 0, 1, at)
   await file.close()
 }
 
@@ -35,7 +35,7 @@ async function restart(): Promise<void> {
   await cluster.ready()
 }
 
-test('a flipped bit in the log of a single node loses nothing, because its state has the entry', async () => {
+test('a flipped bit in the log of a single node loses nothing', async () => {
   await start()
   await setMany('old')
   await cluster.end('node0', 'SIGKILL')
@@ -66,7 +66,7 @@ test('if the state has lost its latest entries, a repair keeps everything up to 
   await cluster.end('node0', 'SIGTERM')
   await rm(directory('state'), { recursive: true })
   await cp(directory('state.old'), directory('state'), { recursive: true })
-  await damageEntryOf('new-20')
+  await damageEntryOf('new-20', 0b11)
 
   cluster.start('node0')
   const hasStopped = (): true | undefined => (cluster.process('node0')?.exitCode === 1 ? true : undefined)

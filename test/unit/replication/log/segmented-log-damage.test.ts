@@ -3,6 +3,7 @@
 import { sampled } from '../../../support/run-count.ts'
 import { InsiError } from '../../../../src/base/errors.ts'
 import { readRemains } from '../../../../src/replication/log/log-remains.ts'
+import { RECORD_HEADER_BYTES } from '../../../../src/replication/log/record.ts'
 import { SegmentedLog } from '../../../../src/replication/log/segmented-log.ts'
 import { createSimDisk, type SimDiskFixture } from '../../../sim/world/sim-disk-fixture.ts'
 import { entryOf } from './log-fixture.ts'
@@ -246,5 +247,26 @@ test('whatever is damaged, replaced entries are not read as if they followed the
     const damaged = diskWith(withFile(files, path, (bytes) => bytes.fill(~(bytes[at] ?? 0), at, at + 1)))
     const { entries } = await damaged.run(readRemains(damaged.disk.mount(), 'log', 0))
     expect(entries.map(({ term }) => term)).not.toEqual([1, 2, 1])
+  }
+})
+
+test('a flipped bit anywhere in an entry is corrected, because the state may not have the entry yet', async () => {
+  const fixture = createSimDisk(7)
+  const { disk, random } = fixture
+  const log = await fixture.run(SegmentedLog.open({ disk: disk.mount(), directory: 'log', random, create: true }))
+  const entries = [1, 2].map((index) => ({ ...entryOf(index, 1), data: Buffer.from(`entry ${index}`) }))
+  for (const entry of entries) {
+    log.append([entry])
+    await fixture.run(log.flush(null))
+  }
+  const files = disk.files.snapshot()
+  const [path = '', written = Buffer.alloc(0)] = [...files][0] ?? []
+  const startBytes = written.indexOf('entry 1') - RECORD_HEADER_BYTES
+  for (let count = 0; count < RECORD_HEADER_BYTES + 'entry 1'.length; count += 1) {
+    const at = startBytes + count
+    const flip = (bytes: Buffer): Buffer => bytes.fill((bytes[at] ?? 0) ^ (1 << (count % 8)), at, at + 1)
+    const damaged = diskWith(withFile(files, path, flip))
+    const remains = await damaged.run(readRemains(damaged.disk.mount(), 'log', 0))
+    expect([count, remains.entries, remains.isEndKnown, remains.faults.length]).toEqual([count, entries, true, 1])
   }
 })
