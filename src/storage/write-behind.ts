@@ -62,7 +62,10 @@ export class WriteBehindStore implements OrderedStore {
 
   /** It begins at some later time. Merging it with older operations would tear batches apart, so it waits for them. */
   scan(range: RangeOptions): StoreIterator {
-    const opened = this.written()?.then(() => this.behind.scan(range))
+    const opened = this.written()?.then(
+      () => this.behind.scan(range),
+      () => this.iterate(range),
+    )
     if (opened === undefined) return this.behind.scan(range)
     const closed = (): void => {}
     opened.catch(closed)

@@ -1,5 +1,6 @@
 // What the executor adds to scripts and transactions: all commands between MULTI and EXEC, lists of keys, and claims.
 import { Redis } from 'ioredis'
+import { InsiError } from '../../src/base/errors.ts'
 import { batchFormat } from '../../src/redis/executor/formats.ts'
 import { Lua } from '../../src/redis/lua/lua.ts'
 import { ReplyWriter } from '../../src/redis/protocol/reply-writer.ts'
@@ -13,6 +14,7 @@ let node: RedisNode
 let key: string
 let client: RedisClient
 let batchCount = 0
+let readsValues = false
 /** Runs after each batch, before its commit. */
 let afterBatch = async (): Promise<void> => {}
 beforeAll(async () => {
@@ -20,6 +22,9 @@ beforeAll(async () => {
     engineOf: () => {
       const threads = reusedThreads()
       return {
+        get readsValues() {
+          return readsValues
+        },
         run: async (batch, answer) => {
           batchCount += Number(batchFormat.decode(batch).requests.length > 0)
           const effects = await threads.run(batch, answer)
@@ -48,6 +53,18 @@ test('a script that follows a chain of 20 keys runs once', async () => {
   const text =
     'local key = "link0" for _ = 1, 20 do key = redis.call("GET", key) end redis.call("SET", "end", key) return key'
   expect([await client.send('EVAL', text, 0), batchCount]).toEqual(['link20', 1])
+})
+
+test('a script that has waited for a failed write to the database runs again, instead of getting its error', async () => {
+  const { reader } = node.http.state
+  const written = reader.written.bind(reader)
+  readsValues = true
+  reader.written = () => {
+    ;[reader.written, readsValues] = [written, false]
+    return Promise.reject(new InsiError('STORAGE_FAILED', 'The database failed'))
+  }
+  expect(await client.send('EVAL', 'return redis.call("INCR", "n")', 0)).toBe(1)
+  expect(readsValues).toBe(false)
 })
 
 describe('the main thread', () => {

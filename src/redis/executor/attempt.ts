@@ -179,7 +179,8 @@ export class Attempt {
   async #runInThread(batch: Batch, requests: readonly Work[], { pool, time }: Allowance): Promise<Effects> {
     const { engine, questions, reader } = this.#deps
     this.#hasReadStore = engine.readsValues === true && !batch.isFrozen
-    if (this.#hasReadStore) await reader.written()
+    // If the write has failed, this node stops, and the next leader runs the batch.
+    if (this.#hasReadStore) await reader.written()?.catch(() => Promise.reject(insiError('NO_LEADER')))
     // A head from this thread could be newer than the pages that the other one finds.
     const isNeeded = ({ space }: Place): boolean => space === 'cache' || !this.#hasReadStore
     const records = await this.#fetch(requests.flatMap(({ hints }) => hints.filter(isNeeded)))

@@ -144,7 +144,7 @@ test('after a failed write, nothing later is written or taken, and reads stay ri
   behind.waiting.shift()?.reject(failure)
   await expect(written).rejects.toBe(failure)
   await expect(store.batch([put(3, 3)], UNSYNCED)).rejects.toBe(failure)
-  await expect(store.scan(ALL).next(1)).rejects.toBe(failure)
+  expect(await linesOf(store.scan(ALL))).toEqual(['skipped 0', '1=1,2=2'])
   expect(behind.waiting).toEqual([])
   expect(await linesOf(store.iterate(ALL))).toEqual(['skipped 0', '1=1,2=2'])
 })
