@@ -43,7 +43,7 @@ export class Activity extends Resource {
   }
 }
 
-/** How many members wait, or 0 if few do. Streams keep what has been read, and a sorted set that nobody takes from is no queue. */
+/** The number of waiting members, or 0 if it is small. Entries of a stream that were read do not count, nor does a sorted set that never shrinks. */
 export function backlogOf({ groups, isConsumed, members, type }: LongCollection): number {
   const count = { list: members, zset: isConsumed ? members : 0, stream: Math.max(0, ...groups.map(({ lag }) => lag)) }
   return count[type] < BACKLOG_MIN ? 0 : count[type]

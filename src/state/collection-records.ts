@@ -139,14 +139,14 @@ type Payload = Pick<Expiring, 'isCollection' | 'payload'>
 export const isHeadOfPieces = (head: Uint8Array): boolean =>
   head[0] === STRING_CODE && head.length === PAGES_BYTES_OFFSET + NUMBER_BYTES
 
-/** Whether a record is the head of a string that stands for a whole one. See string-pieces.ts. */
+/** Whether a record is the head of a string that is stored in pieces. See string-pieces.ts. */
 export const isInPieces = (record: Payload | undefined): boolean =>
   record?.isCollection === true && isHeadOfPieces(record.payload)
 
 export const isLongString = (record: Payload | undefined): boolean =>
   record?.isCollection === true && record.payload[0] === STRING_CODE && !isHeadOfPieces(record.payload)
 
-/** The size of a record's payload, or of the string that it stands for. */
+/** The size of a record's payload, or the length of its string if that is stored in pieces. */
 export const valueBytesOf = (record: Payload): number =>
   isInPieces(record) ? Buffer.from(record.payload).readUIntBE(1, NUMBER_BYTES) : record.payload.length
 
@@ -190,7 +190,7 @@ export function pagesKeyOf(storeKey: Buffer, record: RecordContent | undefined):
   return id && Buffer.concat([storeKey.subarray(0, DATA_KEY_OFFSET), PAGE_MARK, id])
 }
 
-/** Whether a store key is that of a page, of a piece, or of the record that stands for removed pages. */
+/** Whether a store key is that of a page, of a piece, or of the record that marks pages as removed. */
 export const isPage = (storeKey: Uint8Array): boolean =>
   storeKey[DATA_KEY_OFFSET] === PAGE_MARK[0] && storeKey[DATA_KEY_OFFSET + 1] === PAGE_MARK[1]
 

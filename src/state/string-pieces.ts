@@ -1,5 +1,5 @@
 // How a string that fits into one record is stored once a part of it has been changed: as a head and pieces of the same size. Only the state
-// machine writes them, and nobody else can tell such a string from a whole one. See docs/architecture/strings.md.
+// machine writes them, and other code sees a whole string. See docs/architecture/strings.md.
 //
 //   head       that of a collection of the type `string`, with an ID and without content
 //   piece key  0xfe | 0xff | id 12 | number u16

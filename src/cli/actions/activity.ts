@@ -92,7 +92,7 @@ const REPORTS = {
       title: `Hottest keys (last ${found.windowSeconds} s)`,
       headings: ['READS/S', 'WRITES/S', 'DB', 'KEY'],
       rows: found.keys.map((one) => [one.readsPerSecond, one.writesPerSecond, databaseText(one), keyText(one)]),
-      remark: 'No key stands out.',
+      remark: 'No key is used often.',
       silentNodes: found.silentNodes,
       json: TRAFFIC.hotKeys.output.toWire(found),
     }

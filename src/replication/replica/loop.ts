@@ -19,7 +19,7 @@ const INBOX_MESSAGES_MAX = 8_192
 const DURABLE_MESSAGES_MAX = 8_192
 /** Maximum number of messages per turn, so that proposals and ticks do not have to wait long. */
 const TURN_MESSAGES_MAX = 1_024
-/** How long the commit index waits for the next entries. A message of its own is a third of the traffic for one client's write. */
+/** How long the commit index waits for the next entries. Sending it separately adds four messages to the six of a write. */
 const COMMIT_DELAY_MS = 2
 
 /** Callbacks of the loop. They are called synchronously during a turn. */

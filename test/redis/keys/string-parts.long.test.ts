@@ -1,4 +1,4 @@
-// Changing a part of a string costs as much as the part, and nobody can tell how the string is stored. test/valkey compares the replies.
+// Changing a part of a string costs as much as the part, and clients still see a whole string. test/valkey compares the replies.
 import { isPage, isPiece } from '../../../src/state/collection-records.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
