@@ -1,6 +1,7 @@
 // The program of a thread that runs batches. It blocks while it waits for an answer, because a script cannot be paused.
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { must } from '../../base/assert.ts'
+import { bufferOf } from '../../base/bytes-map.ts'
 import { openThreadReader } from '../../state/thread-reader.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { Lua } from '../lua/lua.ts'
@@ -8,7 +9,7 @@ import { NoRoom, outOfMemory } from '../protocol/errors.ts'
 import { ENTRY_CEILING } from './ceiling.ts'
 import { Garbage } from './garbage.ts'
 import { runBatch } from './run-batch.ts'
-import { bufferOf, movable } from './thread-messages.ts'
+import { movable } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 
 const { answers, kind, signal, store } = workerData as ThreadData

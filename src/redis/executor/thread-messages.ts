@@ -27,5 +27,3 @@ const COPIED_BYTES_MAX = 256 * 1024
 /** What to send and to transfer. A small buffer shares its memory with others. A large one must have its own, and is empty afterward. */
 export const movable = (bytes: Buffer): [Uint8Array, ArrayBuffer[]] =>
   bytes.length <= COPIED_BYTES_MAX ? [new Uint8Array(bytes), []] : [bytes, [bytes.buffer as ArrayBuffer]]
-
-export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

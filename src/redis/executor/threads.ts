@@ -1,5 +1,6 @@
 // Runs batches in threads, so that an endless script does not block the node. An entity has one batch at a time in each pool.
 import { MessageChannel, Worker } from 'node:worker_threads'
+import { bufferOf } from '../../base/bytes-map.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -10,7 +11,7 @@ import type { SharedStore } from '../../state/thread-reader.ts'
 import { NoRoom, RedisError, outOfMemory } from '../protocol/errors.ts'
 import { POOLS } from './formats.ts'
 import type { Engine } from './formats.ts'
-import { bufferOf, movable } from './thread-messages.ts'
+import { movable } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
 
 /** Running in each pool, and idle for writers and for readers. */
