@@ -255,7 +255,9 @@ const typeNameOf = (words: string): string =>
     .split(/[^A-Za-z0-9]/)
     .map((word) => word.charAt(0).toUpperCase() + word.slice(1))
     .join('')
-const singularOf = (name: string): string => name.replace(/ies$/, 'y').replace(/(?<!s)s$/, '')
+/** Generated clients have their own `Client`. */
+const singularOf = (name: string): string =>
+  name === 'Clients' ? 'ConnectedClient' : name.replace(/ies$/, 'y').replace(/(?<!s)s$/, '')
 
 /** Collects the schemas under names that make sense in generated clients, such as `Value` and `Batch`. */
 class Schemas {

@@ -73,6 +73,11 @@ test('schemas are named after what they are, so that generated clients can be re
   expect(inline.join()).not.toContain('"properties"')
 })
 
+test.each(['Client', 'ClientOption', 'ClientInterface', 'AuthenticatedClient', 'Response', 'Unset'])(
+  'no schema is called %s, because generated clients have such a type of their own',
+  (name) => expect(schemas).not.toHaveProperty(name),
+)
+
 test('all JSON responses have a schema that allows additional members', () => {
   let count = 0
   for (const operation of Object.values(paths).flatMap((path) => Object.values(path))) {
