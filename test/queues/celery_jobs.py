@@ -8,7 +8,7 @@ from celery import Celery, chord
 
 app = Celery("celery_jobs", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 # See "Job queues" in docs/REDIS-REFERENCE.md.
-app.conf.result_backend_transport_options = {"retry_policy": {"max_retries": None}}
+app.conf.result_backend_always_retry = True
 
 
 @app.task
