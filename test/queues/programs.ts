@@ -5,11 +5,25 @@ import { ExampleProgram } from '../support/examples/example-program.ts'
 
 export const fileOf = (name: string): string => path.join(import.meta.dirname, name)
 
+function install(directory: string, ...words: string[]): void {
+  execFileSync('python3', ['-m', 'pip', 'install', '--no-compile', '--target', directory, ...words], { stdio: 'pipe' })
+}
+
 /** Installs the Python packages in `home`. Returns a function that starts a program with REDIS_URL. */
 export function programsIn(home: string) {
-  const install = ['-m', 'pip', 'install', '--no-compile', '--target', home, '-r', fileOf('requirements.txt')]
-  execFileSync('python3', install, { stdio: 'pipe' })
-  const python = { PYTHONPATH: `${home}:${import.meta.dirname}`, PYTHONPYCACHEPREFIX: home }
+  install(home, '-r', fileOf('requirements.txt'))
+  return starterFor(home)
+}
+
+/** Call this after `programsIn`. Its programs get another version of Celery. */
+export function programsWithCelery(version: string, home: string) {
+  const directory = path.join(home, `celery-${version}`)
+  install(directory, '--no-deps', `celery==${version}`)
+  return starterFor(directory, home)
+}
+
+function starterFor(home: string, ...more: string[]) {
+  const python = { PYTHONPATH: [home, ...more, import.meta.dirname].join(':'), PYTHONPYCACHEPREFIX: home }
   return (url: string, ...command: [string, ...string[]]) =>
     new ExampleProgram(command, { ...process.env, ...python, REDIS_URL: url })
 }

@@ -4,7 +4,7 @@ import { eventually } from '../support/eventually.ts'
 import type { ExampleProgram } from '../support/examples/example-program.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { sampled } from '../support/run-count.ts'
-import { fileOf, programsIn } from './programs.ts'
+import { fileOf, programsIn, programsWithCelery } from './programs.ts'
 
 const OUTAGE_MS = 1_000 * Number(process.env['OUTAGE_SECONDS'] ?? 0)
 const TIMEOUT_MS = 120_000 + OUTAGE_MS
@@ -13,9 +13,11 @@ const HOME = 'node0'
 
 let cluster: ProcessCluster
 let start: ReturnType<typeof programsIn>
+let startOlder: typeof start
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3, { hasRedis: true, preload: fileOf('cut-off.ts') })
   start = programsIn(cluster.layout.home)
+  startOlder = programsWithCelery('5.6.3', cluster.layout.home)
 }, 600_000)
 afterAll(() => cluster.destroy())
 
@@ -32,13 +34,16 @@ const until = (what: string, program: ExampleProgram, isReached: () => boolean) 
   )
 
 describe('BullMQ, Celery and Sidekiq', () => {
-  const FRAMEWORKS: { name: string; add: [string, ...string[]]; work: [string, ...string[]] }[] = [
+  type Commands = Record<'add' | 'work', [string, ...string[]]>
+  const CELERY: Commands = {
+    add: ['python3', '-m', 'celery_jobs'],
+    work: ['python3', '-m', 'celery', '--app', 'celery_jobs', 'worker', '--concurrency', '2'],
+  }
+  const FRAMEWORKS: (Commands & { name: string; isOlder?: true; isOnlyForQuota?: true })[] = [
     { name: 'bullmq', add: ['node', fileOf('bullmq-jobs.ts')], work: ['node', fileOf('bullmq-jobs.ts'), 'work'] },
-    {
-      name: 'celery',
-      add: ['python3', '-m', 'celery_jobs'],
-      work: ['python3', '-m', 'celery', '--app', 'celery_jobs', 'worker', '--concurrency', '2'],
-    },
+    // A worker of Celery 5.7.0 can crash when it loses its connection, also with Valkey. See "Job queues" in docs/REDIS-REFERENCE.md.
+    { name: 'celery', ...CELERY, isOnlyForQuota: true },
+    { name: 'celery-older', ...CELERY, isOlder: true },
     {
       name: 'sidekiq',
       add: ['ruby', fileOf('sidekiq-jobs.rb')],
@@ -55,7 +60,8 @@ describe('BullMQ, Celery and Sidekiq', () => {
   test(
     'work off a full quota while producers keep filling it',
     async () => {
-      const runs = FRAMEWORKS.map(async ({ add, name, work }) => {
+      const runs = FRAMEWORKS.map(async ({ add, isOlder, isOnlyForQuota, name, work }) => {
+        const run = isOlder ? startOlder : start
         const key = await cluster.createKey(name)
         const url = `redis://:${key}@127.0.0.1:${cluster.node(HOME).redisPort}/0`
         const limit = (sizeBytes: number) =>
@@ -63,15 +69,16 @@ describe('BullMQ, Celery and Sidekiq', () => {
             private: true,
             body: { api_key: key, limits: { bytes_on_disk: sizeBytes } },
           })
-        await limit(name === 'celery' ? 200_000 : 50_000)
-        const producer = programs.use(start(url, ...add, 'steady'))
+        await limit(name.startsWith('celery') ? 200_000 : 50_000)
+        const producer = programs.use(run(url, ...add, 'steady'))
         await until(`${name} fills its quota`, producer, () => producer.output.includes('command not allowed'))
         const backlog = new Set(numbers(producer, 'added'))
-        const worker = programs.use(start(url, ...work))
-        apps.push({ name, producer, worker })
+        const worker = programs.use(run(url, ...work))
+        if (!isOnlyForQuota) apps.push({ name, producer, worker })
         await until(`${name} runs every job`, worker, () => backlog.isSubsetOf(new Set(numbers(worker, 'ran'))))
         expect(backlog.size).toBeGreaterThan(50)
         await limit(1e9)
+        if (isOnlyForQuota) await Promise.all([producer.kill(), worker.kill()])
       })
       await Promise.all(runs)
     },
@@ -93,7 +100,7 @@ describe('BullMQ, Celery and Sidekiq', () => {
     expect(((await late.send('AUTH', cluster.rootKey)) as Error).message).toMatch(/LOADING TRYAGAIN|closed/)
     const lastNumbers = apps.map(({ producer }) => Math.max(...numbers(producer, 'added')))
     await end()
-    expect(apps).toHaveLength(FRAMEWORKS.length)
+    expect(apps.map(({ name }) => name).sort()).toEqual(['bullmq', 'celery-older', 'sidekiq'])
     for (const [at, { name, producer, worker }] of apps.entries()) {
       const areNew = (all: readonly number[]): boolean => all.filter((one) => one > lastNumbers[at]!).length > 10
       await until(`${name} adds jobs again`, producer, () => areNew(numbers(producer, 'added')))
