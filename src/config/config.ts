@@ -79,7 +79,7 @@ function nodeOf(node: NodeFile) {
 }
 
 function backupOf(options: ClusterFile['backup'], pathOf: PathOf) {
-  const { checkedBy, location, owner, restore, restoreCluster, restoreFrom } = options
+  const { archiveLog, checkedBy, location, owner, restore, restoreCluster, restoreFrom, witness } = options
   const locationOf = (name: string, text: string | undefined): string | null =>
     text === undefined || text.startsWith('s3://')
       ? (text ?? null)
@@ -88,6 +88,8 @@ function backupOf(options: ClusterFile['backup'], pathOf: PathOf) {
     restore === 'latest' || restore === 'never' ? restore : parseTime(restore ?? '')
   return {
     location: locationOf('location', location),
+    archiveLog,
+    witness: witness ?? null,
     checkedBy: checkedBy ?? null,
     restore: point,
     restoreFrom: locationOf('restoreFrom', restoreFrom),

@@ -375,6 +375,14 @@ export const clusterSchema = z.strictObject({
       description:
         'Directory or s3://BUCKET/PREFIX/ with the backups of this cluster. No empty cluster is created while it has data or cannot be read.',
     }),
+    archiveLog: option(boolean().prefault(false), {
+      description:
+        'An archiver is expected to store the log in `location`. A node that stops then stores what is missing, even if no archiver has contacted it yet.',
+    }),
+    witness: option(string().optional(), {
+      description:
+        'The name of a program that knows of earlier clusters. No cluster is created until it has reported. The chart sets this to its reconciler.',
+    }),
     checkedBy: option(string().optional(), {
       description:
         'For a location that the nodes cannot read: the name of what runs `insic cluster check-location` there. Without `restore`, no empty cluster is created until that has found no data.',

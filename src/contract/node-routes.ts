@@ -56,6 +56,16 @@ const PROBLEM = {
 } as const
 /** Whose requests were refused in the last five minutes. Earlier releases leave this out. */
 const REFUSED = optional(listOf(object({ entity: string('myapp'), reason: string('disk') })))
+/** What a restore would get if the cluster were lost now. */
+const PROTECTION = object({
+  /** The latest time that can be restored. Null if there is none. */
+  restorableUntil: nullable(time),
+  /** Why a restore would not get further, and what to do. Null if the cluster is protected. */
+  problem: nullable(string('the archiver cannot store the log')),
+  /** Something to correct that does not affect the protection. */
+  warning: nullable(string('backup.restore is a time that was not used')),
+})
+export type Protection = ValueOf<typeof PROTECTION>
 /** The problems that a node has detected in itself. */
 export const NODE_PROBLEMS = object({ nodeId: string('node0'), problems: listOf(object(PROBLEM)), refused: REFUSED })
 export type NodeProblems = ValueOf<typeof NODE_PROBLEMS>
@@ -77,6 +87,8 @@ export const OVERVIEW = route('node', ROOT, {
     refused: REFUSED,
     /** The latest time that the archive can restore. Absent until the archiver has reported one to this node. */
     archivedUntil: optional(time),
+    /** Absent if the nodes know of no backup location and no archiver. */
+    protection: optional(PROTECTION),
     operations: OPERATION_RATES,
     entities: object({
       active: count(),

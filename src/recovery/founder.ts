@@ -32,6 +32,16 @@ const QUICK_MS = 1_000
 /** Not a failure: the node starts again, with the restored data. */
 export class RestoreFinished extends Error {}
 
+/** What backup.witness knows about earlier clusters. */
+export interface Testimony {
+  /** The tenants whose Secrets this release has filled, so a cluster that had them has existed. */
+  readonly filledTenants: readonly string[]
+  /** The tenants that must not be served after a restore. */
+  readonly revokedTenants: readonly string[]
+  /** The cluster whose ID a person has removed from the identity marker. */
+  readonly releasedCluster: string | null
+}
+
 export interface FounderDeps {
   readonly backup: Config['backup']
   readonly node: RestoredNode
@@ -72,6 +82,11 @@ export class Founder implements Founding {
   /** Takes the result of `insic cluster check-location`. */
   report(problem: string | null): void {
     this.#reported = problem
+    this.#paused.abort()
+  }
+
+  /** Takes a report of backup.witness. */
+  hear(_testimony: Testimony): void {
     this.#paused.abort()
   }
 

@@ -2993,6 +2993,10 @@ routes:
           entity: string
           reason: string
       archived_until?: string
+      protection?:
+        restorable_until: string or null
+        problem: string or null
+        warning: string or null
       operations:
         op_vs: number
         op_cache: number

@@ -250,6 +250,18 @@ cluster.yaml:
     spellings:
       - location
     environment: INSI_BACKUP_LOCATION
+  backup.archiveLog:
+    type: boolean
+    default: 'false'
+    spellings:
+      - archiveLog
+      - archive_log
+    environment: INSI_BACKUP_ARCHIVE_LOG
+  backup.witness:
+    type: text
+    spellings:
+      - witness
+    environment: INSI_BACKUP_WITNESS
   backup.checkedBy:
     type: text
     spellings:
