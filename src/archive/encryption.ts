@@ -7,6 +7,7 @@ import type { Decrypter, Encrypter } from './age.ts'
 const MAGIC = Buffer.from('age-encryption.org/v1\n')
 /** The library reads a header of any length into memory. Ours has about 100 bytes for each key, or 1,500 for a post-quantum one. */
 const HEADER_BYTES_MAX = 256 * 1024
+const POST_QUANTUM = /^(AGE-SECRET-KEY-PQ-1|age1pq1|age1tagpq1)/
 
 interface Ciphers {
   readonly encrypter: Encrypter
@@ -45,10 +46,30 @@ export async function* encrypted(source: AsyncIterable<Uint8Array>): AsyncGenera
   yield* found === null ? source : await found.encrypter.encrypt(ReadableStream.from(source))
 }
 
+/** A warning if a classic key undoes the protection of a post-quantum one. Throws UnusableKey if the keys cannot be read. */
+export async function keyWarning(): Promise<string | null> {
+  const kinds = new Set((await backupKeys()).map((key) => POST_QUANTUM.test(key)))
+  if (kinds.size < 2) return null
+  return `${BACKUP_KEY} has both post-quantum and classic keys, so backups are not safe from quantum computers. Use only one kind`
+}
+
+/** Reads only the first bytes, and closes `source`. */
+export async function isEncrypted(source: AsyncIterable<Buffer>): Promise<boolean> {
+  const first: Buffer[] = []
+  for await (const chunk of source) {
+    first.push(chunk)
+    if (coversMagic(first)) break
+  }
+  return startsWithMagic(first)
+}
+
+const coversMagic = (chunks: readonly Buffer[]): boolean => Buffer.concat(chunks).length >= MAGIC.length
+const startsWithMagic = (chunks: readonly Buffer[]): boolean => Buffer.concat(chunks, MAGIC.length).equals(MAGIC)
+
 /** `source` does not have to be encrypted. Throws InsiError SNAPSHOT_CORRUPT, or UnusableKey without the right key. */
 export async function* decrypted(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const { all, first } = await peek(source, (chunks) => Buffer.concat(chunks).length >= MAGIC.length)
-  if (!Buffer.concat(first).subarray(0, MAGIC.length).equals(MAGIC)) return yield* all
+  const { all, first } = await peek(source, coversMagic)
+  if (!startsWithMagic(first)) return yield* all
   let sourceFailure: { readonly error: unknown } | undefined
   let headerBytes: number | null = 0
   const watched = async function* (): AsyncGenerator<Buffer> {
@@ -77,7 +98,9 @@ export async function* decrypted(source: AsyncIterable<Buffer>): AsyncGenerator<
     } catch (error) {
       if (sourceFailure) throw sourceFailure.error
       throw String(error).includes('no identity matched')
-        ? new UnusableKey(`The backup was encrypted with another key than the secret ones in ${BACKUP_KEY}`)
+        ? new UnusableKey(
+            `The backup was encrypted with another key than the secret ones in ${BACKUP_KEY}, or its header is damaged`,
+          )
         : snapshotCorrupt('its encrypted data is damaged or incomplete')
     }
   } finally {

@@ -1,12 +1,12 @@
 // Stored objects with and without age keys.
-import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption'
+import { Decrypter, generateHybridIdentity, generateIdentity, identityToRecipient } from 'age-encryption'
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { decrypted, encrypted } from '../../../src/archive/encryption.ts'
+import { decrypted, encrypted, isEncrypted, keyWarning } from '../../../src/archive/encryption.ts'
 
 const CONTENT = randomBytes(200_000)
 const [KEY, OTHER] = await Promise.all([generateIdentity(), generateIdentity()])
@@ -62,7 +62,7 @@ test('a key in place of the name of its file stays secret', async () => {
 test('a missing or wrong key is not called damage, and damage is', async () => {
   const stored = await through(encrypted, KEY, CONTENT)
   await expect(through(decrypted, null, stored)).rejects.toThrow('is encrypted. Set INSI_BACKUP_KEY_FILE')
-  await expect(through(decrypted, OTHER, stored)).rejects.toThrow('another key')
+  await expect(through(decrypted, OTHER, stored)).rejects.toThrow(/another key.*header is damaged/)
   const endless = Buffer.concat([stored.subarray(0, 22), Buffer.alloc(2 ** 20, 'a')])
   for (const damaged of [stored.subarray(0, 60), stored.subarray(0, -1), Buffer.concat([stored, CONTENT]), endless])
     await expect(through(decrypted, KEY, damaged)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' })
@@ -75,4 +75,25 @@ test('a location that fails while it is read is not called damage', async () => 
     throw new Error('the connection was lost')
   }
   await expect(buffer(decrypted(failing()))).rejects.toThrow('the connection was lost')
+})
+
+test('the first bytes show whether an object is encrypted, and its source is closed', async () => {
+  const stored = await through(encrypted, KEY, CONTENT)
+  const source = Readable.from([stored.subarray(0, 5), stored.subarray(5, 50), stored.subarray(50)])
+  expect(await isEncrypted(source)).toBe(true)
+  expect([source.destroyed, source.readableEnded]).toEqual([true, false])
+  for (const chunks of [[CONTENT], []]) expect(await isEncrypted(Readable.from(chunks))).toBe(false)
+})
+
+test('a classic key beside a post-quantum one gets a warning', async () => {
+  const hybrid = await generateHybridIdentity()
+  const warningFor = (...keys: string[]) => {
+    process.env['INSI_BACKUP_KEY'] = keys.join('\n')
+    return keyWarning()
+  }
+  expect(await keyWarning()).toBeNull()
+  expect(await warningFor(KEY, OTHER)).toBeNull()
+  expect(await warningFor(hybrid, await identityToRecipient(hybrid))).toBeNull()
+  expect(await warningFor(hybrid, KEY)).toContain('post-quantum')
+  expect(await warningFor(await identityToRecipient(hybrid), KEY)).toContain('post-quantum')
 })
