@@ -3,6 +3,7 @@
 import type { Readable, Writable } from 'node:stream'
 import type { BackupManifest } from '../contract/backup-stream.ts'
 
+export const FOLDERS_MAX = 1_000
 const CLUSTER_CHARS = 8
 const NAME = /^insi-([0-9a-f]{8})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.insi$/
 
@@ -30,11 +31,20 @@ export interface Archive {
     fill: (target: Writable) => Promise<Result>,
     estimateBytes: () => Promise<number>,
   ): Promise<Result>
+  /** Stores a small object only if the name is free. Also resolves if it was taken, so read the object to learn who was first. */
+  create(name: string, text: string): Promise<void>
   read(name: string): Promise<Readable>
   /** All clusters' complete backups with a name from backupName(), oldest first. */
   list(): Promise<readonly StoredBackup[]>
   /** The names of all objects, whatever they contain, or of those that begin with `start`. */
   names(start?: string): Promise<readonly string[]>
+  /** The names of the folders directly inside, at most FOLDERS_MAX. */
+  folders(): Promise<readonly string[]>
+  /**
+   * The paths of deleted objects, at any depth, of which the storage still has an old version. It only looks at the first 1,000 versions.
+   * Null if listing versions is denied.
+   */
+  hiddenNames(): Promise<readonly string[] | null>
   /** A place inside this one. It does not have to exist yet. */
   folder(name: string): Archive
   /** Succeeds even if the backup does not exist. */
@@ -73,5 +83,16 @@ export function byAge(one: NamedBackup, other: NamedBackup): number {
 }
 
 /** Whether an operation has failed because the directory does not exist. */
-export const isMissingDirectory = (error: unknown): boolean =>
-  ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT'
+export const isMissingDirectory = (error: unknown): boolean => isCausedBy(error, ['ENOENT'])
+
+/** Whether an operation has failed because the object does not exist. */
+export const isMissingObject = (error: unknown): boolean => isCausedBy(error, ['ENOENT', 'NoSuchKey'])
+
+/** Whether an operation has failed for lack of a permission. Wrong credentials do not count. */
+export const isDenied = (error: unknown): boolean => isCausedBy(error, ['EACCES', 'EPERM', 'EROFS', 'AccessDenied'])
+
+/** Errors of the file system have a code, and those of S3 have a name. */
+function isCausedBy(error: unknown, kinds: readonly string[]): boolean {
+  const cause = (error as Error).cause as NodeJS.ErrnoException | undefined
+  return kinds.some((kind) => kind === cause?.code || kind === cause?.name)
+}

@@ -1,14 +1,14 @@
 // Stores backups as files in a directory. A file gets its name once it is complete and durable.
 import { once } from 'node:events'
-import { createWriteStream } from 'node:fs'
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
+import { constants, createWriteStream, promises as fs } from 'node:fs'
+import { access, mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { systemClock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
 import { missingAsUndefined, syncDirectory } from '../base/files.ts'
 import { systemRandom } from '../base/random.ts'
-import { ArchiveError, byAge, parseBackupName } from './archive.ts'
+import { ArchiveError, FOLDERS_MAX, byAge, parseBackupName } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
 
 /** Private, because a backup contains all data. */
@@ -37,8 +37,7 @@ export class DirectoryArchive implements Archive {
         `${target} is not a file. To write to a pipe or a device, specify - and redirect the output`,
       )
     }
-    // Two processes must never write to the same file. Their IDs can be the same if they run in different containers.
-    const temporary = path.join(this.#directory, `.insi-${systemRandom.uuid()}.partial`)
+    const temporary = this.#temporaryFile()
     const problem = `${this.#directory} cannot be written to`
     const stream = await wrapErrors(problem, async () => {
       await mkdir(this.#directory, { recursive: true, mode: DIRECTORY_MODE })
@@ -59,6 +58,25 @@ export class DirectoryArchive implements Archive {
       await rm(temporary, { force: true }).catch(() => {})
       throw error
     }
+  }
+
+  create(name: string, text: string): Promise<void> {
+    const target = path.join(this.#directory, name)
+    const temporary = this.#temporaryFile()
+    const writeNew = (file: string) => writeFile(file, text, { flag: 'wx', mode: FILE_MODE, flush: true })
+    return wrapErrors(`${this.#directory} cannot be written to`, async () => {
+      await mkdir(this.#directory, { recursive: true, mode: DIRECTORY_MODE })
+      try {
+        await writeNew(temporary)
+        // Without hard links, there is still only one winner, but a reader can see its file before it is complete.
+        await fs.link(temporary, target).catch(() => writeNew(target))
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+      } finally {
+        await rm(temporary, { force: true }).catch(() => {})
+      }
+      await syncDirectory(this.#directory)
+    })
   }
 
   async read(name: string): Promise<Readable> {
@@ -92,6 +110,21 @@ export class DirectoryArchive implements Archive {
     )
   }
 
+  folders(): Promise<readonly string[]> {
+    return wrapErrors(`${this.#directory} cannot be read`, async () => {
+      const entries = (await readdir(this.#directory, { withFileTypes: true }).catch(missingAsUndefined)) ?? []
+      const found: string[] = []
+      for (const { name } of entries.filter((entry) => !entry.isFile())) {
+        if (await isReadableDirectory(path.join(this.#directory, name))) found.push(name)
+      }
+      return found.toSorted().slice(0, FOLDERS_MAX)
+    })
+  }
+
+  hiddenNames(): Promise<readonly string[]> {
+    return Promise.resolve([])
+  }
+
   folder(name: string): Archive {
     return new DirectoryArchive(path.join(this.#directory, name))
   }
@@ -102,6 +135,11 @@ export class DirectoryArchive implements Archive {
     })
   }
 
+  /** Two processes must never write to the same file. Their IDs can be the same if they run in different containers. */
+  #temporaryFile(): string {
+    return path.join(this.#directory, `.insi-${systemRandom.uuid()}.partial`)
+  }
+
   async #removeStale(): Promise<void> {
     if (systemClock.nowMs() - this.#cleanedAtMs < PARTIAL_AGE_MAX_MS) return
     this.#cleanedAtMs = systemClock.nowMs()
@@ -110,6 +148,15 @@ export class DirectoryArchive implements Archive {
       const { mtimeMs } = await stat(file).catch(() => ({ mtimeMs: Number.POSITIVE_INFINITY }))
       if (systemClock.nowMs() - mtimeMs > PARTIAL_AGE_MAX_MS) await rm(file, { force: true })
     }
+  }
+}
+
+async function isReadableDirectory(directory: string): Promise<boolean> {
+  try {
+    await access(directory, constants.R_OK | constants.X_OK)
+    return (await stat(directory)).isDirectory()
+  } catch {
+    return false
   }
 }
 

@@ -2,9 +2,10 @@
 import { createHash, getFips } from 'node:crypto'
 import { PassThrough, Readable } from 'node:stream'
 import type { Writable } from 'node:stream'
+import { finished } from 'node:stream/promises'
 import { messageOf } from '../base/errors.ts'
 import { ANSWER_TIMEOUT_MS } from '../contract/limits.ts'
-import { ArchiveError, byAge, parseBackupName } from './archive.ts'
+import { ArchiveError, FOLDERS_MAX, byAge, parseBackupName } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
 import { listAll } from './s3-listing.ts'
 import type { Page, PageRequest } from './s3-listing.ts'
@@ -52,10 +53,8 @@ export class S3Archive implements Archive {
     const stream = new PassThrough()
     // The library destroys its source when an upload fails. If that were the writer's stream, the writer would not learn the reason.
     const body = new PassThrough()
-    stream.pipe(body)
-    stream.once('close', () => {
-      if (!stream.readableEnded) body.destroy()
-    })
+    // The upload must not complete before `fill` has succeeded, because it may replace another writer's object.
+    stream.pipe(body, { end: false })
     // The writer and the upload report their errors themselves.
     stream.on('error', () => {})
     const upload = new this.#sdk.Upload({
@@ -64,25 +63,39 @@ export class S3Archive implements Archive {
       partSize: Math.max(PART_BYTES_MIN, partBytes),
       queueSize: PARTS_UNDER_WAY,
     })
-    const done = upload.done().then(({ ETag }) => {
-      // A proxy or a login page may have answered.
-      if (ETag === undefined) throw new Error('the answer is not from S3 storage. Check AWS_ENDPOINT_URL_S3')
-    })
+    const done = upload.done().then(checkStored)
     // Otherwise the writer would wait forever for its data to be accepted.
     done.catch((error: unknown) => stream.destroy(this.#failure('cannot be written to', error)))
     try {
       const result = await fill(stream)
+      await finished(stream)
+      body.end()
       await this.#wrapErrors('cannot be written to', () => done)
       return result
     } catch (error) {
       // The library's own abort does not wait until the parts have been removed. Ending its source with an error does.
       stream.destroy()
-      await done.then(
-        () => this.remove(name).catch(() => undefined),
-        () => undefined,
-      )
+      body.destroy()
+      await done.catch(() => {})
       throw error
     }
+  }
+
+  create(name: string, text: string): Promise<void> {
+    const put = async (condition: { readonly IfNoneMatch?: string }): Promise<void> => {
+      // Some storage ignores the condition.
+      if ((await this.names(name)).includes(name)) return
+      const command = new this.#sdk.PutObjectCommand({ ...this.#object(name), Body: Buffer.from(text), ...condition })
+      checkStored(await this.#client.send(command))
+    }
+    return this.#wrapErrors('cannot be written to', async () => {
+      try {
+        await put({ IfNoneMatch: '*' })
+      } catch (error) {
+        if (isNotImplemented(error)) await put({})
+        else if (!TAKEN.has(statusOf(error))) throw error
+      }
+    })
   }
 
   async read(name: string): Promise<Readable> {
@@ -131,6 +144,35 @@ export class S3Archive implements Archive {
     return [...(await this.#sizes(start)).keys()]
   }
 
+  folders(): Promise<readonly string[]> {
+    const { prefix } = this.#place
+    return this.#wrapErrors('cannot be read', async () => {
+      const found: string[] = []
+      let token: string | undefined
+      do {
+        const page = await this.#page({ prefix, token })
+        found.push(...page.folders.map((folder) => folder.slice(prefix.length, -1)))
+        token = page.token
+      } while (token !== undefined && found.length < FOLDERS_MAX)
+      return found.slice(0, FOLDERS_MAX)
+    })
+  }
+
+  async hiddenNames(): Promise<readonly string[] | null> {
+    const { bucket, prefix } = this.#place
+    try {
+      const command = new this.#sdk.ListObjectVersionsCommand({ Bucket: bucket, Prefix: prefix })
+      const { DeleteMarkers = [], Versions = [] } = await this.#client.send(command)
+      const stored = new Set(Versions.map(({ Key }) => Key))
+      const hidden = DeleteMarkers.filter(({ IsLatest, Key }) => IsLatest === true && stored.has(Key))
+      return hidden.map(({ Key = '' }) => Key.slice(prefix.length))
+    } catch (error) {
+      if (isNotImplemented(error)) return []
+      if ((error as Error).name === 'AccessDenied') return null
+      throw this.#failure('cannot be read', error)
+    }
+  }
+
   folder(name: string): Archive {
     return new S3Archive(this.#sdk, this.#client, { ...this.#place, prefix: `${this.#place.prefix}${name}/` })
   }
@@ -141,14 +183,29 @@ export class S3Archive implements Archive {
     return new Map([...found].map(([key, sizeBytes]) => [key.slice(prefix.length), sizeBytes]))
   }
 
-  async #page({ after, prefix, token }: PageRequest): Promise<Page> {
-    const where = { Prefix: prefix, StartAfter: after, ContinuationToken: token }
+  async #page({ after, prefix, token }: PageRequest): Promise<Page & { readonly folders: readonly string[] }> {
+    // Some storage rejects a request that has both.
+    const where = { Prefix: prefix, ...(token === undefined ? { StartAfter: after } : { ContinuationToken: token }) }
     const command = new this.#sdk.ListObjectsV2Command({ Bucket: this.#place.bucket, Delimiter: '/', ...where })
-    const { Contents = [], IsTruncated, Name, NextContinuationToken } = await this.#client.send(command)
+    const {
+      CommonPrefixes = [],
+      Contents = [],
+      IsTruncated,
+      Name,
+      NextContinuationToken,
+    } = await this.#client.send(command)
     // Storage that ignores the bucket in the host name lists its buckets instead, and would store backups in the wrong one.
     if (IsTruncated === undefined && Name === undefined)
       throw new Error('the response does not list the bucket. Check AWS_ENDPOINT_URL_S3 and AWS_S3_ADDRESSING_STYLE')
-    return { objects: Contents.map(({ Key = '', Size = 0 }) => [Key, Size]), token: NextContinuationToken || undefined }
+    if (IsTruncated === true && !NextContinuationToken)
+      throw new Error(
+        'the listing is incomplete, and the storage does not say where it continues. It must support ListObjectsV2',
+      )
+    return {
+      objects: Contents.map(({ Key = '', Size = 0 }) => [Key, Size]),
+      folders: CommonPrefixes.map(({ Prefix = '' }) => Prefix),
+      token: NextContinuationToken || undefined,
+    }
   }
 
   remove(name: string): Promise<void> {
@@ -179,11 +236,24 @@ export class S3Archive implements Archive {
   }
 }
 
+/** A proxy or a login page may have answered. */
+function checkStored({ ETag }: { readonly ETag?: string | undefined }): void {
+  if (ETag === undefined) throw new Error('the answer is not from S3 storage. Check AWS_ENDPOINT_URL_S3')
+}
+
+const statusOf = (error: unknown): number =>
+  (error as Partial<Library.S3ServiceException>).$metadata?.httpStatusCode ?? 0
+
+const isNotImplemented = (error: unknown): boolean =>
+  statusOf(error) === 501 || (error as Error).name === 'NotImplemented'
+
+/** The answers to a conditional write if the object exists, or is being written. */
+const TAKEN = new Set([412, 409])
 const DENIED = new Set(['AccessDenied', 'Forbidden', 'InvalidAccessKeyId', 'SignatureDoesNotMatch', 'ExpiredToken'])
 const UNREACHABLE = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ETIMEDOUT', 'ECONNRESET'])
 
 function reasonOf(error: unknown): string {
-  const { $metadata, Code, name } = error as Partial<Library.S3ServiceException> & { readonly Code?: string }
+  const { Code, name } = error as Partial<Library.S3ServiceException> & { readonly Code?: string }
   const kind = name ?? ''
   if (kind === 'CredentialsProviderError') {
     return 'there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE'
@@ -199,7 +269,7 @@ function reasonOf(error: unknown): string {
     return 'set AWS_REGION. If the storage has no regions, use any value, for example us-east-1'
   if (/^Invalid URL$|not a valid URI/.test(messageOf(error)))
     return 'AWS_ENDPOINT_URL_S3 must start with https:// or http://'
-  const status = $metadata?.httpStatusCode ?? 0
+  const status = statusOf(error)
   // A proxy's error page has no code.
   if (status >= 300)
     return Code === undefined ? `the storage responded with HTTP ${status}` : `${messageOf(error)} (HTTP ${status})`

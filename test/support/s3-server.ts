@@ -27,6 +27,12 @@ export class S3Server {
   needsVirtualHost = false
   /** Break the connection of this many downloads in the middle. */
   brokenDownloads = 0
+  /** What to do with `If-None-Match`. Older storage rejects or ignores it. */
+  conditions: 'obey' | 'reject' | 'ignore' = 'obey'
+  /** Like some older storage: say that a listing has more pages, but not where they begin. */
+  omitsToken = false
+  /** The answer to a request for old versions. */
+  versions: Answer = { status: 501, body: '', code: 'NotImplemented' }
   readonly #bucket: string
   readonly #accessKeyId: string
   readonly #server: Server
@@ -71,6 +77,10 @@ export class S3Server {
     if (url.searchParams.has('partNumber') && this.stalledParts > 0) return void (this.stalledParts -= 1)
     if (bucket !== this.#bucket) return refuse(404, 'NoSuchBucket')
     const key = rest.join('/')
+    if (request.headers['if-none-match'] === '*') {
+      if (this.conditions === 'reject') return refuse(501, 'NotImplemented')
+      if (this.conditions === 'obey' && this.objects.has(key)) return refuse(412, 'PreconditionFailed')
+    }
     const words = { method: request.method ?? '', key, query: url.searchParams, body }
     const { status, body: content, code } = key === '' ? this.#list(url.searchParams) : this.#object(words)
     if (code !== undefined) return refuse(status, code, content)
@@ -132,18 +142,24 @@ export class S3Server {
   }
 
   #list(query: URLSearchParams): Answer {
+    if (query.has('versions')) return this.versions
+    // S3Proxy does this.
+    if (query.has('continuation-token') && query.has('start-after'))
+      return { status: 400, body: '', code: 'InvalidArgument' }
     const prefix = query.get('prefix') ?? ''
     const after = query.get('continuation-token') ?? query.get('start-after') ?? ''
-    const keys = [...this.objects.keys()].filter((key) => {
-      return key.startsWith(prefix) && !key.slice(prefix.length).includes('/') && key > after
-    })
-    const page = keys.toSorted().slice(0, KEYS_A_PAGE)
-    const contents = page.map(
-      (key) => `<Contents><Key>${key}</Key><Size>${this.objects.get(key)?.length ?? 0}</Size></Contents>`,
+    const keys = [...this.objects.keys()].filter((key) => key.startsWith(prefix))
+    const entries = new Set(keys.map((key) => prefix + key.slice(prefix.length).replace(/\/.*/, '/')))
+    const rest = [...entries].filter((entry) => entry > after).toSorted()
+    const page = rest.slice(0, KEYS_A_PAGE)
+    const contents = page.map((key) =>
+      key.endsWith('/')
+        ? `<CommonPrefixes><Prefix>${key}</Prefix></CommonPrefixes>`
+        : `<Contents><Key>${key}</Key><Size>${this.objects.get(key)?.length ?? 0}</Size></Contents>`,
     )
-    const next = keys.length > page.length ? `<NextContinuationToken>${page.at(-1)}</NextContinuationToken>` : ''
-    const isTruncated = `<IsTruncated>${next !== ''}</IsTruncated>`
-    return xml(`<ListBucketResult>${contents.join('')}${next}${isTruncated}</ListBucketResult>`)
+    const hasMore = rest.length > page.length
+    const next = hasMore && !this.omitsToken ? `<NextContinuationToken>${page.at(-1)}</NextContinuationToken>` : ''
+    return xml(`<ListBucketResult>${contents.join('')}${next}<IsTruncated>${hasMore}</IsTruncated></ListBucketResult>`)
   }
 }
 

@@ -1,9 +1,11 @@
 import { execFileSync } from 'node:child_process'
+import { promises as fs } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { text } from 'node:stream/consumers'
 import { finished } from 'node:stream/promises'
+import { isMissingObject } from '../../../src/archive/archive.ts'
 import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
 import { removeSurplus } from '../../../src/archive/retention.ts'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -105,4 +107,34 @@ test('files left behind by a dead process are removed once they are too old to b
   for (const file of [stale, foreign]) await utimes(file, old, old)
   await write(NAME, 'one')
   expect((await readdir(directory)).toSorted()).toEqual([path.basename(fresh), path.basename(foreign), NAME].toSorted())
+})
+
+describe.each([true, false])('with hard links: %s', (hasLinks) => {
+  const { link } = fs
+  beforeEach(() => {
+    if (!hasLinks) fs.link = () => Promise.reject(Object.assign(new Error('no links'), { code: 'EPERM' }))
+  })
+  afterEach(() => {
+    fs.link = link
+  })
+
+  test('only one of several writers creates an object', async () => {
+    const folder = archive().folder('new')
+    await Promise.all(['a', 'b', 'c'].map((content) => folder.create('claim', content)))
+    const winner = await text(await folder.read('claim'))
+    expect(winner).toMatch(/^[abc]$/)
+    await folder.create('claim', 'late')
+    expect(await text(await folder.read('claim'))).toBe(winner)
+    expect(await folder.names()).toEqual(['claim'])
+  })
+})
+
+test('folders include links to directories, but no files or broken links', async () => {
+  await archive().folder('prod').create('file', '')
+  await write(NAME, 'one')
+  await symlink('prod', path.join(directory, 'linked'))
+  await symlink('none', path.join(directory, 'broken'))
+  expect(await archive().folders()).toEqual(['linked', 'prod'])
+  expect(await archive().folder('none').folders()).toEqual([])
+  expect(await archive().read('none').catch(isMissingObject)).toBe(true)
 })

@@ -6,6 +6,7 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { openLocation, openSource } from '../../../src/archive/location.ts'
+import { isDenied, isMissingObject } from '../../../src/archive/archive.ts'
 import type { Archive } from '../../../src/archive/archive.ts'
 import { eventually } from '../../support/eventually.ts'
 import { S3Server } from '../../support/s3-server.ts'
@@ -234,4 +235,64 @@ test('errors are readable and never contain a secret', async () => {
     await expect((await archiveOf('s3://kept/')).list()).rejects.toThrow('must start with https:// or http://')
   }
   await expect(openLocation('s3:///insi/')).rejects.toThrow('must contain a bucket')
+})
+
+test('a writer that fails after its last byte leaves the object of another writer alone', async () => {
+  server.objects.set('same', Buffer.from('first'))
+  const written = (await archiveOf('s3://kept/')).write(
+    'same',
+    async (target) => {
+      await pipeline(Readable.from('second'), target)
+      throw new Error('the checksum is wrong')
+    },
+    async () => 0,
+  )
+  await expect(written).rejects.toThrow('the checksum is wrong')
+  expect(String(server.objects.get('same'))).toBe('first')
+})
+
+test.each(['obey', 'reject', 'ignore'] as const)('create keeps the first object if conditions: %s', async (mode) => {
+  server.conditions = mode
+  const archive = await archiveOf('s3://kept/insi/')
+  await archive.create('claim-2', 'another name')
+  for (const text of ['first', 'second']) await archive.create('claim', text)
+  expect(String(server.objects.get('insi/claim'))).toBe('first')
+})
+
+test('folders are found on every page', async () => {
+  for (const key of ['a', 'b', 'c/1', 'c/2', 'd', 'e/f/1']) server.objects.set(`insi/${key}`, Buffer.of())
+  expect(await (await archiveOf('s3://kept/insi/')).folders()).toEqual(['c', 'e'])
+})
+
+test('storage without versions hides nothing, but storage that denies listing them may', async () => {
+  const archive = await archiveOf('s3://kept/')
+  expect(await archive.hiddenNames()).toEqual([])
+  server.versions = { status: 403, body: '', code: 'AccessDenied' }
+  expect(await archive.hiddenNames()).toBeNull()
+  server.versions = { status: 403, body: '', code: 'SignatureDoesNotMatch' }
+  await expect(archive.hiddenNames()).rejects.toThrow('SignatureDoesNotMatch')
+})
+
+test('a missing permission differs from wrong credentials, and a missing object from a missing bucket', async () => {
+  const archive = await archiveOf('s3://kept/')
+  expect(await archive.read('none').catch(isMissingObject)).toBe(true)
+  expect(await (await archiveOf('s3://missing/')).read('none').catch(isMissingObject)).toBe(false)
+  server.refusedFromPart = 1
+  expect(await write(archive, 'large', Buffer.alloc(17 * 2 ** 20)).catch(isDenied)).toBe(true)
+  process.env['AWS_ACCESS_KEY_ID'] = 'AKIDOTHER'
+  expect(await (await archiveOf('s3://kept/')).create('claim', '').catch(isDenied)).toBe(false)
+})
+
+test('a listing that does not say where it continues is an error', async () => {
+  for (const name of NAMES) server.objects.set(name, Buffer.of())
+  server.omitsToken = true
+  const archive = await archiveOf('s3://kept/')
+  await expect(archive.names()).rejects.toThrow('the listing is incomplete')
+  await expect(archive.folders()).rejects.toThrow('the listing is incomplete')
+})
+
+test('a long listing never sends a token together with a name to start after', async () => {
+  const names = ['10', '11', '1a', '1b', '1c', '1d', '1e', '1f']
+  for (const name of names) server.objects.set(name, Buffer.of())
+  expect((await (await archiveOf('s3://kept/')).names()).toSorted()).toEqual(names)
 })
