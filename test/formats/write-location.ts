@@ -1,0 +1,122 @@
+// `node test/formats/write-location.ts CHECKOUT`: stores a backup location as the release in CHECKOUT writes it. Run it after write.ts.
+// From 0.3.0 on, the location has an owner, is encrypted, and has two clusters: one that was lost, and one that has restored itself.
+import { generateIdentity } from 'age-encryption'
+import { execFileSync, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { eventually } from '../support/eventually.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import { PROGRAM_ENVIRONMENT } from '../support/programs.ts'
+
+/** The content of location.json. */
+export interface StoredLocation {
+  /** The owner, and a key that protects nothing but this test data. */
+  readonly environment: Readonly<Record<string, string>>
+  /** The API key of the tenant that has the values and files. */
+  readonly token: string
+  /** Null if it was deleted. */
+  readonly values: Readonly<Record<string, string | null>>
+  readonly files: Readonly<Record<string, string>>
+}
+
+const API = '/db/api/v1'
+/** The second cluster is only admitted after the first one has been silent for a while. */
+const TIMEOUT_MS = 120_000
+
+const [checkout] = process.argv.slice(2)
+if (checkout === undefined) {
+  process.stderr.write('Usage: node test/formats/write-location.ts CHECKOUT\n')
+  process.exit(2)
+}
+const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=8', 'HEAD'], { encoding: 'utf8' }).trim()
+const home = path.join(import.meta.dirname, commit)
+const program = path.resolve(checkout, 'src/bin')
+const hasHistory = existsSync(path.join(checkout, 'src/archive/history.ts'))
+const location = `${await mkdtemp(path.join(tmpdir(), 'insi-location-'))}/`
+const environment = hasHistory ? { INSI_BACKUP_OWNER: 'insi/insi', INSI_BACKUP_KEY: await generateIdentity() } : {}
+const values: Record<string, string | null> = {}
+const files: Record<string, string> = {}
+const clusters: ProcessCluster[] = []
+const archivers: ChildProcess[] = []
+let token = ''
+
+try {
+  const first = await run('first')
+  await first.cluster.kill('node0')
+  first.archiver.kill('SIGKILL')
+  await once(first.archiver, 'exit')
+  if (hasHistory) {
+    const { archiver, cluster } = await run('second')
+    // The archiver outlasts the nodes, stores their last writes, and notes that the log has ended.
+    const exited = once(archiver, 'exit')
+    archiver.kill('SIGTERM')
+    await write(cluster, 'second/while-stopping')
+    await cluster.end('node0', 'SIGTERM')
+    await exited
+    if (!(await readdir(path.join(location, 'history'))).some((name) => name.endsWith('.end')))
+      throw new Error('the archiver has not noted the end of the log')
+  }
+  const stored: StoredLocation = { environment, token, values, files }
+  await writeFile(path.join(home, 'location.json'), `${JSON.stringify(stored, null, 2)}\n`, { flag: 'wx' })
+  execFileSync('tar', ['-czf', path.join(home, 'location.tar.gz'), '-C', location, '.'])
+} finally {
+  for (const archiver of archivers) archiver.kill('SIGKILL')
+  await Promise.all(clusters.map((cluster) => cluster.destroy()))
+  await rm(location, { recursive: true })
+}
+
+/** Starts a cluster and its archiver, and writes before and after a backup. Resolves when all of that is archived. */
+async function run(name: string): Promise<{ cluster: ProcessCluster; archiver: ChildProcess }> {
+  const cluster = await ProcessCluster.create({ nodeCount: 1 })
+  clusters.push(cluster)
+  cluster.nodeProgram = path.join(program, 'insid.ts')
+  const restore = { ...environment, INSI_BACKUP_LOCATION: location, INSI_BACKUP_RESTORE: 'latest' }
+  cluster.start('node0', hasHistory ? restore : {})
+  await cluster.ready(cluster.nodeIds, TIMEOUT_MS)
+  token ||= await cluster.createKey('shop')
+  const id = (await cluster.status('node0')).cluster_id.slice(0, 8)
+  const stored = (kind: string, afterMs: number): Promise<true> =>
+    eventually(
+      `the ${name} cluster has stored a ${kind}`,
+      async () => {
+        const pattern = new RegExp(`^${id}-\\d+-\\d+-(\\d+)\\.${kind}$`)
+        const names = await readdir(path.join(location, 'log'))
+        return names.some((one) => Number(pattern.exec(one)?.[1]) > afterMs) || undefined
+      },
+      { timeoutMs: TIMEOUT_MS },
+    )
+  const insic = [path.join(program, 'insic.ts'), '--config', cluster.configPath, '--root', 'cluster']
+  const env = { ...PROGRAM_ENVIRONMENT, ...environment, INSI_ARCHIVE_LINGER_MS: String(TIMEOUT_MS) }
+  await write(cluster, `${name}/before-archive`)
+  const archiver = spawn(process.execPath, [...insic, 'archive', location], { stdio: 'inherit', env })
+  archivers.push(archiver)
+  await stored('base', 0)
+  await write(cluster, `${name}/before-backup`)
+  execFileSync(process.execPath, [...insic, 'backup', location], { stdio: 'inherit', env })
+  await write(cluster, `${name}/after-backup`)
+  await post(cluster, '/delete', JSON.stringify({ key: `${name}/before-archive` }))
+  values[`${name}/before-archive`] = null
+  await stored('log', Date.now())
+  return { cluster, archiver }
+}
+
+/** Adds a value and a file, and replaces the value that all steps write. */
+async function write(cluster: ProcessCluster, step: string): Promise<void> {
+  for (const key of [step, 'last-step']) {
+    values[key] = `written at ${step}`
+    await post(cluster, '/set', JSON.stringify({ key, value: values[key] }))
+  }
+  files[step] = `a file from ${step}`
+  await post(cluster, `/blob/set?key=${step}`, files[step], 'text/plain')
+}
+
+async function post(cluster: ProcessCluster, target: string, body: string, type = 'application/json'): Promise<void> {
+  const headers = { authorization: token, 'content-type': type }
+  const answer = await fetch(cluster.publicUrl('node0') + API + target, { method: 'POST', headers, body })
+  const text = await answer.text()
+  if (answer.status !== 200) throw new Error(`${target} returned ${answer.status}: ${text}`)
+}
