@@ -4,7 +4,7 @@
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml
 #
-# The image is insi:0.3.0. If yours has another name, replace it first. Applications find the address and an API key in the Secret
+# The image is insi:0.4.0. If yours has another name, replace it first. Applications find the address and an API key in the Secret
 # insi-default.
 ---
 apiVersion: networking.k8s.io/v1
@@ -16,7 +16,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   podSelector:
@@ -104,7 +104,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   podSelector:
@@ -127,7 +127,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   # Does not depend on the number of nodes, because `kubectl scale` can change that. A single node can be drained.
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
@@ -162,7 +162,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
@@ -176,7 +176,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 type: Opaque
 ---
@@ -203,7 +203,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 data:
   cluster.yaml: |
@@ -261,7 +261,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 ---
 # The cluster ID, written once by the reconciler. It prevents nodes from bootstrapping another cluster. Like the disks, it is kept
@@ -275,7 +275,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
   annotations:
     helm.sh/resource-policy: keep
@@ -291,7 +291,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 rules:
   - apiGroups: [apps]
@@ -328,7 +328,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 rules:
   # Kubernetes cannot limit the permission to create Secrets to one name. Reading, changing and deleting are not allowed.
@@ -346,7 +346,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 rules:
   - apiGroups: ['']
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -383,7 +383,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -403,7 +403,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -424,7 +424,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   type: ClusterIP
@@ -446,7 +446,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   clusterIP: None
@@ -482,7 +482,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   type: ClusterIP
@@ -511,7 +511,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   type: ClusterIP
@@ -536,7 +536,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   replicas: 1
@@ -566,7 +566,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: reconciler
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -641,7 +641,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   replicas: 3
@@ -697,7 +697,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -840,13 +840,13 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-secret-33e70e37
+  name: insi-secret-03be2050
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: secret
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: insi
 spec:
   backoffLimit: 10
@@ -871,7 +871,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: create
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

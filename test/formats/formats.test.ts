@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, readdir, rename, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { systemRandom } from '../../src/base/random.ts'
+import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { markOutdatedLog } from '../../src/recovery/legacy/outdated-log.ts'
 import { NodeIdentity } from '../../src/replication/membership/identity.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
@@ -28,8 +29,10 @@ const COMMITS = (await readdir(import.meta.dirname, { withFileTypes: true }))
 
 const LATEST = await readFile(path.join(import.meta.dirname, '../../.ci/latest-release'), 'utf8')
 const latest = COMMITS.filter((commit) => LATEST.startsWith(commit))
-/** These releases get every test. Of the others, only the data and the backup of three nodes are opened. */
+/** These releases get every test. Of the others, only the data, the backup and the archived log of three nodes are opened. */
 const THOROUGH = HAS_ALL_CASES || latest.length === 0 ? COMMITS : latest
+/** Commits on the way to 0.3.0. That release has all their formats, so only their killed nodes and their archived log are opened. */
+const BRIEF = HAS_ALL_CASES ? [] : ['120b02be', '5bd05883', 'cfbff27f']
 
 const homeOf = (commit: string, name: string): string => path.join(import.meta.dirname, commit, name)
 
@@ -72,11 +75,12 @@ afterEach(() => cluster.destroy())
 
 describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
   const home = homeOf(commit, name)
+  const isBrief = BRIEF.includes(commit)
   beforeEach(async () => {
     cluster = await ProcessCluster.create({ nodeCount, extraYaml: RETAIN })
   })
 
-  test.each(['stopped', 'killed', 'power-failure'])(
+  test.each(isBrief ? ['killed'] : ['stopped', 'killed', 'power-failure'])(
     'the data of nodes after: %s',
     async (state) => {
       await unpack(cluster, home, state)
@@ -85,16 +89,22 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
     TEST_TIMEOUT_MS,
   )
 
-  test(
-    'the backup',
-    async () => {
-      expect(await cluster.insid('restore', '--as', 'node0', path.join(home, 'backup.insi'))).toMatchObject({ code: 0 })
-      await expectContent(cluster, home)
-      // A restored cluster has all features at once.
-      expect(await cluster.status('node0')).not.toMatchObject({ rollback: { state: 'kept' } })
-    },
-    TEST_TIMEOUT_MS,
-  )
+  if (!isBrief)
+    test(
+      'the backup',
+      async () => {
+        expect(await cluster.insid('restore', '--as', 'node0', path.join(home, 'backup.insi'))).toMatchObject({
+          code: 0,
+        })
+        await expectContent(cluster, home)
+        // A restored cluster has all features at once. They need no newer formats than those of the previous release.
+        expect(await cluster.status('node0')).toHaveProperty('rollback', {
+          release: PREVIOUS_RELEASE.name,
+          state: 'kept',
+        })
+      },
+      TEST_TIMEOUT_MS,
+    )
 
   // Releases before 0.2.0 have none.
   if (existsSync(path.join(home, 'archive.tar.gz')))

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
+import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
@@ -24,6 +25,7 @@ const WRITE_PAUSE_MS = 10
 
 const LATEST = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim()
 const FIRST_NUMBERED = '8a2dc695743cc2bfea1770a70f94f56e2f079dd0'
+const BEFORE_FIELD_TTLS = '714c6656276ab66409d6b817925a9969f88ace8e'
 const BEFORE_PIECES = 'bcfea4959110247afb781d881296702f7e5bc1bd'
 const BEFORE_NUMBERS = 'c5b82d34e2a707134caa5104d75a65f6f1ae4035'
 
@@ -82,7 +84,7 @@ async function expectNoWayBack(cluster: ProcessCluster, nodeId: string): Promise
   expect(await dataOf(cluster, nodeId)).toEqual(before)
 }
 
-test.each(sampled([LATEST, FIRST_NUMBERED]))(
+test.each(sampled([LATEST, BEFORE_FIELD_TTLS, FIRST_NUMBERED]))(
   'from %s, no acknowledged write is lost, and all nodes keep the same state',
   async (commit) => {
     await build(commit)
@@ -109,8 +111,9 @@ test.each(sampled([LATEST, FIRST_NUMBERED]))(
         if (nodeId !== 'node0') {
           const replies = await (
             await cluster.redis('node0')
-          ).sendAll([['MULTI'], ['HSET', 'hash', 'a', 1], setField, ['EXEC'], ['EXISTS', 'hash']])
-          expect(replies.slice(-2)).toMatchObject([{ message: expect.stringContaining('keepFormatsOf') }, 0])
+          ).sendAll([['MULTI'], ['HSET', 'timed', 'a', 1], setField, ['EXEC'], ['EXISTS', 'timed']])
+          const refused = [{ message: expect.stringContaining('keepFormatsOf') }, 0]
+          expect(replies.slice(-2)).toMatchObject(commit === LATEST ? [[expect.any(Number), 1], 1] : refused)
         }
         await cluster.end(nodeId, 'SIGTERM')
         cluster.start(nodeId)
@@ -171,7 +174,7 @@ if (HAS_ALL_CASES)
   )
 
 const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return redis.call("GET", 1)', 0]
-const setField = ['HSETEX', 'hash', 'EX', 100_000, 'FIELDS', 1, 'a', 1]
+const setField = ['HSETEX', 'timed', 'EX', 100_000, 'FIELDS', 1, 'a', 1]
 const setLong = ['SET', 'long', 'x'.repeat(4e6)]
 
 test(
@@ -244,11 +247,31 @@ describe('keepFormatsOf', () => {
   }
 
   test(
-    'keeps a rollback to the latest release possible by default, with all of its features, even unused ones',
+    'holds nothing back after an upgrade from the latest release, which has the same formats',
     async () => {
       await build(LATEST)
       const { version } = JSON.parse(await readFile(path.join(checkout, 'package.json'), 'utf8')) as { version: string }
-      expect(PREVIOUS_RELEASE.name).toBe(version)
+      expect(PREVIOUS_RELEASE).toEqual({ name: version, commandVersion: COMMAND_VERSION })
+      expect(await (await restart(released())).send('INCR', 1)).toBe(1)
+      const setPart = ['SETRANGE', 'long', 0, 'y']
+      expect(await (await restart(INSID)).sendAll([countAll, setLong, setPart, setField])).toEqual(['2', 'OK', 4e6, 1])
+      expect(await cluster.status('node0')).toHaveProperty('rollback', { release: version, state: 'kept' })
+      expect(await cluster.insic('--root', 'cluster', 'backup', 'new.insi')).toMatchObject({ code: 0 })
+      const restore = ['restore', 'new.insi', '--config', cluster.configPath, '--home', 'restored']
+      execFileSync(process.execPath, [released(), ...restore], { cwd: cluster.layout.home })
+      expect(await (await restart(INSID, version)).send(...setField)).toBe(1)
+      expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
+      const reads = [countAll, ['GETRANGE', 'long', 0, 1], ['HGET', 'timed', 'a']]
+      expect(await (await restart(released())).sendAll(reads)).toEqual(['3', 'yx', '1'])
+    },
+    TEST_TIMEOUT_MS,
+  )
+
+  test(
+    'keeps a rollback to 0.2.0 possible by default, with all of its features, even unused ones',
+    async () => {
+      await build(BEFORE_FIELD_TTLS)
+      const version = '0.2.0'
       expect(await (await restart(released())).send('INCR', 1)).toBe(1)
       const held = await restart(INSID)
       const notify = ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA']
@@ -263,47 +286,48 @@ describe('keepFormatsOf', () => {
       expect(await (await restart(released())).sendAll([countAll, ['STRLEN', 'long']])).toEqual(['3', 4e6])
 
       expect(await (await restart(INSID, 'none')).sendAll([['SELECT', 1], setField])).toEqual(['OK', 1])
-      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'impossible' } })
+      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: PREVIOUS_RELEASE.name } })
       await expectNoWayBack(cluster, 'node0')
     },
     TEST_TIMEOUT_MS,
   )
 
-  test.each(sampled([LATEST, BEFORE_PIECES]))(
-    'lets %s read and change strings of which this release has changed parts',
-    async (commit) => {
-      await build(commit)
-      const strings = Object.entries({ short: 20_000, long: 3_300_000 }).map(([key, size]) => ({
-        key,
-        value: ''.padEnd(size, 'a string '),
-      }))
-      const changeParts = async (client: Awaited<ReturnType<typeof restart>>, text: string): Promise<void> => {
-        for (const one of strings) {
-          const { key, value } = one
-          one.value = value.slice(0, 4_095) + text + value.slice(4_095 + text.length) + text.repeat(1_000)
-          const changes = [
-            ['SETRANGE', key, 4_095, text],
-            ['APPEND', key, text.repeat(500)],
-          ]
-          for (const database of [0, 1]) {
-            await client.sendAll([
-              ['SELECT', database],
-              ['SETNX', key, value],
-            ])
-            await client.sendAll(changes)
-            await client.sendAll([['MULTI'], ...changes, ['GETBIT', key, 0], ['EXEC']])
-            expect((await client.send('GET', key)) === one.value).toBe(true)
+  if (HAS_ALL_CASES)
+    test.each([BEFORE_FIELD_TTLS, BEFORE_PIECES])(
+      'lets %s read and change strings of which this release has changed parts',
+      async (commit) => {
+        await build(commit)
+        const strings = Object.entries({ short: 20_000, long: 3_300_000 }).map(([key, size]) => ({
+          key,
+          value: ''.padEnd(size, 'a string '),
+        }))
+        const changeParts = async (client: Awaited<ReturnType<typeof restart>>, text: string): Promise<void> => {
+          for (const one of strings) {
+            const { key, value } = one
+            one.value = value.slice(0, 4_095) + text + value.slice(4_095 + text.length) + text.repeat(1_000)
+            const changes = [
+              ['SETRANGE', key, 4_095, text],
+              ['APPEND', key, text.repeat(500)],
+            ]
+            for (const database of [0, 1]) {
+              await client.sendAll([
+                ['SELECT', database],
+                ['SETNX', key, value],
+              ])
+              await client.sendAll(changes)
+              await client.sendAll([['MULTI'], ...changes, ['GETBIT', key, 0], ['EXEC']])
+              expect((await client.send('GET', key)) === one.value).toBe(true)
+            }
           }
         }
-      }
-      for (const [at, program] of [released(), INSID, released(), INSID].entries())
-        await changeParts(await restart(program), `round ${at}`)
+        for (const [at, program] of [released(), INSID, released(), INSID].entries())
+          await changeParts(await restart(program), `round ${at}`)
 
-      await changeParts(await restart(INSID, 'none'), 'in pieces')
-      await expectNoWayBack(cluster, 'node0')
-    },
-    TEST_TIMEOUT_MS,
-  )
+        await changeParts(await restart(INSID, 'none'), 'in pieces')
+        await expectNoWayBack(cluster, 'node0')
+      },
+      TEST_TIMEOUT_MS,
+    )
 
   test(
     'keeps a rollback to 0.1.0 possible, whatever clients write, until the upgrade is confirmed',

@@ -75,11 +75,10 @@ test(
     expect(
       await redis('insi-1', 'EVAL', `return redis.call("SET", "long", string.rep("x", ${LONG_VALUE_BYTES}))`, 0),
     ).toEqual({ result: 'OK' })
-    expect(JSON.stringify(await redis('insi-2', 'HSETEX', 'hash', 'EX', 1000, 'FIELDS', 1, 'a', 1))).toContain(
-      'keepFormatsOf',
-    )
+    // The previous release has the same formats, so nothing is held back and a rollback has no time limit.
+    expect(await redis('insi-2', 'HSETEX', 'hash', 'EX', 1000, 'FIELDS', 1, 'a', 1)).toEqual({ result: 1 })
     expect(await release.insic('insi-0', '--root', 'cluster', 'status')).toMatch(
-      /Formats: a rollback to \S+ is possible until/,
+      /Formats: a rollback to \S+ is possible, because/,
     )
     await release.underLoad('rollback of a completed upgrade', { through: pods(3), target: TARGET }, async () => {
       await release.rollBack()
@@ -88,6 +87,7 @@ test(
     await expectImage(PREVIOUS_IMAGE)
     for (const [at, pod] of pods(3).entries()) {
       expect(await countAll(pod)).toEqual({ result: at + 2 })
+      expect(await redis(pod, 'HGET', 'hash', 'a')).toEqual({ result: '1' })
       expect(await redis(pod, 'STRLEN', 'long')).toEqual({ result: LONG_VALUE_BYTES })
       expect(await release.field(`pod/${pod}`, '.status.containerStatuses[0].restartCount')).toBe('0')
     }

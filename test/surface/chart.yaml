@@ -70,6 +70,7 @@ config:
       - 0.1.0
       - 0.2.0
       - auto
+      - 0.3.0
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string

@@ -52,6 +52,7 @@ cluster.yaml:
       - 0.1.0
       - 0.2.0
       - auto
+      - 0.3.0
     default: auto
     spellings:
       - keepFormatsOf

@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -119,8 +119,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -145,8 +145,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -170,8 +170,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -186,8 +186,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -203,8 +203,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -220,8 +220,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 type: Opaque
@@ -236,8 +236,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 data:
@@ -297,8 +297,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 ---
@@ -314,8 +314,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -333,8 +333,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -377,8 +377,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -398,8 +398,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -418,8 +418,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -441,8 +441,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -464,8 +464,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -488,8 +488,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -513,8 +513,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -552,8 +552,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -584,8 +584,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -612,8 +612,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: archive
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -647,7 +647,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: archive
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -725,8 +725,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -757,7 +757,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: reconciler
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -851,8 +851,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -909,7 +909,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1067,14 +1067,14 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-backup-check-42c8d6d8
+  name: insi-backup-check-ffc4dd19
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1110,7 +1110,7 @@ spec:
                   app.kubernetes.io/component: archive
       containers:
         - name: check
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1180,14 +1180,14 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-secret-33e70e37
+  name: insi-secret-03be2050
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: secret
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1213,7 +1213,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: create
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1303,8 +1303,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1367,7 +1367,7 @@ spec:
                         app.kubernetes.io/component: archive
           initContainers:
             - name: backup
-              image: insi:0.3.0
+              image: insi:0.4.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1417,7 +1417,7 @@ spec:
                   mountPath: /backups
           containers:
             - name: verify
-              image: insi:0.3.0
+              image: insi:0.4.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1497,8 +1497,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1531,8 +1531,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1572,8 +1572,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1594,7 +1594,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: insi:0.3.0
+      image: insi:0.4.0
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false

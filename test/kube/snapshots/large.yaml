@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -112,8 +112,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -135,8 +135,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -162,8 +162,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -188,8 +188,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -212,8 +212,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -230,8 +230,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -248,8 +248,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -265,8 +265,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -347,8 +347,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -365,8 +365,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -385,8 +385,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -431,8 +431,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -452,8 +452,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -476,8 +476,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -501,8 +501,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -527,8 +527,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -567,8 +567,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -594,8 +594,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -623,8 +623,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: archive
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -740,8 +740,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -877,8 +877,8 @@ spec:
       "app.kubernetes.io/managed-by": "Helm",
       "app.kubernetes.io/name": "insi",
       "app.kubernetes.io/part-of": "insi",
-      "app.kubernetes.io/version": "0.3.0",
-      "helm.sh/chart": "insi-0.3.0",
+      "app.kubernetes.io/version": "0.4.0",
+      "helm.sh/chart": "insi-0.4.0",
       "team": "blue"
     },
     "name": "insi",
@@ -1209,8 +1209,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -1391,8 +1391,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue

@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -87,8 +87,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -113,8 +113,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -129,8 +129,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 data:
@@ -156,8 +156,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -195,8 +195,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -227,8 +227,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -255,8 +255,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -313,7 +313,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.3.0
+          image: insi:0.4.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -454,8 +454,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.3.0
-    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: insi-0.4.0
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -476,7 +476,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: insi:0.3.0
+      image: insi:0.4.0
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false
