@@ -19,12 +19,24 @@ export function durationText(durationMs: number): string {
 
 export const TIME_EXAMPLES = 'a time with its zone, such as 2026-11-23T09:15:00Z or 2026-11-23T10:15:00+01:00'
 
+const DAY = /(\d{4})-?(\d\d)-?(\d\d)/.source
+const CLOCK = /(\d\d):?(\d\d)(?::?(\d\d)(?:[.,](\d+))?)?/.source
+/** Other names are ambiguous, and so is the sign in UTC+1. Go prints `+0000 UTC`. */
+const ZONE = /Z|UTC|GMT|\+0000 UTC|([+-](?:[01]\d|2[0-3]))(?::?([0-5]\d))?/.source
+const TIME = new RegExp(`^${DAY}[T ]${CLOCK} ?(?:${ZONE})$`, 'i')
+
 /** Milliseconds since the epoch. Null if `text` is not a time, or has no zone. */
 export function parseTime(text: string): number | null {
-  const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
-  const timeMs = Date.parse(text)
+  const found = TIME.exec(text)
+  if (found === null) return null
+  const [, year, month, day, hour, minute, second = '00', fraction = '0', zoneHours = '+00', zoneMinutes = '00'] = found
+  const date = `${year}-${month}-${day}`
+  const timeMs = Date.parse(`${date}T${hour}:${minute}:${second}.${fraction}${zoneHours}:${zoneMinutes}`)
   // Date.parse() takes February 30 for a day in March.
-  return day !== undefined && !Number.isNaN(timeMs) && new Date(day).toISOString().startsWith(day) ? timeMs : null
+  return !Number.isNaN(timeMs) && new Date(date).toISOString().startsWith(date) ? timeMs : null
 }
 
 export const timeText = (timeMs: number): string => new Date(timeMs).toISOString()
+
+/** The same without the milliseconds, for tables. */
+export const secondText = (timeMs: number): string => timeText(timeMs).replace(/\.\d+Z$/, 'Z')

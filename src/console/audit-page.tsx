@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 import { authorOf, detailsOf } from '../client/monitoring.ts'
 import { open, useView } from './address.ts'
-import { nameText, time } from './format.ts'
+import { exactTime, nameText } from './format.ts'
 import { Button, Empty, Filter, Problem, Table, useLoaded } from './parts.tsx'
 import { insi } from './session.ts'
 
@@ -44,7 +44,7 @@ function Records({ entity }: { readonly entity: string }) {
         <Table label="Audit log" columns={COLUMNS}>
           {page.records.map((record) => (
             <tr key={record.id}>
-              <td>{time(record.time)}</td>
+              <td>{exactTime(record.time)}</td>
               <td>{record.action}</td>
               <td>{nameText(record.entity ?? '–')}</td>
               <td>{nameText(record.target ?? '–')}</td>

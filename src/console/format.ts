@@ -55,6 +55,13 @@ export function ttlOf(text: string): number | null {
   return ttlMs
 }
 
+/** The local time with its offset, which --at accepts. */
+export function exactTime(text: string, offsetMinutes = -new Date(text).getTimezoneOffset()): string {
+  const local = new Date(Date.parse(text) + offsetMinutes * 60_000).toISOString()
+  const offset = new Date(Math.abs(offsetMinutes) * 60_000).toISOString().slice(11, 16)
+  return `${local.slice(0, 10)} ${local.slice(11, 19)}${offsetMinutes < 0 ? '-' : '+'}${offset}`
+}
+
 export function time(text: string | null): string {
   return text === null ? '–' : new Date(text).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })
 }

@@ -1,5 +1,6 @@
 // activity and monitor: show a tenant what its application does.
 import { escapeBytes } from '../../base/escaped-bytes.ts'
+import { secondText } from '../../base/time-text.ts'
 import { Activity, backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { STREAM_ACCEPT } from '../../client/transport/event-stream.ts'
 import { COLLECTIONS, MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
@@ -25,7 +26,7 @@ interface Report {
   readonly silentNodes?: readonly string[]
   readonly json: Json
 }
-type Load = (client: Activity, limit: number | undefined) => Promise<Report>
+type Load = (client: Activity, limit: number | undefined, isTerminal: boolean) => Promise<Report>
 
 /** By their names in JSON. */
 const REPORTS = {
@@ -65,13 +66,16 @@ const REPORTS = {
     }
   },
 
-  async slow(client, limit) {
+  async slow(client, limit, isTerminal) {
     const found = await client.slow({ limit })
     return {
       title: 'Slowest commands',
       headings: ['UTC', 'MS', 'COMMAND', 'KEY', 'SCRIPT', 'DB', 'CLIENT', 'NODE'],
       rows: found.commands.map((one) => [
-        new Date(one.timeMs).toISOString().slice('yyyy-'.length, -'.000Z'.length).replace('T', ' '),
+        // Scripts rely on the form without a year and a zone.
+        isTerminal
+          ? secondText(one.timeMs)
+          : secondText(one.timeMs).slice('yyyy-'.length, -'Z'.length).replace('T', ' '),
         Math.round(one.durationMs),
         one.command,
         keyText(one),
@@ -125,7 +129,7 @@ function linesOf({ headings, remark, rows, silentNodes = [], title }: Report, { 
 }
 
 const loaded = (load: Load, context: CommandContext): Promise<Report> =>
-  load(new Activity(context.http()), integerFlag(context, 'rows'))
+  load(new Activity(context.http()), integerFlag(context, 'rows'), context.output.isTerminal)
 
 const showing =
   (load: Load): Run =>

@@ -60,7 +60,8 @@ export async function deleteKey(context: CommandContext): Promise<void> {
 
 export async function listApiKeys(context: CommandContext): Promise<void> {
   const keys = await new Keys(context.http()).list()
-  const rows = keys.map((key) => [key.id, rightsText(key), timeText(key.expiresAt), timeText(key.lastUsedAt)])
+  const shown = (time: string | null): string => timeText(time, context.output.isTerminal)
+  const rows = keys.map((key) => [key.id, rightsText(key), shown(key.expiresAt), shown(key.lastUsedAt)])
   const headings = ['ID', 'NAME AND RIGHTS', 'EXPIRES', 'LAST USED (HOUR)']
   const forScripts = ([id = '', ...fields]: readonly string[]): string[] => [id, ...fields.toReversed()]
   const lines = context.output.isTerminal
@@ -106,8 +107,11 @@ function rulesFlag(context: CommandContext): KeyRules['allow'] | undefined {
   }
 }
 
-function timeText(time: string | null): string {
-  return time === null ? 'never' : time.slice(0, 16).replace('T', ' ')
+/** Scripts rely on the form without a zone. */
+function timeText(time: string | null, isTerminal: boolean): string {
+  if (time === null) return 'never'
+  const minute = time.slice(0, 'yyyy-mm-ddThh:mm'.length)
+  return isTerminal ? `${minute}Z` : minute.replace('T', ' ')
 }
 
 function rightsText({ allow, kind, name, permissions, requestsPerSecond, ...restrictions }: KeyInfo): string {

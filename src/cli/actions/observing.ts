@@ -1,5 +1,6 @@
 // requests, audit and log level: shows what nodes have served, and who has changed something.
 import type { LogLevel } from '../../base/log.ts'
+import { secondText } from '../../base/time-text.ts'
 import { Insight } from '../../client/insight.ts'
 import { longestPhases, slowestOf, subjectText, totalLoad, authorOf, detailsOf } from '../../client/monitoring.ts'
 import { AUDIT } from '../../contract/insight-routes.ts'
@@ -86,27 +87,30 @@ export async function audit(context: CommandContext): Promise<void> {
     maxAgeMs: durationFlag(context, 'since'),
     limit: integerFlag(context, 'limit'),
   })
-  context.result(linesOf(page, context.output.columns), AUDIT.output.toWire(page))
+  context.result(linesOf(page, context), AUDIT.output.toWire(page))
 }
 
-function linesOf({ next, records }: ValueOf<typeof AUDIT.output>, lineChars: number): Line[] {
+function linesOf({ next, records }: ValueOf<typeof AUDIT.output>, { output }: CommandContext): Line[] {
   if (records.length === 0) return [{ text: 'No changes found.', color: 'yellow' }]
   const more: Line[] = next === null ? [] : [{ text: 'There are more. Use --limit to see them.', color: 'yellow' }]
-  return [...tableLines(HEADINGS, records.map(fieldsOf), lineChars), ...more]
+  const rows = records.map((record) => fieldsOf(record, output.isTerminal))
+  return [...tableLines(HEADINGS, rows, output.columns), ...more]
 }
 
-function fieldsOf(record: AuditEntry): string[] {
-  const { action, address, entity, target, time } = record
+/** Scripts rely on the first column, which has no zone. So without a terminal, the time that --at accepts is at the end of the line. */
+function fieldsOf(record: AuditEntry, isTerminal: boolean): string[] {
+  const { action, address, entity, target } = record
+  const time = secondText(Date.parse(record.time))
   const fields = [
     action,
     entity ?? '-',
     target ?? '-',
     authorOf(record),
     address ?? '-',
-    `id=${record.id} ${detailsOf(record)}`.trim(),
+    `id=${record.id} ${detailsOf(record)}`.trim() + (isTerminal ? '' : ` at=${time}`),
   ]
   // Tenants choose some of these names.
-  return [time.slice(0, TIME_CHARS).replace('T', ' '), ...fields.map(singleLine)]
+  return [isTerminal ? time : time.slice(0, TIME_CHARS).replace('T', ' '), ...fields.map(singleLine)]
 }
 
 /** Shows the log level of a node, or changes it. The node rejects invalid levels. */

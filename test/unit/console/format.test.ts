@@ -1,4 +1,5 @@
-import { formatJson, withLineEndings } from '../../../src/console/format.ts'
+import { parseTime } from '../../../src/base/time-text.ts'
+import { exactTime, formatJson, withLineEndings } from '../../../src/console/format.ts'
 
 const MIXED = 'one\r\ntwo\nthree\r\n\rfour'
 
@@ -23,3 +24,10 @@ test('deeply nested JSON is not indented, because it would consist of billions o
   expect(formatJson(nested(500))).toBeDefined()
   expect(formatJson(nested(501))).toBeUndefined()
 })
+
+test.each([0, 60, -210, 780])(
+  'a time in the audit log can be pasted into --at, with an offset of %i minutes',
+  (offset) => {
+    expect(parseTime(exactTime('2026-12-30T12:22:52.345Z', offset))).toBe(Date.UTC(2026, 11, 30, 12, 22, 52))
+  },
+)
