@@ -3,6 +3,7 @@ import { stat } from 'node:fs/promises'
 import path from 'node:path'
 import type { Readable } from 'node:stream'
 import { timeText } from '../base/time-text.ts'
+import { locationProblem } from '../config/backup-location.ts'
 import type { BackupManifest } from '../contract/backup-stream.ts'
 import { ArchiveError, matches, shortClusterId } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
@@ -32,6 +33,8 @@ export async function openLocation(text: string): Promise<Location> {
   if (text === '')
     throw new ArchiveError('the location is empty: specify a file, a directory, s3://BUCKET/PREFIX/ or -')
   if (text.startsWith(S3)) return openS3(text.slice(S3.length))
+  const problem = locationProblem(text)
+  if (problem !== null) throw new ArchiveError(problem)
   const found = await stat(text).catch(() => null)
   if (text.endsWith('/') || found?.isDirectory() === true) {
     return { type: 'archive', archive: new DirectoryArchive(path.resolve(text)), name: null }

@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import { addressesCollide, dialedAddress, formatAddress, isLoopbackHost, isWildcardHost } from '../base/address.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { VALUE_BYTES_MAX_DEFAULT } from '../contract/limits.ts'
+import { locationProblem } from './backup-location.ts'
 import { BINDINGS } from './chosen-key.ts'
 import type { Draft } from './draft.ts'
 import type { DeclaredKey } from './entities.ts'
@@ -25,6 +26,7 @@ interface Start {
 export function checkDraft(draft: Draft, start: Start, faults: Fault[], warnings: string[]): void {
   checkLeader(draft, faults)
   checkTls(draft, faults)
+  checkBackupLocations(draft, faults)
   checkRootPrefix(draft, faults)
   checkNodeSecrets(draft, faults)
   checkNetworks(draft, faults)
@@ -33,6 +35,14 @@ export function checkDraft(draft: Draft, start: Start, faults: Fault[], warnings
   checkRaftAddresses(draft, faults)
   checkSecrets(draft, start, faults, warnings)
   if (!start.oneMachine) checkReachable(draft, warnings)
+}
+
+function checkBackupLocations(draft: Draft, faults: Fault[]): void {
+  for (const option of ['location', 'restoreFrom'] as const) {
+    const name = `backup.${option}`
+    const problem = locationProblem(draft.values.backup?.[option] ?? '')
+    if (problem !== null) faults.push({ location: draft.locationOf(name), message: `${name}: ${problem}` })
+  }
 }
 
 function checkLeader(draft: Draft, faults: Fault[]): void {
