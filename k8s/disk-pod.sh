@@ -30,6 +30,8 @@ read_template() {
   } <<<"$found"
   pod_fields="\"serviceAccountName\": \"$account\", \"securityContext\": ${security:-null}, \"imagePullSecrets\": ${secrets:-null},
     \"nodeSelector\": ${selector:-null}, \"tolerations\": ${tolerations:-null}"
+  # The files of the release would override the variables of --env-from.
+  env=${env//INSI_BACKUP_ENV_DIR/UNUSED_BACKUP_ENV_DIR}
   # A node takes its name from its pod. The temporary pod has it in an annotation, so that it works for a node that cluster.yaml lacks.
   local own_name='"metadata.name"' annotation="\"metadata.annotations['insi.io/node']\""
   container_fields="\"image\": \"$image\", \"imagePullPolicy\": \"$pull\", \"env\": ${env//$own_name/$annotation},

@@ -41,6 +41,19 @@
 {{- if $value }}{{ include "insi.options" (list "INSI_BACKUP" (dict $name $value)) }}{{ end }}
 {{- end }}
 {{- end }}
+{{- with .Values.backup }}
+{{- if eq .restore "never" }}
+- name: INSI_BACKUP_RESTORE
+  value: never
+{{- else if and $.Values.reconciler.enabled (or .location .restoreFrom .existingClaim) }}
+- name: INSI_BACKUP_WITNESS
+  value: the reconciler
+{{- end }}
+{{- if and .enabled .archiveLog }}
+- name: INSI_BACKUP_ARCHIVE_LOG
+  value: 'true'
+{{- end }}
+{{- end }}
 {{- if include "insi.restore.usesCheck" . }}
 - name: INSI_BACKUP_CHECKED_BY
   value: {{ printf "the Job %s-backup-check" (include "insi.fullname" .) | quote }}
@@ -54,4 +67,57 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{- /* Variables keep their values when their Secret changes, so the key and the credentials are also files. Files override variables, so they
+follow the same order: env wins over envFrom, and later entries win. The result is YAML with the lists `env`, `mounts` and `volumes`, and the
+pod's `annotations`. It is empty if nothing can change. Arguments: the root, and the container's env and envFrom from the values. */ -}}
+{{- define "insi.restore.files" -}}
+{{- $sources := list -}}
+{{- range index . 2 -}}
+{{- if not .prefix -}}
+{{- $sources = append $sources (ternary (dict "secret" .secretRef) (dict "configMap" .configMapRef) (hasKey . "secretRef")) -}}
+{{- else if or (hasPrefix "AWS_" .prefix) (hasPrefix .prefix "AWS_") (hasPrefix .prefix "INSI_BACKUP_KEY") -}}
+{{- $sources = list -}}
+{{- end -}}
+{{- end -}}
+{{- $variables := dict -}}
+{{- range concat (include "insi.restore.access" (index . 0) | fromYamlArray) (include "insi.env" (index . 1) | fromYamlArray) -}}
+{{- if regexMatch "^(AWS_[A-Z0-9_]*[A-Z0-9]|INSI_BACKUP_KEY)$" .name }}{{ $_ := set $variables .name . }}{{ end -}}
+{{- end -}}
+{{- $single := list -}}
+{{- $literals := dict -}}
+{{- range $name, $variable := $variables -}}
+{{- $from := $variable.valueFrom | default dict -}}
+{{- with $from.secretKeyRef | default $from.configMapKeyRef -}}
+{{- $source := set (omit . "key") "items" (list (dict "key" .key "path" $name)) -}}
+{{- $single = append $single (dict (ternary "secret" "configMap" (hasKey $from "secretKeyRef")) $source) -}}
+{{- else -}}
+{{- $text := $variable.value | default "" -}}
+{{- $_ := set $literals $name $text -}}
+{{- /* A literal becomes a file by way of an annotation. Those are not expanded, and log collectors copy them. */ -}}
+{{- if or $from (contains "$" $text) (contains "@" $text) (regexMatch "KEY|TOKEN" $name) }}{{ $sources = list }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- $annotations := dict -}}
+{{- range $name, $text := ternary $literals dict (not (empty $sources)) -}}
+{{- $_ := set $annotations (printf "env.insi.io/%s" $name) $text -}}
+{{- $item := dict "path" $name "fieldRef" (dict "fieldPath" (printf "metadata.annotations['env.insi.io/%s']" $name)) -}}
+{{- $single = append $single (dict "downwardAPI" (dict "items" (list $item))) -}}
+{{- end -}}
+{{- with concat $sources $single -}}
+annotations: {{ toJson $annotations }}
+env: [{ name: INSI_BACKUP_ENV_DIR, value: /run/insi/backup-env }]
+mounts: [{ name: backup-env, mountPath: /run/insi/backup-env, readOnly: true }]
+volumes: [{ name: backup-env, projected: { defaultMode: 0440, sources: {{ toJson . }} } }]
+{{- end -}}
+{{- end -}}
+
+{{- define "insi.restore.nodeFiles" -}}
+{{- $backup := ternary .Values.backup dict (eq (include "insi.restore.usesS3" .) "true") -}}
+{{- include "insi.restore.files" (list . (concat ($backup.env | default list) (.Values.pod.env | default list)) $backup.envFrom) -}}
+{{- end -}}
+
+{{- define "insi.restore.jobFiles" -}}
+{{- include "insi.restore.files" (list . .Values.backup.env .Values.backup.envFrom) -}}
 {{- end -}}

@@ -38,12 +38,16 @@ exec insic --config /etc/insi/cluster.yaml cluster check-location /backups/ {{ i
   persistentVolumeClaim:
     claimName: {{ .Values.backup.existingClaim | toYaml }}
 {{- end }}
+{{- with (include "insi.restore.jobFiles" . | fromYaml).volumes }}
+{{ toYaml . }}
+{{- end }}
 {{- end -}}
 {{- end -}}
 
 {{- /* The fields that all containers share. Arguments: the root, the name, and the template of the script. */ -}}
 {{- define "insi.backup.container" -}}
 {{- $root := index . 0 -}}
+{{- $files := include "insi.restore.jobFiles" $root | fromYaml -}}
 {{- with $root -}}
 - name: {{ index $ 1 }}
   {{- include "insi.container" . | nindent 2 }}
@@ -57,6 +61,12 @@ exec insic --config /etc/insi/cluster.yaml cluster check-location /backups/ {{ i
     {{- if eq (index $ 1) "archive" }}
     - name: INSI_ARCHIVE_LINGER_MS
       value: {{ mul (add (int .Values.pod.terminationGracePeriodSeconds) 15) 1000 | quote }}
+    {{- end }}
+    {{- if eq (index $ 1) "verify" }}
+    {{- include "insi.options" (list "INSI_BACKUP" (dict "drill" 1 "restoreCluster" (.Values.backup.restoreCluster | default nil))) | trim | nindent 4 }}
+    {{- end }}
+    {{- with $files.env }}
+    {{- toYaml . | nindent 4 }}
     {{- end }}
     {{- with .Values.backup.env }}
     {{- include "insi.env" . | nindent 4 }}
@@ -80,6 +90,9 @@ exec insic --config /etc/insi/cluster.yaml cluster check-location /backups/ {{ i
     - name: backups
       mountPath: /backups
     {{- end }}
+    {{- with $files.mounts }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 {{- end -}}
 {{- end -}}
 
@@ -89,6 +102,10 @@ template:
   metadata:
     labels:
       {{- include "insi.selector" (list . "backup") | nindent 6 }}
+    {{- with (include "insi.restore.jobFiles" . | fromYaml).annotations }}
+    annotations:
+      {{- toYaml . | nindent 6 }}
+    {{- end }}
   spec:
     restartPolicy: OnFailure
     serviceAccountName: {{ include "insi.fullname" . }}
@@ -156,6 +173,10 @@ spec:
         metadata:
           labels:
             {{- include "insi.podLabels" (list . "backup") | nindent 12 }}
+          {{- with (include "insi.restore.jobFiles" . | fromYaml).annotations }}
+          annotations:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
         spec:
           restartPolicy: Never
           serviceAccountName: {{ $name }}
@@ -224,6 +245,10 @@ spec:
     metadata:
       labels:
         {{- include "insi.podLabels" (list . "archive") | nindent 8 }}
+      {{- with (include "insi.restore.jobFiles" . | fromYaml).annotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false

@@ -1,4 +1,5 @@
 {{- define "insi.objects.statefulset" -}}
+{{- $files := include "insi.restore.nodeFiles" . | fromYaml -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,7 +29,7 @@ spec:
     metadata:
       labels:
         {{- include "insi.podLabels" (list . "server" .Values.pod.labels) | nindent 8 }}
-      {{- with .Values.pod.annotations }}
+      {{- with merge dict ($files.annotations | default dict) (.Values.pod.annotations | default dict) }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -75,6 +76,9 @@ spec:
             {{- end }}
             {{- with include "insi.restore.environment" . | trim }}
             {{- . | nindent 12 }}
+            {{- end }}
+            {{- with $files.env }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
             {{- with .Values.pod.env }}
             {{- include "insi.env" . | nindent 12 }}
@@ -148,7 +152,9 @@ spec:
             {{- if include "insi.restore.usesClaim" . }}
             - name: backup-location
               mountPath: /run/insi/backups
-              readOnly: true
+            {{- end }}
+            {{- with $files.mounts }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
             {{- if .Values.tls.enabled }}
             - name: tls
@@ -173,6 +179,9 @@ spec:
         - name: backup-location
           persistentVolumeClaim:
             claimName: {{ .Values.backup.existingClaim | toYaml }}
+        {{- end }}
+        {{- with $files.volumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
         {{- if .Values.tls.enabled }}
         - name: tls

@@ -952,6 +952,10 @@ spec:
               value: /run/insi/tls/tls.key
             - name: INSI_IDENTITY_MARKER_FILE
               value: /run/insi/identity/clusterId
+            - name: INSI_BACKUP_WITNESS
+              value: the reconciler
+            - name: INSI_BACKUP_ARCHIVE_LOG
+              value: 'true'
             - name: INSI_BACKUP_CHECKED_BY
               value: "the Job insi-backup-check"
           ports:
@@ -1450,6 +1454,8 @@ spec:
                   value: 'true'
                 - name: INSI_BACKUP_OWNER
                   value: "insi/insi"
+                - name: INSI_BACKUP_DRILL
+                  value: "1"
               resources:
                 limits:
                   cpu: "1"

@@ -695,6 +695,8 @@ spec:
               value: "insi/insi"
             - name: INSI_ARCHIVE_LINGER_MS
               value: "105000"
+            - name: INSI_BACKUP_ENV_DIR
+              value: /run/insi/backup-env
           envFrom:
             - secretRef:
                 name: s3
@@ -714,6 +716,9 @@ spec:
               readOnly: true
             - name: scratch
               mountPath: /tmp
+            - mountPath: /run/insi/backup-env
+              name: backup-env
+              readOnly: true
       # A restore needs space for the data of a node, and for a backup of it.
       volumes:
         - name: config
@@ -729,6 +734,12 @@ spec:
         - name: scratch
           emptyDir:
             sizeLimit: "214748364800"
+        - name: backup-env
+          projected:
+            defaultMode: 288
+            sources:
+            - secret:
+                name: s3
 ---
 # Source: insi/templates/reconciler.yaml
 apiVersion: apps/v1
@@ -981,6 +992,18 @@ spec:
               {
                 "name": "INSI_BACKUP_LOCATION",
                 "value": "s3://backups/insi/"
+              },
+              {
+                "name": "INSI_BACKUP_WITNESS",
+                "value": "the reconciler"
+              },
+              {
+                "name": "INSI_BACKUP_ARCHIVE_LOG",
+                "value": "true"
+              },
+              {
+                "name": "INSI_BACKUP_ENV_DIR",
+                "value": "/run/insi/backup-env"
               }
             ],
             "envFrom": [
@@ -1099,6 +1122,11 @@ spec:
               {
                 "mountPath": "/tmp",
                 "name": "tmp"
+              },
+              {
+                "mountPath": "/run/insi/backup-env",
+                "name": "backup-env",
+                "readOnly": true
               }
             ],
             "workingDir": "/tmp"
@@ -1164,6 +1192,19 @@ spec:
               "sizeLimit": "64Mi"
             },
             "name": "tmp"
+          },
+          {
+            "name": "backup-env",
+            "projected": {
+              "defaultMode": 288,
+              "sources": [
+                {
+                  "secret": {
+                    "name": "s3"
+                  }
+                }
+              ]
+            }
           }
         ]
       }
@@ -1296,6 +1337,8 @@ spec:
                       optional: true
                 - name: INSI_BACKUP_OWNER
                   value: "insi/insi"
+                - name: INSI_BACKUP_ENV_DIR
+                  value: /run/insi/backup-env
               envFrom:
                 - secretRef:
                     name: s3
@@ -1315,6 +1358,9 @@ spec:
                   readOnly: true
                 - name: scratch
                   mountPath: /tmp
+                - mountPath: /run/insi/backup-env
+                  name: backup-env
+                  readOnly: true
           containers:
             - name: verify
               image: registry.example.org/insi@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
@@ -1344,6 +1390,10 @@ spec:
                       optional: true
                 - name: INSI_BACKUP_OWNER
                   value: "insi/insi"
+                - name: INSI_BACKUP_DRILL
+                  value: "1"
+                - name: INSI_BACKUP_ENV_DIR
+                  value: /run/insi/backup-env
               envFrom:
                 - secretRef:
                     name: s3
@@ -1363,6 +1413,9 @@ spec:
                   readOnly: true
                 - name: scratch
                   mountPath: /tmp
+                - mountPath: /run/insi/backup-env
+                  name: backup-env
+                  readOnly: true
           # Verification needs as much space as the data of a node takes up.
           volumes:
             - name: config
@@ -1378,6 +1431,12 @@ spec:
             - name: scratch
               emptyDir:
                 sizeLimit: 100Gi
+            - name: backup-env
+              projected:
+                defaultMode: 288
+                sources:
+                - secret:
+                    name: s3
 ---
 # Source: insi/templates/tests/write-and-read.yaml
 # helm test: writes through one node and reads through all, then publishes an event through one node and receives it through another.

@@ -1,0 +1,108 @@
+// What the chart tells the pods about the backup location, and which of their variables they can read again.
+import { parseAllDocuments } from 'yaml'
+import { render, requireHelm } from '../support/cluster-tools.ts'
+
+requireHelm()
+
+interface Pod {
+  readonly metadata: { readonly annotations?: object }
+  readonly spec: {
+    readonly containers: readonly {
+      readonly env: readonly { readonly name: string; readonly value?: string }[]
+      readonly volumeMounts: readonly { readonly name: string }[]
+    }[]
+    readonly volumes: readonly { readonly name: string; readonly projected?: { readonly sources: unknown } }[]
+  }
+}
+
+const S3 = ['backup.enabled=true', 'backup.archiveLog=true', 'backup.location=s3://backups/insi/']
+const CLAIM = ['backup.enabled=true', 'backup.existingClaim=backups']
+const FROM_SECRET = 'backup.envFrom[0].secretRef.name=s3'
+const WHOLE_SECRET = { secret: { name: 's3' } }
+
+async function podsOf(...values: string[]) {
+  const objects = parseAllDocuments(await render(values))
+  const podOf = (kind: string, name: string, ...path: string[]) => {
+    const found = objects.find((one) => one.get('kind') === kind && one.getIn(['metadata', 'name']) === name)
+    const pod = JSON.parse(JSON.stringify(found?.getIn([...path, 'spec', 'template']) ?? null)) as Pod | null
+    const [container] = pod?.spec.containers ?? []
+    return {
+      annotations: pod?.metadata.annotations,
+      variables: Object.fromEntries(container?.env.map((one) => [one.name, one.value]) ?? []),
+      mounts: container?.volumeMounts,
+      files: pod?.spec.volumes.find((one) => one.name === 'backup-env')?.projected,
+    }
+  }
+  return {
+    node: podOf('StatefulSet', 'insi'),
+    archiver: podOf('Deployment', 'insi-archive'),
+    job: podOf('CronJob', 'insi-backup', 'spec', 'jobTemplate'),
+  }
+}
+
+test.each([
+  [[], undefined, undefined, undefined],
+  [S3, 'true', 'the reconciler', undefined],
+  [CLAIM, undefined, 'the reconciler', undefined],
+  [['backup.restoreFrom=s3://backups/insi/', 'backup.restore=latest'], undefined, 'the reconciler', 'latest'],
+  [[...S3, 'reconciler.enabled=false'], 'true', undefined, undefined],
+  [[...S3, 'backup.restore=never'], 'true', undefined, 'never'],
+])('with %j, the nodes know of the archiver, the witness and what to restore', async (values, ...expected) => {
+  const { variables } = (await podsOf(...values)).node
+  expect(['ARCHIVE_LOG', 'WITNESS', 'RESTORE'].map((name) => variables[`INSI_BACKUP_${name}`])).toEqual(expected)
+})
+
+test('the nodes can write to the claim', async () => {
+  const { node } = await podsOf(...CLAIM, 'backup.restore=latest')
+  expect(node.mounts).toContainEqual({ name: 'backup-location', mountPath: '/run/insi/backups' })
+})
+
+test('the verification tries the restore that the nodes would do', async () => {
+  const { job } = await podsOf(...S3, 'backup.restoreCluster=0ea3')
+  expect(job.variables).toMatchObject({ INSI_BACKUP_DRILL: '1', INSI_BACKUP_RESTORE_CLUSTER: '0ea3' })
+})
+
+test('every pod has the key and the credentials as files, and later sources win', async () => {
+  const pods = await podsOf(
+    ...S3,
+    'backup.encryption.existingSecret=age',
+    FROM_SECRET,
+    'backup.envFrom[1].configMapRef.name=place,backup.envFrom[1].configMapRef.optional=true',
+    'backup.envFrom[2].secretRef.name=other,backup.envFrom[2].prefix=OTHER_',
+    'backup.env[0].name=AWS_REGION,backup.env[0].valueFrom.configMapKeyRef.name=aws',
+    'backup.env[0].valueFrom.configMapKeyRef.key=region',
+  )
+  for (const { files, mounts, variables } of Object.values(pods)) {
+    expect(variables['INSI_BACKUP_ENV_DIR']).toBe('/run/insi/backup-env')
+    expect(mounts).toContainEqual({ name: 'backup-env', mountPath: '/run/insi/backup-env', readOnly: true })
+    expect(files?.sources).toEqual([
+      WHOLE_SECRET,
+      { configMap: { name: 'place', optional: true } },
+      { configMap: { name: 'aws', items: [{ key: 'region', path: 'AWS_REGION' }] } },
+      { secret: { name: 'age', items: [{ key: 'key', path: 'INSI_BACKUP_KEY' }] } },
+    ])
+  }
+})
+
+test('a literal still wins over envFrom, and for the nodes, pod.env over backup.env', async () => {
+  const { archiver, node } = await podsOf(
+    ...S3,
+    FROM_SECRET,
+    'backup.env[0].name=AWS_REGION,backup.env[0].value=near',
+    'pod.env[0].name=AWS_REGION,pod.env[0].value=far',
+  )
+  expect(archiver.annotations).toEqual({ 'env.insi.io/AWS_REGION': 'near' })
+  expect(node.annotations).toEqual({ 'env.insi.io/AWS_REGION': 'far' })
+  const item = { path: 'AWS_REGION', fieldRef: { fieldPath: "metadata.annotations['env.insi.io/AWS_REGION']" } }
+  expect(node.files?.sources).toEqual([WHOLE_SECRET, { downwardAPI: { items: [item] } }])
+})
+
+test.each([
+  'backup.env[0].name=AWS_SECRET_ACCESS_KEY,backup.env[0].value=private',
+  'backup.env[0].name=AWS_ENDPOINT_URL_S3,backup.env[0].value=http://$(HOST)',
+  'backup.env[0].name=AWS_ROLE_SESSION_NAME,backup.env[0].valueFrom.fieldRef.fieldPath=metadata.name',
+  'backup.envFrom[1].secretRef.name=other,backup.envFrom[1].prefix=AWS_',
+])('envFrom is not read again if it could override %s', async (value) => {
+  for (const { annotations, files, variables } of Object.values(await podsOf(...S3, FROM_SECRET, value)))
+    expect([annotations, files, variables['INSI_BACKUP_ENV_DIR']]).toEqual([undefined, undefined, undefined])
+})
