@@ -101,3 +101,20 @@ export type StepPlan = ValueOf<typeof STEP_PLAN>
 /** `changed` is false for a dry run, and if there was nothing to do. */
 export const STEP_OUTCOME = object({ changed: boolean(), plan: STEP_PLAN })
 export type StepOutcome = ValueOf<typeof STEP_OUTCOME>
+
+/** What backup.witness knows about the tenants of earlier clusters. */
+export interface TenantTestimony {
+  /** The tenants whose Secrets this release has filled, so a cluster that had them has existed. */
+  readonly filledTenants: readonly string[]
+  /** The tenants that must not be served after a restore, because they are revoked or deleted. */
+  readonly revokedTenants: readonly string[]
+  /** Those among them that are deleted. Such a name does not apply to a tenant that was created in another way. */
+  readonly deletedTenants?: readonly string[]
+  /** `NAME=ID` for each tenant that is listed with its ID. It may have had another name before. */
+  readonly tenantIds?: readonly string[]
+}
+
+export interface Testimony extends TenantTestimony {
+  /** The cluster whose ID a person has removed from the identity marker. */
+  readonly releasedCluster: string | null
+}

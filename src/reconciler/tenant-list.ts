@@ -1,8 +1,9 @@
 // The tenants that the chart lists, and the content of their Secrets. Has no side effects.
 import type { EntityDeclaration } from '../client/entities.ts'
+import type { TenantTestimony } from '../contract/cluster-view.ts'
 import type { SecretName } from './kube.ts'
 
-/** The key of the list in the ConfigMap that has cluster.yaml. Nodes do not read it. */
+/** The key of the list in the ConfigMap that has cluster.yaml. Only a restore reads it too. */
 export const TENANT_LIST_KEY = 'tenants.json'
 
 export interface Tenant extends Omit<EntityDeclaration, 'apiKey' | 'knownKey' | 'owner'> {
@@ -28,6 +29,19 @@ export interface TenantList {
   readonly tenants: readonly Tenant[]
   /** Names. They are not in `tenants`, because earlier releases would create them. */
   readonly deleted?: readonly string[]
+}
+
+/** What a restore must know about the list. */
+export function tenantTestimony(
+  { deleted = [], tenants }: TenantList,
+  filledTenants: readonly string[],
+): TenantTestimony {
+  return {
+    filledTenants,
+    revokedTenants: [...tenants.filter(({ revoked }) => revoked === true).map(({ name }) => name), ...deleted],
+    deletedTenants: deleted,
+    tenantIds: tenants.flatMap(({ id, name }) => (typeof id === 'string' ? `${name}=${id}` : [])),
+  }
 }
 
 /** Every field that a tenant's Secret can have. Those that it must not have now are undefined. */

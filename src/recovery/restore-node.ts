@@ -12,6 +12,7 @@ import type { Config } from '../config/config.ts'
 import { SKIPPED_INDEXES_MIN, decodeContentHead } from '../contract/backup-stream.ts'
 import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
 import { FRAME_TYPES } from '../contract/frames.ts'
+import type { TenantTestimony } from '../contract/cluster-view.ts'
 import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
 import {
   IDENTITY_PATH,
@@ -33,6 +34,7 @@ import type { NodeDisk } from '../storage/node-disk.ts'
 import { SET_ASIDE_DIRECTORY } from '../storage/set-aside.ts'
 import { MARKED_LOG } from './legacy/outdated-log.ts'
 import { LOG_DIRECTORY, openLog, openState, STATE_DIRECTORY, whileLocked } from './node-files.ts'
+import { revokeTenants } from './revoke-tenants.ts'
 
 /** The files and directories that contain a node's cluster data. Others, such as its certificate, can remain. */
 const NODE_DATA: readonly string[] = [
@@ -61,6 +63,8 @@ export interface Restored extends RestoredFiles {
   readonly index: number
   /** Where the data is from. */
   readonly manifest: BackupManifest
+  /** The filled tenants that the restored state lacks. */
+  readonly unknownTenants: readonly string[]
 }
 
 export interface RestoreOptions {
@@ -68,6 +72,8 @@ export interface RestoreOptions {
   readonly askedMs?: number | undefined
   /** Whatever the directory contains is from an earlier attempt. */
   readonly isReplaceable?: boolean
+  /** The tenants to revoke, and those that the data should have. */
+  readonly tenants?: TenantTestimony | undefined
   readonly onProgress?: (text: string) => void
   readonly signal?: AbortSignal
 }
@@ -145,7 +151,7 @@ type Skip = (from: BackupManifest, nowMs: number) => { readonly meta: SnapshotMe
 export async function beginCluster(
   disk: NodeDisk,
   node: RestoredNode,
-  { askedMs }: RestoreOptions,
+  { askedMs, tenants }: RestoreOptions,
   fill: (skip: Skip) => Promise<RestoredFiles & { readonly manifest: BackupManifest; readonly meta: SnapshotMeta }>,
 ): Promise<Restored> {
   const { nodeId, raftAddress } = node
@@ -154,17 +160,18 @@ export async function beginCluster(
     meta: restoredMeta({ identity, raftAddress }, from, nowMs),
     note: noteOf(node, from, askedMs),
   }))
+  const { index, unknownTenants } = tenants ? await revokeTenants(node, tenants) : { ...meta, unknownTenants: [] }
   const clusterId = systemRandom.uuid()
   const log = await openLog(disk, { create: true })
   try {
-    log.resetTo(meta)
+    log.resetTo({ ...meta, index })
     await log.flush({ term: meta.term, votedFor: null })
     await identity.setClusterId(clusterId)
   } finally {
     await log.close()
   }
   await endRestore(disk)
-  return { ...found, clusterId, memberId: identity.memberId, index: meta.index }
+  return { ...found, clusterId, memberId: identity.memberId, index, unknownTenants }
 }
 
 /**

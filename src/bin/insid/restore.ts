@@ -21,6 +21,7 @@ import {
 } from '../../recovery/recovery.ts'
 import type { RestorePoint } from '../../recovery/recovery.ts'
 import { stopRequested } from '../program.ts'
+import { listedTenants } from './listed-tenants.ts'
 import { complain, nextSteps } from './stopped-node.ts'
 import type { StoppedNode } from './stopped-node.ts'
 
@@ -36,7 +37,12 @@ export async function restore(stopped: StoppedNode, source: string, flags: Sourc
   const cluster = flags.cluster ?? null
   try {
     const found = await (point === null ? openSource(source, cluster) : planReplay(source, cluster, point))
-    const options = { askedMs: typeof flags.at === 'number' ? flags.at : undefined, onProgress: progressPrinter() }
+    const tenants = await listedTenants(stopped.configPath)
+    const options = {
+      askedMs: typeof flags.at === 'number' ? flags.at : undefined,
+      onProgress: progressPrinter(),
+      tenants,
+    }
     const backup = 'open' in found ? await IncomingBackup.begin(decompressed(await found.open())) : null
     const restored = await ('open' in found
       ? restoreNode(target, must(backup, 'it was opened'), options)

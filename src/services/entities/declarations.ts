@@ -23,6 +23,7 @@ import { changeNote, noteOf } from '../core/entity-notes.ts'
 import { isRepeated, newUuid, once } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
 import type { CommonParts } from '../core/parts.ts'
+import { revokingCommands } from './revoking-commands.ts'
 
 /** A declaration as it is written. */
 export interface WantedEntity {
@@ -45,15 +46,6 @@ export interface EnsureRequest extends WantedEntity {
   readonly owner?: string | undefined
   /** The generated key that the application has. */
   readonly knownKey?: string | undefined
-}
-
-const NO_RIGHTS = {
-  permissions: [],
-  spaces: [],
-  keyPrefixes: null,
-  topics: null,
-  maxUploadBytes: null,
-  uploadTypes: null,
 }
 
 interface DeclarationsDeps extends CommonParts {
@@ -162,29 +154,16 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
   /** Resolves with whether this has changed anything. */
   async function setRevoked(entity: EntityRecord, isRevoked: boolean, { audit }: Requester): Promise<boolean> {
     if (reader.isRevoked(entity.entityId) === isRevoked) return false
-    const root = { timeMs: clock.nowMs(), entityId: ROOT_ENTITY_ID }
-    const [keyUuid, { name }] = [revocationOf(entity), entity]
+    const timeMs = clock.nowMs()
     if (isRevoked) {
-      // Root can only have so many keys, so those of deleted entities make room.
-      for (const old of reader.entity(ROOT_ENTITY_ID)?.otherKeyUuids ?? []) {
-        const key = reader.key(old)
-        const isNeeded = key?.kind !== 'key' || reader.entitiesNamed(key.name).some((one) => revocationOf(one) === old)
-        if (!isNeeded) await proposer.submit({ type: 'key.delete', ...root, keyUuid: old })
-      }
-      const grant = { rules: [NO_RIGHTS], requestsPerSecond: null }
-      await proposer.apply({
-        type: 'key.create',
-        ...root,
-        keyUuid,
-        name,
-        grant,
-        tokenDigest: Buffer.alloc(0),
-        ttlMs: 0,
-      })
-    } else await proposer.submit({ type: 'key.delete', ...root, keyUuid })
+      const { creation, deletions } = revokingCommands(reader, entity, timeMs)
+      for (const deletion of deletions) await proposer.submit(deletion)
+      await proposer.apply(creation)
+    } else
+      await proposer.submit({ type: 'key.delete', timeMs, entityId: ROOT_ENTITY_ID, keyUuid: revocationOf(entity) })
     await audit?.note({
       action: isRevoked ? 'entity.revoke' : 'entity.reinstate',
-      entity: name,
+      entity: entity.name,
       target: null,
       details: {},
     })
