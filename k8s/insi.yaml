@@ -231,7 +231,7 @@ data:
         publicBinding: :8080
         raftBinding: :7000
         raftAdvertise: insi-2.insi-headless.insi.svc.cluster.local:7000
-  # Only the reconciler reads this.
+  # Only the reconciler and `insid restore` read this.
   tenants.json: |
     {
       "address": {
@@ -755,8 +755,9 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 1800
           # Succeeds if the node knows the leader and is caught up. /readyz ignores short interruptions, so a few failures are enough.
+          # While no node has a cluster, the reconciler lets it succeed for a moment, so that new values reach all pods.
           readinessProbe:
-            httpGet: { path: /readyz, port: ops }
+            httpGet: { path: '/readyz?rollout=true', port: ops }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2

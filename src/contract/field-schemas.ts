@@ -60,6 +60,7 @@ export const FIELD_SCHEMAS = {
   keyEncoding: { type: 'string', enum: ['base64', 'escaped'] },
   database: DATABASE,
   databases: { type: 'array', items: DATABASE },
+  names: { type: 'array', items: TEXT },
   variants: { type: 'array' },
 } as const satisfies JsonObject
 

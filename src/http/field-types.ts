@@ -171,6 +171,12 @@ function databasesField(fields: Fields, name: string): readonly number[] | undef
   throw invalidField(fields, name, `must be an array of numbers between 0 and ${DATABASE_COUNT - 1}`)
 }
 
+function namesField(fields: Fields, name: string): readonly string[] {
+  const list = fields.get(name)
+  if (Array.isArray(list) && list.every((one) => typeof one === 'string')) return list
+  throw invalidField(fields, name, 'must be an array of strings')
+}
+
 /** Every node holds the names of all keys in memory. */
 const UNTRIMMED_NAME_CHARS_MAX = 4 * NAME_CHARS_MAX
 
@@ -387,5 +393,6 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   topic: { parse: topicField, absent: '' },
   json: { parse: jsonField, absent: Buffer.from('null'), mayBeEmpty: true },
   databases: { parse: databasesField, mayBeEmpty: true },
+  names: { parse: namesField, mayBeEmpty: true },
   space: { parse: spaceField, absent: SPACE_DEFAULT, mayBeEmpty: true },
 }

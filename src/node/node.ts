@@ -210,6 +210,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     ...shared,
     ...HEAD_READERS,
     onLocationChecked: (problem) => founding.report(problem),
+    onTestimony: (testimony) => founding.hear(testimony),
     isRedisCommand: worksOverHttp,
     activityOf: (caller) => activityOf(redisDeps, caller),
     subscribeRedis: (request) => runSubscription(redisDeps, request),

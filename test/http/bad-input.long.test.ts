@@ -118,6 +118,7 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   database: ['1', 16, -1, 1.5, true, {}],
   switch: [1, 'yes', {}],
   databases: [1, '1', '', {}, [16], [-1], ['1'], [1.5], [null]],
+  names: [1, 'shop', '', {}, [1], [null]],
   variants: WRONG_LISTS,
 }
 const LONE_SURROGATE_JSON = String.raw`"a\ud800b"`

@@ -207,5 +207,7 @@ test('every write accepts the header or says that it cannot', async () => {
     'cluster.remove',
     'cluster.leaveGate',
     'cluster.checkLocation',
+    'cluster.testify',
+    'cluster.makeWay',
   ])
 })

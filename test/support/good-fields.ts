@@ -41,5 +41,6 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   keyEncoding: null,
   database: null,
   databases: [1],
+  names: ['shop'],
   variants: [],
 }

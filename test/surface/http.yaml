@@ -2862,6 +2862,36 @@ routes:
     status: '200'
     response:
       has_cluster: boolean
+  cluster.testify:
+    path: /db/api/v1/cluster/testify
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: filled_tenants, revoked_tenants
+    fields:
+      filled_tenants: array of string
+      revoked_tenants: array of string
+      deleted_tenants: array of string
+      tenant_ids: array of string
+      released_cluster: string
+    status: '200'
+    response:
+      has_cluster: boolean
+  cluster.makeWay:
+    path: /db/api/v1/cluster/make-way
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: duration_ms
+    fields:
+      duration_ms: integer
+    status: '200'
+    response:
+      has_cluster: boolean
   join:
     path: /db/api/v1/join
     methods:

@@ -30,7 +30,7 @@ data:
       {{- end }}
   {{- end }}
   {{- if or (include "insi.tenants" . | fromJsonArray) (include "insi.deletedTenants" . | fromJsonArray) }}
-  # Only the reconciler reads this.
+  # Only the reconciler and `insid restore` read this.
   tenants.json: |
     {{- include "insi.tenantList" . | nindent 4 }}
   {{- end }}

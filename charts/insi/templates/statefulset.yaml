@@ -100,8 +100,9 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 1800
           # Succeeds if the node knows the leader and is caught up. /readyz ignores short interruptions, so a few failures are enough.
+          # While no node has a cluster, the reconciler lets it succeed for a moment, so that new values reach all pods.
           readinessProbe:
-            httpGet: { path: /readyz, port: ops }
+            httpGet: { path: '/readyz?rollout=true', port: ops }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2

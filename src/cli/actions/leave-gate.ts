@@ -50,6 +50,7 @@ type Verdict = (typeof VERDICTS)[number] | 'unknown' | 'uninstalled'
 const REMOVED: LeaveOutcome = { safe: true, leader: null, reason: 'it was removed from the cluster' }
 
 interface View {
+  readonly hasCluster: boolean
   readonly hasLeader: boolean
   readonly members: readonly string[]
 }
@@ -138,6 +139,7 @@ class Gate {
   /** Only a leader's view counts. A removed node does not know the leader, so ask the members that it knew. */
   async #isRemoved(): Promise<boolean> {
     const own = await this.#seenBy(this.#http)
+    if (own?.hasCluster === false) return true
     if (own !== null) this.#others = own.members.filter((member) => member !== this.#nodeId)
     const told = own?.hasLeader === true ? own : await Promise.any(this.#others.map(this.#askOther)).catch(() => null)
     return told !== null && !told.members.includes(this.#nodeId)
@@ -155,8 +157,12 @@ class Gate {
   /** Returns null if the node does not respond. */
   async #seenBy(http: HttpClient): Promise<View | null> {
     try {
-      const { leader, members } = await new Cluster(http).status({ timeoutMs: STATUS_TIMEOUT_MS })
-      return { hasLeader: leader !== null, members: members.map((member) => member.nodeId) }
+      const { clusterId, leader, members } = await new Cluster(http).status({ timeoutMs: STATUS_TIMEOUT_MS })
+      return {
+        hasCluster: clusterId !== null,
+        hasLeader: leader !== null,
+        members: members.map((member) => member.nodeId),
+      }
     } catch {
       return null
     }

@@ -19,6 +19,7 @@ const JOIN_WORDS: FieldWords = { ...REQUEST_WORDS, missing: () => 'Missing follo
 
 export function clusterHandlers(deps: HttpDeps): Handlers {
   const { blobs, cluster, logFeed } = deps.services
+  const hasCluster = (): boolean => deps.replicator.status().clusterId !== null
   const step = (type: StepPlan['action']): Handlers =>
     routeHandler(CLUSTER[type], ({ plan, ...fields }, { caller }) =>
       cluster.step({ type, ...fields }, plan, caller.audit),
@@ -39,7 +40,16 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
     ),
     ...routeHandler(CLUSTER.checkLocation, ({ empty, problem }) => {
       deps.onLocationChecked(empty ? null : (problem ?? 'the backup location is not empty'))
-      return { hasCluster: deps.replicator.status().clusterId !== null }
+      return { hasCluster: hasCluster() }
+    }),
+    ...routeHandler(CLUSTER.testify, ({ deletedTenants, tenantIds, ...others }) => {
+      if (!hasCluster())
+        deps.onTestimony({ ...others, deletedTenants: deletedTenants ?? [], tenantIds: tenantIds ?? [] })
+      return { hasCluster: hasCluster() }
+    }),
+    ...routeHandler(CLUSTER.makeWay, ({ durationMs }) => {
+      cluster.makeWay(durationMs)
+      return { hasCluster: hasCluster() }
     }),
     'cluster.backup': (ctx) => sendBackup(ctx, deps, 'backup'),
     'cluster.logBase': (ctx) => sendBackup(ctx, deps, 'base'),

@@ -33,6 +33,8 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       else sendText(ctx, UNAVAILABLE, `disk: ${stall}\nnot alive\n`)
     },
     'ops.readyz': (ctx) => {
+      if (services.cluster.isMakingWay && queryText(ctx.req, 'rollout') !== undefined)
+        return sendText(ctx, 200, 'not ready, but the next pod can be replaced\n')
       const readiness = health.readiness()
       const verbose = queryText(ctx.req, 'verbose') !== undefined
       sendHealth(ctx, readiness.ready, verbose ? checkLines(readiness) : firstFault(readiness))

@@ -52,9 +52,20 @@ export class ClusterService {
   #handedOverAtMs = Number.NEGATIVE_INFINITY
   /** Monotonic time of the last request to the leave gate. */
   #askedToLeaveAtMs = Number.NEGATIVE_INFINITY
+  #makesWayUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: ClusterServiceDeps) {
     this.#deps = deps
+  }
+
+  /** Whether a rollout may continue although this node is not ready. Never true for a node with a cluster. */
+  get isMakingWay(): boolean {
+    const { clock, replicator } = this.#deps
+    return clock.monotonicMs() < this.#makesWayUntilMs && replicator.status().clusterId === null
+  }
+
+  makeWay(durationMs: number): void {
+    this.#makesWayUntilMs = this.#deps.clock.monotonicMs() + durationMs
   }
 
   /** Whether this node is about to stop. True if a request is waiting at the leave gate, or just was. */
@@ -142,6 +153,8 @@ export class ClusterService {
   }
 
   async #tryToLeave(): Promise<LeaveAnswer> {
+    if (this.#deps.replicator.status().clusterId === null)
+      return { granted: true, possible: true, reason: 'the node has no cluster' }
     try {
       let answer = await this.#deps.admin.leave(LEAVE_HOLD_MS)
       // Hand over only now, and only once. Otherwise nodes that all want to leave would keep handing over to each other, and each new

@@ -310,7 +310,7 @@ data:
         publicBinding: :8080
         raftBinding: :7000
         raftAdvertise: insi-4.insi-headless.insi.svc.cluster.local:7000
-  # Only the reconciler reads this.
+  # Only the reconciler and `insid restore` read this.
   tenants.json: |
     {
       "address": {
@@ -1065,7 +1065,7 @@ spec:
             "readinessProbe": {
               "failureThreshold": 2,
               "httpGet": {
-                "path": "/readyz",
+                "path": "/readyz?rollout=true",
                 "port": "ops"
               },
               "periodSeconds": 2,

@@ -11,6 +11,7 @@ import { systemRandom } from '../../../src/base/random.ts'
 import type { Random } from '../../../src/base/random.ts'
 import type { TlsMaterial } from '../../../src/tls/tls-material.ts'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
+import type { Testimony } from '../../../src/contract/cluster-view.ts'
 import { createHttp } from '../../../src/http/create-http.ts'
 import type { HttpListeners } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
@@ -79,6 +80,7 @@ export interface CallOptions {
 }
 
 export class HttpNode {
+  readonly testimonies: Testimony[] = []
   readonly services: Services
   readonly servicesDeps: ServicesDeps
   readonly metrics: Metrics
@@ -144,6 +146,7 @@ export class HttpNode {
       ...deps,
       ...HEAD_READERS,
       onLocationChecked: () => {},
+      onTestimony: (testimony) => this.testimonies.push(testimony),
       isRedisCommand: worksOverHttp,
       activityOf: (caller) => activityOf(this.connectionDeps, caller),
       subscribeRedis: (request) => runSubscription(this.connectionDeps, request),

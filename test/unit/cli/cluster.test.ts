@@ -275,6 +275,11 @@ describe('leave-gate', () => {
       expect((await gate()).stdout).toBe('node2 may stop: it was removed from the cluster\n')
     })
 
+    test('a node without a cluster does not wait for its removal', async () => {
+      script('condemned', [json({ ...STATUS, cluster_id: null, leader: null, members: [] })])
+      expect((await gate('--timeout-ms', '1')).code).toBe(0)
+    })
+
     test('its removal can have a separate timeout', async () => {
       script('condemned', [status('node0', 'node2'), status('node0', 'node2'), status('node0')])
       const ran = await gate('--timeout-ms', '1', '--removal-timeout-ms', '10000')

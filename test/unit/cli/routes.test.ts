@@ -39,8 +39,8 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   'admin.requests': 'requests',
   limits: 'api limits',
 }
-/** For people, the console, monitoring, libraries and code generators. */
-const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^(key\.own|key\.signing|welcome)$/
+/** For people, the console, monitoring, the reconciler, libraries and code generators. */
+const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^(key\.own|key\.signing|welcome|cluster\.(testify|makeWay))$/
 
 test('every operation of the API has a command', () => {
   const commands = new Set(ALL_COMMANDS.map(nameOf))
