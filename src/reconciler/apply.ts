@@ -12,6 +12,7 @@ import type { Addressing } from './render.ts'
 import { freezeOf } from './snapshot.ts'
 import type { SetView } from './snapshot.ts'
 import { statusData, uncheckedStatusData } from './status.ts'
+import type { Finding } from './status.ts'
 
 /** The same Event is not written again within this time. */
 const EVENT_REPEAT_MS = 600_000
@@ -50,7 +51,7 @@ export class Applier {
    * be removed must not have to wait for a ConfigMap. Rejects at the end with the first error. Failed membership changes are only logged.
    * Resolves with the plan, or with what prevents it if the nodes refused the change because a member is not ready.
    */
-  async apply(observed: Observation, planned: MembershipPlan): Promise<MembershipPlan> {
+  async apply(observed: Observation, planned: MembershipPlan, protection?: Finding): Promise<MembershipPlan> {
     this.#set = observed.snapshot.set
     let plan = planned
     const parts = [
@@ -59,7 +60,7 @@ export class Applier {
       async () => void (plan = await this.#perform(observed, planned)),
       () => this.#tellRefusals(observed, plan),
       () => this.#tellDenials(),
-      () => this.#applyStatus(observed, plan),
+      () => this.#applyStatus(observed, plan, protection),
     ]
     const failures: unknown[] = []
     for (const part of parts) await part().catch((error: unknown) => failures.push(error))
@@ -155,13 +156,14 @@ export class Applier {
     return plan
   }
 
-  async #applyStatus(observed: Observation, plan: MembershipPlan): Promise<void> {
+  async #applyStatus(observed: Observation, plan: MembershipPlan, protection?: Finding): Promise<void> {
     const { clock, denials, kube, names } = this.#deps
     const { snapshot, status } = observed
     if (status === null) return
     const data = statusData(snapshot, plan, {
       denied: denials.requests,
       previous: status,
+      protection,
       now: new Date(clock.nowMs()).toISOString(),
     })
     if (!isIn(status, data)) await kube.applyConfigMap(names.status, data)

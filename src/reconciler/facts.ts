@@ -19,6 +19,8 @@ export class Facts {
   #lastBackup = ''
   /** A restore creates a new cluster, so the audit log is searched only once for each. */
   #restore: { readonly clusterId: string; readonly time: string } | null = null
+  /** A node that has just started has not heard from the archiver yet. */
+  #archived = { clusterId: '', until: '' }
   #woken = new AbortController()
 
   constructor(deps: ReconcilerDeps) {
@@ -27,8 +29,7 @@ export class Facts {
 
   /** Call this after each look at the cluster, with null if the status must not be written. */
   follow(observed: Observation | null): void {
-    const gist = (one: Observation | null): string => `${one?.snapshot.raft?.leader} ${one?.snapshot.set?.isRolling}`
-    if (gist(observed) !== gist(this.#observed)) this.#woken.abort()
+    if (gistOf(observed) !== gistOf(this.#observed)) this.#woken.abort()
     this.#observed = observed
   }
 
@@ -68,14 +69,19 @@ export class Facts {
     this.#lastBackup = succeededAt?.toISOString() ?? ''
   }
 
-  /** Without a leader, the status keeps what was last known. */
+  /** Without a leader, the status keeps what was last known, unless that cluster was given up. */
   async report(): Promise<void> {
     const { kube, names, raft } = this.#deps
-    const clusterId = this.#observed?.snapshot.raft?.clusterId
-    if (this.#observed === null || clusterId === undefined) return
-    const { pods } = this.#observed.snapshot
+    if (this.#observed === null) return
+    const { markedClusterId, pods, raft: view } = this.#observed.snapshot
     const status = await kube.readConfigMap(names.status)
     if (status === null) return
+    if (view === null) {
+      const isOutdated = markedClusterId === null && Boolean(status['archivedUntil'] || status['restoredTo'])
+      if (isOutdated) await kube.applyFacts(names.status, { archivedUntil: '', restoredTo: '' })
+      return
+    }
+    const { clusterId } = view
     const overview = await raft.aside(pods, (http, options) => http.ask(OVERVIEW, {}, options))
     if (this.#restore?.clusterId !== clusterId) {
       const { records } = await raft.aside(pods, (http, options) =>
@@ -86,12 +92,13 @@ export class Facts {
       this.#restore = { clusterId, time: typeof time === 'string' ? time : '' }
     }
     const { archivedUntil, cluster, refused = [], version } = overview
+    const earlier = this.#archived.clusterId === clusterId ? this.#archived.until : ''
+    this.#archived = { clusterId, until: archivedUntil ?? earlier }
     const data: ConfigMapData = {
       version,
       formats: cluster?.rollback === undefined ? '' : rollbackText(cluster.rollback),
       lastBackup: this.#lastBackup,
-      // A node that has just started has not heard from the archiver yet.
-      archivedUntil: archivedUntil ?? status['archivedUntil'] ?? '',
+      archivedUntil: this.#archived.until,
       restoredTo: this.#restore.time,
       refusedTenants: refused
         .map(({ entity, reason }) => `${entity} (${reason})`)
@@ -100,4 +107,9 @@ export class Facts {
     }
     if (Object.entries(data).some(([key, text]) => status[key] !== text)) await kube.applyFacts(names.status, data)
   }
+}
+
+function gistOf(observed: Observation | null): string {
+  const { markedClusterId, raft, set } = observed?.snapshot ?? {}
+  return `${raft?.leader} ${markedClusterId} ${set?.isRolling}`
 }

@@ -29,6 +29,7 @@ const OK = 200
 const FIELD_MANAGER = 'insi-reconciler'
 /** Set by an operator to prevent all changes. */
 const PAUSED_ANNOTATION = 'insi.io/paused'
+const NODE_CONTAINER = 'insi'
 /** The API server rejects longer notes. */
 const NOTE_CHARS_MAX = 1_000
 
@@ -320,6 +321,7 @@ function setView(name: string, set: V1StatefulSet): SetView {
     isDeleting: set.metadata?.deletionTimestamp !== undefined,
     isPaused: set.metadata?.annotations?.[PAUSED_ANNOTATION] === 'true',
     isRolling: set.status?.currentRevision !== set.status?.updateRevision,
+    revision: set.status?.updateRevision,
   }
 }
 
@@ -331,7 +333,24 @@ function podView(setName: string, pod: V1Pod): PodView[] {
   if (ordinal === null || isOurs !== true) return []
   const isReady = pod.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') === true
   const isRunning = pod.status?.phase === 'Running'
-  return [{ name, ordinal, isRunning, isReady, isTerminating: pod.metadata?.deletionTimestamp !== undefined }]
+  const isTerminating = pod.metadata?.deletionTimestamp !== undefined
+  const revision = pod.metadata?.labels?.['controller-revision-hash']
+  return [{ name, ordinal, isRunning, isReady, isTerminating, revision, obstacle: obstacleOf(pod) }]
+}
+
+function obstacleOf({ spec, status }: V1Pod): string | undefined {
+  const lacks = (wanted: string) => status?.conditions?.find((one) => one.type === wanted && one.status === 'False')
+  const unscheduled = lacks('PodScheduled')
+  if (unscheduled !== undefined) return unscheduled.message
+  const waiting = status?.containerStatuses?.find(({ name }) => name === NODE_CONTAINER)?.state?.waiting
+  if (waiting?.message !== undefined || waiting === undefined) return waiting?.message
+  if (lacks('PodReadyToStartContainers') === undefined) return undefined
+  // Only the Events of the pod say which volume it is, and the Role does not allow reading them.
+  const secrets = (spec?.volumes ?? []).flatMap(({ projected, secret }) => [
+    secret?.secretName ?? [],
+    ...(projected?.sources ?? []).map((source) => source.secret?.name ?? []),
+  ])
+  return `it waits for its volumes or its network. It needs its claims, and the Secrets ${[...new Set(secrets.flat())].join(', ')}`
 }
 
 function leaseView({ metadata, spec }: V1Lease): LeaseView {

@@ -28,12 +28,15 @@ export async function observe({ clock, kube, names, raft }: ReconcilerDeps): Pro
   const takenAtMs = clock.monotonicMs()
   const view = await raft.view(pods)
   const first = view === null ? pods.find(({ ordinal }) => ordinal === 0) : undefined
+  // The last pod has the newest values.
+  const stuck = pods.toSorted((a, b) => a.ordinal - b.ordinal).findLast((pod) => pod.obstacle && !pod.isTerminating)
+  const delays = [first && (await raft.delayOf(first)), stuck && `${stuck.name} has not started: ${stuck.obstacle}`]
   const snapshot = {
     takenAtMs,
     set,
     pods,
     raft: view,
-    delay: first === undefined ? null : await raft.delayOf(first),
+    delay: view === null ? delays.filter(Boolean).join('; ') || null : null,
     markedClusterId: marked === '' ? null : marked,
   }
   return { snapshot, nodes, status, identity }

@@ -11,9 +11,12 @@ import { watchFor } from './kube-watch.ts'
 import { observe } from './observe.ts'
 import type { Observation } from './observe.ts'
 import type { MembershipPlan, PlanOptions } from './plan.ts'
+import { ProtectionWatch } from './protection.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { freezeOf, isWanted, ordinalOf } from './snapshot.ts'
+import { StalledRollout } from './stalled-rollout.ts'
 import { Tenants } from './tenants.ts'
+import { Witness } from './witness.ts'
 
 /** Changes within this time are handled together. */
 const COALESCE_MS = 100
@@ -43,6 +46,9 @@ export class Reconciler {
   readonly #election: Election
   readonly #tenants: Tenants
   readonly #facts: Facts
+  readonly #protection: ProtectionWatch
+  readonly #rollout: StalledRollout
+  readonly #witness: Witness
   #evidence = Evidence.none
   #lastSuccessMs = Number.NEGATIVE_INFINITY
   #lastState = ''
@@ -58,6 +64,12 @@ export class Reconciler {
     this.#applier = new Applier(deps)
     this.#tenants = new Tenants(deps, (note) => this.#applier.tell(note))
     this.#facts = new Facts(deps)
+    this.#protection = new ProtectionWatch(deps, {
+      tell: (note) => this.#applier.tell(note),
+      onChange: () => this.poke(),
+    })
+    this.#rollout = new StalledRollout(deps)
+    this.#witness = new Witness(deps)
     deps.denials.setListener(() => this.poke())
     this.#failing = new RepeatedFailure(deps, 'a pass failed')
     this.#leaderless = new RepeatedFailure(deps, 'there is no leader')
@@ -72,7 +84,7 @@ export class Reconciler {
     await Promise.all([
       this.#election.run(finished.signal, () => this.poke()),
       this.#watch(signal),
-      Promise.all([this.#loop(signal), this.#tenants.run(signal), this.#facts.run(signal)])
+      Promise.all([this.#loop(signal), ...this.#sideLoops.map((part) => part.run(signal))])
         .then(() => (this.#election.isHolder ? this.#facts.withdraw() : undefined))
         .finally(() => finished.abort()),
     ])
@@ -90,7 +102,7 @@ export class Reconciler {
   /** Runs a pass. Rejects with KubeFailure. */
   async pass(): Promise<Pass> {
     const { observed, plan: planned } = await this.look()
-    return { observed, plan: await this.#applier.apply(observed, planned) }
+    return { observed, plan: await this.#applier.apply(observed, planned, this.#protection.finding(observed.snapshot)) }
   }
 
   /** Schedules another pass soon. */
@@ -137,8 +149,13 @@ export class Reconciler {
     if (this.#election.isHolder) await this.#reportUnchecked('the reconciler has stopped')
   }
 
+  /** These run separately, so that they never delay a membership change. */
+  get #sideLoops() {
+    return [this.#tenants, this.#facts, this.#protection, this.#rollout, this.#witness]
+  }
+
   #standDown(): void {
-    for (const part of [this.#tenants, this.#facts]) part.follow(null)
+    for (const part of this.#sideLoops) part.follow(null)
   }
 
   /** Never rejects. If the status cannot be written, only its `checkedAt` shows that it is outdated. */
@@ -167,8 +184,9 @@ export class Reconciler {
         throw error
       })
       this.#tenants.follow(['frozen', 'blind', 'foreign'].includes(intended.state) ? null : observed)
-      this.#facts.follow(observed)
-      const planned = await this.#applier.apply(observed, intended)
+      for (const part of [this.#facts, this.#witness]) part.follow(observed)
+      for (const part of [this.#protection, this.#rollout]) part.follow(observed.snapshot)
+      const planned = await this.#applier.apply(observed, intended, this.#protection.finding(observed.snapshot))
       await this.#applier.reportChecked(observed)
       this.#failures = 0
       this.#failing.succeeded()

@@ -17,6 +17,8 @@ export interface SetView {
   readonly isPaused: boolean
   /** Its pods are being replaced, by an upgrade or a rollback. */
   readonly isRolling: boolean
+  /** The revision that all pods should have. */
+  readonly revision?: string | undefined
 }
 
 export interface PodView {
@@ -27,6 +29,9 @@ export interface PodView {
   readonly isReady: boolean
   /** The pod is being deleted, but its containers may still be running. */
   readonly isTerminating: boolean
+  readonly revision?: string | undefined
+  /** Why its node has not started, if Kubernetes says so. */
+  readonly obstacle?: string | undefined
 }
 
 export interface RaftMember extends Pick<
@@ -54,7 +59,7 @@ export interface Snapshot {
   readonly set: SetView | null
   readonly pods: readonly PodView[]
   readonly raft: RaftView | null
-  /** Without a leader, why the first pod has not created a cluster yet. */
+  /** Without a leader, why the first pod has not created a cluster yet, and why a pod does not start. */
   readonly delay?: string | null
   /** The cluster that this release belongs to, if it is known. */
   readonly markedClusterId: string | null

@@ -5,11 +5,20 @@ import type { RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
 import { majorityOf } from './plan.ts'
 import type { MembershipPlan } from './plan.ts'
 
-const CONDITION_TYPES = ['Available', 'Progressing', 'Degraded', 'QuorumAtRisk', 'RBACDenied'] as const
+const CONDITION_TYPES = ['Available', 'Progressing', 'Degraded', 'QuorumAtRisk', 'RBACDenied', 'Protected'] as const
 type ConditionType = (typeof CONDITION_TYPES)[number]
 type Truth = 'True' | 'False' | 'Unknown'
 
-interface Finding {
+/** The ID that the identity marker had last. It stays when a person removes it there. */
+export const LAST_CLUSTER_KEY = 'lastClusterId'
+
+const UNREPORTED: Finding = {
+  status: 'Unknown',
+  reason: 'Unreported',
+  message: 'no node has reported whether the data can be restored',
+}
+
+export interface Finding {
   readonly status: Truth
   readonly reason: string
   readonly message: string
@@ -26,6 +35,8 @@ export interface StatusContext {
   readonly denied: readonly string[]
   /** The current data of the ConfigMap. Conditions that have not changed keep their transition time. */
   readonly previous: Readonly<Record<string, string>>
+  /** Undefined if it is not known. */
+  readonly protection?: Finding | undefined
   /** ISO 8601. */
   readonly now: string
 }
@@ -33,7 +44,11 @@ export interface StatusContext {
 /** The data of the ConfigMap. */
 export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: StatusContext): Record<string, string> {
   const { raft, set } = snapshot
-  const findings = { ...findingsOf(snapshot, plan), RBACDenied: denialOf(context.denied) }
+  const findings = {
+    ...findingsOf(snapshot, plan),
+    RBACDenied: denialOf(context.denied),
+    Protected: context.protection ?? UNREPORTED,
+  }
   const earlier = conditionsIn(context.previous['conditions.json'] ?? '')
   const conditions = CONDITION_TYPES.map((type) => conditionOf(type, findings[type], earlier, context.now))
   const named = (role: string): string =>
@@ -45,6 +60,7 @@ export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: St
   return {
     ...Object.fromEntries(conditions.map(({ type, status }) => [type, status])),
     clusterId: raft?.clusterId ?? snapshot.markedClusterId ?? '',
+    [LAST_CLUSTER_KEY]: snapshot.markedClusterId ?? context.previous[LAST_CLUSTER_KEY] ?? '',
     leader: raft?.leader ?? '',
     voters: named('voter'),
     learners: named('learner'),
@@ -72,7 +88,7 @@ function areMembersWanted({ members }: RaftView, set: SetView): boolean {
   return members.length === set.replicas && members.every(isRight)
 }
 
-/** The data while no reconciler checks the cluster. It keeps only the cluster ID, because everything else can change unnoticed. */
+/** The data while no reconciler checks the cluster. It keeps only the cluster IDs, because everything else can change unnoticed. */
 export function uncheckedStatusData(why: string, { denied, now, previous }: StatusContext): Record<string, string> {
   const earlier = conditionsIn(previous['conditions.json'] ?? '')
   const unknown: Finding = { status: 'Unknown', reason: 'Unchecked', message: why }
@@ -82,6 +98,7 @@ export function uncheckedStatusData(why: string, { denied, now, previous }: Stat
   return {
     ...Object.fromEntries(conditions.map(({ type, status }) => [type, status])),
     clusterId: previous['clusterId'] ?? '',
+    [LAST_CLUSTER_KEY]: previous[LAST_CLUSTER_KEY] ?? '',
     leader: '',
     voters: '',
     learners: '',
@@ -105,7 +122,7 @@ function denialOf(denied: readonly string[]): Finding {
     : { status: 'True', reason: 'Forbidden', message: `the Role does not allow: ${denied.join(', ')}` }
 }
 
-type MembershipFindings = Record<Exclude<ConditionType, 'RBACDenied'>, Finding>
+type MembershipFindings = Record<Exclude<ConditionType, 'RBACDenied' | 'Protected'>, Finding>
 
 function findingsOf(snapshot: Snapshot, plan: MembershipPlan): MembershipFindings {
   const { raft, set } = snapshot

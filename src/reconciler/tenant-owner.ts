@@ -17,6 +17,11 @@ export function ownerOf(release: string, tenant?: Tenant): string {
   return [release, first, ...others.filter((one) => one !== own && one !== first)].join()
 }
 
+/** Whether a tenant's Secret has an API key from this release. */
+export function isFilledBy(release: string, { password = '', url = '' }: Readonly<Record<string, string>>): boolean {
+  return password !== '' && RELEASE_IN_URL.exec(url)?.[1] === release
+}
+
 /** Why the tenant's Secret must be left alone, or null. `url` is the one in the Secret, and `owner` is empty for a new tenant. */
 export function foreignSecret(release: string, { name, secret }: Tenant, owner: string, url = ''): string | null {
   if (secret === undefined) return null

@@ -101,6 +101,7 @@ test('the data does not change while the situation remains the same, and only ch
     Degraded: NOON,
     QuorumAtRisk: NOON,
     RBACDenied: MORNING,
+    Protected: MORNING,
   })
   expect(statusOf(healthy, 3, { 'conditions.json': 'no JSON' })).toEqual(first)
 })
@@ -125,7 +126,7 @@ test('an unchecked status keeps nothing but the cluster ID', () => {
   const unchecked = uncheckedStatusData('it has stopped', { denied: [], previous, now: NOON })
   expect(Object.keys(unchecked).toSorted()).toEqual(Object.keys(previous).toSorted())
   const kept = Object.keys(previous).filter((key) => previous[key] !== '' && previous[key] === unchecked[key])
-  expect(kept).toEqual(['RBACDenied', 'clusterId'])
+  expect(kept).toEqual(['RBACDenied', 'Protected', 'clusterId', 'lastClusterId'])
   expect(unchecked).toMatchObject({ state: 'unchecked', reason: 'it has stopped', Available: 'Unknown' })
 })
 

@@ -1,0 +1,99 @@
+// Follows whether the cluster could be restored if it were lost now, for the condition Protected and its Events.
+import { delay } from '../base/clock.ts'
+import { OVERVIEW } from '../contract/node-routes.ts'
+import type { Protection } from '../contract/node-routes.ts'
+import type { ReconcilerDeps } from './deps.ts'
+import type { EventNote } from './kube.ts'
+import type { Snapshot } from './snapshot.ts'
+import type { Finding } from './status.ts'
+
+const POLL_MS = 5_000
+const DISABLED: Finding = { status: 'False', reason: 'NoBackups', message: 'backups are not enabled' }
+
+function findingOf({ problem, restorableUntil, warning }: Protection): Finding {
+  const reach =
+    restorableUntil === null ? 'nothing can be restored' : `the data can be restored up to ${restorableUntil}`
+  const message = [problem, reach, warning].filter((part) => part !== null).join('; ')
+  return problem === null
+    ? { status: 'True', reason: 'Restorable', message }
+    : { status: 'False', reason: 'Unprotected', message }
+}
+
+/** Only changes are reported. The texts are not compared, because they can contain times. */
+function notesOf(before: Protection | undefined, now: Protection): EventNote[] {
+  const { message: note } = findingOf(now)
+  const hadProblem = (before?.problem ?? null) !== null
+  const notes: EventNote[] = []
+  if (now.problem !== null && !hadProblem) notes.push({ reason: 'Unprotected', note, isWarning: true })
+  if (now.problem === null && hadProblem) notes.push({ reason: 'Protected', note, isWarning: false })
+  if (now.warning !== null && (before?.warning ?? null) === null)
+    notes.push({ reason: 'BackupWarning', note: now.warning, isWarning: true })
+  return notes
+}
+
+interface Listener {
+  /** Writes an Event, and never rejects. */
+  readonly tell: (note: EventNote) => Promise<void>
+  /** The condition has changed in more than its times. */
+  readonly onChange: () => void
+}
+
+export class ProtectionWatch {
+  readonly #deps: ReconcilerDeps
+  readonly #listener: Listener
+  #snapshot: Snapshot | null = null
+  /** The last answer, and the cluster that it is about. */
+  #current: { readonly clusterId: string; readonly protection: Protection } | undefined
+  /** Outlasts a time without answers. */
+  #reported: Protection | undefined
+
+  constructor(deps: ReconcilerDeps, listener: Listener) {
+    this.#deps = deps
+    this.#listener = listener
+  }
+
+  /** Call this after each look at the cluster, with null if this process is not in charge. */
+  follow(snapshot: Snapshot | null): void {
+    this.#snapshot = snapshot
+  }
+
+  /** Undefined if it is not known. */
+  finding({ raft }: Snapshot): Finding | undefined {
+    if (this.#deps.backupCronJob === null) return DISABLED
+    const current = this.#current
+    return current !== undefined && current.clusterId === raft?.clusterId ? findingOf(current.protection) : undefined
+  }
+
+  /** Runs until the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && this.#deps.backupCronJob !== null) {
+      await this.pass()
+      await delay(this.#deps.clock, POLL_MS, signal).catch(() => undefined)
+    }
+  }
+
+  /** Never rejects. */
+  async pass(): Promise<void> {
+    const before = this.#gist()
+    this.#current = await this.#ask()
+    if (this.#gist() !== before) this.#listener.onChange()
+    if (this.#current === undefined) return
+    const notes = notesOf(this.#reported, this.#current.protection)
+    this.#reported = this.#current.protection
+    for (const note of notes) await this.#listener.tell(note)
+  }
+
+  async #ask() {
+    const { pods = [], raft = null } = this.#snapshot ?? {}
+    if (raft === null) return undefined
+    const overview = await this.#deps.raft
+      .aside(pods, (http) => http.ask(OVERVIEW, {}, { timeoutMs: POLL_MS }))
+      .catch(() => undefined)
+    return overview?.protection && { clusterId: raft.clusterId, protection: overview.protection }
+  }
+
+  #gist(): string {
+    const { clusterId, protection } = this.#current ?? {}
+    return `${clusterId} ${`${protection?.problem} ${protection?.warning}`.replaceAll(/\d+/g, '')}`
+  }
+}

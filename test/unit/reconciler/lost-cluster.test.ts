@@ -1,0 +1,185 @@
+// What the reconciler tells a real node about earlier clusters, and what it reports about restoring.
+import { systemClock } from '../../../src/base/clock.ts'
+import { OVERVIEW } from '../../../src/contract/node-routes.ts'
+import type { Protection } from '../../../src/contract/node-routes.ts'
+import { Facts } from '../../../src/reconciler/facts.ts'
+import { KubeFailure } from '../../../src/reconciler/kube.ts'
+import { ProtectionWatch } from '../../../src/reconciler/protection.ts'
+import type { Tenant } from '../../../src/reconciler/tenant-list.ts'
+import { Witness } from '../../../src/reconciler/witness.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { ReconciledRelease } from './reconciled-release.ts'
+import type { Instance } from './reconciled-release.ts'
+
+const FILLED = { password: 'insi_key', url: 'http://insi.shop.svc.cluster.local:8080' }
+const NOON = '2026-01-01T12:00:00.000Z'
+const tenant = (name: string, more = {}): Tenant => ({ name, secret: { namespace: 'shop', name }, ...more })
+
+let release: ReconciledRelease
+let instance: Instance
+let node: HttpNode
+let hasLeader: boolean
+/** Replaces these fields of the node's overview. */
+let overview: object
+
+beforeEach(async () => {
+  release = await ReconciledRelease.start()
+  instance = release.begin(systemClock)
+  node = await HttpNode.start()
+  hasLeader = true
+  overview = {}
+  const snapshot = release.world.snapshot.bind(release.world)
+  release.world.snapshot = (...given) => ({ ...snapshot(...given), ...(!hasLeader && { raft: null }) })
+  release.admin = async (url, text) => {
+    const answer = await node.call('private', url, { token: ROOT_KEY, ...(text !== '' && { body: JSON.parse(text) }) })
+    return { status: answer.status, body: { ...(answer.json() as object), ...(url === OVERVIEW.path && overview) } }
+  }
+})
+afterEach(async () => {
+  instance.close()
+  await release.stop()
+  await node.stop()
+})
+
+const status = () => release.kube.data('insi-status')
+const putMap = (name: string, data: object): void => release.kube.put('configmaps', 'v1', 'ConfigMap', name, { data })
+
+function putSecret(name: string, fields: Readonly<Record<string, string>>): void {
+  const data = Object.entries(fields).map(([key, text]) => [key, Buffer.from(text).toString('base64')])
+  release.kube.put('secrets', 'v1', 'Secret', name, { data: Object.fromEntries(data) })
+}
+
+function loseCluster(): void {
+  hasLeader = false
+  node.replicator.changeStatus({ clusterId: null })
+}
+
+/** What a reconciler that has just started tells the node. */
+async function testimony() {
+  const witness = new Witness(instance.deps)
+  witness.follow((await instance.reconciler.pass()).observed)
+  await witness.testify()
+  return node.testimonies.pop()
+}
+
+test('only a Secret that this release has filled is evidence', async () => {
+  loseCluster()
+  const many = Array.from({ length: 300 }, (_, at) => `${'tenant'.repeat(9)}-${at}`)
+  const others = ['empty', 'foreign', 'missing', 'denied'].map((name) => tenant(name))
+  const tenants = [...many.map((name) => tenant(name)), ...others, tenant('revoked', { revoked: true, id: 'a1' })]
+  putMap('insi', { 'tenants.json': JSON.stringify({ tenants, deleted: ['deleted'] }) })
+  for (const name of [...many, 'denied', 'revoked']) putSecret(name, FILLED)
+  putSecret('empty', { url: FILLED.url })
+  putSecret('foreign', { ...FILLED, url: 'http://insi.production.svc.cluster.local:8080' })
+  release.kube.denied.add('get secrets/denied')
+  expect(await testimony()).toEqual({
+    filledTenants: many,
+    revokedTenants: ['revoked', 'deleted'],
+    deletedTenants: ['deleted'],
+    tenantIds: ['revoked=a1'],
+    releasedCluster: null,
+  })
+})
+
+test('nothing is reported while the list or a Secret cannot be read', async () => {
+  loseCluster()
+  putMap('insi', { 'tenants.json': JSON.stringify({ tenants: [tenant('shop')] }) })
+  instance.kube.readSecret = () => Promise.reject(new KubeFailure('get secrets/shop', 500, 'timeout'))
+  await expect(testimony()).rejects.toThrow('timeout')
+  release.kube.denied.add('get configmaps/insi')
+  await expect(testimony()).rejects.toThrow('cannot be read')
+  expect(node.testimonies).toEqual([])
+})
+
+test('a node of an earlier release needs no report', async () => {
+  loseCluster()
+  release.admin = () => Promise.resolve({ status: 404, body: {} })
+  expect(await testimony()).toBeUndefined()
+})
+
+test('an ID that was removed from the identity marker is reported until there is another one', async () => {
+  putMap('insi-identity', { clusterId: 'first' })
+  loseCluster()
+  expect(await testimony()).toBeUndefined()
+  putMap('insi-identity', {})
+  await instance.reconciler.pass()
+  expect(await testimony()).toMatchObject({ releasedCluster: 'first' })
+  putMap('insi-identity', { clusterId: 'second' })
+  expect(await testimony()).toBeUndefined()
+  expect(status()['lastClusterId']).toBe('second')
+})
+
+test('the status never shows how far a discarded cluster was archived', async () => {
+  const facts = new Facts(instance.deps)
+  const archivedUntil = async (clusterId?: string) => {
+    const { observed } = await instance.reconciler.look()
+    const { raft } = observed.snapshot
+    facts.follow({
+      ...observed,
+      snapshot: { ...observed.snapshot, raft: raft && { ...raft, clusterId: clusterId ?? '' } },
+    })
+    await facts.report()
+    return status()['archivedUntil']
+  }
+  overview = { archived_until: NOON }
+  expect(await archivedUntil('first')).toBe(NOON)
+  overview = {}
+  expect(await archivedUntil('first')).toBe(NOON)
+  expect(await archivedUntil('second')).toBe('')
+  putMap('insi-status', { archivedUntil: NOON })
+  putMap('insi-identity', { clusterId: 'second' })
+  loseCluster()
+  expect(await archivedUntil()).toBe(NOON)
+  putMap('insi-identity', {})
+  expect(await archivedUntil()).toBe('')
+})
+
+test('Protected follows the nodes, and each change is one Event', async () => {
+  const told: string[] = []
+  const watch = new ProtectionWatch(
+    { ...instance.deps, backupCronJob: 'backup' },
+    { tell: async ({ isWarning, reason }) => void told.push(`${reason} ${isWarning}`), onChange: () => {} },
+  )
+  const after = async (protection?: Partial<Protection>) => {
+    overview = { protection: protection && { restorable_until: NOON, problem: null, warning: null, ...protection } }
+    const { snapshot } = (await instance.reconciler.look()).observed
+    watch.follow(snapshot)
+    await watch.pass()
+    const finding = watch.finding(snapshot)
+    return [finding && `${finding.status}: ${finding.message}`, ...told.splice(0)]
+  }
+  const reach = `the data can be restored up to ${NOON}`
+  expect(await after({})).toEqual([`True: ${reach}`])
+  expect(await after({ problem: 'S3 refuses' })).toEqual([`False: S3 refuses; ${reach}`, 'Unprotected true'])
+  expect(await after({ problem: 'S3 still refuses' })).toHaveLength(1)
+  expect(await after()).toEqual([undefined])
+  expect(await after({ warning: 'unused' })).toEqual([
+    `True: ${reach}; unused`,
+    'Protected false',
+    'BackupWarning true',
+  ])
+  expect(await after({ warning: 'unused' })).toHaveLength(1)
+})
+
+test('a release without backups is not protected, and gets no Event for that', async () => {
+  await instance.reconciler.pass()
+  expect(status()).toMatchObject({
+    Protected: 'False',
+    'conditions.json': expect.stringContaining('backups are not enabled'),
+  })
+  expect(release.kube.events).toEqual([])
+})
+
+const waiting = (state: object) => ({ containerStatuses: [{ name: 'insi', state: { waiting: state } }] })
+
+test.each([
+  [{ conditions: [{ type: 'PodScheduled', status: 'False', message: 'pod has unbound claims' }] }, 'unbound claims'],
+  [waiting({ message: 'secret "insi-s3" not found' }), 'secret "insi-s3" not found'],
+  [{ ...waiting({}), conditions: [{ type: 'PodReadyToStartContainers', status: 'False' }] }, 'Secrets insi, insi-s3'],
+])('without a leader, the reason says why a pod does not start: %j', async (found, text) => {
+  const volumes = [{ secret: { secretName: 'insi' } }, { projected: { sources: [{ secret: { name: 'insi-s3' } }] } }]
+  const pods = release.kube.pods()
+  release.kube.pods = () => pods.map((pod) => ({ ...pod, spec: { volumes }, status: { phase: 'Pending', ...found } }))
+  await instance.reconciler.pass()
+  expect(status()['reason']).toMatch(new RegExp(`^insi-\\d has not started: .*${text}$`))
+})
