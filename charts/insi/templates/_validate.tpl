@@ -22,8 +22,8 @@
 {{- fail "backup.archiveLog stores the log next to the backups: set backup.enabled too." -}}
 {{- end -}}
 {{- with .Values.backup -}}
-{{- $hasForm := regexMatch `^\d{4}-\d\d-\d\d[T ]([01]\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d+)?)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$` .restore -}}
-{{- $isTime := and $hasForm (not (toDate "2006-01-02" (trunc 10 .restore)).IsZero) -}}
+{{- $hasForm := regexMatch `(?i)^\d{4}-?\d\d-?\d\d[T ]([01]\d|2[0-3]):?[0-5]\d(:?[0-5]\d([.,]\d+)?)? ?(Z|UTC|GMT|\+0000 UTC|[+-]([01]\d|2[0-3])(:?[0-5]\d)?)$` .restore -}}
+{{- $isTime := and $hasForm (not (toDate "20060102" (replace "-" "" .restore | trunc 8)).IsZero) -}}
 {{- if not (or $isTime (has .restore (list "" "latest" "never"))) -}}
 {{- fail (printf "backup.restore=%s is not valid: use latest, never, or a time with its zone, such as 2026-11-23T09:15:00Z." .restore) -}}
 {{- end -}}
