@@ -213,7 +213,7 @@ module.exports = {
     only(
       'archive-layer',
       'archive',
-      ['base/', 'contract/', 'config/backup-keys.ts', 'config/backup-location.ts'],
+      ['base/', 'contract/', 'config/backup-(keys|environment|location).ts'],
       'archive/ stores backups and checks that they are complete, without interpreting them.',
     ),
     only(

@@ -4,6 +4,7 @@ import { PassThrough, Readable } from 'node:stream'
 import type { Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { messageOf } from '../base/errors.ts'
+import { refreshBackupEnvironment } from '../config/backup-environment.ts'
 import { ANSWER_TIMEOUT_MS } from '../contract/limits.ts'
 import { ArchiveError, FOLDERS_MAX, byAge, parseBackupName } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
@@ -27,12 +28,14 @@ export interface S3Place {
   readonly prefix: string
 }
 
+type CurrentClient = () => Promise<Library.S3Client>
+
 export class S3Archive implements Archive {
   readonly #sdk: typeof Library
-  readonly #client: Library.S3Client
+  readonly #client: CurrentClient
   readonly #place: S3Place
 
-  private constructor(sdk: typeof Library, client: Library.S3Client, place: S3Place) {
+  private constructor(sdk: typeof Library, client: CurrentClient, place: S3Place) {
     this.#sdk = sdk
     this.#client = client
     this.#place = place
@@ -41,7 +44,9 @@ export class S3Archive implements Archive {
   /** Loads the library without sending any requests. */
   static async open(place: S3Place): Promise<S3Archive> {
     const sdk = await import('./s3-sdk.ts')
-    return new S3Archive(sdk, await createS3Client(sdk), place)
+    const archive = new S3Archive(sdk, currentClient(sdk), place)
+    await archive.#wrapErrors('cannot be read', archive.#client)
+    return archive
   }
 
   async write<Result>(
@@ -50,6 +55,7 @@ export class S3Archive implements Archive {
     estimateBytes: () => Promise<number>,
   ): Promise<Result> {
     const partBytes = Math.ceil((MARGIN_FACTOR * (await estimateBytes())) / PARTS_MAX)
+    const client = await this.#wrapErrors('cannot be written to', this.#client)
     const stream = new PassThrough()
     // The library destroys its source when an upload fails. If that were the writer's stream, the writer would not learn the reason.
     const body = new PassThrough()
@@ -58,7 +64,7 @@ export class S3Archive implements Archive {
     // The writer and the upload report their errors themselves.
     stream.on('error', () => {})
     const upload = new this.#sdk.Upload({
-      client: this.#client,
+      client,
       params: { ...this.#object(name), Body: body, ContentType: 'application/octet-stream' },
       partSize: Math.max(PART_BYTES_MIN, partBytes),
       queueSize: PARTS_UNDER_WAY,
@@ -86,7 +92,8 @@ export class S3Archive implements Archive {
       // Some storage ignores the condition.
       if ((await this.names(name)).includes(name)) return
       const command = new this.#sdk.PutObjectCommand({ ...this.#object(name), Body: Buffer.from(text), ...condition })
-      checkStored(await this.#client.send(command))
+      const client = await this.#client()
+      checkStored(await client.send(command))
     }
     return this.#wrapErrors('cannot be written to', async () => {
       try {
@@ -126,7 +133,8 @@ export class S3Archive implements Archive {
   #get(name: string, rest: { readonly Range?: string; readonly IfMatch?: string | undefined } = {}) {
     return this.#wrapErrors('cannot be read', async () => {
       const command = new this.#sdk.GetObjectCommand({ ...this.#object(name), ...rest })
-      const { Body, ETag } = await this.#client.send(command)
+      const client = await this.#client()
+      const { Body, ETag } = await client.send(command)
       if (!(Body instanceof Readable)) throw new ArchiveError('the response has no content')
       return { body: Body, etag: ETag }
     })
@@ -162,7 +170,8 @@ export class S3Archive implements Archive {
     const { bucket, prefix } = this.#place
     try {
       const command = new this.#sdk.ListObjectVersionsCommand({ Bucket: bucket, Prefix: prefix })
-      const { DeleteMarkers = [], Versions = [] } = await this.#client.send(command)
+      const client = await this.#client()
+      const { DeleteMarkers = [], Versions = [] } = await client.send(command)
       const stored = new Set(Versions.map(({ Key }) => Key))
       const hidden = DeleteMarkers.filter(({ IsLatest, Key }) => IsLatest === true && stored.has(Key))
       return hidden.map(({ Key = '' }) => Key.slice(prefix.length))
@@ -187,13 +196,8 @@ export class S3Archive implements Archive {
     // Some storage rejects a request that has both.
     const where = { Prefix: prefix, ...(token === undefined ? { StartAfter: after } : { ContinuationToken: token }) }
     const command = new this.#sdk.ListObjectsV2Command({ Bucket: this.#place.bucket, Delimiter: '/', ...where })
-    const {
-      CommonPrefixes = [],
-      Contents = [],
-      IsTruncated,
-      Name,
-      NextContinuationToken,
-    } = await this.#client.send(command)
+    const client = await this.#client()
+    const { CommonPrefixes = [], Contents = [], IsTruncated, Name, NextContinuationToken } = await client.send(command)
     // Storage that ignores the bucket in the host name lists its buckets instead, and would store backups in the wrong one.
     if (IsTruncated === undefined && Name === undefined)
       throw new Error('the response does not list the bucket. Check AWS_ENDPOINT_URL_S3 and AWS_S3_ADDRESSING_STYLE')
@@ -210,7 +214,8 @@ export class S3Archive implements Archive {
 
   remove(name: string): Promise<void> {
     return this.#wrapErrors('cannot be written to', async () => {
-      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#object(name))).catch((error: unknown) => {
+      const client = await this.#client()
+      await client.send(new this.#sdk.DeleteObjectCommand(this.#object(name))).catch((error: unknown) => {
         // Google Cloud Storage reports an object that is already gone.
         if ((error as Error).name !== 'NoSuchKey') throw error
       })
@@ -295,6 +300,16 @@ const PART_SILENCE_TIMEOUT_MS = ANSWER_TIMEOUT_MS / 3
  */
 const PATH_STYLE_REJECTED =
   /SecondLevelDomainForbidden|PathStyleDomainForbidden|virtual.hosted style|virtual.styled domain|virtual host domain/i
+
+/** A client remembers its credentials, region and endpoint, so it is replaced when their files change. */
+function currentClient(sdk: typeof Library): CurrentClient {
+  let last: { readonly variables: object; readonly client: Promise<Library.S3Client> } | undefined
+  return () => {
+    const variables = refreshBackupEnvironment()
+    if (last?.variables !== variables) last = { variables, client: createS3Client(sdk) }
+    return last.client
+  }
+}
 
 /**
  * Creates a client with settings that AWS and all other S3 implementations accept. Credentials, region and endpoint come from the usual

@@ -1,12 +1,18 @@
 // Reads the age keys for backups from the environment. Like the credentials for S3, they are needed by programs that have no configuration.
 import { readFile } from 'node:fs/promises'
-import { InsiError } from '../base/errors.ts'
+import { InsiError, messageOf } from '../base/errors.ts'
+import { refreshBackupEnvironment } from './backup-environment.ts'
 
 export const BACKUP_KEY = 'INSI_BACKUP_KEY'
 const KEY_FILE = 'INSI_BACKUP_KEY_FILE'
 
 /** The keys, without the comments that age-keygen writes. Empty if neither variable is set. Throws UnusableKey. */
 export async function backupKeys(): Promise<string[]> {
+  try {
+    refreshBackupEnvironment()
+  } catch (error) {
+    throw new UnusableKey(messageOf(error))
+  }
   const { [BACKUP_KEY]: given, [KEY_FILE]: file } = process.env
   if (given === undefined && file === undefined) return []
   const inFile = await (file === undefined
