@@ -1,6 +1,18 @@
 // Requests between the services of different nodes, and their binary format. They bypass the log, because they are only useful for a moment,
 // and any of them can be lost. Replication only transports them, over its existing connections.
-import { added, boolean, bytes, choice, double, list, nullable, string, struct, uint } from '../base/binary-fields.ts'
+import {
+  added,
+  always,
+  boolean,
+  bytes,
+  choice,
+  double,
+  list,
+  nullable,
+  string,
+  struct,
+  uint,
+} from '../base/binary-fields.ts'
 import type { TaggedValue, ValueOf } from '../base/binary-fields.ts'
 
 const rateSubject = struct({
@@ -204,6 +216,17 @@ export const SERVICE_RESPONSES = {
   /** Null if the node no longer has the parcel. */
   parcel: struct({ piece: nullable(bytes), sizeBytes: uint }),
   'backup-waits': struct({}),
+  /**
+   * Answers `identity` for a node without data whose identity marker names a cluster, or cannot be read (`markedClusterId` is null).
+   * Releases before 0.4.0 ignore it. They take the node for silent, so they do not create a cluster either.
+   */
+  marked: struct({
+    nodeId: string,
+    clusterId: always(null),
+    leader: always(null),
+    path: string,
+    markedClusterId: nullable(string),
+  }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -114,3 +114,5 @@ export type PeerResponse = ValueOf<typeof response>
 export type PeerRequestType = PeerRequest['type']
 export type PeerRequestOf<Type extends PeerRequestType> = Extract<PeerRequest, { readonly type: Type }>
 export type PeerResponseTo<Type extends PeerRequestType> = Extract<PeerResponse, { readonly type: Type }>
+/** The only request with two types of response. */
+export type IdentityResponse = Extract<PeerResponse, { readonly type: 'identity' | 'marked' }>

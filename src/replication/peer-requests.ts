@@ -2,6 +2,7 @@
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type {
+  IdentityResponse,
   PeerMessageOf,
   PeerRequest,
   PeerRequestOf,
@@ -44,23 +45,27 @@ export class PeerRequests {
   }
 
   /** Sends a request and resolves with the response, or with null after a timeout or a lost connection. */
+  ask(raftAddress: string, request: PeerRequestOf<'identity'>, timeoutMs: number): Promise<IdentityResponse | null>
   ask<Request extends PeerRequest>(
     raftAddress: string,
     request: Request,
     timeoutMs: number,
-  ): Promise<PeerResponseTo<Request['type']> | null> {
+  ): Promise<PeerResponseTo<Request['type']> | null>
+  ask(raftAddress: string, request: PeerRequest, timeoutMs: number): Promise<PeerResponse | null> {
     if (this.#isStopped) return Promise.resolve(null)
     const requestId = this.#nextRequestId++
     return new Promise((resolve) => {
       const timer = this.#clock.after(timeoutMs, () => this.#end(requestId, null))
       const { type } = request
-      this.#waiting.set(requestId, { raftAddress, type, timer, resolve: resolve as Waiting['resolve'] })
+      this.#waiting.set(requestId, { raftAddress, type, timer, resolve })
       if (!this.#transport.send(raftAddress, { type: 'Request', requestId, request })) this.#end(requestId, null)
     })
   }
 
-  respond<Type extends PeerRequestType>(type: Type, responder: Responder<Type>): void {
-    this.#responders.set(type, responder as unknown as Responder<PeerRequestType>)
+  respond(type: 'identity', responder: (from: PeerIdentity) => Promise<IdentityResponse | null>): void
+  respond<Type extends PeerRequestType>(type: Type, responder: Responder<Type>): void
+  respond(type: PeerRequestType, responder: unknown): void {
+    this.#responders.set(type, responder as Responder<PeerRequestType>)
   }
 
   async onRequest(from: PeerIdentity, { requestId, request }: PeerMessageOf<'Request'>): Promise<void> {
@@ -69,7 +74,8 @@ export class PeerRequests {
   }
 
   onResponse({ requestId, response }: PeerMessageOf<'Response'>): void {
-    if (this.#waiting.get(requestId)?.type === response.type) this.#end(requestId, response)
+    const asked = response.type === 'marked' ? 'identity' : response.type
+    if (this.#waiting.get(requestId)?.type === asked) this.#end(requestId, response)
   }
 
   onDisconnect(raftAddress: string): void {

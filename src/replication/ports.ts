@@ -101,6 +101,8 @@ export interface PeerIdentity {
   readonly memberId: MemberId
   /** The address at which other nodes can reach the peer. */
   readonly raftAddress: string
+  /** Null until the peer is a member. Absent if the transport does not say. */
+  readonly clusterId?: string | null
   /** Newest command version that the peer supports. If absent, it is the oldest that a peer can have. */
   readonly commandVersion?: number
   /** Absent until the peer is a member. */

@@ -89,3 +89,42 @@ describe.each<Marker>(['own', 'lost', 'kept'])('with %s identity markers', (mark
     30_000,
   )
 })
+
+describe('after all disks are lost and the default leader is a new machine', () => {
+  async function restartEmpty() {
+    const cluster = new PlainCluster(1, 3)
+    const { nodes } = cluster
+    await cluster.formed()
+    const lostId = serving(nodes)[0]
+    for (const node of nodes) node.crash()
+    for (const node of nodes) node.wipe()
+    nodes[0]?.marker.lose()
+    return { cluster, lostId, nodes }
+  }
+
+  async function expectWaiting(cluster: PlainCluster, reason: string): Promise<void> {
+    await cluster.clock.run(SETTLE_MS)
+    const statuses = cluster.nodes.map(statusOf)
+    expect(statuses.map((status) => status?.clusterId)).toEqual([null, null, null])
+    expect(statuses[0]?.obstacle).toContain(reason)
+  }
+
+  test('no cluster is created until the markers of all other nodes are deleted', async () => {
+    const { cluster, lostId, nodes } = await restartEmpty()
+    for (const node of nodes) node.start()
+    await expectWaiting(cluster, `own on n1 names the cluster ${lostId}, and own on n2 names`)
+    nodes[1]?.marker.lose()
+    await expectWaiting(cluster, `marker own on n2 names the cluster ${lostId}.`)
+    nodes[2]?.marker.lose()
+    await cluster.until('there is a new cluster', () => serving(nodes).length === 1)
+  })
+
+  test('a marker that cannot be read counts too', async () => {
+    const { cluster, nodes } = await restartEmpty()
+    nodes[1]?.marker.lose()
+    const marker = { path: 'own', read: () => Promise.reject(new Error('EIO')), write: null }
+    if (nodes[2]) nodes[2].marker.open = () => marker
+    for (const node of nodes) node.start()
+    await expectWaiting(cluster, 'own on n2 cannot be read')
+  })
+})

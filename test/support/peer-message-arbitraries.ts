@@ -170,6 +170,14 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({
+    type: type('marked'),
+    nodeId: text,
+    clusterId: fc.constant(null),
+    leader: fc.constant(null),
+    path: text,
+    markedClusterId: fc.option(text, { nil: null }),
+  }),
+  fc.record({
     type: type('identity'),
     nodeId: text,
     clusterId: fc.option(text, { nil: null }),

@@ -1,17 +1,18 @@
 // Decides how a node without a cluster starts. The default leader bootstraps a new cluster only if all configured nodes confirm that they
-// do not belong to one. All others join. A missing response never counts as a confirmation: a default leader that has lost its disk and
-// cannot reach any other node waits until it finds its cluster.
+// do not belong to one and have no identity marker. All others join.
+// A missing response never counts as a confirmation: a default leader that has lost its disk and cannot reach any other node
+// waits until it finds its cluster.
 import { InsiError } from '../../base/errors.ts'
 import { encodeMembership } from '../../raft/membership.ts'
 import { unrelatedIdentity } from './identity.ts'
 import type { NodeIdentity } from './identity.ts'
 import type { DurableLog, ReplicatedState } from '../ports.ts'
-import type { PeerResponseTo } from '../peer-messages.ts'
+import type { IdentityResponse } from '../peer-messages.ts'
 import type { ConfiguredPeer, IdentityMarker } from '../replica-options.ts'
 
 export interface PeerAnswer {
   readonly raftAddress: string
-  readonly response: PeerResponseTo<'identity'>
+  readonly response: IdentityResponse
 }
 
 export interface StartSituation {
@@ -58,15 +59,22 @@ export function decideStart(answers: readonly PeerAnswer[], situation: StartSitu
 /** Handles the case where none of the responding nodes belongs to a cluster. */
 function decideWithoutCluster(answers: readonly PeerAnswer[], situation: StartSituation): StartDecision {
   const { marker, markedClusterId, mayBootstrap, peers } = situation
+  const wayOut = (files: string): string =>
+    `Start the nodes that have its data. Only if all of its data is permanently lost, remove ${files} to create a new cluster, which is empty unless backup.restore is set`
   if (markedClusterId !== null) {
-    const wayOut = ` Only if all of its data is permanently lost, remove ${marker.path} to create a new cluster, which is empty unless backup.restore is set`
     return wait(
-      `this node has no data, but the cluster ${markedClusterId} exists, and none of the nodes that respond belongs to it. Start the nodes that have its data.${mayBootstrap ? wayOut : ''}`,
+      `this node has no data, but the cluster ${markedClusterId} exists, and none of the nodes that respond belongs to it. ${wayOut(marker.path)}`,
     )
   }
   if (!mayBootstrap) {
     return wait(
       'none of the nodes that respond belongs to a cluster yet. The default leader creates one once all nodes are running',
+    )
+  }
+  const evidence = answers.flatMap(markerEvidence).toSorted()
+  if (evidence.length > 0) {
+    return wait(
+      `this node has no data, but a cluster may exist: the identity marker ${evidence.join(', and ')}. ${wayOut(evidence.length > 1 ? 'these markers' : 'this marker')}`,
     )
   }
   // If another node responds at a peer's address because of a configuration error, this says nothing about the peer itself.
@@ -77,6 +85,14 @@ function decideWithoutCluster(answers: readonly PeerAnswer[], situation: StartSi
   return wait(
     `this node has no data, but it does not create a new cluster, because one may already exist: ${silent.join(', ')} did not respond. Start all nodes, or remove the ones that do not exist from the configuration`,
   )
+}
+
+function markerEvidence({ response }: PeerAnswer): string[] {
+  if (response.type !== 'marked') return []
+  const { markedClusterId, nodeId, path } = response
+  return [
+    `${path} on ${nodeId} ${markedClusterId === null ? 'cannot be read' : `names the cluster ${markedClusterId}`}`,
+  ]
 }
 
 function wait(reason: string): StartDecision {

@@ -5,8 +5,9 @@ import { majorityOf } from '../../raft/quorum.ts'
 import { clearFirstEntry, decideStart, writeFirstEntry } from '../membership/bootstrap.ts'
 import type { PeerAnswer, StartDecision } from '../membership/bootstrap.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
-import type { PeerResponseTo, PeerRequestOf } from '../peer-messages.ts'
+import type { IdentityResponse, PeerRequestOf } from '../peer-messages.ts'
 import type { PeerRequests } from '../peer-requests.ts'
+import type { PeerIdentity } from '../ports.ts'
 
 const PROBE_TIMEOUT_MS = 500
 const JOIN_TIMEOUT_MS = 2_000
@@ -75,9 +76,19 @@ export class Joining {
    * The response to a peer that asks which cluster this node belongs to. Null while the node's damaged data is set aside and it is not a
    * member yet. A cluster exists in that case, but a response without its ID could make the peer bootstrap another one.
    */
-  identify(leader: PeerResponseTo<'identity'>['leader']): PeerResponseTo<'identity'> | null {
-    const { clusterId, nodeId, repair } = this.#deps.identity
-    return clusterId === null && repair !== null ? null : { type: 'identity', nodeId, clusterId, leader }
+  async identify(from: PeerIdentity, leader: IdentityResponse['leader']): Promise<IdentityResponse | null> {
+    const { identity, marker } = this.#deps
+    const { clusterId, nodeId, repair } = identity
+    const plain = { type: 'identity', nodeId, clusterId, leader } as const
+    if (clusterId !== null) return plain
+    if (repair !== null) return null
+    // A member asks because it wants to add this node. It never bootstraps, and its release may not know the other response.
+    if (typeof from.clusterId === 'string') return plain
+    const marked = { type: 'marked', nodeId, clusterId, leader: null, path: marker.path } as const
+    return marker.read().then(
+      (markedClusterId) => (markedClusterId === null ? plain : { ...marked, markedClusterId }),
+      () => ({ ...marked, markedClusterId: null }),
+    )
   }
 
   /** Resolves with the cluster that the node has joined or created. Rejects if the signal aborts or a disk fails. */

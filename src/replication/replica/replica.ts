@@ -81,7 +81,7 @@ export class Replica {
       readBarrier: () => this.readBarrier(),
     })
     this.#returning = new ReturningMembers({ ...deps, raft: () => this.raftStatus() })
-    this.#requests.respond('identity', () => this.#joining.identify(this.#leaderAddress()))
+    this.#requests.respond('identity', (from) => this.#joining.identify(from, this.#leaderAddress()))
     this.#requests.respond('join', (from, request) =>
       this.#quarantined === null ? (this.#member?.keeper.onJoinRequest(from, request) ?? null) : null,
     )

@@ -1,5 +1,5 @@
 // Recovery from a lost majority on real processes: one node continues alone, empty ones join it, old ones are kept out.
-import { rename, rm } from 'node:fs/promises'
+import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
@@ -33,10 +33,16 @@ async function expectNoSecondCluster(lostCluster: string): Promise<void> {
   await notReadyBecause(`remove ${marker} to create a new cluster`)
   // As if the whole machine had been lost.
   await rm(marker)
+  const otherMarker = `${cluster.dataOf('node2')}.cluster-id`
+  await notReadyBecause(`${otherMarker} on node2 names the cluster ${lostCluster}`)
+  const content = await readFile(otherMarker)
+  await rm(otherMarker)
   await notReadyBecause('does not create a new cluster, because one may already exist: node1 did not respond')
   const metrics = await cluster.call('node0', '/metrics', { private: true })
   expect(metrics.text).toContain('insi_raft_bootstrap_refused 1\n')
   for (const nodeId of LOST) await cluster.kill(nodeId)
+  // An old marker must not keep its node from joining the recovered cluster.
+  await writeFile(otherMarker, content)
 }
 
 test('a node that has lost its majority continues alone after a command that names the cluster', async () => {

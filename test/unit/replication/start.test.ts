@@ -8,6 +8,7 @@ import type { PeerTransport, ReplicatedState } from '../../../src/replication/po
 import { REPLICA_DEFAULTS } from '../../support/nodes/replica-defaults.ts'
 import type { NodeIdentity } from '../../../src/replication/membership/identity.ts'
 import { Joining } from '../../../src/replication/replica/joining.ts'
+import type { JoiningDeps } from '../../../src/replication/replica/joining.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
 import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
@@ -109,4 +110,13 @@ describe('a node without a cluster', () => {
       expect.objectContaining({ code: 'IDENTITY_CORRUPT' }),
     )
   })
+})
+
+test('an empty node reports its marker only to nodes without a cluster, so that older releases can still add it', async () => {
+  const identity = { nodeId: 'a', clusterId: null, repair: null }
+  const joining = new Joining({ identity, marker: { path: 'marker', read: async () => 'old' } } as JoiningDeps)
+  const askedBy = (clusterId: string | null) =>
+    joining.identify({ nodeId: 'b', memberId: 'b/1', raftAddress: 'b:7000', clusterId }, null)
+  expect(await askedBy(null)).toMatchObject({ type: 'marked', markedClusterId: 'old' })
+  expect(await askedBy('new')).toMatchObject({ type: 'identity', clusterId: null })
 })
