@@ -258,6 +258,32 @@ export const DISK_ALERTS: readonly AlertRule[] = [
     ],
   },
   {
+    name: 'InsiNotProtected',
+    severity: 'warning',
+    for: '15m',
+    expression: `min(${ours('insi_backup_protected')}) == 0`,
+    summary: 'If the cluster were lost now, it would not be restored with its recent data.',
+    advice: 'The cluster works as usual. `insic --root cluster status` says why it is not protected.',
+    companions: ['InsiLogArchiveBehind', 'InsiBackupTooOld'],
+    cases: [
+      {
+        when: 'one node knows of a problem, and another knows nothing',
+        series: onNodes('insi_backup_protected', [Array<string>(21).fill('NaN').join(' '), '1x20', '1 0x20']),
+        pendingAtMinute: 10,
+        atMinute: 17,
+        fires: [
+          { labels: {}, summary: 'If the cluster were lost now, it would not be restored with its recent data.' },
+        ],
+      },
+      {
+        when: 'the first full copy takes ten minutes',
+        series: onNodes('insi_backup_protected', ['0x10 1x10']),
+        atMinute: 17,
+        fires: [],
+      },
+    ],
+  },
+  {
     name: 'InsiLogArchiveBehind',
     severity: 'warning',
     for: '3m',

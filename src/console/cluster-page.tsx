@@ -91,10 +91,15 @@ function Problems({ problems }: Pick<Overview, 'problems'>) {
   ))
 }
 
-function factsOf({ cluster, entities, nodeId, version }: Overview): Facts {
+function factsOf({ cluster, entities, nodeId, protection, version }: Overview): Facts {
+  const until = protection?.restorableUntil
+  // The reason is among the problems.
+  const backup: Facts =
+    until === undefined ? [] : [until === null ? ['Can be restored', 'no'] : ['Can be restored up to', time(until)]]
   return [
     ['Leader', cluster?.leader ?? 'none'],
     ['Failures tolerated', number(cluster?.quorum.margin)],
+    ...backup,
     ['Tenants', number(entities.active)],
     ['On disk', sizeText(entities.diskBytes)],
     ['Cache', sizeText(entities.memoryBytes)],

@@ -57,7 +57,7 @@ const PROBLEM = {
 /** Whose requests were refused in the last five minutes. Earlier releases leave this out. */
 const REFUSED = optional(listOf(object({ entity: string('myapp'), reason: string('disk') })))
 /** What a restore would get if the cluster were lost now. */
-const PROTECTION = object({
+export const PROTECTION = object({
   /** The latest time that can be restored. Null if there is none. */
   restorableUntil: nullable(time),
   /** Why a restore would not get further, and what to do. Null if the cluster is protected. */

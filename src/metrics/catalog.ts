@@ -220,6 +220,10 @@ export const STORAGE_SERIES = seriesTable({
     labels: ['part'],
     help: 'Data checked for damage in the background: `files` by checksum, and `records` individually.',
   },
+  insi_backup_protected: {
+    unit: 'none',
+    help: '1 if the cluster would be restored from its backup location after a loss, and 0 if not, or only with outdated data. Use the minimum of all nodes. NaN if this node does not know.',
+  },
   insi_log_archive_gap_timestamp_seconds: {
     help: 'When this node last lacked log entries that the archiver needed, as a Unix timestamp. 0 if it never has.',
   },

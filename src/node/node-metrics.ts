@@ -185,9 +185,11 @@ function memoryReadings({ services }: NodeParts): Readings {
 
 function storeReadings({ services, state }: NodeParts): Readings {
   const { checkedBytes, completedAtMs, lostValueCount } = services.scrubber.status
+  const protection = services.protection.current
   const scrub: Readings = {
     insi_state_lost_values: lostValueCount,
     insi_declarations_refused: services.declared.refusedCount,
+    insi_backup_protected: protection === undefined ? null : protection.problem === null,
     insi_log_archived_timestamp_seconds: services.logFeed.archivedMs / MS_PER_SECOND,
     insi_log_archive_gap_timestamp_seconds: services.logFeed.gapMs / MS_PER_SECOND,
     insi_blobs_missing: services.blobs.missingCount,

@@ -52,6 +52,7 @@ import { UsageTotalsService } from './observe/usage-totals.ts'
 import { createCommandOf } from './core/operation-commands.ts'
 import type { Parts } from './core/parts.ts'
 import { createPing } from './cluster/ping.ts'
+import { ProtectionService } from './cluster/protection.ts'
 import { Proposer } from './core/proposer.ts'
 import { AddressLimiter } from './rates/addresses.ts'
 import { RateLimiter } from './rates/limiter.ts'
@@ -196,6 +197,7 @@ export function createServices(given: ServicesDeps) {
   const largeCommits = new LargeCommits({ ...loggingAs('commits'), cacheGroup, commandBytesMax })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
   const logFeed = new LogFeed({ ...shared, blobs, cluster })
+  const protection = new ProtectionService()
   const { eventChannelSize: queueCountMax, maxConnections: subscribersMax } = config.sessions
   const events = new EventService({ ...loggingAs('events'), httpSeats, onLimit, queueCountMax, subscribersMax })
   const rates = new RateLimiter({ clock, reader, channel, observer })
@@ -241,6 +243,7 @@ export function createServices(given: ServicesDeps) {
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
     overview: () => overviewOf({ ...reports, cluster, operations, usage, history, logFeed }),
+    protection,
     ping: createPing(shared),
     health,
     /** The node starts and stops it. */

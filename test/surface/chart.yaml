@@ -431,6 +431,7 @@ monitoring:
           - InsiQuotaReached
           - InsiTenantRefused
           - InsiLogArchiveGap
+          - InsiNotProtected
       default: '[]'
     runbookBaseUrl:
       type: string

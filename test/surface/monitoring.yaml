@@ -303,6 +303,9 @@ metrics:
     unit: bytes
     labels:
       part: any
+  insi_backup_protected:
+    type: gauge
+    unit: none
   insi_log_archive_gap_timestamp_seconds:
     type: gauge
     unit: seconds
@@ -620,6 +623,7 @@ alerts:
   InsiDiskStalled: critical
   InsiSnapshotsFail: warning
   InsiBlobsMissing: warning
+  InsiNotProtected: warning
   InsiLogArchiveBehind: warning
   InsiLogArchiveGap: warning
   InsiReconcilerStalled: warning

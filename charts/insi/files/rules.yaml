@@ -506,6 +506,17 @@ groups:
           summary: '{{ $labels.pod }} is missing the content of {{ $value | humanize }} files.'
           description: It reads them from other nodes and keeps trying to copy them. If another node loses its disk now, files can be lost. Start any nodes that are down.
           runbook: docs/runbooks/InsiBlobsMissing.md
+      - alert: InsiNotProtected
+        expr: min(insi_backup_protected{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 0
+        for: 15m
+        labels:
+          severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: If the cluster were lost now, it would not be restored with its recent data.
+          description: The cluster works as usual. `insic --root cluster status` says why it is not protected.
+          runbook: docs/runbooks/InsiNotProtected.md
       - alert: InsiLogArchiveBehind
         expr: time() - (max(max_over_time(insi_log_archived_timestamp_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1d])) > 0) > 120
         for: 3m

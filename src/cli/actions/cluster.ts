@@ -4,6 +4,8 @@ import type { ClusterStep } from '../../client/cluster.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import { CLUSTER_STATUS, STEP_OUTCOME, rollbackText } from '../../contract/cluster-view.ts'
 import type { ClusterMember, ClusterStatus, Quorum } from '../../contract/cluster-view.ts'
+import { OVERVIEW, PROTECTION } from '../../contract/node-routes.ts'
+import type { Protection } from '../../contract/node-routes.ts'
 import { textFlag } from '../arguments.ts'
 import { tableLines } from '../columns.ts'
 import { CommandFailure, UsageFailure, argument, succeed, EXIT } from '../command.ts'
@@ -17,10 +19,17 @@ type Action = (typeof STEP_ACTIONS)[number]
 const STATE_EXITS = { ok: EXIT.success, degraded: EXIT.degraded, no_quorum: EXIT.noQuorum } as const
 const STATE_COLORS = { ok: 'bright-green', degraded: 'yellow', no_quorum: 'red' } as const
 const VERDICT_COLORS = { allowed: 'bright-green', nothing: 'yellow', refused: 'red' } as const
+/** The overview asks all nodes, and the status must not wait long for it. */
+const OVERVIEW_TIMEOUT_MS = 3_000
 
 export async function status(context: CommandContext): Promise<void> {
   const found = await new Cluster(context.http()).status()
   const { clusterId, commitIndex, data, leader, members, quorum, settled, state, term } = found
+  const overview = await context
+    .http()
+    .ask(OVERVIEW, {}, { timeoutMs: OVERVIEW_TIMEOUT_MS })
+    .catch(() => null)
+  const protection = overview?.protection
   const lines: Line[] = [
     { text: `State:   ${state}`, color: STATE_COLORS[state] },
     `Cluster: ${clusterId ?? 'none'}`,
@@ -29,12 +38,24 @@ export async function status(context: CommandContext): Promise<void> {
     `Quorum:  ${quorumText(quorum)}`,
     ...dataLines(data),
     ...(found.rollback ? [`Formats: ${rollbackText(found.rollback)}`] : []),
+    ...(protection ? protectionLines(protection) : []),
     ...problemLines(members),
     '',
   ]
   const { columns } = context.output
-  context.result([...wrapped(lines, columns), ...memberLines(members, columns)], CLUSTER_STATUS.toWire(found))
+  context.result([...wrapped(lines, columns), ...memberLines(members, columns)], {
+    ...(CLUSTER_STATUS.toWire(found) as object),
+    ...(protection && { protection: PROTECTION.toWire(protection) }),
+  })
   context.exitWith(STATE_EXITS[state])
+}
+
+function protectionLines({ problem, restorableUntil, warning }: Protection): Line[] {
+  const lines: Line[] = []
+  if (restorableUntil !== null) lines.push(`Backup:  can be restored up to ${restorableUntil}`)
+  if (problem !== null) lines.push({ text: `Backup:  not protected: ${problem}`, color: 'red' })
+  if (warning !== null) lines.push({ text: `Warning: ${warning}`, color: 'yellow' })
+  return lines
 }
 
 function dataLines({ checkedAt, lostValues, nodeId }: ClusterStatus['data']): Line[] {

@@ -61,6 +61,7 @@ async function currentLines(context: CommandContext): Promise<Line[]> {
   ])
   return [
     ...headLines(seen, output),
+    ...(seen.protection?.restorableUntil ? [`can be restored up to ${seen.protection.restorableUntil}`] : []),
     ...problemLines(seen, output.isTerminal ? lineCharsOf(output) : Number.POSITIVE_INFINITY),
     '',
     ...memberLines(seen, nodes, output),
@@ -86,8 +87,8 @@ function headLines({ cluster, entities, nodeId, operations }: Overview, { isTerm
 
 function problemLines({ problems }: Overview, lineChars: number): Line[] {
   const lines = problems.map(({ check, cure, nodeId, runbook, text }): Line => {
-    const advice = check === 'tenants' ? `${cure} ` : ''
-    return { text: singleLine(`${nodeId}, ${check}: ${text}. ${advice}See ${runbook}`), color: 'yellow' }
+    const advice = runbook === '' ? cure : `${check === 'tenants' ? `${cure} ` : ''}See ${runbook}`
+    return { text: singleLine(`${nodeId}, ${check}: ${text}. ${advice}`), color: 'yellow' }
   })
   return wrapped(lines, lineChars)
 }

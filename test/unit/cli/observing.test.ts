@@ -160,6 +160,44 @@ test('top prints the whole reason of a problem if its output is not a terminal',
   expect((await insic('--root top --once')).stdout).toContain(`${text}. See `)
 })
 
+describe('the protection', () => {
+  const answerWith = (protection: object, problems: readonly object[] = []): void => {
+    server.script = ({ path }) => {
+      if (path.endsWith('/status')) return json(OVERVIEW.cluster)
+      return json(path.endsWith('/requests') ? { nodes: NODES } : { ...OVERVIEW, protection, problems })
+    }
+  }
+
+  test('is part of cluster status, and does not change its exit code', async () => {
+    const protection = { restorable_until: LATER, problem: 'the archiver is not running', warning: 'a time is unused' }
+    answerWith(protection)
+    const { code, stdout } = await insic('--root cluster status')
+    expect(stdout).toContain(
+      `Backup:  can be restored up to ${LATER}\nBackup:  not protected: the archiver is not running\nWarning: a time is unused\n`,
+    )
+    expect(code).toBe(3)
+    expect(JSON.parse((await insic('--root -o json cluster status')).stdout)).toEqual({
+      ...OVERVIEW.cluster,
+      protection,
+    })
+  })
+
+  test('is shown by top, which names a warning only once', async () => {
+    const problem = {
+      node_id: 'node0',
+      check: 'protection',
+      text: 'a time is unused',
+      since: null,
+      runbook: '',
+      cure: 'Remove it.',
+    }
+    answerWith({ restorable_until: LATER, problem: null, warning: problem.text }, [problem])
+    expect((await insic('--root top --once')).stdout).toContain(
+      `\ncan be restored up to ${LATER}\nnode0, protection: a time is unused. Remove it.\n\n`,
+    )
+  })
+})
+
 test('top shows nodes, load and tenants within 80 columns', async () => {
   scriptTop()
   const { stdout } = await onTerminal('--root top --once', 80)
