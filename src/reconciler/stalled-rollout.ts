@@ -1,6 +1,7 @@
 // Lets new values reach nodes that wait for a cluster. Kubernetes replaces the next pod only when the last one is ready, and none is ready
 // without a cluster. So the replaced ones pass the readiness probe for a moment.
 import { delay } from '../base/clock.ts'
+import { InsiError } from '../base/errors.ts'
 import { CLUSTER } from '../contract/cluster-routes.ts'
 import type { ReconcilerDeps } from './deps.ts'
 import { freezeOf } from './snapshot.ts'
@@ -28,12 +29,14 @@ export function podsToMakeWay({ pods, raft, set }: Snapshot, clusterless: readon
     .map(({ name }) => name)
 }
 
+type RolloutDeps = Pick<ReconcilerDeps, 'clock' | 'log' | 'raft'>
+
 export class StalledRollout {
-  readonly #deps: ReconcilerDeps
+  readonly #deps: RolloutDeps
   #snapshot: Snapshot | null = null
   #told: readonly string[] = []
 
-  constructor(deps: ReconcilerDeps) {
+  constructor(deps: RolloutDeps) {
     this.#deps = deps
   }
 
@@ -72,13 +75,13 @@ export class StalledRollout {
     )
   }
 
-  /** Nodes of earlier releases also answer this. */
+  /** In every release, a member without a leader responds with its own view, and other nodes with NO_LEADER. */
   #isClusterless(pod: PodView): Promise<boolean> {
     return this.#deps.raft
       .aside([pod], (http) => http.ask(CLUSTER.status, {}, { timeoutMs: ANSWER_TIMEOUT_MS }))
       .then(
-        ({ clusterId }) => clusterId === null,
         () => false,
+        (error: unknown) => error instanceof InsiError && error.code === 'NO_LEADER',
       )
   }
 }

@@ -5,6 +5,7 @@ import { delay, systemClock } from '../../base/clock.ts'
 import { Cluster } from '../../client/cluster.ts'
 import type { LeaveOutcome } from '../../client/cluster.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
+import { CLUSTER } from '../../contract/cluster-routes.ts'
 import { textFlag } from '../arguments.ts'
 import { EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
@@ -50,7 +51,6 @@ type Verdict = (typeof VERDICTS)[number] | 'unknown' | 'uninstalled'
 const REMOVED: LeaveOutcome = { safe: true, leader: null, reason: 'it was removed from the cluster' }
 
 interface View {
-  readonly hasCluster: boolean
   readonly hasLeader: boolean
   readonly members: readonly string[]
 }
@@ -139,10 +139,16 @@ class Gate {
   /** Only a leader's view counts. A removed node does not know the leader, so ask the members that it knew. */
   async #isRemoved(): Promise<boolean> {
     const own = await this.#seenBy(this.#http)
-    if (own?.hasCluster === false) return true
+    if (own === null && (await this.#isClusterless())) return true
     if (own !== null) this.#others = own.members.filter((member) => member !== this.#nodeId)
     const told = own?.hasLeader === true ? own : await Promise.any(this.#others.map(this.#askOther)).catch(() => null)
     return told !== null && !told.members.includes(this.#nodeId)
+  }
+
+  /** A pod that stops has no reason to make way anymore, and the answer says whether it has a cluster. */
+  async #isClusterless(): Promise<boolean> {
+    const asked = this.#http.ask(CLUSTER.makeWay, { durationMs: 0 }, { timeoutMs: STATUS_TIMEOUT_MS })
+    return (await asked.catch(() => null))?.hasCluster === false
   }
 
   /** Rejects if that node does not respond or does not know the leader. */
@@ -157,12 +163,8 @@ class Gate {
   /** Returns null if the node does not respond. */
   async #seenBy(http: HttpClient): Promise<View | null> {
     try {
-      const { clusterId, leader, members } = await new Cluster(http).status({ timeoutMs: STATUS_TIMEOUT_MS })
-      return {
-        hasCluster: clusterId !== null,
-        hasLeader: leader !== null,
-        members: members.map((member) => member.nodeId),
-      }
+      const { leader, members } = await new Cluster(http).status({ timeoutMs: STATUS_TIMEOUT_MS })
+      return { hasLeader: leader !== null, members: members.map((member) => member.nodeId) }
     } catch {
       return null
     }

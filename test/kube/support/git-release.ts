@@ -62,7 +62,7 @@ export class GitRelease {
   private constructor(minio: Minio, key: string) {
     this.minio = minio
     this.s3 = new S3Client(minio.options)
-    this.access = { ...minio.environment }
+    this.access = { ...minio.environment, AWS_EC2_METADATA_DISABLED: 'true' }
     this.keys = [key]
   }
 

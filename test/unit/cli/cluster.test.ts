@@ -276,7 +276,10 @@ describe('leave-gate', () => {
     })
 
     test('a node without a cluster does not wait for its removal', async () => {
-      script('condemned', [json({ ...STATUS, cluster_id: null, leader: null, members: [] })])
+      server.script = ({ path: url }) => {
+        if (url.startsWith('/condemned/')) return json({ verdict: 'condemned', reason: '' })
+        return url.includes('make-way') ? json({ has_cluster: false }) : apiError('NO_LEADER')
+      }
       expect((await gate('--timeout-ms', '1')).code).toBe(0)
     })
 
