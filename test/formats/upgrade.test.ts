@@ -2,8 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
@@ -12,6 +11,7 @@ import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { bundle } from '../support/bundle-programs.ts'
+import { sourceOf } from '../support/released-source.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectCollections, storeCollections } from '../support/large-collections.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
@@ -31,15 +31,7 @@ const BEFORE_NUMBERS = 'c5b82d34e2a707134caa5104d75a65f6f1ae4035'
 
 let checkout: string
 async function build(commit: string): Promise<void> {
-  checkout = await mkdtemp(path.join(tmpdir(), 'insi-release-'))
-  const git = (...words: string[]): Buffer => execFileSync('git', words, { cwd: ROOT, maxBuffer: 1 << 28 })
-  try {
-    git('cat-file', '-e', commit)
-  } catch {
-    git('fetch', '--depth', '1', 'origin', commit)
-  }
-  execFileSync('tar', ['-x', '-C', checkout], { input: git('archive', commit, 'src', 'package.json') })
-  await symlink(path.join(ROOT, 'node_modules'), path.join(checkout, 'node_modules'))
+  checkout = await sourceOf(commit)
   // A generated file that the nodes in this test do not need.
   await writeFile(path.join(checkout, 'src/http/console.html'), '')
   if (existsSync(path.join(checkout, 'src/redis/scripts/lua.ts'))) {

@@ -1,0 +1,21 @@
+// Gets the source of an earlier commit from Git.
+import { execFileSync } from 'node:child_process'
+import { mkdtemp, symlink } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+
+const ROOT = path.join(import.meta.dirname, '../..')
+
+/** A temporary directory with `src`, and the packages of this checkout. The caller removes it. */
+export async function sourceOf(commit: string): Promise<string> {
+  const checkout = await mkdtemp(path.join(tmpdir(), 'insi-release-'))
+  const git = (...words: string[]): Buffer => execFileSync('git', words, { cwd: ROOT, maxBuffer: 1 << 28 })
+  try {
+    git('cat-file', '-e', commit)
+  } catch {
+    git('fetch', '--depth', '1', 'origin', commit)
+  }
+  execFileSync('tar', ['-x', '-C', checkout], { input: git('archive', commit, 'src', 'package.json') })
+  await symlink(path.join(ROOT, 'node_modules'), path.join(checkout, 'node_modules'))
+  return checkout
+}
