@@ -12,10 +12,12 @@ export PATH="$PATH:/usr/local/bin" # cron searches only /usr/bin and /bin
 # Not in a pipeline, which would hide a failure.
 made=$(insic --config "$CONFIG" --root -o json cluster backup "$BACKUPS")
 name=$(printf '%s\n' "$made" | sed -n 's/.*"name":"\([^"]*\)".*/\1/p')
-insid verify-backup "${BACKUPS%/}/${name:?}"
-# After a restore, the directory also contains backups of the previous cluster.
+# The directory can also contain backups of other clusters.
 cluster=${name#insi-}
-insic cluster prune-backups --keep 7 --cluster "${cluster%%-*}" "$BACKUPS"
+cluster=${cluster%%-*}
+# Also restores the archived log, if there is one.
+INSI_BACKUP_DRILL=1 insid verify-backup --cluster "$cluster" "${BACKUPS%/}/${name:?}"
+insic cluster prune-backups --keep 7 --cluster "$cluster" "$BACKUPS"
 
 mkdir -p "$(dirname "$METRICS")"
 echo "insi_backup_last_success_timestamp_seconds{namespace=\"insi\"} $(date +%s)" >"$METRICS.new"

@@ -1,76 +1,151 @@
-// Decides whether a cluster may write to a location, and records it there. A copy of a cluster must not write to the location of the
-// original.
-import { ArchiveError, isMissingDirectory, shortClusterId } from './archive.ts'
-import type { Archive } from './archive.ts'
-import { describe, headsOf, readHistory, readRecords, writeRecord } from './history.ts'
+// Decides whether a cluster may write to a location, and what its record says. Has no side effects.
+//
+// A location with an owner has one writer: the cluster with the last claim. Clusters without an owner can share a location, so they are
+// never refused, only warned.
+import { shortClusterId } from './archive.ts'
+import type { ClusterRecord, Position } from './history.ts'
+import { clustersNamed, describe, hasWritten, headsOf, isReplacedBy, isVoid, rivalsOf } from './lines.ts'
+import type { StoredCluster } from './lines.ts'
+import type { Origin } from './origins.ts'
+import { remainsOf } from './restore-plan.ts'
+import { chooseLine } from './start-decision.ts'
+import type { Wishes } from './start-decision.ts'
+import type { View } from './survey.ts'
 
-/** How far the clocks of two clusters may differ. */
+/** How far the clocks of two clusters may differ. Only matters after a restore that has not read the location. */
 const SKEW_MS_MAX = 60_000
-
-/** A restore or a recovery that the data of a cluster has been through. */
-interface Origin {
-  readonly fromClusterId: string
-  readonly timeMs: number
-  /** See ClusterRecord. */
-  readonly askedMs: number | null
-}
+const OWN_LOCATION = 'Give this cluster its own location (backup.location in the chart)'
 
 export interface Applicant {
   readonly cluster: string
-  /** Without one, nothing is refused. */
   readonly owner: string | null
   /** Newest first. */
-  origins(): Promise<readonly Origin[]>
+  readonly origins: readonly Origin[]
+  readonly wishes: Wishes
 }
 
-export class LocationTaken extends ArchiveError {
-  /** Otherwise, the other cluster may just have stopped. */
-  readonly isCertain: boolean
+export type Admission =
+  | { readonly type: 'refused'; readonly problem: string }
+  /** It may claim the location with this record, once its rivals are silent. */
+  | { readonly type: 'claim'; readonly record: ClusterRecord; readonly rivals: readonly StoredCluster[] }
+  /** It has written before. `record` is null unless that must be stored. */
+  | { readonly type: 'known'; readonly record: ClusterRecord | null }
 
-  constructor(problem: string, isCertain: boolean) {
-    super(`${problem}, so nothing is stored there. Give this cluster its own location (backup.location in the chart)`)
-    this.isCertain = isCertain
-  }
+const refused = (problem: string, advice = OWN_LOCATION): Admission => ({
+  type: 'refused',
+  problem: `${problem}, so nothing is stored there. ${advice}`,
+})
+
+export function decideAdmission({ clusters, history }: View, applicant: Applicant, nowMs: number): Admission {
+  const { cluster } = applicant
+  const self = clusters.find((one) => one.cluster === cluster)
+  const others = clusters.filter((one) => one !== self)
+  if (self === undefined) return decideNew(others, applicant, nowMs)
+  const owner = self.owner ?? applicant.owner
+  const successor = owner === null ? undefined : successorOf(clusters, { ...self, owner })
+  if (successor !== undefined)
+    return refused(replacedText(successor), `Stop one of the two. ${OWN_LOCATION} to keep it`)
+  if (isVoid(clusters, self) && owner !== null)
+    return refused('the location belongs to a cluster that has stored more since this one was restored')
+  const record = history.records.find((one) => one.cluster === cluster)
+  if (record === undefined) return { type: 'known', record: recordOf(others, applicant, nowMs) }
+  const isComplete = history.filed.includes(cluster) && record.owner === owner
+  return { type: 'known', record: isComplete ? null : { ...record, owner } }
 }
 
-/** Resolves once the location knows the cluster. Throws LocationTaken, or another ArchiveError. */
-export async function admit(archive: Archive, applicant: Applicant, nowMs: number): Promise<void> {
-  const { cluster, owner } = applicant
-  const origins = await applicant.origins()
-  // It has nothing to note and nothing to prove.
-  if (owner === null && origins.length === 0) return
-  const known = (await readRecords(archive)).find((record) => record.cluster === cluster)
-  if (known) return known.owner === null && owner !== null ? writeRecord(archive, { ...known, owner }) : undefined
-  const history = await readHistory(archive).catch((error: unknown) => {
-    // The first write creates a directory.
-    if (isMissingDirectory(error)) return []
-    throw error
+/** The cluster that has become the writer after `self`. Version 0.3.0 made no claims, and let a replaced cluster go on. */
+function successorOf(clusters: readonly StoredCluster[], self: StoredCluster): StoredCluster | undefined {
+  return clusters.find((other) => {
+    if (other.cluster === self.cluster || isVoid(clusters, other)) return false
+    const isLater = other.turn > self.turn && (other.owner === self.owner || self.cluster in other.replaced)
+    return isLater || isReplacedBy(other, self)
   })
-  const others = history.filter((one) => one.cluster !== cluster)
+}
+
+const replacedText = (successor: StoredCluster): string =>
+  `this cluster was replaced, and the location belongs to the cluster ${describe(successor)}`
+
+function decideNew(others: readonly StoredCluster[], applicant: Applicant, nowMs: number): Admission {
+  const { owner, wishes } = applicant
+  const record = recordOf(others, applicant, nowMs)
+  if (owner === null) return { type: 'claim', record, rivals: [] }
+  const parent = others.find(({ cluster }) => cluster === record.parent)
+  const isOwnLine = parent !== undefined && (parent.owner ?? owner) === owner
+  // Version 0.3.0 could admit two owners at once. Each keeps its line.
+  const foreign = isOwnLine ? undefined : headsOf(others).find((one) => (one.owner ?? owner) !== owner)
+  if (foreign !== undefined) return refused(`the location belongs to the cluster ${describe(foreign)}`)
+  const rivals = rivalsOf(others, owner, record.parent)
+  const unreplaced = rivals.find((one) => (hasWritten(one) || one.parent !== null) && !isReplacedBy(record, one))
+  if (unreplaced === undefined || (parent === undefined && wishes.restore === 'never'))
+    return { type: 'claim', record, rivals }
+  const problem = `the location belongs to the cluster ${describe(unreplaced)}`
+  if (parent !== undefined) return refused(`${problem}, which has stored more since this one was restored`)
+  return refused(
+    `${problem}, and this cluster was not restored from there`,
+    `To get that data back, delete the disks of this cluster. Otherwise, set backup.restore to never, or choose another location`,
+  )
+}
+
+export function recordOf(others: readonly StoredCluster[], applicant: Applicant, nowMs: number): ClusterRecord {
+  const { cluster, origins, owner } = applicant
+  const [newest] = origins
   const origin = origins.find(({ fromClusterId }) =>
     others.some((one) => one.cluster === shortClusterId(fromClusterId)),
   )
-  const isNew = others.length === history.length
-  for (const head of isNew && owner !== null ? headsOf(others) : []) {
-    if (head.owner !== null && head.owner !== owner)
-      throw new LocationTaken(`the location belongs to the cluster ${describe(head)}`, true)
-    const isCopied = head.lastMs > (origins[0]?.timeMs ?? Infinity) + SKEW_MS_MAX
-    if (isCopied)
-      throw new LocationTaken(
-        `the location belongs to the cluster ${describe(head)}, which has gone on since this one was restored`,
-        true,
-      )
-    if (nowMs < head.silentAtMs)
-      throw new LocationTaken(`the cluster ${describe(head)} is still using the location`, false)
+  const parent = origin ? shortClusterId(origin.fromClusterId) : null
+  const replaced: Record<string, number> = {}
+  const replacedThrough: Record<string, number> = {}
+  for (const rival of rivalsOf(others, owner, parent)) {
+    const position = positionReplaced(others, rival, applicant, parent)
+    if (position === null) continue
+    Object.assign(replaced, rival.replaced, { [rival.cluster]: position.timeMs })
+    Object.assign(replacedThrough, rival.replacedThrough, { [rival.cluster]: position.through })
   }
-  const replaced = others.filter(
-    (one) => origin && (one.owner ?? owner) === owner && one.lastMs <= (origins[0]?.timeMs ?? 0) + SKEW_MS_MAX,
-  )
-  await writeRecord(archive, {
+  // They would count again if the objects that make them void were lost.
+  for (const one of others) if (parent !== null && one.owner === owner && isVoid(others, one)) replaced[one.cluster] = 0
+  return {
     cluster,
     owner,
-    parent: origin ? shortClusterId(origin.fromClusterId) : null,
-    askedMs: origins[0]?.askedMs ?? null,
-    replaced: Object.fromEntries(replaced.map((one) => [one.cluster, one.lastMs])),
-  })
+    parent,
+    askedMs: newest?.askedMs ?? null,
+    replaced,
+    replacedThrough,
+    began: origin?.began ?? null,
+    chosen: newest?.chosen ?? null,
+    admittedMs: nowMs,
+  }
+}
+
+/** Up to where a new cluster replaces `rival`, or null if it does not. It replaces only what its restore has seen. */
+function positionReplaced(
+  others: readonly StoredCluster[],
+  rival: StoredCluster,
+  { origins: [newest], owner, wishes }: Applicant,
+  parent: string | null,
+): Position | null {
+  if ((rival.owner ?? owner) !== owner) return null
+  const seen = newest?.seen[rival.cluster]
+  if (seen !== undefined) return seen
+  // A line that could still be restored stays, so that the next restore asks.
+  if (parent === null) return wishes.restore === 'never' && remainsOf(others, rival).plan === null ? rival.last : null
+  // A restore from a file has seen nothing, but a person has chosen it over what was stored before.
+  return rival.last.timeMs <= (newest?.timeMs ?? 0) + SKEW_MS_MAX ? rival.last : null
+}
+
+/** Why a restore would not continue a cluster that may write. Null if it would. */
+export function doubtAbout(view: View, { cluster, owner, wishes }: Omit<Applicant, 'origins'>): string | null {
+  const self = view.clusters.find((one) => one.cluster === cluster)
+  if (self === undefined || !hasWritten(self)) return null
+  // The value may be meant for backup.restoreFrom.
+  const isKnown = clustersNamed(view.clusters, wishes.restoreCluster ?? '').length > 0
+  const line = chooseLine(
+    { ...view, location: 'the location' },
+    { owner, restoreCluster: isKnown ? wishes.restoreCluster : null },
+  )
+  if ('head' in line && line.head === self) return null
+  const successor = view.clusters.find((other) => cluster in other.replaced && !isVoid(view.clusters, other))
+  if (successor !== undefined) return `${replacedText(successor)}. Stop one of the two. ${OWN_LOCATION} to keep it`
+  return 'head' in line
+    ? `a restore would continue the cluster ${describe(line.head)}`
+    : `a restore would wait: ${line.reason}`
 }

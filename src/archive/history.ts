@@ -1,21 +1,26 @@
-// The clusters that have written to a location, and which of them has replaced which. See docs/architecture/log-archive.md.
-import { json } from 'node:stream/consumers'
+// The folder `history` of a location: which clusters have used it, and how far they got. See docs/architecture/log-archive.md.
+import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { timeText } from '../base/time-text.ts'
-import { ArchiveError, matches, shortClusterId } from './archive.ts'
-import type { Archive, StoredBackup } from './archive.ts'
-import { LOG_FOLDER, listLog, periodsOf } from './log-catalog.ts'
-import type { LogObject, Period } from './log-catalog.ts'
+import { ArchiveError } from './archive.ts'
+import type { Archive } from './archive.ts'
 
-const HISTORY_FOLDER = 'history'
-const RECORD_NAME = /^[0-9a-f]{8}\.json$/
+export const HISTORY_FOLDER = 'history'
 const VERSION = 1
-/** An archiver stores something at least this often. */
-export const IDLE_MS_MAX = 30_000
-/** After this, an archiver counts as stopped. */
-export const SILENCE_MS = 45_000
+const RECORD_NAME = /^[0-9a-f]{8}\.json$/
+const CLAIM_NAME = /^[1-9]\d{0,8}\.claim$/
+const MARK_NAME = /^([0-9a-f]{8})-(?:(\d{1,16})-)?(\d{1,15})\.(?:(.+)-of-(\d+)\.)?(stored|alive|stop|end)$/
+const UNUSED_NAME = /^([0-9a-f]{8})-(.+)\.unused$/
 
-/** Stored once, before the first backup or segment of a cluster. Clusters are named by the first characters of their IDs. */
+/** A place in the log of a cluster. */
+export interface Position {
+  readonly through: number
+  readonly timeMs: number
+}
+
+/**
+ * Stored once, before the first backup or segment of a cluster. Clusters are named by the first characters of their IDs. Version 0.3.0
+ * neither writes nor reads the optional fields.
+ */
 export interface ClusterRecord {
   readonly cluster: string
   /** Who runs it, such as the namespace and name of a release. Stays the same across restores. */
@@ -24,136 +29,145 @@ export interface ClusterRecord {
   readonly parent: string | null
   /** The time that its restore was asked for. Null for a backup, or for the end of the archive. */
   readonly askedMs: number | null
-  /** The clusters that it has replaced, each with the `lastMs` that it had then. */
+  /** The clusters that it has replaced, each with the time of the last object that it had then. */
   readonly replaced: Readonly<Record<string, number>>
+  /** The same with the last entry, for those whose position the restore has seen. */
+  readonly replacedThrough?: Readonly<Record<string, number>>
+  /** What it has of its parent. Null after `insid recover-alone`. */
+  readonly began?: Position | null
+  /** The value of backup.restoreCluster at its restore. */
+  readonly chosen?: string | null
+  readonly admittedMs?: number
 }
 
-/** Everything that a location has of one cluster. Releases before 0.3.0 have stored no records. */
-export interface StoredCluster extends ClusterRecord {
-  readonly backups: readonly StoredBackup[]
-  readonly objects: readonly LogObject[]
-  readonly periods: readonly Period[]
-  /** The time of its newest backup or segment. */
-  readonly lastMs: number
-  /** From when on its archiver counts as stopped, unless it stores more. */
-  readonly silentAtMs: number
+export interface Mark extends Position {
+  readonly cluster: string
+  /**
+   * `stored`: the location had everything up to this position. `alive`: a node was running. `stop`: a node has stopped after this entry.
+   * `end`: an archiver has seen all nodes stop when the log ended at this time.
+   */
+  readonly kind: 'stored' | 'alive' | 'stop' | 'end'
+  /** Only for `stop`. */
+  readonly voter?: { readonly nodeId: string; readonly count: number } | undefined
 }
 
-export async function readRecords(archive: Archive): Promise<ClusterRecord[]> {
+/** A value of backup.restore or backup.restoreCluster that a cluster had while it was running, so it was not set for a later loss. */
+export interface UnusedValue {
+  readonly cluster: string
+  readonly value: string
+}
+
+export interface History {
+  readonly records: readonly ClusterRecord[]
+  /** The clusters with a file of their own. The record of any other one is from its claim. */
+  readonly filed: readonly string[]
+  /** Each writer takes the next turn. Lowest first. */
+  readonly claims: readonly { readonly turn: number; readonly cluster: string }[]
+  readonly marks: readonly Mark[]
+  readonly unused: readonly UnusedValue[]
+}
+
+export class DamagedHistory extends ArchiveError {}
+
+export async function readHistory(archive: Archive): Promise<History> {
   const folder = archive.folder(HISTORY_FOLDER)
-  const read = async (name: string): Promise<ClusterRecord> => {
-    const record = (await json(await folder.read(name)).catch((error: unknown) => {
-      if (!(error instanceof SyntaxError)) throw error
-    })) as (ClusterRecord & { readonly version: number }) | undefined
-    if (record?.version === VERSION && name === `${record.cluster}.json`) return record
-    throw new ArchiveError(`${HISTORY_FOLDER}/${name} is damaged, or from a newer release. Move it away to go on`)
+  const names = await folder.names()
+  const readAll = (pattern: RegExp) =>
+    Promise.all(
+      names.filter((name) => pattern.test(name)).map(async (name) => ({ name, ...(await readRecord(folder, name)) })),
+    )
+  const files = await readAll(RECORD_NAME)
+  const claims = await readAll(CLAIM_NAME)
+  return {
+    records: [...new Map([...claims, ...files].map(({ record }) => [record.cluster, record])).values()],
+    filed: files.map(({ record }) => record.cluster),
+    claims: claims
+      .map(({ name, record }) => ({ turn: Number.parseInt(name), cluster: record.cluster }))
+      .sort((a, b) => a.turn - b.turn),
+    marks: names.flatMap(parseMark),
+    unused: names.flatMap((name) => {
+      const [, cluster, value = ''] = UNUSED_NAME.exec(name) ?? []
+      return cluster === undefined ? [] : { cluster, value }
+    }),
   }
-  return Promise.all((await folder.names()).filter((name) => RECORD_NAME.test(name)).map(read))
 }
+
+async function readRecord(folder: Archive, name: string): Promise<{ readonly record: ClusterRecord }> {
+  const record = parseRecord(await text(await folder.read(name)))
+  if (record !== null && (CLAIM_NAME.test(name) || name === recordName(record.cluster))) return { record }
+  throw new DamagedHistory(`${HISTORY_FOLDER}/${name} is damaged, or from a newer release. Move it away to continue`)
+}
+
+function parseRecord(json: string): ClusterRecord | null {
+  try {
+    const { version, ...record } = JSON.parse(json) as ClusterRecord & { readonly version: number }
+    const isComplete = [record.owner, record.parent, record.askedMs].every((field) => field !== undefined)
+    const hasLine = RECORD_NAME.test(recordName(record.cluster)) && record.replaced instanceof Object
+    return version === VERSION && isComplete && hasLine ? record : null
+  } catch {
+    return null
+  }
+}
+
+const recordName = (cluster: string): string => `${cluster}.json`
+const claimName = (turn: number): string => `${turn}.claim`
+const recordText = (record: ClusterRecord): string => `${JSON.stringify({ version: VERSION, ...record })}\n`
 
 export const writeRecord = (archive: Archive, record: ClusterRecord): Promise<void> =>
-  write(archive, `${record.cluster}.json`, `${JSON.stringify({ version: VERSION, ...record })}\n`)
+  write(archive, recordName(record.cluster), recordText(record))
 
-/** Notes that all nodes had stopped when the log ended at `timeMs`, so that a successor does not have to wait for silence. */
-export const writeEnd = (archive: Archive, cluster: string, timeMs: number): Promise<void> =>
-  write(archive, endName(cluster, timeMs), '\n')
+/** Makes the cluster the next writer after those in `history`. False if another one was faster. */
+export async function claim(archive: Archive, history: History, record: ClusterRecord): Promise<boolean> {
+  const folder = archive.folder(HISTORY_FOLDER)
+  const name = claimName((history.claims.at(-1)?.turn ?? 0) + 1)
+  await folder.create(name, recordText(record))
+  // Some storage ignores the condition, and a repeated request finds its own object.
+  if ((await readRecord(folder, name)).record.cluster !== record.cluster) return false
+  await writeRecord(archive, record)
+  return true
+}
 
-const endName = (cluster: string, timeMs: number): string => `${cluster}-${timeMs}.end`
+/** Undoes claim() for a cluster that has never run. */
+export async function withdraw(archive: Archive, history: History, cluster: string): Promise<void> {
+  const folder = archive.folder(HISTORY_FOLDER)
+  await folder.remove(recordName(cluster))
+  for (const one of history.claims) if (one.cluster === cluster) await folder.remove(claimName(one.turn))
+}
 
-const write = (archive: Archive, name: string, text: string): Promise<void> =>
+function parseMark(name: string): Mark[] {
+  const [, cluster, through = 0, timeMs, nodeId, count, kind] = MARK_NAME.exec(name) ?? []
+  if (cluster === undefined) return []
+  const voter = nodeId === undefined ? undefined : { nodeId, count: Number(count) }
+  return [{ cluster, through: Number(through), timeMs: Number(timeMs), kind: kind as Mark['kind'], voter }]
+}
+
+function markName({ cluster, kind, through, timeMs, voter }: Mark): string {
+  if (kind === 'end') return `${cluster}-${timeMs}.end`
+  return `${cluster}-${through}-${timeMs}.${voter ? `${voter.nodeId}-of-${voter.count}.` : ''}${kind}`
+}
+
+/** Stores a mark, and then removes those that it makes unnecessary. */
+export async function writeMark(archive: Archive, mark: Mark, outdated: readonly Mark[] = []): Promise<void> {
+  await write(archive, markName(mark), '\n')
+  await removeMarks(
+    archive,
+    outdated.filter((one) => markName(one) !== markName(mark)),
+  )
+}
+
+export async function removeMarks(archive: Archive, marks: readonly Mark[]): Promise<void> {
+  for (const mark of marks) await archive.folder(HISTORY_FOLDER).remove(markName(mark))
+}
+
+export const readMarks = async (archive: Archive, cluster: string): Promise<Mark[]> =>
+  (await archive.folder(HISTORY_FOLDER).names(`${cluster}-`)).flatMap(parseMark)
+
+export const writeUnused = (archive: Archive, { cluster, value }: UnusedValue): Promise<void> =>
+  write(archive, `${cluster}-${value}.unused`, '\n')
+
+const write = (archive: Archive, name: string, content: string): Promise<void> =>
   archive.folder(HISTORY_FOLDER).write(
     name,
-    (target) => pipeline([text], target),
+    (target) => pipeline([content], target),
     async () => 0,
   )
-
-/** Lists the whole location once, or only the log of the cluster `only`. The cluster that has written last comes first. */
-export async function readHistory(archive: Archive, only: string | null = null): Promise<StoredCluster[]> {
-  const [records, names, allBackups, allObjects] = await Promise.all([
-    readRecords(archive),
-    archive.folder(HISTORY_FOLDER).names(),
-    archive.list(),
-    listLog(archive.folder(LOG_FOLDER), shortClusterId(only ?? '')),
-  ])
-  const successors = records.filter(({ askedMs, parent }) => (parent ?? askedMs) !== null)
-  const clusters = new Set([...successors, ...allBackups, ...allObjects].map(({ cluster }) => cluster))
-  const stored = [...clusters]
-    .filter((cluster) => only === null || matches({ cluster }, only))
-    .map((cluster) => {
-      const isOwn = (one: { readonly cluster: string }): boolean => one.cluster === cluster
-      const [backups, objects] = [allBackups.filter(isOwn), allObjects.filter(isOwn)]
-      const logMs = objects.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0)
-      return {
-        ...(records.find(isOwn) ?? { cluster, owner: null, parent: null, askedMs: null, replaced: {} }),
-        backups,
-        objects,
-        periods: periodsOf(objects, cluster),
-        lastMs: Math.max(logMs, ...backups.map(({ createdAt }) => Date.parse(createdAt))),
-        silentAtMs: names.includes(endName(cluster, logMs)) ? 0 : logMs + SILENCE_MS,
-      }
-    })
-  return stored.sort((a, b) => b.lastMs - a.lastMs)
-}
-
-/** A cluster that has written after `successor` began was not replaced, but copied. */
-const isReplacedBy = (successor: ClusterRecord, one: StoredCluster): boolean =>
-  one.lastMs <= (successor.replaced[one.cluster] ?? -1)
-
-export const hasData = ({ backups, periods }: StoredCluster): boolean => backups.length + periods.length > 0
-
-/** The clusters that nothing has replaced. Each is the end of a line of history. A line without any data only counts if all are so. */
-export function headsOf(history: readonly StoredCluster[]): StoredCluster[] {
-  const heads = history.filter((one) => !history.some((other) => isReplacedBy(other, one)))
-  const filled = heads.filter((one) => hasData(one) || one.parent !== null)
-  return filled.length > 0 ? filled : heads
-}
-
-/** `head`, and then the clusters that it has replaced. */
-export const lineOf = (history: readonly StoredCluster[], head: StoredCluster): StoredCluster[] => [
-  head,
-  ...history.filter((one) => isReplacedBy(head, one)),
-]
-
-/** The clusters that were restored from the one whose ID begins with `ancestor`, in any number of steps. None if that one has gone on. */
-export function successorsOf(history: readonly StoredCluster[], ancestor: string | null): StoredCluster[] {
-  const isChosen = (cluster: string | null): boolean => cluster !== null && matches({ cluster }, ancestor ?? '')
-  const chosen = history.find(({ cluster }) => isChosen(cluster))
-  const found = new Set(history.filter((one) => isChosen(one.parent) && (!chosen || isReplacedBy(one, chosen))))
-  for (const { cluster } of found) for (const one of history) if (one.parent === cluster) found.add(one)
-  return [...found]
-}
-
-/** The location has several lines of history, and someone has to choose. */
-export class SeveralLines extends ArchiveError {
-  /** Says which, without saying how to choose. */
-  readonly problem: string
-
-  constructor(location: string, heads: readonly StoredCluster[]) {
-    const problem = `${location} has the data of ${heads.length} clusters, and none has replaced the others: ${heads.map(describe).join(', ')}`
-    super(`${problem}. Select one with --cluster`)
-    this.problem = problem
-  }
-}
-
-export const describe = ({ cluster, lastMs, owner }: StoredCluster): string =>
-  `${cluster} (${owner === null ? '' : `of ${owner}, `}last written at ${timeText(lastMs)})`
-
-/** The end of the line to restore: `cluster`, or else the only one, of `owner` if that has any. Throws ArchiveError. */
-export function chooseHead(
-  history: readonly StoredCluster[],
-  { cluster, location, owner }: { location: string; cluster: string | null; owner: string | null },
-): StoredCluster {
-  const all = headsOf(history)
-  const own = all.filter((one) => one.owner === null || one.owner === owner)
-  const heads =
-    cluster !== null
-      ? history.filter((one) => matches(one, cluster))
-      : own.some((one) => owner !== null && one.owner === owner)
-        ? own
-        : all
-  const [head, ...others] = heads
-  if (head === undefined)
-    throw new ArchiveError(`${location} has no backup or archived log${cluster ? ` of the cluster ${cluster}` : ''}`)
-  if (others.length > 0) throw new SeveralLines(location, heads)
-  return head
-}

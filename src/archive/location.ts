@@ -7,10 +7,11 @@ import { locationProblem } from '../config/backup-location.ts'
 import type { BackupManifest } from '../contract/backup-stream.ts'
 import { ArchiveError, matches, shortClusterId } from './archive.ts'
 import type { Archive, StoredBackup } from './archive.ts'
-import { decompressed } from './compression.ts'
 import { DirectoryArchive } from './directory-archive.ts'
-import { IncomingBackup } from './incoming-backup.ts'
-import { LOG_FOLDER, listLog, periodsOf } from './log-catalog.ts'
+import { clustersNamed, headsOf, severalLines } from './lines.ts'
+import type { StoredCluster } from './lines.ts'
+import { newestBackupOf, remainsOf } from './restore-plan.ts'
+import { survey } from './survey.ts'
 
 const S3 = 's3://'
 /** Distinguishes an object from a prefix. */
@@ -52,35 +53,51 @@ export async function openDirectory(text: string): Promise<Archive> {
 
 /**
  * The backup to read: the one that `text` specifies, or the newest one in that directory or prefix. Throws ArchiveError if there is
- * none, or if there are backups of several clusters and `cluster` does not select one.
+ * none, or if there are several lines of history and `cluster` does not select one.
  */
 export async function openSource(text: string, cluster: string | null): Promise<Source> {
   const location = await openLocation(text)
   if (location.type === 'stdio') return { name: '-', open: () => Promise.resolve(process.stdin) }
   const { archive, name } = location
   if (name !== null) return { name, open: () => archive.read(name) }
-  const newest = newestBackup(await archive.list(), text, cluster).name
+  const newest = (await findNewestBackup(archive, text, cluster)).name
   return { name: newest, open: () => archive.read(newest) }
 }
 
-/** Throws like IncomingBackup.begin(). */
-export async function manifestOf(source: Source): Promise<BackupManifest> {
-  const file = await source.open()
-  try {
-    return (await IncomingBackup.begin(decompressed(file))).manifest
-  } finally {
-    file.destroy()
+/** After a restore, that is the newest backup in the line of history. Throws ArchiveError. */
+export async function findNewestBackup(archive: Archive, place: string, cluster: string | null): Promise<StoredBackup> {
+  const backups = await archive.list()
+  if (cluster === null && new Set(backups.map((backup) => backup.cluster)).size > 1) {
+    const { clusters } = await survey(archive)
+    const [head, other] = headsOf(clusters)
+    const inLine = head && !other ? newestBackupOf(clusters, head) : undefined
+    if (inLine) return inLine
   }
+  return newestBackup(backups, place, cluster)
 }
 
-/** Says up to when the log next to a backup has writes that the backup lacks. Null if it has none, or cannot be read. */
+/** The cluster that a command restores: `cluster`, or else the end of the only line of history. Throws ArchiveError. */
+export function chooseHead(clusters: readonly StoredCluster[], place: string, cluster: string | null): StoredCluster {
+  const heads = cluster === null ? headsOf(clusters) : clustersNamed(clusters, cluster)
+  const [head, other] = heads
+  if (head === undefined)
+    throw new ArchiveError(`${place} has no backup or archived log${cluster ? ` of the cluster ${cluster}` : ''}`)
+  if (other !== undefined) throw new ArchiveError(`${severalLines(place, heads)}. Select one with --cluster`)
+  return head
+}
+
+/** Says which writes the location has, or has had, that a backup lacks. Null if there are none, or it cannot be read. */
 export async function laterWrites(text: string, { clusterId, index }: BackupManifest): Promise<string | null> {
   const location = await openLocation(text)
   if (location.type === 'stdio') return null
-  const cluster = shortClusterId(clusterId)
-  const objects = await listLog(location.archive.folder(LOG_FOLDER), `${cluster}-`).catch(() => [])
-  const end = periodsOf(objects, cluster).at(-1)?.end
-  if (end === undefined || end.through <= index) return null
+  const clusters = await survey(location.archive, { only: shortClusterId(clusterId) }).then(
+    (view) => view.clusters,
+    () => [],
+  )
+  const [one] = clusters
+  if (one === undefined) return null
+  const end = one.periods.at(-1)?.end
+  if (end === undefined || end.through <= index) return remainsOf(clusters, one).loss
   return `the archived log has later writes, up to ${timeText(end.timeMs)}. To get them too, use --at latest`
 }
 

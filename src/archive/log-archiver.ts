@@ -2,13 +2,16 @@
 import { setMaxListeners } from 'node:events'
 import { must } from '../base/assert.ts'
 import { delay } from '../base/clock.ts'
-import type { Clock } from '../base/clock.ts'
-import { LocationTaken, admit } from './admission.ts'
-import type { Applicant } from './admission.ts'
-import { shortClusterId } from './archive.ts'
+import { InsiError, messageOf } from '../base/errors.ts'
+import { backupKeys } from '../config/backup-keys.ts'
+import { isMissingObject, shortClusterId } from './archive.ts'
 import type { Archive } from './archive.ts'
-import { IDLE_MS_MAX, writeEnd } from './history.ts'
+import { isEncrypted } from './encryption.ts'
+import { writeMark } from './history.ts'
 import { IncomingBackup } from './incoming-backup.ts'
+import { IDLE_MS_MAX } from './lines.ts'
+import type { WriterDeps } from './location-writer.ts'
+import { LIST_MS_PER_OBJECT } from './location-writer.ts'
 import { LOG_FOLDER, listLog, objectName, periodsOf } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
 import { isQuiet, readPages } from './log-page.ts'
@@ -16,6 +19,10 @@ import type { LogPage } from './log-page.ts'
 import { LogWriter } from './log-writer.ts'
 import type { Bytes, LogFile } from './log-writer.ts'
 import { NodeWatch } from './node-watch.ts'
+import type { NodeAnswer } from './node-watch.ts'
+import { Permit } from './permit.ts'
+import type { Wishes } from './start-decision.ts'
+import { manifestOf } from './survey.ts'
 
 /** A busy node keeps applied entries for less than a second. */
 const POLL_MS = 100
@@ -31,10 +38,8 @@ const WAITING_BYTES_MAX = 64 * 2 ** 20
 const PAGE_BYTES = 1024
 /** How often the archive is checked for new backups and missing objects. Less often if listing it takes many requests. */
 const CHECK_MS = 60_000
-const CHECK_MS_PER_OBJECT = 30
-/** How soon a location that another cluster has is tried again, if that may change, and if not. */
-const ADMISSION_MS = 5_000
-const REFUSAL_MS = 600_000
+/** An error is reported to the nodes once it has lasted so long. */
+const FAILING_MS = 5_000
 /** How long a stopping process keeps storing what it has fetched. */
 const STOP_MS_MAX = 10_000
 /** The pause between bases doubles up to this, so that constant gaps or errors neither fill the archive nor keep a node busy. */
@@ -45,11 +50,13 @@ export interface Position {
   readonly after: number | undefined
   readonly archivedMs: number
   readonly archivedIndex: number | undefined
+  /** The cluster that the other fields are about. */
+  readonly archivedCluster: string | undefined
+  /** Why the archive does not get further, or a restore would not use it. */
+  readonly problem: string | undefined
 }
 
-export interface ArchiverDeps extends Omit<Applicant, 'cluster'> {
-  readonly archive: Archive
-  readonly clock: Clock
+export interface ArchiverDeps extends Omit<WriterDeps, 'cluster'> {
   /** The routes of the log in contract/cluster-routes.ts. */
   readonly source: {
     /** With `nodeId`, asks only that node for what it has, even if it has no leader. */
@@ -63,16 +70,19 @@ export interface ArchiverDeps extends Omit<Applicant, 'cluster'> {
   /** The step is repeated afterward. */
   readonly onError: (error: unknown) => void
   readonly signal: AbortSignal
-  /** How long to go on after the signal if the nodes are stopping too. */
+  /** How long to go on after the signal while nodes are running and no other archiver has taken over. */
   readonly lingerMs: number
 }
 
 /** Entries without a gap. They can be restored once they have a base. */
 interface Run {
   readonly cluster: string
+  readonly permit: Permit
   through: number
   timeMs: number
   base: LogObject | undefined
+  /** The keys that `base` is known to work with. */
+  keys?: string
   stored: LogObject | undefined
   /** The pages of `stored`, if the next segment can replace it. */
   quiet?: readonly LogPage[] | undefined
@@ -100,17 +110,23 @@ export class LogArchiver {
   #run: Run | undefined
   /** The latest time that can be restored. Never 0, which means that nothing is archiving. */
   #archivedMs = 1
-  #admitted: string | undefined
+  #wishes: Wishes = { restore: null, restoreCluster: null }
+  #failure: { readonly problem: string; readonly sinceMs: number } | undefined
   #idleMs = SEGMENT_MS
   #newestBackup: string | undefined
   #basePauseMs = RETRY_MS
-  /** Monotonic times. */
+  /** The last entry that a mark in the location says is stored. */
+  #markedThrough = 0
+  /** The monotonic time from which the next segment is due. */
   #segmentAtMs = 0
+  /** The same if it changes no data. */
   #idleAtMs = 0
+  /** The same for an early segment. */
   #earlyAtMs = 0
-  #admitAtMs = 0
+  /** When to look for a new backup, and when also for missing objects. */
   #checkAtMs = 0
   #listAtMs = 0
+  /** No base is stored before this. */
   #baseAtMs = 0
 
   constructor(deps: ArchiverDeps) {
@@ -133,8 +149,8 @@ export class LogArchiver {
     signal.addEventListener('abort', () => clock.after(STOP_MS_MAX, () => this.#givingUp.abort(), { unref: true }))
     const nodes = new NodeWatch({ clock, signal, nodeIds: () => source.nodeIds(), ask: (id) => this.#fetchFrom(id) })
     const steps = [
-      () => this.#fetch(nodes),
-      () => this.#storeSegment(),
+      () => this.#fetch(),
+      () => this.#noteOutcome(this.#storeSegment()),
       () => this.#storeEarly(),
       () => this.#storeBaseIfDue(),
     ]
@@ -145,9 +161,11 @@ export class LogArchiver {
     try {
       do this.#segmentAtMs = this.#idleAtMs = 0
       while (await this.#storeSegment())
-      const last = this.#run?.stored
-      if (haveNodesStopped && last && last.cluster === this.#admitted)
-        await writeEnd(archive, last.cluster, Math.max(last.timeMs, this.#run?.base?.timeMs ?? 0))
+      const run = this.#run
+      if (run?.stored === undefined || !run.permit.isGranted) return
+      await this.#mark(run)
+      const timeMs = Math.max(run.stored.timeMs, run.base?.timeMs ?? 0)
+      if (haveNodesStopped) await writeMark(archive, { cluster: run.cluster, kind: 'end', through: 0, timeMs })
     } catch (error) {
       onError(error)
     }
@@ -167,30 +185,58 @@ export class LogArchiver {
     }
   }
 
+  async #noteOutcome(storing: Promise<boolean>): Promise<boolean> {
+    try {
+      const hasMore = await storing
+      this.#failure = undefined
+      return hasMore
+    } catch (error) {
+      const sinceMs = this.#failure?.sinceMs ?? this.#deps.clock.monotonicMs()
+      this.#failure = { problem: `the archiver cannot store the log: ${messageOf(error)}`, sinceMs }
+      throw error
+    }
+  }
+
   #position(): Position {
     const run = this.#run
     const stored = run?.base && run.stored
+    const isGranted = run?.permit.isGranted === true
     // Without new changes, the archive is as recent as the last answer.
-    if (stored) this.#archivedMs = stored.through >= (run.changedThrough ?? 0) ? run.timeMs : stored.timeMs
-    return { after: run?.through, archivedMs: this.#archivedMs, archivedIndex: run?.stored && (stored?.through ?? 0) }
+    if (stored) this.#archivedMs = isGranted && stored.through >= (run.changedThrough ?? 0) ? run.timeMs : stored.timeMs
+    const isFailing = this.#deps.clock.monotonicMs() >= (this.#failure?.sinceMs ?? Infinity) + FAILING_MS
+    const failure = isFailing ? this.#failure?.problem : undefined
+    const lack = isGranted && !run.base ? 'the archiver has not stored a full copy of the data yet' : undefined
+    return {
+      after: run?.through,
+      archivedMs: this.#archivedMs,
+      archivedIndex: isGranted ? (stored?.through ?? 0) : undefined,
+      archivedCluster: run?.cluster,
+      problem: run?.permit.problem ?? failure ?? lack,
+    }
   }
 
   async #page(position: Position, nodeId?: string): Promise<LogPage> {
     return must((await readPages(await this.#deps.source.page(position, nodeId)))[0], 'there is a page')
   }
 
-  async #fetch(nodes: NodeWatch): Promise<boolean> {
+  async #fetch(): Promise<boolean> {
     const { tell } = this.#deps
     if (this.#waitingBytes >= WAITING_BYTES_MAX) return false
     const position = this.#position()
-    const page = await this.#page(position)
-    nodes.noteAnswer()
+    const page = await this.#page(position).catch((error: unknown) => {
+      // The cluster may be lost, and a restore must find all that was fetched.
+      this.#hurry()
+      throw error
+    })
     const cluster = shortClusterId(page.clusterId)
-    const fresh = { cluster, through: page.after, timeMs: 0, base: undefined, stored: undefined }
     let run = this.#run
+    const permit = run?.cluster === cluster ? run.permit : new Permit({ ...this.#deps, cluster }, tell)
+    const fresh = { cluster, permit, through: page.after, timeMs: 0, base: undefined, stored: undefined }
     if (run?.cluster !== cluster) {
       const last = periodsOf(await listLog(this.#folder, `${cluster}-`), cluster).at(-1)
-      this.#run = last ? { ...last.end, base: last.bases.at(-1), stored: last.end } : fresh
+      this.#run = last ? { ...last.end, permit, base: last.bases.at(-1), stored: last.end } : fresh
+      this.#archivedMs = 1
+      this.#baseAtMs = this.#markedThrough = 0
       tell('INFO', 'Archiving the log', { cluster, after: String(this.#run.through) })
       return true
     }
@@ -206,16 +252,24 @@ export class LogArchiver {
   }
 
   /** Tells a node how far the archive is, and takes its entries if they are the next ones. The others may have stopped. */
-  async #fetchFrom(nodeId: string): Promise<LogPage['ending']> {
+  async #fetchFrom(nodeId: string): Promise<NodeAnswer> {
     const canTake = this.#waitingBytes < WAITING_BYTES_MAX
     const position = this.#position()
     const page = await this.#page({ ...position, after: canTake ? position.after : undefined }, nodeId)
     const run = this.#run
     if (run?.cluster === shortClusterId(page.clusterId) && page.after === run.through && !isEmpty(page))
       this.#accept(run, page)
-    // A new value, so that it also counts while a segment is being stored.
-    if (page.ending === 'stopping') this.#segmentAtMs = this.#idleAtMs = this.#deps.clock.monotonicMs()
-    return page.ending
+    this.#wishes = page.node ?? this.#wishes
+    if (page.ending === 'stopping') {
+      this.#hurry()
+      return 'stopping'
+    }
+    return (page.node?.archivedThrough ?? 0) > (this.#run?.stored?.through ?? 0) ? 'relieved' : 'running'
+  }
+
+  /** A new value, so that it also counts while a segment is being stored. */
+  #hurry(): void {
+    this.#segmentAtMs = this.#idleAtMs = this.#deps.clock.monotonicMs()
   }
 
   #accept(run: Run, page: LogPage): void {
@@ -234,13 +288,17 @@ export class LogArchiver {
   }
 
   async #storeSegment(): Promise<boolean> {
-    const [next] = this.#waiting
-    if (next === undefined || !(await this.#isAdmitted(next.run.cluster))) return false
-    const first = must(this.#waiting[0], 'only this method takes the last page')
-    const [nowMs, dueMs] = [this.#deps.clock.monotonicMs(), this.#segmentAtMs]
-    if (first.run.cluster !== this.#admitted || (nowMs < this.#segmentAtMs && this.#waitingBytes < SEGMENT_BYTES))
-      return false
-    const { run } = first
+    const run = this.#waiting[0]?.run
+    if (run === undefined) return false
+    if (!(await run.permit.renew(this.#wishes))) {
+      // The pages of a cluster that was replaced must not hold up those of its successor.
+      const others = this.#waiting.findIndex((item) => item.run.cluster !== run.cluster)
+      this.#forget(this.#waiting.splice(0, Math.max(0, others)))
+      return others > 0
+    }
+    const nowMs = this.#deps.clock.monotonicMs()
+    const dueMs = this.#segmentAtMs
+    if (this.#waiting[0]?.run !== run || (nowMs < dueMs && this.#waitingBytes < SEGMENT_BYTES)) return false
     const isIdle = this.#run === run && run.stored !== undefined && run.stored.through >= (run.changedThrough ?? 0)
     if (isIdle && nowMs < this.#idleAtMs) return false
     const items = this.#waiting.splice(0, fitting(this.#waiting).length)
@@ -275,6 +333,7 @@ export class LogArchiver {
     const [copying, nowMs] = [this.#copying, this.#deps.clock.monotonicMs()]
     if (!copying || nowMs < Math.max(copying.sinceMs + EARLY_MS, this.#earlyAtMs)) return false
     const { run } = copying
+    if (!run.permit.isGranted) return false
     const { changedThrough = 0, earlyThrough = 0 } = run
     if (changedThrough <= earlyThrough) return false
     const due = [...copying.items, ...this.#waiting].filter(
@@ -289,26 +348,13 @@ export class LogArchiver {
     return true
   }
 
-  async #isAdmitted(cluster: string): Promise<boolean> {
-    const { archive, clock } = this.#deps
-    if (this.#admitted === cluster) return true
-    if (clock.monotonicMs() < this.#admitAtMs) return false
-    try {
-      await admit(archive, { ...this.#deps, cluster }, clock.nowMs())
-    } catch (error) {
-      if (error instanceof LocationTaken)
-        this.#admitAtMs = clock.monotonicMs() + (error.isCertain ? REFUSAL_MS : ADMISSION_MS)
-      throw error
-    }
-    this.#admitted = cluster
-    return true
-  }
-
   /** Each run needs a base. So does each backup, so that the log before it can be removed later. */
   async #storeBaseIfDue(): Promise<void> {
     const { archive, clock } = this.#deps
-    const [run, nowMs] = [this.#run, clock.monotonicMs()]
-    if (run?.stored === undefined || run.cluster !== this.#admitted) return
+    const run = this.#run
+    const nowMs = clock.monotonicMs()
+    if (run?.stored === undefined || !run.permit.isGranted) return
+    await this.#forgetUnreadableBase(run)
     if (nowMs < this.#baseAtMs || (run.base && nowMs < this.#checkAtMs)) return
     if (run.base && nowMs >= this.#listAtMs) await this.#forgetLostBase(run, run.stored)
     const backup = (await archive.list()).findLast(({ cluster }) => cluster === run.cluster)
@@ -322,14 +368,46 @@ export class LogArchiver {
     }
     this.#newestBackup = backup?.name
     this.#checkAtMs = nowMs + CHECK_MS
+    if ((run.changedThrough ?? 0) > this.#markedThrough) await this.#mark(run)
+  }
+
+  async #mark({ permit, stored }: Run): Promise<void> {
+    if (stored === undefined) return
+    await permit.writer.noteStored(stored)
+    this.#markedThrough = stored.through
+  }
+
+  /** A restore must work with the keys of today. */
+  async #forgetUnreadableBase(run: Run): Promise<void> {
+    const keys = await backupKeys()
+    if (run.base === undefined || run.keys === keys.join()) return
+    if (run.keys === undefined && (await this.#fits(run.base, keys))) return void (run.keys = keys.join())
+    this.#deps.tell('INFO', 'The last full copy of the data was not made with the current keys', {})
+    run.base = undefined
+    this.#baseAtMs = 0
+  }
+
+  async #fits(base: LogObject, keys: readonly string[]): Promise<boolean> {
+    if (keys.length === 0) return true
+    const read = () => this.#folder.read(objectName(base))
+    try {
+      if (!(await isEncrypted(await read()))) return false
+      // Public keys cannot be tried.
+      if (keys.some((key) => !key.startsWith('age1'))) await manifestOf(await read())
+      return true
+    } catch (error) {
+      if (error instanceof InsiError || isMissingObject(error)) return false
+      throw error
+    }
   }
 
   /** A base is of no use if it, or a segment after it, has been deleted. */
   async #forgetLostBase(run: Run, stored: LogObject): Promise<void> {
     const { clock, tell } = this.#deps
-    const objects = await listLog(this.#folder, `${run.cluster}-`)
-    this.#listAtMs = clock.monotonicMs() + objects.length * CHECK_MS_PER_OBJECT
-    if (periodsOf(objects, run.cluster).some(({ end }) => end.through >= stored.through)) return
+    const { clusters, self } = await run.permit.review(this.#wishes)
+    const objectCount = clusters.reduce((sum, { objects }) => sum + objects.length, 0)
+    this.#listAtMs = clock.monotonicMs() + objectCount * LIST_MS_PER_OBJECT
+    if (self?.periods.some(({ end }) => end.through >= stored.through) === true) return
     tell('WARN', 'The archive has a gap, because some of its files are missing', {})
     run.base = undefined
   }
@@ -339,6 +417,7 @@ export class LogArchiver {
     const { signal } = this.#stopping
     const ended = new AbortController()
     try {
+      const keys = await backupKeys()
       const incoming = await IncomingBackup.begin(await source.base(AbortSignal.any([signal, ended.signal])))
       const { clusterId, createdAt, index } = incoming.manifest
       const base = {
@@ -350,6 +429,7 @@ export class LogArchiver {
       }
       await this.#writer.write(base, incoming.bytes(), () => source.estimateBytes())
       run.base = base
+      run.keys = keys.join()
       tell('INFO', 'Stored a full copy of the data', { name: objectName(base) })
     } finally {
       ended.abort()

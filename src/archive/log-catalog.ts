@@ -80,17 +80,6 @@ export function earlySegments(objects: readonly LogObject[], through: number): L
   return found
 }
 
-/** Removes what is only needed to restore times before `timeMs`. */
-export async function pruneLog(folder: Archive, cluster: string, timeMs: number): Promise<void> {
-  const own = await listLog(folder, `${cluster}-`)
-  const base = own.findLast((object) => object.kind === 'base' && object.timeMs <= timeMs)
-  if (base === undefined) return
-  await removeObjects(
-    folder,
-    own.filter((object) => object.through <= base.through && object.timeMs < base.timeMs),
-  )
-}
-
 export async function removeObjects(folder: Archive, old: readonly LogObject[]): Promise<void> {
   // Bases go first, so that an interruption leaves no period that lacks its files.
   for (const isBase of [true, false]) {

@@ -5,6 +5,7 @@
 import { must } from '../base/assert.ts'
 import { ByteReader, ByteWriter } from '../base/byte-codec.ts'
 import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from '../contract/frames.ts'
+import type { Wishes } from './start-decision.ts'
 
 const VERSION = 1
 /** Larger pages are not worth decoding. */
@@ -18,6 +19,14 @@ export interface LogEntry {
   readonly data: Uint8Array
 }
 
+/** What the programs that write for a cluster need to know from its nodes. */
+interface NodeFacts extends Wishes {
+  /** It has backup.location. */
+  readonly hasLocation: boolean
+  /** The last entry that any archiver has reported to it as stored. */
+  readonly archivedThrough: number
+}
+
 interface PageHead {
   readonly clusterId: string
   /** The page has the entries with after < index <= through. */
@@ -27,8 +36,10 @@ interface PageHead {
   readonly timeMs: number
   /** The hash of the state after the last entry. Null if the node has already applied more. */
   readonly stateHash: number | null
-  /** `leaving`: the node is about to stop. `stopping`: it only waits until its entries are stored. */
-  readonly ending?: 'leaving' | 'stopping' | undefined
+  /** `stopping`: the node only waits until its entries are stored. */
+  readonly ending?: 'stopping' | undefined
+  /** Only from a node that was asked for its own entries, since version 0.4.0. */
+  readonly node?: NodeFacts | undefined
   /** The content of blobs that the entries refer to. */
   readonly files: readonly { readonly index: number; readonly contentId: string; readonly sizeBytes: number }[]
 }

@@ -1,87 +1,84 @@
 // Keeps the archiver in touch with every node, so that it outlasts them when everything is stopped at once.
 import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
-import type { LogPage } from './log-page.ts'
 
 const ASK_MS = 1_000
 const ASK_STOPPING_MS = 50
 const MEMBERS_MS = 10_000
-/** No node has answered for so long, so all have stopped. */
-const GONE_MS = 5_000
-/** Nodes that were told to stop together with the archiver show that within this time. */
-const CALM_MS = 20_000
+/** A node that has failed to answer so often in a row is not waited for. */
+const FAILURES_MAX = 5
+
+/** `relieved`: the node has heard from another archiver that is further. */
+export type NodeAnswer = 'running' | 'stopping' | 'relieved'
 
 export interface NodeWatchDeps {
   readonly clock: Clock
   readonly nodeIds: () => Promise<readonly string[]>
-  readonly ask: (nodeId: string) => Promise<LogPage['ending']>
+  readonly ask: (nodeId: string) => Promise<NodeAnswer>
   /** Ends the requests. */
   readonly signal: AbortSignal
 }
 
+interface Heard {
+  readonly answer: NodeAnswer | undefined
+  /** Since that answer. */
+  readonly failureCount: number
+}
+
+const hasStopped = (heard: Heard | undefined): boolean => heard?.answer === 'stopping' && heard.failureCount > 0
+
 export class NodeWatch {
   readonly #deps: NodeWatchDeps
-  readonly #asked = new Set<string>()
-  /** When the last request to each node that has failed was sent. */
-  readonly #failedAtMs = new Map<string, number>()
+  /** For each node that is being asked. */
+  readonly #heard = new Map<string, Heard>()
   #members: readonly string[] = []
-  /** Monotonic times: when a node last answered, and when one last failed to, or was about to stop. */
-  #answerAtMs = -Infinity
-  #unrestAtMs = -Infinity
 
   constructor(deps: NodeWatchDeps) {
     this.#deps = deps
   }
 
   /**
-   * Asks each node regularly. After `stop` has aborted, resolves once all nodes have stopped (with true), once it is clear that they keep
-   * running, or after `lingerMs`.
+   * Asks each node regularly. After `stop` has aborted, resolves once no node is left, once another archiver has taken over, or after
+   * `lingerMs`. Resolves with true if every node has said that it stops.
    */
   async outlast(stop: AbortSignal, lingerMs: number): Promise<boolean> {
     const { clock } = this.#deps
+    await this.#findMembers()
     void this.#followMembers()
     if (!stop.aborted) await new Promise((resolve) => stop.addEventListener('abort', resolve))
-    const stoppedMs = clock.monotonicMs()
-    for (let nowMs = stoppedMs; nowMs < stoppedMs + lingerMs; nowMs = clock.monotonicMs()) {
-      if (this.#areAllGone(nowMs)) return this.#answerAtMs > stoppedMs - GONE_MS
-      if (nowMs - Math.max(stoppedMs, this.#unrestAtMs) > CALM_MS) break
-      await this.#pause(ASK_STOPPING_MS)
+    for (const endMs = clock.monotonicMs() + lingerMs; ; await this.#pause(ASK_STOPPING_MS)) {
+      const all = this.#members.map((nodeId) => this.#heard.get(nodeId))
+      if (all.length > 0 && all.every(hasStopped)) return true
+      const areGone = all.every((heard) => hasStopped(heard) || (heard?.failureCount ?? 0) >= FAILURES_MAX)
+      const isRelieved = all.some((heard) => heard?.answer === 'relieved')
+      if (areGone || isRelieved || clock.monotonicMs() >= endMs) return false
     }
-    return false
-  }
-
-  /** Call this when a node has answered another request. */
-  noteAnswer(): void {
-    this.#answerAtMs = this.#deps.clock.monotonicMs()
-  }
-
-  /** Time alone is no proof, because this process may have been paused. */
-  #areAllGone(nowMs: number): boolean {
-    const failuresMs = this.#members.map((nodeId) => this.#failedAtMs.get(nodeId) ?? -Infinity)
-    return Math.min(nowMs, ...failuresMs) > this.#answerAtMs + GONE_MS
   }
 
   async #followMembers(): Promise<void> {
-    const { nodeIds, signal } = this.#deps
-    while (!signal.aborted) {
-      this.#members = await nodeIds().catch(() => this.#members)
-      for (const nodeId of this.#members) if (!this.#asked.has(nodeId)) void this.#follow(nodeId)
+    for (;;) {
       await this.#pause(this.#members.length === 0 ? ASK_MS : MEMBERS_MS)
+      if (this.#deps.signal.aborted) return
+      await this.#findMembers()
     }
   }
 
+  async #findMembers(): Promise<void> {
+    this.#members = await this.#deps.nodeIds().catch(() => this.#members)
+    for (const nodeId of this.#members) if (!this.#heard.has(nodeId)) void this.#follow(nodeId)
+  }
+
   async #follow(nodeId: string): Promise<void> {
-    const { ask, clock, signal } = this.#deps
-    this.#asked.add(nodeId)
+    const { ask, signal } = this.#deps
+    let heard: Heard = { answer: undefined, failureCount: 0 }
+    this.#heard.set(nodeId, heard)
     while (!signal.aborted && this.#members.includes(nodeId)) {
-      const askedMs = clock.monotonicMs()
-      const ending = await ask(nodeId).catch(() => 'silent' as const)
-      if (ending === 'silent') this.#failedAtMs.set(nodeId, askedMs)
-      else this.noteAnswer()
-      if (ending !== undefined) this.#unrestAtMs = clock.monotonicMs()
-      await this.#pause(ending === 'stopping' ? ASK_STOPPING_MS : ASK_MS)
+      const answer = await ask(nodeId).catch(() => undefined)
+      heard = answer === undefined ? { ...heard, failureCount: heard.failureCount + 1 } : { answer, failureCount: 0 }
+      this.#heard.set(nodeId, heard)
+      await this.#pause(answer === 'stopping' ? ASK_STOPPING_MS : ASK_MS)
     }
-    this.#asked.delete(nodeId)
+    this.#heard.delete(nodeId)
   }
 
   #pause(durationMs: number): Promise<void> {

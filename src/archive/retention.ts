@@ -1,45 +1,58 @@
 // Removes old backups, and the parts of the archived log that only they need.
 import type { Archive, StoredBackup } from './archive.ts'
-import { lineOf, readHistory, readRecords } from './history.ts'
-import { LOG_FOLDER, pruneLog, removeObjects } from './log-catalog.ts'
+import { removeMarks } from './history.ts'
+import { ancestryOf, lineOf } from './lines.ts'
+import type { StoredCluster } from './lines.ts'
+import { LOG_FOLDER, removeObjects } from './log-catalog.ts'
+import type { LogObject } from './log-catalog.ts'
+import { remainsOf } from './restore-plan.ts'
+import { survey } from './survey.ts'
 
 /** A cluster that was only copied shows that with its next backup, even if it makes one a week. */
 const REPLACED_MS_MIN = 8 * 86_400_000
 
-/** Removes the oldest backups of `cluster` with their archived log, and keeps the newest `keep`. Returns the names of the removed ones. */
-export async function removeSurplus(
-  archive: Archive,
-  backups: readonly StoredBackup[],
-  { cluster, keep }: { readonly cluster: string; readonly keep: number },
-): Promise<string[]> {
-  const own = backups.filter((backup) => backup.cluster === cluster)
-  const surplus = own.slice(0, Math.max(0, own.length - keep)).map(({ name }) => name)
-  for (const name of surplus) await archive.remove(name)
-  const oldest = own[surplus.length]
-  if (surplus.length === 0 || oldest === undefined) return surplus
-  await pruneLog(archive.folder(LOG_FOLDER), cluster, Date.parse(oldest.createdAt))
-  return [...(await removeReplaced(archive, cluster)), ...surplus]
+interface Surplus {
+  readonly backups: readonly StoredBackup[]
+  readonly objects: readonly LogObject[]
+  /** Everything of these goes, except their records. */
+  readonly replaced: readonly StoredCluster[]
 }
 
-/** The clusters that `cluster` has replaced are older than all of its backups. Their records stay. */
-async function removeReplaced(archive: Archive, cluster: string): Promise<string[]> {
-  const records = await readRecords(archive)
-  const record = records.find((one) => one.cluster === cluster)
-  if (!record?.parent) return []
-  const ancestors = new Set([record.parent])
-  for (const child of ancestors) ancestors.add(records.find((one) => one.cluster === child)?.parent ?? child)
-  const history = await readHistory(archive)
-  const head = history.find((one) => one.cluster === cluster)
-  const removed: string[] = []
-  for (const one of head ? lineOf(history, head).slice(1) : []) {
-    if ((head?.lastMs ?? 0) - one.lastMs < REPLACED_MS_MIN) continue
+export interface Retention {
+  readonly cluster: string
+  readonly keep: number
+  /** The backup that was just made. Any with a later name neither counts nor is removed. */
+  readonly upTo?: string
+}
+
+/** Removes the oldest backups of a cluster with their archived log, and keeps the newest. Returns the names of the removed ones. */
+export async function removeSurplus(archive: Archive, retention: Retention): Promise<string[]> {
+  const { backups, objects, replaced } = surplusOf((await survey(archive)).clusters, retention)
+  const folder = archive.folder(LOG_FOLDER)
+  const names = [...replaced.flatMap((one) => one.backups), ...backups].map(({ name }) => name)
+  for (const name of names) await archive.remove(name)
+  await removeObjects(folder, [...objects, ...replaced.flatMap((one) => one.objects)])
+  for (const { marks } of replaced) await removeMarks(archive, marks)
+  return names
+}
+
+function surplusOf(clusters: readonly StoredCluster[], { cluster, keep, upTo }: Retention): Surplus {
+  const head = clusters.find((one) => one.cluster === cluster)
+  const own = head?.backups.filter(({ name }) => upTo === undefined || name <= upTo) ?? []
+  const oldest = own.at(-keep)
+  if (head === undefined || oldest === undefined || own.length === keep)
+    return { backups: [], objects: [], replaced: [] }
+  const { plan } = remainsOf(clusters, head)
+  const needed = plan !== null && 'name' in plan ? plan.name : null
+  // Of two backups that were made at once, the one with more can have the earlier name.
+  const backups = own.slice(0, -keep).filter(({ name, through }) => name !== needed && through !== head.last.through)
+  const base = head.objects.findLast(({ kind, timeMs }) => kind === 'base' && timeMs <= oldest.timeMs)
+  const objects = base ? head.objects.filter((one) => one.through <= base.through && one.timeMs < base.timeMs) : []
+  const ancestors = ancestryOf(clusters, cluster).slice(1)
+  const replaced = lineOf(clusters, head)
+    .slice(1)
+    .filter((one) => head.last.timeMs - one.last.timeMs >= REPLACED_MS_MIN)
     // Any other one may only share the location.
-    if (!ancestors.has(one.cluster) && !ancestors.has(one.parent ?? '')) continue
-    await removeObjects(archive.folder(LOG_FOLDER), one.objects)
-    for (const { name } of one.backups) {
-      await archive.remove(name)
-      removed.push(name)
-    }
-  }
-  return removed
+    .filter((one) => ancestors.includes(one.cluster) || ancestors.includes(one.parent ?? ''))
+  return { backups, objects, replaced }
 }

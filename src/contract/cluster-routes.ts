@@ -130,6 +130,8 @@ export const CLUSTER = {
       optionalField('after', 'revision', 'The index of the last entry that the client has.'),
       optionalField('archived_ms', 'size', 'The latest time that the archive can restore, for the metrics.'),
       optionalField('archived_index', 'revision', 'The last entry that is stored. A node that stops waits for it.'),
+      optionalField('archived_cluster', 'member', 'The first characters of the ID of the cluster that is archived.'),
+      optionalField('problem', 'text', 'Why the archive does not get further, or a restore would not use it.'),
       optionalField('local', 'boolean', 'Only what this node has applied, which needs no leader.'),
     ],
     answer: 'binary: log entries',

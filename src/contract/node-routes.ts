@@ -67,7 +67,12 @@ export const PROTECTION = object({
 })
 export type Protection = ValueOf<typeof PROTECTION>
 /** The problems that a node has detected in itself. */
-export const NODE_PROBLEMS = object({ nodeId: string('node0'), problems: listOf(object(PROBLEM)), refused: REFUSED })
+export const NODE_PROBLEMS = object({
+  nodeId: string('node0'),
+  problems: listOf(object(PROBLEM)),
+  refused: REFUSED,
+  protection: optional(PROTECTION),
+})
 export type NodeProblems = ValueOf<typeof NODE_PROBLEMS>
 
 const USED = {
@@ -107,7 +112,7 @@ export const OVERVIEW = route('node', ROOT, {
     history: listOf(object({ time, type: string('leader'), term: count(2), text: string('node0 leads') })),
   }),
   meaning:
-    'Everything about the cluster that the console shows: `cluster` (the same as `cluster/status`, null without a leader), `problems` of the nodes, each with its runbook and what to do first, the tenants whose requests were `refused` in the last five minutes, the end of the archived log, `operations` per second, total ' +
+    'Everything about the cluster that the console shows: `cluster` (the same as `cluster/status`, null without a leader), `problems` of the nodes, each with its runbook and what to do first, the tenants whose requests were `refused` in the last five minutes, the end of the archived log, up to when the cluster could be restored and why not further (`protection`), `operations` per second, total ' +
     'usage, the tenants with the most requests and then those that use the most bytes, and the leadership and membership changes since this node started.',
 })
 export type Overview = ValueOf<typeof OVERVIEW.output>

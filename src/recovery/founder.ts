@@ -1,13 +1,16 @@
-// Decides what a new cluster begins with: nothing, or what its backup location has. Restores that while the node waits, in a directory
-// inside the node's own. The next start of the node takes it over.
+// Runs the steps of archive/founding.ts while a node waits, and restores into a directory inside the node's own. The next start of the
+// node takes that over.
 import { readdir, rename, rm } from 'node:fs/promises'
 import path from 'node:path'
-import { ArchiveError, isMissingDirectory } from '../archive/archive.ts'
-import { decompressed } from '../archive/compression.ts'
-import { SILENCE_MS, SeveralLines, chooseHead, hasData, readHistory, successorsOf } from '../archive/history.ts'
-import { IncomingBackup } from '../archive/incoming-backup.ts'
+import { isMissingDirectory, shortClusterId } from '../archive/archive.ts'
+import type { Archive } from '../archive/archive.ts'
+import { Founding } from '../archive/founding.ts'
+import type { Outcome, Staged } from '../archive/founding.ts'
 import { openDirectory } from '../archive/location.ts'
-import { refuseNamedBackups, requireVacant } from '../archive/vacancy.ts'
+import { positionsOf } from '../archive/origins.ts'
+import { NO_EVIDENCE } from '../archive/start-decision.ts'
+import type { Restore, Situation } from '../archive/start-decision.ts'
+import { indexOfBackup } from '../archive/survey.ts'
 import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
@@ -15,32 +18,23 @@ import { missingAsUndefined, syncDirectory } from '../base/files.ts'
 import type { Log } from '../base/log.ts'
 import { timeText } from '../base/time-text.ts'
 import type { Config } from '../config/config.ts'
-import type { Founding } from '../replication/replica-options.ts'
+import type { Testimony } from '../contract/cluster-view.ts'
+import type { FirstStart } from '../replication/replica-options.ts'
 import { LOCK_DIRECTORY } from '../storage/directory-lock.ts'
-import { planFromLine } from './replay-plan.ts'
-import { restoreFromLog } from './restore-from-log.ts'
-import { restoreNode } from './restore-node.ts'
-import type { RestoredNode } from './restore-node.ts'
+import { openPlan } from './replay-plan.ts'
+import { lossIn, restorePlan } from './restore-from-log.ts'
+import type { Restored, RestoredNode } from './restore-node.ts'
 
 const UNFINISHED = 'restore'
 const FINISHED = 'restored'
 const RETRY_MS_MIN = 2_000
-const RETRY_MS_MAX = 60_000
+const RETRY_MS_MAX = 15_000
 /** An empty location usually answers sooner, so that the node has no reason to report that it waits. */
 const QUICK_MS = 1_000
+const READING = 'it is reading the backup location'
 
 /** Not a failure: the node starts again, with the restored data. */
 export class RestoreFinished extends Error {}
-
-/** What backup.witness knows about earlier clusters. */
-export interface Testimony {
-  /** The tenants whose Secrets this release has filled, so a cluster that had them has existed. */
-  readonly filledTenants: readonly string[]
-  /** The tenants that must not be served after a restore. */
-  readonly revokedTenants: readonly string[]
-  /** The cluster whose ID a person has removed from the identity marker. */
-  readonly releasedCluster: string | null
-}
 
 export interface FounderDeps {
   readonly backup: Config['backup']
@@ -50,29 +44,55 @@ export interface FounderDeps {
   readonly onFinished: (finished: RestoreFinished) => void
 }
 
-export class Founder implements Founding {
+type Ending = Extract<Outcome, { readonly type: 'adopt' | 'empty' }>
+
+export class Founder implements FirstStart {
   readonly #deps: FounderDeps
+  readonly #founding: Founding
   readonly #ended = new AbortController()
-  #work: Promise<void> | undefined
-  #outcome: 'empty' | 'restored' | undefined
-  #doing = 'it is reading the backup location'
-  #problem: string | undefined
-  #hasWaited = false
+  /** The step in progress. It never rejects. */
+  #step: Promise<void> | undefined
+  #staging: Promise<Staged> | undefined
+  #ending: Ending | undefined
+  /** Completes "this node has no data, and". */
+  #status = READING
+  #pauseMs = RETRY_MS_MIN
+  #nextStepMs = 0
   /** What backup.checkedBy has reported. Null means that the location is empty. */
   #reported: string | null | undefined
-  #paused = new AbortController()
+  #testimony: Testimony | undefined
+  #restored: (Restored & Pick<Restore, 'location'>) | undefined
 
   constructor(deps: FounderDeps) {
     this.#deps = deps
+    this.#founding = new Founding({
+      settings: deps.backup,
+      clock: deps.clock,
+      open: openDirectory,
+      indexOf: indexOfBackup,
+      reports: () => this.#reports(),
+      stage: (archive, restore) => (this.#staging = this.#stage(archive, restore)),
+      signal: this.#ended.signal,
+    })
   }
 
+  /** Each step begins here, right after the other nodes have confirmed that they have no cluster. */
   async obstacle(signal: AbortSignal): Promise<string | null> {
-    const { clock, node, onFinished } = this.#deps
-    await Promise.race([(this.#work ??= this.#keepTrying()), delay(clock, QUICK_MS, signal)])
-    if (this.#outcome === 'empty') return null
-    if (this.#outcome === undefined) return `this node has no data, and ${this.#problem ?? this.#doing}`
+    const { backup, clock, log, node, onFinished } = this.#deps
+    if (this.#step === undefined && this.#ending === undefined && clock.monotonicMs() >= this.#nextStepMs)
+      this.#step = this.#takeStep().finally(() => (this.#step = undefined))
+    await Promise.race([this.#step, delay(clock, QUICK_MS, signal)])
+    const ending = this.#ending
+    if (ending === undefined) return `this node has no data, and ${this.#status}`
+    if (ending.type === 'empty') {
+      const hasLocation = (backup.location ?? backup.checkedBy ?? backup.restore) !== null
+      if (hasLocation) log.warn({ reason: ending.reason }, 'nothing is restored, and the cluster starts empty')
+      else log.info({ reason: 'backup.location is not set' }, 'the cluster starts empty')
+      return null
+    }
     await rename(path.join(node.directory, UNFINISHED), path.join(node.directory, FINISHED))
     await syncDirectory(node.directory)
+    this.#logRestore(ending.remarks)
     onFinished(new RestoreFinished())
     // The node must not join another cluster anymore.
     if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
@@ -81,19 +101,21 @@ export class Founder implements Founding {
 
   /** Takes the result of `insic cluster check-location`. */
   report(problem: string | null): void {
+    if (problem !== this.#reported) this.#nextStepMs = 0
     this.#reported = problem
-    this.#paused.abort()
   }
 
   /** Takes a report of backup.witness. */
-  hear(_testimony: Testimony): void {
-    this.#paused.abort()
+  hear(testimony: Testimony): void {
+    if (JSON.stringify(testimony) !== JSON.stringify(this.#testimony)) this.#nextStepMs = 0
+    this.#testimony = testimony
   }
 
   /** Keeps what has been restored, so that the next start can continue. */
   async stop(): Promise<void> {
     this.#ended.abort()
-    await this.#work
+    // Storage that hangs must not hold up the node. Only a restore uses its directory.
+    await this.#staging?.catch(() => {})
   }
 
   async discard(): Promise<void> {
@@ -101,101 +123,61 @@ export class Founder implements Founding {
     await rm(path.join(this.#deps.node.directory, UNFINISHED), { recursive: true, force: true })
   }
 
-  /** Never rejects. */
-  async #keepTrying(): Promise<void> {
-    const { signal } = this.#ended
-    for (let pauseMs = RETRY_MS_MIN; this.#outcome === undefined && !signal.aborted;) {
-      this.#paused = new AbortController()
-      try {
-        this.#outcome = await this.#attempt()
-      } catch (error) {
-        this.#problem = problemOf(error, this.#deps.backup.restore)
-        await delay(this.#deps.clock, pauseMs, AbortSignal.any([signal, this.#paused.signal])).catch(() => {})
-        pauseMs = Math.min(RETRY_MS_MAX, 2 * pauseMs)
-      }
-    }
+  async #takeStep(): Promise<void> {
+    const { backup, clock } = this.#deps
+    const outcome = await this.#founding.step().catch((error: unknown): Outcome => {
+      const advice = isMissingDirectory(error) ? '. Mount or create the directory' : ''
+      // Someone who wants a restore is not advised to start empty because of an error.
+      const wayOut = backup.restore === null ? '. To start empty, set backup.restore to never' : ''
+      return { type: 'wait', reason: `${messageOf(error).replace(/\.$/, '')}${advice}${wayOut}` }
+    })
+    if (outcome.type === 'wait') {
+      const { isRoutine = false, reason } = outcome
+      this.#status = isRoutine ? reason : `does not start an empty cluster: ${reason}`
+      this.#pauseMs = isRoutine ? RETRY_MS_MIN : this.#pauseMs
+      this.#nextStepMs = clock.monotonicMs() + this.#pauseMs
+      this.#pauseMs = Math.min(RETRY_MS_MAX, 2 * this.#pauseMs)
+    } else if (outcome.type !== 'continue') this.#ending = outcome
   }
 
-  async #attempt(): Promise<'empty' | 'restored'> {
-    const { backup, clock, log, node } = this.#deps
-    const { owner, restore, restoreCluster } = backup
-    const { signal } = this.#ended
-    if (restore === 'never') return 'empty'
-    if (restore === null) return this.#requireVacant().then(() => 'empty')
-    let found = await this.#find()
-    if (found === null) return 'empty'
-    // The last archiver may still be storing writes. Until it is silent, the new one would not be admitted either.
-    const own = found.history.filter((one) => found?.location === backup.location && (one.owner ?? owner) === owner)
-    const silenceMs = Math.min(SILENCE_MS, Math.max(0, ...own.map(({ silentAtMs }) => silentAtMs - clock.nowMs())))
-    if (silenceMs > 0 && !this.#hasWaited) {
-      ;[this.#hasWaited, this.#problem] = [true, undefined]
-      this.#doing = 'it waits a moment for the last writes of the previous cluster'
-      await delay(clock, silenceMs, signal)
-      found = (await this.#find()) ?? found
-    }
-    const { archive, history, location } = found
-    // A cluster and a time are only chosen once. They may have been left in the configuration since then.
-    const later = successorsOf(history, restoreCluster)
-    const head = chooseHead(later[0] ? later : history, { location, owner, cluster: later[0] ? null : restoreCluster })
-    const askedMs = restore === 'latest' || history.some((one) => one.askedMs === restore) ? undefined : restore
-    const plan = await planFromLine(archive, history, head, askedMs === undefined ? 'latest' : { timeMs: askedMs })
-    const onProgress = (text: string): void => {
-      this.#problem = undefined
-      this.#doing = `it is restoring ${location} as of ${timeText(plan.reachedMs)}: ${text}`
-    }
+  #reports(): Pick<Situation, 'evidence' | 'objection'> {
+    const { checkedBy, restore, witness } = this.#deps.backup
+    const unchecked = `${checkedBy} has not reported that the backup location is empty. To restore from there, set backup.restore to latest`
+    const isChecked = checkedBy === null || restore !== null || this.#reported === null
+    const nothing = witness === null ? NO_EVIDENCE : { missing: witness }
+    return { evidence: this.#testimony ?? nothing, objection: isChecked ? null : (this.#reported ?? unchecked) }
+  }
+
+  async #stage(archive: Archive, { askedMs, location, plan, rivals }: Restore): Promise<Staged> {
+    const { backup, node } = this.#deps
+    const intent = { askedMs, chosen: backup.restoreCluster, seen: positionsOf(rivals) }
     const target = { ...node, directory: path.join(node.directory, UNFINISHED) }
-    const options = { askedMs, onProgress, signal, isReplaceable: true }
-    const { lostFiles, manifest } = await ('open' in plan
-      ? restoreNode(target, await IncomingBackup.begin(decompressed(await plan.open())), options)
-      : restoreFromLog(target, plan, options))
-    if (!hasData(head))
-      log.warn(
-        { cluster: head.cluster },
-        'the writes of the last cluster are lost, because it had not stored a full copy yet',
-      )
+    const restored = await restorePlan(target, openPlan(archive, plan), {
+      intent,
+      tenants: this.#testimony,
+      signal: this.#ended.signal,
+      isReplaceable: true,
+      onProgress: (text) => (this.#status = `it is restoring ${location} as of ${timeText(plan.reachedMs)}: ${text}`),
+    })
+    this.#restored = { ...restored, location }
+    const [tenant] = restored.unknownTenants
+    const lostTenant = tenant && `the Secret of the tenant ${tenant} has a key, but the restored data lacks that tenant`
+    const loss = lostTenant ?? lossIn(restored)
+    return { cluster: shortClusterId(restored.clusterId), origin: restored.origin, loss }
+  }
+
+  #logRestore(remarks: readonly string[]): void {
+    const { log } = this.#deps
+    for (const remark of remarks) log.warn({}, remark)
+    const { location, lostFiles = [], manifest } = this.#restored ?? {}
     const facts = {
       location,
-      fromCluster: manifest.clusterId,
-      restoredTo: manifest.createdAt,
+      fromCluster: manifest?.clusterId,
+      restoredTo: manifest?.createdAt,
       lostFileCount: lostFiles.length,
     }
     log[lostFiles.length > 0 ? 'warn' : 'info'](facts, 'the data was restored')
-    return 'restored'
   }
-
-  async #requireVacant(): Promise<void> {
-    const { checkedBy, location, restoreFrom } = this.#deps.backup
-    if (restoreFrom !== null)
-      throw new ArchiveError('backup.restoreFrom is set. To use it, set backup.restore to latest')
-    if (location !== null) await requireVacant(location)
-    if (checkedBy === null || this.#reported === null) return
-    throw new ArchiveError(
-      this.#reported ??
-        `${checkedBy} has not reported that the backup location is empty. To restore from there, set backup.restore to latest`,
-    )
-  }
-
-  /** The cluster's own location comes first, because it has everything since the first restore from another one. Null if all are empty. */
-  async #find() {
-    const { location: own, restoreFrom } = this.#deps.backup
-    for (const location of [own, restoreFrom].filter((one) => one !== null)) {
-      const archive = await openDirectory(location)
-      const history = await readHistory(archive)
-      const isLast = location === (restoreFrom ?? own)
-      if (history.some(hasData) || (isLast && history.length > 0)) return { archive, history, location }
-      await refuseNamedBackups(archive, location)
-    }
-    if (restoreFrom === null) return null
-    throw new ArchiveError(`${restoreFrom} has no backup or archived log. Check backup.restoreFrom`)
-  }
-}
-
-/** Completes "this node has no data, and". Someone who wants a restore is never advised to start empty. */
-function problemOf(error: unknown, restore: Config['backup']['restore']): string {
-  if (error instanceof SeveralLines) return `${error.problem}. Set backup.restoreCluster to one of them`
-  const reason = messageOf(error).replace(/\.$/, '').replaceAll('--at ', 'backup.restore=')
-  const advice = isMissingDirectory(error) ? '. Mount or create the directory' : ''
-  return `does not start an empty cluster: ${reason}${advice}${restore === null ? '. To start empty, set backup.restore to never' : ''}`
 }
 
 /** Replaces the empty data of a node with what a Founder has restored, if anything. Can be repeated. The directory must be locked. */

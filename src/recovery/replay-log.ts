@@ -24,7 +24,7 @@ import type { StateMachine } from '../state/state-machine.ts'
 import { BlobFiles } from '../storage/blob-files.ts'
 import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { openState } from './node-files.ts'
-import { namingDamage, readSegment } from './replay-plan.ts'
+import { namingDamage, pathOf, readSegment } from './replay-plan.ts'
 import type { ReplayPlan } from './replay-plan.ts'
 import { countFiles, restoreBlobs } from './restore-node.ts'
 import type { RestoreOptions } from './restore-node.ts'
@@ -87,7 +87,7 @@ async function reading<Result>(
   try {
     return await use(decompressed(signal ? addAbortSignal(signal, stream) : stream))
   } catch (error) {
-    throw namingDamage(object, error)
+    throw namingDamage(pathOf(object), error)
   } finally {
     stream.destroy()
   }
@@ -206,7 +206,7 @@ export async function fetchFiles(
   )
 }
 
-async function* backupOf(
+export async function* backupOf(
   manifest: BackupManifest,
   snapshot: StreamedSnapshot,
   files: BlobFiles,
@@ -220,15 +220,32 @@ async function* backupOf(
   }
   for await (const blob of snapshot.blobs()) {
     signal.throwIfAborted()
-    const content = await files.open(contentNameOf(blob.contentId))
-    if (content === undefined) continue
-    try {
-      yield encodeContentHead(blob)
-      for (let at = 0; at < blob.sizeBytes; at += BLOB_READ_BYTES)
-        yield encodePiece(must(await content.read(at, BLOB_READ_BYTES), 'a temporary file is intact'))
-    } finally {
-      await content.close()
-    }
+    const name = contentNameOf(blob.contentId)
+    if (!(await isIntact(files, name, blob.sizeBytes))) continue
+    yield encodeContentHead(blob)
+    for await (const piece of contentOf(files, name, blob.sizeBytes)) if (piece.length > 0) yield encodePiece(piece)
   }
   yield last
+}
+
+async function isIntact(files: BlobFiles, name: string, sizeBytes: number): Promise<boolean> {
+  let readBytes: number | undefined
+  for await (const { length } of contentOf(files, name, sizeBytes)) readBytes = (readBytes ?? 0) + length
+  return readBytes === sizeBytes
+}
+
+/** Nothing if the file does not exist, and otherwise at least one piece. Ends early at damage. */
+export async function* contentOf(files: BlobFiles, name: string, sizeBytes: number): AsyncGenerator<Uint8Array> {
+  const content = await files.open(name)
+  if (content === undefined) return
+  try {
+    if (sizeBytes === 0) yield Buffer.alloc(0)
+    for (let at = 0; at < sizeBytes; at += BLOB_READ_BYTES) {
+      const piece = await content.read(at, BLOB_READ_BYTES)
+      if (!piece) return
+      yield piece
+    }
+  } finally {
+    await content.close()
+  }
 }

@@ -1,27 +1,23 @@
-// Finds the part of an archived log that leads to a point in time, or says why there is none.
-import { ArchiveError, byAge } from '../archive/archive.ts'
+// Finds what a command restores from a location, and reads the segments of its archived log.
+import { ArchiveError } from '../archive/archive.ts'
 import type { Archive } from '../archive/archive.ts'
 import { decompressed } from '../archive/compression.ts'
-import { IDLE_MS_MAX, chooseHead, lineOf, readHistory } from '../archive/history.ts'
-import type { StoredCluster } from '../archive/history.ts'
-import { manifestOf, openDirectory } from '../archive/location.ts'
+import { IDLE_MS_MAX, lineOf, pulseOf, rivalsOf } from '../archive/lines.ts'
+import type { StoredCluster } from '../archive/lines.ts'
+import { chooseHead, openDirectory } from '../archive/location.ts'
 import type { Source } from '../archive/location.ts'
-import {
-  LAG_MS_MAX,
-  LOG_FOLDER,
-  earlySegments,
-  followLog,
-  listLog,
-  objectName,
-  periodsOf,
-} from '../archive/log-catalog.ts'
+import { LAG_MS_MAX, LOG_FOLDER, followLog, listLog, objectName, periodsOf } from '../archive/log-catalog.ts'
 import type { LogObject, Period } from '../archive/log-catalog.ts'
 import { readPages } from '../archive/log-page.ts'
 import type { LogPage } from '../archive/log-page.ts'
-import { must } from '../base/assert.ts'
+import { positionsOf } from '../archive/origins.ts'
+import type { Intent } from '../archive/origins.ts'
+import { notCovered, planAt, planAtTime, planLatest, refusalText } from '../archive/restore-plan.ts'
+import type { BackupPlan, LogPlan, Plan, Refusal } from '../archive/restore-plan.ts'
+import { indexOfBackup, survey } from '../archive/survey.ts'
 import { delay, systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
-import { timeText } from '../base/time-text.ts'
+import { UnusableKey } from '../config/backup-keys.ts'
 import { VALUES_DELETED } from '../services/core/audit-note.ts'
 import type { AuditNote } from '../services/core/audit-note.ts'
 import { decodeCommand } from '../state/commands/command-codec.ts'
@@ -29,50 +25,71 @@ import { decodeCommand } from '../state/commands/command-codec.ts'
 /** How long to wait for a point that is about to be archived. */
 const WAIT_MS_MAX = IDLE_MS_MAX + 10_000
 const POLL_MS = 500
+/** How often a location that keeps changing is read. A running cluster stores a file just before the segment that refers to it. */
+export const LOOKS_MAX = 10
+export const LOOK_PAUSE_MS = 200
 
 /** The end of the archive, a time, or the moment before a record of the audit log. */
 export type RestorePoint = 'latest' | { readonly timeMs: number } | { readonly beforeId: number }
 
-export interface ReplayPlan {
+export interface ReplayPlan extends LogPlan {
   readonly folder: Archive
-  readonly objects: readonly LogObject[]
-  readonly base: LogObject
-  readonly segments: readonly LogObject[]
-  /** Entries beyond either limit are not applied. At least one of them is infinite. */
-  readonly through: number
-  readonly timeMs: number
-  /** The time of the result, unless `through` limits it. */
-  readonly reachedMs: number
 }
 
-/** For a point that no log has. */
-export interface BackupPlan extends Source {
-  readonly reachedMs: number
-}
+/** A plan with access to its objects. */
+export type OpenPlan = ReplayPlan | (BackupPlan & Source)
+
+export const openPlan = (archive: Archive, plan: Plan): OpenPlan =>
+  'name' in plan ? { ...plan, open: () => archive.read(plan.name) } : { ...plan, folder: archive.folder(LOG_FOLDER) }
+
+const refused = (refusal: Refusal): ArchiveError => new ArchiveError(refusalText(refusal, (time) => `--at ${time}`))
 
 /** Without `cluster`, follows the only line of history. Throws ArchiveError. */
 export async function planReplay(
   location: string,
   cluster: string | null,
   point: RestorePoint,
-): Promise<ReplayPlan | BackupPlan> {
+): Promise<OpenPlan & { readonly intent: Intent }> {
   const archive = await openDirectory(location)
-  const folder = archive.folder(LOG_FOLDER)
-  const find = async () => {
-    const history = await readHistory(archive, cluster)
-    return { history, head: chooseHead(history, { location, cluster, owner: null }) }
+  const look = async () => {
+    const { clusters } = await survey(archive, { only: cluster, indexOf: indexOfBackup })
+    return { clusters, head: chooseHead(clusters, location, cluster) }
   }
-  let { head, history } = await find()
-  if (point !== 'latest' && (await waitFor(folder, head, point))) ({ head, history } = await find())
-  if (point === 'latest') return planFromLine(archive, history, head, point)
-  const line = lineOf(history, head)
-  if ('timeMs' in point) {
-    if (line.every(({ objects }) => objects.length === 0))
-      throw new ArchiveError(`${location} has no archived log of this cluster`)
-    return planFromLine(archive, history, head, point)
+  let found = await look()
+  if (point !== 'latest' && (await waitFor(archive.folder(LOG_FOLDER), found.head, point))) found = await look()
+  for (let lookCount = 1; ; lookCount++) {
+    const { clusters, head } = found
+    const plan = await planOf(archive, location, found, point)
+    if (!('problem' in plan)) {
+      const askedMs = point !== 'latest' && 'timeMs' in point ? point.timeMs : null
+      const seen = positionsOf(rivalsOf(clusters, head.owner, head.cluster))
+      return { ...openPlan(archive, plan), intent: { askedMs, chosen: null, seen } }
+    }
+    if (point !== 'latest' || lookCount === LOOKS_MAX) throw refused(plan)
+    await delay(systemClock, LOOK_PAUSE_MS)
+    found = await look()
+    if (pulseOf([head]) === pulseOf([found.head]) && head.objects.length === found.head.objects.length)
+      throw refused(plan)
   }
-  const periods = line.flatMap((one) => one.periods)
-  return planAt(folder, line, 'through', await indexBefore(folder, periods, point.beforeId))
+}
+
+async function planOf(
+  archive: Archive,
+  location: string,
+  { clusters, head }: { readonly clusters: readonly StoredCluster[]; readonly head: StoredCluster },
+  point: RestorePoint,
+): Promise<Plan | Refusal> {
+  if (point === 'latest') return planLatest(clusters, head)
+  const line = lineOf(clusters, head)
+  if ('beforeId' in point) {
+    const periods = line.flatMap((one) => one.periods)
+    return planAt(line, 'through', await indexBefore(archive.folder(LOG_FOLDER), periods, point.beforeId))
+  }
+  const plan = planAtTime(clusters, head, point.timeMs)
+  // Someone who asks for a time does not expect the backup of the night before.
+  const isExact = 'reachedMs' in plan && plan.reachedMs === point.timeMs
+  if (isExact || line.some(({ objects }) => objects.length > 0)) return plan
+  throw new ArchiveError(`${location} has no archived log of this cluster`)
 }
 
 /** Waits if the point is about to be archived. Returns whether it has waited. */
@@ -88,77 +105,6 @@ async function waitFor(folder: Archive, head: StoredCluster, point: Exclude<Rest
   }
 }
 
-/** Finds a point in the line of history that ends with `head`. Throws ArchiveError. */
-export async function planFromLine(
-  archive: Archive,
-  history: readonly StoredCluster[],
-  head: StoredCluster,
-  point: 'latest' | { readonly timeMs: number },
-): Promise<ReplayPlan | BackupPlan> {
-  const folder = archive.folder(LOG_FOLDER)
-  const line = lineOf(history, head)
-  const fromBackup = ({ createdAt, name }: StoredCluster['backups'][number]): BackupPlan => ({
-    name,
-    open: () => archive.read(name),
-    reachedMs: Date.parse(createdAt),
-  })
-  if (point !== 'latest') {
-    const backups = line.flatMap((one) => one.backups).sort(byAge)
-    const earlier = backups.findLast(({ createdAt }) => Date.parse(createdAt) <= point.timeMs)
-    const hasLog = line.some(({ periods }) => periods.length > 0)
-    if (earlier && (!hasLog || Date.parse(earlier.createdAt) === point.timeMs)) return fromBackup(earlier)
-    if (hasLog) return planAt(folder, line, 'timeMs', point.timeMs)
-    throw new ArchiveError(`there is no archived log, and no backup from before ${timeText(point.timeMs)}`)
-  }
-  const [period, backup] = [head.periods.at(-1), head.backups.at(-1)]
-  // The time of a backup is from one machine's clock, so only its index proves that it has more.
-  const mayBeNewer = period && backup && Date.parse(backup.createdAt) > period.end.timeMs
-  const backedUp = mayBeNewer ? (await manifestOf(fromBackup(backup))).index : 0
-  if (period) {
-    const base = must(period.bases.at(-1), 'a period has a base')
-    const early = earlySegments(head.objects, period.end.through)
-    const [end, segments] = [early.at(-1) ?? period.end, [...period.segments, ...early]]
-    const plan =
-      backup && backedUp > end.through
-        ? fromBackup(backup)
-        : { ...planWith(folder, head, { ...period, segments }, base), reachedMs: Math.max(end.timeMs, base.timeMs) }
-    const through = Math.max(backedUp, end.through)
-    const stranded = head.objects.findLast((object) => object.kind === 'log' && object.through > through)
-    if (stranded === undefined) return plan
-    throw new ArchiveError(
-      `the archived log has writes up to ${timeText(stranded.timeMs)}, but a part before them is missing. Bring that back, or give those writes up: --at ${timeText('open' in plan ? plan.reachedMs : Math.max(period.end.timeMs, base.timeMs))}`,
-    )
-  }
-  if (backup) return fromBackup(backup)
-  // It was lost before its first full copy was stored, so it can only be restored as it began.
-  const parent = line.find(({ cluster }) => cluster === head.parent)
-  if (parent === undefined) throw notCovered([], 'timeMs', 0)
-  return planFromLine(archive, history, parent, head.askedMs === null ? 'latest' : { timeMs: head.askedMs })
-}
-
-function planAt(
-  folder: Archive,
-  line: readonly StoredCluster[],
-  measure: 'through' | 'timeMs',
-  limit: number,
-): ReplayPlan {
-  for (const one of line) {
-    const period = one.periods.findLast(({ bases, end }) => bases[0][measure] <= limit && limit <= end[measure])
-    const base = period?.bases.findLast((object) => object[measure] <= limit)
-    if (period && base) return { ...planWith(folder, one, period, base), reachedMs: limit, [measure]: limit }
-  }
-  throw notCovered(
-    line.flatMap(({ periods }) => periods),
-    measure,
-    limit,
-  )
-}
-
-function planWith(folder: Archive, { objects }: StoredCluster, period: Period, base: LogObject) {
-  const segments = period.segments.filter(({ after, through }) => through > Math.max(after, base.through))
-  return { folder, objects, base, segments, through: Infinity, timeMs: Infinity }
-}
-
 export async function readSegment(folder: Archive, segment: LogObject): Promise<LogPage[]> {
   try {
     const stream = await folder.read(objectName(segment)).catch((error: unknown) => ({ error }))
@@ -167,7 +113,7 @@ export async function readSegment(folder: Archive, segment: LogObject): Promise<
     if (pages[0]?.after === segment.after && pages.at(-1)?.through === segment.through) return pages
     throw new InsiError('SNAPSHOT_CORRUPT', 'It has other entries than its name says.')
   } catch (error) {
-    throw namingDamage(segment, error)
+    throw namingDamage(pathOf(segment), error)
   }
 }
 
@@ -180,13 +126,15 @@ async function readReplacement(folder: Archive, segment: LogObject, error: unkno
   return readSegment(folder, longer)
 }
 
-/** Adds which object is damaged, and what to do. Other errors stay as they are. */
-export function namingDamage(object: LogObject, error: unknown): unknown {
+export const pathOf = (object: LogObject): string => `${LOG_FOLDER}/${objectName(object)}`
+
+/** Adds which object is damaged or has another key, and what to do. Other errors stay as they are. */
+export function namingDamage(path: string, error: unknown): unknown {
+  if (error instanceof UnusableKey)
+    return new ArchiveError(`${path} cannot be read: ${error.message}`, { cause: error })
   if (!(error instanceof InsiError) || error.code !== 'SNAPSHOT_CORRUPT') return error
-  return new ArchiveError(
-    `${LOG_FOLDER}/${objectName(object)} is damaged. Move it away and try again, to see what can be restored without it`,
-    { cause: error },
-  )
+  const advice = 'Move it away and try again, to see what can be restored without it'
+  return new ArchiveError(`${path} is damaged. ${advice}`, { cause: error })
 }
 
 /** The last entry before the change that a record of the audit log describes. */
@@ -209,7 +157,7 @@ async function indexBefore(folder: Archive, periods: readonly Period[], id: numb
 /** The audit records of the entries with after < index <= through. */
 async function* recordsIn(folder: Archive, periods: readonly Period[], after: number, through: number) {
   const period = periods.find(({ bases, end }) => bases[0].through <= after && through <= end.through)
-  if (period === undefined) throw notCovered(periods, 'through', after)
+  if (period === undefined) throw refused(notCovered(periods, 'through', after))
   for (const segment of period.segments.filter(
     (one) => one.through > Math.max(after, one.after) && one.after < through,
   )) {
@@ -221,16 +169,4 @@ async function* recordsIn(folder: Archive, periods: readonly Period[], after: nu
       yield { ...note, index, hasChange: command.type === 'audited' }
     }
   }
-}
-
-function notCovered(periods: readonly Period[], measure: 'through' | 'timeMs', wanted: number): ArchiveError {
-  const sorted = periods.toSorted((a, b) => a.end[measure] - b.end[measure])
-  const before = sorted.findLast(({ end }) => end[measure] <= wanted)?.end
-  const after = sorted.find(({ bases }) => bases[0][measure] > wanted)?.bases[0]
-  const nearest = [before, after].flatMap((object) => (object ? `--at ${timeText(object.timeMs)}` : []))
-  if (nearest.length === 0) return new ArchiveError('the archived log has no full copy of the data to start from')
-  const where = before && after ? 'in a gap' : before ? 'after the end' : 'before the beginning'
-  return new ArchiveError(
-    `this point is ${where} of the archived log. The nearest that you can restore: ${nearest.join(' or ')}`,
-  )
 }

@@ -1,14 +1,22 @@
-// Tests a backup by restoring it to a temporary directory and reading all data.
+// Tests a backup, or a whole location, by restoring it to a temporary directory and reading all data.
 import { mkdtemp, rm } from 'node:fs/promises'
 import path from 'node:path'
+import { ArchiveError } from '../archive/archive.ts'
+import { surveyPlace } from '../archive/founding.ts'
 import type { IncomingBackup } from '../archive/incoming-backup.ts'
+import { openDirectory } from '../archive/location.ts'
+import { NO_EVIDENCE, decideStart } from '../archive/start-decision.ts'
+import { indexOfBackup } from '../archive/survey.ts'
+import { delay, systemClock } from '../base/clock.ts'
 import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { openState } from './node-files.ts'
+import { LOOKS_MAX, LOOK_PAUSE_MS, openPlan } from './replay-plan.ts'
+import { lossIn, restorePlan } from './restore-from-log.ts'
 import { restoreNode } from './restore-node.ts'
-import type { RestoredFiles } from './restore-node.ts'
+import type { RestoredFiles, RestoredNode } from './restore-node.ts'
 
 /** The content of a restored cluster. */
 export interface RestoredContent extends RestoredFiles {
@@ -28,20 +36,69 @@ const EVENTS_A_PAGE = 1_000
  * writing them. Deletes the temporary files afterward, even if `signal` aborts. Rejects with an InsiError if the backup cannot be
  * restored.
  */
-export async function drillRestore(
+export const drillRestore = (
   backup: IncomingBackup,
+  directory: string,
+  signal: AbortSignal,
+): Promise<RestoredContent> => drill((node) => restoreNode(node, backup), directory, signal)
+
+export interface Drill {
+  readonly location: string
+  readonly owner: string | null
+  readonly restoreCluster: string | null
+  /** The name of a backup that was just tested. */
+  readonly verified: string
+  readonly directory: string
+  readonly signal: AbortSignal
+}
+
+/**
+ * Decides and restores as a node with `backup.restore: latest` would after a loss, but claims nothing. Resolves with the time that it has
+ * reached. Rejects with the reason why the node would wait.
+ */
+export async function drillLatest({ directory, location, signal, verified, ...wishes }: Drill): Promise<number> {
+  const archive = await openDirectory(location)
+  for (let lookCount = 1; ; lookCount++) {
+    const decision = decideStart({
+      ...wishes,
+      restore: 'latest',
+      own: await surveyPlace(archive, location, indexOfBackup),
+      source: null,
+      hasSource: true,
+      objection: null,
+      evidence: NO_EVIDENCE,
+      silentMs: () => Infinity,
+      staged: null,
+    })
+    if (decision.type === 'wait' || decision.type === 'empty') {
+      if (lookCount === LOOKS_MAX) throw new ArchiveError(decision.reason)
+      await delay(systemClock, LOOK_PAUSE_MS, signal)
+      continue
+    }
+    const { plan } = decision
+    if ('name' in plan && plan.name === verified) return plan.reachedMs
+    const content = await drill((node) => restorePlan(node, openPlan(archive, plan), { signal }), directory, signal)
+    const loss = lossIn(content)
+    // A large file may still be on its way.
+    const isCopying = 'segments' in plan && plan.segments.at(-1)?.kind === 'early'
+    if (loss !== null && !isCopying) throw new ArchiveError(loss)
+    return plan.reachedMs
+  }
+}
+
+async function drill(
+  restore: (node: RestoredNode) => Promise<RestoredFiles>,
   directory: string,
   signal: AbortSignal,
 ): Promise<RestoredContent> {
   const scratch = await mkdtemp(path.join(directory, 'insi-restore-drill-'))
   try {
     // The address is never used.
-    const node = { nodeId: 'drill', directory: scratch, raftAddress: '127.0.0.1:1' }
-    const { fileCount, lostFiles } = await restoreNode(node, backup)
+    const restored = await restore({ nodeId: 'drill', directory: scratch, raftAddress: '127.0.0.1:1' })
     const state = await openState(scratch)
     try {
       await readAll(state, signal)
-      return { ...(await countContent(state.reader)), fileCount, lostFiles }
+      return { ...(await countContent(state.reader)), ...restored }
     } finally {
       await state.close()
     }

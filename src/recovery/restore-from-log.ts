@@ -1,4 +1,6 @@
-// Restores an archived log to the empty data directory of a stopped node. It is applied in place, so an interrupted restore can continue.
+// Carries out a plan in the empty data directory of a stopped node. A log is applied in place, so an interrupted restore can continue.
+import { decompressed } from '../archive/compression.ts'
+import { IncomingBackup } from '../archive/incoming-backup.ts'
 import { objectName } from '../archive/log-catalog.ts'
 import { systemClock } from '../base/clock.ts'
 import { timeText } from '../base/time-text.ts'
@@ -7,18 +9,36 @@ import { beginRestore, unfinishedRestore } from '../replication/membership/ident
 import { BlobFiles } from '../storage/blob-files.ts'
 import { openState, whileLocked } from './node-files.ts'
 import { WrongResult, applyLog, fetchFiles, finishCommits, installBase } from './replay-log.ts'
-import type { ReplayPlan } from './replay-plan.ts'
-import { beginCluster, clearDirectory, countFiles } from './restore-node.ts'
-import type { RestoreOptions, Restored, RestoredNode } from './restore-node.ts'
+import { namingDamage } from './replay-plan.ts'
+import type { OpenPlan, ReplayPlan } from './replay-plan.ts'
+import { beginCluster, clearDirectory, countFiles, restoreNode } from './restore-node.ts'
+import type { RestoreOptions, Restored, RestoredFiles, RestoredNode } from './restore-node.ts'
 
 /** Noted while the state contains the base, and only entries of the log after it. */
 interface Progress {
   readonly plan: string
   readonly manifest: BackupManifest
+  /** The files that the base lacks. */
+  readonly lostFiles?: readonly string[]
 }
 
 /** Rejects like restoreNode(), and with ArchiveError. */
-export function restoreFromLog(node: RestoredNode, plan: ReplayPlan, options: RestoreOptions): Promise<Restored> {
+export async function restorePlan(node: RestoredNode, plan: OpenPlan, options: RestoreOptions): Promise<Restored> {
+  if (!('open' in plan)) return restoreFromLog(node, plan, options)
+  try {
+    return await restoreNode(node, await IncomingBackup.begin(decompressed(await plan.open())), options)
+  } catch (error) {
+    throw namingDamage(plan.name, error)
+  }
+}
+
+/** What the result of a complete plan lacks, or null. A backup or a base only lacks files that the cluster itself had lost. */
+export function lossIn({ unarchivedFileCount: count = 0 }: RestoredFiles): string | null {
+  // The reason for waiting is public, so it does not name the files.
+  return count === 0 ? null : `the archived log lacks the content of ${count === 1 ? 'a file' : `${count} files`}`
+}
+
+function restoreFromLog(node: RestoredNode, plan: ReplayPlan, options: RestoreOptions): Promise<Restored> {
   const { directory, nodeId } = node
   return whileLocked(directory, `the restore of ${nodeId}`, async (disk) => {
     const name = `${objectName(plan.base)} ${plan.through} ${plan.timeMs}`
@@ -30,18 +50,22 @@ export function restoreFromLog(node: RestoredNode, plan: ReplayPlan, options: Re
       try {
         const files = await BlobFiles.open(directory)
         const base = continued ?? (await installBase(state, files, plan, options))
-        await beginRestore(disk, { plan: name, manifest: base } satisfies Progress)
+        const lostBefore = (continued ? earlier : await countFiles(state.reader, files))?.lostFiles ?? []
+        await beginRestore(disk, { plan: name, manifest: base, lostFiles: lostBefore } satisfies Progress)
         await applyLog(state, plan, options)
         await fetchFiles(state, files, plan, options)
         await beginRestore(disk)
-        await finishCommits(state)
+        // The entries that finish large commits are not from the log.
         const { appliedIndex: index, appliedTerm: term } = state
+        await finishCommits(state)
         const createdAt = timeText(Number.isFinite(plan.through) ? state.timeMs : plan.reachedMs)
         const nowMs = systemClock.nowMs()
         const manifest = { ...base, createdAt, index, term }
         const { meta, note } = skip(manifest, nowMs)
         await state.skipTo(meta, nowMs, note)
-        return { ...(await countFiles(state.reader, files)), manifest, meta }
+        const counted = await countFiles(state.reader, files)
+        const unarchivedFileCount = new Set(counted.lostFiles).difference(new Set(lostBefore)).size
+        return { ...counted, unarchivedFileCount, manifest, meta }
       } catch (error) {
         // A state that has gone wrong must not be continued.
         if (error instanceof WrongResult) await beginRestore(disk)

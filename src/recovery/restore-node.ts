@@ -2,12 +2,13 @@
 import { readdir, rm } from 'node:fs/promises'
 import path from 'node:path'
 import type { IncomingBackup } from '../archive/incoming-backup.ts'
+import { RESTORE_ACTION, detailsOf, originOf } from '../archive/origins.ts'
+import type { Intent, Origin } from '../archive/origins.ts'
 import { formatAddress } from '../base/address.ts'
 import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { systemRandom } from '../base/random.ts'
-import { timeText } from '../base/time-text.ts'
 import type { Config } from '../config/config.ts'
 import { SKIPPED_INDEXES_MIN, decodeContentHead } from '../contract/backup-stream.ts'
 import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
@@ -54,6 +55,8 @@ export interface RestoredFiles {
   readonly fileCount: number
   /** Keys of files that no node could read when the backup was made. */
   readonly lostFiles: readonly string[]
+  /** How many of them were uploaded after the base of an archived log. */
+  readonly unarchivedFileCount?: number
 }
 
 export interface Restored extends RestoredFiles {
@@ -65,11 +68,12 @@ export interface Restored extends RestoredFiles {
   readonly manifest: BackupManifest
   /** The filled tenants that the restored state lacks. */
   readonly unknownTenants: readonly string[]
+  readonly origin: Origin
 }
 
 export interface RestoreOptions {
-  /** The time that someone has asked for, for the audit log. */
-  readonly askedMs?: number | undefined
+  /** For the audit log. */
+  readonly intent?: Intent | undefined
   /** Whatever the directory contains is from an earlier attempt. */
   readonly isReplaceable?: boolean
   /** The tenants to revoke, and those that the data should have. */
@@ -151,14 +155,14 @@ type Skip = (from: BackupManifest, nowMs: number) => { readonly meta: SnapshotMe
 export async function beginCluster(
   disk: NodeDisk,
   node: RestoredNode,
-  { askedMs, tenants }: RestoreOptions,
+  { intent, tenants }: RestoreOptions,
   fill: (skip: Skip) => Promise<RestoredFiles & { readonly manifest: BackupManifest; readonly meta: SnapshotMeta }>,
 ): Promise<Restored> {
   const { nodeId, raftAddress } = node
   const identity = await NodeIdentity.open({ disk, nodeId, random: systemRandom, isRestoring: true })
   const { meta, ...found } = await fill((from, nowMs) => ({
     meta: restoredMeta({ identity, raftAddress }, from, nowMs),
-    note: noteOf(node, from, askedMs),
+    note: noteOf(node, from, intent),
   }))
   const { index, unknownTenants } = tenants ? await revokeTenants(node, tenants) : { ...meta, unknownTenants: [] }
   const clusterId = systemRandom.uuid()
@@ -171,7 +175,8 @@ export async function beginCluster(
     await log.close()
   }
   await endRestore(disk)
-  return { ...found, clusterId, memberId: identity.memberId, index, unknownTenants }
+  const origin = originOf(found.manifest, intent, systemClock.nowMs())
+  return { ...found, clusterId, memberId: identity.memberId, index, origin, unknownTenants }
 }
 
 /**
@@ -242,12 +247,12 @@ export async function countFiles(reader: StateReader, files: BlobFiles): Promise
   return { fileCount, lostFiles }
 }
 
-function noteOf({ nodeId }: RestoredNode, { clusterId, createdAt, index }: BackupManifest, askedMs?: number): Buffer {
+function noteOf({ nodeId }: RestoredNode, manifest: BackupManifest, intent?: Intent): Buffer {
   const change = {
-    action: 'cluster.restore',
+    action: RESTORE_ACTION,
     entity: null,
-    target: clusterId,
-    details: { created_at: createdAt, index, ...(askedMs !== undefined && { asked_for: timeText(askedMs) }) },
+    target: manifest.clusterId,
+    details: detailsOf(manifest, intent),
   }
   return encodeAuditNote({ ...change, by: null, address: null, requestId: null, nodeId })
 }

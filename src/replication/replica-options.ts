@@ -87,11 +87,11 @@ export interface ReplicaDeps {
    */
   readonly onRepaired?: (mayBeOnlyCopy: boolean) => Promise<string | null>
   readonly marker: IdentityMarker
-  readonly founding?: Founding
+  readonly founding?: FirstStart
 }
 
 /** Has the last word before a node creates an empty cluster. */
-export interface Founding {
+export interface FirstStart {
   /** Why the node must wait, or null. Asked again and again for as long as nothing else speaks against a new cluster. */
   obstacle(signal: AbortSignal): Promise<string | null>
   /** The node has a cluster now. */

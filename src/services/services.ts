@@ -157,6 +157,7 @@ export function createServices(given: ServicesDeps) {
   const reports = createReports({
     ...shared,
     health,
+    protection: () => protection.current,
     commandBytesMax,
     cacheBytesMax: given.heapBytes * HEAP_SHARES.cache,
     nodeBytesMax: nodeMemory.bytesMax,
@@ -196,8 +197,8 @@ export function createServices(given: ServicesDeps) {
   const purgeDriver = new PurgeDriver(loggingAs('purge'), { auditRetainMs: config.audit.retainMs })
   const largeCommits = new LargeCommits({ ...loggingAs('commits'), cacheGroup, commandBytesMax })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
-  const logFeed = new LogFeed({ ...shared, blobs, cluster })
-  const protection = new ProtectionService()
+  const logFeed = new LogFeed({ ...shared, blobs, backup: config.backup })
+  const protection = new ProtectionService({ ...loggingAs('backup'), backup: config.backup, logFeed })
   const { eventChannelSize: queueCountMax, maxConnections: subscribersMax } = config.sessions
   const events = new EventService({ ...loggingAs('events'), httpSeats, onLimit, queueCountMax, subscribersMax })
   const rates = new RateLimiter({ clock, reader, channel, observer })
@@ -252,7 +253,16 @@ export function createServices(given: ServicesDeps) {
     collections,
     purgeDriver,
     /** The node starts and stops it. */
-    upkeep: together([nodeMemory, purgeDriver, largeCommits, apiKeyKeeper, declared, blobs, collections]),
+    upkeep: together([
+      nodeMemory,
+      purgeDriver,
+      largeCommits,
+      apiKeyKeeper,
+      declared,
+      blobs,
+      collections,
+      protection.upkeep,
+    ]),
     addresses,
     operations,
     watches: {

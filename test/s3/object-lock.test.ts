@@ -60,7 +60,7 @@ test('small and large backups are stored, and the lock keeps them even after --k
     await store(archive, name, content)
     expect((await buffer(await archive.read(name))).equals(content)).toBe(true)
   }
-  await removeSurplus(archive, await archive.list(), { cluster: '0ea36cf1', keep: 1 })
+  await removeSurplus(archive, { cluster: '0ea36cf1', keep: 1 })
   expect((await archive.list()).map(({ name }) => name)).toEqual([NAMES[1]])
   const { Versions = [] } = await client.send(new ListObjectVersionsCommand({ Bucket: 'locked' }))
   expect(Versions.map(({ Key }) => Key)).toEqual(NAMES.map((name) => `insi/${name}`))

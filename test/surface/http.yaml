@@ -2813,6 +2813,8 @@ routes:
       after: integer
       archived_ms: integer
       archived_index: integer
+      archived_cluster: string
+      problem: string
       local: boolean
     status: '200'
     response: not JSON

@@ -10,9 +10,12 @@ import { laterWrites, openLocation, openSource } from '../../archive/location.ts
 import { must } from '../../base/assert.ts'
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import { timeText } from '../../base/time-text.ts'
 import { UnusableKey } from '../../config/backup-keys.ts'
+import { processEnvironment } from '../../config/environment.ts'
 import {
-  restoreFromLog,
+  restorePlan,
+  drillLatest,
   restoreNode,
   restoredNode,
   drillRestore,
@@ -37,16 +40,11 @@ export async function restore(stopped: StoppedNode, source: string, flags: Sourc
   const cluster = flags.cluster ?? null
   try {
     const found = await (point === null ? openSource(source, cluster) : planReplay(source, cluster, point))
-    const tenants = await listedTenants(stopped.configPath)
-    const options = {
-      askedMs: typeof flags.at === 'number' ? flags.at : undefined,
-      onProgress: progressPrinter(),
-      tenants,
-    }
-    const backup = 'open' in found ? await IncomingBackup.begin(decompressed(await found.open())) : null
-    const restored = await ('open' in found
-      ? restoreNode(target, must(backup, 'it was opened'), options)
-      : restoreFromLog(target, found, options))
+    const options = { onProgress: progressPrinter(), tenants: await listedTenants(stopped.configPath) }
+    const backup = 'intent' in found ? null : await IncomingBackup.begin(decompressed(await found.open()))
+    const restored = await ('intent' in found
+      ? restorePlan(target, found, { ...options, intent: found.intent })
+      : restoreNode(target, must(backup, 'it was opened'), options))
     const { manifest } = restored
     const later = point === null ? await laterWrites(source, manifest) : null
     const reason = 'or the original cluster will keep running next to the new one'
@@ -60,7 +58,7 @@ Writes that were acknowledged after ${manifest.createdAt} are not in the backup.
 API keys that were deleted or replaced since then work again. Delete leaked ones again.
 `)
     if (restored.lostFiles.length > 0)
-      process.stdout.write(`\nWarning: ${lostFilesText(restored.lostFiles, backup === null)}.\n`)
+      process.stdout.write(`\nWarning: ${lostFilesText(restored.lostFiles, !('open' in found))}.\n`)
     return 0
   } catch (error) {
     return complain(stopped, 'restored', error, adviceOn(error, source))
@@ -143,6 +141,8 @@ export async function verifyBackup(source: string, flags: VerifyFlags): Promise<
     const { manifest } = backup
     assertYoung(Date.parse(manifest.createdAt), flags.maxAge ?? null)
     const content = await drillRestore(backup, directory, signal)
+    const restorableMs = await verifyLocation(source, found.name, { directory, signal, cluster: flags.cluster ?? null })
+    const restorableUntil = restorableMs === null ? null : timeText(restorableMs)
     const durationMs = Math.round(systemClock.monotonicMs() - startedMs)
     const { clusterId, createdAt, index, insiVersion } = manifest
     const records = backup.recordCount
@@ -150,7 +150,7 @@ export async function verifyBackup(source: string, flags: VerifyFlags): Promise<
 Cluster:   ${clusterId}, created ${createdAt} by release ${insiVersion}
 Restored:  ${content.entities} tenants, ${content.values} values, ${content.cacheEntries} cache entries, ${content.events} events, ${content.fileCount} files
 Records:   ${records}, up to entry ${index}, all read back from the disk
-Duration:  ${durationMs} ms
+${restorableUntil === null ? '' : `Latest:    restored up to ${restorableUntil}\n`}Duration:  ${durationMs} ms
 `
     const json = {
       name: found.name,
@@ -165,6 +165,7 @@ Duration:  ${durationMs} ms
       events: content.events,
       files: content.fileCount,
       lost_files: content.lostFiles.length,
+      restorable_until: restorableUntil,
       duration_ms: durationMs,
     }
     process.stdout.write(flags.json === true ? `${JSON.stringify(json)}\n` : text)
@@ -178,6 +179,26 @@ Duration:  ${durationMs} ms
     process.stderr.write(`insid: ${signal.aborted ? 'interrupted, the backup was not verified' : verdict}\n`)
     return 1
   }
+}
+
+/** Also tests the restore after a loss, if `source` is a whole location, or INSI_BACKUP_DRILL asks for it. Returns the time that it reaches. */
+async function verifyLocation(
+  source: string,
+  verified: string,
+  {
+    cluster,
+    ...scratch
+  }: { readonly directory: string; readonly signal: AbortSignal; readonly cluster: string | null },
+): Promise<number | null> {
+  const environment = processEnvironment()
+  const place = await openLocation(source)
+  if (place.type === 'stdio' || (place.name !== null && !environment['INSI_BACKUP_DRILL'])) return null
+  const location = place.name === null ? source : source.slice(0, -place.name.length) || './'
+  const owner = environment['INSI_BACKUP_OWNER'] || null
+  const restoreCluster = cluster ?? (environment['INSI_BACKUP_RESTORE_CLUSTER'] || null)
+  return drillLatest({ ...scratch, location, owner, restoreCluster, verified }).catch((error: unknown) => {
+    throw new ArchiveError(`${verified} is intact, but a restore of the latest data would fail: ${messageOf(error)}`)
+  })
 }
 
 function assertYoung(createdAtMs: number, ageMaxMs: number | null): void {

@@ -3,25 +3,32 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import type { Writable } from 'node:stream'
 import { finished, pipeline } from 'node:stream/promises'
-import { admit } from '../../archive/admission.ts'
-import type { Applicant } from '../../archive/admission.ts'
+import { doubtAbout } from '../../archive/admission.ts'
 import { ArchiveError, backupName, parseBackupName, shortClusterId } from '../../archive/archive.ts'
 import type { Archive, StoredBackup } from '../../archive/archive.ts'
 import { compressor } from '../../archive/compression.ts'
-import { ciphers, decrypted, encrypted } from '../../archive/encryption.ts'
+import { ciphers, decrypted, encrypted, keyWarning } from '../../archive/encryption.ts'
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
-import { laterWrites, manifestOf, newestBackup, openLocation, openSource } from '../../archive/location.ts'
+import { LocationWriter, Refused, requireKey } from '../../archive/location-writer.ts'
+import type { WriterDeps } from '../../archive/location-writer.ts'
+import { findNewestBackup, laterWrites, openLocation, openSource } from '../../archive/location.ts'
 import type { Location, Source } from '../../archive/location.ts'
-import { LOG_FOLDER, listLog, periodsOf } from '../../archive/log-catalog.ts'
+import { readPages } from '../../archive/log-page.ts'
+import { ORIGIN_ACTIONS, originsOf } from '../../archive/origins.ts'
+import { remainsOf } from '../../archive/restore-plan.ts'
 import { removeSurplus } from '../../archive/retention.ts'
+import { manifestOf, survey } from '../../archive/survey.ts'
+import { hasWritten, headsOf } from '../../archive/lines.ts'
+import { must } from '../../base/assert.ts'
 import { systemClock } from '../../base/clock.ts'
-import { durationText } from '../../base/time-text.ts'
+import { durationText, timeText } from '../../base/time-text.ts'
 import { messageOf, InsiError } from '../../base/errors.ts'
 import { Cluster } from '../../client/cluster.ts'
 import type { ClientError } from '../../client/errors.ts'
 import { Insight } from '../../client/insight.ts'
 import { SKIPPED_INDEXES_MIN } from '../../contract/backup-stream.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
+import { CLUSTER } from '../../contract/cluster-routes.ts'
 import { ENTITY_RESTORE } from '../../contract/entity-routes.ts'
 import type { RestoredEntity } from '../../contract/entity-routes.ts'
 import { OVERVIEW } from '../../contract/node-routes.ts'
@@ -62,11 +69,17 @@ export async function backup(context: CommandContext): Promise<void> {
   let isEncrypted = false
   const made = await tellBackupFailure(async () => {
     isEncrypted = (await ciphers()) !== null
-    const body = await new Cluster(context.http()).backup({ signal })
-    const incoming = await IncomingBackup.begin(body)
-    if (location.type === 'archive' && location.name === null)
-      await register(context, location.archive, incoming.manifest)
-    return store(incoming, location, { signal, output: context.output, estimateBytes: () => estimateBytes(context) })
+    warn(context, await keyWarning())
+    // Reading the location can take longer than a node waits for the client of a backup.
+    const isLocation = location.type === 'archive' && location.name === null
+    const writer = isLocation ? await register(context, location.archive) : null
+    const incoming = await IncomingBackup.begin(await new Cluster(context.http()).backup({ signal }))
+    const run = { signal, output: context.output, estimateBytes: () => estimateBytes(context) }
+    const stored = await store(incoming, location, run)
+    const timeMs = Date.parse(parseBackupName(stored.name)?.createdAt ?? '')
+    // The backup is complete without its mark.
+    await writer?.noteStored({ through: incoming.manifest.index, timeMs }).catch(() => {})
+    return stored
   })
   const removed = await prune(made.name, location, keep)
   const result = { ...made, isEncrypted, removed, durationMs: Math.round(systemClock.monotonicMs() - startedMs) }
@@ -75,30 +88,37 @@ export async function backup(context: CommandContext): Promise<void> {
   else context.result(lines, jsonOf(result))
 }
 
-/** Without an owner, a failure is no reason to make no backup: the user may only have permission to write. */
-async function register(
-  context: CommandContext,
-  archive: Archive,
-  { clusterId, index }: BackupManifest,
-): Promise<void> {
-  const applicant = { ...applicantOf(context), cluster: shortClusterId(clusterId) }
-  if (applicant.owner !== null) await admit(archive, applicant, systemClock.nowMs())
-  else if (index >= SKIPPED_INDEXES_MIN) await admit(archive, applicant, systemClock.nowMs()).catch(() => {})
+function warn({ output }: CommandContext, warning: string | null): void {
+  if (warning !== null) output.complain({ text: `Warning: ${warning}.`, color: 'yellow' })
+}
+
+/** Null if the location keeps no history of the cluster. Without an owner, the user may only have permission to write. */
+async function register(context: CommandContext, archive: Archive): Promise<LocationWriter | null> {
+  const applicant = writerOf(context)
+  try {
+    const page = must((await readPages(await context.http().open(CLUSTER.log, { local: true })))[0], 'there is a page')
+    const deps = { ...applicant, archive, cluster: shortClusterId(page.clusterId) }
+    const node = page.node ?? { restore: null, restoreCluster: null, hasLocation: false }
+    const isRestored = page.through >= SKIPPED_INDEXES_MIN
+    const writer = deps.owner !== null || node.hasLocation || isRestored ? new LocationWriter(deps) : null
+    const standing = await (writer?.admit(node) ?? survey(archive, { mayBeMissing: true }))
+    await requireKey(archive, standing, deps.cluster)
+    const isReplaced = standing.history.records.some(({ replaced }) => deps.cluster in replaced)
+    if (writer !== null || isReplaced) warn(context, doubtAbout(standing, { ...deps, wishes: node }))
+    return writer
+  } catch (error) {
+    if (applicant.owner !== null || error instanceof Refused) throw error
+    return null
+  }
 }
 
 /** Who wants to write to a location. The audit log knows where the cluster's data is from. */
-export function applicantOf(context: CommandContext): Omit<Applicant, 'cluster'> {
+export function writerOf(context: CommandContext): Omit<WriterDeps, 'archive' | 'cluster'> {
   const read = async (action: string) => (await new Insight(context.http()).audit({ action, limit: 100 })).records
   return {
+    clock: systemClock,
     owner: context.environment['INSI_BACKUP_OWNER'] || null,
-    origins: async () =>
-      [...(await read('cluster.restore')), ...(await read('cluster.recover'))]
-        .sort((a, b) => b.id - a.id)
-        .map(({ details: { asked_for: asked, former_cluster_id: former }, target, time }) => ({
-          fromClusterId: typeof former === 'string' ? former : (target ?? ''),
-          timeMs: Date.parse(time),
-          askedMs: typeof asked === 'string' ? Date.parse(asked) : null,
-        })),
+    origins: async () => originsOf((await Promise.all(ORIGIN_ACTIONS.map(read))).flat()),
   }
 }
 
@@ -128,8 +148,7 @@ async function prune(name: string, location: Location, keep: number | null): Pro
   const cluster = parseBackupName(name)?.cluster ?? ''
   try {
     // If a backup with a later time appeared in the meantime, the new one must not be removed as the oldest.
-    const stored = (await archive.list()).filter((backup) => backup.name <= name)
-    return await removeSurplus(archive, stored, { cluster, keep })
+    return await removeSurplus(archive, { cluster, keep, upTo: name })
   } catch (error) {
     throw new CommandFailure([`Error: created ${name}, but could not remove older backups: ${messageOf(error)}`])
   }
@@ -249,13 +268,12 @@ export async function backups(context: CommandContext): Promise<void> {
   }))
   context.result(orRemark(linesOfAll(found, nowMs), `${place} has no backups.`), json)
   if (context.format === 'json') return
-  const objects = await tellBackupFailure(() => listLog(archive.folder(LOG_FOLDER)), 'the log was not listed')
-  for (const cluster of new Set(objects.map((object) => object.cluster))) {
-    for (const { bases, end } of periodsOf(objects, cluster)) {
-      const [from, to] = [bases[0], end].map(({ timeMs }) => new Date(timeMs).toISOString())
-      context.output.print(`The log of ${cluster} can restore ${from} to ${to}`)
-    }
+  const { clusters } = await tellBackupFailure(() => survey(archive), 'the log was not listed')
+  for (const { cluster, periods } of clusters.toReversed()) {
+    for (const { bases, end } of periods)
+      context.output.print(`The log of ${cluster} can restore ${timeText(bases[0].timeMs)} to ${timeText(end.timeMs)}`)
   }
+  for (const head of headsOf(clusters).filter(hasWritten)) warn(context, remainsOf(clusters, head).loss)
 }
 
 export async function pruneBackups(context: CommandContext): Promise<void> {
@@ -265,9 +283,8 @@ export async function pruneBackups(context: CommandContext): Promise<void> {
   const outcome = 'not all were removed'
   const archive = await archiveAt(place, outcome)
   const removed = await tellBackupFailure(async () => {
-    const found = await archive.list()
-    const newest = newestBackup(found, place, textFlag(context, 'cluster') ?? null)
-    return removeSurplus(archive, found, { cluster: newest.cluster, keep })
+    const { cluster } = await findNewestBackup(archive, place, textFlag(context, 'cluster') ?? null)
+    return removeSurplus(archive, { cluster, keep })
   }, outcome)
   const lines = removed.map((name) => `Removed: ${name}`)
   context.result(orRemark(lines, 'Nothing to remove.'), { removed })
@@ -297,7 +314,8 @@ export async function restoreFromBackup(context: CommandContext): Promise<void> 
     () => openSource(argument(context, 1), textFlag(context, 'cluster') ?? null),
     NOT_RESTORED,
   )
-  const manifest = source.name === STDIO ? null : await tellBackupFailure(() => manifestOf(source), NOT_RESTORED)
+  const manifest =
+    source.name === STDIO ? null : await tellBackupFailure(async () => manifestOf(await source.open()), NOT_RESTORED)
   const later = manifest && (await laterWrites(argument(context, 1), manifest))
   if (later) context.output.complain({ text: `Note: ${later}.`, color: 'yellow' })
   await confirmRestore(context, `the backup from ${manifest?.createdAt}. Everything written since then is lost`)
@@ -350,7 +368,7 @@ export async function confirmRestore(context: CommandContext, replacement: strin
 function restoredLines(restored: RestoredEntity): Line[] {
   const { cacheEntries, diskBytes, exceedsLimits, files, key, lostFiles, lostValues, memoryBytes, name, values } =
     restored
-  const warn = (isNeeded: boolean, text: string): Line[] => (isNeeded ? [{ text, color: 'yellow' }] : [])
+  const caution = (isNeeded: boolean, text: string): Line[] => (isNeeded ? [{ text, color: 'yellow' }] : [])
   return [
     `Entity:  ${name}`,
     ...(key === null ? [] : [{ text: `API Key: ${key}`, color: 'green' as const }]),
@@ -359,11 +377,11 @@ function restoredLines(restored: RestoredEntity): Line[] {
     `Cached:  ${cacheEntries}`,
     `Files:   ${files}`,
     `Size:    ${diskBytes} bytes on disk, ${memoryBytes} bytes in memory`,
-    ...warn(
+    ...caution(
       lostValues + lostFiles > 0,
       `Lost:    values: ${lostValues}, files: ${lostFiles} (missing from the backup)`,
     ),
-    ...warn(exceedsLimits, 'Limits:  exceeded, so it can only delete data until you raise them with api set-limits'),
+    ...caution(exceedsLimits, 'Limits:  exceeded, so it can only delete data until you raise them with api set-limits'),
   ]
 }
 

@@ -1,5 +1,7 @@
 // cluster check-location: reads a backup location for a node that cannot, so that it does not create an empty cluster beside data.
-import { LocationHasData, requireVacant } from '../../archive/vacancy.ts'
+import { openDirectory } from '../../archive/location.ts'
+import { dataIn } from '../../archive/start-decision.ts'
+import { surveyPlace } from '../../archive/founding.ts'
 import { delay, systemClock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
@@ -15,17 +17,24 @@ export async function checkLocation(context: CommandContext): Promise<void> {
   const node = await context.nodeClient(nodeId)
   const signal = context.interruption()
   for (let lastError = ''; ; await delay(systemClock, POLL_MS, signal)) {
-    const found = await requireVacant(location).catch((error: unknown) => error)
-    const problem = found === undefined ? undefined : messageOf(found)
+    const { hasData, problem } = await look(location)
     try {
-      const { hasCluster } = await node.ask(CLUSTER.checkLocation, { empty: found === undefined, problem })
+      const { hasCluster } = await node.ask(CLUSTER.checkLocation, { empty: problem === undefined, problem })
       if (hasCluster) return context.result([`${nodeId} has a cluster.`], { has_cluster: true })
-      if (found instanceof LocationHasData)
-        return context.result([`${nodeId} waits: ${found.message}.`], { has_cluster: false })
+      if (hasData) return context.result([`${nodeId} waits: ${problem}.`], { has_cluster: false })
     } catch (error) {
       const text = errorText(error)
       if (text !== lastError) context.output.log('WARN', 'Could not tell the node, will retry', { error: text })
       lastError = text
     }
+  }
+}
+
+async function look(location: string): Promise<{ readonly hasData: boolean; readonly problem: string | undefined }> {
+  try {
+    const data = dataIn(await surveyPlace(await openDirectory(location), location))
+    return { hasData: data !== null, problem: data ?? undefined }
+  } catch (error) {
+    return { hasData: false, problem: messageOf(error) }
   }
 }

@@ -5,10 +5,10 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { isSea } from 'node:sea'
-import { LocationTaken } from '../../archive/admission.ts'
 import { shortClusterId } from '../../archive/archive.ts'
 import type { Archive } from '../../archive/archive.ts'
-import { ciphers } from '../../archive/encryption.ts'
+import { ciphers, keyWarning } from '../../archive/encryption.ts'
+import { Refused } from '../../archive/location-writer.ts'
 import { openSource } from '../../archive/location.ts'
 import { LogArchiver } from '../../archive/log-archiver.ts'
 import { LAG_MS_MAX, LOG_FOLDER, followLog, periodsOf } from '../../archive/log-catalog.ts'
@@ -29,7 +29,7 @@ import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import {
   NOT_RESTORED,
-  applicantOf,
+  writerOf,
   archiveAt,
   confirmRestore,
   estimateBytes,
@@ -53,16 +53,17 @@ interface Listing {
 export async function archiveLog(context: CommandContext): Promise<void> {
   const archive = await archiveAt(argument(context, 0), 'nothing was archived')
   await ciphers().catch((error: Error) => Promise.reject(new CommandFailure([`Error: ${error.message}`])))
+  const warning = await keyWarning()
+  if (warning !== null) context.output.log('WARN', 'Check the backup keys', { reason: warning })
   const http = context.http()
   const nodes = new Map<string, HttpClient>()
   const failure = new AbortController()
   const stopping = AbortSignal.any([context.interruption(), failure.signal])
   let quietUntilMs = 0
   await new LogArchiver({
-    ...applicantOf(context),
+    ...writerOf(context),
     lingerMs: Number(context.environment['INSI_ARCHIVE_LINGER_MS']) || 0,
     archive,
-    clock: systemClock,
     signal: stopping,
     source: {
       // A signal that lives as long as the process would keep memory for every request.
@@ -81,7 +82,7 @@ export async function archiveLog(context: CommandContext): Promise<void> {
     onError(error) {
       // A new process reads the instance secret again.
       if (error instanceof ClientError && error.code === 'AUTHENTICATION_FAILED') failure.abort(error)
-      else if (systemClock.monotonicMs() >= quietUntilMs || (error instanceof LocationTaken && error.isCertain)) {
+      else if (systemClock.monotonicMs() >= quietUntilMs || (error instanceof Refused && error.isLasting)) {
         quietUntilMs = systemClock.monotonicMs() + ERROR_INTERVAL_MS
         context.output.log('ERROR', 'Could not archive the log, will retry', { error: errorText(error) })
       }

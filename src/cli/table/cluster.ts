@@ -128,7 +128,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
   'cluster archive': {
     summary: 'Keep copying the log to the backups, so that you can restore any point in time.',
     details:
-      'Runs until it is stopped, and retries after errors. The next run continues where this one ended. If the nodes are stopped at the same time, it keeps running for up to INSI_ARCHIVE_LINGER_MS milliseconds, until it has their last writes.',
+      'Runs until it is stopped, and retries after errors. The next run continues where this one ended. After the signal to stop, it keeps running for up to INSI_ARCHIVE_LINGER_MS milliseconds, until the nodes have stopped or another archiver has taken over.',
     args: [LOCATION],
     failure: 'Archiving the log failed',
     examples: { 'insic --root cluster archive /backups/': 'writes to /backups/log/ every five seconds' },

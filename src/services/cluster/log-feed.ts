@@ -2,6 +2,7 @@
 import { encodePage } from '../../archive/log-page.ts'
 import type { LogEntry } from '../../archive/log-page.ts'
 import { delay } from '../../base/clock.ts'
+import type { Config } from '../../config/config.ts'
 import { insiError } from '../../contract/errors.ts'
 import { TYPE_CODES, decodeCommand, directTypeCode } from '../../state/commands/command-codec.ts'
 import { directOf, isBlobPut } from '../../state/commands/commands.ts'
@@ -9,11 +10,11 @@ import type { StateMachine } from '../../state/state-machine.ts'
 import { contentNameOf } from '../blobs/blob-storage.ts'
 import type { BlobService } from '../blobs/blobs.ts'
 import type { Parts } from '../core/parts.ts'
-import type { ClusterService } from './cluster.ts'
 
 const PAGE_ENTRIES_MAX = 4_096
 const PAGE_BYTES_MAX = 2 ** 20
 /** An archiver asks every node once a second. */
+const ASKING_MS_MAX = 1_500
 const ARCHIVER_SILENCE_MS = 5_000
 const STOP_MS_MAX = 5_000
 const STOP_POLL_MS = 20
@@ -22,12 +23,14 @@ export interface PageRequest {
   readonly after: number | null
   readonly archivedMs: number | null
   readonly archivedIndex: number | null
+  readonly archivedCluster: string | null
+  readonly problem: string | null
   /** Only what this node has applied, which needs no leader. */
   readonly isLocal: boolean
 }
 
-export interface LogFeedDeps extends Parts<'clock' | 'replicator'> {
-  readonly cluster: Pick<ClusterService, 'isLeaving'>
+export interface LogFeedDeps extends Parts<'clock' | 'log' | 'replicator'> {
+  readonly backup: Config['backup']
   /** The entries [from, to), as far as they fit. Undefined if the log does not have them. */
   readonly appliedEntries?: (from: number, to: number, sizeBytesMax: number) => readonly LogEntry[] | undefined
   readonly snapshots: Pick<StateMachine, 'loaded'>
@@ -39,22 +42,21 @@ export class LogFeed {
   archivedMs = 0
   /** When this node last lacked entries that it was asked for. */
   gapMs = 0
+  /** The archiver's last report: the last entry that is stored, why it gets no further, and the monotonic time. */
+  archiver: { readonly through: number; readonly problem: string | null; readonly atMs: number } | null = null
   readonly #deps: LogFeedDeps
-  /** The last entry that is stored, and the monotonic time of that report. */
-  #archived = { index: 0, atMs: -Infinity }
   #isStopping = false
+  #hasToldStop = false
 
   constructor(deps: LogFeedDeps) {
     this.#deps = deps
   }
 
   /** The next entries after `wanted`. If this node does not have them, the page is empty and begins at the end of the log. */
-  async page({ after: wanted, archivedIndex, archivedMs, isLocal }: PageRequest): Promise<Buffer> {
-    const { blobs, clock, cluster, replicator, snapshots } = this.#deps
-    // A time in the future would hide that the archiver has stopped.
-    this.archivedMs = Math.min(archivedMs ?? this.archivedMs, replicator.wallTimeMs ?? Infinity)
-    if (archivedIndex !== null)
-      this.#archived = { index: Math.max(archivedIndex, this.#archived.index), atMs: clock.monotonicMs() }
+  async page(request: PageRequest): Promise<Buffer> {
+    const { after: wanted, isLocal } = request
+    const { backup, blobs, replicator, snapshots } = this.#deps
+    this.#takeReport(request)
     // The same clock as in the entries. That of this machine may be wrong.
     const askedMs = replicator.clusterTimeMs ?? 0
     if (!isLocal) {
@@ -76,38 +78,61 @@ export class LogFeed {
       timeMs: through === index && !isLocal ? askedMs : timeBeforeLast(entries),
       stateHash: through === index ? stateHash : null,
     }
-    const ending = this.#isStopping ? 'stopping' : cluster.isLeaving ? 'leaving' : undefined
-    return encodePage({ clusterId, after, through, ...end, ending, files: entries.flatMap(filesOf) }, entries)
+    const { location, restore, restoreCluster } = backup
+    const archivedThrough = this.archiver?.through ?? 0
+    const node = isLocal ? { restore, restoreCluster, hasLocation: location !== null, archivedThrough } : undefined
+    const ending = this.#isStopping ? 'stopping' : undefined
+    this.#hasToldStop ||= isLocal && this.#isStopping
+    return encodePage({ clusterId, after, through, ...end, ending, node, files: entries.flatMap(filesOf) }, entries)
+  }
+
+  #takeReport({ archivedCluster, archivedIndex, archivedMs, problem }: PageRequest): void {
+    const { clock, replicator } = this.#deps
+    // After a restore, the archiver first reports about the previous cluster.
+    if (archivedMs === null || replicator.status().clusterId?.startsWith(archivedCluster ?? '') !== true) return
+    // An archiver that has not asked the location yet knows nothing.
+    if (archivedIndex === null && problem === null) return void (this.archivedMs ||= 1)
+    // A time in the future would hide that the archiver has stopped.
+    this.archivedMs = Math.min(archivedMs, replicator.wallTimeMs ?? Infinity)
+    const through = Math.max(archivedIndex ?? 0, this.archiver?.through ?? 0)
+    this.archiver = { through, problem, atMs: clock.monotonicMs() }
   }
 
   /**
-   * Call this when the node takes no more writes. If there is an archiver, waits a moment until it has stored those that this node has
-   * acknowledged, because the disks of all nodes may be deleted next. Returns false if it has not.
+   * Call this when the node takes no more writes. If an archiver is storing the log, waits a moment for it. Resolves with true if it has
+   * certainly stored every write that this node has acknowledged.
    */
   async handOver(): Promise<boolean> {
-    const { clock, replicator, snapshots } = this.#deps
+    const { backup, clock, log, replicator, snapshots } = this.#deps
     const startedMs = clock.monotonicMs()
-    if (startedMs - this.#archived.atMs > ARCHIVER_SILENCE_MS) return true
+    if (!this.archiver?.through || startedMs - this.archiver.atMs > ARCHIVER_SILENCE_MS) return false
     this.#isStopping = true
     // The leader can acknowledge a write before this node has applied it.
     const wait = new AbortController()
-    await Promise.race([replicator.readBarrier(), delay(clock, STOP_MS_MAX / 5, wait.signal)]).catch(() => {})
+    const hasAll = await Promise.race([
+      replicator.readBarrier().then(() => true),
+      delay(clock, STOP_MS_MAX / 5, wait.signal).then(() => false),
+    ]).catch(() => false)
     wait.abort()
     const { index } = snapshots.loaded.applied
-    while (this.#archived.index < index && clock.monotonicMs() - startedMs < STOP_MS_MAX)
+    const isStored = (): boolean => (this.archiver?.through ?? 0) >= index
+    const isGone = (): boolean => clock.monotonicMs() - (this.archiver?.atMs ?? 0) > ASKING_MS_MAX
+    while (!(isStored() && (this.#hasToldStop || isGone())) && clock.monotonicMs() - startedMs < STOP_MS_MAX)
       await delay(clock, STOP_POLL_MS)
-    return this.#archived.index >= index
+    if (!isStored() && backup.location === null)
+      log.warn({}, 'the node stops before the archiver has stored its last writes')
+    return hasAll && isStored()
   }
 }
 
-function timeBeforeLast(entries: readonly LogEntry[]): number {
+export function timeBeforeLast(entries: readonly LogEntry[]): number {
   const last = entries.findLast(({ kind }) => kind === 'command')
   return ((last && decodeCommand(last.data)?.timeMs) ?? 1) - 1
 }
 
 const PUT_CODES: ReadonlySet<number> = new Set([TYPE_CODES['blob.put'], TYPE_CODES['blob.put-headers']])
 
-function filesOf({ data, index, kind }: LogEntry) {
+export function filesOf({ data, index, kind }: LogEntry) {
   const command = kind === 'command' && PUT_CODES.has(directTypeCode(data)) && decodeCommand(data)
   const put = command && directOf(command)
   return put && isBlobPut(put) ? { index, contentId: contentNameOf(put.contentId), sizeBytes: put.sizeBytes } : []

@@ -1,9 +1,99 @@
-// Says up to when the cluster could be restored, and why not further.
+// Says up to when the cluster could be restored, and why not further. The archiver reports that, and without one the node looks itself.
+import type { Finding } from '../../archive/location-watch.ts'
+import { durationText, timeText } from '../../base/time-text.ts'
+import type { Config } from '../../config/config.ts'
 import type { Protection } from '../../contract/node-routes.ts'
+import type { Parts } from '../core/parts.ts'
+import { regularWork } from '../core/regular-work.ts'
+import type { RegularWork } from '../core/regular-work.ts'
+import type { LogFeed } from './log-feed.ts'
+
+const CHECK_MS = 1_000
+/** An archiver asks every node once a second. It may be restarting for a moment. */
+const ABSENT_MS = 15_000
+/** After so long without a sign of the archiver, or with such a lag, the node gives signs of life itself. */
+const STORING_MS = { silence: 5_000, lag: 15_000 }
+const LAG_MS_MAX = 60_000
+
+export interface ProtectionDeps extends Parts<'clock' | 'log' | 'replicator'> {
+  readonly backup: Config['backup']
+  readonly logFeed: Pick<LogFeed, 'archivedMs' | 'archiver'>
+}
 
 export class ProtectionService {
+  /** Logs changes. */
+  readonly upkeep: RegularWork
+  /** The node's last look at the location. */
+  finding: Finding | undefined
+  readonly #deps: ProtectionDeps
+  /** When the node was last without a cluster, so that no archiver could reach it. */
+  #joinedAtMs: number
+  #logged: Omit<Protection, 'restorableUntil'> = { problem: null, warning: null }
+
+  constructor(deps: ProtectionDeps) {
+    this.#deps = deps
+    this.#joinedAtMs = deps.clock.monotonicMs()
+    this.upkeep = regularWork(deps.clock, CHECK_MS, async () => this.#logChange())
+  }
+
+  /** Whether the archiver keeps the location up to date. */
+  get isArchiverStoring(): boolean {
+    const { archiver } = this.#deps.logFeed
+    return archiver?.problem === null && this.#silenceMs < STORING_MS.silence && this.#lagMs < STORING_MS.lag
+  }
+
   /** Undefined if this node does not know. */
   get current(): Protection | undefined {
-    return undefined
+    const { backup, logFeed } = this.#deps
+    const problem = this.#problem()
+    if (problem === undefined) return undefined
+    const restorableMs = Math.max(logFeed.archivedMs, this.finding?.restorableMs ?? 0)
+    const unused = typeof backup.restore === 'number' ? 'backup.restore' : 'backup.restoreCluster'
+    const warning = `${unused} was set while the cluster was running, so it will not take effect by itself after a loss`
+    const isNever = backup.restore === 'never'
+    return {
+      // An archiver that has stored nothing yet reports 1.
+      restorableUntil: restorableMs > 1 ? timeText(restorableMs) : null,
+      problem: problem ?? (isNever ? 'backup.restore is never, so the cluster would start empty after a loss' : null),
+      warning: this.finding?.hasUnusedValue === true ? warning : null,
+    }
+  }
+
+  #problem(): string | null | undefined {
+    const { backup, logFeed } = this.#deps
+    const { archiver } = logFeed
+    if (archiver !== null && this.#silenceMs < ABSENT_MS) {
+      if (archiver.problem !== null) return archiver.problem
+      if (logFeed.archivedMs <= 1) return 'the archiver has not stored a full copy of the data yet'
+      return this.#lagMs < LAG_MS_MAX ? null : `the archive is more than ${durationText(LAG_MS_MAX)} behind`
+    }
+    if (this.finding?.isRefused === true) return this.finding.problem
+    if (archiver === null && !backup.archiveLog) return this.finding?.problem
+    return this.#silenceMs < ABSENT_MS
+      ? undefined
+      : 'the archiver is not running, or cannot reach this node or the location'
+  }
+
+  get #silenceMs(): number {
+    return this.#deps.clock.monotonicMs() - (this.#deps.logFeed.archiver?.atMs ?? this.#joinedAtMs)
+  }
+
+  get #lagMs(): number {
+    return (this.#deps.replicator.wallTimeMs ?? 0) - this.#deps.logFeed.archivedMs
+  }
+
+  #logChange(): void {
+    const { clock, log, replicator } = this.#deps
+    if (replicator.status().role === 'joining') this.#joinedAtMs = clock.monotonicMs()
+    const { problem, restorableUntil, warning } = this.current ?? { ...this.#logged, restorableUntil: null }
+    if (warning !== null && warning !== this.#logged.warning) log.warn({}, warning)
+    // A text can contain a time that keeps changing.
+    if (kindOf(problem) !== kindOf(this.#logged.problem)) {
+      if (problem === null) log.info({ restorableUntil }, 'the cluster is protected')
+      else log.warn({ restorableUntil, reason: problem }, 'the cluster is not protected')
+    }
+    this.#logged = { problem, warning }
   }
 }
+
+const kindOf = (problem: string | null): string | undefined => problem?.replaceAll(/\d/g, '')

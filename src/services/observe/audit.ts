@@ -1,5 +1,6 @@
 // The audit log: describes the changes of a request for it, lists its records, and writes them to the log of the node that handled the
 // request.
+import { ORIGIN_ACTIONS } from '../../archive/origins.ts'
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
@@ -133,6 +134,17 @@ export class AuditService implements ChangeListener {
     }
     log.info(skipped === 0 ? fields : { ...fields, skipped }, 'audit')
   }
+}
+
+/** The records of the restores and recoveries that the data has been through. */
+export async function originRecords(reader: StateReader): Promise<AuditEntry[]> {
+  const records: AuditEntry[] = []
+  await reader.eachAuditRecord(REVISION_MAX, (record) => {
+    const entry = entryOf(record)
+    if (ORIGIN_ACTIONS.includes(entry.action)) records.push(entry)
+    return true
+  })
+  return records
 }
 
 function entryOf({ note, removedCount, revision, timeMs }: AuditRecord): AuditEntry {

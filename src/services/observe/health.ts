@@ -270,6 +270,8 @@ export const CURES = {
   InsiQuotaReached:
     'Raise the quota, or let the application use less. The log and `insic --root top` show its size, and the command or chart value that raises it.',
   InsiTenantRefused: 'The log names the route or command. Change the application, or the limit that its error names.',
+  InsiNotProtected:
+    'Until this is corrected, a loss of the cluster also loses the newer writes. The log of the archiver or the backup job says more.',
   InsiNoLeader:
     'A majority of the nodes must be running and able to reach each other on the raft port. Bring nodes back, and do not delete any disks.',
   InsiNodeDown:

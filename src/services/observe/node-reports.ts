@@ -1,6 +1,6 @@
 // Lets any node show data that only the other nodes have, such as their load. Reports are sent as JSON in the API's format.
 import { NODE_PROBLEMS, NODE_REQUESTS } from '../../contract/node-routes.ts'
-import type { NodeRequests } from '../../contract/node-routes.ts'
+import type { NodeRequests, Protection } from '../../contract/node-routes.ts'
 import type { Shape } from '../../contract/shape.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { Parts } from '../core/parts.ts'
@@ -18,6 +18,7 @@ export type MachineLoad = Pick<NodeRequests, 'cpuCores' | 'diskFreeBytes'>
 
 interface ReportsDeps extends RefusalsDeps, Parts<'replicator'> {
   readonly health: HealthService
+  readonly protection: () => Protection | undefined
   readonly machineLoad: () => Promise<MachineLoad>
 }
 
@@ -37,6 +38,7 @@ export function createReports(deps: ReportsDeps) {
     nodeId: replicator.status().nodeId,
     problems: [...health.problems(), ...refusals.problems(), ...cachedQueues.problems()],
     refused: refusals.current.map(({ reason, tenant }) => ({ entity: tenant, reason })),
+    protection: deps.protection(),
   }))
   return {
     cachedQueues,

@@ -41,10 +41,12 @@ export async function overviewOf({
   ])
   const { activeCount, deletingCount, sums, top } = totals
   const refused = reports.flatMap((report) => report.refused ?? [])
+  const knowing = reports.filter(({ protection }) => protection).sort((a, b) => urgencyOf(b) - urgencyOf(a))[0]
   return {
     cluster: view,
-    problems: [...reports, ...silentNodes(view, reports)].flatMap(({ nodeId, problems }) =>
-      problems.map((problem) => ({ nodeId, ...problem })),
+    ...(knowing?.protection && { protection: knowing.protection }),
+    problems: [...reports, ...silentNodes(view, reports), ...protectionProblems(knowing)].flatMap(
+      ({ nodeId, problems }) => problems.map((problem) => ({ nodeId, ...problem })),
     ),
     refused: [...new Map(refused.map((one) => [`${one.reason} ${one.entity}`, one])).values()],
     // An archiver that has stored nothing yet reports 1.
@@ -62,6 +64,35 @@ export async function overviewOf({
     // As seen by this node, newest first.
     history: history.entries.map(({ timeMs, ...entry }) => ({ ...entry, time: new Date(timeMs).toISOString() })),
   }
+}
+
+/** Only some nodes look at the location, and an archiver may reach only some. */
+const urgencyOf = ({ protection }: NodeProblems): number =>
+  (protection?.problem ? 2 : 0) + (protection?.warning ? 1 : 0)
+
+/** The protection is that of the whole cluster, so it is listed once. */
+function protectionProblems(report: NodeProblems | undefined): NodeProblems[] {
+  if (report?.protection === undefined) return []
+  const { problem, warning } = report.protection
+  const common = { check: 'protection', since: null }
+  const unprotected = {
+    ...common,
+    text: `the cluster is not protected: ${problem}`,
+    runbook: 'InsiNotProtected',
+    cure: CURES.InsiNotProtected,
+  }
+  const unused = {
+    ...common,
+    text: warning ?? '',
+    runbook: '',
+    cure: 'Remove the value, or set backup.restore to latest.',
+  }
+  return [
+    {
+      nodeId: report.nodeId,
+      problems: [...(problem === null ? [] : [unprotected]), ...(warning === null ? [] : [unused])],
+    },
+  ]
 }
 
 /** The busiest entities come first, because one that floods the cluster may store hardly anything. */

@@ -224,7 +224,7 @@ test(
       expect(await cluster.get('node0', 'step')).toBe(before)
       await cluster.set('node0', 'step', after)
       expect(await cluster.insic('--root', 'cluster', 'backup', location)).toMatchObject({ code: 0 })
-      await cluster.kill('node0')
+      await cluster.end('node0', 'SIGTERM')
     }
     await live(undefined, '1')
     const chosen = { INSI_BACKUP_RESTORE_CLUSTER: (await readdir(location)).join().split('-')[1] ?? '' }

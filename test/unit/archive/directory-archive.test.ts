@@ -47,8 +47,7 @@ test('backups are listed by age, and other files are ignored', async () => {
 test('the oldest backups of the same cluster are removed when there are more than the number to keep', async () => {
   const older = NAME.replace('20261123', '20261121')
   for (const name of [NAME, older, LATER]) await write(name, 'one')
-  const prune = async (cluster: string, keep: number) =>
-    removeSurplus(archive(), await archive().list(), { cluster, keep })
+  const prune = async (cluster: string, keep: number) => removeSurplus(archive(), { cluster, keep })
   expect(await prune('0ea36cf1', 2)).toEqual([])
   expect(await prune('0ea36cf1', 1)).toEqual([older])
   expect(await prune('00000000', 1)).toEqual([])

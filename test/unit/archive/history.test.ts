@@ -2,14 +2,19 @@
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { admit } from '../../../src/archive/admission.ts'
 import { backupName } from '../../../src/archive/archive.ts'
 import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
-import { readHistory, successorsOf, writeEnd } from '../../../src/archive/history.ts'
+import { surveyPlace } from '../../../src/archive/founding.ts'
+import { readHistory, writeMark } from '../../../src/archive/history.ts'
+import { LocationWriter } from '../../../src/archive/location-writer.ts'
+import { openSource } from '../../../src/archive/location.ts'
 import { followLog, listLog } from '../../../src/archive/log-catalog.ts'
+import type { Origin } from '../../../src/archive/origins.ts'
 import { removeSurplus } from '../../../src/archive/retention.ts'
-import { must } from '../../../src/base/assert.ts'
-import { planFromLine, planReplay } from '../../../src/recovery/replay-plan.ts'
+import { NO_EVIDENCE, decideStart } from '../../../src/archive/start-decision.ts'
+import type { Situation } from '../../../src/archive/start-decision.ts'
+import { systemClock } from '../../../src/base/clock.ts'
+import { planReplay } from '../../../src/recovery/replay-plan.ts'
 
 const [A, B, C] = ['aaaaaaaa', 'bbbbbbbb', 'cccccccc']
 const HOUR_MS = 3_600_000
@@ -24,10 +29,45 @@ async function archiveLog(cluster: string, from: number, to: number): Promise<vo
   await touch(`log/${cluster}-${from}-${to}-${to * HOUR_MS}.log`)
 }
 /** A cluster asks at `hour`. It was restored from `parent` at `bornAt`. */
-function apply(cluster: string, hour: number, { owner = 'insi/insi', parent = '', bornAt = hour, askedMs = 0 } = {}) {
-  const origins = parent === '' ? [] : [{ fromClusterId: parent, timeMs: bornAt * HOUR_MS, askedMs: askedMs || null }]
-  return admit(archive, { cluster, owner, origins: async () => origins }, hour * HOUR_MS)
+function apply(cluster: string, hour: number, given: Applying = {}) {
+  const { askedMs = null, began = null, bornAt = hour, owner = 'insi/insi', parent = '', restore = null } = given
+  const origin = {
+    fromClusterId: parent,
+    timeMs: bornAt * HOUR_MS,
+    askedMs,
+    began,
+    chosen: given.chosen ?? null,
+    seen: {},
+  }
+  const clock = { ...systemClock, nowMs: () => hour * HOUR_MS }
+  const writer = new LocationWriter({
+    archive,
+    clock,
+    cluster,
+    owner,
+    origins: async () => (parent === '' ? [] : [origin]),
+  })
+  return writer.admit({ restore, restoreCluster: null })
 }
+type Applying = Partial<
+  Pick<Origin, 'askedMs' | 'began' | 'chosen'> &
+    Pick<Situation, 'owner' | 'restore'> & { parent: string; bornAt: number }
+>
+/** What a node does that has seen no sign of life. */
+const decide = async (more: Partial<Situation> = {}) =>
+  decideStart({
+    own: await surveyPlace(archive, 'here/'),
+    owner: 'insi/insi',
+    restore: 'latest',
+    restoreCluster: null,
+    source: null,
+    hasSource: false,
+    objection: null,
+    evidence: NO_EVIDENCE,
+    silentMs: () => Infinity,
+    staged: null,
+    ...more,
+  })
 const everything = async () => (await readdir(location, { recursive: true })).sort()
 const latest = () => planReplay(location, null, 'latest')
 
@@ -59,14 +99,62 @@ test('latest does not guess if the replaced cluster has gone on', async () => {
   expect(await planReplay(location, A, 'latest')).toMatchObject({ reachedMs: 12 * HOUR_MS })
 })
 
-test('a chosen cluster is followed to its successors, but not to its copies', async () => {
-  await apply(B, 11, { parent: A })
-  const successors = async () => successorsOf(await readHistory(archive), A).map(({ cluster }) => cluster)
-  expect(await successors()).toEqual([B])
+test('a cluster that was chosen before is followed to its successors, but not past a copy', async () => {
+  await apply(B, 11, { parent: A, chosen: A })
+  await archiveLog(B, 11, 20)
+  expect(await decide({ restoreCluster: A })).toMatchObject({
+    plan: { cluster: B },
+    remarks: [expect.stringContaining('so bbbbbbbb is restored')],
+  })
   await archiveLog(A, 10, 12)
-  expect(await successors()).toEqual([])
-  await apply(C, 13, { parent: A })
-  expect(await successors()).toEqual([C])
+  expect(await decide({ restoreCluster: A })).toMatchObject({
+    reason: expect.stringContaining('to bbbbbbbb or aaaaaaa'),
+  })
+  expect(await decide({ restoreCluster: 'aaaaaaa' })).toMatchObject({ plan: { cluster: A } })
+})
+
+test('a replaced cluster can be chosen, to get back what a restore has given up', async () => {
+  await apply(B, 11, { parent: A, askedMs: 5 * HOUR_MS })
+  await archiveLog(B, 11, 20)
+  expect(await decide({ restoreCluster: A })).toMatchObject({ plan: { cluster: A }, rivals: [{ cluster: B }] })
+})
+
+test('a cluster that was chosen for backup.restoreFrom does not stop the next restore', async () => {
+  expect(await decide({ restoreCluster: C, hasSource: true })).toMatchObject({ plan: { cluster: A } })
+  expect(await decide({ restoreCluster: C })).toMatchObject({ type: 'wait' })
+})
+
+test('a cluster that is lost before its first full copy does not bring back what its restore left out', async () => {
+  await apply(B, 11, { parent: A, began: { through: 7, timeMs: 7 * HOUR_MS } })
+  expect(await latest()).toMatchObject({ base: { cluster: A }, through: 7 })
+})
+
+test('after a restore, the newest backup is that of the line', async () => {
+  for (const hour of [4, 8]) await backUp(A, hour)
+  await apply(B, 11, { parent: A })
+  await backUp(B, 12)
+  await apply(C, 13, { parent: A, began: { through: 6, timeMs: 6 * HOUR_MS } })
+  expect((await openSource(location, null)).name).toBe('insi-aaaaaaaa-19700101T040000Z.insi')
+})
+
+test('a node does not start before its witness has reported', async () => {
+  expect(await decide({ evidence: { missing: 'the reconciler' } })).toMatchObject({ type: 'wait', isRoutine: true })
+})
+
+test('a result that lacks something is only adopted with a time', async () => {
+  const after = async (restore: Situation['restore']) => {
+    const first = await decide({ restore })
+    return decide({ restore, staged: first.type === 'restore' ? { restore: first, loss: 'a file is missing' } : null })
+  }
+  expect(await after('latest')).toMatchObject({
+    reason: 'a file is missing. Bring that back, or give those writes up: backup.restore=1970-01-01T10:00:00.001Z',
+  })
+  expect(await after(10 * HOUR_MS + 1)).toMatchObject({ type: 'adopt' })
+})
+
+test('a later file shows that the end is missing', async () => {
+  await touch(`log/${A}-11-11-0.${'f'.repeat(32)}`)
+  await expect(latest()).rejects.toThrow('a later file in the folder log shows that there were writes after that')
 })
 
 test('latest does not stop at a missing segment as if that were the end', async () => {
@@ -77,13 +165,14 @@ test('latest does not stop at a missing segment as if that were the end', async 
 })
 
 test('the time that a cluster was restored to outlives its data', async () => {
-  await apply(B, 11, { parent: C, askedMs: 5 })
-  expect((await readHistory(archive)).map(({ askedMs }) => askedMs)).toContain(5)
+  await apply(B, 11, { parent: C, askedMs: 5, owner: null })
+  expect((await readHistory(archive)).records.map(({ askedMs }) => askedMs)).toContain(5)
   expect(await latest()).toMatchObject({ base: { cluster: A } })
 })
 
-test('a cluster that began empty replaces nothing', async () => {
-  await apply(B, 11)
+test('a cluster that began empty needs backup.restore: never, and replaces nothing', async () => {
+  await expect(apply(B, 11)).rejects.toThrow('this cluster was not restored from there')
+  await apply(B, 11, { restore: 'never' })
   await archiveLog(B, 11, 20)
   await expect(latest()).rejects.toThrow('2 clusters')
 })
@@ -92,7 +181,7 @@ test.each([
   ['another owner', { owner: 'test/insi', parent: A }, 99, 'belongs to'],
   ['another owner without a restore', { owner: 'test/insi' }, 99, 'belongs to'],
   ['the same owner while the original is writing', { parent: A }, 10.001, 'still using'],
-  ['the same owner after the original has stopped', { parent: A, bornAt: 9 }, 99, 'has gone on since'],
+  ['the same owner after the original has stopped', { parent: A, bornAt: 9 }, 99, 'has stored more since'],
 ])('a copy with %s stores nothing', async (_, copy, hour, problem) => {
   const before = await everything()
   await expect(apply(B, hour, copy)).rejects.toThrow(problem)
@@ -100,22 +189,20 @@ test.each([
 })
 
 test('a successor does not wait if the archiver has seen all nodes stop', async () => {
-  await writeEnd(archive, A, 10 * HOUR_MS)
-  await expect(apply(B, 10.001, { parent: A })).resolves.toBeUndefined()
+  await writeMark(archive, { cluster: A, kind: 'end', through: 0, timeMs: 10 * HOUR_MS })
+  await expect(apply(B, 10.001, { parent: A })).resolves.toMatchObject({ self: { cluster: B } })
 })
 
 test('clusters that shared the location under an earlier release keep doing that', async () => {
   await archiveLog(B, 1, 10)
-  await expect(apply(B, 10, { owner: 'other/insi' })).resolves.toBeUndefined()
+  await expect(apply(B, 10, { owner: 'other/insi' })).resolves.toMatchObject({ self: { cluster: B } })
 })
 
 test('without a log, a node takes the last backup before a time, and a command refuses', async () => {
   await rm(path.join(location, 'log'), { recursive: true })
   for (const hour of [2, 4, 6]) await backUp(A, hour)
-  const [history, point] = [await readHistory(archive), { timeMs: 5 * HOUR_MS }]
-  expect(await planFromLine(archive, history, must(history[0], 'there is one'), point)).toMatchObject({
-    reachedMs: 4 * HOUR_MS,
-  })
+  const point = { timeMs: 5 * HOUR_MS }
+  expect(await decide({ restore: point.timeMs })).toMatchObject({ plan: { reachedMs: 4 * HOUR_MS } })
   await expect(planReplay(location, null, point)).rejects.toThrow('no archived log')
   expect(await latest()).toMatchObject({ reachedMs: 6 * HOUR_MS })
 })
@@ -129,7 +216,7 @@ test.each([
   if (goesOn) await backUp(A, 12)
   const isKept = async (hour: number) => {
     await backUp(B, hour)
-    await removeSurplus(archive, await archive.list(), { cluster: B, keep: 1 })
+    await removeSurplus(archive, { cluster: B, keep: 1 })
     return (await everything()).filter((name) => name.includes(A) && !name.startsWith('history')).length >= 3
   }
   expect([await isKept(13), await isKept(14), await isKept(9 * 24)]).toEqual([true, true, goesOn])

@@ -57,6 +57,6 @@ test('one of several clusters must be selected', async () => {
 test('every time since the oldest remaining backup can still be restored', async () => {
   for (const second of [1, 4]) await writeFile(path.join(place, `insi-${CLUSTER}-19700101T00000${second}Z.insi`), '')
   const archive = new DirectoryArchive(place)
-  await removeSurplus(archive, await archive.list(), { cluster: CLUSTER, keep: 1 })
+  await removeSurplus(archive, { cluster: CLUSTER, keep: 1 })
   expect((await readdir(path.join(place, 'log'))).sort()).toEqual(named(KEPT))
 })

@@ -24,6 +24,7 @@ test('nodes are sorted, and those that do not respond or have a different releas
     },
   }
   const { requestsOfAll } = createReports({
+    protection: () => undefined,
     log: silentLog,
     ...unwatched(clock),
     clock,

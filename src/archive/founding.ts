@@ -1,0 +1,149 @@
+// Carries out the decisions of start-decision.ts for a node without a cluster, one step at a time.
+import type { Clock } from '../base/clock.ts'
+import { recordOf } from './admission.ts'
+import { isDenied } from './archive.ts'
+import type { Archive } from './archive.ts'
+import { claim, withdraw } from './history.ts'
+import { hasData } from './lines.ts'
+import type { Origin } from './origins.ts'
+import { decideStart } from './start-decision.ts'
+import type { Decision, Place, Restore, Situation, Wishes } from './start-decision.ts'
+import { findTraces, survey } from './survey.ts'
+import type { SurveyOptions } from './survey.ts'
+import { Vigil } from './vigil.ts'
+
+export interface FoundingSettings extends Wishes {
+  readonly location: string | null
+  readonly restoreFrom: string | null
+  readonly owner: string | null
+}
+
+/** A restored cluster that does not run yet. */
+export interface Staged {
+  readonly cluster: string
+  readonly origin: Origin
+  /** What its data lacks although the plan was complete, or null. */
+  readonly loss: string | null
+}
+
+export interface FoundingDeps extends Required<Pick<SurveyOptions, 'indexOf'>> {
+  readonly settings: FoundingSettings
+  readonly clock: Clock
+  /** After it, nothing is restored or claimed. */
+  readonly signal?: AbortSignal
+  readonly open: (location: string) => Promise<Archive>
+  readonly reports: () => Pick<Situation, 'evidence' | 'objection'>
+  /** Replaces the result of any earlier call. */
+  readonly stage: (archive: Archive, restore: Restore) => Promise<Staged>
+}
+
+export type Outcome =
+  | Extract<Decision, { readonly type: 'wait' | 'empty' }>
+  /** Call step() again. */
+  | { readonly type: 'continue' }
+  /** The staged cluster can start. */
+  | { readonly type: 'adopt'; readonly remarks: readonly string[] }
+
+export async function surveyPlace(
+  archive: Archive,
+  location: string,
+  indexOf?: SurveyOptions['indexOf'],
+): Promise<Place> {
+  const view = await survey(archive, { indexOf })
+  return { ...view, location, traces: view.clusters.length === 0 ? await findTraces(archive) : null }
+}
+
+export class Founding {
+  readonly #deps: FoundingDeps
+  readonly #vigil: Vigil
+  #staged: (Staged & { readonly restore: Restore; readonly evidence: string }) | null = null
+
+  constructor(deps: FoundingDeps) {
+    this.#deps = deps
+    this.#vigil = new Vigil(deps.clock)
+  }
+
+  /** Call this only while no node has a cluster. Rejects if a location cannot be read, or a restore fails. Can then be repeated. */
+  async step(): Promise<Outcome> {
+    const { open, signal, stage } = this.#deps
+    const situation = await this.#look()
+    const decision = decideStart(situation)
+    switch (decision.type) {
+      case 'wait':
+        return decision
+      case 'empty': {
+        const isUnsure = situation.own?.traces?.hidden === null
+        const reason = `${decision.reason}${isUnsure ? '. Deleted objects may have old versions, but listing those is denied' : ''}`
+        return { type: 'empty', reason }
+      }
+      case 'restore': {
+        this.#staged = null
+        const archive = await open(decision.location)
+        signal?.throwIfAborted()
+        const staged = await stage(archive, decision)
+        this.#staged = { ...staged, restore: decision, evidence: JSON.stringify(situation.evidence) }
+        return { type: 'continue' }
+      }
+      case 'adopt':
+        signal?.throwIfAborted()
+        return this.#takeOver(situation, decision)
+    }
+  }
+
+  async #look(): Promise<Situation> {
+    const { clock, reports, settings } = this.#deps
+    const { location, restore, restoreFrom } = settings
+    const surveyedAtMs = clock.monotonicMs()
+    const own = restore === 'never' ? null : await this.#survey(location)
+    const needsSource = restore !== 'never' && own?.clusters.some(hasData) !== true
+    const source = needsSource ? await this.#survey(restoreFrom) : null
+    const { evidence, objection } = reports()
+    // The witness also says which tenants a restore revokes.
+    if (this.#staged?.evidence !== JSON.stringify(evidence)) this.#staged = null
+    return {
+      ...settings,
+      evidence,
+      objection,
+      hasSource: restoreFrom !== null,
+      own,
+      source,
+      silentMs: (clusters) => this.#vigil.silentMs(clusters, surveyedAtMs),
+      staged: this.#staged,
+    }
+  }
+
+  async #survey(location: string | null): Promise<Place | null> {
+    if (location === null) return null
+    const { indexOf, open, settings } = this.#deps
+    return surveyPlace(await open(location), location, settings.restore === null ? undefined : indexOf)
+  }
+
+  /** Claims the location, and then makes sure that nothing was stored before the previous writer could learn of that. */
+  async #takeOver({ own, owner }: Situation, { isCopy, remarks, rivals }: Restore): Promise<Outcome> {
+    const { clock, indexOf, open, settings } = this.#deps
+    const staged = this.#staged
+    const adopt = (...more: string[]): Outcome => ({ type: 'adopt', remarks: [...remarks, ...more] })
+    if (isCopy) return adopt('this is a copy, so the original cluster may still be running')
+    // The programs that write for it may have the owner that this node lacks.
+    if (staged === null || own === null || rivals.some((one) => (one.owner ?? owner) !== owner)) return adopt()
+    const archive = await open(own.location)
+    const { cluster, origin } = staged
+    const record = recordOf(own.clusters, { cluster, owner, origins: [origin], wishes: settings }, clock.nowMs())
+    // After an error, the claim may exist or not. The next attempt restores another cluster, which replaces this one.
+    this.#staged = null
+    try {
+      if (!(await claim(archive, own.history, record))) return { type: 'continue' }
+    } catch (error) {
+      if (!isDenied(error)) throw error
+      return adopt('this node may not write to the location, so only the first backup or segment will claim it')
+    }
+    const after = await survey(archive, { indexOf })
+    const isUnchanged = own.clusters.every((before) => {
+      const now = after.clusters.find((one) => one.cluster === before.cluster)
+      return !rivals.some((one) => one.cluster === before.cluster) || (now?.last.through ?? 0) <= before.last.through
+    })
+    if (isUnchanged && after.history.claims.at(-1)?.cluster === cluster) return adopt()
+    await withdraw(archive, after.history, cluster)
+    return { type: 'continue' }
+  }
+}

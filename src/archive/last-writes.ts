@@ -1,0 +1,84 @@
+// What a node stores when it stops: that it has stopped, and the writes that the archive lacks. The disks of all nodes may be deleted next,
+// and the archiver may be gone already.
+import { readMarks, removeMarks, writeMark } from './history.ts'
+import type { Mark, Position } from './history.ts'
+import { areAllStopped } from './lines.ts'
+import type { StoredCluster } from './lines.ts'
+import { LocationWriter, requireKey } from './location-writer.ts'
+import type { WriterDeps } from './location-writer.ts'
+import type { LogPage } from './log-page.ts'
+import type { Wishes } from './start-decision.ts'
+
+export type Page = Pick<LogPage, 'after' | 'files' | 'through'>
+
+/** The data of the node, and how to store it. */
+export interface StoppedLog<Of extends Page> extends Position {
+  /** The next entries after one before `through`. Null if the log was truncated. */
+  page(after: number): Promise<Of | null>
+  /** Resolves with false if the node lacks one of them. */
+  copyFiles(files: Page['files']): Promise<boolean>
+  /** The segment's time must not be before `timeMs`. */
+  storeSegment(page: Of, kind: 'log' | 'early', timeMs: number): Promise<void>
+  storeBase(): Promise<void>
+}
+
+export interface LastWritesDeps<Of extends Page> extends WriterDeps {
+  readonly wishes: Wishes
+  /** backup.archiveLog. */
+  readonly expectsArchiver: boolean
+  /** The last entry that an archiver has reported as stored. Null if none has contacted the node. */
+  readonly archivedThrough: number | null
+  /** The archiver has every write that the node has acknowledged. */
+  readonly isHandedOver: boolean
+  /** Undefined for a learner. */
+  readonly voter: Mark['voter']
+  readonly log: StoppedLog<Of>
+}
+
+/** Can be repeated, also by several nodes at once. Throws Refused, or another ArchiveError. */
+export async function storeLastWrites<Of extends Page>(deps: LastWritesDeps<Of>): Promise<void> {
+  const { archive, archivedThrough, cluster, expectsArchiver, isHandedOver, log, voter, wishes } = deps
+  const standing = await new LocationWriter(deps).admit(wishes, expectsArchiver)
+  const { self } = standing
+  if (self === undefined) return
+  // An archiver may use another location.
+  const isArchived = expectsArchiver || (archivedThrough !== null && self.objects.length > 0)
+  const mark = async (): Promise<void> => {
+    if (voter === undefined) return
+    const stop = { cluster, kind: 'stop', through: isArchived ? log.through : 0, timeMs: log.timeMs, voter } as const
+    await writeMark(archive, stop, stopsOf(self.marks, voter.nodeId))
+    const marks = await readMarks(archive, cluster)
+    const heartbeats = marks.filter(({ kind }) => kind === 'alive')
+    if (areAllStopped(marks)) await removeMarks(archive, heartbeats)
+  }
+  // A restore must know of acknowledged writes even if this process is killed. But the writes matter more than their mark.
+  if (!isHandedOver) await mark().catch(() => {})
+  if (isArchived) {
+    await requireKey(archive, standing, cluster)
+    if (!(await storeSegments(self, log))) await log.storeBase()
+  }
+  if (isHandedOver) await mark()
+}
+
+export const stopsOf = (marks: readonly Mark[], nodeId: string): Mark[] =>
+  marks.filter(({ voter }) => voter?.nodeId === nodeId)
+
+/** False if the archive has no full copy that the node's log continues. */
+async function storeSegments<Of extends Page>(
+  { objects, periods }: StoredCluster,
+  log: StoppedLog<Of>,
+): Promise<boolean> {
+  const end = periods.at(-1)?.end
+  if (end === undefined) return false
+  const storedKinds = new Set(objects.map(({ kind }) => kind))
+  let hasFiles = true
+  for (let after = end.through; after < log.through;) {
+    const page = await log.page(after)
+    if (page === null) return false
+    if (!(await log.copyFiles(page.files.filter(({ contentId }) => !storedKinds.has(contentId))))) hasFiles = false
+    // The other nodes and the archiver do not continue after an early segment, so they still store its files.
+    await log.storeSegment(page, hasFiles ? 'log' : 'early', end.timeMs)
+    after = page.through
+  }
+  return true
+}

@@ -1,0 +1,162 @@
+// What every program does around its writes to a location: it asks whether its cluster may write there, and leaves marks of how far it got.
+import type { Clock } from '../base/clock.ts'
+import { BACKUP_KEY, backupKeys } from '../config/backup-keys.ts'
+import { decideAdmission, doubtAbout } from './admission.ts'
+import type { Applicant } from './admission.ts'
+import { ArchiveError, matches } from './archive.ts'
+import type { Archive } from './archive.ts'
+import { isEncrypted } from './encryption.ts'
+import { claim, readHistory, readMarks, writeMark, writeRecord, writeUnused } from './history.ts'
+import type { History, Position } from './history.ts'
+import { SILENCE_MS, ancestryOf, describe, lastSignMs } from './lines.ts'
+import type { StoredCluster } from './lines.ts'
+import { LOG_FOLDER, objectName } from './log-catalog.ts'
+import type { Origin } from './origins.ts'
+import { unusedCluster, unusedTime } from './start-decision.ts'
+import type { Wishes } from './start-decision.ts'
+import { survey } from './survey.ts'
+import type { View } from './survey.ts'
+import { Vigil } from './vigil.ts'
+
+/** A location with a long log is listed less often. */
+export const LIST_MS_PER_OBJECT = 30
+/** How soon a cluster that was refused for a lasting reason asks again. */
+export const REFUSAL_MS = 120_000
+
+export interface WriterDeps {
+  readonly archive: Archive
+  readonly clock: Clock
+  readonly cluster: string
+  readonly owner: string | null
+  /** Newest first. */
+  readonly origins: () => Promise<readonly Origin[]>
+}
+
+/** The cluster must not write to the location. */
+export class Refused extends ArchiveError {
+  /** Otherwise, another cluster may just have stopped. */
+  readonly isLasting: boolean
+
+  constructor(problem: string, isLasting = true) {
+    super(problem)
+    this.isLasting = isLasting
+  }
+}
+
+export interface Standing extends View {
+  /** Undefined for a cluster that the location does not know yet. */
+  readonly self: StoredCluster | undefined
+  /** Why a restore would not continue this cluster, or null. */
+  readonly doubt: string | null
+}
+
+export class LocationWriter {
+  readonly #deps: WriterDeps
+  readonly #vigil: Vigil
+  /** The records and claims at the last admission. */
+  #admittedWith: string | undefined
+  #origins: readonly Origin[] | undefined
+
+  constructor(deps: WriterDeps) {
+    this.#deps = deps
+    this.#vigil = new Vigil(deps.clock)
+  }
+
+  /**
+   * Resolves once the location knows the cluster, and has noted the values that it does not use. With `mayClaim` false, a new cluster is
+   * only told whether it could write. Throws Refused, or another ArchiveError.
+   */
+  async admit(wishes: Wishes, mayClaim = true): Promise<Standing> {
+    const { archive, clock, cluster, owner } = this.#deps
+    for (;;) {
+      const surveyedAtMs = clock.monotonicMs()
+      const view = await survey(archive, { mayBeMissing: true })
+      const isRecorded = view.history.records.some((record) => record.cluster === cluster)
+      const origins = isRecorded ? [] : (this.#origins ??= await this.#deps.origins())
+      const applicant = { cluster, owner, wishes, origins }
+      const admission = decideAdmission(view, applicant, clock.nowMs())
+      if (admission.type !== 'known') this.#admittedWith = undefined
+      if (admission.type === 'refused') throw new Refused(admission.problem)
+      if (admission.type === 'claim') {
+        this.#requireSilence(admission.rivals, surveyedAtMs)
+        if (!mayClaim) return { ...view, self: undefined, doubt: null }
+        await claim(archive, view.history, admission.record)
+      } else if (admission.record !== null) await writeRecord(archive, admission.record)
+      else return this.#stand(view, applicant)
+    }
+  }
+
+  async #stand(view: View, applicant: Applicant): Promise<Standing> {
+    const noted = await this.#noteUnused(view.history, applicant.wishes)
+    this.#admittedWith = admissionsIn(view.history)
+    const self = view.clusters.find(({ cluster }) => cluster === applicant.cluster)
+    return { ...view, self, doubt: doubtAbout({ ...view, history: noted }, applicant) }
+  }
+
+  /** Like admit(), but lists no data, and resolves with undefined, as long as no other cluster has come. */
+  async confirm(wishes: Wishes): Promise<Standing | undefined> {
+    if (this.#admittedWith === undefined) return this.admit(wishes)
+    const history = await readHistory(this.#deps.archive)
+    if (admissionsIn(history) !== this.#admittedWith) return this.admit(wishes)
+    await this.#noteUnused(history, wishes)
+    return undefined
+  }
+
+  /** A command that runs once cannot watch, so it trusts the clocks. No data depends on that: the record says what it replaces. */
+  #requireSilence(rivals: readonly StoredCluster[], surveyedAtMs: number): void {
+    const nowMs = this.#deps.clock.nowMs()
+    const living = rivals.find((one) => nowMs < (lastSignMs(one) ?? -Infinity) + SILENCE_MS)
+    if (living === undefined || this.#vigil.silentMs(rivals, surveyedAtMs) >= SILENCE_MS) return
+    throw new Refused(`the cluster ${describe(living)} is still using the location, so nothing is stored there`, false)
+  }
+
+  async #noteUnused(history: History, wishes: Wishes): Promise<History> {
+    const { archive, cluster } = this.#deps
+    const missing = unusedValues(history, cluster, wishes)
+      .filter((value) => !history.unused.some((note) => note.cluster === cluster && note.value === value))
+      .map((value) => ({ cluster, value }))
+    for (const note of missing) await writeUnused(archive, note)
+    return { ...history, unused: [...history.unused, ...missing] }
+  }
+
+  /** Call this after the location has got everything up to `position`, so that a restore notices if that disappears. */
+  async noteStored({ through, timeMs }: Position): Promise<void> {
+    const { archive, cluster } = this.#deps
+    const earlier = (await readMarks(archive, cluster)).filter(({ kind }) => kind === 'stored')
+    if (earlier.some((mark) => mark.through > through)) return
+    await writeMark(archive, { cluster, kind: 'stored', through, timeMs }, earlier)
+  }
+}
+
+const admissionsIn = ({ claims, filed }: History): string => JSON.stringify([claims, filed.toSorted()])
+
+/** The values that a running cluster has, and that no restore has used. */
+export function unusedValues({ records }: History, cluster: string, { restore, restoreCluster }: Wishes): string[] {
+  const values: string[] = []
+  if (typeof restore === 'number' && !records.some(({ askedMs }) => askedMs === restore))
+    values.push(unusedTime(restore))
+  const isSettled = restoreCluster === null || matches({ cluster }, restoreCluster)
+  if (!isSettled && !records.some(({ chosen }) => chosen === restoreCluster)) values.push(unusedCluster(restoreCluster))
+  return values
+}
+
+/** Throws Refused if the newest data of the cluster's line is encrypted, and this process has no key. */
+export async function requireKey(archive: Archive, { clusters }: View, cluster: string): Promise<void> {
+  if ((await backupKeys()).length > 0) return
+  const ancestry = ancestryOf(clusters, cluster)
+  const inLine = ancestry.flatMap((name) => clusters.filter((one) => one.cluster === name))
+  const [newest] = [...inLine, ...clusters].flatMap(({ backups, objects }) =>
+    [
+      ...backups.slice(-1).map(({ name, timeMs }) => ({ name, timeMs, folder: archive })),
+      // An idle archiver keeps replacing its last segment, but bases stay.
+      ...objects
+        .filter(({ kind }) => kind === 'base')
+        .slice(-1)
+        .map((base) => ({ name: objectName(base), timeMs: base.timeMs, folder: archive.folder(LOG_FOLDER) })),
+    ].sort((a, b) => b.timeMs - a.timeMs),
+  )
+  if (newest === undefined || !(await isEncrypted(await newest.folder.read(newest.name)))) return
+  throw new Refused(
+    `${newest.name} is encrypted, but this program has no key, so nothing is stored there. Set ${BACKUP_KEY}_FILE, or choose another location for plain data`,
+  )
+}

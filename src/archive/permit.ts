@@ -1,0 +1,84 @@
+// The permission of an archiver to write for one cluster. It is renewed before any other cluster could have taken the location over.
+import { isDenied } from './archive.ts'
+import { DamagedHistory } from './history.ts'
+import { SILENCE_MS } from './lines.ts'
+import { LocationWriter, REFUSAL_MS, Refused, requireKey } from './location-writer.ts'
+import type { Standing, WriterDeps } from './location-writer.ts'
+import type { Wishes } from './start-decision.ts'
+
+const RENEW_MS = SILENCE_MS - 5_000
+/** How soon a location is tried again whose last cluster may just have stopped. */
+const RETRY_MS = 5_000
+
+type Tell = (level: 'WARN', message: string, fields: Readonly<Record<string, string>>) => void
+
+export class Permit {
+  readonly writer: LocationWriter
+  isGranted = false
+  /** Why it is refused, or why a restore would not use what is stored. */
+  problem: string | undefined
+  readonly #deps: WriterDeps
+  readonly #tell: Tell
+  #renewAtMs = 0
+  /** During a rollout, the nodes have different ones. */
+  readonly #seenValues = new Set<string>()
+
+  constructor(deps: WriterDeps, tell: Tell) {
+    this.#deps = deps
+    this.#tell = tell
+    this.writer = new LocationWriter(deps)
+  }
+
+  /** Call this before each write. Asks the location if that is due. Throws Refused for a new answer, and otherwise resolves with false. */
+  async renew({ restore, restoreCluster }: Wishes): Promise<boolean> {
+    const wishes = { restore, restoreCluster }
+    const startedMs = this.#deps.clock.monotonicMs()
+    const values = JSON.stringify(wishes)
+    const areNew = !this.#seenValues.has(values)
+    if (startedMs < this.#renewAtMs && !areNew) return this.isGranted
+    this.#seenValues.add(values)
+    this.#renewAtMs = 0
+    try {
+      await this.#ask(() =>
+        this.isGranted && !areNew && this.problem === undefined
+          ? this.writer.confirm(wishes)
+          : this.writer.admit(wishes),
+      )
+    } catch (error) {
+      // Neither is a sign of another writer, and the log must not get a gap. Without an owner, it may only have permission to write.
+      const isHarmless = error instanceof DamagedHistory ? this.isGranted : isDenied(error) && this.#deps.owner === null
+      if (!isHarmless) throw error
+      this.isGranted = true
+      if (error instanceof DamagedHistory) this.problem = `a restore would wait: ${error.message}`
+    }
+    this.#renewAtMs = startedMs + RENEW_MS
+    return true
+  }
+
+  /** Reads the whole location. Throws like renew(). */
+  review(wishes: Wishes): Promise<Standing> {
+    return this.#ask(() => this.writer.admit(wishes))
+  }
+
+  async #ask<Answer extends Standing | undefined>(ask: () => Promise<Answer>): Promise<Answer> {
+    const { archive, clock, cluster } = this.#deps
+    try {
+      const standing = await ask()
+      if (standing === undefined) return standing
+      await requireKey(archive, standing, cluster)
+      const { doubt } = standing
+      if (doubt !== null && this.problem === undefined)
+        this.#tell('WARN', 'The cluster is not protected', { reason: doubt })
+      this.problem = doubt ?? undefined
+      this.isGranted = true
+      return standing
+    } catch (error) {
+      if (error instanceof Refused) {
+        this.isGranted = false
+        this.problem = error.message
+        this.#renewAtMs = clock.monotonicMs() + (error.isLasting ? REFUSAL_MS : RETRY_MS)
+      }
+      throw error
+    }
+  }
+}

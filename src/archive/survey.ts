@@ -1,0 +1,107 @@
+// Reads a location into the view that every decision about it uses. See docs/architecture/log-archive.md.
+import type { Readable } from 'node:stream'
+import { InsiError } from '../base/errors.ts'
+import type { BackupManifest } from '../contract/backup-stream.ts'
+import { isDenied, isMissingDirectory, matches, parseBackupName, shortClusterId } from './archive.ts'
+import type { Archive, StoredBackup } from './archive.ts'
+import { decompressed } from './compression.ts'
+import { HISTORY_FOLDER, readHistory } from './history.ts'
+import type { History } from './history.ts'
+import { IncomingBackup } from './incoming-backup.ts'
+import { storedCluster } from './lines.ts'
+import type { StoredCluster } from './lines.ts'
+import { LOG_FOLDER, listLog, severalAtOnce } from './log-catalog.ts'
+import type { LogObject } from './log-catalog.ts'
+
+/** The path of an object of ours, in the location or one folder below. */
+const OWN_PATH = /^([^/]+\/)?(insi-[^/]*\.insi|(log|history)\/[0-9a-f]{8}[-.][^/]*)$/
+
+export interface View {
+  readonly history: History
+  /** The one that has written last comes first. */
+  readonly clusters: readonly StoredCluster[]
+}
+
+export interface SurveyOptions {
+  /** The beginning of a cluster ID. The view then has no other cluster. */
+  readonly only?: string | null
+  /** Finds the last entry of a backup, which only a restore needs. */
+  readonly indexOf?: ((archive: Archive, name: string) => Promise<number | undefined>) | undefined
+  /** For a writer, whose first write creates the directory. */
+  readonly mayBeMissing?: boolean
+}
+
+/** Throws ArchiveError. */
+export async function survey(archive: Archive, options: SurveyOptions = {}): Promise<View> {
+  const { indexOf, mayBeMissing = false, only = null } = options
+  // A mark is stored after what it stands for, so a running cluster never seems to lack that.
+  const history = await readHistory(archive)
+  const [backups, objects] = await Promise.all([
+    archive.list().catch((error: unknown) => (mayBeMissing && isMissingDirectory(error) ? [] : Promise.reject(error))),
+    listLog(archive.folder(LOG_FOLDER), shortClusterId(only ?? '')),
+  ])
+  const isWanted = (one: { readonly cluster: string }): boolean => only === null || matches(one, only)
+  const indexes = new Map<string, number | undefined>()
+  if (indexOf !== undefined) {
+    const newest = new Map(backups.filter(isWanted).map(({ cluster, name }) => [cluster, name]))
+    await severalAtOnce([...newest.values()], async (name) => void indexes.set(name, await indexOf(archive, name)))
+  }
+  return { history, clusters: clustersOf(history, backups, objects, indexes).filter(isWanted) }
+}
+
+function clustersOf(
+  history: History,
+  backups: readonly StoredBackup[],
+  objects: readonly LogObject[],
+  indexes: ReadonlyMap<string, number | undefined>,
+): StoredCluster[] {
+  const all = [...history.records, ...history.marks, ...backups, ...objects]
+  return [...new Set(all.map(({ cluster }) => cluster))]
+    .map((cluster) => storedCluster(cluster, { history, backups, objects, indexes }))
+    .sort((a, b) => b.last.timeMs - a.last.timeMs)
+}
+
+/** Closes `file`. Throws like IncomingBackup.begin(). */
+export async function manifestOf(file: Readable): Promise<BackupManifest> {
+  try {
+    return (await IncomingBackup.begin(decompressed(file))).manifest
+  } finally {
+    file.destroy()
+  }
+}
+
+/** Undefined if the backup is damaged or has another key. That only matters to a restore that needs it, which then fails. */
+export const indexOfBackup = async (archive: Archive, name: string): Promise<number | undefined> =>
+  manifestOf(await archive.read(name)).then(
+    ({ index }) => index,
+    (error: unknown) => (error instanceof InsiError ? undefined : Promise.reject(error)),
+  )
+
+/** What suggests that a location without any cluster is not meant for a first start. */
+export interface Traces {
+  /** A backup that was named by hand. */
+  readonly named: string | undefined
+  /** An object that was deleted, but whose old version exists. Null if versions may not be listed. */
+  readonly hidden: string | undefined | null
+  /** The folders that are locations themselves. */
+  readonly below: readonly string[]
+}
+
+export async function findTraces(archive: Archive): Promise<Traces> {
+  const named = (await archive.names()).find((name) => name.endsWith('.insi'))
+  const hidden = await archive.hiddenNames()
+  const below: string[] = []
+  await severalAtOnce(await archive.folders(), async (name) => {
+    const isUsed = await isLocation(archive.folder(name)).catch((error: unknown) =>
+      isDenied(error) ? false : Promise.reject(error),
+    )
+    if (isUsed) below.push(name)
+  })
+  return { named, hidden: hidden && hidden.find((name) => OWN_PATH.test(name)), below: below.sort() }
+}
+
+async function isLocation(archive: Archive): Promise<boolean> {
+  if ((await archive.names('insi-')).some((name) => parseBackupName(name) !== null)) return true
+  if (!(await archive.folders()).includes(HISTORY_FOLDER)) return false
+  return (await archive.folder(HISTORY_FOLDER).names()).some((name) => OWN_PATH.test(`${HISTORY_FOLDER}/${name}`))
+}
