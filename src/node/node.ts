@@ -5,8 +5,8 @@
 //   log, state are checked for damage before the node can be reached
 //   listeners  serve health checks while the node is joining or replaying, and report a port conflict immediately
 //   replica    makes the node vote, follow and serve requests
-// On shutdown, the node becomes unready, drains its listeners, waits for the archiver, hands over the leadership, flushes log and state, and finally releases the
-// lock.
+// On shutdown, the node becomes unready, drains its listeners, waits for the archiver, hands over the leadership, flushes log and state,
+// stores what the archive lacks, and finally releases the lock.
 import path from 'node:path'
 import { formatAddress, isLoopbackHost } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
@@ -58,6 +58,7 @@ import { CertificateWatch } from '../tls/certificate-watch.ts'
 import { certificateEndMs, loadCertificate } from '../tls/certificate.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { affordableSockets, limitConnections, reportLimit } from './connection-limit.ts'
+import { LocationDuties } from './location-duties.ts'
 import { machineLoadOf, metricsSources } from './node-metrics.ts'
 import { processMemory } from './process-memory.ts'
 
@@ -146,6 +147,11 @@ async function start(context: StartContext): Promise<RunningNode> {
   const directory = path.join(config.insiHome, nodeId)
   const { disk, reserve } = await openDisk(context, directory)
   const fatal = Promise.withResolvers<Error>()
+  let duties: LocationDuties | undefined
+  let isHandedOver = false
+  parts.add('last writes', async () => duties?.storeLastWrites(isHandedOver))
+  // The data of a node that has failed may be damaged.
+  void fatal.promise.then(() => duties?.giveUp())
   const metrics = new Metrics({ version, runtimeVersion: process.version, nodeId })
   const history = new ClusterHistory(systemClock)
   const observer: ReplicaObserver = {
@@ -228,7 +234,9 @@ async function start(context: StartContext): Promise<RunningNode> {
   metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))
   // After the listeners are closed, so that nothing arrives anymore.
   parts.add('uploads', () => atMost(SERVICES_STOP_MS, services.blobs.staged.keep()))
-  const urls = await listen(context, http, tls !== null, () => services.logFeed.handOver())
+  const urls = await listen(context, http, tls !== null, async () => {
+    isHandedOver = await services.logFeed.handOver()
+  })
   const redisAddress =
     redis === null || redisBinding === null ? null : await listenForRedis(context, redis, redisBinding)
   await replica.start()
@@ -238,8 +246,12 @@ async function start(context: StartContext): Promise<RunningNode> {
   services.subscriptions.start()
   await services.cacheGroup.load(cacheFile)
   services.cacheGroup.start()
+  const { location } = config.backup
+  if (location !== null) duties = new LocationDuties({ ...context, directory, replica, state, services }, location)
+  duties?.start()
   parts.add('services', async () => {
     services.health.beginStop()
+    duties?.stopWatching()
     await Promise.all([services.backups.stop(), services.scrubber.stop()])
     await atMost(SERVICES_STOP_MS, Promise.all([services.subscriptions.stop(), services.upkeep.stop()]))
     services.health.stop()
@@ -418,10 +430,10 @@ function replicaOptions(
 }
 
 async function listen(
-  { log, node, parts }: StartContext,
+  { node, parts }: StartContext,
   http: HttpListeners,
   isTls: boolean,
-  handOverLog: () => Promise<boolean>,
+  handOverLog: () => Promise<void>,
 ): Promise<{ publicUrl: string; privateUrl: string; opsUrl: string | null }> {
   const scheme = isTls ? 'https' : 'http'
   // The listeners are closed in reverse order, so that health checks work until the end.
@@ -429,9 +441,7 @@ async function listen(
     http.ops === null || node.opsBinding === null ? null : await openListener(parts, 'ops', node.opsBinding, http.ops)
   const privateAt = await openListener(parts, 'private', node.privateBinding, http.private)
   // When applications can no longer write, but the archiver can still read.
-  parts.add('archive', async () => {
-    if (!(await handOverLog())) log.warn({}, 'the node stops before the archiver has stored its last writes')
-  })
+  parts.add('archive', handOverLog)
   const publicAt = await openListener(parts, 'public', node.publicBinding, http.public)
   return {
     publicUrl: `${scheme}://${publicAt}`,

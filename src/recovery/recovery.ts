@@ -6,6 +6,7 @@
 // restore: fills an empty directory from a backup. A drill does this to check the backup.
 // replay:  does the same with an archived log, or makes a backup of an earlier point in time from it.
 // found:   restores by itself where a new, empty cluster would start.
+// store:   gives the archive the last writes of a node that stops.
 export { freeSpace, isCuredByStart, openData } from './open-data.ts'
 export { isSound, repairNode } from './repair-node.ts'
 export type { Repair } from './repair-node.ts'
@@ -19,6 +20,7 @@ export type { RestoreOptions } from './restore-node.ts'
 export { restorePlan } from './restore-from-log.ts'
 export { Founder, RestoreFinished, adoptRestored } from './founder.ts'
 export { drillLatest, drillRestore } from './restore-drill.ts'
+export { stoppedLog } from './stopped-log.ts'
 export { planReplay } from './replay-plan.ts'
 export type { RestorePoint } from './replay-plan.ts'
 export { replayLog } from './replay-log.ts'

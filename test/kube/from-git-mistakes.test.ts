@@ -104,7 +104,9 @@ test(
   async () => {
     await loseNamespace()
     await git.apply(['backup.location=s3://backups/isni/'])
-    expect(await reported(release, 'reason', /^insi-0: .*\bshop\b/)).toMatchObject({ Available: 'False' })
+    expect(await reported(release, 'reason', /is empty, but the Secret of the tenant/)).toMatchObject({
+      Available: 'False',
+    })
     expect(await git.secretOf('shop')).toBe(secret)
     await git.apply()
     await expectEverythingBack()

@@ -1,0 +1,156 @@
+// Connects a node to its backup location: it watches the location while it runs, and stores its last writes there when it stops.
+import { ArchiveError, isDenied, shortClusterId } from '../archive/archive.ts'
+import { DamagedHistory } from '../archive/history.ts'
+import type { Mark } from '../archive/history.ts'
+import { storeLastWrites } from '../archive/last-writes.ts'
+import { IDLE_MS_MAX } from '../archive/lines.ts'
+import { LocationWatch } from '../archive/location-watch.ts'
+import { REFUSAL_MS, Refused } from '../archive/location-writer.ts'
+import { openDirectory } from '../archive/location.ts'
+import { originsOf } from '../archive/origins.ts'
+import { delay, systemClock as clock } from '../base/clock.ts'
+import { messageOf } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
+import type { Config } from '../config/config.ts'
+import { stoppedLog } from '../recovery/recovery.ts'
+import type { Replica } from '../replication/replica/replica.ts'
+import { originRecords } from '../services/observe/audit.ts'
+import type { Services } from '../services/services.ts'
+import type { StateMachine } from '../state/state-machine.ts'
+
+const TICK_MS = 1_000
+/** How long a node tries to leave its mark if the archiver has its writes. A NetworkPolicy may keep it from the location. */
+const MARK_MS_MAX = 3_000
+const WRONG_CREDENTIALS = new Set(['CredentialsProviderError', 'InvalidAccessKeyId', 'SignatureDoesNotMatch'])
+
+export interface DutiesDeps {
+  readonly config: Config
+  readonly nodeId: string
+  readonly directory: string
+  readonly version: string
+  readonly log: Log
+  readonly replica: Replica
+  readonly state: StateMachine
+  readonly services: Pick<Services, 'logFeed' | 'protection'>
+}
+
+export class LocationDuties {
+  readonly #deps: DutiesDeps
+  readonly #location: string
+  readonly #stopping = new AbortController()
+  #looking: Promise<unknown> | undefined
+  #voter: Mark['voter']
+  #hasFailed = false
+
+  constructor(deps: DutiesDeps, location: string) {
+    this.#deps = deps
+    this.#location = location
+  }
+
+  start(): void {
+    // It only ends by the signal.
+    this.#watch().catch(() => {})
+  }
+
+  /** Call this while the node is still a member. */
+  stopWatching(): void {
+    const { count, isSelfVoter } = this.#deps.replica.channel.voters
+    this.#voter = isSelfVoter ? { nodeId: encodeURIComponent(this.#deps.nodeId), count } : undefined
+    this.#stopping.abort()
+  }
+
+  /** The node has failed, so it stores nothing when it stops. */
+  giveUp(): void {
+    this.#hasFailed = true
+  }
+
+  /** Only the default leader must be able to reach the location, so the others do not report it if they cannot. */
+  async #watch(): Promise<void> {
+    const { config, nodeId, replica, services, state } = this.#deps
+    const { protection } = services
+    const { signal } = this.#stopping
+    const isDefaultLeader = nodeId === config.defaultLeader
+    let watch: LocationWatch | undefined
+    let hasLooked = false
+    const look = async (cluster: string): Promise<void> => {
+      if (watch === undefined) {
+        const origins = async () => originsOf(await originRecords(state.reader))
+        const archive = await openDirectory(this.#location)
+        const started = new LocationWatch(
+          { archive, clock, cluster, owner: config.backup.owner, origins },
+          config.backup,
+        )
+        await started.noteStart(encodeURIComponent(nodeId))
+        watch = started
+      }
+      if (!isDefaultLeader && replica.status().role !== 'leader') return void (protection.finding = undefined)
+      protection.finding = await watch.look()
+      hasLooked = true
+    }
+    for (let dueMs = 0; ; await delay(clock, TICK_MS, signal)) {
+      const { clusterId, role } = replica.status()
+      const isNeeded = watch === undefined || (isDefaultLeader && !hasLooked) || !protection.isArchiverStoring
+      if (clusterId === null || role === 'joining' || !isNeeded || clock.monotonicMs() < dueMs) continue
+      dueMs = clock.monotonicMs() + IDLE_MS_MAX
+      await (this.#looking = look(shortClusterId(clusterId)).catch((error: unknown) => {
+        const unknown = { restorableMs: null, hasUnusedValue: false, ...protection.finding }
+        protection.finding = isDefaultLeader ? { ...unknown, problem: messageOf(error), isRefused: false } : undefined
+      }))
+      if (protection.finding?.isRefused === true) dueMs = clock.monotonicMs() + REFUSAL_MS
+    }
+  }
+
+  /**
+   * Call this when the log and the state are closed. Unless the archiver has all that this node has acknowledged, it keeps trying until it
+   * succeeds, is refused, or the process is killed.
+   */
+  async storeLastWrites(isHandedOver: boolean): Promise<void> {
+    const { config, directory, log, nodeId, replica, services, state, version } = this.#deps
+    const { archiveLog: expectsArchiver, owner } = config.backup
+    const { clusterId, quarantined, repairing } = replica.status()
+    const { index: through, stateHash } = state.loaded.applied
+    if (this.#hasFailed || clusterId === null || through === 0 || (quarantined ?? repairing) !== null) return
+    const archivedThrough = services.logFeed.archiver?.through ?? null
+    const isSafe = isHandedOver || (archivedThrough ?? 0) >= through
+    const isUrgent = !isSafe && (expectsArchiver || archivedThrough !== null)
+    if (isUrgent) log.info({ through }, 'storing the writes that the archive lacks')
+    const givingUp = new AbortController()
+    const archive = await openDirectory(this.#location)
+    const data = { clusterId, nodeId, insiVersion: version, directory, through, stateHash, timeMs: state.timeMs }
+    const stopped = stoppedLog(data, archive, givingUp.signal)
+    const writer = { archive, clock, cluster: shortClusterId(clusterId), owner, origins: () => stopped.origins() }
+    const deps = {
+      ...writer,
+      wishes: config.backup,
+      expectsArchiver,
+      archivedThrough,
+      isHandedOver: isSafe,
+      voter: this.#voter,
+      log: stopped,
+    }
+    const store = async (): Promise<void> => {
+      // A sign of life must not come after the mark of the stop.
+      await Promise.race([this.#looking, delay(clock, TICK_MS)])
+      for (; ; await delay(clock, TICK_MS)) {
+        try {
+          await storeLastWrites(deps)
+          return isUrgent ? log.info({ through }, 'the archive has all writes of this node') : undefined
+        } catch (error) {
+          if (!isUrgent) return log.debug({ reason: messageOf(error) }, 'could not note the stop in the location')
+          const isFinal = !isPassing(error)
+          log.warn({ reason: messageOf(error) }, `could not store the last writes${isFinal ? '' : ', will retry'}`)
+          if (isFinal) return
+        }
+      }
+    }
+    await Promise.race([store(), ...(isUrgent ? [] : [delay(clock, MARK_MS_MAX, givingUp.signal).catch(() => {})])])
+    givingUp.abort()
+    await stopped.close()
+  }
+}
+
+/** Whether the storage may just be unavailable. */
+function isPassing(error: unknown): boolean {
+  if (!(error instanceof ArchiveError) || error instanceof Refused || error instanceof DamagedHistory) return false
+  return !isDenied(error) && !WRONG_CREDENTIALS.has((error.cause as Error | undefined)?.name ?? '')
+}

@@ -1,0 +1,99 @@
+// Gives archive/last-writes.ts the log and the state of a node that has just stopped. They are only opened if they are needed.
+import { Readable } from 'node:stream'
+import { shortClusterId } from '../archive/archive.ts'
+import type { Archive } from '../archive/archive.ts'
+import type { Position } from '../archive/history.ts'
+import type { StoppedLog } from '../archive/last-writes.ts'
+import { LOG_FOLDER } from '../archive/log-catalog.ts'
+import { encodePage, readPages } from '../archive/log-page.ts'
+import type { LogPage } from '../archive/log-page.ts'
+import { LogWriter } from '../archive/log-writer.ts'
+import type { LogFile } from '../archive/log-writer.ts'
+import { originsOf } from '../archive/origins.ts'
+import type { Origin } from '../archive/origins.ts'
+import { must } from '../base/assert.ts'
+import { timeText } from '../base/time-text.ts'
+import type { BackupManifest } from '../contract/backup-stream.ts'
+import { filesOf, timeBeforeLast } from '../services/cluster/log-feed.ts'
+import { originRecords } from '../services/observe/audit.ts'
+import { BlobFiles } from '../storage/blob-files.ts'
+import { NodeDisk } from '../storage/node-disk.ts'
+import { openLog, openState } from './node-files.ts'
+import { backupOf, contentOf } from './replay-log.ts'
+
+const SEGMENT_BYTES = 8 * 2 ** 20
+
+export interface StoppedData extends Position, Pick<BackupManifest, 'clusterId' | 'insiVersion' | 'nodeId'> {
+  readonly directory: string
+  readonly stateHash: number
+}
+
+export interface OpenedLog extends StoppedLog<LogPage> {
+  origins(): Promise<Origin[]>
+  close(): Promise<void>
+}
+
+/** The directory must be locked. */
+export function stoppedLog(data: StoppedData, archive: Archive, signal: AbortSignal): OpenedLog {
+  const { clusterId, directory, insiVersion, nodeId, through, timeMs } = data
+  const cluster = shortClusterId(clusterId)
+  const log = whenNeeded(() => openLog(new NodeDisk(directory)))
+  const state = whenNeeded(() => openState(directory))
+  const files = whenNeeded(() => BlobFiles.open(directory))
+  const gone = new Set<LogFile>()
+  const writer = new LogWriter({
+    folder: archive.folder(LOG_FOLDER),
+    read: async ({ contentId, sizeBytes }) => contentOf(await files.get(), contentId, sizeBytes),
+    // It was deleted or damaged, or only the other nodes have it.
+    onGone: (file) => void gone.add(file),
+    signal,
+  })
+  return {
+    through,
+    timeMs,
+    origins: async () => originsOf(await originRecords((await state.get()).reader)),
+    async page(after) {
+      const opened = await log.get()
+      const isInLog = opened.firstIndex <= after + 1 && through <= opened.lastIndex
+      const entries = isInLog ? opened.entries(after + 1, through + 1, SEGMENT_BYTES) : undefined
+      if (entries === undefined || entries.length === 0) return null
+      const last = after + entries.length
+      const end = { timeMs: timeBeforeLast(entries), stateHash: last === through ? data.stateHash : null }
+      const bytes = encodePage({ clusterId, after, through: last, ...end, files: entries.flatMap(filesOf) }, entries)
+      return must((await readPages(Readable.from([bytes])))[0], 'there is a page')
+    },
+    async copyFiles(wanted) {
+      await writer.copyFiles(cluster, wanted)
+      return !wanted.some((file) => gone.has(file))
+    },
+    async storeSegment(page, kind, earliestMs) {
+      await writer.writePages(cluster, kind, [{ ...page, timeMs: Math.max(page.timeMs, earliestMs) }])
+    },
+    async storeBase() {
+      const opened = await state.get()
+      const snapshot = await opened.openSnapshot()
+      try {
+        const { commandVersion, index, term } = snapshot
+        const { lostValueCount } = opened.reader
+        const createdAt = timeText(timeMs)
+        const manifest = { clusterId, nodeId, insiVersion, commandVersion, createdAt, index, term, lostValueCount }
+        const base = { cluster, after: index, through: index, timeMs, kind: 'base' }
+        await writer.write(
+          base,
+          backupOf(manifest, snapshot, await files.get(), signal),
+          async () => opened.contentBytes,
+        )
+      } finally {
+        await snapshot.close()
+      }
+    },
+    async close() {
+      for (const part of [log, state]) await (await part.opened())?.close()
+    },
+  }
+}
+
+function whenNeeded<Part>(open: () => Promise<Part>) {
+  let opening: Promise<Part> | undefined
+  return { get: () => (opening ??= open()), opened: () => opening?.catch(() => undefined) }
+}
