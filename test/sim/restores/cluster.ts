@@ -1,0 +1,218 @@
+// A cluster of the model, with its archiver and its backup job. A write is a number, and an object says which writes it has.
+import { backupName, parseBackupName } from '../../../src/archive/archive.ts'
+import type { Archive } from '../../../src/archive/archive.ts'
+import type { FoundingSettings } from '../../../src/archive/founding.ts'
+import type { LocationWatch } from '../../../src/archive/location-watch.ts'
+import type { WriterDeps } from '../../../src/archive/location-writer.ts'
+import { listLog, objectName, periodsOf } from '../../../src/archive/log-catalog.ts'
+import type { LogObject } from '../../../src/archive/log-catalog.ts'
+import type { Origin } from '../../../src/archive/origins.ts'
+import type { Clock } from '../../../src/base/clock.ts'
+import type { Release, Writer } from './release.ts'
+
+export const NODES = ['node0', 'node1', 'node2']
+const AGE_HEADER = 'age-encryption.org/v1\n'
+
+/** What is in Git. */
+export interface Values extends FoundingSettings {
+  readonly location: string
+  readonly archiveLog: boolean
+  /** A person has set `restore` or `restoreCluster` for the next start. It is left over once a cluster has stored data with it. */
+  readonly choice: { isFresh: boolean }
+}
+
+export interface Content {
+  readonly cluster: string
+  readonly through: number
+  readonly timeMs: number
+  /** Any one of them decrypts it. */
+  readonly keys: readonly string[]
+}
+
+export const contentOf = (text: string): Content => JSON.parse(text.replace(AGE_HEADER, '')) as Content
+
+/** A program that is running. Its requests to the storage can stall. */
+export interface Program {
+  readonly archive: Archive
+  readonly release: Release
+  /** The keys in the Secret. */
+  readonly keys: () => readonly string[]
+  readonly put: (path: string, text: string) => Promise<void>
+}
+
+export interface Beginning {
+  readonly id: string
+  readonly index: number
+  readonly writes: readonly number[]
+  readonly origins: readonly Origin[]
+}
+
+interface Archiver {
+  readonly writer: Writer
+  readonly keysAtStart: readonly string[]
+  stored: LogObject | undefined
+  base: { readonly timeMs: number; readonly keys: string | undefined } | undefined
+}
+
+export class Cluster {
+  readonly beginning: Beginning
+  readonly clock: Clock
+  values: Values
+  isRunning = true
+  index: number
+  /** The log no longer has the entries up to this one. */
+  truncatedThrough: number
+  /** The last warning of its archiver or its backup job. */
+  problem: string | undefined
+  archiver: Archiver | undefined
+  watch: LocationWatch | undefined
+  readonly #entries: { readonly index: number; readonly timeMs: number; readonly write: number }[] = []
+  #newestBackupMs = 0
+
+  constructor(beginning: Beginning, values: Values, clock: Clock) {
+    this.beginning = beginning
+    this.values = values
+    this.clock = clock
+    this.index = this.truncatedThrough = beginning.index
+  }
+
+  get id(): string {
+    return this.beginning.id
+  }
+
+  write(write: number): void {
+    this.#entries.push({ index: ++this.index, timeMs: this.clock.nowMs(), write })
+  }
+
+  writesThrough(through: number): number[] {
+    return [
+      ...this.beginning.writes,
+      ...this.#entries.filter(({ index }) => index <= through).map(({ write }) => write),
+    ]
+  }
+
+  /** The last entry before any write after `timeMs`. */
+  indexAt(timeMs: number): number {
+    return (this.#entries.find((entry) => entry.timeMs > timeMs)?.index ?? Infinity) - 1
+  }
+
+  #writerDeps({ archive }: Program): WriterDeps {
+    const { beginning, clock, id, values } = this
+    return { archive, clock, cluster: id, owner: values.owner, origins: async () => beginning.origins }
+  }
+
+  #store(
+    program: Program,
+    path: string,
+    { through, timeMs }: Omit<Content, 'cluster' | 'keys'>,
+    keys = program.keys(),
+  ) {
+    const content = JSON.stringify({ cluster: this.id, through, timeMs, keys })
+    return program.put(path, keys.length > 0 ? AGE_HEADER + content : content)
+  }
+
+  async #storeInLog(program: Program, part: Omit<LogObject, 'cluster'>, keys?: readonly string[]): Promise<LogObject> {
+    const object = { ...part, cluster: this.id }
+    await this.#store(program, `log/${objectName(object)}`, object, keys)
+    return object
+  }
+
+  async #ask(writer: Writer): Promise<boolean> {
+    try {
+      return await writer.mayWrite(this.values)
+    } finally {
+      this.problem = writer.problem
+    }
+  }
+
+  /** One round of the archiver. It keeps running with the same `program`. */
+  async archive(program: Program): Promise<void> {
+    const { choice } = this.values
+    const archiver = (this.archiver ??= await this.#startArchiver(program))
+    const position = { through: ++this.index, timeMs: this.clock.nowMs() }
+    if (!(await this.#ask(archiver.writer))) return
+    const keys = program.release.rereadsKeys ? program.keys() : archiver.keysAtStart
+    const { stored } = archiver
+    const isContinued = stored !== undefined && stored.through >= this.truncatedThrough
+    const after = isContinued ? Math.min(stored.through, position.through) : position.through
+    if (!isContinued) archiver.base = undefined
+    archiver.stored = await this.#storeInLog(program, { ...position, after, kind: 'log' }, keys)
+    choice.isFresh = false
+    const hasOldKeys = program.release.rereadsKeys && archiver.base?.keys !== keys.join()
+    if (archiver.base === undefined || hasOldKeys || archiver.base.timeMs < this.#newestBackupMs) {
+      await this.#storeInLog(program, { ...position, after: position.through, kind: 'base' }, keys)
+      archiver.base = { timeMs: position.timeMs, keys: keys.join() }
+    }
+    // It leaves a mark once a minute.
+    if (position.through % 3 === 0) await archiver.writer.noteStored(position)
+  }
+
+  async #startArchiver(program: Program): Promise<Archiver> {
+    const period = periodsOf(await listLog(program.archive.folder('log'), `${this.id}-`), this.id).at(-1)
+    return {
+      writer: program.release.writer(this.#writerDeps(program)),
+      keysAtStart: program.keys(),
+      stored: period?.end,
+      base: period && { timeMs: period.bases.at(-1)?.timeMs ?? 0, keys: undefined },
+    }
+  }
+
+  /** The archiver stops after it has seen all nodes stop. */
+  async endArchive(program: Program): Promise<void> {
+    const { archiver } = this
+    if (archiver?.stored === undefined || archiver.writer.problem !== undefined) return
+    await archiver.writer.noteStored(archiver.stored)
+    await program.release.noteEnd(program.archive, this.id, archiver.stored.timeMs)
+  }
+
+  /** What the default leader does while no archiver is storing. */
+  async look(program: Program): Promise<void> {
+    if (this.watch === undefined) {
+      const watch = program.release.watch?.(this.#writerDeps(program), this.values)
+      for (const nodeId of NODES) await watch?.noteStart(nodeId)
+      this.watch = watch
+    }
+    await this.watch?.look()
+  }
+
+  async backUp(program: Program, keep: number): Promise<void> {
+    const { choice } = this.values
+    const position = { through: this.index, timeMs: this.clock.nowMs() }
+    const writer = program.release.writer(this.#writerDeps(program))
+    if (!(await this.#ask(writer))) return
+    const newest = (await program.archive.list()).findLast(({ cluster }) => cluster === this.id)
+    const createdAt = new Date(
+      Math.max(position.timeMs, newest ? Date.parse(newest.createdAt) + 1_000 : 0),
+    ).toISOString()
+    const name = backupName({ clusterId: this.id, createdAt })
+    await this.#store(program, name, position)
+    choice.isFresh = false
+    this.#newestBackupMs = position.timeMs
+    await writer.noteStored({ ...position, timeMs: Date.parse(parseBackupName(name)?.createdAt ?? '') })
+    await program.release.prune(program.archive, this.id, keep)
+  }
+
+  /** A node has stopped after the entry `through`. */
+  async stopNode(program: Program, nodeId: string, through: number): Promise<void> {
+    const { truncatedThrough, values } = this
+    const timeMs = this.clock.nowMs()
+    await program.release.stop?.({
+      ...this.#writerDeps(program),
+      wishes: values,
+      expectsArchiver: values.archiveLog,
+      archivedThrough: this.archiver?.stored?.through ?? null,
+      isHandedOver: (this.archiver?.stored?.through ?? 0) >= through,
+      voter: { nodeId, count: NODES.length },
+      log: {
+        through,
+        timeMs,
+        page: async (after) => (after < truncatedThrough ? null : { after, through, files: [] }),
+        copyFiles: async () => true,
+        storeSegment: async ({ after }, kind, earliestMs) =>
+          void (await this.#storeInLog(program, { after, through, timeMs: Math.max(timeMs, earliestMs), kind })),
+        storeBase: async () =>
+          void (await this.#storeInLog(program, { after: through, through, timeMs, kind: 'base' })),
+      },
+    })
+  }
+}

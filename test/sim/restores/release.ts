@@ -1,0 +1,82 @@
+// The code of a release, as the model uses it. The model itself only plays the nodes, and the loops that call this code.
+import type { Archive } from '../../../src/archive/archive.ts'
+import { Founding } from '../../../src/archive/founding.ts'
+import type { FoundingSettings, Staged } from '../../../src/archive/founding.ts'
+import { writeMark } from '../../../src/archive/history.ts'
+import type { Position } from '../../../src/archive/history.ts'
+import { storeLastWrites } from '../../../src/archive/last-writes.ts'
+import type { LastWritesDeps, Page } from '../../../src/archive/last-writes.ts'
+import { LocationWatch } from '../../../src/archive/location-watch.ts'
+import type { WriterDeps } from '../../../src/archive/location-writer.ts'
+import { positionsOf } from '../../../src/archive/origins.ts'
+import type { Intent } from '../../../src/archive/origins.ts'
+import { Permit } from '../../../src/archive/permit.ts'
+import type { Plan } from '../../../src/archive/restore-plan.ts'
+import { removeSurplus } from '../../../src/archive/retention.ts'
+import type { Evidence, Wishes } from '../../../src/archive/start-decision.ts'
+import type { Clock } from '../../../src/base/clock.ts'
+
+export interface FounderDeps {
+  readonly settings: FoundingSettings
+  readonly clock: Clock
+  readonly evidence: Evidence
+  readonly open: (location: string) => Archive
+  readonly indexOf: (name: string) => Promise<number | undefined>
+  readonly stage: (location: string, plan: Plan, intent: Intent) => Promise<Staged>
+}
+
+export type Step =
+  { readonly type: 'empty' | 'adopt' | 'continue' } | { readonly type: 'wait'; readonly reason: string }
+
+export interface Writer {
+  /** Resolves with false, or rejects, if the cluster must not write. */
+  mayWrite(wishes: Wishes): Promise<boolean>
+  /** What the operator is told. */
+  readonly problem: string | undefined
+  noteStored(position: Position): Promise<void>
+}
+
+export interface Release {
+  /** Its programs read the key from a file again. Otherwise, they keep the variable that they were started with. */
+  readonly rereadsKeys: boolean
+  founder(deps: FounderDeps): () => Promise<Step>
+  writer(deps: WriterDeps): Writer
+  /** Whether an archiver that is told to stop is still there when the nodes stop, so much later. */
+  outlasts(delayMs: number): Promise<boolean>
+  noteEnd(archive: Archive, cluster: string, timeMs: number): Promise<void>
+  prune(archive: Archive, cluster: string, keep: number): Promise<unknown>
+  watch?(deps: WriterDeps, wishes: Wishes): LocationWatch
+  stop?(deps: LastWritesDeps<Page>): Promise<void>
+}
+
+export const CURRENT: Release = {
+  rereadsKeys: true,
+  founder({ clock, evidence, indexOf, open, settings, stage }) {
+    const founding = new Founding({
+      settings,
+      clock,
+      open: async (location) => open(location),
+      indexOf: (_, name) => indexOf(name),
+      reports: () => ({ evidence, objection: null }),
+      stage: (_, { askedMs, location, plan, rivals }) =>
+        stage(location, plan, { askedMs, chosen: settings.restoreCluster, seen: positionsOf(rivals) }),
+    })
+    return () => founding.step()
+  },
+  writer(deps) {
+    const permit = new Permit(deps, () => {})
+    return {
+      mayWrite: (wishes) => permit.renew(wishes),
+      get problem() {
+        return permit.problem
+      },
+      noteStored: (position) => permit.writer.noteStored(position),
+    }
+  },
+  // It would, but nothing may depend on that.
+  outlasts: async (delayMs) => delayMs === 0,
+  noteEnd: (archive, cluster, timeMs) => writeMark(archive, { cluster, kind: 'end', through: 0, timeMs }),
+  prune: (archive, cluster, keep) => removeSurplus(archive, { cluster, keep }),
+  watch: (deps, wishes) => new LocationWatch(deps, wishes),
+  stop: storeLastWrites,
+}
