@@ -370,7 +370,7 @@ export const clusterSchema = z.strictObject({
   }),
   sessions: sessionsSchema,
   events: eventsSchema,
-  backup: section('What a new cluster begins with. See docs/BACKUP.md#restore-by-itself.', {
+  backup: section('What a new cluster begins with. See docs/RESTORE.md#restore-by-itself.', {
     location: option(string().optional(), {
       description:
         'Directory or s3://BUCKET/PREFIX/ with the backups of this cluster. No empty cluster is created while it has data or cannot be read.',
