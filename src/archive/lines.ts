@@ -140,7 +140,7 @@ export function rivalsOf(
   const rootOf = (cluster: string): string | undefined => ancestryOf(clusters, cluster).at(-1)
   return headsOf(clusters).filter((one) => {
     if (owner !== null) return (one.owner ?? owner) === owner
-    return parent === null ? !hasData(one) && one.parent === null : rootOf(one.cluster) === rootOf(parent)
+    return parent === null ? !hasData(one) : rootOf(one.cluster) === rootOf(parent)
   })
 }
 

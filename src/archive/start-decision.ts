@@ -135,7 +135,7 @@ function decideWith(situation: Situation, evidence: Evidence): Decision {
   const refuse = (refusal: Refusal): Wait => wait(adviceOn(refusal, [own, place]))
   const plan = askedMs === null ? planLatest(place.clusters, head) : planAtTime(place.clusters, head, askedMs, true)
   if ('problem' in plan) return refuse(plan)
-  const abandoned = place === own ? undefined : rivals.find(hasWritten)
+  const abandoned = place === own ? undefined : rivals.find((one) => hasWritten(one) || one.parent !== null)
   const ownLoss = abandoned && remainsOf(own?.clusters ?? [], abandoned).loss
   if (ownLoss && askedMs === null) return refuse(lossRefusal(ownLoss, plan))
   assert(askedMs !== null || remainsOf(place.clusters, head).loss === null, 'only a time gives up writes')

@@ -36,7 +36,8 @@ export async function loadPreviousRelease(): Promise<Release> {
     rereadsKeys: false,
     founder(deps) {
       let source = ''
-      const place = (location: string | null) => location && placeOf(deps, location, () => (source = location))
+      const place = (location: string | null) =>
+        location === null ? null : placeOf(deps, location, () => (source = location))
       const { location, restoreFrom } = deps.settings
       const stage = async (plan: Plan, { askedMs }: { readonly askedMs?: number }) => {
         await deps.stage(source, plan, { askedMs: askedMs ?? null, chosen: null, seen: {} })
