@@ -65,7 +65,7 @@ export async function openSource(text: string, cluster: string | null): Promise<
 }
 
 /** After a restore, that is the newest backup in the line of history. Throws ArchiveError. */
-export async function findNewestBackup(archive: Archive, place: string, cluster: string | null): Promise<StoredBackup> {
+async function findNewestBackup(archive: Archive, place: string, cluster: string | null): Promise<StoredBackup> {
   const backups = await archive.list()
   if (cluster === null && new Set(backups.map((backup) => backup.cluster)).size > 1) {
     const { clusters } = await survey(archive)

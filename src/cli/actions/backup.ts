@@ -11,7 +11,7 @@ import { ciphers, decrypted, encrypted, keyWarning } from '../../archive/encrypt
 import { IncomingBackup } from '../../archive/incoming-backup.ts'
 import { LocationWriter, Refused, requireKey } from '../../archive/location-writer.ts'
 import type { WriterDeps } from '../../archive/location-writer.ts'
-import { findNewestBackup, laterWrites, openLocation, openSource } from '../../archive/location.ts'
+import { laterWrites, newestBackup, openLocation, openSource } from '../../archive/location.ts'
 import type { Location, Source } from '../../archive/location.ts'
 import { readPages } from '../../archive/log-page.ts'
 import { ORIGIN_ACTIONS, originsOf } from '../../archive/origins.ts'
@@ -283,7 +283,7 @@ export async function pruneBackups(context: CommandContext): Promise<void> {
   const outcome = 'not all were removed'
   const archive = await archiveAt(place, outcome)
   const removed = await tellBackupFailure(async () => {
-    const { cluster } = await findNewestBackup(archive, place, textFlag(context, 'cluster') ?? null)
+    const { cluster } = newestBackup(await archive.list(), place, textFlag(context, 'cluster') ?? null)
     return removeSurplus(archive, { cluster, keep })
   }, outcome)
   const lines = removed.map((name) => `Removed: ${name}`)
