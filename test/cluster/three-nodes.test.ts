@@ -102,6 +102,10 @@ describe('a follower that was down for a thousand log entries', () => {
       await cluster.ready()
       await cluster.kill('node2')
       const leader = await cluster.leader(['node0', 'node1'])
+      // Until then, the leader keeps its log for the node.
+      await eventually('the leader has given up on the node', async () =>
+        (await cluster.status(leader)).members.find((one) => one.node_id === 'node2' && one.active === false),
+      )
       let next = 0
       await Promise.all(
         Array.from({ length: 32 }, async () => {
