@@ -135,7 +135,7 @@ function positionReplaced(
 /** Why a restore would not continue a cluster that may write. Null if it would. */
 export function doubtAbout(view: View, { cluster, owner, wishes }: Omit<Applicant, 'origins'>): string | null {
   const self = view.clusters.find((one) => one.cluster === cluster)
-  if (self === undefined || !hasWritten(self)) return null
+  if (self === undefined) return null
   // The value may be meant for backup.restoreFrom.
   const isKnown = clustersNamed(view.clusters, wishes.restoreCluster ?? '').length > 0
   const line = chooseLine(
@@ -145,6 +145,7 @@ export function doubtAbout(view: View, { cluster, owner, wishes }: Omit<Applican
   if ('head' in line && line.head === self) return null
   const successor = view.clusters.find((other) => cluster in other.replaced && !isVoid(view.clusters, other))
   if (successor !== undefined) return `${replacedText(successor)}. Stop one of the two. ${OWN_LOCATION} to keep it`
+  if (!hasWritten(self)) return null
   return 'head' in line
     ? `a restore would continue the cluster ${describe(line.head)}`
     : `a restore would wait: ${line.reason}`

@@ -113,7 +113,9 @@ function beginningOf(clusters: readonly StoredCluster[], one: StoredCluster): Re
   const backup = parent.backups.find(({ through, timeMs }) =>
     through ? through === began.through : timeMs === namedMs,
   )
-  return backup ? { plan: backupPlan(backup), loss: null } : missing
+  // A backup can be from the same second as later entries.
+  const isLater = began.through > (parent.backups.at(-1)?.through ?? Infinity)
+  return backup && !isLater ? { plan: backupPlan(backup), loss: null } : missing
 }
 
 /** Everything that the line has ever had. */

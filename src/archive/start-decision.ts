@@ -203,7 +203,10 @@ export function chooseLine(
   if (value !== null) {
     const holders = holdersOf(value)
     const followers = headsOf(clusters).filter((one) => descendsFrom(one, [value, ...holders]))
-    heads = holders.length === 0 ? clustersNamed(clusters, value).map((one) => heirOf(clusters, one)) : followers
+    // The choice is older than what a replaced cluster has stored since.
+    const returned = headsOf(clusters).filter((one) => followers.some(({ replaced }) => one.cluster in replaced))
+    const named = clustersNamed(clusters, value).map((one) => heirOf(clusters, one))
+    heads = holders.length === 0 ? named : [...new Set([...followers, ...returned])]
   }
   const [head, other] = heads
   if (head === undefined) {
