@@ -43,7 +43,9 @@ let answers: ServerResponse[]
 beforeEach(async () => {
   answers = []
   directory = await mkdtemp(path.join(tmpdir(), 'insic-backup-'))
-  server = createServer((_request, response) => {
+  server = createServer((request, response) => {
+    // Like a release without an archived log.
+    if (request.url?.includes('/cluster/log') === true) return void response.writeHead(404).end()
     answers.push(response)
     response.writeHead(200, { 'content-type': 'application/octet-stream' })
     response.flushHeaders()
