@@ -99,7 +99,9 @@ export function recordOf(others: readonly StoredCluster[], applicant: Applicant,
     const position = positionReplaced(others, rival, applicant, parent)
     if (position === null) continue
     Object.assign(replaced, rival.replaced, { [rival.cluster]: position.timeMs })
-    Object.assign(replacedThrough, rival.replacedThrough, { [rival.cluster]: position.through })
+    Object.assign(replacedThrough, rival.replacedThrough)
+    // Only a restore reads the last entries of backups, so any other position can be too low.
+    if (newest?.seen[rival.cluster] !== undefined) replacedThrough[rival.cluster] = position.through
   }
   // They would count again if the objects that make them void were lost.
   for (const one of others) if (parent !== null && one.owner === owner && isVoid(others, one)) replaced[one.cluster] = 0

@@ -322,8 +322,9 @@ test('only the configured number of backups of a cluster is kept, and those of o
   const pruned = await cluster.insic(...prune, '--cluster', clusterId, backups)
   expect(JSON.parse(pruned.stdout)).toEqual({ removed: [kept[0]] })
   expect((await readdir(backups)).toSorted()).toEqual(['history', foreign, kept[1] ?? ''].toSorted())
-  const ambiguous = await cluster.insid('verify-backup', backups)
-  expect(ambiguous).toMatchObject({ code: 1, stderr: expect.stringContaining('backups of 2 clusters') })
+  // This cluster was restored from the other one.
+  const inLine = await cluster.insid('verify-backup', backups)
+  expect(inLine).toMatchObject({ code: 0, stdout: expect.stringContaining(kept[1] ?? '') })
   const chosen = await cluster.insid('verify-backup', backups, '--cluster', foreign.slice(5, 13))
   expect(chosen.stdout).toContain(foreign)
   expect(
