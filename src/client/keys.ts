@@ -29,6 +29,8 @@ export type TokenRules = Pick<Fields, 'ttlMs'> & {
 interface TokenLimits {
   /** Exactly these keys, and those with one of `keyPrefixes`. */
   readonly keys?: readonly string[]
+  /** Exactly these topics, and those that match `topics`. Use it for topics that contain the name of a user. */
+  readonly topicNames?: readonly string[]
   /** Only values and cache entries in this database. */
   readonly db?: number
 }
@@ -47,9 +49,9 @@ const SIGNING_KEY_MS = 60_000
 const SIGNING_KEYS = new WeakMap<HttpClient, { readonly key: Promise<string>; readonly untilMs: number }>()
 
 const RULE_NAMES = RULE.fields.map(({ name }) => programNameOf(name))
-const TOKEN_RULE_NAMES = [...RULE_NAMES, 'keys', 'db']
+const TOKEN_RULE_NAMES = [...RULE_NAMES, 'keys', 'topicNames', 'db']
 /** Earlier servers would ignore these at the top level. In `allow`, they reject what they do not know. */
-const ONLY_IN_RULES = ['maxUploadBytes', 'uploadTypes', 'keys', 'db']
+const ONLY_IN_RULES = ['maxUploadBytes', 'uploadTypes', 'keys', 'topicNames', 'db']
 
 let hasWarned = false
 
@@ -57,7 +59,9 @@ let hasWarned = false
 export function topicsWarningOf({ allow, ...rule }: Fields & TokenLimits): string | undefined {
   const rules: readonly (Fields & TokenLimits)[] = allow ?? [rule]
   const restrictsKeys = rules.some(({ keyPrefixes, keys }) => keyPrefixes ?? keys)
-  const hearsAll = rules.some(({ permissions, topics }) => permissions?.includes('subscribe') && !topics)
+  const hearsAll = rules.some(
+    ({ permissions, topicNames, topics }) => permissions?.includes('subscribe') && !topics && !topicNames,
+  )
   return restrictsKeys && hearsAll
     ? 'may subscribe to every topic, because key prefixes do not restrict events. List its topics, or ">" for all'
     : undefined

@@ -22,6 +22,8 @@ export interface Rule {
   readonly db?: number
   /** Only topics that match one of these topics or patterns. Null means all topics. */
   readonly topics: readonly string[] | null
+  /** Only in tokens. Exactly these topics are allowed too, so `topics` is never null then. */
+  readonly topicNames?: readonly string[]
   /** Only uploads up to this size. Null means any size. */
   readonly maxUploadBytes: number | null
   /** Only uploads with one of these media types, such as `image/png` or `image/*`. Null means any type. */
@@ -32,7 +34,10 @@ export const ANY_UPLOAD = { maxUploadBytes: null, uploadTypes: null } as const
 
 /** Whether earlier releases can store and check these rules. */
 export function isSimple([first, second]: readonly Rule[]): boolean {
-  return second === undefined && first?.maxUploadBytes === null && first.uploadTypes === null && !isNarrow(first)
+  if (first === undefined || second !== undefined) return false
+  return (
+    first.maxUploadBytes === null && first.uploadTypes === null && first.topicNames === undefined && !isNarrow(first)
+  )
 }
 
 /** Whether a rule names keys or a database. */

@@ -128,7 +128,16 @@ export const ENTITY_KEYS = {
       kind: choice('root', 'entity', 'alias', 'key'),
       entity: string('myapp'),
       ...RIGHTS,
-      allow: optional(listOf(object({ ...RULE_MEMBERS, keys: optional(listOf(string())), db: optional(integer(0)) }))),
+      allow: optional(
+        listOf(
+          object({
+            ...RULE_MEMBERS,
+            keys: optional(listOf(string())),
+            topicNames: optional(listOf(string())),
+            db: optional(integer(0)),
+          }),
+        ),
+      ),
     }),
     meaning: 'Shows what the API key or token in the request may do. `permissions` is null if it is unrestricted.',
   }),

@@ -858,6 +858,7 @@ insi-client:
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
         keys?: readonly string[]
+        topicNames?: readonly string[]
         db?: number
   NewKey:
     id: string
@@ -875,6 +876,7 @@ insi-client:
     ttlMs?: number | null
     uploadTypes?: readonly string[] | null
     keys?: readonly string[]
+    topicNames?: readonly string[]
     db?: number
   Permission:
     - manage
@@ -1977,6 +1979,7 @@ insi-client:
               maxUploadBytes?: number | null
               uploadTypes?: readonly string[] | null
               keys?: readonly string[]
+              topicNames?: readonly string[]
               db?: number
     list:
       required arguments: '0'
@@ -2683,6 +2686,7 @@ insi/client:
               maxUploadBytes?: number | null
               uploadTypes?: readonly string[] | null
               keys?: readonly string[]
+              topicNames?: readonly string[]
               db?: number
     list:
       required arguments: '0'

@@ -2375,6 +2375,7 @@ routes:
           max_upload_bytes?: integer or null
           upload_types?: array of string or null
           keys?: array of string
+          topic_names?: array of string
           db?: integer
   key.signing:
     path: /db/api/v1/keys/signing-key

@@ -52,6 +52,8 @@ const SAME_GRANT = -1
  * so they refuse what that rule allows.
  */
 const NARROWS = -2
+/** The same for an entry with the `topicNames` of the previous rule, which 0.3.0 does not know either. */
+const NAMES_TOPICS = -3
 
 const narrowing = ({ db, keys }: Rule) => ({
   permissions: [],
@@ -59,6 +61,14 @@ const narrowing = ({ db, keys }: Rule) => ({
   keyPrefixes: keys ?? null,
   topics: db === undefined ? null : [String(db)],
   requestsPerSecond: NARROWS,
+})
+
+const naming = (topics: readonly string[]) => ({
+  permissions: [],
+  spaces: [],
+  keyPrefixes: null,
+  topics,
+  requestsPerSecond: NAMES_TOPICS,
 })
 
 /** Jobs have no uploads. A release with one rule per grant requires all rules to match, so it allows less. */
@@ -70,12 +80,17 @@ const grants: Field<readonly Grant[]> = {
         rules.flatMap((rule, at) => [
           { ...rule, requestsPerSecond: at === 0 ? requestsPerSecond : SAME_GRANT },
           ...(isNarrow(rule) ? [narrowing(rule)] : []),
+          ...(rule.topicNames ? [naming(rule.topicNames)] : []),
         ]),
       ),
     ),
   read: (reader) => {
     const all: { rules: Rule[]; requestsPerSecond: number | null }[] = []
     for (const { requestsPerSecond, ...rule } of ruleList.read(reader)) {
+      if (requestsPerSecond === NAMES_TOPICS) {
+        Object.assign(must(all.at(-1)?.rules.at(-1), 'it follows a rule'), { topicNames: rule.topics ?? [] })
+        continue
+      }
       if (requestsPerSecond === NARROWS) {
         const { keyPrefixes: keys, topics: db } = rule
         Object.assign(

@@ -8,7 +8,7 @@ import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { Caller } from '../core/caller.ts'
 import { latin1OfTopic, unsharded } from '../events/binary-topics.ts'
-import { coversTopics } from '../events/topics.ts'
+import { coversTopics, parsePattern } from '../events/topics.ts'
 
 type Granted = Pick<Caller, 'grants'>
 
@@ -162,7 +162,7 @@ export function requireTopic({ grants, isPublishing }: Access, topic: string): v
   if (isPublishing === true && /^__key(space|event)@/.test(latin1OfTopic(topic)))
     throw insiError('PERMISSION_DENIED', 'A restricted API key cannot publish keyspace notifications')
   for (const { rules } of grants) {
-    if (!rules.some((rule) => hasTopic(rule, topic))) throw refusal('use the topics', rules, 'topics')
+    if (!rules.some((rule) => hasTopic(rule, topic))) throw topicRefusal(rules)
   }
 }
 
@@ -234,6 +234,7 @@ export function commonRules(ones: readonly Rule[], others: readonly Rule[]): Rul
         ...(other.keys && { keys: other.keys.filter((key) => hasName(one, Buffer.from(key))) }),
         ...(other.db !== undefined && { db: other.db }),
         topics: common('topics'),
+        ...(other.topicNames && { topicNames: other.topicNames.filter((topic) => hasTopic(one, topic)) }),
         maxUploadBytes: sizes.length === 0 ? null : Math.min(...sizes),
         uploadTypes: common('uploadTypes'),
       }
@@ -258,7 +259,7 @@ export function arePatternsSmall(texts: readonly string[]): boolean {
 
 /** The limits for patterns apply to all rules together. */
 export const areRulesSmall = (rules: readonly Rule[]): boolean =>
-  (['keyPrefixes', 'keys', 'topics', 'uploadTypes'] as const).every((name) =>
+  (['keyPrefixes', 'keys', 'topics', 'topicNames', 'uploadTypes'] as const).every((name) =>
     arePatternsSmall(rules.flatMap((rule) => rule[name] ?? [])),
   )
 
@@ -281,8 +282,12 @@ function hasPrefix({ keyPrefixes }: Rule, name: Uint8Array): boolean {
   return keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(name, prefix))
 }
 
-function hasTopic({ topics }: Rule, topic: string): boolean {
-  return topics === null || topics.some((allowed) => coversTopics(allowed, unsharded(topic)))
+function hasTopic({ topicNames, topics }: Rule, topic: string): boolean {
+  if (topics === null) return true
+  const name = unsharded(topic)
+  // Over HTTP, a subscription to a name such as `user:*` would receive the events of all users.
+  const isNamed = topicNames?.includes(name) === true && !Array.isArray(parsePattern(name))
+  return isNamed || topics.some((allowed) => coversTopics(allowed, name))
 }
 
 function hasType(allowed: readonly string[] | null, contentType: string): boolean {
@@ -307,6 +312,16 @@ function keyRefusal(rules: readonly Rule[]): Error {
     return `${[...named, ...others].join(' or ') || 'no keys'}${db === undefined ? '' : ` in database ${db}`}`
   })
   return insiError('PERMISSION_DENIED', `This token can only use ${allowed.join(', or ')}`)
+}
+
+function topicRefusal(rules: readonly Rule[]): Error {
+  const names = rules.flatMap(({ topicNames = [] }) => topicNames)
+  if (names.length === 0) return refusal('use the topics', rules, 'topics')
+  const allowed = [
+    ...names.map((name) => `the exact topic ${JSON.stringify(name)}`),
+    ...rules.flatMap(({ topics }) => topics ?? []).map((pattern) => `the topics ${JSON.stringify(pattern)}`),
+  ]
+  return insiError('PERMISSION_DENIED', `This token can only use ${allowed.join(' or ')}`)
 }
 
 function refusal(action: string, rules: readonly Rule[], name: PatternName | 'spaces'): Error {

@@ -39,7 +39,7 @@ const OFTEN_MISSPELLED = RIGHTS.filter((name) => !name.includes('upload'))
 /** Earlier releases reject this claim, and would ignore one with a name such as `rules`. */
 const ALLOW = 'allow'
 /** Only for the rules in ALLOW, where earlier releases reject them. */
-const RULE_RIGHTS = [...RIGHTS, 'keys', 'db']
+const RULE_RIGHTS = [...RIGHTS, 'keys', 'topic_names', 'db']
 const SIGNATURE_BYTES = 32
 /** RFC 7519 §4.1. */
 const REGISTERED = ['iss', 'sub', 'aud', 'exp', 'nbf', 'iat', 'jti'] as const
@@ -135,7 +135,7 @@ function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): {
   const claim = memberFinder(claims)
   for (const [name, value] of Object.entries(claims)) {
     if (unknownMember([name], [...RIGHTS, ALLOW]) === undefined) continue
-    if (/^keys$/i.test(name))
+    if (/^(keys|topic_?names)$/i.test(name))
       throw refusedToken(`The claim "${name}" only works in a rule. Put it and the other restrictions in "${ALLOW}"`)
     if (Array.isArray(value) && /^(rules|grants)$/i.test(name) && nestedRestriction([name], value) !== undefined)
       throw refusedToken(`The claim "${name}" is unknown. Did you mean "${ALLOW}"?`)
@@ -215,7 +215,12 @@ const isDatabase = (value: unknown): value is number =>
 
 function narrowed(rule: Rule, claim: Claims): Rule {
   const [keys, db] = [textsOf(claim('keys'), 'keys'), claim('db')]
-  const named = keys === null ? rule : { ...rule, keys, keyPrefixes: rule.keyPrefixes ?? [] }
+  const topicNames = textsOf(claim('topic_names'), 'topic_names')
+  const named = {
+    ...rule,
+    ...(keys && { keys, keyPrefixes: rule.keyPrefixes ?? [] }),
+    ...(topicNames && { topicNames, topics: rule.topics ?? [] }),
+  }
   if (db === undefined) return named
   if (!isDatabase(db)) throw refusedToken(`The claim "db" must be a number from 0 to ${DATABASE_COUNT - 1}`)
   // Files are in no database, so they have to be asked for.

@@ -181,6 +181,36 @@ test('a token for chat:* hears those channels, with their plain topic and exact 
   subscription.close()
 })
 
+test.each([
+  ['user:7', 'user:7', true],
+  ['user:7', 'user:70', false],
+  ['user:7', 'user:7:inbox', false],
+  ['user:a*b', 'user:a*b', true],
+  ['user:*', 'user:7', false],
+  ['user.>', 'user.7', false],
+])('with the exact topic %s, a token may publish to %s: %s', async (name, topic, isAccepted) => {
+  const token = await insi.keys.createToken({ permissions: ['publish'], topicNames: [name] })
+  expect(await accepts(token, 0, ['PUBLISH', topic, 1])).toEqual([isAccepted, isAccepted, isAccepted])
+})
+
+test.each(['user:*', 'user.*', 'user.>', '>'])('the exact topic %s is no pattern', async (name) => {
+  const token = await insi.keys.createToken({ permissions: ['subscribe'], topicNames: [name, 'end'] })
+  await expect(insi.withKey(token).events.subscribe(name)).rejects.toThrow('the exact topic')
+  const listener = await node.connect(token)
+  await listener.sendAll([['PSUBSCRIBE', '*']])
+  await owner.sendAll(['user:7', 'user.7', 'end'].map((topic) => ['PUBLISH', topic, 1]))
+  expect(await first(listener.others)).toEqual(['pmessage', '*', 'end', '1'])
+})
+
+test('exact topics add to the patterns of their rule, and stay within those of the API key', async () => {
+  const signer = await insi.keys.create('app', { permissions: ['publish'], topics: ['user:*', 'news.*'] })
+  const rule = { permissions: ['publish'], topicNames: ['user:7', 'admin'], topics: ['news.*'] } as const
+  const token = await insi.withKey(signer.key).keys.createToken(rule)
+  const statuses = ['user:7', 'news.a', 'admin'].map((topic) => statusOf(token, 'events', { topic, data: 1 }))
+  expect(await Promise.all(statuses)).toEqual([200, 200, 403])
+  expect((await insi.withKey(token).keys.own()).allow).toMatchObject([{ topicNames: ['user:7'], topics: ['news.*'] }])
+})
+
 test('insic accepts a pattern with colons, and warns of a key with prefixes that has no topics', async () => {
   const add = (...flags: string[]) =>
     run(

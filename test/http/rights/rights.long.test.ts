@@ -10,6 +10,7 @@ import type { ReleaseRights } from './rights.ts'
 const CHANGED: Readonly<Record<string, readonly string[]>> = {
   'token: exact keys': ['0.1.0', '0.2.0'],
   'token: database': ['0.1.0', '0.2.0'],
+  'token: exact topics': ['0.1.0', '0.2.0', '0.3.0'],
   // 0.3.0 has broken the promise with these.
   'token: db outside a rule': ['0.3.0'],
   'token: colons': ['0.1.0', '0.2.0'],
