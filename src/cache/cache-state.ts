@@ -114,6 +114,7 @@ export class SharedEntities extends EntityTable {
         cacheBits: 0,
         isProtected: false,
         notifyBits: 0,
+        hasStrictTokens: false,
         ...gone,
       }
     )

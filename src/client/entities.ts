@@ -104,8 +104,11 @@ export class SettingsClient extends Resource {
     return this.http.ask(SETTING_ROUTES.get, {}, options)
   }
 
-  /** `cacheDatabases` are the databases in which Redis clients use the cache. No data is moved or deleted. */
-  async set(settings: Settings, options: CallOptions = {}): Promise<void> {
+  /**
+   * `cacheDatabases` are the databases in which Redis clients use the cache. No data is moved or deleted.
+   * `strictTokens` refuses tokens without permissions, or with a restriction that has no effect.
+   */
+  async set(settings: Partial<Settings>, options: CallOptions = {}): Promise<void> {
     await this.http.ask(SETTING_ROUTES.set, settings, options)
   }
 }

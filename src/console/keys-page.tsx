@@ -40,6 +40,14 @@ export function ApiKeysPage() {
         />
       </div>
       <Problem error={error} />
+      {keys.map(({ id, tokenWarning }) =>
+        tokenWarning === undefined ? null : (
+          <p key={id} role="alert" class="notice">
+            The API key <code>{id}</code> has signed an unsafe token in the last day. {nameText(tokenWarning)}. To
+            refuse such tokens, run <code>insic settings set --strict-tokens on</code>.
+          </p>
+        ),
+      )}
       {created === null ? null : (
         <p role="status" class="notice">
           Copy the new API key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />

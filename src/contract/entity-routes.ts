@@ -133,7 +133,11 @@ export const LIMIT_ROUTES = {
   }),
 } as const
 
-const SETTINGS = object({ cacheDatabases: listOf(count(1)), flushProtection: optional(boolean()) })
+const SETTINGS = object({
+  cacheDatabases: listOf(count(1)),
+  flushProtection: optional(boolean()),
+  strictTokens: optional(boolean()),
+})
 export type Settings = ValueOf<typeof SETTINGS>
 const CACHE_DATABASES = 'The databases, from 0 to 15, in which Redis clients use the cache. All others are durable.'
 
@@ -144,7 +148,7 @@ export const SETTING_ROUTES = {
     path: '/settings',
     output: SETTINGS,
     meaning:
-      "Returns the settings of the caller's tenant. `flush_protection` is absent unless the operator has turned it on.",
+      "Returns the settings of the caller's tenant. `flush_protection` is absent unless the operator has turned it on. `strict_tokens` is absent unless it is on.",
   }),
   set: route('write', TENANT, {
     name: 'settings.set',
@@ -152,9 +156,17 @@ export const SETTING_ROUTES = {
     path: '/settings/set',
     isExact: true,
     audited: true,
-    fields: [requiredField('cache_databases', 'databases', CACHE_DATABASES)],
+    fields: [
+      optionalField('cache_databases', 'databases', CACHE_DATABASES),
+      optionalField(
+        'strict_tokens',
+        'switch',
+        'Whether to refuse tokens that have no `permissions`, or a restriction in a place where it has no effect.',
+      ),
+    ],
     output: DONE,
-    meaning: "Changes the settings of the caller's tenant. No data is moved or deleted.",
+    meaning:
+      "Changes the settings of the caller's tenant. Those that are left out stay as they are. No data is moved or deleted.",
   }),
 } as const
 

@@ -114,11 +114,12 @@ export const ENTITY_KEYS = {
           createdAt: time,
           expiresAt: nullable(time),
           lastUsedAt: nullable(time),
+          tokenWarning: optional(string()),
         }),
       ),
     }),
     meaning:
-      "Lists the tenant's API keys, starting with its own. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.",
+      "Lists the tenant's API keys, starting with its own. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour. `token_warning` is present for a day after a token from that API key had no permissions, or a restriction without effect.",
   }),
   own: route('node', GROUP, {
     name: 'key.own',

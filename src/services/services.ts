@@ -13,6 +13,7 @@ import { Authenticator } from './authorization/authenticator.ts'
 import { createConsoleSessions } from './authorization/console-sessions.ts'
 import { AuthorizationLease, Revocations } from './authorization/revocations.ts'
 import { TokenSecret } from './authorization/token-secret.ts'
+import { createTokenWarnings } from './authorization/token-warnings.ts'
 import { BackupService } from './cluster/backups.ts'
 import type { BackupServiceDeps } from './cluster/backups.ts'
 import type { BlobStorage } from './blobs/blob-storage.ts'
@@ -141,7 +142,14 @@ export function createServices(given: ServicesDeps) {
   const declarations = createDeclarations({ ...shared, secret, revocations }, config)
   const declared = new DeclaredEntities({ ...loggingAs('entities'), audit, declarations }, config.entities)
   const authenticator = new Authenticator(
-    { ...shared, declared, lease, secret, onUse: (key) => apiKeyKeeper.noteUse(key) },
+    {
+      ...shared,
+      declared,
+      lease,
+      secret,
+      warnings: createTokenWarnings(loggingAs('keys')),
+      onUse: (key) => apiKeyKeeper.noteUse(key),
+    },
     { instanceSecret, rootPrefix, rememberMs: config.cache.keysMs, isReachable: isReachable(config), ...config.limits },
   )
   const forApiKeys = { ...shared, secret, authenticator, revocations }

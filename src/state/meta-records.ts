@@ -38,6 +38,8 @@ const FIELD_TTLS_VERSION = 5
 const BLOB_HEADERS_VERSION = 6
 /** The same with strings in pieces. */
 const STRING_PIECES_VERSION = 7
+/** The same with the setting for strict tokens. */
+const STRICT_TOKENS_VERSION = 8
 const APPLIED_SIZE_BYTES = 39
 const EVENTS_PER_ENTRY_IN_VERSION_1 = 1024
 
@@ -63,6 +65,8 @@ export interface AppliedPoint {
   readonly hasBlobHeaders: boolean
   /** Whether strings are stored in pieces when a part of them changes. Implies `hasBlobHeaders`. */
   readonly hasStringPieces: boolean
+  /** Whether an entity has ever chosen strict tokens. Implies `hasStringPieces`. */
+  readonly hasStrictTokens: boolean
 }
 
 /** The state before the first entry. */
@@ -79,10 +83,12 @@ export const INITIAL_POINT: AppliedPoint = {
   hasFieldTtls: false,
   hasBlobHeaders: false,
   hasStringPieces: false,
+  hasStrictTokens: false,
 }
 
 function versionOf(point: AppliedPoint): number {
   const { hasBlobHeaders, hasCollections, hasFieldTtls, hasLargeCommits, hasStringPieces } = point
+  if (point.hasStrictTokens) return STRICT_TOKENS_VERSION
   if (hasStringPieces) return STRING_PIECES_VERSION
   if (hasBlobHeaders) return BLOB_HEADERS_VERSION
   if (hasFieldTtls) return FIELD_TTLS_VERSION
@@ -117,9 +123,9 @@ export function unreadableState(found: string, cause?: unknown): InsiError {
 export function decodeAppliedPoint(record: Buffer): AppliedPoint {
   const reader = new ByteReader(decodeRecord(APPLIED_KEY, record).payload)
   const version = reader.uint8()
-  if (version < 1 || version > STRING_PIECES_VERSION) {
+  if (version < 1 || version > STRICT_TOKENS_VERSION) {
     throw unreadableState(
-      `format version ${version}, but this release only supports versions up to ${STRING_PIECES_VERSION}`,
+      `format version ${version}, but this release only supports versions up to ${STRICT_TOKENS_VERSION}`,
     )
   }
   const index = reader.uint48()
@@ -136,6 +142,7 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     hasFieldTtls: version >= FIELD_TTLS_VERSION,
     hasBlobHeaders: version >= BLOB_HEADERS_VERSION,
     hasStringPieces: version >= STRING_PIECES_VERSION,
+    hasStrictTokens: version >= STRICT_TOKENS_VERSION,
   }
 }
 

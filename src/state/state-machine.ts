@@ -255,6 +255,7 @@ export class StateMachine {
       ...counts,
       isCacheFull,
       hasStringPieces,
+      hasStrictTokens: applied.hasStrictTokens,
     }
     let { term } = applied
     const results: (CommandResult | undefined)[] = []
@@ -303,6 +304,7 @@ export class StateMachine {
       hasFieldTtls: tx.hasFieldTtls,
       hasBlobHeaders: tx.hasBlobHeaders,
       hasStringPieces: tx.hasStringPieces,
+      hasStrictTokens: tx.hasStrictTokens,
     }
     const ops = writes.ops()
     for (const op of notedCounts?.opsFor(store, tables.keyCounts, point) ?? []) ops.push(op)

@@ -17,6 +17,7 @@ import {
   BLOB_HEADERS_VERSION,
   FIELD_TTLS_VERSION,
   LARGE_COMMITS_VERSION,
+  STRICT_TOKENS_VERSION,
   STRING_PIECES_VERSION,
   onceKeyOf,
 } from './commands/command-codec.ts'
@@ -163,6 +164,7 @@ export class StateReader {
 
   /** Whether the release whose newest commands have this version can still read the state and the cache. */
   hasFormatsOf(commandVersion: number): boolean {
+    if (this.#current().applied.hasStrictTokens) return commandVersion >= STRICT_TOKENS_VERSION
     if (this.hasStringPieces || this.cache.hasStringPieces) return commandVersion >= STRING_PIECES_VERSION
     if (this.#current().applied.hasBlobHeaders) return commandVersion >= BLOB_HEADERS_VERSION
     if (this.hasFieldTtls || this.cache.hasFieldTtls) return commandVersion >= FIELD_TTLS_VERSION

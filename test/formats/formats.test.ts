@@ -98,10 +98,10 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
           code: 0,
         })
         await expectContent(cluster, home)
-        // A restored cluster has all features at once. They need no newer formats than those of the previous release.
+        // A restored cluster has all features at once. Its data needs no newer formats than those of the previous release.
         expect(await cluster.status('node0')).toHaveProperty('rollback', {
           release: PREVIOUS_RELEASE.name,
-          state: 'kept',
+          state: 'possible',
         })
       },
       TEST_TIMEOUT_MS,

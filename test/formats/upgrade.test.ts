@@ -5,8 +5,8 @@ import { existsSync } from 'node:fs'
 import { readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { connect } from '../../src/client/client.ts'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
-import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
@@ -57,6 +57,16 @@ async function expectJobsRun(cluster: ProcessCluster, key: string): Promise<void
   }
 }
 
+/** The first node is upgraded, and sends the script to the leader, which may not know exact topics. */
+async function expectOnlyNamedTopics(cluster: ProcessCluster): Promise<void> {
+  const insi = connect(cluster.publicUrl('node0'), await cluster.createKey())
+  const page = insi.withKey(
+    await insi.keys.createToken({ permissions: ['publish', 'read', 'write'], topicNames: ['a'] }),
+  )
+  await expect(page.redis(['EVAL', 'return redis.call("PUBLISH", "b", 1)', 0])).rejects.toThrow(/NOPERM|API key|token/)
+  insi.close()
+}
+
 /** The log and the records of a stopped node. LevelDB rewrites its files whenever it opens them. */
 async function dataOf(cluster: ProcessCluster, nodeId: string): Promise<string[]> {
   const log = cluster.dataOf(nodeId, 'log')
@@ -105,6 +115,7 @@ test.each(sampled([LATEST, BEFORE_FIELD_TTLS, FIRST_NUMBERED]))(
             await cluster.redis('node0')
           ).sendAll([['MULTI'], ['HSET', 'timed', 'a', 1], setField, ['EXEC'], ['EXISTS', 'timed']])
           const refused = [{ message: expect.stringContaining('keepFormatsOf') }, 0]
+          await expectOnlyNamedTopics(cluster)
           expect(replies.slice(-2)).toMatchObject(commit === LATEST ? [[expect.any(Number), 1], 1] : refused)
         }
         await cluster.end(nodeId, 'SIGTERM')
@@ -239,15 +250,15 @@ describe('keepFormatsOf', () => {
   }
 
   test(
-    'holds nothing back after an upgrade from the latest release, which has the same formats',
+    'holds back only strict tokens after an upgrade from the latest release, which never accepts what they refuse',
     async () => {
       await build(LATEST)
       const { version } = JSON.parse(await readFile(path.join(checkout, 'package.json'), 'utf8')) as { version: string }
-      expect(PREVIOUS_RELEASE).toEqual({ name: version, commandVersion: COMMAND_VERSION })
+      expect(PREVIOUS_RELEASE.name).toBe(version)
       expect(await (await restart(released())).send('INCR', 1)).toBe(1)
       const setPart = ['SETRANGE', 'long', 0, 'y']
       expect(await (await restart(INSID)).sendAll([countAll, setLong, setPart, setField])).toEqual(['2', 'OK', 4e6, 1])
-      expect(await cluster.status('node0')).toHaveProperty('rollback', { release: version, state: 'kept' })
+      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
       expect(await cluster.insic('--root', 'cluster', 'backup', 'new.insi')).toMatchObject({ code: 0 })
       const restore = ['restore', 'new.insi', '--config', cluster.configPath, '--home', 'restored']
       execFileSync(process.execPath, [released(), ...restore], { cwd: cluster.layout.home })
@@ -255,6 +266,16 @@ describe('keepFormatsOf', () => {
       expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
       const reads = [countAll, ['GETRANGE', 'long', 0, 1], ['HGET', 'timed', 'a']]
       expect(await (await restart(released())).sendAll(reads)).toEqual(['3', 'yx', '1'])
+
+      const beStrict = () => cluster.call('node0', '/db/api/v1/settings/set', { body: { strict_tokens: true } })
+      await restart(INSID)
+      expect((await beStrict()).json()).toMatchObject({ error_type: 'UPGRADE_PENDING' })
+      await restart(INSID, 'none')
+      expect((await beStrict()).status).toBe(200)
+      await restart(INSID, 'none')
+      expect((await cluster.call('node0', '/db/api/v1/settings')).json()).toMatchObject({ strict_tokens: true })
+      expect(await cluster.status('node0')).toHaveProperty('rollback', { release: version, state: 'impossible' })
+      await expectNoWayBack(cluster, 'node0')
     },
     TEST_TIMEOUT_MS,
   )

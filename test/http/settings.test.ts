@@ -57,10 +57,15 @@ test('an entity that is restored as a new one has the setting of the backup', as
     encodeCommand({ type: 'settings.change', timeMs: 0, entityId: 1, isProtected: null, notifyBits: 2 ** 31 }),
   )
   await root.entities.ensure('harbor', { apiKey: 'chosen' })
+  await root.withKey('chosen').settings.set({ strictTokens: true })
   const saved = await fetch(`${urlOf('private')}${API_PREFIX}/cluster/backup`, { headers: { Authorization: ROOT_KEY } })
   const request = { token: ROOT_KEY, method: 'PUT', body: Buffer.from(await saved.arrayBuffer()) }
   const restored = await node.call('private', `${API_PREFIX}/admin/entity/restore?entity=harbor&as=copy`, request)
   const { key } = restored.json() as { readonly key: string }
-  expect(await root.withKey(key).settings.get()).toEqual({ cacheDatabases: [2], flushProtection: true })
+  expect(await root.withKey(key).settings.get()).toEqual({
+    cacheDatabases: [2],
+    flushProtection: true,
+    strictTokens: true,
+  })
   expect(node.state.reader.entitiesNamed('copy')).toMatchObject([{ notifyBits: 2 ** 31 }])
 })

@@ -76,10 +76,10 @@ if (IS_WHOLE_SUITE) {
       expect(
         await redis('insi-1', 'EVAL', `return redis.call("SET", "long", string.rep("x", ${LONG_VALUE_BYTES}))`, 0),
       ).toEqual({ result: 'OK' })
-      // The previous release has the same formats, so nothing is held back and a rollback has no time limit.
+      // The features of the previous release are not held back.
       expect(await redis('insi-2', 'HSETEX', 'hash', 'EX', 1000, 'FIELDS', 1, 'a', 1)).toEqual({ result: 1 })
       expect(await release.insic('insi-0', '--root', 'cluster', 'status')).toMatch(
-        /Formats: a rollback to \S+ is possible, because/,
+        /Formats: a rollback to \S+ is possible until/,
       )
       await release.underLoad('rollback of a completed upgrade', { through: pods(3), target: TARGET }, async () => {
         await release.rollBack()

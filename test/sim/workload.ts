@@ -217,6 +217,7 @@ export class Workload {
     return this.#random.pick([
       { type: 'settings.set', timeMs, entityId, cacheBits: this.#random.int(16) },
       { type: 'settings.change', timeMs, entityId, isProtected: this.#random.chance(0.5), notifyBits: null },
+      { type: 'settings.tokens', timeMs, entityId, hasStrictTokens: this.#random.chance(0.5) },
       { type: 'keys.used', timeMs, keyUuids: [this.#random.uuid(), ...this.#tenants.map(({ keyUuid }) => keyUuid)] },
       { type: 'session.end', timeMs, entityId: ROOT_ENTITY_ID, sessionId },
     ])

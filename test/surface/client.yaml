@@ -815,6 +815,7 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
+    tokenWarning?: string
   KeyOptions:
     keyPrefixes?: readonly string[] | null
     maxUploadBytes?: number | null
@@ -2034,11 +2035,13 @@ insi-client:
         Promise of:
           cacheDatabases: readonly number[]
           flushProtection?: boolean
+          strictTokens?: boolean
     set:
       required arguments: '1'
       argument 1:
-        cacheDatabases: readonly number[]
+        cacheDatabases?: readonly number[]
         flushProtection?: boolean
+        strictTokens?: boolean
       argument 2: as CallOptions
       returns: Promise<void>
 insi/client:

@@ -1850,6 +1850,7 @@ routes:
     response:
       cache_databases: array of integer
       flush_protection?: boolean
+      strict_tokens?: boolean
   settings.set:
     path: /db/api/v1/settings/set
     methods:
@@ -1857,9 +1858,10 @@ routes:
     listener: public
     API key: any
     permissions: manage
-    required fields: cache_databases
+    required fields: nothing
     fields:
       cache_databases: array of integer
+      strict_tokens: boolean
     Idempotency-Key: accepted
     status: '200'
     response:
@@ -2345,6 +2347,7 @@ routes:
           created_at: string
           expires_at: string or null
           last_used_at: string or null
+          token_warning?: string
   key.own:
     path: /db/api/v1/keys/own
     methods:

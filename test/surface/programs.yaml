@@ -483,6 +483,7 @@ insic:
       requires: nothing
       flags:
         --cache-databases: text
+        --strict-tokens: text
     key add:
       requires: <name>
       flags:

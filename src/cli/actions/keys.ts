@@ -68,6 +68,11 @@ export async function listApiKeys(context: CommandContext): Promise<void> {
     ? tableLines(headings, rows, context.output.columns)
     : fixedLines(forScripts(headings), rows.map(forScripts), SCRIPT_WIDTHS)
   context.result(lines, ENTITY_KEYS.list.output.toWire({ keys }))
+  const cure = 'To refuse such tokens, run: insic settings set --strict-tokens on'
+  for (const { id, tokenWarning } of keys) {
+    if (tokenWarning !== undefined)
+      context.output.warn(singleLine(`${id} has signed an unsafe token in the last day. ${tokenWarning}. ${cure}`))
+  }
 }
 
 function print(context: CommandContext, made: NewKey): void {
@@ -152,13 +157,11 @@ export async function addEntity(context: CommandContext): Promise<void> {
 }
 
 export async function ensureEntity(context: CommandContext): Promise<void> {
-  const protection = textFlag(context, 'flush-protection')
-  if (![undefined, 'on', 'off'].includes(protection)) throw invalidArgument('--flush-protection must be on or off')
   const declaration = {
     limits: limitFlags(context),
     id: textFlag(context, 'id'),
     cacheDatabases: cacheDatabasesFlag(context),
-    flushProtection: protection === undefined ? undefined : protection === 'on',
+    flushProtection: switchFlag(context, 'flush-protection'),
     keyOverlapMs: durationFlag(context, 'overlap'),
     apiKey: await chosenKey(context),
   }
@@ -180,6 +183,7 @@ export async function showSettings(context: CommandContext): Promise<void> {
     [
       `Cache databases: ${settings.cacheDatabases.join() || 'none'}`,
       ...(settings.flushProtection ? ['Flush protection: on'] : []),
+      ...(settings.strictTokens ? ['Strict tokens: on'] : []),
     ],
     SETTING_ROUTES.get.output.toWire(settings),
   )
@@ -187,9 +191,17 @@ export async function showSettings(context: CommandContext): Promise<void> {
 
 export async function changeSettings(context: CommandContext): Promise<void> {
   const cacheDatabases = cacheDatabasesFlag(context)
-  if (cacheDatabases === undefined) throw invalidArgument('--cache-databases is required')
-  await new SettingsClient(context.http()).set({ cacheDatabases })
+  const strictTokens = switchFlag(context, 'strict-tokens')
+  if (cacheDatabases === undefined && strictTokens === undefined)
+    throw invalidArgument('--cache-databases or --strict-tokens is required')
+  await new SettingsClient(context.http()).set({ ...(cacheDatabases && { cacheDatabases }), strictTokens })
   succeed(context)
+}
+
+function switchFlag(context: CommandContext, name: string): boolean | undefined {
+  const text = textFlag(context, name)
+  if (![undefined, 'on', 'off'].includes(text)) throw invalidArgument(`--${name} must be on or off`)
+  return text === undefined ? undefined : text === 'on'
 }
 
 function cacheDatabasesFlag(context: CommandContext): number[] | undefined {

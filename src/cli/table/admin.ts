@@ -154,10 +154,13 @@ export const TENANT_COMMANDS = commandsOf('root', {
     load: async () => (await import('../actions/keys.ts')).showSettings,
   },
   'settings set': {
-    summary: 'Choose which Redis databases are caches. All others are durable.',
-    details: 'No data is moved or deleted.',
+    summary: 'Choose which Redis databases are caches, and which tokens are accepted.',
+    details: 'All other databases are durable. No data is moved or deleted.',
     access: 'key',
-    flags: [CACHE_DATABASES],
+    flags: [
+      CACHE_DATABASES,
+      flag('--strict-tokens <state>', 'Refuse tokens without permissions, or with a misplaced restriction: on or off.'),
+    ],
     failure: 'Changing the settings failed',
     examples: { 'insic settings set --cache-databases 0,2': 'database 1 is durable from now on' },
     load: async () => (await import('../actions/keys.ts')).changeSettings,

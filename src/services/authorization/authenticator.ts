@@ -15,7 +15,8 @@ import { GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts
 import type { Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import type { AuthorizationLease } from './revocations.ts'
-import { expiredToken, isSignedToken, verifySignedToken } from './signed-tokens.ts'
+import { expiredToken, isSignedToken, refusedToken, verifySignedToken } from './signed-tokens.ts'
+import type { SignedToken } from './signed-tokens.ts'
 import type { TokenSecret } from './token-secret.ts'
 import { parseKeyId, parseToken, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
@@ -36,6 +37,8 @@ interface AuthenticatorDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   readonly declared: { declares(digest: Buffer): boolean; awaitKey(digest: Buffer): Promise<void> }
   readonly lease: AuthorizationLease
   readonly secret: TokenSecret
+  /** See token-warnings.ts. */
+  readonly warnings: { note(key: KeyRecord, warning: string): void }
   /** Called with the key of each request. */
   readonly onUse: (key: KeyRecord) => void
 }
@@ -55,7 +58,7 @@ export interface AuthenticatorOptions {
 interface CheckedToken {
   readonly content: TokenContent
   /** Only signed tokens have a grant and an expiration. */
-  readonly signed: { readonly id: string; readonly grants: readonly Grant[]; readonly expiresAtMs: number } | null
+  readonly signed: (Pick<SignedToken, 'expiresAtMs' | 'grants' | 'warning'> & { readonly id: string }) | null
   readonly untilMs: number
   /** The same text is another key if it is revoked and chosen again. */
   readonly isChosen: boolean
@@ -206,9 +209,9 @@ export class Authenticator {
       nowMs: this.#signersTimeMs(),
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
-    const { content, expiresAtMs, grants, identity } = found
+    const { content, expiresAtMs, grants, identity, warning } = found
     const id = tokenDigest(identity).toString('base64', 0, TOKEN_ID_BYTES)
-    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs }))
+    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs, warning }))
   }
 
   /**
@@ -231,6 +234,10 @@ export class Authenticator {
     const { clock } = this.#deps
     const leftMs = signed === null ? null : signed.expiresAtMs - this.#signersTimeMs()
     if (signed !== null && leftMs !== null && leftMs <= 0) throw expiredToken(signed.expiresAtMs)
+    if (signed?.warning !== undefined) {
+      if (entity.hasStrictTokens) throw refusedToken(`This tenant only accepts strict tokens. ${signed.warning}`)
+      this.#deps.warnings.note(key, signed.warning)
+    }
     this.#deps.onUse(key)
     return {
       kind: content.kind,

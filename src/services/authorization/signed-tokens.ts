@@ -41,6 +41,7 @@ const ALLOW = 'allow'
 /** Only for the rules in ALLOW, where earlier releases reject them. */
 const RULE_RIGHTS = [...RIGHTS, 'keys', 'topic_names', 'db']
 const SIGNATURE_BYTES = 32
+const SHOWN_NAME_CHARS_MAX = 64
 /** RFC 7519 §4.1. */
 const REGISTERED = ['iss', 'sub', 'aud', 'exp', 'nbf', 'iat', 'jti'] as const
 /** Identity providers use these for their own purposes. They only look like a restriction if they contain a permission. */
@@ -59,6 +60,8 @@ export interface SignedToken {
   readonly identity: string
   readonly grants: readonly Grant[]
   readonly expiresAtMs: number
+  /** Why it may allow more than its author meant. Releases have accepted such tokens, so only a setting refuses them. */
+  readonly warning: string | undefined
 }
 
 export interface SignedTokenOptions {
@@ -114,7 +117,7 @@ export async function verifySignedToken(
   if (isLink) grants.push(linkGrant(grant.rules[0]?.keyPrefixes ?? []))
   if (file.length > 0) grants.push(linkGrant([file.toString()]))
   const identity = file.length > 0 ? `link ${signed}` : `${signed}.${signature.toString('base64url')}`
-  return { content, identity, expiresAtMs, grants }
+  return { content, identity, expiresAtMs, grants, warning: warningOf(claims as Readonly<Record<string, unknown>>) }
 }
 
 function linkGrant(keys: readonly string[]): Grant {
@@ -123,7 +126,7 @@ function linkGrant(keys: readonly string[]): Grant {
 }
 
 /** The error for a token with a valid signature. */
-function refusedToken(reason: string): Error {
+export function refusedToken(reason: string): Error {
   return insiError('AUTHENTICATION_FAILED', undefined, { reason })
 }
 
@@ -166,6 +169,35 @@ function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): {
   }
   const rules = claim(ALLOW) === undefined ? [ruleOf(claim)] : rulesOf(claim)
   return { grant: { rules, requestsPerSecond: null }, expiresAtMs }
+}
+
+function warningOf(claims: Readonly<Record<string, unknown>>): string | undefined {
+  const claim = memberFinder(claims)
+  if (claim('permissions') === undefined && claim(ALLOW) === undefined)
+    return 'The token has no "permissions", so it may read, write, publish and subscribe'
+  const [name] =
+    Object.entries(claims).find(
+      ([one, value]) =>
+        unknownMember([one], [...RIGHTS, ALLOW]) !== undefined &&
+        (hasRuleRight(one, value) || nestedRestriction([one], value) !== undefined),
+    ) ?? []
+  if (name === undefined) return undefined
+  const shown = JSON.stringify(name.slice(0, SHOWN_NAME_CHARS_MAX))
+  return `The claim ${shown} has no effect, but looks like a restriction. Put restrictions in a rule in "${ALLOW}"`
+}
+
+/** Whether a member is or contains something that looks like `keys`, `topic_names` or `db`. */
+function hasRuleRight(fullName: string, value: unknown): boolean {
+  const name = plainName(fullName.replace(NAMESPACE, ''))
+  if (/^(db|database)$/.test(name) && /^\d+$/.test(typeof value === 'string' ? value : JSON.stringify(value)))
+    return true
+  if (/^(exact|allowed)?keys$|^exacttopics$/.test(name)) return true
+  const inner = typeof value === 'string' ? jsonIn(value) : value
+  return (
+    typeof inner === 'object' &&
+    inner !== null &&
+    Object.entries(inner).some(([one, member]) => hasRuleRight(one, member))
+  )
 }
 
 type Claims = (name: string) => unknown

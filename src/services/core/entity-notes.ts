@@ -6,7 +6,7 @@ import type { EntityRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from './parts.ts'
 
 /** No database has keys that begin with this byte (see database-keys.ts), so clients can neither read nor flush notes. */
-const NOTE_MARK = 0xfd
+export const NOTE_MARK = 0xfd
 
 /** A key that cannot be verified or recreated from its record and the token secret alone. Both texts are in base64. */
 export interface NotedKey {

@@ -11,6 +11,7 @@ import { isChosen, isCurrentChosen } from '../../state/tables/entity-table.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
+import { tokenWarningOf } from '../authorization/token-warnings.ts'
 import { keyIdOf, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
@@ -65,7 +66,9 @@ export function createApiKeys(deps: ApiKeyParts) {
         const own = reader.key(caller.keyUuid)
         const ordered = [...(own === undefined ? [] : [own]), ...records.sort((a, b) => a.createdAtMs - b.createdAtMs)]
         readGate.count(caller, ordered.length * LISTED_KEY_BYTES)
-        return { keys: ordered.filter((key) => mayChange(caller, key)).map(described) }
+        return {
+          keys: ordered.filter((key) => mayChange(caller, key)).map((key) => described(key, tokenWarningOf(deps, key))),
+        }
       })
     },
 
@@ -235,7 +238,10 @@ function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof EN
   }
 }
 
-function described(record: KeyRecord): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
+function described(
+  record: KeyRecord,
+  tokenWarning: string | undefined,
+): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
   const { createdAtMs, expiresAtMs, grant, kind, lastUsedAtMs, name } = record
   return {
     id: keyIdOf(record),
@@ -246,5 +252,6 @@ function described(record: KeyRecord): OutputOf<typeof ENTITY_KEYS.list>['keys']
     createdAt: new Date(createdAtMs).toISOString(),
     expiresAt: expiresAtMs === 0 ? null : new Date(expiresAtMs).toISOString(),
     lastUsedAt: lastUsedAtMs === 0 ? null : new Date(lastUsedAtMs).toISOString(),
+    ...(tokenWarning !== undefined && { tokenWarning }),
   }
 }

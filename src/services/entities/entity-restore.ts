@@ -168,7 +168,7 @@ class EntityCopy {
     this.#entityId = entityId
   }
 
-  async takeSettings({ cacheBits, isProtected, notifyBits }: EntityRecord): Promise<void> {
+  async takeSettings({ cacheBits, hasStrictTokens, isProtected, notifyBits }: EntityRecord): Promise<void> {
     const { clock, proposer } = this.#deps
     const entityId = this.#entityId
     // Members with an earlier release can restore an entity with the default.
@@ -176,6 +176,10 @@ class EntityCopy {
     if (isProtected || notifyBits !== 0)
       await untilKnown(() =>
         proposer.apply({ type: 'settings.change', timeMs: clock.nowMs(), entityId, isProtected, notifyBits }),
+      )
+    if (hasStrictTokens)
+      await untilKnown(() =>
+        proposer.apply({ type: 'settings.tokens', timeMs: clock.nowMs(), entityId, hasStrictTokens }),
       )
     if (cacheBits === DEFAULT_CACHE_BITS) return
     await untilKnown(() => proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits }))

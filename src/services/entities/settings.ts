@@ -1,6 +1,7 @@
 // Shows and changes the settings that a tenant chooses for itself.
 import { SETTING_ROUTES } from '../../contract/entity-routes.ts'
 import type { Settings } from '../../contract/entity-routes.ts'
+import { insiError } from '../../contract/errors.ts'
 import type { GrantSpace } from '../../contract/grant.ts'
 import type { Consistency } from '../../contract/route.ts'
 import { bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
@@ -10,15 +11,33 @@ import type { Caller } from '../core/caller.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import type { Declarations } from './declarations.ts'
 
+/** Null leaves a setting as it is. */
+interface ChangedSettings {
+  readonly cacheDatabases: readonly number[] | null
+  readonly strictTokens: boolean | null
+}
+
 export function createSettings(
   { clock, proposer, reader, readGate, revocations }: ApiKeyParts,
   declarations: Declarations,
 ) {
+  /** Applications do this whenever they start. Without a change, it writes nothing, so a rollback stays possible. */
+  async function setStrictTokens(caller: Caller, hasStrictTokens: boolean): Promise<void> {
+    const { entityId } = caller
+    await readGate.enter(caller, 'linearizable')
+    if (reader.entity(entityId)?.hasStrictTokens === hasStrictTokens) return
+    await proposer.applyFor(caller, { type: 'settings.tokens', timeMs: clock.nowMs(), entityId, hasStrictTokens })
+  }
+
   return {
     async get(caller: Caller, consistency: Consistency): Promise<Settings> {
       await readGate.enter(caller, consistency)
-      const { cacheBits, isProtected } = reader.entity(caller.entityId) ?? DEFAULT_SETTINGS
-      return { cacheDatabases: databasesInBits(cacheBits), ...(isProtected && { flushProtection: true }) }
+      const { cacheBits, hasStrictTokens, isProtected } = reader.entity(caller.entityId) ?? DEFAULT_SETTINGS
+      return {
+        cacheDatabases: databasesInBits(cacheBits),
+        ...(isProtected && { flushProtection: true }),
+        ...(hasStrictTokens && { strictTokens: true }),
+      }
     },
 
     /** Call this before deleting all keys of a database, or all files. */
@@ -43,15 +62,22 @@ export function createSettings(
     },
 
     /** Resolves once every node uses the new settings. */
-    async set(caller: Caller, { cacheDatabases }: Settings): Promise<void> {
+    async set(caller: Caller, { cacheDatabases, strictTokens }: ChangedSettings): Promise<void> {
+      if (cacheDatabases === null && strictTokens === null)
+        throw insiError('MISSING_FIELD', 'Send cache_databases or strict_tokens')
       const { entityId } = caller
       const entity = reader.entity(entityId)
-      if (entity !== undefined && reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME) {
+      if (cacheDatabases !== null && entity !== undefined && reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME) {
         const unchanged = { name: entity.name, id: null, limits: {}, apiKey: undefined }
         declarations.requireNotConfigured({ ...unchanged, cacheDatabases })
       }
-      const cacheBits = bitsOfDatabases(cacheDatabases)
-      await proposer.applyFor(caller, { type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits })
+      // First, because it is refused during an upgrade. Only one of two commands can have the request's idempotency key.
+      const { idempotency: _, ...withoutKey } = caller
+      if (strictTokens !== null) await setStrictTokens(cacheDatabases === null ? caller : withoutKey, strictTokens)
+      if (cacheDatabases !== null) {
+        const cacheBits = bitsOfDatabases(cacheDatabases)
+        await proposer.applyFor(caller, { type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits })
+      }
       await revocations.settle()
     },
   }

@@ -180,3 +180,15 @@ export function applySettingsChange(tx: EntryContext, command: CommandOf<'settin
     entities.putEntity(tx, { ...entity, isProtected, notifyBits })
   return accepted(tx.index)
 }
+
+/** Also for an entity that is being restored. */
+export function applyStrictTokens(
+  tx: EntryContext,
+  { entityId, hasStrictTokens }: CommandOf<'settings.tokens'>,
+): CommandResult {
+  const { entities } = tx.tables
+  const entity = entities.entity(entityId)
+  if (entity === undefined || entity.status === 'deleting') return rejected('ENTITY_NOT_FOUND')
+  if (entity.hasStrictTokens !== hasStrictTokens) entities.putEntity(tx, { ...entity, hasStrictTokens })
+  return accepted(tx.index)
+}

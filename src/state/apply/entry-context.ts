@@ -16,6 +16,7 @@ export interface EntryContext extends EntryWrites {
   hasFieldTtls: boolean
   hasBlobHeaders: boolean
   hasStringPieces: boolean
+  hasStrictTokens: boolean
   /** Number of cache entries evicted by this log entry so far. */
   evictionCount: number
   /** Size of the values that this log entry has returned so far. */

@@ -7,6 +7,7 @@ import {
   BLOB_HEADERS_VERSION,
   LARGE_COMMITS_VERSION,
   OUTDATED_COMMAND_VERSION,
+  STRICT_TOKENS_VERSION,
   STRING_PIECES_VERSION,
   decodeCommand,
 } from '../commands/command-codec.ts'
@@ -40,6 +41,7 @@ import {
   applyLimitsSet,
   applySettingsChange,
   applySettingsSet,
+  applyStrictTokens,
 } from './entities.ts'
 import type { EntryContext, MutableEntryContext } from './entry-context.ts'
 import { applyCacheTrim } from './eviction.ts'
@@ -70,6 +72,7 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   if ((data[0] ?? 0) >= FIELD_TTLS_VERSION) tx.hasFieldTtls = true
   if ((data[0] ?? 0) >= BLOB_HEADERS_VERSION) tx.hasBlobHeaders = true
   if ((data[0] ?? 0) >= STRING_PIECES_VERSION) tx.hasStringPieces = true
+  if ((data[0] ?? 0) >= STRICT_TOKENS_VERSION) tx.hasStrictTokens = true
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
   const entityId = entityShortOfRoom(tx, command, data.length)
   if (entityId === undefined) return evaluate(tx, command)
@@ -137,6 +140,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'limits.set': applyLimitsSet,
   'settings.set': applySettingsSet,
   'settings.change': applySettingsChange,
+  'settings.tokens': applyStrictTokens,
   'key.create': applyKeyCreate,
   'key.rotate': applyKeyRotate,
   'key.delete': applyKeyDelete,

@@ -80,6 +80,9 @@ export const BLOB_HEADERS_VERSION = 10
 /** The version that added strings in pieces. */
 export const STRING_PIECES_VERSION = 11
 
+/** The version that added the setting for strict tokens. */
+export const STRICT_TOKENS_VERSION = 12
+
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'kv.update': 2,
@@ -107,6 +110,7 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'blob.move': BLOB_HEADERS_VERSION,
   'string-pieces.allow': STRING_PIECES_VERSION,
   'kv.patch': STRING_PIECES_VERSION,
+  'settings.tokens': STRICT_TOKENS_VERSION,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */

@@ -171,6 +171,8 @@ export const COMMAND_KINDS = {
   'settings.set': steady(45, { ...entity, cacheBits: uint16 }),
   /** Changes the settings that are not null. Rejected with ENTITY_NOT_FOUND. */
   'settings.change': steady(58, { ...entity, isProtected: nullable(boolean), notifyBits: nullable(uint32) }),
+  /** Earlier releases cannot read the state afterwards, because they would accept the tokens. Rejected with ENTITY_NOT_FOUND. */
+  'settings.tokens': steady(68, { ...entity, hasStrictTokens: boolean }),
   /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
   'expiry.sweep': steady(27, { ...entity, countMax }),
   /** Comes before the first hash whose fields have TTLs, also in the cache. It keeps earlier releases away, which cannot read one. */

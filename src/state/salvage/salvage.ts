@@ -384,6 +384,7 @@ async function salvageEntities(from: RecordSource, state: SalvagedState, report:
       damagedIds.add(entityId)
       continue
     }
+    state.hasStrictTokens ||= entities.entity(entityId)?.hasStrictTokens === true
     entityIds.add(entityId)
     state.reserve(entityId)
     await state.put(entry)

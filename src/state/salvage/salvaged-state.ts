@@ -29,6 +29,7 @@ export class SalvagedState {
   #hasFieldTtls: boolean
   #hasStringPieces: boolean
   hasBlobHeaders: boolean
+  hasStrictTokens: boolean
 
   constructor(store: OrderedStore, applied: AppliedPoint) {
     this.#store = store
@@ -38,6 +39,7 @@ export class SalvagedState {
     this.#hasFieldTtls = applied.hasFieldTtls
     this.#hasStringPieces = applied.hasStringPieces
     this.hasBlobHeaders = applied.hasBlobHeaders
+    this.hasStrictTokens = applied.hasStrictTokens
     this.#writes = new PendingWrites(store, applied.stateHash, 0)
   }
 
@@ -122,6 +124,7 @@ export class SalvagedState {
       hasFieldTtls: this.#hasFieldTtls,
       hasBlobHeaders: this.hasBlobHeaders,
       hasStringPieces: this.#hasStringPieces,
+      hasStrictTokens: this.hasStrictTokens,
     }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
     const ops = [applied, ...metaRecords].map(({ key, value }) => ({ type: 'put' as const, key, value }))

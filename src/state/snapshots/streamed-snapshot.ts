@@ -14,6 +14,7 @@ import {
   FIELD_TTLS_VERSION,
   RULES_VERSION,
   SETTINGS_VERSION,
+  STRICT_TOKENS_VERSION,
   STRING_PIECES_VERSION,
 } from '../commands/command-codec.ts'
 import { APPLIED_KEY, INSTALLED_KEY, decodeAppliedPoint } from '../meta-records.ts'
@@ -57,6 +58,7 @@ export class StreamedSnapshot {
   /** A release must support this version of commands to read it. */
   get commandVersion(): number {
     const { hasBlobHeaders, hasFieldTtls, hasLargeCommits, hasStringPieces } = this.#applied
+    if (this.#applied.hasStrictTokens) return STRICT_TOKENS_VERSION
     if (hasStringPieces) return STRING_PIECES_VERSION
     if (hasBlobHeaders) return BLOB_HEADERS_VERSION
     return hasFieldTtls ? FIELD_TTLS_VERSION : hasLargeCommits ? SETTINGS_VERSION : RULES_VERSION

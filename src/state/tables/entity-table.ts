@@ -31,6 +31,8 @@ const entityFields = struct({
   isProtected: added(boolean, false),
   /** The keyspace notifications that Redis clients have turned on. */
   notifyBits: added(uint32, 0),
+  /** Whether it refuses tokens without permissions, or with a restriction that has no effect. */
+  hasStrictTokens: added(boolean, false),
 })
 export const entityPayload = payloadOf('an entity record', entityFields)
 
@@ -83,7 +85,12 @@ export const isCurrentChosen = (key: KeyRecord): boolean => isChosen(key) && key
  */
 export const revocationOf = ({ createdAtMs, name }: EntityRecord): string => `revoked ${createdAtMs} ${name}`
 
-export const DEFAULT_SETTINGS = { cacheBits: DEFAULT_CACHE_BITS, isProtected: false, notifyBits: 0 }
+export const DEFAULT_SETTINGS = {
+  cacheBits: DEFAULT_CACHE_BITS,
+  isProtected: false,
+  notifyBits: 0,
+  hasStrictTokens: false,
+}
 
 /** Root is unlimited until its limits are set. Its key is in the configuration, not in the state. */
 const ROOT: EntityRecord = {

@@ -65,7 +65,12 @@ test('the tutorial shows the whole to-do app', async () => {
 
 test.each(EXAMPLES)('a visitor of the $app app can do what its page needs, and nothing else', async (example) => {
   const insiUrl = `http://127.0.0.1:${node.port('public')}`
-  await withExampleApp(example.app, { url: insiUrl, key: await node.createKey() }, async (address) => {
+  const key = await node.createKey()
+  await withExampleApp(example.app, { url: insiUrl, key }, async (address) => {
+    expect((await node.call('public', '/db/api/v1/settings', { token: key })).json()).toHaveProperty(
+      'strict_tokens',
+      true,
+    )
     const page = await (await fetch(address)).text()
     expect(page).toContain(`<title>${example.title}</title>`)
     expect(page).toContain(`["${insiUrl}"]`)

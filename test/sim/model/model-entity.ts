@@ -57,6 +57,7 @@ export interface ModelProfile {
   readonly cacheBits: number
   readonly isProtected: boolean
   readonly notifyBits: number
+  readonly hasStrictTokens: boolean
 }
 
 interface ModelWindow {

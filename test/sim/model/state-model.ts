@@ -43,6 +43,7 @@ const ROOT: ModelProfile = {
   cacheBits: 2,
   isProtected: false,
   notifyBits: 0,
+  hasStrictTokens: false,
 }
 
 /** The effects of an entry. `result` is undefined if the entry is not a command. */
@@ -272,6 +273,9 @@ export class StateModel {
       case 'settings.set':
         entity.profile = { ...entity.profile, cacheBits: command.cacheBits }
         return { ok: true, revision: index }
+      case 'settings.tokens':
+        entity.profile = { ...entity.profile, hasStrictTokens: command.hasStrictTokens }
+        return { ok: true, revision: index }
       case 'settings.change': {
         const { isProtected, notifyBits } = entity.profile
         entity.profile = {
@@ -365,6 +369,7 @@ export class StateModel {
       cacheBits: 2,
       isProtected: false,
       notifyBits: 0,
+      hasStrictTokens: false,
     } as const
     this.entities.set(entityId, new ModelEntity(entityId, profile))
     this.keys.addOwn(entityId, keyUuid, createdAtMs)

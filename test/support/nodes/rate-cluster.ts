@@ -147,6 +147,7 @@ export class RateCluster {
       cacheBits: 2,
       isProtected: false,
       notifyBits: 0,
+      hasStrictTokens: false,
     }
   }
 

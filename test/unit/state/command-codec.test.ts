@@ -230,6 +230,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   }),
   fc.record({ type: type('field-ttls.allow'), timeMs: uint48 }),
   fc.record({ type: type('string-pieces.allow'), timeMs: uint48 }),
+  fc.record({ type: type('settings.tokens'), ...own, hasStrictTokens: fc.boolean() }),
   fc.record({ type: type('settings.set'), ...own, cacheBits: fc.nat(0xffff) }),
   fc.record({ type: type('cache.trim'), ...own, sizeBytes: uint48 }),
   fc.record({ type: type('limits.set'), timeMs: uint48, entityId, limits: partialLimits }),
@@ -533,6 +534,7 @@ describe('the command codec', () => {
       ['blob.move', 10, 65],
       ['string-pieces.allow', 11, 66],
       ['kv.patch', 11, 67],
+      ['settings.tokens', 12, 68],
     ])
   })
 

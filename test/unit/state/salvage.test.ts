@@ -302,6 +302,7 @@ describe('a damaged internal record', () => {
       cacheBits: 2,
       isProtected: false,
       notifyBits: 0,
+      hasStrictTokens: false,
       name: 'salvaged-1',
     })
     expect(state.value('a', ENTITY)).toBe('one')

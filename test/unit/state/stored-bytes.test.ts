@@ -89,6 +89,7 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
   ],
   'settings.change': [{ entityId, isProtected: null, notifyBits: 0xffff_fffe }, '000000010001fffffffe'],
   'field-ttls.allow': [{}, ''],
+  'settings.tokens': [{ entityId, hasStrictTokens: true }, '0000000101'],
   'string-pieces.allow': [{}, ''],
   'settings.set': [{ entityId, cacheBits: 5 }, '000000010005'],
   'entity.delete': [{ keyUuid }, '000475756964'],
@@ -182,6 +183,7 @@ test('names that are stored as their position', () => {
     cacheBits: 2,
     isProtected: false,
     notifyBits: 0,
+    hasStrictTokens: false,
   }
   const [active, deleting, restoring] = (['active', 'deleting', 'restoring'] as const).map((status) =>
     entityPayload.encode({ ...strings, status, createdAtMs: 0, limits: UNLIMITED }),

@@ -60,6 +60,7 @@ describe('entities', () => {
       cacheBits: 2,
       isProtected: false,
       notifyBits: 0,
+      hasStrictTokens: false,
     })
     expect(state.reader.key('u1')).toEqual({
       keyUuid: 'u1',

@@ -66,6 +66,7 @@ test('all keys of a replaced entity lead to the restored data, and the old data 
     cacheBits: 2,
     isProtected: false,
     notifyBits: 0,
+    hasStrictTokens: false,
   })
   expect(state.value('k', RESTORED)).toBe('old')
   expect(await state.apply(purge(LIVE, 100))).toMatchObject({ done: true })
