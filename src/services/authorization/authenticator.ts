@@ -122,9 +122,9 @@ export class Authenticator {
     const checked = this.#remembered(token) ?? this.#check(token)
     if (checked === undefined) {
       if (this.#mayBecomeKnown(token)) return this.#authenticateUnknown(ownCopyOf(token))
-      if (isSignedToken(token) && token.length <= SIGNED_TOKEN_CHARS_MAX)
-        return this.#authenticateSigned(ownCopyOf(token))
-      throw insiError('AUTHENTICATION_FAILED')
+      if (!isSignedToken(token)) throw insiError('AUTHENTICATION_FAILED')
+      if (token.length <= SIGNED_TOKEN_CHARS_MAX) return this.#authenticateSigned(ownCopyOf(token))
+      throw refusedToken(`A token can have at most ${SIGNED_TOKEN_CHARS_MAX} characters`)
     }
     const caller = this.#deps.lease.isHeld() ? this.#callerOf(checked) : undefined
     return caller ?? (checked.isChosen ? this.#authenticateUnknown(token) : this.#authenticateBehindBarrier(checked))
@@ -176,8 +176,9 @@ export class Authenticator {
   async #authenticateBehindBarrier(checked: CheckedToken): Promise<Caller> {
     await this.#deps.lease.take()
     const caller = this.#callerOf(checked)
-    if (caller === undefined) throw insiError('AUTHENTICATION_FAILED')
-    return caller
+    if (caller !== undefined) return caller
+    if (checked.signed === null) throw insiError('AUTHENTICATION_FAILED')
+    throw refusedToken('The API key that signed the token has been deleted or revoked, or has expired')
   }
 
   /** Whether this node may not have received the cluster's first key yet, or a chosen one. */

@@ -18,6 +18,7 @@ import {
   GRANT_PATTERNS_BYTES_MAX,
   GRANT_PATTERNS_MAX,
   GRANT_RULES_MAX,
+  KEY_ID_CHARS,
   SIGNED_TOKEN_LIFETIME_MS_MAX,
 } from '../../contract/limits.ts'
 import { ANY_UPLOAD, PERMISSIONS, SPACES } from '../../contract/grant.ts'
@@ -75,49 +76,48 @@ export function isSignedToken(token: string): boolean {
   return token.includes('.')
 }
 
-/** Resolves with undefined if the signature is invalid. Otherwise, a refusal says what is wrong with the token. */
+/** Resolves with undefined if the text is no token at all. Otherwise, a refusal says what is wrong with it. */
 export async function verifySignedToken(
   token: string,
   { nowMs, secretsOf }: SignedTokenOptions,
 ): Promise<SignedToken | undefined> {
   // Loaded on demand, because only some applications use signed tokens.
-  const { compactVerify, decodeProtectedHeader } = await import('jose')
-  let content: TokenContent | undefined
-  let claims: unknown
-  let isLink = false
+  const { compactVerify } = await import('jose')
+  const header = jsonIn(Buffer.from(token.slice(0, token.indexOf('.')), 'base64url').toString())
+  if (header === undefined) return undefined
+  if (header['alg'] !== 'HS256') throw refusedToken('The token must be signed with HS256')
+  const content = typeof header['kid'] === 'string' ? parseKeyId(header['kid']) : undefined
+  if (content === undefined)
+    throw refusedToken(`The header "kid" must be the first ${KEY_ID_CHARS} characters of a tenant's generated API key`)
+  const isLink = header['typ'] === LINK_TOKEN_TYPE
+  let payload: string | undefined
   let original = token
   const signed = token.slice(0, token.lastIndexOf('.'))
   const signature = Buffer.from(token.slice(signed.length + 1), 'base64url')
   const file = signature.subarray(SIGNATURE_BYTES)
-  try {
-    const { kid = '', typ } = decodeProtectedHeader(token)
-    content = parseKeyId(kid)
-    isLink = typ === LINK_TOKEN_TYPE
-    if (content === undefined) return undefined
-    for (const secret of secretsOf(content)) {
-      if (file.length > 0) {
-        const hidden = createHmac('sha256', secret).update(signed).digest()
-        const expected = createHmac('sha256', hidden).update(file).digest()
-        if (!timingSafeEqual(expected, signature.subarray(0, SIGNATURE_BYTES))) continue
-        original = `${signed}.${hidden.toString('base64url')}`
-      }
-      const verified = await compactVerify(original, Buffer.from(secret), { algorithms: ['HS256'] }).catch(
-        () => undefined,
-      )
-      if (verified === undefined) continue
-      claims = JSON.parse(Buffer.from(verified.payload).toString())
-      break
+  for (const secret of secretsOf(content)) {
+    if (file.length > 0) {
+      const hidden = createHmac('sha256', secret).update(signed).digest()
+      const expected = createHmac('sha256', hidden).update(file).digest()
+      if (!timingSafeEqual(expected, signature.subarray(0, SIGNATURE_BYTES))) continue
+      original = `${signed}.${hidden.toString('base64url')}`
     }
-  } catch {
-    return undefined
+    const verified = await compactVerify(original, Buffer.from(secret), { algorithms: ['HS256'] }).catch(
+      () => undefined,
+    )
+    if (verified === undefined) continue
+    payload = Buffer.from(verified.payload).toString()
+    break
   }
-  if (typeof claims !== 'object' || claims === null) return undefined
-  const { expiresAtMs, grant } = readClaims(claims as Readonly<Record<string, unknown>>, nowMs)
+  if (payload === undefined) throw refusedToken('The signature does not match the API key that "kid" names')
+  const claims = jsonIn(payload)
+  if (claims === undefined) throw refusedToken('The claims must be a JSON object')
+  const { expiresAtMs, grant } = readClaims(claims, nowMs)
   const grants = [grant]
   if (isLink) grants.push(linkGrant(grant.rules[0]?.keyPrefixes ?? []))
   if (file.length > 0) grants.push(linkGrant([file.toString()]))
   const identity = file.length > 0 ? `link ${signed}` : `${signed}.${signature.toString('base64url')}`
-  return { content, identity, expiresAtMs, grants, warning: warningOf(claims as Readonly<Record<string, unknown>>) }
+  return { content, identity, expiresAtMs, grants, warning: warningOf(claims) }
 }
 
 function linkGrant(keys: readonly string[]): Grant {
@@ -125,7 +125,7 @@ function linkGrant(keys: readonly string[]): Grant {
   return { rules: [{ ...rule, ...ANY_UPLOAD }], requestsPerSecond: null }
 }
 
-/** The error for a token with a valid signature. */
+/** Unless the signature is valid, the reason must not depend on which keys exist. */
 export function refusedToken(reason: string): Error {
   return insiError('AUTHENTICATION_FAILED', undefined, { reason })
 }
@@ -280,10 +280,10 @@ function nestedRestriction(path: readonly string[], value: unknown): string | un
   return undefined
 }
 
-/** Some identity providers only allow text as the value of a claim. */
-function jsonIn(text: string): unknown {
+/** Also for the value of a claim, because some identity providers only allow text there. */
+function jsonIn(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
-    return /^\s*[[{]/.test(text) ? JSON.parse(text) : undefined
+    return /^\s*[[{]/.test(text) ? (JSON.parse(text) as Record<string, unknown>) : undefined
   } catch {
     return undefined
   }
