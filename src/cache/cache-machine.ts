@@ -9,6 +9,7 @@ import { ChangeCollector, writeChangeOf } from '../state/changes.ts'
 import type { WriteChange } from '../state/changes.ts'
 import { isPage, isPiece, mayBeQueue, ownExpiryOf } from '../state/collection-records.ts'
 import type { CommandResult, TxnCommand } from '../state/commands/commands.ts'
+import { FORMATS } from '../state/formats.ts'
 import { loadState } from '../state/loaded-state.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
 import { APPLIED_KEY, INITIAL_POINT, decodeAppliedPoint } from '../state/meta-records.ts'
@@ -271,8 +272,8 @@ export class CacheMachine extends StateMachine {
     return this.exclusively(() => this.loadAgain())
   }
 
-  protected override allowsStringPieces(): boolean {
-    return super.allowsStringPieces() || this.#parts.allowsStringPieces?.() === true
+  protected override format(): number {
+    return Math.max(super.format(), this.#parts.allowsStringPieces?.() === true ? FORMATS.stringPieces.format : 0)
   }
 
   protected override async load(store: OrderedStore): Promise<LoadedState> {

@@ -36,7 +36,7 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number):
   const machine = await CacheMachine.openEmpty(stores, {
     entities: new SharedEntities(reader),
     useOrder,
-    allowsStringPieces: () => reader.hasStringPieces,
+    allowsStringPieces: () => reader.has('stringPieces'),
   })
   const storedCache = new StoredCacheReader(() => state.loaded)
   const gate = new CacheGate(reader, storedCache)

@@ -96,12 +96,7 @@ export async function wholeState(
   // Earlier releases must also refuse a restored state whose only collections are cache entries.
   const cachePoint = entries.get(APPLIED_KEY)
   const cached = cachePoint === undefined ? applied : decodeAppliedPoint(cachePoint)
-  const hasCollections = applied.hasCollections || cached.hasCollections
-  const hasLargeCommits = applied.hasLargeCommits || cached.hasLargeCommits
-  const hasFieldTtls = applied.hasFieldTtls || cached.hasFieldTtls
-  const hasStringPieces = applied.hasStringPieces || cached.hasStringPieces
-  const formats = { hasCollections, hasLargeCommits, hasFieldTtls, hasStringPieces }
-  const point = encodeAppliedPoint({ ...applied, contentSum, ...formats })
+  const point = encodeAppliedPoint({ ...applied, contentSum, format: Math.max(applied.format, cached.format) })
   const records = async function* (): AsyncGenerator<StoreEntry> {
     yield { key: APPLIED_KEY, value: point }
     for await (const entry of entriesOf(values, wholeRange())) {

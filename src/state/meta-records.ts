@@ -19,28 +19,13 @@ import {
   uint48,
   uint8,
 } from './commands/fixed-size-fields.ts'
+import { FORMATS, NEWEST_FORMAT } from './formats.ts'
 
 export const APPLIED_KEY = metaKey('applied')
 export const INSTALLED_KEY = metaKey('installed')
 
-/**
- * The version applies to the whole state. States of version 1 are converted by outdated-state.ts. They did not have nextEventId, because
- * event IDs were 1,024 times the index of their log entry.
- */
-const APPLIED_VERSION = 2
-/** The same with collections. Earlier releases would take them for damaged records. */
-const COLLECTIONS_VERSION = 3
-/** The same with large commits and long values. */
-const LARGE_VERSION = 4
-/** The same with TTLs of hash fields. */
-const FIELD_TTLS_VERSION = 5
-/** The same with headers of blobs. */
-const BLOB_HEADERS_VERSION = 6
-/** The same with strings in pieces. */
-const STRING_PIECES_VERSION = 7
-/** The same with the setting for strict tokens. */
-const STRICT_TOKENS_VERSION = 8
 const APPLIED_SIZE_BYTES = 39
+/** States of version 1 are converted by outdated-state.ts. They did not have nextEventId, because event IDs followed from the log index. */
 const EVENTS_PER_ENTRY_IN_VERSION_1 = 1024
 
 /** Everything that the next entry depends on and that is not stored in any other record. */
@@ -55,18 +40,8 @@ export interface AppliedPoint {
   readonly nextEntityId: number
   /** Event IDs are shared by all entities and increase by one. */
   readonly nextEventId: number
-  /** Whether a collection has ever been stored. */
-  readonly hasCollections: boolean
-  /** Whether there has ever been a large commit, a long value or a newer command. Implies `hasCollections`. */
-  readonly hasLargeCommits: boolean
-  /** Whether the fields of hashes may have TTLs. Implies `hasLargeCommits`. */
-  readonly hasFieldTtls: boolean
-  /** Whether blobs may have headers, or have been moved. Implies `hasFieldTtls`. */
-  readonly hasBlobHeaders: boolean
-  /** Whether strings are stored in pieces when a part of them changes. Implies `hasBlobHeaders`. */
-  readonly hasStringPieces: boolean
-  /** Whether an entity has ever chosen strict tokens. Implies `hasStringPieces`. */
-  readonly hasStrictTokens: boolean
+  /** Applies to the whole state. See formats.ts. */
+  readonly format: number
 }
 
 /** The state before the first entry. */
@@ -78,26 +53,12 @@ export const INITIAL_POINT: AppliedPoint = {
   timeMs: 0,
   nextEntityId: ROOT_ENTITY_ID + 1,
   nextEventId: 1,
-  hasCollections: false,
-  hasLargeCommits: false,
-  hasFieldTtls: false,
-  hasBlobHeaders: false,
-  hasStringPieces: false,
-  hasStrictTokens: false,
-}
-
-function versionOf(point: AppliedPoint): number {
-  const { hasBlobHeaders, hasCollections, hasFieldTtls, hasLargeCommits, hasStringPieces } = point
-  if (point.hasStrictTokens) return STRICT_TOKENS_VERSION
-  if (hasStringPieces) return STRING_PIECES_VERSION
-  if (hasBlobHeaders) return BLOB_HEADERS_VERSION
-  if (hasFieldTtls) return FIELD_TTLS_VERSION
-  return hasLargeCommits ? LARGE_VERSION : hasCollections ? COLLECTIONS_VERSION : APPLIED_VERSION
+  format: FORMATS.plain.format,
 }
 
 export function encodeAppliedPoint(point: AppliedPoint): Buffer {
   const payload = new ByteWriter(APPLIED_SIZE_BYTES)
-    .uint8(versionOf(point))
+    .uint8(point.format)
     .uint48(point.index)
     .uint48(point.term)
     .uint32(point.stateHash)
@@ -123,10 +84,8 @@ export function unreadableState(found: string, cause?: unknown): InsiError {
 export function decodeAppliedPoint(record: Buffer): AppliedPoint {
   const reader = new ByteReader(decodeRecord(APPLIED_KEY, record).payload)
   const version = reader.uint8()
-  if (version < 1 || version > STRICT_TOKENS_VERSION) {
-    throw unreadableState(
-      `format version ${version}, but this release only supports versions up to ${STRICT_TOKENS_VERSION}`,
-    )
+  if (version < 1 || version > NEWEST_FORMAT) {
+    throw unreadableState(`format version ${version}, but this release only supports versions up to ${NEWEST_FORMAT}`)
   }
   const index = reader.uint48()
   return {
@@ -137,12 +96,7 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     timeMs: reader.uint48(),
     nextEntityId: reader.uint32(),
     nextEventId: version === 1 ? nextEventIdInVersion1(index) : reader.safeInteger(),
-    hasCollections: version >= COLLECTIONS_VERSION,
-    hasLargeCommits: version >= LARGE_VERSION,
-    hasFieldTtls: version >= FIELD_TTLS_VERSION,
-    hasBlobHeaders: version >= BLOB_HEADERS_VERSION,
-    hasStringPieces: version >= STRING_PIECES_VERSION,
-    hasStrictTokens: version >= STRICT_TOKENS_VERSION,
+    format: Math.max(version, FORMATS.plain.format),
   }
 }
 

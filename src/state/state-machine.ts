@@ -202,8 +202,9 @@ export class StateMachine {
     await this.stores.close()
   }
 
-  protected allowsStringPieces(): boolean {
-    return this.#state.applied.hasStringPieces
+  /** The format in which the next entries are applied. */
+  protected format(): number {
+    return this.#state.applied.format
   }
 
   protected load(store: OrderedStore): Promise<LoadedState> {
@@ -239,24 +240,11 @@ export class StateMachine {
     const { store, tables, applied, checkpoints, notedCounts } = this.#state
     const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
     writes.onRead = () => (this.slowReadCount += 1)
-    const { index, timeMs, nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls, hasBlobHeaders } =
-      applied
+    const { index, timeMs, nextEntityId, nextEventId } = applied
     const changes = new ChangeCollector(this.listener)
-    const ids = { nextEntityId, nextEventId, hasCollections, hasLargeCommits, hasFieldTtls, hasBlobHeaders }
-    const hasStringPieces = this.allowsStringPieces()
+    const ids = { nextEntityId, nextEventId, format: this.format() }
     const counts = { evictionCount: 0, readBytes: 0 }
-    const tx: MutableEntryContext = {
-      writes,
-      tables,
-      changes,
-      index,
-      timeMs,
-      ...ids,
-      ...counts,
-      isCacheFull,
-      hasStringPieces,
-      hasStrictTokens: applied.hasStrictTokens,
-    }
+    const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied
     const results: (CommandResult | undefined)[] = []
     const passed: (readonly [index: LogIndex, hash: number])[] = []
@@ -299,12 +287,7 @@ export class StateMachine {
       timeMs: tx.timeMs,
       nextEntityId: tx.nextEntityId,
       nextEventId: tx.nextEventId,
-      hasCollections: tx.hasCollections,
-      hasLargeCommits: tx.hasLargeCommits,
-      hasFieldTtls: tx.hasFieldTtls,
-      hasBlobHeaders: tx.hasBlobHeaders,
-      hasStringPieces: tx.hasStringPieces,
-      hasStrictTokens: tx.hasStrictTokens,
+      format: tx.format,
     }
     const ops = writes.ops()
     for (const op of notedCounts?.opsFor(store, tables.keyCounts, point) ?? []) ops.push(op)

@@ -13,17 +13,12 @@ import { prefixOf, valueLost } from './apply/records.ts'
 import { isHeadOfPieces, ownExpiryOf, summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
-import {
-  BLOB_HEADERS_VERSION,
-  FIELD_TTLS_VERSION,
-  LARGE_COMMITS_VERSION,
-  STRICT_TOKENS_VERSION,
-  STRING_PIECES_VERSION,
-  onceKeyOf,
-} from './commands/command-codec.ts'
+import { onceKeyOf } from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS, storedPrefixesOf } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
+import { commandVersionOf, hasFeature } from './formats.ts'
+import type { Feature } from './formats.ts'
 import { KeyTotals, hasTotal } from './key-totals.ts'
 import type { TotalOptions } from './key-totals.ts'
 import type { LoadedState } from './loaded-state.ts'
@@ -164,23 +159,11 @@ export class StateReader {
 
   /** Whether the release whose newest commands have this version can still read the state and the cache. */
   hasFormatsOf(commandVersion: number): boolean {
-    if (this.#current().applied.hasStrictTokens) return commandVersion >= STRICT_TOKENS_VERSION
-    if (this.hasStringPieces || this.cache.hasStringPieces) return commandVersion >= STRING_PIECES_VERSION
-    if (this.#current().applied.hasBlobHeaders) return commandVersion >= BLOB_HEADERS_VERSION
-    if (this.hasFieldTtls || this.cache.hasFieldTtls) return commandVersion >= FIELD_TTLS_VERSION
-    return commandVersion >= LARGE_COMMITS_VERSION || (!this.hasLargeCommits && !this.cache.hasLargeCommits)
+    return [this, this.cache].every((one) => commandVersion >= commandVersionOf(one.#current().applied.format))
   }
 
-  get hasLargeCommits(): boolean {
-    return this.#current().applied.hasLargeCommits
-  }
-
-  get hasFieldTtls(): boolean {
-    return this.#current().applied.hasFieldTtls
-  }
-
-  get hasStringPieces(): boolean {
-    return this.#current().applied.hasStringPieces
+  has(feature: Feature): boolean {
+    return hasFeature(this.#current().applied, feature)
   }
 
   /** Undefined if the state is in memory. */
@@ -200,7 +183,7 @@ export class StateReader {
 
   /** Whether a collection has ever been stored, as a value or in the cache. */
   get hasCollections(): boolean {
-    return this.#current().applied.hasCollections || this.cache.#current().applied.hasCollections
+    return this.has('collections') || this.cache.has('collections')
   }
 
   get appliedIndex(): number {
@@ -389,7 +372,7 @@ export class StateReader {
 
   /** How many keys of a database have a TTL of their own, and the sum of these TTLs. */
   async ttls(database: Database, entityId: EntityId, nowMs: number): Promise<{ count: number; sumMs: number }> {
-    const readsRecords = this.hasFieldTtls || this.cache.hasFieldTtls
+    const readsRecords = this.has('fieldTtls') || this.cache.has('fieldTtls')
     let tally = NO_KEYS
     for (const prefix of storedPrefixesOf(database, Buffer.alloc(0)))
       tally = combined(tally, await this.#total(database.space, entityId, { prefix, readsRecords }, nowMs), 1)

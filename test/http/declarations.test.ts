@@ -136,7 +136,7 @@ test('a replaced chosen key works until its overlap ends, or until it is deleted
 test.each([6, 8])('changing a chosen key keeps a rollback possible at command version %d', async (value) => {
   Object.defineProperty(node.http.replicator.channel, 'commandVersion', { value })
   for (const apiKey of ['one', 'two']) await root.entities.ensure('shop', { apiKey, flushProtection: false })
-  expect([await entityOf('one'), node.http.state.reader.hasLargeCommits]).toEqual(['AUTHENTICATION_FAILED', false])
+  expect([await entityOf('one'), node.http.state.reader.has('largeCommits')]).toEqual(['AUTHENTICATION_FAILED', false])
 })
 
 test('changing a chosen key without an overlap revokes the old one, also on open connections, and it can be chosen again', async () => {

@@ -23,7 +23,7 @@ export const isDirect = (request: Request): boolean =>
 /** Only a job reports which changes are the connection's own, or reads a part of a string without the rest. */
 const needsJob = ({ deps, tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
   (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
-  (operations.length > 1 && deps.reader.hasStringPieces && operations.some((one) => 'rangeIn' in one))
+  (operations.length > 1 && deps.reader.has('stringPieces') && operations.some((one) => 'rangeIn' in one))
 
 /** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
 export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {

@@ -111,8 +111,8 @@ export class Attempt {
           reader.locksIn(space).phaseOf(entityId) === 'applying' || splitRevisionIn(space) !== before[space]
         if (isTorn && effects.reads.some((one) => one.space === space)) throw new HalfApplied()
       }
-      if (effects.hasFieldTtls && !reader.hasFieldTtls) await this.#allow('field-ttls.allow')
-      if (!reader.hasStringPieces && effects.changes.some(({ patch }) => patch !== null))
+      if (effects.hasFieldTtls && !reader.has('fieldTtls')) await this.#allow('field-ttls.allow')
+      if (!reader.has('stringPieces') && effects.changes.some(({ patch }) => patch !== null))
         await this.#allow('string-pieces.allow')
       if (effects.flushed.length === 0) return effects
       const flush = (this.#flush = new Flush(reader, entityId, effects, this.#nowMs))

@@ -265,9 +265,9 @@ class EntityCopy {
     // The cache may not be in the same state machine as the values. An empty list shows that the restore is still running.
     const cached = records.filter(({ space }) => space === 'cache')
     const others = records.filter(({ space }) => space === 'value')
-    if (!reader.hasFieldTtls && cached.some(({ isCollection, value }) => isCollection && isTimed(value)))
+    if (!reader.has('fieldTtls') && cached.some(({ isCollection, value }) => isCollection && isTimed(value)))
       await untilKnown(() => proposer.apply({ type: 'field-ttls.allow', timeMs: clock.nowMs() }))
-    if (!reader.hasStringPieces && cached.some(({ isCollection, value }) => isCollection && isHeadOfPieces(value)))
+    if (!reader.has('stringPieces') && cached.some(({ isCollection, value }) => isCollection && isHeadOfPieces(value)))
       await untilKnown(() => proposer.apply({ type: 'string-pieces.allow', timeMs: clock.nowMs() }))
     if (cached.length > 0) await untilKnown(() => proposer.apply({ ...command, records: cached }))
     await untilKnown(() => proposer.apply({ ...command, records: others }))

@@ -118,7 +118,7 @@ export class LargeCommits {
     if (usesCache && !reader.isCacheInMemory)
       throw insiError(cacheGroup.isLeading || cacheGroup.doesNotFit ? 'CACHE_FULL' : 'NO_LEADER')
     // The first one goes through the log in any case, so that earlier releases refuse to join.
-    const spaces = usesCache && !reader.hasLargeCommits ? BOTH_SPACES : given.spaces
+    const spaces = usesCache && !reader.has('largeCommits') ? BOTH_SPACES : given.spaces
     const commit = { ...given, entityId, id: 1 + random.int(ID_COUNT), spaces }
     return this.#inTurn(entityId, async () => {
       for (const space of spaces) await this.#endEarlier(commit, space, true)
@@ -268,7 +268,7 @@ export class LargeCommits {
     for (const name of this.#displaced.keys()) if (!this.#isAwaited(name)) this.#displaced.delete(name)
     const { channel, term } = replicator
     const isWanted = (): boolean => channel.leadsSinceMs !== null && replicator.term === term
-    if (!reader.hasLargeCommits || !isWanted()) return undefined
+    if (!reader.has('largeCommits') || !isWanted()) return undefined
     const ends = (cacheGroup.isLeading ? BOTH_SPACES : (['value'] as const))
       .flatMap((space) =>
         reader

@@ -191,7 +191,7 @@ export class TransactionService {
   /** Lets the state machine store strings in pieces, once that would have saved work. If this fails, the next such write tries again. */
   #allowPiecesAfter(commands: readonly OperationCommand[], results: readonly CommandResult[]): void {
     const { clock, proposer, reader, replicator } = this.#deps
-    if (this.#isAllowingPieces || reader.hasStringPieces) return
+    if (this.#isAllowingPieces || reader.has('stringPieces')) return
     const isWorthIt = results.some((result, at) => {
       const command = commands[at]
       if (command?.type !== 'kv.update' || !result.ok || result.record === undefined) return false

@@ -11,12 +11,7 @@ export interface EntryContext extends EntryWrites {
   readonly timeMs: number
   nextEntityId: number
   nextEventId: number
-  hasCollections: boolean
-  hasLargeCommits: boolean
-  hasFieldTtls: boolean
-  hasBlobHeaders: boolean
-  hasStringPieces: boolean
-  hasStrictTokens: boolean
+  format: number
   /** Number of cache entries evicted by this log entry so far. */
   evictionCount: number
   /** Size of the values that this log entry has returned so far. */

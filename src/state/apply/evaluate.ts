@@ -1,16 +1,7 @@
 // Applies an encoded command: makes room for it, and calls the function that implements it.
 import { InsiError } from '../../base/errors.ts'
 import type { LogIndex } from '../../raft/types.ts'
-import {
-  COMMAND_VERSION,
-  FIELD_TTLS_VERSION,
-  BLOB_HEADERS_VERSION,
-  LARGE_COMMITS_VERSION,
-  OUTDATED_COMMAND_VERSION,
-  STRICT_TOKENS_VERSION,
-  STRING_PIECES_VERSION,
-  decodeCommand,
-} from '../commands/command-codec.ts'
+import { COMMAND_VERSION, OUTDATED_COMMAND_VERSION, decodeCommand } from '../commands/command-codec.ts'
 import { LOCKED, SEND_AGAIN, accepted, directOf, rejected } from '../commands/commands.ts'
 import type {
   Command,
@@ -21,6 +12,7 @@ import type {
   OperationCommand,
 } from '../commands/commands.ts'
 import { isOperation } from '../commands/operation-codec.ts'
+import { formatOfCommands } from '../formats.ts'
 import { applyOutdated } from '../legacy/apply-outdated.ts'
 import {
   applyKeyCreate,
@@ -68,11 +60,7 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   }
   tx.timeMs = Math.max(tx.timeMs, command.timeMs)
   tx.writes.fold(tx.timeMs)
-  if ((data[0] ?? 0) >= LARGE_COMMITS_VERSION) tx.hasCollections = tx.hasLargeCommits = true
-  if ((data[0] ?? 0) >= FIELD_TTLS_VERSION) tx.hasFieldTtls = true
-  if ((data[0] ?? 0) >= BLOB_HEADERS_VERSION) tx.hasBlobHeaders = true
-  if ((data[0] ?? 0) >= STRING_PIECES_VERSION) tx.hasStringPieces = true
-  if ((data[0] ?? 0) >= STRICT_TOKENS_VERSION) tx.hasStrictTokens = true
+  tx.format = Math.max(tx.format, formatOfCommands(data[0] ?? 0))
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
   const entityId = entityShortOfRoom(tx, command, data.length)
   if (entityId === undefined) return evaluate(tx, command)

@@ -39,6 +39,7 @@ import type {
 } from '../commands/commands.ts'
 import type { Put } from '../commands/update-codec.ts'
 import { MARK, nameOf } from '../database-keys.ts'
+import { hasFeature } from '../formats.ts'
 import { eventsOfMove, eventsOfUpdate } from '../key-events.ts'
 import type { KeyEvent } from '../key-events.ts'
 import { WHOLE_STRING_BYTES_MAX } from '../string-pieces.ts'
@@ -342,7 +343,8 @@ function applyPartial(
   if (record === undefined || withValue || conditions.length > 0 || expiry.type !== 'keep') return undefined
   const found = { sizeBytes: valueBytesOf(record), expiresAtMs: record.expiresAtMs }
   const sizeBytes = changedSizeBytes(change, found.sizeBytes)
-  const isWorthIt = tx.hasStringPieces && !record.isCollection && !record.isLost && sizeBytes > WHOLE_STRING_BYTES_MAX
+  const isWorthIt =
+    hasFeature(tx, 'stringPieces') && !record.isCollection && !record.isLost && sizeBytes > WHOLE_STRING_BYTES_MAX
   if (!isWorthIt && !isInPieces(record)) return undefined
   if (sizeBytes > command.valueBytesMax) return rejected('VALUE_TOO_LARGE')
   const ranges = [{ offset: change.type === 'append' ? found.sizeBytes : change.offset, value: change.value }]

@@ -24,6 +24,7 @@ import {
 import { accepted } from '../commands/commands.ts'
 import type { CommandResult, EntityId, EntityLimits, NoticeCommand, Space } from '../commands/commands.ts'
 import { nameOf } from '../database-keys.ts'
+import { addFeature } from '../formats.ts'
 import { pieceStoreKeysOf } from '../string-pieces.ts'
 import type { ExpiryIndex } from '../tables/expiry-index.ts'
 import { quotaRejection } from '../tables/usage.ts'
@@ -110,7 +111,7 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
   if (space === 'cache' && isKey && (write.evict || tx.tables.useOrder !== null))
     addEvictable(tx, cell, mayBeQueue(content))
   tx.writes.put(storeKey, (isCollection ? encodeHeadRecord : encodeRecord)(storeKey, tx.index, expiresAtMs, value), raw)
-  tx.hasCollections ||= isCollection
+  if (isCollection) addFeature(tx, 'collections')
   if (stored?.isLost === true) tx.tables.lostValues.change(tx, entityId, -1)
   if (space === 'cache' && isKey && stored === undefined) tx.tables.cacheCount.change(tx, 1)
   tx.tables.keyCounts.change(tx, storeKey, stored === undefined ? null : ownExpiryOf(stored), write.expiresAtMs)

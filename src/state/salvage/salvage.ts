@@ -31,6 +31,7 @@ import { blobPayload } from '../commands/blob-codec.ts'
 import { ROOT_ENTITY_ID } from '../commands/commands.ts'
 import type { EntityId } from '../commands/commands.ts'
 import { DATABASE_COUNT, databaseOfKey, isMarked, nameOf, storedKeyOf } from '../database-keys.ts'
+import { addFeature } from '../formats.ts'
 import { StateConversion } from '../legacy/outdated-state.ts'
 import {
   APPLIED_KEY,
@@ -333,7 +334,7 @@ async function salvageBlobs(from: RecordSource, state: SalvagedState, report: Sa
       continue
     }
     const { headers, sizeBytes } = blobPayload.decode(record.payload)
-    state.hasBlobHeaders ||= headers !== ''
+    if (headers !== '') addFeature(state, 'blobHeaders')
     state.tables.usage.charge(state.tx, entityId, QUOTAS.blob, sizeBytes)
     state.tables.usage.countBlob(state.tx, entityId, blobRecordBytesOf(entry.key.subarray(DATA_KEY_OFFSET), headers))
     await state.put(entry)
@@ -384,7 +385,7 @@ async function salvageEntities(from: RecordSource, state: SalvagedState, report:
       damagedIds.add(entityId)
       continue
     }
-    state.hasStrictTokens ||= entities.entity(entityId)?.hasStrictTokens === true
+    if (entities.entity(entityId)?.hasStrictTokens === true) addFeature(state, 'strictTokens')
     entityIds.add(entityId)
     state.reserve(entityId)
     await state.put(entry)

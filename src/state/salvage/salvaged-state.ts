@@ -6,6 +6,7 @@ import type { RecordContent } from '../../storage/record.ts'
 import { chargedBytesOf, fieldsDueMsOf, isInPieces, isTimed } from '../collection-records.ts'
 import type { EntryContext } from '../apply/entry-context.ts'
 import { ChangeCollector } from '../changes.ts'
+import { addFeature } from '../formats.ts'
 import { APPLIED_KEY, encodeAppliedPoint } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { PendingWrites } from '../pending-writes.ts'
@@ -25,21 +26,13 @@ export class SalvagedState {
   #writes: PendingWrites
   #sizeBytes = 0
   #nextEntityId: number
-  #hasCollections: boolean
-  #hasFieldTtls: boolean
-  #hasStringPieces: boolean
-  hasBlobHeaders: boolean
-  hasStrictTokens: boolean
+  format: number
 
   constructor(store: OrderedStore, applied: AppliedPoint) {
     this.#store = store
     this.applied = applied
     this.#nextEntityId = applied.nextEntityId
-    this.#hasCollections = applied.hasCollections
-    this.#hasFieldTtls = applied.hasFieldTtls
-    this.#hasStringPieces = applied.hasStringPieces
-    this.hasBlobHeaders = applied.hasBlobHeaders
-    this.hasStrictTokens = applied.hasStrictTokens
+    this.format = applied.format
     this.#writes = new PendingWrites(store, applied.stateHash, 0)
   }
 
@@ -70,9 +63,8 @@ export class SalvagedState {
     value: Buffer,
     { expiresAtMs, isCollection, isLost, payload }: RecordContent,
   ): Promise<void> {
-    this.#hasCollections ||= isCollection
-    this.#hasFieldTtls ||= isCollection && isTimed(payload)
-    this.#hasStringPieces ||= isInPieces({ isCollection, payload })
+    if (isCollection) addFeature(this, isTimed(payload) ? 'fieldTtls' : 'collections')
+    if (isInPieces({ isCollection, payload })) addFeature(this, 'stringPieces')
     const entityId = entityIdOfKey(key)
     const sizeBytes = chargedBytesOf(key, { isCollection, payload })
     this.tables.usage.charge(
@@ -115,17 +107,7 @@ export class SalvagedState {
     await this.flush()
     const { contentSum, hash } = this.#writes
     const stateHash = hasLosses ? hash : this.applied.stateHash
-    const point = {
-      ...this.applied,
-      contentSum,
-      stateHash,
-      nextEntityId: this.#nextEntityId,
-      hasCollections: this.#hasCollections,
-      hasFieldTtls: this.#hasFieldTtls,
-      hasBlobHeaders: this.hasBlobHeaders,
-      hasStringPieces: this.#hasStringPieces,
-      hasStrictTokens: this.hasStrictTokens,
-    }
+    const point = { ...this.applied, contentSum, stateHash, nextEntityId: this.#nextEntityId, format: this.format }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
     const ops = [applied, ...metaRecords].map(({ key, value }) => ({ type: 'put' as const, key, value }))
     await this.#store.batch(ops, { sync: true })

@@ -9,14 +9,8 @@ import { decodeRecord } from '../../storage/record.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import type { BlobRecord } from '../commands/blob-codec.ts'
 import type { EntityId } from '../commands/commands.ts'
-import {
-  BLOB_HEADERS_VERSION,
-  FIELD_TTLS_VERSION,
-  RULES_VERSION,
-  SETTINGS_VERSION,
-  STRICT_TOKENS_VERSION,
-  STRING_PIECES_VERSION,
-} from '../commands/command-codec.ts'
+import { RULES_VERSION, SETTINGS_VERSION } from '../commands/command-codec.ts'
+import { commandVersionOf, hasFeature } from '../formats.ts'
 import { APPLIED_KEY, INSTALLED_KEY, decodeAppliedPoint } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { ContentAudit } from '../state-hash.ts'
@@ -57,11 +51,9 @@ export class StreamedSnapshot {
 
   /** A release must support this version of commands to read it. */
   get commandVersion(): number {
-    const { hasBlobHeaders, hasFieldTtls, hasLargeCommits, hasStringPieces } = this.#applied
-    if (this.#applied.hasStrictTokens) return STRICT_TOKENS_VERSION
-    if (hasStringPieces) return STRING_PIECES_VERSION
-    if (hasBlobHeaders) return BLOB_HEADERS_VERSION
-    return hasFieldTtls ? FIELD_TTLS_VERSION : hasLargeCommits ? SETTINGS_VERSION : RULES_VERSION
+    // Settings have no format of their own. They share that of large commits.
+    const oldest = hasFeature(this.#applied, 'largeCommits') ? SETTINGS_VERSION : RULES_VERSION
+    return Math.max(oldest, commandVersionOf(this.#applied.format))
   }
 
   get term(): Term {

@@ -78,7 +78,7 @@ test('while the formats of 0.2.0 are kept, whatever sets a TTL is refused whole,
 
   // The cache is not in the log, but an earlier release must still refuse the data directory.
   expect(await client.line('HEXPIRE h 100 FIELDS 1 a')).toEqual([1])
-  expect([node.http.state.reader.hasFieldTtls, node.http.state.reader.hasFormatsOf(8)]).toEqual([true, false])
+  expect([node.http.state.reader.has('fieldTtls'), node.http.state.reader.hasFormatsOf(8)]).toEqual([true, false])
 })
 
 describe.each([
@@ -234,7 +234,7 @@ test('the restore of a tenant keeps earlier releases away, even if only its cach
   const { node: other } = await startSteeredNode()
   try {
     await restoredKey('cached', other)
-    expect(other.http.state.reader.hasFieldTtls).toBe(true)
+    expect(other.http.state.reader.has('fieldTtls')).toBe(true)
   } finally {
     await other.stop()
   }

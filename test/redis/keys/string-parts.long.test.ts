@@ -109,7 +109,7 @@ test('while the formats of 0.2.0 are kept, strings stay whole, and a job copies 
 
   // The cache is not in the log, but an earlier release must still refuse the data directory.
   await run('APPEND s c')
-  await eventually('pieces are allowed', () => node.http.state.reader.hasStringPieces || undefined)
+  await eventually('pieces are allowed', () => node.http.state.reader.has('stringPieces') || undefined)
   expect(await run('APPEND s d; GETRANGE s -4 -1')).toEqual([1_198_137, 'abcd'])
   expect([await pieceCount(), node.http.state.reader.hasFormatsOf(10)]).toEqual([293, false])
 })

@@ -17,6 +17,7 @@ import {
 import type { OrderedStore } from '../../../src/storage/ordered-store.ts'
 import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
 import { must } from '../../../src/base/assert.ts'
+import { hasFeature } from '../../../src/state/formats.ts'
 import {
   StateDriver,
   bump,
@@ -254,7 +255,7 @@ describe.each(['value', 'cache'] as const)('a collection with pages in the space
 
   test('still keeps earlier releases out if the record with the format version is damaged', async () => {
     await damage(APPLIED_KEY)
-    expect((await salvaged()).state.machine.loaded.applied.hasCollections).toBe(true)
+    expect(hasFeature((await salvaged()).state.machine.loaded.applied, 'collections')).toBe(true)
   })
 
   test.each([0, 1])('is purged in steps with its entity, after %d deletions', async (count) => {
