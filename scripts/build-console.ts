@@ -6,6 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { CURES } from '../src/services/observe/health.ts'
+import { notesOf, shellSetup, toolsOf } from './alerts/runbook-shell.ts'
 import { CONSOLE_LICENSES, noteBundled, writeLicenses } from './bundling/licenses.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '..')
@@ -53,7 +54,8 @@ const runbooks: Plugin = {
     onLoad({ filter: /./, namespace: 'runbooks' }, () => {
       const texts = Object.keys(CURES).map((name) => {
         const text = readFileSync(path.join(ROOT, `docs/runbooks/${name}.md`), 'utf8')
-        return [name, text.slice(text.indexOf('Paste one of these'))] as const
+        const page = text.slice(text.indexOf('## What it means'))
+        return [name, shellSetup(toolsOf(page)) + notesOf(page) + page] as const
       })
       return { contents: JSON.stringify(Object.fromEntries(texts)), loader: 'json' }
     })

@@ -3,6 +3,7 @@ import { stringify } from 'yaml'
 import { ALERT_GROUPS, RECORDING_RULES, alertsOn, expressionOn } from './chart-alerts.ts'
 import type { AlertRule, Platform, RecordingRule } from './chart-alerts.ts'
 import { plainSummary } from './generate-runbooks.ts'
+import { ALL_TOOLS, shellSetup } from './alerts/runbook-shell.ts'
 import type { GeneratedFile } from './markdown.ts'
 
 /** The labels say which cluster an alert is about. */
@@ -74,6 +75,10 @@ Each alert has a runbook that explains what it means, how to find the cause, how
 - **warning**: it can wait until the morning.
 
 ${sections.join('\n')}
+## Prepare your shell
+
+The runbooks use a few shell functions. ${shellSetup(ALL_TOOLS).trimEnd()}
+
 ## Recording rules
 
 \`\`\`promql

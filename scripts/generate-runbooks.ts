@@ -1,62 +1,11 @@
 // Writes the top part of each runbook from scripts/alerts/, and keeps everything from "What it means" on, which is written by hand.
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
+import { notesOf, toolsOf } from './alerts/runbook-shell.ts'
 import { ALERT_GROUPS } from './chart-alerts.ts'
-import type { AlertRule, Platform } from './chart-alerts.ts'
-import { ROOT } from './markdown.ts'
+import type { AlertRule } from './chart-alerts.ts'
+import { ROOT, code } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
-
-/** The shell functions that the commands of the runbooks use, on Kubernetes and on machines that are named after their nodes. */
-const TOOLS: Readonly<Record<string, Readonly<Record<Platform, string>>>> = {
-  insic: {
-    kubernetes: 'kubectl -n insi exec "${NODE:-insi-0}" -- insic --config /etc/insi/cluster.yaml --root "$@"',
-    machines: 'command insic --config /etc/insi/cluster.yaml --root "$@"',
-  },
-  tenant: {
-    kubernetes: 'kubectl -n insi exec insi-0 -- env INSI_API_KEY=KEY insic --config /etc/insi/cluster.yaml "$@"',
-    machines: 'INSI_API_KEY=KEY command insic --config /etc/insi/cluster.yaml "$@"',
-  },
-  checks: {
-    kubernetes: `kubectl -n insi exec "$1" -- node -e 'fetch("http://127.0.0.1:9090/readyz?verbose", { signal: AbortSignal.timeout(5000) }).then((a) => a.text()).then(console.log, () => console.log("no response"))'`,
-    machines:
-      'curl -sm 5 "http://$1:8081/readyz?verbose" || curl -skm 5 "https://$1:8081/readyz?verbose" || echo "no response"',
-  },
-  logs: {
-    kubernetes: 'kubectl -n insi logs "$1" --previous --tail=200 2>/dev/null; kubectl -n insi logs "$1" --tail=200',
-    machines: 'ssh "$1" sudo journalctl --unit "insid@$1" --lines 200 --output cat',
-  },
-  status: {
-    kubernetes: 'kubectl -n insi describe pod "$1"',
-    machines: 'ssh "$1" systemctl status "insid@$1"',
-  },
-  disk: {
-    kubernetes: 'kubectl -n insi exec "$1" -- df -h /data',
-    machines: 'ssh "$1" df -h /var/lib/insi',
-  },
-  restart: {
-    kubernetes: 'kubectl -n insi delete pod "$1"',
-    machines: 'ssh "$1" sudo systemctl restart "insid@$1"',
-  },
-  erase: {
-    kubernetes: 'k8s/replace-disk.sh --namespace insi "$1"',
-    machines:
-      'ssh "$1" true && insic cluster remove "$1" && ssh "$1" "sudo systemctl stop insid@$1 && sudo rm -rf /var/lib/insi/$1 && sudo systemctl start insid@$1"',
-  },
-}
-
-/** Returns definitions of the functions that the page uses. */
-export function toolsFor(platform: Platform, page: string): string {
-  const isUsed = (name: string): boolean =>
-    new RegExp(`(^|\`|\\| |do |NODE=\\S+ )${name} `, 'm').test(page.replaceAll(/^```promql.*?^```$/gms, ''))
-  return Object.entries(TOOLS)
-    .filter(([name]) => isUsed(name))
-    .map(([name, tool]) => `${name}() { ${tool[platform]}; }\n`)
-    .join('')
-}
-
-const KEY_WORD = / KEY\b/
-const KEY_LINE =
-  'Replace `KEY` with the API key of a tenant. `insic tenant list 0 10000` lists the tenants with their API keys and usage.\n\n'
 
 /** The summary without the values of a specific alert. */
 export const plainSummary = ({ summary }: AlertRule): string =>
@@ -67,34 +16,17 @@ export const plainSummary = ({ summary }: AlertRule): string =>
     .replaceAll(/\{\{ \$value[^}]*\}\}/g, 'N')
     .replace(/^the /, 'The ')
 
-const shellOf = (functions: string): string => `\`\`\`sh\n${functions}\`\`\`\n\n`
-
-const ERASE_LINE =
-  '`erase` gives a node an empty disk, to which it copies all data from the others. It deletes nothing until the cluster has confirmed that it can do without the node.\n\n'
-
-/** Introduces the shell functions that the page uses. */
-function introductionOf({ expressionOnMachines }: AlertRule, page: string): string {
-  const onKubernetes = toolsFor('kubernetes', page)
-  const assumption = 'a release `insi` in the namespace `insi`'
-  const choice = onKubernetes.includes('${NODE')
-    ? ' `insic` runs in the pod `insi-0`. If that is the node with the problem, set `NODE=insi-1`.'
-    : ''
-  if (onKubernetes === '') return `The commands on this page assume ${assumption}.\n\n`
-  if (expressionOnMachines === null) {
-    return `The commands on this page assume ${assumption}. Paste this function into your shell first.${choice}\n\n${shellOf(onKubernetes)}`
-  }
-  return `Paste one of these two blocks into your shell first. This one is for Kubernetes, and assumes ${assumption}.${choice}
-
-${shellOf(onKubernetes)}This one is for machines without Kubernetes. It assumes that they are set up as in [MACHINES.md](../MACHINES.md) and named after their nodes. In all commands on this page, replace \`insi-0\` and so on with these names.
-
-${shellOf(toolsFor('machines', page))}`
+function introductionOf(page: string): string {
+  const names = toolsOf(page).map(code).join(', ')
+  if (names === '') return 'The commands assume a release `insi` in the namespace `insi`.'
+  return `First [prepare your shell](../ALERTS.md#prepare-your-shell), which defines ${names}.`
 }
 
 function headOf(rule: AlertRule, page: string): string {
   const { advice, companions = [], expression, for: patience, name, severity } = rule
   const links = companions.map((companion) => `[${companion}](${companion}.md)`).join(', ')
   const others = companions.length === 0 ? '' : `Related alerts: ${links}.\n\n`
-  const text = `<!-- Generated by \`node scripts/generate.ts\` from scripts/alerts/ up to "What it means". The rest is written by hand. -->
+  const text = `<!-- Generated by \`node scripts/generate.ts\` up to "What it means". -->
 
 # ${name}
 
@@ -106,9 +38,9 @@ ${advice}
 ${expression}
 \`\`\`
 
-${others}All alerts: [ALERTS.md](../ALERTS.md).
+${others}${introductionOf(page)}
 
-${introductionOf(rule, page)}${/\berase insi-/.test(page) ? ERASE_LINE : ''}${KEY_WORD.test(page) ? KEY_LINE : ''}`
+${notesOf(page)}`
   return text.replaceAll('NAMESPACE', 'insi').replaceAll('RELEASE', 'insi')
 }
 
