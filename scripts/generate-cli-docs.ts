@@ -24,6 +24,15 @@ const EXIT_CODES: readonly (readonly [number, string])[] = [
   [EXIT.noQuorum, '`cluster status`: there is no quorum.'],
 ]
 
+const textOf = (flag: FlagSpec): string => `${flagWord(flag)} ${flag.meaning}`
+const USES_OF_COMMON_FLAG_MIN = 10
+const ALL_FLAGS = COMMANDS.flatMap(({ flags = [] }) => flags)
+/** These are explained once, instead of with each command. */
+const COMMON_FLAGS = [...Map.groupBy(ALL_FLAGS, textOf).values()]
+  .filter((uses) => uses.length >= USES_OF_COMMON_FLAG_MIN)
+  .flatMap((uses) => uses.slice(0, 1))
+const isCommon = (flag: FlagSpec): boolean => COMMON_FLAGS.some((common) => textOf(common) === textOf(flag))
+
 /** Returns the current content of docs/CLI.md. */
 export function renderCliDocs(): Promise<GeneratedFile> {
   const parts = [
@@ -43,6 +52,8 @@ export function renderCliDocs(): Promise<GeneratedFile> {
     '## Flags',
     'Put these flags before the command, or after its arguments. `redis`, `live` and `lock` accept them only before their arguments. Write `--name value` or `--name=value`. To turn off a boolean flag, write `--name=false`.',
     flagTable(GLOBAL_FLAGS),
+    'Many commands for keys also have these flags, which go after the command:',
+    flagTable(COMMON_FLAGS),
     '## Interactive shell',
     SHELL,
     'Type commands without `insic`, and quote arguments as in `sh`. Tab completes commands, flags and keys. The shell shows the missing arguments as you type. Ctrl-C ends `watch` and `subscribe`, and returns to the prompt, which shows the current context.',
@@ -77,7 +88,14 @@ function renderCommand(command: CliCommand): string[] {
   if (command.args.length > 0) {
     parts.push(list(command.args.map(({ name, meaning }) => `\`${name}\`: ${escape(meaning)}`)))
   }
-  if (command.flags !== undefined) parts.push(flagTable(command.flags))
+  const { flags = [] } = command
+  const ownFlags = flags.filter((flag) => !isCommon(flag))
+  if (ownFlags.length > 0) parts.push(flagTable(ownFlags))
+  const unnamed = flags
+    .filter(isCommon)
+    .map(flagWord)
+    .filter((word) => !usageLine(command).includes(word))
+  if (unnamed.length > 0) parts.push(`Also accepts [${unnamed.map(code).join(' and ')}](#flags).`)
   const examples = Object.entries(command.examples)
   const width = Math.max(...examples.map(([line]) => line.length))
   parts.push(fenced(examples.map(([line, meaning]) => `${line.padEnd(width)}  # ${meaning}`).join('\n')))
