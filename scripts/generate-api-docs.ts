@@ -1,6 +1,6 @@
-// Writes the routes and errors in docs/API-REFERENCE.md, and the operations in docs/API.md, from src/contract. A test fails if you change
-// the contract without running this script.
-import { readFile } from 'node:fs/promises'
+// Writes the routes, operations and errors in docs/API-REFERENCE.md from src/contract. A test fails if you change the contract without
+// running this script.
+import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { ERRORS } from '../src/contract/errors.ts'
 import type { ErrorEntry } from '../src/contract/errors.ts'
@@ -10,43 +10,75 @@ import { successStatus } from '../src/contract/openapi.ts'
 import { COMPARISONS, OPERATIONS } from '../src/contract/transaction-routes.ts'
 import type { RequestField, Input, Route, Variants } from '../src/contract/route.ts'
 import { ROUTES } from '../src/contract/routes.ts'
-import { ROOT, markdownFile, replaceSection, table } from './markdown.ts'
+import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-/** Returns the current content of the guide and the reference. */
-export async function renderApiDocs(): Promise<GeneratedFile[]> {
-  const routes = linkedToGuide(ROUTES.map(routeSection).join('\n\n'))
-  return [
-    await withSections('docs/API.md', { operations: variantTable(OPERATIONS), comparisons: variantTable(COMPARISONS) }),
-    await withSections('docs/API-REFERENCE.md', { routes, errors: errorTable() }),
-  ]
-}
+const FILE = 'docs/API-REFERENCE.md'
+/** The pages whose sections the descriptions in the contract can name. */
+const PAGES = ['API-REFERENCE.md', 'API.md', 'FILES.md', 'EVENTS.md']
+/** The section "Databases and binary keys" explains these for all routes that have `key_encoding`. */
+const KEY_FIELDS = ['db', 'key_encoding']
 
-async function withSections(file: string, sections: Readonly<Record<string, string>>): Promise<GeneratedFile> {
-  let document = await readFile(path.join(ROOT, file), 'utf8')
+const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8')
+
+/** Returns the current content of the reference. */
+export function renderApiDocs(): Promise<GeneratedFile> {
+  const sections = {
+    operations: variantTable(OPERATIONS),
+    comparisons: variantTable(COMPARISONS),
+    routes: withLinks([accessTable(), ...ROUTES.map(routeSection)].join('\n\n')),
+    errors: errorTable(),
+  }
+  let document = read(FILE)
   for (const [name, content] of Object.entries(sections)) {
     document = replaceSection(document, name, content, 'src/contract')
   }
-  return markdownFile(file, document)
+  return markdownFile(FILE, document)
 }
 
-/** Descriptions in the contract refer to sections of the guide, with a link or by their title. */
-const linkedToGuide = (text: string): string =>
+const anchorOf = (title: string): string => title.toLowerCase().replaceAll(' ', '-')
+
+function linkTo(anchor: string): string {
+  const page = PAGES.find((name) =>
+    read(`docs/${name}`)
+      .match(/(?<=^#+ ).*/gm)
+      ?.some((title) => anchorOf(title) === anchor),
+  )
+  if (page === undefined)
+    throw new Error(`the contract names the section ${anchor}, but none of ${PAGES.join(', ')} has it`)
+  return `${FILE.endsWith(`/${page}`) ? '' : page}#${anchor}`
+}
+
+/** Descriptions in the contract refer to sections with a link or by their title. */
+const withLinks = (text: string): string =>
   text
-    .replaceAll('](#', '](API.md#')
-    .replace(
-      /(?<=[Ss]ee )"([^"]+)"/g,
-      (_, title: string) => `[${title}](API.md#${title.toLowerCase().replaceAll(' ', '-')})`,
-    )
+    .replaceAll(/(?<=\]\()#([\w-]+)/g, (_, anchor: string) => linkTo(anchor))
+    .replaceAll(/(?<=[Ss]ee )"([^"]+)"/g, (_, title: string) => `[${title}](${linkTo(anchorOf(title))})`)
+
+function accessOf({ addressLimiter, auth, keyLimiter, listener }: Route): string[] {
+  return [listener === 'ops' ? 'private and ops' : listener, auth, keyLimiter, addressLimiter]
+}
+
+/** One row for all routes that have the same listener, API key and rate limits. */
+function accessTable(): string {
+  const groups = Map.groupBy(ROUTES, (route) => accessOf(route).join())
+  const rows = [...groups].map(([access, routes]) => {
+    const paths = new Set(routes.map((route) => code(route.path.replace('/db/api/v1/', ''))))
+    return [...access.split(','), [...paths].join(', ')]
+  })
+  return table(['Listener', 'API key', 'Rate limit per key', 'Rate limit per address', 'Routes'], rows)
+}
 
 function routeSection(route: Route): string {
-  const facts = [`Listener: ${route.listener === 'ops' ? 'private and ops' : route.listener}`, `API key: ${route.auth}`]
-  if (route.keyLimiter !== 'none') facts.push(`rate limit per key: ${route.keyLimiter}`)
-  if (route.addressLimiter !== 'none') facts.push(`rate limit per address: ${route.addressLimiter}`)
+  const hasKeyFields = route.fields.some(({ name }) => name === 'key_encoding')
+  const keyFields = route.fields.filter(({ name }) => hasKeyFields && KEY_FIELDS.includes(name))
+  const ownFields = route.fields.filter((field) => !keyFields.includes(field))
+  const keyNames = keyFields.map(({ name }) => code(name)).join(' and ')
   return [
     `### ${route.methods.join(', ')} ${route.path}`,
-    `${route.meaning} ${facts.join(' · ')}.`,
-    ...(route.fields.length === 0 ? [] : [fieldTable(route.fields)]),
+    route.auth === 'root' ? `${route.meaning} Needs the root key.` : route.meaning,
+    ...(ownFields.length === 0 ? [] : [fieldTable(ownFields)]),
+    ...(hasKeyFields ? [`Accepts [${keyNames}](#databases-and-binary-keys).`] : []),
     `Response: ${answerOf(route)}`,
     ...(route.errors.length === 0 ? [] : [`Errors: ${route.errors.map(errorOf).join(', ')}.`]),
   ].join('\n\n')
@@ -119,15 +151,15 @@ function exampleOf(schema: JsonObject): unknown {
   return Object.fromEntries(Object.entries(properties ?? {}).map(([name, one]) => [name, exampleOf(one)]))
 }
 
-function errorOf(code: Route['errors'][number]): string {
-  return `${ERRORS[code].status} \`${code}\``
+function errorOf(name: Route['errors'][number]): string {
+  return `${ERRORS[name].status} ${code(name)}`
 }
 
 function errorTable(): string {
   const rows = Object.entries<ErrorEntry>(ERRORS)
     .toSorted(([, a], [, b]) => a.status - b.status)
-    .map(([code, { status, retryable, meaning, hint }]) => [
-      `\`${code}\``,
+    .map(([name, { status, retryable, meaning, hint }]) => [
+      code(name),
       String(status),
       retryable ? 'yes' : 'no',
       meaning,

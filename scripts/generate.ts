@@ -18,7 +18,7 @@ import { ROOT } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
 export const generatedFiles = async (): Promise<GeneratedFile[]> => [
-  ...(await renderApiDocs()),
+  await renderApiDocs(),
   await renderCliDocs(),
   ...(await renderConfigDocs()),
   ...(await renderLimitsDocs()),

@@ -7,7 +7,7 @@ import type { COMPARISONS, OPERATIONS, OPERATION_RESULT } from '../contract/tran
 import type { CallOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 
-/** One operation: `op`, and the parameters of the method with that name. See "Operations" in docs/API.md. */
+/** One operation: `op`, and the parameters of the method with that name. See "Operations" in docs/API-REFERENCE.md. */
 export type Operation = InputOfVariant<typeof OPERATIONS>
 
 /** A condition of a txn. `then` runs only if all of them are true. */

@@ -47,7 +47,7 @@ export const KEY_ENCODING = optionalField(
   'keyEncoding',
   '`base64` or `escaped`: how keys and prefixes are written, also in the response. Needed for keys that are not text.',
 )
-/** See "Databases and binary keys" in API.md. */
+/** See "Databases and binary keys" in docs/API-REFERENCE.md. */
 export const SCOPE = [DB, KEY_ENCODING] as const
 const META = optionalField(
   'meta',

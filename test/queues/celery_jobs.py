@@ -7,7 +7,7 @@ import time
 from celery import Celery, chord
 
 app = Celery("celery_jobs", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
-# See "Job queues" in docs/REDIS-REFERENCE.md.
+# See docs/QUEUES.md.
 app.conf.result_backend_always_retry = True
 
 

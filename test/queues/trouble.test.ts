@@ -41,7 +41,7 @@ describe('BullMQ, Celery and Sidekiq', () => {
   }
   const FRAMEWORKS: (Commands & { name: string; isOlder?: true; isOnlyForQuota?: true })[] = [
     { name: 'bullmq', add: ['node', fileOf('bullmq-jobs.ts')], work: ['node', fileOf('bullmq-jobs.ts'), 'work'] },
-    // A worker of Celery 5.7.0 can crash when it loses its connection, also with Valkey. See "Job queues" in docs/REDIS-REFERENCE.md.
+    // A worker of Celery 5.7.0 can crash when it loses its connection, also with Valkey. See docs/QUEUES.md.
     { name: 'celery', ...CELERY, isOnlyForQuota: true },
     { name: 'celery-older', ...CELERY, isOlder: true },
     {

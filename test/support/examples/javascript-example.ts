@@ -20,15 +20,14 @@ function withClient(example: string, url: string): string {
 /** The example from docs/GET-STARTED.md. */
 export const clientExample = (url: string): string => withClient(exampleOf('docs/GET-STARTED.md'), url)
 
-/** The worker from docs/API.md. */
+/** The worker from docs/QUEUES.md. */
 export const workerExample = (url: string): string =>
-  withClient(exampleOf('docs/API.md', '\n## Distribute jobs to workers\n'), url)
+  withClient(exampleOf('docs/QUEUES.md', '\n## A simple queue over HTTP\n'), url)
 
-/** The example of event streams from docs/API.md, with this URL and API key. */
+/** The example from docs/EVENTS.md, with this URL and token or API key. */
 export function javascriptExample(url: string, key: string): string {
-  const own = exampleOf('docs/API.md', '\n## Event streams\n')
-    .replace('http://localhost:8080', url)
-    .replace("'insi_…'", `'${key}'`)
-  if (!own.includes(url) || !own.includes(key)) throw new Error('docs/API.md has no example with an address and a key')
+  const own = exampleOf('docs/EVENTS.md').replace('http://localhost:8080', url).replace("'TOKEN'", `'${key}'`)
+  if (!own.includes(url) || !own.includes(key))
+    throw new Error('docs/EVENTS.md has no example with an address and a token')
   return own
 }
