@@ -22,7 +22,7 @@ import type { Grant, Rule } from '../../contract/grant.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
 import { patch } from '../../state/commands/update-codec.ts'
-import { RedisError, errorReplyText } from '../protocol/errors.ts'
+import { NoRoom, RedisError, Shortage, errorReplyText } from '../protocol/errors.ts'
 
 /** Byte strings are always read as buffers. */
 const buffer = bytes as unknown as Field<Buffer>
@@ -238,15 +238,22 @@ export function decodeJobs(data: Buffer): Job[] {
   }))
 }
 
-/** `code` is empty if `text` is sent to the client as it is. */
+/** Unless `code` is that of an InsiError, `text` is sent to the client as it is. */
 const failure = struct({ code: string, text: string })
 type Failure = ValueOf<typeof failure>
 
-const failureOf = (error: unknown): Failure =>
-  error instanceof InsiError ? { code: error.code, text: messageOf(error) } : { code: '', text: errorReplyText(error) }
+/** Releases before 0.4.0 send an empty code for these, and treat these codes like an empty one. */
+const REFUSALS = Object.entries({ 'no room': NoRoom, shortage: Shortage })
 
-export const errorOfFailure = ({ code, text }: Failure): Error =>
-  isErrorCode(code) ? insiError(code, text) : new RedisError(text)
+function failureOf(error: unknown): Failure {
+  if (error instanceof InsiError) return { code: error.code, text: messageOf(error) }
+  return { code: REFUSALS.find(([, type]) => error instanceof type)?.[0] ?? '', text: errorReplyText(error) }
+}
+
+export function errorOfFailure({ code, text }: Failure): Error {
+  const type = REFUSALS.find(([name]) => name === code)?.[1] ?? RedisError
+  return isErrorCode(code) ? insiError(code, text) : new type(text)
+}
 
 /** A key that a job has changed: its revision before the batch, and how many jobs of the batch have changed it. */
 const changed = struct({ ...seen.fields, jobCount: uint })

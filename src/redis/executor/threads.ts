@@ -8,7 +8,7 @@ import type { NodeMemory } from '../../services/fairness/node-memory.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
-import { NoRoom, RedisError, outOfMemory } from '../protocol/errors.ts'
+import { NoRoom, Shortage, outOfMemory } from '../protocol/errors.ts'
 import { POOLS } from './formats.ts'
 import type { Engine } from './formats.ts'
 import { movable } from './thread-messages.ts'
@@ -32,8 +32,8 @@ const LARGE_IDLE_MS_MAX = 60_000
 /** A thread keeps much of the memory that it has needed. While the node is short of it, those that have handled this much end soon. */
 const [GROWN_KIB, SHORT_IDLE_MS_MAX] = [1024, 1_000]
 
-const takesTooLong = (msMax: number, isToken: boolean): RedisError =>
-  new RedisError(
+const takesTooLong = (msMax: number, isToken: boolean): Shortage =>
+  new Shortage(
     `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
   )
 
@@ -136,7 +136,7 @@ export class Threads implements Engine {
     return this.#reader?.sharedStore !== undefined
   }
 
-  /** Rejects with a RedisError if the batch takes too long. */
+  /** Rejects with a Shortage if the batch takes too long. */
   run(...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>): Promise<Buffer> {
     if (time?.isBrief === false && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
     return this.#turns.run(POOLS.indexOf(pool), () => this.#runNow(batch, answer, pool, time))

@@ -17,14 +17,21 @@ const ITEMS: Partial<Record<ListShape, ListShape>> = { scores: 'scored', entries
 const [EFFORT_BYTES, ITEM_BYTES] = [4 * 1024, 200]
 const EFFORT_PER_STEP = 25
 
+/** An entry of a stream. */
+export interface ConvertedEntry {
+  readonly id: string
+  readonly json: Buffer
+  readonly reply: Buffer
+}
+
 export class ReplyJson {
-  /** Of the entries of streams that have been converted. */
-  readonly ids: string[] = []
   readonly #bytes: Buffer
   readonly #spend: Spend
   readonly #isRaw: boolean
   #at = 0
   #text = ''
+  /** Of the last entry. */
+  #id = ''
   #unspentBytes = 0
 
   /** With `isRaw`, lists stay lists. */
@@ -60,6 +67,17 @@ export class ReplyJson {
     }
   }
 
+  /** Takes the next reply, which must be a list of entries. */
+  async entries(): Promise<ConvertedEntry[]> {
+    const entries: ConvertedEntry[] = []
+    for (let count = Number(this.head()[1]); count > 0; count -= 1) {
+      const start = this.#at
+      const json = await this.next('entry')
+      entries.push({ id: this.#id, json, reply: this.#bytes.subarray(start, this.#at) })
+    }
+    return entries
+  }
+
   *#value(shape: ListShape, isName = false): Generator<number, void> {
     if ((this.#unspentBytes += ITEM_BYTES) >= EFFORT_PER_STEP * EFFORT_BYTES) {
       yield this.#unspentBytes / EFFORT_BYTES
@@ -68,7 +86,7 @@ export class ReplyJson {
     const [sign, line] = this.head()
     if (!'*~%'.includes(sign) || line === '-1') {
       const json = this.#scalar(sign, line, isName)
-      if (shape === 'id') this.ids.push(json.slice(1, -1))
+      if (shape === 'id') this.#id = json.slice(1, -1)
       this.#text += json
       return
     }

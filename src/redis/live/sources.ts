@@ -3,21 +3,20 @@
 import { latin1Of } from '../../base/latin1.ts'
 import { insiError } from '../../contract/errors.ts'
 import { LIVE_ARGUMENTS_MAX, LIVE_RESULT_BYTES_MAX } from '../../contract/limits.ts'
-import { UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { LiveRequest } from '../../contract/redis-routes.ts'
-import type { LiveCommand, LivePart, LiveSource } from '../../services/changes/live-pages.ts'
+import type { LiveCommand, LivePart, LiveSource, Spend } from '../../services/changes/live-pages.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { hasFlag, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
-import { ID_MAX, idOf, textOfId } from '../commands/streams/stream.ts'
+import { idOf } from '../commands/streams/stream.ts'
 import { contextOf, prepare } from '../dispatch/request.ts'
 import { runRequest } from '../http-requests.ts'
 import { word } from '../protocol/arguments.ts'
-import { RedisError, SYNTAX_ERROR, failureOf as causeOf } from '../protocol/errors.ts'
+import { NoRoom, RedisError, SYNTAX_ERROR, failureOf as causeOf, isPassing } from '../protocol/errors.ts'
 import type { ConnectionDeps, RedisConnection } from '../session/connection.ts'
 import { ReplyJson, errorTypeOf, failureOf, jsonOfBytes, resultOf } from './reply-json.ts'
-import type { ListShape } from './reply-json.ts'
-import { POSITION, stepFrom } from './stream-position.ts'
+import type { ConvertedEntry, ListShape } from './reply-json.ts'
+import { POSITION, rangeFrom, stepFrom } from './stream-position.ts'
 import type { StreamFacts } from './stream-position.ts'
 
 type Args = readonly Buffer[]
@@ -25,12 +24,10 @@ type Args = readonly Buffer[]
 /** Their results change although no key does. */
 const TIMED: ReadonlySet<string> = new Set(['ttl', 'pttl', 'httl', 'hpttl', 'xpending', 'xinfo|consumers'])
 const ENTRIES_PER_READ_MAX = 512
-/** Room for the beginning of the reply to XINFO. */
-const FACTS_BYTES = 1024
-const TOO_MUCH_MEMORY = 'ERR the command needs too much memory'
+/** Room for the entries of a stream, the one before them, and the beginning of the reply to XINFO. */
+const STREAM_REPLY_BYTES_MAX = 2 * LIVE_RESULT_BYTES_MAX + 1024
+const COMMA = Buffer.from(',')
 const TOO_LARGE = `ERR the result is too large to follow. The limit is ${LIVE_RESULT_BYTES_MAX} bytes`
-/** These say nothing about the data. */
-const TEMPORARY = ['TRYAGAIN', 'NOAUTH', UNKNOWN_OUTCOME_REPLY]
 
 /** A command that is refused does not affect the others. If it is the only one, this rejects. */
 export async function liveCommandsOf(
@@ -87,12 +84,13 @@ function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, si
   if (command.name !== 'XREAD')
     return [{ source: sourceOf(args.slice(1), keys, reads.ofCommand(command, args)), position: '', isResumed: false }]
   return keys.map((key, at) => {
-    const [start, resumed = ''] = [word(args.at(at - keys.length)), since[at]]
+    const start = word(args.at(at - keys.length))
+    const [resumed = '', mark = ''] = [since[at], since[keys.length + at]]
     if (start !== '$' && start !== '+') idOf(start)
     if (resumed !== '') idOf(resumed.split('/')[0])
     return {
       source: sourceOf([key], [key], reads.ofStream(key)),
-      position: resumed || start,
+      position: resumed === '' ? start : `${resumed};${mark}`,
       isResumed: resumed !== '',
     }
   })
@@ -122,47 +120,57 @@ class SharedReads {
 
   ofCommand(command: TableEntry, args: Args): LiveSource['read'] {
     return async (_position, spend, signal) => {
-      const bytes = await this.#run([args], this.isRaw ? 2 : 3, signal)
+      const { bytes } = await this.#run([args], this.isRaw ? 2 : 3, LIVE_RESULT_BYTES_MAX, signal)
       if (bytes.length > LIVE_RESULT_BYTES_MAX) return this.#tooLarge()
       const reply = new ReplyJson(bytes, spend, this.isRaw)
-      return reply.error === null ? resultOf([await reply.next(shapeOf(command))]) : lasting(reply.error)
+      return reply.error === null ? resultOf([await reply.next(shapeOf(command))]) : failureOf(reply.error)
     }
   }
 
   ofStream(key: Buffer): LiveSource['read'] {
     let countMax = ENTRIES_PER_READ_MAX
-    const read: LiveSource['read'] = async (position, spend, signal) => {
-      // XINFO comes last, because it ends with two entries of any size.
-      const commands = [rangeAfter(key, position, countMax), ['XINFO', 'STREAM', key]]
-      const bytes = await this.#run(
-        commands.map((args) => args.map((one) => Buffer.from(one))),
-        3,
-        signal,
-      )
-      const reply = new ReplyJson(bytes, spend, this.isRaw)
-      const found = await streamIn(reply).catch((error: unknown) => {
-        if (bytes.length <= LIVE_RESULT_BYTES_MAX) throw error
-        return TOO_LARGE
-      })
-      if (typeof found === 'string') {
-        if (found !== TOO_LARGE && !found.startsWith(TOO_MUCH_MEMORY)) return lasting(found)
-        if (countMax === 1) return this.#tooLarge()
-        countMax = Math.ceil(countMax / 8)
-        return read(position, spend, signal)
+    return async (position, spend, signal) => {
+      let [from, hasAnchor, hasGap] = [position, true, false]
+      for (;;) {
+        const range = { position: from, countMax, hasAnchor }
+        const found = await this.#readRange(key, rangeFrom(key, range), spend, signal)
+        if (typeof found === 'string') return failureOf(found)
+        const step = found && stepFrom(range, { ...found, entityId: this.#caller.entityId })
+        const sizeBytes = step?.entries.reduce((sum, { reply }) => sum + reply.length, 0) ?? 0
+        if (step === null || sizeBytes > LIVE_RESULT_BYTES_MAX) {
+          if (countMax === 1 && !hasAnchor) return this.#tooLarge()
+          hasAnchor = countMax > 1
+          countMax = Math.ceil(countMax / 8)
+          continue
+        }
+        hasGap ||= step.hasGap
+        from = step.position
+        if (step.startsOver) continue
+        if (sizeBytes < LIVE_RESULT_BYTES_MAX / 4) countMax = Math.min(2 * countMax, ENTRIES_PER_READ_MAX)
+        const entries = step.entries.flatMap(({ json }, at) => (at === 0 ? [json] : [COMMA, json]))
+        const json = [`{"key":${jsonOfBytes(key)},"entries":[`, ...entries, `],"gap":${hasGap}}`]
+        return resultOf(json, { position: from, hasMore: step.hasMore, isEmpty: entries.length === 0 && !hasGap })
       }
-      const { entries, facts } = found
-      const step = stepFrom(position, facts, reply.ids, countMax)
-      if (entries.length < LIVE_RESULT_BYTES_MAX / 4) countMax = Math.min(2 * countMax, ENTRIES_PER_READ_MAX)
-      const json = [`{"key":${jsonOfBytes(key)},"entries":`, entries, `,"gap":${step.hasGap}}`]
-      return resultOf(json, { ...step, isEmpty: reply.ids.length === 0 && !step.hasGap })
     }
-    return read
   }
 
-  /** Several commands are a transaction. Replies that are too large are cut off a little after the limit. */
-  async #run(commands: readonly Args[], version: 2 | 3, signal: AbortSignal): Promise<Buffer> {
+  /** Resolves with the text of an error, or with null if the range is too large. */
+  async #readRange(key: Buffer, range: readonly (Buffer | string)[], spend: Spend, signal: AbortSignal) {
+    // XINFO comes last, because it ends with two entries of any size.
+    const commands = [range, ['XINFO', 'STREAM', key]].map((args) => args.map((one) => Buffer.from(one)))
+    const { bytes, hasNoRoom } = await this.#run(commands, 3, STREAM_REPLY_BYTES_MAX, signal)
+    if (hasNoRoom) return null
+    return streamIn(new ReplyJson(bytes, spend, this.isRaw)).catch((error: unknown) => {
+      if (bytes.length <= STREAM_REPLY_BYTES_MAX) throw error
+      return null
+    })
+  }
+
+  /** Several commands are a transaction. Replies are cut off just after `bytesMax`. Rejects with errors that will pass. */
+  async #run(commands: readonly Args[], version: 2 | 3, bytesMax: number, signal: AbortSignal) {
     const parts: Uint8Array[] = []
-    let leftBytes = LIVE_RESULT_BYTES_MAX + FACTS_BYTES
+    const errors: unknown[] = []
+    let leftBytes = bytesMax + 1
     const receive = (bytes: Uint8Array): void => {
       if (leftBytes > 0) parts.push(bytes.subarray(0, leftBytes))
       leftBytes -= bytes.length
@@ -173,8 +181,10 @@ class SharedReads {
       connection.select(this.#db)
       connection.name = 'live-view'
       connection.out.version = version
+      connection.onError = (error) => errors.push(error)
     })
-    return Buffer.concat(parts)
+    if (errors.some(isPassing)) throw errors.find(isPassing)
+    return { bytes: Buffer.concat(parts), hasNoRoom: errors.some((error) => error instanceof NoRoom) }
   }
 
   #tooLarge() {
@@ -183,30 +193,17 @@ class SharedReads {
   }
 }
 
-/** Not XREAD, because the leader runs a transaction with that command. */
-function rangeAfter(key: Buffer, position: string, countMax: number): (Buffer | string)[] {
-  if (position === '+') return ['XREVRANGE', key, '+', '-', 'COUNT', '1']
-  const id = position === '$' ? ID_MAX : idOf(position.split('/')[0])
-  return id === ID_MAX ? ['XRANGE', key, '+', '-'] : ['XRANGE', key, textOfId(id + 1n), '+', 'COUNT', String(countMax)]
-}
-
 /** Takes the replies to a transaction with a range and XINFO. A string is an error. */
-async function streamIn(reply: ReplyJson): Promise<string | { entries: Buffer; facts: StreamFacts | null }> {
+async function streamIn(reply: ReplyJson): Promise<string | { entries: ConvertedEntry[]; facts: StreamFacts | null }> {
   // MULTI, the two commands, and the beginning of EXEC.
   for (let count = 0; count < 4 && reply.error === null; count += 1) reply.head()
   if (reply.error !== null) return reply.error
-  const entries = await reply.next('entries')
-  const error = reply.error as string | null
-  if (error !== null) return error.startsWith('ERR no such key') ? { entries, facts: null } : error
+  const entries = await reply.entries()
+  // The range would have failed for any other reason than a missing key.
+  if (reply.error !== null) return { entries, facts: null }
   reply.head()
   const next = async (): Promise<unknown> => JSON.parse(String(await reply.next()))
   const facts = new Map<unknown, unknown>()
   while (!facts.has('recorded-first-entry-id')) facts.set(await next(), await next())
   return { entries, facts: Object.fromEntries(facts) as StreamFacts }
-}
-
-/** Throws if the error is temporary. */
-function lasting(error: string) {
-  if (TEMPORARY.some((one) => error.startsWith(one))) throw new Error(error)
-  return failureOf(error)
 }

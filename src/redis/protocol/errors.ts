@@ -15,6 +15,9 @@ export class Refusal extends RedisError {}
 /** A job needs more than is left of a batch. It then runs alone, and after that as a large one. Only then does its client get this. */
 export class NoRoom extends Refusal {}
 
+/** The node has lacked the memory or the time for a command. The same command can succeed later. */
+export class Shortage extends Refusal {}
+
 const MIB = 1024 * 1024
 
 export const tooMuchMemory = (neededBytes: number, bytesMax: number): NoRoom =>
@@ -23,8 +26,8 @@ export const tooMuchMemory = (neededBytes: number, bytesMax: number): NoRoom =>
       'Nothing was changed. Split it',
   )
 
-export const outOfMemory = (cause?: unknown): Refusal =>
-  new Refusal('ERR the command needs more memory than the node has. Nothing was changed', { cause })
+export const outOfMemory = (cause?: unknown): Shortage =>
+  new Shortage('ERR the command needs more memory than the node has. Nothing was changed', { cause })
 
 /** Arguments and replies can take half of the memory of a command, because they are copied. */
 export const tooMuchToCopy = (sizeBytes: number, bytesMax: number): NoRoom => tooMuchMemory(2 * sizeBytes, 2 * bytesMax)
@@ -98,6 +101,12 @@ export const isTemporary = (error: unknown): error is InsiError =>
   error instanceof InsiError &&
   error.code !== 'SUBSCRIBER_LIMIT_EXCEEDED' &&
   errorReplyText(error).startsWith('TRYAGAIN')
+
+/** Whether an error says nothing about the command or its data, so that a read should be repeated. */
+export function isPassing(error: unknown): boolean {
+  if (!(error instanceof InsiError) || !isErrorCode(error.code)) return error instanceof Shortage
+  return ERRORS[error.code].retryable || error.code === 'OUTCOME_UNKNOWN' || error.code === 'AUTHENTICATION_FAILED'
+}
 
 /** Whether the cluster could not run the command, or cannot say if it did. */
 export function isUnavailable(error: unknown): boolean {

@@ -23,7 +23,15 @@ import type { ClusterQuestions } from '../cluster/questions.ts'
 import type { SentinelRoles } from '../cluster/sentinel-roles.ts'
 import { AFTER_STALL_MS } from '../cluster/stalls.ts'
 import type { Stalls } from '../cluster/stalls.ts'
-import { NO_AUTH, RedisError, TOO_MANY_CLIENTS, WRONG_PASS, failureOf, tooMuchToCopy } from '../protocol/errors.ts'
+import {
+  NO_AUTH,
+  RedisError,
+  Shortage,
+  TOO_MANY_CLIENTS,
+  WRONG_PASS,
+  failureOf,
+  tooMuchToCopy,
+} from '../protocol/errors.ts'
 import { Pace } from '../protocol/pace.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
@@ -97,6 +105,8 @@ export class RedisConnection {
   tracker: Tracker | null = null
   /** Null unless the client has sent MONITOR. */
   monitor: { stop(): void } | null = null
+  /** For a client in this process, which needs to know the types of its errors. */
+  onError: ((error: unknown) => void) | undefined
   tenant = NO_TENANT
   readonly transaction: Transaction
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
@@ -207,6 +217,7 @@ export class RedisConnection {
 
   /** The reply to an error. It names the limit that has caused it, if any. */
   errorText(error: unknown): string {
+    this.onError?.(error)
     const failure = failureOf(error)
     return this.deps.services.refusals.explained(failure.text, this.owner, failure)
   }
@@ -536,7 +547,7 @@ export class RedisConnection {
   #expectRest(): boolean {
     this.#parser.dropParsed()
     if (!this.memory.setArriving(this.#parser.wantedBytes)) {
-      if (this.#hasWaitedEnough) throw new RedisError('ERR too many commands are arriving at the same time')
+      if (this.#hasWaitedEnough) throw new Shortage('ERR too many commands are arriving at the same time')
       return false
     }
     this.#heldBackSinceMs = null

@@ -27,7 +27,7 @@ export interface LiveSource extends Database {
   readonly cost: number
   /** Its result also changes with the time. */
   readonly isTimed: boolean
-  /** The result has every write that was acknowledged before the call. Rejects if this node cannot tell it. */
+  /** The result has every write that was acknowledged before the call. Rejects if this node cannot tell it for now. */
   read(position: string, spend: Spend, signal: AbortSignal): Promise<LiveResult>
 }
 
@@ -120,8 +120,11 @@ export class LivePage {
   }
 }
 
-const positionOf = (parts: readonly Follower[]): string =>
-  parts.map(({ isResumed, position }) => (isResumed ? position : '')).join(';')
+/** The position of a stream has two parts. All second parts come last, where version 0.3.0 ignores them. */
+function positionOf(parts: readonly Follower[]): string {
+  const all = parts.map(({ isResumed, position }) => (isResumed ? position.split(';') : []))
+  return [...all.map(([first]) => first), ...all.map(([, second]) => second)].join(';').replace(/;+$/, '')
+}
 
 function frameOf(number: number, json: Buffer, position: string | undefined, id: string | null): EventFrame {
   const head = `{"view":${number},${position === undefined ? '' : `"position":"${position}",`}`

@@ -22,10 +22,11 @@ import { LivePage } from './live-pages.ts'
 import type { Follower, LiveCommand, LiveSource } from './live-pages.ts'
 
 const CHECK_INTERVAL_MS = 1_000
-/** A node that cannot confirm for this long that it has every write sends its pages away. */
+/** A node sends pages away if it cannot confirm for this long that it has every write, or cannot read one of their views. */
 const UNCONFIRMED_MS_MAX = 3_000
 /** A view pauses for half as long as it took to read and send, up to this. */
 const PAUSE_MS_MAX = 1_000
+const RETRY_MS = 250
 /** These two are for each tenant. */
 const READS_AT_ONCE_MAX = 8
 const EFFORT_PER_TURN = 100
@@ -132,6 +133,8 @@ interface View {
   isBusy: boolean
   isExpensive: boolean
   pausedUntilMs: number
+  /** Infinity unless its last read has failed. */
+  failingSinceMs: number
 }
 
 const placesOf = ({ names, number }: LiveSource): string[] => names.map((name) => `${number} ${name}`)
@@ -225,6 +228,7 @@ class TenantViews {
       isBusy: false,
       isExpensive: false,
       pausedUntilMs: -Infinity,
+      failingSinceMs: Infinity,
     }
     this.#views.set(source.id, view)
     for (const place of placesOf(source)) this.#byPlace.set(place, (this.#byPlace.get(place) ?? new Set()).add(view))
@@ -271,10 +275,8 @@ class TenantViews {
       const startMs = clock.monotonicMs()
       this.#counts.read += 1
       const result = await source.read(position, this.#spend, ending.signal).catch(() => null)
-      if (result === null || this.#hasMoved(view)) {
-        for (const { page } of group) page.close(STREAM_ENDS.notCurrent)
-        continue
-      }
+      if (result === null || this.#hasMoved(view)) return this.#onFailure(view, group)
+      view.failingSinceMs = Infinity
       view.isExpensive = clock.monotonicMs() - startMs > EXPENSIVE_MS || result.json.length > EXPENSIVE_BYTES
       const hasMore = result.progress?.hasMore === true
       const frames = new Map<string, EventFrame>()
@@ -291,6 +293,16 @@ class TenantViews {
       const pauseMs = Math.min((nowMs - startMs) / 2, PAUSE_MS_MAX)
       view.pausedUntilMs = Math.max(nowMs + pauseMs, hasMore ? 0 : startMs + LIVE_INTERVAL_MS)
     }
+  }
+
+  /** Reads again after a pause. If that does not help, another node may be able to serve the pages. */
+  #onFailure(view: View, group: readonly Follower[]): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    view.failingSinceMs = Math.min(view.failingSinceMs, nowMs)
+    view.pausedUntilMs = nowMs + RETRY_MS
+    view.isDue = true
+    if (this.#hasMoved(view) || nowMs - view.failingSinceMs >= UNCONFIRMED_MS_MAX)
+      for (const { page } of group) page.close(STREAM_ENDS.notCurrent)
   }
 
   #untilAllowed({ cost }: LiveSource): Promise<void> | undefined {

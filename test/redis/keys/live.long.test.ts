@@ -405,6 +405,8 @@ describe('a stream', () => {
       true,
     ],
     ['one is deleted', [['XDEL', 's', '5-0']], [4, 6], false],
+    ['the last one that it has is deleted', [['XDEL', 's', '3-0']], [4, 5, 6], false],
+    ['the first one is deleted', [['XDEL', 's', '1-0']], [4, 5, 6], false],
   ])('continues after Last-Event-ID if %s', async (_name, changes, numbers, gap) => {
     await add(1, 3)
     const query = 'command=["GET","a"]&command=["XREAD","STREAMS","other","s","$","$"]'
@@ -419,6 +421,57 @@ describe('a stream', () => {
     expect([result.key, numbersOf(result), result.gap]).toEqual(['s', numbers, gap])
   })
 
+  const filled = (ids: number[], key = 's'): RedisCommand[] => ids.map((id) => ['XADD', key, id, 'n', id])
+  const DEL = ['DEL', 's']
+  test.each<[string, RedisCommand[]]>([
+    ['one with a deleted entry', [DEL, ...filled([1, 2, 3, 4, 7]), ['XDEL', 's', 1]]],
+    ['one with a deleted entry after the position', [DEL, ...filled([1, 7, 8]), ['XDEL', 's', 8]]],
+    ['one with as many entries', [DEL, ...filled([1, 2, 7])]],
+    ['one with the same last entry', [DEL, ...filled([4, 6, 7])]],
+    ['one with the same IDs', [DEL, ...filled([5]), ['XADD', 's', 6, 'n', 0], ...filled([7])]],
+    ['a renamed one', [...filled([5], 't'), ['XADD', 't', 6, 'n', 0], ...filled([7], 't'), ['RENAME', 't', 's']]],
+    ['one after a flush', [['FLUSHDB'], ...filled([3, 4, 7])]],
+  ])('that is replaced by %s reports a gap, also to a page that was away', async (_name, changes) => {
+    await add(5, 6)
+    const query = 'command=["XREAD","STREAMS","s","$"]'
+    const staying = await page(query)
+    await until(() => expect(staying.frames()).toHaveLength(1))
+    const [id = ''] = staying.ids()
+    // Version 0.3.0 must accept it, and finds the position in its first part.
+    expect(id).toMatch(/^6-0\/2;\d{1,20}-\d{1,20}\/\d{1,15}$/)
+    await insi.redis(changes, { atomic: true })
+    const returning = await page(query, token, { 'last-event-id': id })
+    const result = { entries: [{ id: '7-0' }], gap: true }
+    await until(() => expect([staying.results()[1], returning.results()[0]]).toMatchObject([result, result]))
+  })
+
+  test.each([
+    ['a flush', ['FLUSHDB'], 1],
+    ['a new entry', ['XADD', 's', 9, 'n', 9], 1],
+    ['no change', ['PING'], 0],
+  ])('that is restored after %s reports a gap, and repeats no entry', async (name, change, resultCount) => {
+    const headers = { authorization: ROOT_KEY }
+    const entity = name.replaceAll(' ', '-')
+    const client = insi.withKey(await node.createKey(entity))
+    await client.redis(filled([1, 2]))
+    const body = await (await fetch(`${privateUrl()}/db/api/v1/cluster/backup`, { headers })).arrayBuffer()
+    if (resultCount > 0) await client.redis(filled([3]))
+    const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', '$'], {}, client)
+    await next()
+    await client.redis(change)
+    if (resultCount > 0) await next()
+    await fetch(`${privateUrl()}/db/api/v1/admin/entity/restore?entity=${entity}`, { method: 'PUT', headers, body })
+    expect(await next()).toMatchObject({ entries: [], gap: true })
+    await client.redis(filled([10]))
+    expect(await next()).toMatchObject({ entries: [{ id: '10-0' }], gap: false })
+  })
+
+  test('continues after a position from version 0.3.0', async () => {
+    await add(1, 3)
+    const { results } = await page('command=["XREAD","STREAMS","s","$"]&since=2-0/2')
+    await until(() => expect(results()).toMatchObject([{ entries: [{ id: '3-0' }], gap: false }]))
+  })
+
   test('that is deleted and created again starts over', async () => {
     await add(5, 6)
     const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', '+'])
@@ -426,7 +479,7 @@ describe('a stream', () => {
     await insi.redis(['DEL', 's'])
     expect((await next()).gap).toBe(true)
     await add(1, 1)
-    expect(numbersOf(await next())).toEqual([1])
+    expect(await next()).toEqual({ key: 's', entries: [{ id: '1-0', fields: { n: '1' } }], gap: true })
   })
 
   test('that is created again tells of the entries before its old position', async () => {
@@ -442,8 +495,8 @@ describe('a stream', () => {
     expect(await next()).toMatchObject({ entries: [{ id: '7-0' }], gap: true })
   })
 
-  test('can be followed whatever the size of the entries that the page does not need', async () => {
-    await insi.redis(['XADD', 's', 1, 'n', 1, 'text', 'x'.repeat(LIVE_RESULT_BYTES_MAX + 2_000)])
+  test.each([1, 2])('can be followed after an entry of %d times the size limit', async (factor) => {
+    await insi.redis(['XADD', 's', 1, 'n', 1, 'text', 'x'.repeat(factor * LIVE_RESULT_BYTES_MAX + 2_000)])
     const next = follow<StreamEntries>(['XREAD', 'STREAMS', 's', '$'])
     await next()
     await insi.redis(['XADD', 's', 2, 'n', 2, 'text', 'x'])

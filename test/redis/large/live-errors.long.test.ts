@@ -1,0 +1,64 @@
+// An error that passes neither ends a live view nor becomes its result.
+import { connect } from '../../../src/client/client.ts'
+import { insiError } from '../../../src/contract/errors.ts'
+import { errorOfFailure, failedOutcome, outcomeFormat } from '../../../src/redis/executor/formats.ts'
+import { Threads } from '../../../src/redis/executor/threads.ts'
+import { outOfMemory } from '../../../src/redis/protocol/errors.ts'
+import { NodeMemory } from '../../../src/services/fairness/node-memory.ts'
+import { eventually } from '../../support/eventually.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
+
+const MIB = 1024 * 1024
+let usedBytes = 0
+let node: RedisNode
+beforeAll(async () => {
+  const processMemory = { bytesMax: 512 * MIB, usedBytes: () => usedBytes }
+  node = await RedisNode.start({
+    engineOf: (clock) => new Threads(clock, { memory: new NodeMemory(clock, processMemory, []) }),
+  })
+})
+afterAll(() => node.stop())
+
+function fillMemory(): () => void {
+  usedBytes = 500 * MIB
+  return () => (usedBytes = 0)
+}
+
+const refuseWith = (code: 'NO_LEADER' | 'RATE_LIMITED') => (): (() => void) => {
+  const { admission } = node.http.services
+  const original = { ...admission }
+  admission.limitKey = ({ kind }) => {
+    if (kind === 'root') throw insiError(code)
+    return null
+  }
+  return () => Object.assign(admission, original)
+}
+
+test.each([
+  ['a lack of memory', fillMemory],
+  ['a missing leader', refuseWith('NO_LEADER')],
+  ['a rate limit', refuseWith('RATE_LIMITED')],
+])('a view is read again after %s, without another change', async (_name, begin) => {
+  const insi = connect(`http://127.0.0.1:${node.http.port('public')}`, await node.http.createKey())
+  const text = 'x'.repeat(3 * MIB)
+  await insi.redis([
+    ['HSET', 'h', 'text', text],
+    ['XADD', 's', 1, 'text', text],
+  ])
+  const { counts } = node.http.services.liveViews
+  const { read } = counts
+  const end = begin()
+  const views = [insi.live(['HGETALL', 'h']), insi.live(['XREAD', 'STREAMS', 's', 0])]
+  const results = Promise.all(views.map(async (view) => (await view.next()).value))
+  await Promise.race([results, eventually('both were read again', () => counts.read >= read + 4 || undefined)])
+  end()
+  expect(await results).toMatchObject([{ text }, { entries: [{ id: '1-0' }], gap: false }])
+  expect(counts.read).toBeGreaterThanOrEqual(read + 4)
+  for (const view of views) await view.return()
+  insi.close()
+})
+
+test('an error keeps its type on the way from a thread or the leader', () => {
+  const { failure } = outcomeFormat.decode(failedOutcome(outOfMemory()))
+  expect(failure && errorOfFailure(failure)).toBeInstanceOf(outOfMemory().constructor)
+})
