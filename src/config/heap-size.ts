@@ -30,3 +30,11 @@ export function allowGarbage(): void {
   if (isSmall !== isGenerous) setFlagsFromString(`--heap-growing-percent=${isSmall ? 300 : 0}`)
   isGenerous = isSmall
 }
+
+/**
+ * Call this before the node starts. Once many objects from one line of code have survived, V8 creates all later ones in the old space. The
+ * operations of a batch would then keep their keys and values until the next full garbage collection, long after they were written.
+ */
+export function keepNewObjectsYoung(): void {
+  setFlagsFromString('--no-allocation-site-pretenuring')
+}

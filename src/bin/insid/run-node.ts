@@ -6,7 +6,7 @@ import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import type { AdjustableLog, Log } from '../../base/log.ts'
 import type { Config } from '../../config/config.ts'
-import { allowGarbage } from '../../config/heap-size.ts'
+import { allowGarbage, keepNewObjectsYoung } from '../../config/heap-size.ts'
 import type { LoadedConfig } from '../../config/load.ts'
 import type { RunningNode } from '../../node/node.ts'
 import { diskSpaceOf } from '../../storage/disk-space.ts'
@@ -66,6 +66,7 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   })
   if (isSupervised) process.on('disconnect', () => process.exit(1))
   reloadLevelOnSignal(log, options.reload)
+  keepNewObjectsYoung()
   systemClock.every(HEAP_CHECK_MS, allowGarbage, { unref: true })
   const stop = stopRequested(() => {
     // A supervised node can receive the same signal from its parent and from the terminal.
