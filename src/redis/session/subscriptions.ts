@@ -70,7 +70,9 @@ export class Subscriptions {
     this.#options = options
   }
 
+  /** Each command asks this several times, and most connections have never subscribed. */
   get count(): number {
+    if (this.#caller === null) return 0
     return this.channels.size + this.patterns.size + this.shards.size
   }
 
