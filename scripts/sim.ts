@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
-import { RARE_SITUATIONS } from '../test/sim/rare-situations.ts'
+import { APPLIED_TYPES, RARE_SITUATIONS } from '../test/sim/rare-situations.ts'
 import { simulate } from '../test/sim/simulation.ts'
 import type { SimulationResult } from '../test/sim/simulation.ts'
 import { parseCommandLine, wholeNumber } from './command-line.ts'
@@ -12,6 +12,9 @@ const PROGRESS_SEEDS = 50
 
 /** This many seeds must reach every rare situation. */
 const REPRESENTATIVE_SEEDS = 200
+
+/** A run of this many seeds continues until every type of command has been applied, or until it is representative. */
+const ALL_TYPES_SEEDS_MIN = 40
 
 const HELP = `npm run sim -- [options]: run clusters in a simulator with random faults. The same seed always gives the same run
   --seeds N      number of seeds (default 200)
@@ -65,9 +68,18 @@ function report(result: SimulationResult): void {
   }
 }
 
+const missing = (situations: readonly string[]): string[] => situations.filter((situation) => !reached.has(situation))
+
 let nextSeed = first
+function needsSeed(): boolean {
+  const begunCount = nextSeed - first
+  if (totals.failed > 0 && !values['keep-going']) return false
+  if (begunCount < count) return true
+  return count >= ALL_TYPES_SEEDS_MIN && begunCount < REPRESENTATIVE_SEEDS && missing(APPLIED_TYPES).length > 0
+}
+
 async function runSeeds(run: (seed: number) => Promise<SimulationResult>): Promise<void> {
-  while (nextSeed < first + count && (totals.failed === 0 || values['keep-going'])) report(await run(nextSeed++))
+  while (needsSeed()) report(await run(nextSeed++))
 }
 
 async function useThread(): Promise<void> {
@@ -87,6 +99,6 @@ if (values.trace) await runSeeds((seed) => simulate({ seed, print: (line) => con
 else await Promise.all(Array.from({ length: Math.min(count, threadCount) }, useThread))
 for (const [situation, times] of [...reached].toSorted(([, one], [, other]) => other - one))
   console.log(`${times} × ${situation}`)
-const missed = totals.done < REPRESENTATIVE_SEEDS ? [] : RARE_SITUATIONS.filter((situation) => !reached.has(situation))
+const missed = totals.done < REPRESENTATIVE_SEEDS ? [] : missing(RARE_SITUATIONS)
 if (missed.length > 0) console.error(`These seeds should have reached, but did not: ${missed.join(', ')}`)
 if (totals.failed + missed.length > 0) process.exitCode = 1

@@ -22,8 +22,10 @@ export function noteAppliedTypes(machine: StateMachine, trace: SimTrace): void {
   }
 }
 
+export const APPLIED_TYPES = Object.keys(TYPE_CODES).map((type) => `${type} applied`)
+
 export const RARE_SITUATIONS = [
-  ...Object.keys(TYPE_CODES).map((type) => `${type} applied`),
+  ...APPLIED_TYPES,
   'cache lost',
   'cache entry evicted',
   'cache watch resumed',
