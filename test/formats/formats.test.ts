@@ -29,16 +29,20 @@ const COMMITS = (await readdir(import.meta.dirname, { withFileTypes: true }))
 
 const LATEST = await readFile(path.join(import.meta.dirname, '../../.ci/latest-release'), 'utf8')
 const latest = COMMITS.filter((commit) => LATEST.startsWith(commit))
-/** These releases get every test. Of the others, only the data, the backup and the archived log of three nodes are opened. */
+/** These releases get every test. Of the others, only the data of three killed nodes is opened. */
 const THOROUGH = HAS_ALL_CASES || latest.length === 0 ? COMMITS : latest
-/** Commits on the way to 0.3.0. That release has all their formats, so only their killed nodes and their archived log are opened. */
-const BRIEF = HAS_ALL_CASES ? [] : ['120b02be', '5bd05883', 'cfbff27f']
+/** Commits on the way to 0.3.0. That release has all their formats. */
+const LEFT_OUT = HAS_ALL_CASES ? [] : ['120b02be', '5bd05883', 'cfbff27f']
 
 const homeOf = (commit: string, name: string): string => path.join(import.meta.dirname, commit, name)
 
 const SAMPLES = [
   ...THOROUGH.map((commit) => ({ commit, name: 'one-node', nodeCount: 1 })),
-  ...COMMITS.map((commit) => ({ commit, name: 'three-nodes', nodeCount: 3 })),
+  ...COMMITS.filter((commit) => !LEFT_OUT.includes(commit)).map((commit) => ({
+    commit,
+    name: 'three-nodes',
+    nodeCount: 3,
+  })),
 ]
 
 /** Replaces the data of the cluster's nodes, or of one node. */
@@ -75,13 +79,12 @@ afterEach(() => cluster.destroy())
 
 describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
   const home = homeOf(commit, name)
-  const isBrief = BRIEF.includes(commit)
+  const isThorough = THOROUGH.includes(commit)
   beforeEach(async () => {
     cluster = await ProcessCluster.create({ nodeCount, extraYaml: RETAIN })
   })
 
-  const states = THOROUGH.includes(commit) ? ['stopped', 'killed', 'power-failure'] : ['stopped', 'killed']
-  test.each(isBrief ? ['killed'] : states)(
+  test.each(isThorough ? ['stopped', 'killed', 'power-failure'] : ['killed'])(
     'the data of nodes after: %s',
     async (state) => {
       await unpack(cluster, home, state)
@@ -90,7 +93,7 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
     TEST_TIMEOUT_MS,
   )
 
-  if (!isBrief)
+  if (isThorough)
     test(
       'the backup',
       async () => {
@@ -108,7 +111,7 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
     )
 
   // Releases before 0.2.0 have none.
-  if (existsSync(path.join(home, 'archive.tar.gz')))
+  if (isThorough && existsSync(path.join(home, 'archive.tar.gz')))
     test(
       'the archived log',
       async () => {

@@ -180,58 +180,59 @@ const countAll = ['EVAL', 'for i = 1, 5000 do redis.call("INCR", i) end return r
 const setField = ['HSETEX', 'timed', 'EX', 100_000, 'FIELDS', 1, 'a', 1]
 const setLong = ['SET', 'long', 'x'.repeat(4e6)]
 
-test(
-  'a plain upgrade from 0.1.0 can be rolled back for a day, whatever one clock says',
-  async () => {
-    await build(FIRST_NUMBERED)
-    const dayMs = 24 * 3_600_000
-    const preload = 'data:text/javascript,const { now } = Date; Date.now = () => now() + Number(process.env.AHEAD_MS)'
-    const cluster = await ProcessCluster.create({ nodeCount: 3, hasRedis: true, preload })
-    const start = async (program: string, daysAhead = [0, 0, 0]): Promise<void> => {
-      for (const nodeId of cluster.nodeIds) await cluster.end(nodeId, 'SIGTERM')
-      cluster.nodeProgram = program
-      for (const [at, days] of daysAhead.entries()) cluster.start(`node${at}`, { AHEAD_MS: String(days * dayMs) })
-      await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
-    }
-    const send = async (words: (string | number)[]) => (await cluster.redis('node1')).send(...words)
-    const formats = async (): Promise<string> => (await cluster.insic('--root', 'cluster', 'status')).stdout
-    const endMs = (): Promise<number> =>
-      eventually(
-        'the day begins',
-        async () => Date.parse(/possible until (\S+Z)/.exec(await formats())?.[1] ?? '') || undefined,
-        {
+if (HAS_ALL_CASES)
+  test(
+    'a plain upgrade from 0.1.0 can be rolled back for a day, whatever one clock says',
+    async () => {
+      await build(FIRST_NUMBERED)
+      const dayMs = 24 * 3_600_000
+      const preload = 'data:text/javascript,const { now } = Date; Date.now = () => now() + Number(process.env.AHEAD_MS)'
+      const cluster = await ProcessCluster.create({ nodeCount: 3, hasRedis: true, preload })
+      const start = async (program: string, daysAhead = [0, 0, 0]): Promise<void> => {
+        for (const nodeId of cluster.nodeIds) await cluster.end(nodeId, 'SIGTERM')
+        cluster.nodeProgram = program
+        for (const [at, days] of daysAhead.entries()) cluster.start(`node${at}`, { AHEAD_MS: String(days * dayMs) })
+        await cluster.ready(cluster.nodeIds, TEST_TIMEOUT_MS)
+      }
+      const send = async (words: (string | number)[]) => (await cluster.redis('node1')).send(...words)
+      const formats = async (): Promise<string> => (await cluster.insic('--root', 'cluster', 'status')).stdout
+      const endMs = (): Promise<number> =>
+        eventually(
+          'the day begins',
+          async () => Date.parse(/possible until (\S+Z)/.exec(await formats())?.[1] ?? '') || undefined,
+          {
+            timeoutMs: TEST_TIMEOUT_MS,
+          },
+        )
+      const refused = { message: expect.stringContaining('TRYAGAIN') }
+      try {
+        const released = path.join(checkout, 'programs/insid.js')
+        await start(released)
+        await start(INSID)
+        const firstEndMs = await endMs()
+        expect(await send(countAll)).toBe('1')
+        expect(await send(setLong)).toMatchObject(refused)
+        await start(released)
+        expect(await send(['INCR', 5000])).toBe(2)
+
+        const upgradedMs = Date.now()
+        await start(INSID, [2, 0, 0])
+        const secondEndMs = await endMs()
+        expect(secondEndMs).toBeGreaterThan(Math.max(firstEndMs, upgradedMs + dayMs))
+        expect(secondEndMs).toBeLessThan(upgradedMs + 2 * dayMs)
+        expect(await send(setLong)).toMatchObject(refused)
+
+        await start(INSID, [2, 2, 2])
+        await eventually('the hold ends', async () => (await send(setLong)) === 'OK' || undefined, {
           timeoutMs: TEST_TIMEOUT_MS,
-        },
-      )
-    const refused = { message: expect.stringContaining('TRYAGAIN') }
-    try {
-      const released = path.join(checkout, 'programs/insid.js')
-      await start(released)
-      await start(INSID)
-      const firstEndMs = await endMs()
-      expect(await send(countAll)).toBe('1')
-      expect(await send(setLong)).toMatchObject(refused)
-      await start(released)
-      expect(await send(['INCR', 5000])).toBe(2)
-
-      const upgradedMs = Date.now()
-      await start(INSID, [2, 0, 0])
-      const secondEndMs = await endMs()
-      expect(secondEndMs).toBeGreaterThan(Math.max(firstEndMs, upgradedMs + dayMs))
-      expect(secondEndMs).toBeLessThan(upgradedMs + 2 * dayMs)
-      expect(await send(setLong)).toMatchObject(refused)
-
-      await start(INSID, [2, 2, 2])
-      await eventually('the hold ends', async () => (await send(setLong)) === 'OK' || undefined, {
-        timeoutMs: TEST_TIMEOUT_MS,
-      })
-      expect(await formats()).toContain(`a rollback to ${PREVIOUS_RELEASE.name} is possible`)
-    } finally {
-      await cluster.destroy()
-    }
-  },
-  TEST_TIMEOUT_MS,
-)
+        })
+        expect(await formats()).toContain(`a rollback to ${PREVIOUS_RELEASE.name} is possible`)
+      } finally {
+        await cluster.destroy()
+      }
+    },
+    TEST_TIMEOUT_MS,
+  )
 
 describe('keepFormatsOf', () => {
   let cluster: ProcessCluster
@@ -280,30 +281,31 @@ describe('keepFormatsOf', () => {
     TEST_TIMEOUT_MS,
   )
 
-  test(
-    'keeps a rollback to 0.2.0 possible by default, with all of its features, even unused ones',
-    async () => {
-      await build(BEFORE_FIELD_TTLS)
-      const version = '0.2.0'
-      expect(await (await restart(released())).send('INCR', 1)).toBe(1)
-      const held = await restart(INSID)
-      const notify = ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA']
-      expect(await held.sendAll([countAll, setLong, notify])).toEqual(['2', 'OK', 'OK'])
-      expect(await held.send(...setField)).toHaveProperty('message', expect.stringContaining('keepFormatsOf'))
-      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
-      expect(await cluster.insic('--root', 'cluster', 'backup', 'held.insi')).toMatchObject({ code: 0 })
-      const restore = ['restore', 'held.insi', '--config', cluster.configPath, '--home', 'restored']
-      execFileSync(process.execPath, [released(), ...restore], { cwd: cluster.layout.home })
-      expect(await (await restart(INSID, version)).send(...setLong)).toBe('OK')
-      expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
-      expect(await (await restart(released())).sendAll([countAll, ['STRLEN', 'long']])).toEqual(['3', 4e6])
+  if (HAS_ALL_CASES)
+    test(
+      'keeps a rollback to 0.2.0 possible by default, with all of its features, even unused ones',
+      async () => {
+        await build(BEFORE_FIELD_TTLS)
+        const version = '0.2.0'
+        expect(await (await restart(released())).send('INCR', 1)).toBe(1)
+        const held = await restart(INSID)
+        const notify = ['CONFIG', 'SET', 'notify-keyspace-events', 'KEA']
+        expect(await held.sendAll([countAll, setLong, notify])).toEqual(['2', 'OK', 'OK'])
+        expect(await held.send(...setField)).toHaveProperty('message', expect.stringContaining('keepFormatsOf'))
+        expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
+        expect(await cluster.insic('--root', 'cluster', 'backup', 'held.insi')).toMatchObject({ code: 0 })
+        const restore = ['restore', 'held.insi', '--config', cluster.configPath, '--home', 'restored']
+        execFileSync(process.execPath, [released(), ...restore], { cwd: cluster.layout.home })
+        expect(await (await restart(INSID, version)).send(...setLong)).toBe('OK')
+        expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
+        expect(await (await restart(released())).sendAll([countAll, ['STRLEN', 'long']])).toEqual(['3', 4e6])
 
-      expect(await (await restart(INSID, 'none')).sendAll([['SELECT', 1], setField])).toEqual(['OK', 1])
-      expect(await cluster.status('node0')).toMatchObject({ rollback: { release: PREVIOUS_RELEASE.name } })
-      await expectNoWayBack(cluster, 'node0')
-    },
-    TEST_TIMEOUT_MS,
-  )
+        expect(await (await restart(INSID, 'none')).sendAll([['SELECT', 1], setField])).toEqual(['OK', 1])
+        expect(await cluster.status('node0')).toMatchObject({ rollback: { release: PREVIOUS_RELEASE.name } })
+        await expectNoWayBack(cluster, 'node0')
+      },
+      TEST_TIMEOUT_MS,
+    )
 
   if (HAS_ALL_CASES)
     test.each([BEFORE_FIELD_TTLS, BEFORE_PIECES])(

@@ -5,8 +5,7 @@ export default {
   ...base,
   rootDir: '../..',
   testMatch: ['<rootDir>/test/queues/**/*.test.ts'],
-  // Only `.ci/run --all` has time for these, and sets ALL_CASES.
-  testPathIgnorePatterns: process.env.ALL_CASES === undefined ? ['sentinel.test.ts'] : [],
+  testPathIgnorePatterns: [],
   globalSetup: '<rootDir>/test/support/bundle-programs.ts',
   // The first tests also wait for the workers to start.
   testTimeout: 180_000,
