@@ -15,7 +15,8 @@ export type { ColdReads } from '../storage/cold-reads.ts'
 /** A read may end early, for example because its reply is full. The limit doubles each time that it does not. */
 const FIRST_FETCHED_BYTES_MAX = 2 * 1024 * 1024
 
-const NEXT_STRINGS_MAX = 32
+/** More than fit into the first rounds of fetching. */
+const PIECES_AT_ONCE_MAX = 4_096
 
 interface Place {
   readonly space: Space
@@ -39,24 +40,17 @@ export class Fetching {
       .map(({ key, space }) => dataKey(prefixOf(space), entityId, key))
   }
 
-  /** Fetches `missed`, and then as many of the places as fit. */
+  /** Fetches `missed`, and then as many of the places as fit. A read that has missed a whole string also gets the pieces of the others. */
   async fetch(missed: readonly Uint8Array[] = []): Promise<void> {
-    const storeKeys = [...missed, ...this.#named.filter((storeKey) => !this.fetched.has(latin1Of(storeKey)))]
+    const isNew = (storeKey: Uint8Array): boolean => !this.fetched.has(latin1Of(storeKey))
+    const storeKeys = [...missed, ...this.#named.filter(isNew)]
+    for (const head of missed.length > 1 ? this.#named : []) {
+      if (storeKeys.length > PIECES_AT_ONCE_MAX) break
+      if (!isNew(head)) storeKeys.push(...this.#reader.piecesOf(head).filter(isNew))
+    }
     const done = await this.#reader.coldReads?.fetch(storeKeys, this.#entityId, this.#sizeBytesMax)
     this.#sizeBytesMax *= 2
     for (const storeKey of done ?? storeKeys) this.fetched.add(latin1Of(storeKey))
-  }
-}
-
-/** If a string in pieces was missing, adds what the next reads would miss. Otherwise, they would start over for each such string. */
-export function addNextPieces<Read>(error: unknown, next: readonly Read[], read: (one: Read) => unknown): void {
-  if (!(error instanceof NotFetched) || error.storeKeys.length === 1) return
-  for (const one of next.slice(0, NEXT_STRINGS_MAX)) {
-    try {
-      read(one)
-    } catch (other) {
-      if (other instanceof NotFetched) error.storeKeys.push(...other.storeKeys)
-    }
   }
 }
 

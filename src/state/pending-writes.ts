@@ -5,7 +5,7 @@ import { BytesMap, compareBytes } from '../base/bytes-map.ts'
 import { mix } from '../base/hash-mix.ts'
 import { STORED_BYTES_PER_REQUEST_MAX } from '../contract/limits.ts'
 import type { LogIndex } from '../raft/types.ts'
-import { WAIT_MS_MAX, waitedMsOf } from '../storage/cold-reads.ts'
+import { WAIT_MS_MAX, readAhead, waitedMsOf } from '../storage/cold-reads.ts'
 import type { KeyRange } from '../storage/keyspace.ts'
 import type { OrderedStore, WriteOp } from '../storage/ordered-store.ts'
 import { recordChecksum } from '../storage/record.ts'
@@ -124,6 +124,11 @@ export class PendingWrites {
     return this.#fetchExpected()
   }
 
+  /** For the records that a single operation reads. See readAhead(). It does not count as work, because replicas differ in this. */
+  readAhead(storeKeys: () => readonly Uint8Array[]): Promise<unknown> | undefined {
+    return this.#store.coldReads && readAhead(this.#store, storeKeys(), FETCHING_OWNER, this.onRead)
+  }
+
   #fetchExpected(): Promise<unknown> | undefined {
     const { coldReads } = this.#store
     if (this.#expected === null || coldReads?.isCold !== true) return undefined
@@ -160,9 +165,14 @@ export class PendingWrites {
     for (const undo of undos.reverse()) undo()
   }
 
-  get(key: Buffer): Buffer | undefined {
+  /** Like get(), but does not count as work. */
+  peek(key: Buffer): Buffer | undefined {
     const op = this.#ops.get(key)
-    const value = op === undefined ? this.#store.get(key) : op.type === 'put' ? (op.value as Buffer) : undefined
+    return op === undefined ? this.#store.get(key) : op.type === 'put' ? (op.value as Buffer) : undefined
+  }
+
+  get(key: Buffer): Buffer | undefined {
+    const value = this.peek(key)
     const sizeBytes = value?.length ?? 0
     this.#workBytes += sizeBytes
     this.#unpausedBytes += ACCESS_BYTES + sizeBytes

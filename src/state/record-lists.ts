@@ -31,7 +31,7 @@ import { blobPayload } from './commands/blob-codec.ts'
 import type { EntityId, Space } from './commands/commands.ts'
 import { TEXT_END_BYTE, isMarked, nameOf } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
-import { readPieces } from './string-pieces.ts'
+import { scanPieces } from './string-pieces.ts'
 
 /** Number of records read at a time. Other requests are processed between steps. */
 const STEP_COUNT_MAX = 1000
@@ -209,7 +209,7 @@ async function readRecords(
         if (isLost) throw valueLost(key)
         if (isInPieces(record)) {
           if (snapshot === null && isFrozen !== true) return null
-          const value = readPieces(snapshot ?? store, storeKey, payload)
+          const value = await scanPieces(snapshot ?? store, storeKey, payload)
           if (value === null) throw valueLost(key)
           records.push({ key, value, revision, expiresAtMs })
           continue

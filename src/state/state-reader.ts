@@ -2,10 +2,11 @@
 import { assert } from '../base/assert.ts'
 import { isExpired } from '../base/expiry.ts'
 import { insiError } from '../contract/errors.ts'
+import { readAhead } from '../storage/cold-reads.ts'
 import type { ColdReads } from '../storage/cold-reads.ts'
 import { PREFIXES, createdAtMsOfResult, dataKey, resultKey, stagedKey } from '../storage/keyspace.ts'
 import type { OrderedStore, SharedStore } from '../storage/ordered-store.ts'
-import { decodeRecord } from '../storage/record.ts'
+import { decodeRecord, isHeadRecord } from '../storage/record.ts'
 import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
 import { storedEvents, storedWindow } from './apply/events.ts'
 import type { EventWindow, StoredEvent } from './apply/events.ts'
@@ -44,7 +45,7 @@ import type {
   StoredRecord,
 } from './record-lists.ts'
 import { readAround } from './record-ranges.ts'
-import { readPieces } from './string-pieces.ts'
+import { pieceStoreKeysOf, readPieces } from './string-pieces.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
 import { quotaCountAt } from './tables/entity-rows.ts'
 import type { SubscribersRow } from './tables/entity-rows.ts'
@@ -318,6 +319,18 @@ export class StateReader {
     return { ...record, value }
   }
 
+  /** The store keys of the pieces of a record. Empty if it has none, or is damaged. */
+  piecesOf(storeKey: Buffer): Buffer[] {
+    try {
+      const bytes = this.#current().store.get(storeKey)
+      const head = bytes !== undefined && isHeadRecord(bytes) ? decodeRecord(storeKey, bytes).payload : undefined
+      return head !== undefined && isHeadOfPieces(head) ? pieceStoreKeysOf(storeKey, head) : []
+    } catch {
+      // The read itself reports it.
+      return []
+    }
+  }
+
   /** Undefined if there is none. Throws InsiError RECORD_CORRUPT. */
   blob(entityId: EntityId, key: Uint8Array): (StoredBlob & { readonly revision: number }) | undefined {
     const storeKey = dataKey(PREFIXES.blob, entityId, key)
@@ -330,12 +343,21 @@ export class StateReader {
     }
   }
 
+  /** Leaves out those that do not exist. */
+  async blobsAt(
+    entityId: EntityId,
+    keys: readonly Uint8Array[],
+  ): Promise<(StoredBlob & { readonly revision: number })[]> {
+    const storeKeys = keys.map((key) => dataKey(PREFIXES.blob, entityId, key))
+    await readAhead(this.#current().store, storeKeys, entityId)
+    return keys.flatMap((key) => this.blob(entityId, key) ?? [])
+  }
+
   /** The first blobs after the key `after`, in byte order. At most `countMax`, and only empty if there are no more. */
   async blobs(entityId: EntityId, after: Uint8Array, countMax: number): Promise<StoredBlob[]> {
     const options = { space: 'blob', entityId, prefix: Buffer.alloc(0), after, offset: 0, limit: countMax } as const
     const keys = await listLiveKeys(this.#current(), options, 0)
-    // A blob can be deleted while the keys are being listed.
-    const found = keys.flatMap((key) => this.blob(entityId, key) ?? [])
+    const found = await this.blobsAt(entityId, keys)
     const last = keys.at(-1)
     return found.length > 0 || last === undefined ? found : this.blobs(entityId, last, countMax)
   }

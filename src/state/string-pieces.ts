@@ -4,8 +4,11 @@
 //   head       that of a collection of the type `string`, with an ID and without content
 //   piece key  0xfe | 0xff | id 12 | number u16
 import { must } from '../base/assert.ts'
+import { latin1Of } from '../base/latin1.ts'
 import { NotFetched } from '../storage/cold-reads.ts'
 import { DATA_KEY_OFFSET } from '../storage/keyspace.ts'
+import { entriesOf } from '../storage/ordered-store.ts'
+import type { StoreSnapshot } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { PAGE_MARK, PIECE_KEY_BYTES, decodeHead, encodeHead } from './collection-records.ts'
 
@@ -93,6 +96,19 @@ export function readPieces(store: RecordSource, headKey: Buffer, head: Buffer): 
     if (error instanceof NotFetched) error.storeKeys.push(...pieceStoreKeysOf(headKey, head))
     throw error
   }
+}
+
+/** Like readPieces(), but another thread waits for the disk. */
+export async function scanPieces(
+  snapshot: Pick<StoreSnapshot, 'iterate'>,
+  headKey: Buffer,
+  head: Buffer,
+): Promise<Buffer | null> {
+  const { id, sizeBytes } = decodePieces(head)
+  const range = { start: pieceStoreKeyOf(headKey, id, 0), end: pieceStoreKeyOf(headKey, id, pieceCountOf(sizeBytes)) }
+  const found = new Map<string, Buffer>()
+  for await (const { key, value } of entriesOf(snapshot, range)) found.set(latin1Of(key), value)
+  return readPieces({ get: (key) => found.get(latin1Of(key)) }, headKey, head)
 }
 
 /** Undefined if it is lost, or has been written after `revisionMax`. */

@@ -23,6 +23,8 @@ const COLD_MS = { min: 250, max: 5_000 }
 /** Half of libuv's pool, which also writes the log. */
 const THREADS_MAX = 8
 const KEYS_PER_STEP = 4
+/** Of the records that readAhead() fetches. */
+const AHEAD_BYTES_MAX = 8 * 1024 * 1024
 
 /** The read would probably wait for the disk. Fetch the keys, and repeat it. */
 export class NotFetched extends Error {
@@ -141,6 +143,25 @@ export class ColdReads {
     this.#waiting.delete(owner)
     if (steps.length > 0) this.#waiting.set(owner, steps)
   }
+}
+
+/**
+ * Call this before reading many records without a pause, and wait for the promise, if any. It looks them up for as long as the store is warm,
+ * and fetches the rest.
+ */
+export function readAhead(
+  store: { readonly coldReads?: ColdReads | undefined; get(storeKey: Uint8Array): unknown },
+  storeKeys: readonly Uint8Array[],
+  owner: number,
+  onStep?: () => void,
+): Promise<unknown> | undefined {
+  const { coldReads } = store
+  if (coldReads === undefined || storeKeys.length <= KEYS_PER_STEP) return undefined
+  for (const [at, storeKey] of storeKeys.entries()) {
+    if (coldReads.isCold) return coldReads.fetch(storeKeys.slice(at), owner, AHEAD_BYTES_MAX, onStep)
+    store.get(storeKey)
+  }
+  return undefined
 }
 
 export const waitedMsOf = (coldReads: ColdReads | undefined): number => coldReads?.waitedMs ?? 0

@@ -131,7 +131,7 @@ export class BatchRunner {
       })
       const receiptsOf = (isOnlyCache: boolean) => (claim === null ? [] : this.#receipts.ofBatch(ran, isOnlyCache))
       if (await attempt.commit(effects, open, receiptsOf)) {
-        keyReads.add(entityId, effects.tally)
+        keyReads.addOfJobs(entityId, effects.tally)
         for (const { changed, one, outcomes } of ran)
           endings.set(one, {
             type: 'committed',
@@ -191,7 +191,7 @@ export class BatchRunner {
     const effects = await attempt.run([one], { jobCountMax: 1, pool, ceiling, canLock: false, time: one.time })
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
     const outcome = detached(must(effects.outcomes[0]?.[0], 'it has run'))
-    this.#deps.services.keyReads.add(one.request.entityId, effects.tally)
+    this.#deps.services.keyReads.addOfJobs(one.request.entityId, effects.tally)
     const isCommitted = await (lock === null
       ? attempt.commit(effects, [one], () => [])
       : attempt.commitInParts(effects, one, ceiling, this.#receipts.ofLargeJob(one.request, outcome)))

@@ -197,8 +197,8 @@ const ANSWERS = {
       shared_expired_values: expired.value,
       shared_script_count: scripts.count,
       shared_script_bytes: scripts.sizeBytes,
-      keyspace_hits: tenant.hitCount,
-      keyspace_misses: tenant.missCount,
+      keyspace_hits: tenant.hitCount + deps.services.keyReads.ofJobs(entityId).hit,
+      keyspace_misses: tenant.missCount + deps.services.keyReads.ofJobs(entityId).miss,
       ...tenant.stats.figures(),
     }
   },

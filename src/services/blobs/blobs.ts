@@ -396,7 +396,7 @@ export class BlobService {
       const { keys, nextOffset } = await readKeyPage(reader, owner, request, clock.nowMs())
       const hasMore = nextOffset !== null || keys.length === request.limit
       // A blob can be deleted while the keys are being listed.
-      const blobs = keys.flatMap((key) => reader.blob(owner.entityId, key) ?? [])
+      const blobs = await reader.blobsAt(owner.entityId, keys)
       return { blobs, next: hasMore ? (keys.at(-1) ?? null) : null }
     })
   }

@@ -14,6 +14,7 @@ export const emptyTally = (): ReadTally => ({ value: noReads(), cache: noReads()
 export class KeyReads {
   readonly totals = emptyTally()
   readonly #cached = new RecentMap<EntityId, ReturnType<typeof noReads>>(ENTITIES_MAX)
+  readonly #inJobs = new RecentMap<EntityId, ReturnType<typeof noReads>>(ENTITIES_MAX)
 
   count(entityId: EntityId, space: Space, isHit: boolean, readCount = 1): void {
     if (readCount === 0) return
@@ -27,6 +28,18 @@ export class KeyReads {
       this.count(entityId, space, true, tally[space].hit)
       this.count(entityId, space, false, tally[space].miss)
     }
+  }
+
+  /** Like add(), for the executor. The connections that have sent the jobs do not learn of their reads. */
+  addOfJobs(entityId: EntityId, tally: ReadTally): void {
+    this.add(entityId, tally)
+    const { hit, miss } = this.ofJobs(entityId)
+    const { cache, value } = tally
+    this.#inJobs.set(entityId, { hit: hit + value.hit + cache.hit, miss: miss + value.miss + cache.miss })
+  }
+
+  ofJobs(entityId: EntityId): ReturnType<typeof noReads> {
+    return this.#inJobs.get(entityId) ?? noReads()
   }
 
   /** Starts again at 0 if too many other entities have read since. */

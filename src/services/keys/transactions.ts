@@ -31,7 +31,6 @@ import type {
   TxnCommand,
 } from '../../state/commands/commands.ts'
 import { operationSizeBytes } from '../../state/commands/operation-codec.ts'
-import { addNextPieces } from '../../state/fetching.ts'
 import type { Entries } from '../../state/state-reader.ts'
 import { WHOLE_STRING_BYTES_MAX, decodePieces, joinPieces, pieceKeyOf } from '../../state/string-pieces.ts'
 import type { Caller } from '../core/caller.ts'
@@ -287,8 +286,6 @@ export class TransactionService {
             return { ok: true, revision, succeeded: true, record: found }
           } catch (error) {
             if (error instanceof InsiError && error.code === 'VALUE_LOST') return rejected('VALUE_LOST')
-            const next = operations.slice(operations.findIndex((one) => one.key === key) + 1)
-            addNextPieces(error, next, (one) => entries.get(one.space, caller.entityId, one.key, nowMs))
             throw error
           }
         }, entries)

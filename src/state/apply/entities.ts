@@ -130,7 +130,7 @@ export async function removeRange(
   tx: EntryContext,
   range: KeyRange,
   countMax: number,
-  remove: (key: Buffer) => void,
+  remove: (key: Buffer) => Promise<void> | void,
 ): Promise<number> {
   let removedCount = 0
   let { start } = range
@@ -139,7 +139,8 @@ export async function removeRange(
     const keys = await tx.writes.keysIn({ start, end: range.end }, chunkCount)
     for (const key of keys) {
       if (tx.writes.isEntryFull) return removedCount
-      remove(key)
+      const removed = remove(key)
+      if (removed instanceof Promise) await removed
       removedCount += 1
       const pause = tx.writes.pause()
       if (pause !== undefined) await pause

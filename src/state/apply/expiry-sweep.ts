@@ -9,6 +9,7 @@ import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
 import { forgetResults } from './once.ts'
 import { removeRecord, cellAt } from './records.ts'
+import { fetchPieces } from './string-parts.ts'
 
 /** Maximum number of expired records that one log entry removes to make space. */
 export const ROOM_SWEEP_COUNT_MAX = 4_096
@@ -114,6 +115,8 @@ export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMa
       removed += await removePages(tx, storeKey, countMax - removed)
       if (removed >= countMax || tx.writes.isEntryFull) break
     }
+    const fetched = fetchPieces(tx, cell)
+    if (fetched !== undefined) await fetched
     removeRecord(tx, cell)
     removed += 1
     const pause = tx.writes.pause()

@@ -49,12 +49,22 @@ import type { EntryContext } from './entry-context.ts'
 import { evictFor, isOverMemoryLimit } from './eviction.ts'
 import { notify } from './notices.ts'
 import { applyReceipt } from './once.ts'
-import { applyNotice, cellAt, cellOf, isEvictable, liveRecord, prefixOf, removeRecord, writeRecord } from './records.ts'
+import {
+  applyNotice,
+  cellAt,
+  cellOf,
+  isEvictable,
+  liveRecord,
+  peekCell,
+  prefixOf,
+  removeRecord,
+  writeRecord,
+} from './records.ts'
 import type { Cell, RecordWrite } from './records.ts'
-import { wholeRecord, writeParts } from './string-parts.ts'
+import { fetchParts, fetchPieces, wholeRecord, writeParts } from './string-parts.ts'
 import { bumped, changedSizeBytes, needsString, updated } from './updated.ts'
 
-/** Returns a promise only if cache entries have to be evicted. Never evicts those in `used`, by default the one that is being written. */
+/** Returns a promise only if it has to fetch or evict. Never evicts those in `used`, by default the one that is being written. */
 export function applyKv(
   tx: EntryContext,
   command: KvCommand,
@@ -65,13 +75,51 @@ export function applyKv(
   if (command.type === 'kv.receipt') return applyReceipt(tx, command)
   if (command.type === 'kv.notice') return applyNotice(tx, command)
   const cell = cellOf(tx, command.space, command.entityId, command.key)
-  const result = applyToCell(tx, cell, entity.limits, command)
+  const fetched = fetchPiecesFor(tx, cell, command)
+  if (fetched === undefined) return applyOrEvict(tx, cell, entity.limits, command, used)
+  return fetched.then(() => applyOrEvict(tx, cell, entity.limits, command, used))
+}
+
+type CellCommand = Exclude<KvCommand, NoticeCommand | ReceiptCommand>
+
+/** Fetches the pieces that a command reads or removes. */
+function fetchPiecesFor(tx: EntryContext, cell: Cell, command: CellCommand): Promise<unknown> | undefined {
+  if (command.type !== 'kv.copy') return fetchOwnPieces(tx, cell, command)
+  const replaced = fetchPieces(tx, peekCell(tx, cell, command.target))
+  const copied = command.isMove ? undefined : fetchPieces(tx, cell)
+  return replaced && copied ? Promise.all([replaced, copied]) : (replaced ?? copied)
+}
+
+function fetchOwnPieces(tx: EntryContext, cell: Cell, command: CellCommand): Promise<unknown> | undefined {
+  if (!isInPieces(cell.stored)) return undefined
+  const head = liveRecord(tx, cell)
+  const ranges = head && rangesUsedBy(command, valueBytesOf(head))
+  return head && ranges ? fetchParts(tx, cell, head.payload, ranges) : fetchPieces(tx, cell)
+}
+
+/** The parts of a string that a command needs. Undefined means all of it. */
+function rangesUsedBy(command: CellCommand, sizeBytes: number): PatchCommand['ranges'] | undefined {
+  if (command.type === 'kv.patch') return command.ranges
+  if (command.type === 'kv.expire' || command.type === 'kv.setnx') return []
+  if (command.type === 'kv.put') return command.keepsPages ? [] : undefined
+  if (command.type !== 'kv.update') return undefined
+  return command.change.type === 'none' && !needsString(command) ? [] : partialRangesOf(command, sizeBytes)
+}
+
+function applyOrEvict(
+  tx: EntryContext,
+  cell: Cell,
+  limits: EntityLimits,
+  command: CellCommand,
+  used: UsedEntries | undefined,
+): CommandResult | Promise<CommandResult> {
+  const result = applyToCell(tx, cell, limits, command)
   const mayEvict = 'evict' in command && command.evict && isOverMemoryLimit(result)
   if (!mayEvict) return result
   const record = liveRecord(tx, cell)
-  if (!canEverFit(entity.limits, command, record === undefined ? 0 : valueBytesOf(record))) return result
+  if (!canEverFit(limits, command, record === undefined ? 0 : valueBytesOf(record))) return result
   const kept = used ?? entriesUsedBy(command.entityId, [command])
-  return evictFor(tx, command.entityId, kept, () => applyToCell(tx, cell, entity.limits, command))
+  return evictFor(tx, command.entityId, kept, () => applyToCell(tx, cell, limits, command))
 }
 
 /** Commands that depend on the current value or keep it. */
@@ -90,12 +138,7 @@ const FOR_LONG_STRINGS: Partial<Record<KvCommand['type'], RejectionCode>> = {
   'kv.get': 'VALUE_TOO_LARGE',
 }
 
-function applyToCell(
-  tx: EntryContext,
-  cell: Cell,
-  limits: EntityLimits,
-  command: Exclude<KvCommand, NoticeCommand | ReceiptCommand>,
-): CommandResult {
+function applyToCell(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CellCommand): CommandResult {
   const needsBytes = command.type === 'kv.get' || command.type === 'kv.cas' || command.type === 'kv.bump'
   const record = needsBytes ? wholeRecord(tx, cell) : liveRecord(tx, cell)
   if (record?.isLost === true && NEEDS_VALUE.has(command.type)) return rejected('VALUE_LOST')
@@ -182,7 +225,11 @@ export async function applyDeleteRange(
   const events: KeyEvent[] = nameOf(prefix).length === 0 ? [] : ['del']
   let removedCount = 0
   for (const part of parts) {
-    removedCount += await removeRange(tx, part, countMax - removedCount, (key) => remove(tx, cellAt(tx, key), events))
+    removedCount += await removeRange(tx, part, countMax - removedCount, (key) => {
+      const cell = cellAt(tx, key)
+      const fetched = fetchPieces(tx, cell)
+      return fetched === undefined ? remove(tx, cell, events) : fetched.then(() => remove(tx, cell, events))
+    })
   }
   return accepted(tx.index, { removedCount, done: removedCount < countMax && !tx.writes.isEntryFull })
 }
@@ -330,6 +377,14 @@ function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command
   return accepted(tx.index, { succeeded, record: foundRecord(current, withValue) })
 }
 
+/** Undefined unless the update only changes a part of a string of this size. */
+function partialRangesOf(command: UpdateCommand, sizeBytes: number): PatchCommand['ranges'] | undefined {
+  const { change, conditions, expiry, withValue } = command
+  if (change.type !== 'append' && change.type !== 'splice') return undefined
+  if (withValue || conditions.length > 0 || expiry.type !== 'keep') return undefined
+  return [{ offset: change.type === 'append' ? sizeBytes : change.offset, value: change.value }]
+}
+
 /** Undefined unless the update only changes a part of a string that is worth storing in pieces. */
 function applyPartial(
   tx: EntryContext,
@@ -337,17 +392,16 @@ function applyPartial(
   limits: EntityLimits,
   command: UpdateCommand,
 ): CommandResult | undefined {
-  const { change, conditions, evict = false, expiry, withValue } = command
-  if (change.type !== 'append' && change.type !== 'splice') return undefined
+  const { change, evict = false } = command
   const record = liveRecord(tx, cell)
-  if (record === undefined || withValue || conditions.length > 0 || expiry.type !== 'keep') return undefined
+  const ranges = record && partialRangesOf(command, valueBytesOf(record))
+  if (record === undefined || ranges === undefined) return undefined
   const found = { sizeBytes: valueBytesOf(record), expiresAtMs: record.expiresAtMs }
   const sizeBytes = changedSizeBytes(change, found.sizeBytes)
   const isWorthIt =
     hasFeature(tx, 'stringPieces') && !record.isCollection && !record.isLost && sizeBytes > WHOLE_STRING_BYTES_MAX
   if (!isWorthIt && !isInPieces(record)) return undefined
   if (sizeBytes > command.valueBytesMax) return rejected('VALUE_TOO_LARGE')
-  const ranges = [{ offset: change.type === 'append' ? found.sizeBytes : change.offset, value: change.value }]
   const rejection = writeParts(tx, cell, { sizeBytes, ranges }, { limits, expiresAtMs: found.expiresAtMs, evict })
   if (rejection !== undefined) return rejection
   for (const event of eventsOfUpdate(command, record)) notify(tx, cell, event)

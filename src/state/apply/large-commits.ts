@@ -17,6 +17,7 @@ import { ROOM_SWEEP_COUNT_MAX, sweepExpired } from './expiry-sweep.ts'
 import { applyPut } from './key-values.ts'
 import { afterForgetting, applyReceipt } from './once.ts'
 import { applyNotice, cellOf, prefixOf } from './records.ts'
+import { fetchPieces } from './string-parts.ts'
 
 const CLEARED_COUNT_MAX = 8
 
@@ -113,7 +114,10 @@ async function step(tx: EntryContext, { entityId, space }: Step, lock: Lock): Pr
   const { changes = [], events = [], notices, seenAtMs } = part && limits ? partPayload.decode(part) : {}
   await tx.writes.expect(() => changes.map(({ key }) => dataKey(prefixOf(space), entityId, key)))
   for (const change of changes) {
-    applyPut(tx, { ...cellOf(tx, space, entityId, change.key), seenAtMs: seenAtMs ?? tx.timeMs }, UNLIMITED, change)
+    const cell = { ...cellOf(tx, space, entityId, change.key), seenAtMs: seenAtMs ?? tx.timeMs }
+    const fetched = change.keepsPages ? undefined : fetchPieces(tx, cell)
+    if (fetched !== undefined) await fetched
+    applyPut(tx, cell, UNLIMITED, change)
     const pause = tx.writes.pause()
     if (pause !== undefined) await pause
   }

@@ -54,6 +54,13 @@ export function cellOf(tx: EntryContext, space: Space, entityId: EntityId, key: 
   return readCell(tx, space, entityId, dataKey(prefixOf(space), entityId, key))
 }
 
+/** The cell of another key beside `cell`, only to find out what to fetch. Unlike cellOf(), it does not count as work of the entry. */
+export function peekCell(tx: EntryContext, { entityId, space }: Cell, key: Uint8Array): Cell {
+  const storeKey = dataKey(prefixOf(space), entityId, key)
+  const raw = tx.writes.peek(storeKey)
+  return { storeKey, space, entityId, raw, stored: raw && decodeRecord(storeKey, raw) }
+}
+
 /** The cell of a key that was found in the store. */
 export function cellAt(tx: EntryContext, storeKey: Buffer): Cell {
   return readCell(tx, storeKey[0] === PREFIXES.value ? 'value' : 'cache', entityIdOfKey(storeKey), storeKey)

@@ -14,12 +14,35 @@ import {
   encodePieces,
   pieceCountOf,
   pieceStoreKeyOf,
+  pieceStoreKeysOf,
   readPieces,
 } from '../string-pieces.ts'
 import { quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
 import { cellAt, liveRecord, writeRecord } from './records.ts'
 import type { Cell, RecordWrite } from './records.ts'
+
+/** Call this before the string of a cell is read, replaced or removed, and wait for the promise, if any. */
+export function fetchPieces(tx: EntryContext, { storeKey, stored }: Cell): Promise<unknown> | undefined {
+  if (stored === undefined || !isInPieces(stored)) return undefined
+  return tx.writes.readAhead(() => pieceStoreKeysOf(storeKey, stored.payload))
+}
+
+/** Like fetchPieces(), before writeParts(). */
+export function fetchParts(
+  tx: EntryContext,
+  { storeKey }: Cell,
+  head: Buffer,
+  ranges: Patch['ranges'],
+): Promise<unknown> | undefined {
+  return tx.writes.readAhead(() => {
+    const { id } = decodePieces(head)
+    const numbers = new Set<number>()
+    for (const { offset, value } of ranges)
+      if (offset + value.length <= PEER_VALUE_SIZE_BYTES_MAX) cutIntoPieces(offset, value, (one) => numbers.add(one))
+    return Array.from(numbers, (number) => pieceStoreKeyOf(storeKey, id, number))
+  })
+}
 
 /** Like liveRecord(), but a string in pieces is put together. */
 export function wholeRecord(tx: EntryContext, cell: Cell): RecordContent | undefined {

@@ -22,7 +22,7 @@ import { evictAgain } from './eviction.ts'
 import { applyKv } from './key-values.ts'
 import { afterForgetting } from './once.ts'
 import { cellOf, liveRecord } from './records.ts'
-import { wholeRecord } from './string-parts.ts'
+import { fetchPieces, wholeRecord } from './string-parts.ts'
 
 export async function applyTxn(tx: EntryContext, command: TxnCommand): Promise<CommandResult> {
   const { compare, entityId } = command
@@ -82,6 +82,8 @@ async function compareAll(
     const { key, space } = must(compares[0], 'a group is not empty')
     const cell = cellOf(tx, space, entityId, key)
     const needsValue = compares.some(({ type }) => type === 'value')
+    const fetched = needsValue ? fetchPieces(tx, cell) : undefined
+    if (fetched !== undefined) await fetched
     const record = (needsValue ? wholeRecord : liveRecord)(tx, cell)
     if (record?.isLost === true && (needsValue || compares.some(({ type }) => type === 'revision')))
       return rejected('VALUE_LOST')

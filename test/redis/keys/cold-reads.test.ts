@@ -7,6 +7,7 @@ import { RedisNode } from '../../support/nodes/redis-node.ts'
 
 const LOOKUP_MS = 4
 const BLOCKED_MS_MAX = 50
+const SLOW_LOOKUPS_MAX = 12
 const KEYS = Array.from({ length: 200 }, (_, at) => `key${at}`)
 const PAIRS = KEYS.flatMap((key) => [key, key])
 const FIELDS = KEYS.flatMap((key) => [key, key.repeat(200)])
@@ -68,7 +69,6 @@ test.each<[string, () => Promise<unknown>, unknown]>([
   ['all pages of a hash', async () => ((await client.send('HVALS', 'hash')) as string[]).length, KEYS.length],
   ['a transaction', () => last([['MULTI'], ...each('GET'), ['EXEC']]), KEYS],
   ['WATCH', () => last([['WATCH', 'missing', ...KEYS], ['MULTI'], ['SET', 'a', 'b'], ['EXEC']]), ['OK']],
-  ['a script', () => client.send('EVAL', SCRIPT, 0), KEYS],
   ['a script that only reads', () => client.send('EVAL_RO', SCRIPT, KEYS.length, ...KEYS), KEYS],
   ['MSET', () => client.send('MSET', ...PAIRS), 'OK'],
   ['DEL', () => client.send('DEL', ...KEYS), KEYS.length],
@@ -82,17 +82,73 @@ test.each<[string, () => Promise<unknown>, unknown]>([
   expect(blockedMs).toBeLessThan(BLOCKED_MS_MAX)
 })
 
+/** Empties the page cache, and expects that the main thread makes only a few slow lookups in total. */
+async function expectFetched(work: () => Promise<unknown>): Promise<unknown> {
+  const beforeMs = disk.blockedMs
+  const { result } = await whileCold(work)
+  expect((disk.blockedMs - beforeMs) / LOOKUP_MS).toBeLessThan(SLOW_LOOKUPS_MAX)
+  return result
+}
+
+test('a script that names no keys', async () => {
+  expect(await expectFetched(() => client.send('EVAL', SCRIPT, 0))).toEqual(KEYS)
+})
+
+const post = async (path: string, body?: object): Promise<unknown> =>
+  JSON.parse((await node.http.call('public', `/db/api/v1${path}`, { token, ...(body && { body }) })).text)
+
+async function expire(key: string): Promise<() => Promise<unknown>> {
+  const timeMs = Date.now() + 3_600_000
+  await client.send('PEXPIREAT', key, timeMs)
+  const { authenticator, proposer } = node.http.services
+  const { entityId } = await authenticator.authenticate(token)
+  return () => proposer.submit({ type: 'expiry.sweep', timeMs, entityId, countMax: 1 })
+}
+
+describe('a string in pieces', () => {
+  beforeEach(async () => {
+    for (const _ of [1, 2, 3]) await client.send('APPEND', 'pieces', PIECES)
+  })
+
+  const compare = [{ op: 'value', key: 'pieces', value: 'other' }]
+  test.each<[string, () => Promise<unknown>, unknown]>([
+    ['GET', async () => (await client.send('GET', 'pieces')) === PIECES.repeat(3), true],
+    ['DEL', () => client.line('DEL pieces'), 1],
+    ['SET', () => client.line('SET pieces x'), 'OK'],
+    ['SETRANGE', () => client.send('SETRANGE', 'pieces', 1, PIECES), 3 * PIECES.length],
+    ['COPY of it', () => client.line('COPY pieces copy'), 1],
+    ['COPY onto it', () => client.line('COPY key0 pieces REPLACE'), 1],
+    ['RENAME onto it', () => client.line('RENAME key0 pieces'), 'OK'],
+    ['a script that deletes it', () => client.send('EVAL', `return redis.call('DEL', 'pieces')`, 0), 1],
+    ['a comparison', () => post('/txn', { compare }), expect.objectContaining({ succeeded: false })],
+    ['a range deletion', () => post('/delete/range', { prefix: 'p' }), expect.objectContaining({ removed: 1 })],
+    ['a list', async () => JSON.stringify(await post('/iterate/entries?prefix=p')).includes(PIECES.repeat(3)), true],
+  ])('%s', async (_, work, expected) => {
+    expect(await expectFetched(work)).toEqual(expected)
+  })
+
+  test.each(['RENAME pieces other', 'PERSIST pieces', 'APPEND pieces x'])('%s leaves them on disk', async (line) => {
+    const { fetchedCount } = disk.coldReads
+    await expectFetched(() => client.line(line))
+    expect(disk.coldReads.fetchedCount - fetchedCount).toBeLessThan(SLOW_LOOKUPS_MAX)
+  })
+
+  test('its expiration', async () => {
+    expect(await expectFetched(await expire('pieces'))).toMatchObject({ removedCount: 1 })
+  })
+})
+
+test('a list of files, and their deletion', async () => {
+  const keys = KEYS.slice(0, 40)
+  await Promise.all(keys.map((key) => node.http.call('public', `/db/api/v1/blob/set?key=${key}`, { token, body: 'x' })))
+  expect(JSON.stringify(await expectFetched(() => post('/blob/iterate/entries?limit=100')))).toContain('key39')
+  expect(await expectFetched(() => post('/blob/delete/range', { prefix: 'key' }))).toMatchObject({ removed: 40 })
+})
+
 test('a long write shows that its disk is answering', async () => {
   const { slowReadCount } = node.http.state
   await whileCold(() => client.send('MSET', ...PAIRS))
   expect(node.http.state.slowReadCount - slowReadCount).toBeGreaterThan(40)
-})
-
-test('a string in pieces', async () => {
-  for (const _ of [1, 2, 3]) await client.send('APPEND', 'pieces', PIECES)
-  const { blockedMs, result } = await whileCold(() => client.send('GET', 'pieces'))
-  expect(result === PIECES.repeat(3)).toBe(true)
-  expect(blockedMs).toBeLessThan(BLOCKED_MS_MAX)
 })
 
 test('many strings in pieces are fetched together', async () => {

@@ -58,7 +58,7 @@ test('an error of one command leaves the others alone', async () => {
   expect(await run('GET list; INCR a; GET list; GET a')).toEqual([wrongType, 2, wrongType, '2'])
 })
 
-test('reads beside writes count as hits and misses', async () => {
-  await run('GET a; SET a 2; MGET b c')
+test.each(['SET a 2', 'RPUSH list x'])('reads beside %s count as hits and misses', async (write) => {
+  await run(`GET a; ${write}; MGET b c`)
   expect(await client.line('INFO stats')).toMatch(/keyspace_hits:2\s+keyspace_misses:1\s/)
 })
