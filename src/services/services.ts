@@ -34,6 +34,7 @@ import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness
 import { createConnectionRooms } from './fairness/connection-room.ts'
 import { NodeMemory, UNMEASURED } from './fairness/node-memory.ts'
 import type { ProcessMemory } from './fairness/node-memory.ts'
+import { createFirstCount } from './keys/first-count.ts'
 import { createKeyValues } from './keys/key-values.ts'
 import { LargeCommits } from './keys/large-commits.ts'
 import { LockWaits } from './core/lock-waits.ts'
@@ -270,6 +271,7 @@ export function createServices(given: ServicesDeps) {
       blobs,
       collections,
       protection.upkeep,
+      createFirstCount(loggingAs('counts')),
     ]),
     addresses,
     operations,

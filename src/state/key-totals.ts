@@ -1,14 +1,17 @@
 // Counts all keys with the stored prefix of a database. The keys are only read if the node has not stored their number, and only once. Every
 // count subtracts the keys that have expired but have not been removed yet, which it finds in the expiry index.
 import { addAbortListener } from 'node:events'
-import { dataKey, parseExpiryKey } from '../storage/keyspace.ts'
+import { must } from '../base/assert.ts'
+import { BOTH_SPACES } from '../contract/limits.ts'
+import { PREFIXES, dataKey, parseExpiryKey } from '../storage/keyspace.ts'
 import { batchesFrom } from '../storage/ordered-store.ts'
-import type { StoreIterator, StoreSnapshot } from '../storage/ordered-store.ts'
+import type { StoreEntry, StoreIterator, StoreSnapshot } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf } from './apply/records.ts'
 import { ownExpiryOf } from './collection-records.ts'
 import type { EntityId, Space } from './commands/commands.ts'
-import { DATABASE_COUNT, MARK } from './database-keys.ts'
+import { DATABASE_COUNT, MARK, storedPrefixesOf } from './database-keys.ts'
+import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from './meta-records.ts'
 import { LOOKUPS_PER_STEP, expiringBetween, rangeAfterCursor } from './record-lists.ts'
@@ -19,6 +22,12 @@ import type { Section, Tally } from './tables/key-counts.ts'
 /** Whether the keys with a stored prefix are counted as they change. */
 export const hasTotal = (prefix: Uint8Array): boolean =>
   prefix.length === 0 || (prefix.length === 2 && prefix[0] === MARK && (prefix[1] ?? 0) < DATABASE_COUNT)
+
+const ALL = Buffer.alloc(0)
+const PREFIXES_WITH_TOTAL = [ALL, ...Array.from({ length: DATABASE_COUNT }, (_, number) => Buffer.of(MARK, number))]
+
+/** Waits between two steps of a count. It can reject to end the count. */
+export type Rest = () => Promise<void>
 
 export interface TotalOptions extends Pick<KeySet, 'prefix' | 'signal'> {
   /** Reads each expired record, to tell its own TTL from that of its last field. The number of keys does not need this. */
@@ -59,7 +68,7 @@ export class KeyTotals {
     const { entityId, space } = this.#owner
     const section = sectionOf(dataKey(prefixOf(space), entityId, prefix))
     if (section === undefined) return NO_KEYS
-    const stored = this.#state.notedCounts?.get(this.#snapshot, section) ?? this.#count(section, prefix)
+    const stored = this.#state.notedCounts?.get(this.#snapshot, section) ?? this.#countQuickly(section, prefix)
     const aborted = Promise.withResolvers<never>()
     const listener = signal && addAbortListener(signal, () => aborted.reject(signal.reason))
     try {
@@ -71,11 +80,18 @@ export class KeyTotals {
     }
   }
 
-  async #count(section: Section, prefix: Uint8Array): Promise<Tally> {
+  #countQuickly(section: Section, prefix: Uint8Array): Promise<Tally> {
+    const { background } = this.#state.tables.keyCounts
+    background.waitingCount += 1
+    return this.count(section, prefix).finally(() => (background.waitingCount -= 1))
+  }
+
+  /** Includes the keys that have expired. The snapshot can be closed right after the call. */
+  async count(section: Section, prefix: Uint8Array, rest?: Rest): Promise<Tally> {
     const change = this.#changes.get(section) ?? NO_KEYS
     const initial = await this.#state.tables.keyCounts.initial(section, async () => {
       const records = this.#snapshot.iterate(rangeAfterCursor({ ...this.#owner, prefix }))
-      return combined(await tallyOf(records), change, -1)
+      return combined(await tallyOf(records, rest), change, -1)
     })
     return combined(initial, change, 1)
   }
@@ -99,9 +115,58 @@ export class KeyTotals {
   }
 }
 
-async function tallyOf(records: StoreIterator): Promise<Tally> {
+async function tallyOf(records: StoreIterator, rest: Rest | undefined): Promise<Tally> {
   let tally = NO_KEYS
-  for await (const entries of batchesFrom(records))
-    for (const { key, value } of entries) tally = withKey(tally, ownExpiryOf(decodeRecord(key, value)), 1)
+  for await (const entries of batchesFrom(records)) {
+    tally = entries.reduce(withRecord, tally)
+    await rest?.()
+  }
   return tally
+}
+
+const withRecord = (tally: Tally, { key, value }: StoreEntry): Tally =>
+  withKey(tally, ownExpiryOf(decodeRecord(key, value)), 1)
+
+/** Adds any record of the state to the tally of its section, if it has one. */
+export function addToTallies(tallies: Map<Section, Tally>, record: StoreEntry): void {
+  const isData = record.key[0] === PREFIXES.value || record.key[0] === PREFIXES.cache
+  const section = isData ? sectionOf(record.key) : undefined
+  if (section !== undefined) tallies.set(section, withRecord(tallies.get(section) ?? NO_KEYS, record))
+}
+
+const sectionAt = (space: Space, entityId: EntityId, prefix: Buffer): Section =>
+  must(sectionOf(dataKey(prefixOf(space), entityId, prefix)), 'the prefix has a total')
+
+const isKnown = ({ notedCounts, store, tables }: LoadedState, section: Section): boolean =>
+  tables.keyCounts.isCounted(section) || notedCounts?.get(store, section) !== undefined
+
+/** Counts the sections that have no note, one after the other. It does not rest while a request is waiting for a count. */
+export async function countMissing(state: LoadedState, rest: Rest): Promise<void> {
+  const { entities, keyCounts } = state.tables
+  const { background } = keyCounts
+  const restIfUnwanted: Rest = async () => (background.waitingCount > 0 ? undefined : rest())
+  background.isRunning = true
+  try {
+    for (let entityId = 0; entityId < (state.notedCounts?.firstEntityId ?? 0); entityId += 1) {
+      if (entities.committedEntity(entityId) === undefined) continue
+      for (const space of BOTH_SPACES) {
+        for (const prefix of PREFIXES_WITH_TOTAL) {
+          const section = sectionAt(space, entityId, prefix)
+          if (isKnown(state, section)) continue
+          const snapshot = state.store.snapshot()
+          const counted = new KeyTotals(state, snapshot, space, entityId).count(section, prefix, restIfUnwanted)
+          await Promise.all([counted, snapshot.close()])
+        }
+      }
+      await rest()
+    }
+  } finally {
+    background.isRunning = false
+  }
+}
+
+/** Whether countMissing() is running, and has not finished a database yet. */
+export function isBeingCounted(state: LoadedState, database: Database, entityId: EntityId): boolean {
+  const isMissing = (prefix: Buffer): boolean => !isKnown(state, sectionAt(database.space, entityId, prefix))
+  return state.tables.keyCounts.background.isRunning && storedPrefixesOf(database, ALL).some(isMissing)
 }

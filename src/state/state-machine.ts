@@ -182,10 +182,11 @@ export class StateMachine {
 
   async beginInstall(): Promise<InstallingSnapshot> {
     const store = await this.stores.beginReplacement()
-    return new InstallingSnapshot(store, {
-      commit: (onProgress) => this.exclusively(() => this.adopt(store, onProgress)),
+    const outcome = {
+      commit: (onProgress?: () => void) => this.exclusively(() => this.adopt(store, onProgress)),
       abort: () => this.stores.abortReplacement(),
-    })
+    }
+    return new InstallingSnapshot(store, outcome, this.#state.notedCounts !== null)
   }
 
   /** Atomically and durably continues after `meta.index`, as if a backup of this state had been restored at `nowMs`. */

@@ -20,8 +20,8 @@ import { DEFAULT_CACHE_BITS, storedPrefixesOf } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
 import { commandVersionOf, hasFeature } from './formats.ts'
 import type { Feature } from './formats.ts'
-import { KeyTotals, hasTotal } from './key-totals.ts'
-import type { TotalOptions } from './key-totals.ts'
+import { KeyTotals, countMissing, hasTotal, isBeingCounted } from './key-totals.ts'
+import type { Rest, TotalOptions } from './key-totals.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { nextLoss } from './meta-records.ts'
 import type { LostEvents } from './meta-records.ts'
@@ -390,6 +390,17 @@ export class StateReader {
     return this.#readerOf(space).#readWhole({ space, entityId }, (state) =>
       countLiveKeys(state, { space, entityId, prefix, signal }, nowMs),
     )
+  }
+
+  /** Counts the keys that an earlier release or a salvage has left. Ends early if a snapshot arrives, which brings its own counts. */
+  async countMissing(rest: Rest): Promise<void> {
+    const state = this.#current()
+    await countMissing(state, rest).catch((error: unknown) => this.#current() === state && this.#fail(error))
+  }
+
+  /** Whether the size of a database is not known until countMissing() has reached it. */
+  isBeingCounted(database: Database, entityId: EntityId): boolean {
+    return isBeingCounted(this.#readerOf(database.space).#current(), database, entityId)
   }
 
   /** How many keys of a database have a TTL of their own, and the sum of these TTLs. */

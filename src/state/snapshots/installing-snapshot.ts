@@ -7,6 +7,7 @@ import { STORE_PREFIX } from '../../storage/keyspace.ts'
 import type { OrderedStore, StoreEntry, WriteOp } from '../../storage/ordered-store.ts'
 import { recordChecksum } from '../../storage/record.ts'
 import { restoredAuditEntry } from '../apply/audit.ts'
+import { addToTallies } from '../key-totals.ts'
 import { StateConversion } from '../legacy/outdated-state.ts'
 import {
   APPLIED_KEY,
@@ -22,6 +23,8 @@ import {
   withRestore,
 } from '../meta-records.ts'
 import { ContentAudit, addToSum } from '../state-hash.ts'
+import type { Section, Tally } from '../tables/key-counts.ts'
+import { NotedKeyCounts } from '../tables/noted-key-counts.ts'
 import { FrameDecoder } from './snapshot-format.ts'
 import type { SnapshotFrame } from './snapshot-format.ts'
 
@@ -40,13 +43,16 @@ export class InstallingSnapshot {
   readonly #outcome: InstallOutcome
   readonly #frames = new FrameDecoder()
   readonly #audit = new ContentAudit()
+  /** Null if the store keeps no notes. */
+  readonly #tallies: Map<Section, Tally> | null
   #conversion: StateConversion | null = null
   #header: Frame<'header'> | null = null
   #trailer: Frame<'trailer'> | null = null
   #recordCount = 0
   #isVerified = false
 
-  constructor(store: OrderedStore, outcome: InstallOutcome) {
+  constructor(store: OrderedStore, outcome: InstallOutcome, keepsNotes = true) {
+    this.#tallies = keepsNotes ? new Map() : null
     this.#store = store
     this.#outcome = outcome
   }
@@ -92,6 +98,8 @@ export class InstallingSnapshot {
     }
     if (applied.contentSum !== this.#audit.sum) throw snapshotCorrupt('records are missing')
     if (this.#conversion !== null) await this.#store.batch([put(this.#conversion.finish())], { sync: false })
+    if (this.#tallies !== null)
+      await this.#store.batch(NotedKeyCounts.opsOfAll(this.#tallies, appliedPointIn(this.#store)), { sync: false })
     this.#isVerified = true
   }
 
@@ -151,10 +159,9 @@ export class InstallingSnapshot {
       this.#auditRecord(record)
     }
     this.#recordCount += records.length
-    await this.#store.batch(
-      records.map((record) => put(this.#converted(record))),
-      { sync: false },
-    )
+    const converted = records.map((record) => this.#converted(record))
+    if (this.#tallies !== null) for (const record of converted) addToTallies(this.#tallies, record)
+    await this.#store.batch(converted.map(put), { sync: false })
   }
 
   /** The applied point is always the first record. */
@@ -170,6 +177,9 @@ function put({ key, value }: StoreEntry): WriteOp {
   return { type: 'put', key, value }
 }
 
+const appliedPointIn = (store: OrderedStore) =>
+  decodeAppliedPoint(must(store.get(APPLIED_KEY), 'a state has an applied point'))
+
 function installedRecord(meta: SnapshotMeta): WriteOp {
   return { type: 'put', key: INSTALLED_KEY, value: encodeInstalled(meta) }
 }
@@ -181,15 +191,16 @@ export function restoredRecords(
   nowMs: number,
   auditNote: Uint8Array,
 ): WriteOp[] {
-  const applied = decodeAppliedPoint(must(store.get(APPLIED_KEY), 'a state has an applied point'))
+  const applied = appliedPointIn(store)
   const nextEventId = firstEventIdAfterRestore(applied.nextEventId, Math.max(nowMs, applied.timeMs))
   const audit = restoredAuditEntry(meta.index, Math.max(nowMs, applied.timeMs), auditNote)
   const contentSum = addToSum(applied.contentSum, recordChecksum(audit.value))
-  const point = encodeAppliedPoint({ ...applied, index: meta.index, term: meta.term, nextEventId, contentSum })
+  const point = { ...applied, index: meta.index, term: meta.term, nextEventId, contentSum }
   const lost = { after: applied.nextEventId - 1, through: nextEventId - 1, nextEntityId: applied.nextEntityId }
   const losses = withRestore(decodeLostEvents(store.get(LOST_EVENTS_KEY)), lost)
   return [
-    { type: 'put', key: APPLIED_KEY, value: point },
+    { type: 'put', key: APPLIED_KEY, value: encodeAppliedPoint(point) },
+    new NotedKeyCounts(store, applied).markOp(point),
     { type: 'put', key: LOST_EVENTS_KEY, value: encodeLostEvents(losses, meta.index) },
     { type: 'put', ...audit },
     installedRecord(meta),

@@ -1,5 +1,5 @@
 // Keeps the number of keys of each database current. The node adds up all changes since it loaded the state. What was there before is
-// counted when someone first asks, unless noted-key-counts.ts has it. See ../key-totals.ts.
+// counted once, unless noted-key-counts.ts has it. See ../key-totals.ts.
 import { RecentMap } from '../../base/recent-map.ts'
 import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../../storage/keyspace.ts'
 import type { EntityId, Space } from '../commands/commands.ts'
@@ -59,6 +59,8 @@ export function sectionOf(storeKey: Buffer): Section | undefined {
 }
 
 export class KeyCounts {
+  /** Whether countMissing() is running, and how many requests are waiting for a count. */
+  readonly background = { isRunning: false, waitingCount: 0 }
   readonly #changes = new StagedMap<Section, Tally>()
   readonly #initial = new RecentMap<Section, Promise<Tally>>(COUNTED_SECTIONS_MAX)
   /** The initial tallies that takeCounted() has not returned yet. */
@@ -96,6 +98,11 @@ export class KeyCounts {
       () => this.#initial.delete(section),
     )
     return counted
+  }
+
+  /** Whether the next call of takeCounted() returns the section. */
+  isCounted(section: Section): boolean {
+    return this.#counted.has(section)
   }
 
   /** The sections that have been counted since the last call, with all their changes. */

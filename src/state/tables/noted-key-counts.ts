@@ -3,10 +3,11 @@
 //   mark     applied index | content sum | epoch | firstEntityId
 //   section  epoch | keyCount | ttlCount | expirySumMs
 //
-// Every batch writes the mark. If it does not match, an earlier release or a snapshot has changed the state, and a new epoch begins.
+// Every batch writes the mark. If it does not match, an earlier release or a salvage has changed the state, and a new epoch begins.
 import { keyCountKey } from '../../storage/keyspace.ts'
 import type { StoreSnapshot, WriteOp } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
+import type { EntityId } from '../commands/commands.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { NO_KEYS, combined, entityIdOfSection, isEmpty } from './key-counts.ts'
 import type { KeyCounts, Section, Tally } from './key-counts.ts'
@@ -28,6 +29,22 @@ export class NotedKeyCounts {
     this.#firstEntityId = (fits ? firstEntityId : undefined) ?? BigInt(index === 0 ? 0 : nextEntityId)
   }
 
+  /** The notes for a new store that has reached `point`. `tallies` has all sections with keys. */
+  static opsOfAll(tallies: ReadonlyMap<Section, Tally>, { contentSum, index }: AppliedPoint): WriteOp[] {
+    const notes = Array.from(tallies, ([section, tally]) => tallyOp(section, BigInt(index), tally))
+    return [noteOp(MARK_KEY, [index, contentSum, index, 0]), ...notes]
+  }
+
+  /** Only entities with a lower ID can have keys that have not been counted. */
+  get firstEntityId(): EntityId {
+    return Number(this.#firstEntityId)
+  }
+
+  /** Keeps the notes valid at a later point. */
+  markOp({ contentSum, index }: AppliedPoint): WriteOp {
+    return noteOp(MARK_KEY, [index, contentSum, this.#epoch, this.#firstEntityId])
+  }
+
   /** Undefined if the section has to be counted. */
   get(store: Source, section: Section): Tally | undefined {
     const note = readNote(store, keyCountKey(section))
@@ -38,17 +55,16 @@ export class NotedKeyCounts {
   }
 
   /** The notes to write with the batch that ends at `point`. Call this before its changes are committed. */
-  opsFor(store: Source, counts: KeyCounts, { contentSum, index }: AppliedPoint): WriteOp[] {
+  opsFor(store: Source, counts: KeyCounts, point: AppliedPoint): WriteOp[] {
     const tallies = counts.takeCounted()
     for (const [section, change] of counts.stagedChanges()) {
       const noted = tallies.has(section) ? undefined : this.get(store, section)
       if (noted !== undefined) tallies.set(section, combined(noted, change, 1))
     }
-    const ops = [noteOp(MARK_KEY, [index, contentSum, this.#epoch, this.#firstEntityId])]
+    const ops = [this.markOp(point)]
     for (const [section, tally] of tallies) {
-      const key = keyCountKey(section)
-      if (isEmpty(tally) && this.#isNew(section)) ops.push({ type: 'del', key })
-      else ops.push(noteOp(key, [this.#epoch, tally.keyCount, tally.ttlCount, tally.expirySumMs]))
+      if (isEmpty(tally) && this.#isNew(section)) ops.push({ type: 'del', key: keyCountKey(section) })
+      else ops.push(tallyOp(section, this.#epoch, tally))
     }
     return ops
   }
@@ -57,6 +73,9 @@ export class NotedKeyCounts {
     return entityIdOfSection(section) >= this.#firstEntityId
   }
 }
+
+const tallyOp = (section: Section, epoch: bigint, tally: Tally): WriteOp =>
+  noteOp(keyCountKey(section), [epoch, tally.keyCount, tally.ttlCount, tally.expirySumMs])
 
 /** As text, because a sum of times can exceed 64 bits. */
 function noteOp(key: Buffer, numbers: readonly (number | bigint)[]): WriteOp {

@@ -98,7 +98,7 @@ const post = async (path: string, body?: object): Promise<unknown> =>
   JSON.parse((await node.http.call('public', `/db/api/v1${path}`, { token, ...(body && { body }) })).text)
 
 async function expire(key: string): Promise<() => Promise<unknown>> {
-  const timeMs = Date.now() + 3_600_000
+  const timeMs = Date.now() + 600_000
   await client.send('PEXPIREAT', key, timeMs)
   const { authenticator, proposer } = node.http.services
   const { entityId } = await authenticator.authenticate(token)

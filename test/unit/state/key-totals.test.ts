@@ -197,6 +197,52 @@ test.each(['has written them', 'has counted them'])('after a restart, no key is 
   expect([await restarted.reader.count('value', 0, ALL, 2_000), reads.count]).toEqual([101, 0])
 })
 
+const VALUES: Database = { space: 'value', number: 0 }
+const USERS = times(2_500, (at) => `user:${at}`)
+
+async function expectNoKeyRead(state: StateDriver, keyCount: number): Promise<void> {
+  const reads = watchReads(state.stores.current())
+  expect([await sizeOf(state.reader, VALUES, 2_000), reads.count]).toEqual([keyCount, 0])
+  await expectExact(state.machine, VALUES, 2_000)
+}
+
+test.each(['a snapshot', 'a restore', 'a restore with a log'])('no key is read after %s', async (how) => {
+  const [source, target] = [await filled(USERS.slice(0, 100)), await StateDriver.open()]
+  const [snapshot, incoming] = [await source.machine.openSnapshot(), await target.machine.beginInstall()]
+  await incoming.receive(snapshot.chunks(1_000))
+  await snapshot.close()
+  const metaAt = (index: number) => ({ index, term: 1, membership: { members: [] } })
+  if (how === 'a restore') await incoming.commitRestored(metaAt(500), 1_000, ALL)
+  else await incoming.commit(metaAt(snapshot.index))
+  await target.applyAll(set('new', ''), set('newer', ''), del('user:0'))
+  if (how === 'a restore with a log') await target.machine.skipTo(metaAt(500), 1_000, ALL)
+  await expectNoKeyRead(await StateDriver.open(target.stores), 101)
+})
+
+test('after each run of an earlier release, the keys are counted once in the background, beside writes', async () => {
+  let [state, keyCount] = [await filled(USERS), USERS.length]
+  for (const _ of ['upgrade', 'second upgrade']) {
+    const counted = state.reader.countMissing(async () => void (await state.apply(set(`a${(keyCount += 1)}`, ''))))
+    expect(state.reader.isBeingCounted(VALUES, 0)).toBe(true)
+    await counted
+    state = await StateDriver.open(state.stores)
+    const reads = watchReads(state.stores.current())
+    await state.reader.countMissing(async () => {})
+    expect(reads.count).toBeLessThan(100)
+    await expectNoKeyRead(state, keyCount)
+    state = await withoutNotes(state, set(`b${(keyCount += 1)}`, ''))
+  }
+})
+
+test('the count in the background does not rest while a request waits for it', async () => {
+  const { reader } = await filled(USERS)
+  const rested = Promise.withResolvers<void>()
+  const counted = reader.countMissing(() => rested.promise)
+  expect(await reader.count('value', 0, ALL, 2_000)).toBe(USERS.length)
+  rested.resolve()
+  await counted
+})
+
 test.each([null, 16])('the keys are counted again if the note %s is damaged', async (section) => {
   const state = await StateDriver.open()
   await state.applyAll(set('a', ''), set('b', ''))

@@ -89,6 +89,16 @@ test('an intact state is copied unchanged, record by record', async () => {
   expect(await dumpOf(stores.current())).toEqual(before)
 })
 
+test('the keys of a salvaged state are counted in the background', async () => {
+  const { reader } = (await salvaged()).state
+  const isMissing: boolean[] = []
+  await reader.countMissing(
+    async () => void isMissing.push(reader.isBeingCounted({ space: 'value', number: 0 }, ENTITY)),
+  )
+  expect([isMissing[0], isMissing.at(-1)]).toEqual([true, false])
+  expect(await reader.count('value', ENTITY, Buffer.alloc(0), 5_000)).toBe(3)
+})
+
 test.each([
   ['a derivable record', () => damage(usageKey(ENTITY))],
   ['a value', () => damage(valueKey('a'))],

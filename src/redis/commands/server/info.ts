@@ -96,7 +96,8 @@ async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Pr
         [`db${database.number}`]: `keys=${keyCount},expires=${Math.min(keyCount, ttls.count)},avg_ttl=${averageMs}`,
       }
     }
-    return seesAll ? tenant.recentCount(deps.clock, database.space + database.number, count) : {}
+    const isShown = seesAll && !deps.reader.isBeingCounted(database, caller.entityId)
+    return isShown ? tenant.recentCount(deps.clock, database.space + database.number, count) : {}
   })
   return Object.fromEntries((await Promise.all(lines)).flatMap((line) => Object.entries(line)))
 }
