@@ -45,7 +45,7 @@ function visitorOf({ headers }: IncomingMessage, response: ServerResponse): stri
 const nodes = INSI_URL.split(',')
 const insi = connect(nodes, INSI_API_KEY)
 // Refuses tokens that would allow too much by mistake, such as those without permissions.
-await insi.settings.set({ strictTokens: true }).catch((error) => console.error(String(error)))
+void insi.settings.set({ strictTokens: true }).catch((error) => console.error(String(error)))
 const createToken = (visitor: string) =>
   insi.keys.createToken({ permissions: ['read'], db: 0, keys: ['board'], keyPrefixes: [`bull:games:${visitor}.`] })
 

@@ -14,10 +14,10 @@ export interface ExampleAppOptions {
 export async function withExampleApp(
   name: 'todo' | 'chat',
   { url, key, nodeOptions = [] }: ExampleAppOptions,
-  use: (address: string) => Promise<void>,
+  use: (address: string, app: ExampleProgram) => Promise<void>,
 ): Promise<void> {
   const [port = 0] = await freePorts(1)
   const env = { INSI_URL: url, INSI_API_KEY: key, PORT: String(port) }
   await using app = new ExampleProgram(['node', ...nodeOptions, `${name}/server.mts`], env)
-  await use(await eventually('it listens', () => /http:\S+/.exec(app.output)?.[0]))
+  await use(await eventually('it listens', () => /http:\S+/.exec(app.output)?.[0]), app)
 }
