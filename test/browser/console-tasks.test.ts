@@ -338,7 +338,7 @@ test('a restricted API key is told why it cannot see the activity', async () => 
   await shows(page, 'This page needs an API key that may read everything.')
 })
 
-test('see that an API key signs tokens without permissions', async () => {
+test('see that an API key signs tokens without permissions, and refuse them', async () => {
   const { key } = await root.entities.create('careless')
   const token = await new SignJWT({})
     .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, 29) })
@@ -349,6 +349,11 @@ test('see that an API key signs tokens without permissions', async () => {
   const page = await signedIn(key)
   await click(page, 'API keys')
   await shows(page, 'The token has no "permissions"')
+  await click(page, 'Turn on')
+  await shows(page, 'Turn on strict tokens?')
+  await click(page, 'Turn on')
+  await shows(page, 'Strict tokens are on.')
+  await expect(root.withKey(token).keys.own()).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
 })
 
 test('find out why a node is unhealthy, and see the activity of a tenant without it', async () => {
