@@ -74,6 +74,7 @@ const TENANT = {
     }),
     cacheDatabases: { type: ['array', 'null'], items: { type: 'integer', minimum: 0, maximum: DATABASE_COUNT - 1 } },
     flushProtection: { type: ['boolean', 'null'] },
+    strictTokens: { type: ['boolean', 'null'] },
     keyOverlap: { type: ['string', 'null'], pattern: '^[0-9]{1,7}[smh]$' },
     secret: { ...only({ ...SECRET_NAME, takeFrom: OBJECT_NAME }), type: ['object', 'null'] },
     existingSecret: {
@@ -207,7 +208,7 @@ export const CHART_VALUES: ValueTree = {
       additionalProperties: TENANT,
     },
     {},
-    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/KUBERNETES.md.',
+    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/KUBERNETES.md.',
   ),
   defaultTenant: boolean(
     true,

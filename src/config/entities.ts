@@ -70,6 +70,7 @@ export function declaredEntitiesOf({ entities }: Draft, keys: readonly DeclaredK
       id = null,
       keyOverlap: keyOverlapMs,
       limits = {},
+      strictTokens,
     } = entities.get(name) ?? {}
     const { disk: diskBytes, memory: memoryBytes, ...rates } = limits
     return {
@@ -78,6 +79,7 @@ export function declaredEntitiesOf({ entities }: Draft, keys: readonly DeclaredK
       limits: { diskBytes, memoryBytes, ...rates },
       cacheDatabases,
       flushProtection,
+      strictTokens,
       keyOverlapMs,
       apiKey: keysByEntity.get(name) ?? null,
     }

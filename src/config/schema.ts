@@ -171,6 +171,10 @@ export const entitySchema = z
       description:
         'Refuse to flush its durable databases, or to delete all of its files. Default: unchanged, or false for a new tenant.',
     }),
+    strictTokens: option(boolean().optional(), {
+      description:
+        'Refuse tokens without permissions, or with a misplaced restriction. Default: unchanged, or false for a new tenant.',
+    }),
     keyOverlap: option(duration({ minMs: 0, maxMs: KEY_OVERLAP_MS_MAX }).optional(), {
       description: 'How long the previous API key stays valid after you change it. Default: it stops working at once.',
     }),

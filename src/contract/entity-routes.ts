@@ -139,6 +139,8 @@ const SETTINGS = object({
   strictTokens: optional(boolean()),
 })
 export type Settings = ValueOf<typeof SETTINGS>
+const STRICT_TOKENS =
+  'Whether to refuse tokens that have no `permissions`, or a restriction in a place where it has no effect.'
 const CACHE_DATABASES = 'The databases, from 0 to 15, in which Redis clients use the cache. All others are durable.'
 
 export const SETTING_ROUTES = {
@@ -158,11 +160,7 @@ export const SETTING_ROUTES = {
     audited: true,
     fields: [
       optionalField('cache_databases', 'databases', CACHE_DATABASES),
-      optionalField(
-        'strict_tokens',
-        'switch',
-        'Whether to refuse tokens that have no `permissions`, or a restriction in a place where it has no effect.',
-      ),
+      optionalField('strict_tokens', 'switch', STRICT_TOKENS),
     ],
     output: DONE,
     meaning:
@@ -240,6 +238,7 @@ export const ENTITY_ENSURE = route('write', ROOT, {
       'switch',
       'Whether to refuse deleting all keys of a durable database, or all files. If absent, it stays as it is.',
     ),
+    optionalField('strict_tokens', 'switch', `${STRICT_TOKENS} If absent, it stays as it is.`),
     optionalField(
       'key_overlap_ms',
       'overlap',

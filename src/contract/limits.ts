@@ -157,7 +157,7 @@ export const SIGNED_TOKEN_LIFETIME_MS_MAX = 24 * 60 * 60 * 1000
 
 /** How long a browser remains signed in to the console. */
 export const CONSOLE_SESSION_LIFETIME_MS = 12 * 60 * 60 * 1000
-/** How often a node checks whether the users of open streams have signed out. */
+/** How often a node checks whether the users of open streams have signed out, or their tokens are refused by now. */
 export const SESSION_CHECK_INTERVAL_MS = 1_000
 
 /**

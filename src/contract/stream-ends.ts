@@ -31,6 +31,8 @@ export const STREAM_ENDS = {
   keyDeleted: { code: 4401, reason: 'key deleted' },
   /** The signed token that opened the stream has expired. Clients should connect again with a new one. */
   tokenExpired: { code: 4401, reason: 'token expired' },
+  /** The tenant has turned on strict tokens, which refuses the one that opened the stream. */
+  tokenRefused: { code: 4401, reason: 'token is not strict' },
   /** The watcher was too slow, or the node's state or the entity's data was replaced. Clients should list the entries again, then watch. */
   changesLost: { code: 4410, reason: 'changes were lost: list again' },
   /** The client sent neither a message nor a pong in time. */

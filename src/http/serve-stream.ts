@@ -109,13 +109,15 @@ async function openStream(ctx: RequestContext, clock: Clock, admit: () => Promis
 export function untilAccessEnds(ctx: RequestContext, clock: Clock, attach: AttachSink): AttachSink {
   const caller = callerOf(ctx)
   const { session } = ctx.state
-  const { endsAtMs } = caller
+  const { endsAtMs, isRefusedNow } = caller
   if (endsAtMs === null && session === null) return attach
   return (sink) => {
     const end = (): void => stream?.close(STREAM_ENDS.tokenExpired)
+    const endIfRefused = () => isRefusedNow?.() === true && stream?.close(STREAM_ENDS.tokenRefused)
     const timers = [
       endsAtMs === null ? [] : clock.after(endsAtMs - clock.monotonicMs(), end),
       session === null ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, () => session.isOver(caller) && end()),
+      isRefusedNow === undefined ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, endIfRefused),
     ].flat()
     // Every stream closes its sink when it ends. The timers must not outlive it, because the connection can be reused for other streams.
     const watched: EventSink = {

@@ -154,7 +154,7 @@ export class Tenants {
   }
 
   async #apply(tenant: Tenant, address: TenantAddress, entity: EntityInsight | undefined): Promise<string> {
-    const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name, secret } = tenant
+    const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name, secret, strictTokens } = tenant
     const { kube, readCa } = this.#deps
     // Nothing that is wrong with its Secrets may prevent this.
     if (tenant.revoked === true) {
@@ -167,7 +167,8 @@ export class Tenants {
     const refusal = foreignData(this.#release, tenant, owner)
     const declare = async (more: EntityDeclaration): Promise<EnsuredEntity> => {
       const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
-      return this.#ensure(name, { apiKey, cacheDatabases, flushProtection, id, keyOverlapMs, limits, ...more })
+      const settings = { cacheDatabases, flushProtection, strictTokens }
+      return this.#ensure(name, { apiKey, id, keyOverlapMs, limits, ...settings, ...more })
     }
     const found = await this.#ownSecret(tenant, owner).catch(async (error: unknown) => {
       // A team can change its Secret, which must not let it keep a replaced key or its limits.
@@ -272,7 +273,7 @@ const nameOf = ({ name, namespace }: SecretName): string => `${namespace}/${name
 
 function isFromOlderNode(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false
-  if (error.code === 'INVALID_FIELD') return /"(known_key|owner|revoked)"/.test(error.message)
+  if (error.code === 'INVALID_FIELD') return /"(known_key|owner|revoked|strict_tokens)"/.test(error.message)
   return error.facts.status === 404 && error.code !== 'ENTITY_NOT_FOUND'
 }
 

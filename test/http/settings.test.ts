@@ -68,4 +68,8 @@ test('an entity that is restored as a new one has the setting of the backup', as
     strictTokens: true,
   })
   expect(node.state.reader.entitiesNamed('copy')).toMatchObject([{ notifyBits: 2 ** 31 }])
+
+  // In place, the live tenant keeps its own settings.
+  expect((await node.call('private', `${API_PREFIX}/admin/entity/restore?entity=harbor`, request)).status).toBe(200)
+  expect(await root.withKey('chosen').settings.get()).toHaveProperty('strictTokens', true)
 })

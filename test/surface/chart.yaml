@@ -45,6 +45,7 @@ tenants:
         eventRequestsPerSecond?: integer or string or null
       cacheDatabases?: array or null of integer
       flushProtection?: boolean or null
+      strictTokens?: boolean or null
       keyOverlap?: string or null
       secret?:
         namespace?: string

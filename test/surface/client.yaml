@@ -788,6 +788,7 @@ insi-client:
         eventRequestsPerSecond?: number | null
     owner?: string | null
     revoked?: boolean | null
+    strictTokens?: boolean | null
   KeyInfo:
     permissions: readonly string[] | null
     spaces: readonly string[] | null

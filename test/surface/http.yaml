@@ -1971,6 +1971,7 @@ routes:
       api_key: string or null
       cache_databases: array of integer
       flush_protection: boolean
+      strict_tokens: boolean
       key_overlap_ms: integer
       id: string
       revoked: boolean

@@ -620,6 +620,8 @@ cluster.yaml, each entity:
     type: list
   flushProtection:
     type: boolean
+  strictTokens:
+    type: boolean
   keyOverlap:
     type: duration, at least 0 ms, at most 7776000000 ms
   limits.disk:

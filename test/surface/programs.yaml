@@ -429,6 +429,7 @@ insic:
           default: '-1'
         --cache-databases: text
         --flush-protection: text
+        --strict-tokens: text
         --key-file: text
         --overlap: text
         --revoke-key: no value
@@ -723,6 +724,7 @@ insic:
           default: '-1'
         --cache-databases: text
         --flush-protection: text
+        --strict-tokens: text
         --key-file: text
         --overlap: text
         --revoke-key: no value

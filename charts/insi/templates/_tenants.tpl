@@ -13,6 +13,7 @@
 {{- $tenant := dict "name" $name "limits" $limits "keyFrom" nil -}}
 {{- if kindIs "slice" $values.cacheDatabases }}{{ $_ := set $tenant "cacheDatabases" $values.cacheDatabases }}{{ end -}}
 {{- if kindIs "bool" $values.flushProtection }}{{ $_ := set $tenant "flushProtection" $values.flushProtection }}{{ end -}}
+{{- if kindIs "bool" $values.strictTokens }}{{ $_ := set $tenant "strictTokens" $values.strictTokens }}{{ end -}}
 {{- with $values.keyOverlap -}}
 {{- $_ := set $tenant "keyOverlapMs" (mul (regexFind "[0-9]+" . | atoi) (get (dict "s" 1000 "m" 60000 "h" 3600000) (trunc -1 .))) -}}
 {{- end -}}

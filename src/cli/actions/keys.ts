@@ -162,6 +162,7 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
     id: textFlag(context, 'id'),
     cacheDatabases: cacheDatabasesFlag(context),
     flushProtection: switchFlag(context, 'flush-protection'),
+    strictTokens: switchFlag(context, 'strict-tokens'),
     keyOverlapMs: durationFlag(context, 'overlap'),
     apiKey: await chosenKey(context),
   }

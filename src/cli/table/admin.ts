@@ -25,6 +25,10 @@ const LIMIT_FLAGS = [
   limitFlag('--rps-event <n>', 'Maximum requests per second for events.'),
 ]
 
+const STRICT_TOKENS = flag(
+  '--strict-tokens <state>',
+  'Refuse tokens without permissions, or with a misplaced restriction: on or off.',
+)
 const CACHE_DATABASES = flag(
   '--cache-databases <list>',
   'The databases in which Redis clients use the cache, separated by commas, or none.',
@@ -46,6 +50,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
       ...LIMIT_FLAGS,
       CACHE_DATABASES,
       flag('--flush-protection <state>', 'Refuse to flush its durable databases: on or off.'),
+      STRICT_TOKENS,
       flag(
         '--key-file <path>',
         'File with an API key of your choice, or - for standard input. Revokes the previous one.',
@@ -157,10 +162,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     summary: 'Choose which Redis databases are caches, and which tokens are accepted.',
     details: 'All other databases are durable. No data is moved or deleted.',
     access: 'key',
-    flags: [
-      CACHE_DATABASES,
-      flag('--strict-tokens <state>', 'Refuse tokens without permissions, or with a misplaced restriction: on or off.'),
-    ],
+    flags: [CACHE_DATABASES, STRICT_TOKENS],
     failure: 'Changing the settings failed',
     examples: { 'insic settings set --cache-databases 0,2': 'database 1 is durable from now on' },
     load: async () => (await import('../actions/keys.ts')).changeSettings,

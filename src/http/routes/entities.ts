@@ -55,6 +55,7 @@ export function entityHandlers(deps: HttpDeps): Handlers {
         limits: changes ?? {},
         cacheDatabases: cacheDatabases ?? undefined,
         flushProtection: more.flushProtection ?? undefined,
+        strictTokens: more.strictTokens ?? undefined,
         keyOverlapMs: more.keyOverlapMs ?? undefined,
         revoked: more.revoked ?? undefined,
         owner: more.owner ?? undefined,

@@ -249,7 +249,12 @@ export class Authenticator {
       grants: key.grant === null && signed === null ? NO_GRANTS : [key.grant ?? [], signed?.grants ?? []].flat(),
       endsAtMs: leftMs === null ? null : clock.monotonicMs() + leftMs,
       ...(signed !== null && { tokenId: signed.id }),
+      ...(signed?.warning !== undefined && { isRefusedNow: () => this.#isStrict(entity.entityId) }),
     }
+  }
+
+  #isStrict(entityId: number): boolean {
+    return this.#deps.reader.entity(entityId)?.hasStrictTokens === true
   }
 
   #lookUp({ kind, keyUuid }: TokenContent): ResolvedApiKey | undefined {

@@ -20,4 +20,6 @@ export interface Caller extends Requester {
   readonly endsAtMs: number | null
   /** Identifies a signed token without revealing it. */
   readonly tokenId?: string
+  /** Only for a token that causes a warning. Whether the tenant has turned on strict tokens since it was accepted. */
+  readonly isRefusedNow?: () => boolean
 }

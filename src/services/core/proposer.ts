@@ -121,6 +121,8 @@ export class Proposer {
     if (caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()) {
       throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: the token expired before the request was complete.')
     }
+    if (caller.isRefusedNow?.() === true)
+      throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: this tenant now only accepts strict tokens.')
     const { presentedKeyUuid: keyUuid } = caller
     return this.submit({ type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) }, isWanted)
   }

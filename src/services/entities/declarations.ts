@@ -20,10 +20,11 @@ import type { TokenSecret } from '../authorization/token-secret.ts'
 import { parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
 import { changeNote, noteOf } from '../core/entity-notes.ts'
-import { isRepeated, newUuid, once } from '../core/idempotency.ts'
+import { isRepeated, newUuid, once, stepOf } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
 import type { CommonParts } from '../core/parts.ts'
 import { revokingCommands } from './revoking-commands.ts'
+import { setStrictTokens } from './strict-tokens.ts'
 
 /** A declaration as it is written. */
 export interface WantedEntity {
@@ -36,6 +37,7 @@ export interface WantedEntity {
   /** Undefined leaves the setting as it is. */
   readonly cacheDatabases?: readonly number[] | undefined
   readonly flushProtection?: boolean | undefined
+  readonly strictTokens?: boolean | undefined
   /** How long the previous chosen key stays valid. */
   readonly keyOverlapMs?: number | undefined
 }
@@ -96,6 +98,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const isSame =
       !differs(apiKey, entry.apiKey) &&
       !differs(wanted.flushProtection, entry.flushProtection) &&
+      !differs(wanted.strictTokens, entry.strictTokens) &&
       !differs(declarationOf(wanted).cacheBits, declarationOf(entry).cacheBits) &&
       !names.some((one) => differs(limits[one], entry.limits[one]))
     if (isSame) return
@@ -151,6 +154,10 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     return { entity, outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const) }
   }
 
+  /** A separate command that comes last, so that the rest of a declaration takes effect even while an upgrade holds this back. */
+  const applyStrictTokens = (entity: EntityRecord, { strictTokens }: WantedEntity, requester: Requester) =>
+    setStrictTokens(deps, entity, strictTokens, (command) => proposer.apply(once(stepOf(requester, 1), command)))
+
   /** Resolves with whether this has changed anything. */
   async function setRevoked(entity: EntityRecord, isRevoked: boolean, { audit }: Requester): Promise<boolean> {
     if (reader.isRevoked(entity.entityId) === isRevoked) return false
@@ -182,6 +189,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
 
   return {
     apply,
+    applyStrictTokens,
     requireNotConfigured,
 
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
@@ -205,7 +213,9 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       // An earlier request may have made the change a moment ago.
       const isRecent = outcome !== 'unchanged' || revocations.hasRecentDeletion
       if ([apiKey, flushProtection, revoked].some((one) => one !== undefined) && isRecent) await revocations.settle()
-      return { name, key, id: keyUuid, outcome }
+      if (!(await applyStrictTokens(entity, wanted, requester))) return { name, key, id: keyUuid, outcome }
+      await revocations.settle()
+      return { name, key, id: keyUuid, outcome: outcome === 'created' ? outcome : 'updated' }
     },
   }
 }

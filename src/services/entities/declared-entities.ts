@@ -37,7 +37,8 @@ export class DeclaredEntities {
       const declaration = declarationOf(wanted)
       const { chosenDigest, name } = declaration
       if (chosenDigest) this.#namesByDigest.set(Buffer.from(chosenDigest).toString('hex'), name)
-      return { wanted, declaration, fingerprint: hash('sha256', JSON.stringify(declaration)) }
+      const fingerprint = hash('sha256', JSON.stringify({ ...declaration, strictTokens: wanted.strictTokens }))
+      return { wanted, declaration, fingerprint }
     })
     const fingerprints = this.#entries.map(({ fingerprint }) => fingerprint)
     deps.replicator.channel.respond('declarations', () => ({ type: 'declarations', fingerprints }))
@@ -87,10 +88,14 @@ export class DeclaredEntities {
     let votes: Promise<(readonly string[] | null)[]> | undefined
     for (const { declaration, fingerprint, wanted } of this.#entries) {
       try {
-        if (planOf(reader, declaration).type !== 'keep') {
+        const plan = planOf(reader, declaration)
+        const isApplied = plan.type === 'keep' && [undefined, plan.entity.hasStrictTokens].includes(wanted.strictTokens)
+        if (!isApplied) {
           votes ??= replicator.readBarrier().then(() => this.#askVoters())
           this.#requireMajority(await votes, fingerprint)
-          await declarations.apply(wanted, { ...ROOT_REQUESTER, audit: audit.ownTrail(null) })
+          const requester = { ...ROOT_REQUESTER, audit: audit.ownTrail(null) }
+          const { entity } = await declarations.apply(wanted, requester)
+          await declarations.applyStrictTokens(entity, wanted, requester)
         }
         this.#failures.delete(wanted.name)
       } catch (error) {

@@ -9,7 +9,9 @@ import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/entity-t
 import { requireAccess, requireFlushable } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
+import { stepOf } from '../core/idempotency.ts'
 import type { Declarations } from './declarations.ts'
+import { setStrictTokens } from './strict-tokens.ts'
 
 /** Null leaves a setting as it is. */
 interface ChangedSettings {
@@ -17,18 +19,8 @@ interface ChangedSettings {
   readonly strictTokens: boolean | null
 }
 
-export function createSettings(
-  { clock, proposer, reader, readGate, revocations }: ApiKeyParts,
-  declarations: Declarations,
-) {
-  /** Applications do this whenever they start. Without a change, it writes nothing, so a rollback stays possible. */
-  async function setStrictTokens(caller: Caller, hasStrictTokens: boolean): Promise<void> {
-    const { entityId } = caller
-    await readGate.enter(caller, 'linearizable')
-    if (reader.entity(entityId)?.hasStrictTokens === hasStrictTokens) return
-    await proposer.applyFor(caller, { type: 'settings.tokens', timeMs: clock.nowMs(), entityId, hasStrictTokens })
-  }
-
+export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
+  const { clock, proposer, reader, readGate, revocations } = deps
   return {
     async get(caller: Caller, consistency: Consistency): Promise<Settings> {
       await readGate.enter(caller, consistency)
@@ -67,13 +59,15 @@ export function createSettings(
         throw insiError('MISSING_FIELD', 'Send cache_databases or strict_tokens')
       const { entityId } = caller
       const entity = reader.entity(entityId)
-      if (cacheDatabases !== null && entity !== undefined && reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME) {
+      if (entity !== undefined && reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME) {
         const unchanged = { name: entity.name, id: null, limits: {}, apiKey: undefined }
-        declarations.requireNotConfigured({ ...unchanged, cacheDatabases })
+        const changes = { cacheDatabases: cacheDatabases ?? undefined, strictTokens: strictTokens ?? undefined }
+        declarations.requireNotConfigured({ ...unchanged, ...changes })
       }
-      // First, because it is refused during an upgrade. Only one of two commands can have the request's idempotency key.
-      const { idempotency: _, ...withoutKey } = caller
-      if (strictTokens !== null) await setStrictTokens(cacheDatabases === null ? caller : withoutKey, strictTokens)
+      // First, because it is refused during an upgrade.
+      if (strictTokens !== null) await readGate.enter(caller, 'linearizable')
+      const ownStep = stepOf(caller, cacheDatabases === null ? 0 : 1)
+      await setStrictTokens(deps, caller, strictTokens, (command) => proposer.applyFor(ownStep, command))
       if (cacheDatabases !== null) {
         const cacheBits = bitsOfDatabases(cacheDatabases)
         await proposer.applyFor(caller, { type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits })

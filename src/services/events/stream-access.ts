@@ -18,5 +18,5 @@ export function refusalOfStream(reader: StateReader, { entityId, kind, presented
 /** Whether the caller's key was deleted or has expired since the caller was authenticated. */
 export function hasLostAccess(reader: StateReader, clock: Clock, caller: Caller): boolean {
   const isOver = caller.endsAtMs !== null && caller.endsAtMs <= clock.monotonicMs()
-  return isOver || refusalOfStream(reader, caller) !== null
+  return isOver || caller.isRefusedNow?.() === true || refusalOfStream(reader, caller) !== null
 }

@@ -111,14 +111,18 @@ test('the notes show the quotas, and warn about those that the nodes cannot hold
   )
 })
 
-test('the protection and the overlap of a tenant reach the reconciler', async () => {
+test('the settings and the overlap of a tenant reach the reconciler', async () => {
   const [list] = await fieldsNamed('tenants.json', [
     'tenants.a.flushProtection=false',
     'tenants.a.keyOverlap=0s',
     'tenants.b.keyOverlap=2h',
+    'tenants.b.strictTokens=true',
   ])
   expect(JSON.parse(String(list))).toMatchObject({
-    tenants: [{ flushProtection: false, keyOverlapMs: 0 }, { keyOverlapMs: 7_200_000 }],
+    tenants: [
+      { flushProtection: false, keyOverlapMs: 0 },
+      { keyOverlapMs: 7_200_000, strictTokens: true },
+    ],
   })
 })
 

@@ -1,5 +1,7 @@
 // Tokens that allow more than their author probably meant: the warning, and the setting that refuses them.
+import { once } from 'node:events'
 import { SignJWT } from 'jose'
+import { WebSocket } from 'ws'
 import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
 import { PREVIOUS_RELEASE } from '../../../src/config/previous-release.ts'
@@ -17,7 +19,7 @@ beforeAll(async () => (node = await RedisNode.start()))
 afterAll(() => node.stop())
 beforeEach(async () => {
   key = await node.http.createKey()
-  insi = connect(url(), key)
+  insi = connect(url(), key, { retry: { roundsMax: 1 } })
 })
 afterEach(() => insi.close())
 
@@ -83,6 +85,66 @@ test('the setting accepts the claims of an application, rules and links, and lea
   for (const token of tokens) expect((await ping(token)).status).toBe(200)
   expect(await (await fetch(await insi.blobs.url('a'))).text()).toBe('content')
   expect((await insi.keys.list())[0]?.tokenWarning).toBeUndefined()
+})
+
+test('turning the setting on ends what such a token has open, and nothing else', async () => {
+  const [unsafe, safe] = [await sign({}), await sign({ permissions: ['read', 'subscribe'] })]
+  const paths = ['events/subscribe?topic=a', 'watch?prefix=a', 'redis/live?command=["GET","a"]']
+  const socketsOf = (token: string) =>
+    Promise.all(
+      paths.map(async (path) => {
+        const socket = new WebSocket(`${url()}/db/api/v1/${path}`, { headers: { authorization: token } })
+        const end = once(socket, 'close').then(([code, reason]) => `${code} ${reason}`)
+        await once(socket, 'open')
+        return { socket, end }
+      }),
+    )
+  const [ending, staying] = [await socketsOf(unsafe), await socketsOf(safe)]
+  const headers = { authorization: unsafe, accept: 'text/event-stream' }
+  const streams = await Promise.all(paths.map((path) => fetch(`${url()}/db/api/v1/${path}`, { headers })))
+  const [subscriber, blocked, other] = [
+    await node.connect(unsafe),
+    await node.connect(unsafe),
+    await node.connect(safe),
+  ]
+  for (const one of [subscriber, other]) await one.line('SUBSCRIBE a')
+  blocked.socket.write('BLPOP list 0\r\n')
+  await eventually('it is blocked', async () =>
+    String(await insi.redis(['INFO', 'clients'])).includes('blocked_clients:1') ? true : undefined,
+  )
+
+  await insi.settings.set({ strictTokens: true })
+  for (const { end } of ending) expect(await end).toBe('4401 token is not strict')
+  for (const stream of streams) expect(await stream.text()).toContain('token is not strict')
+  await Promise.all([subscriber.ended(), blocked.ended()])
+  expect(await other.line('PING')).toEqual(['pong', ''])
+  for (const { socket } of staying) {
+    expect(socket.readyState).toBe(WebSocket.OPEN)
+    socket.close()
+  }
+  for (const path of paths) {
+    const socket = new WebSocket(`${url()}/db/api/v1/${path}`, { headers: { authorization: unsafe } })
+    await expect(once(socket, 'open')).rejects.toThrow('401')
+  }
+  for (const [path, body] of [['/set/a/1'], ['/', ['GET', 'a']], ['/pipeline', [['GET', 'a']]]] as const)
+    expect((await node.http.call('public', path, { token: unsafe, ...(body && { body }) })).status).toBe(401)
+})
+
+test('a declaration has the setting, and the rest of it does not wait for the end of an upgrade', async () => {
+  const privateUrl = `http://127.0.0.1:${node.http.port('private')}`
+  const root = connect({ publicUrl: url(), privateUrl }, ROOT_KEY, { retry: { roundsMax: 1 } })
+  const declare = () => root.entities.ensure('shop', { apiKey: 'chosen', strictTokens: true })
+  node.http.replicator.announce(PREVIOUS_RELEASE.commandVersion)
+  await expect(declare()).rejects.toThrow('keepFormatsOf: none')
+  expect(await root.withKey('chosen').settings.get()).toEqual({ cacheDatabases: [1] })
+  node.http.replicator.announce(COMMAND_VERSION)
+  expect([(await declare()).outcome, (await declare()).outcome]).toEqual(['updated', 'unchanged'])
+  await root.entities.ensure('shop')
+  expect(await root.withKey('chosen').settings.get()).toHaveProperty('strictTokens', true)
+  const words = ['--private', privateUrl, 'tenant', 'ensure', 'shop', '--strict-tokens', 'off']
+  await run(words, { INSI_API_KEY: ROOT_KEY })
+  expect(await root.withKey('chosen').settings.get()).toEqual({ cacheDatabases: [1] })
+  root.close()
 })
 
 test('insic shows the warning and changes the setting', async () => {
