@@ -122,7 +122,7 @@ if [ "$current" = "$abandoned" ]; then
       echo "    ${pod_log:-The disk of $node was not read within ${timeout:-120} s.}"
     fi
   done
-  [ -n "$nodes" ] || stop "There are no disks. Restore a backup: see docs/KUBERNETES.md."
+  [ -n "$nodes" ] || stop "There are no disks. Restore a backup: see docs/KUBERNETES-BACKUP.md."
   reports=$(printf '%s' "$reports" | base64 | tr -d '\n')
   ask '' "echo $reports | base64 -d | $insid choose-survivor --ignore-former $nodes" ||
     stop "$pod_log" "Nothing was deleted. Only if a disk cannot be read or belongs to another cluster, --lost NODE ignores and deletes it." "$start"

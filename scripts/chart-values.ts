@@ -334,7 +334,7 @@ export const CHART_VALUES: ValueTree = {
       ),
     },
   ),
-  backup: group('Backups with a CronJob, RELEASE-backup (see docs/BACKUP.md).', {
+  backup: group('Backups with a CronJob, RELEASE-backup (see docs/KUBERNETES-BACKUP.md).', {
     enabled: boolean(false, 'Create the CronJob.'),
     archiveLog: boolean(
       false,

@@ -186,7 +186,7 @@ reconciler:
       cpu: '1'
       memory: 256Mi
 
-# Backups with a CronJob, RELEASE-backup (see docs/BACKUP.md).
+# Backups with a CronJob, RELEASE-backup (see docs/KUBERNETES-BACKUP.md).
 backup:
   # Create the CronJob.
   enabled: false

@@ -313,5 +313,5 @@ export const ENTITY_RESTORE = route('write', ROOT, {
     'DISK_FULL',
   ],
   meaning:
-    'Restores a single tenant from a backup of the cluster, which is sent as the body. `key` is the API key if a new tenant was created, and null otherwise. See BACKUP.md.',
+    'Restores a single tenant from a backup of the cluster, which is sent as the body. `key` is the API key if a new tenant was created, and null otherwise. See RESTORE.md.',
 })

@@ -355,7 +355,7 @@ export const ERRORS = {
   LOG_CONFLICT: entry(500, 'Internal Server Error', REPORT_HINT),
   IDENTITY_CORRUPT: entry(500, 'Internal Server Error', REPORT_HINT),
   RESTORE_UNFINISHED: entry(500, 'A restore was interrupted', 'Run insid restore again, or empty the data directory.'),
-  RESTORE_REFUSED: entry(500, 'The backup cannot be restored into this directory', 'See docs/BACKUP.md.'),
+  RESTORE_REFUSED: entry(500, 'The backup cannot be restored into this directory', 'See docs/RESTORE.md.'),
   IDENTITY_MISMATCH: entry(500, 'Internal Server Error', REPORT_HINT),
   STATE_CORRUPT: entry(500, 'Internal Server Error', REPORT_HINT),
   SNAPSHOT_CORRUPT: entry(500, 'Internal Server Error', REPORT_HINT),

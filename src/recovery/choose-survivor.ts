@@ -58,7 +58,7 @@ export function chooseSurvivor(
   const unread = nodeIds.filter((nodeId) => (current.has(nodeId) || !ignoresFormer) && reportOf(nodeId) === undefined)
   if (unread.length > 0)
     return refused(`These disks were not read, and may have the latest data: ${unread.join(', ')}.`)
-  if (newest === undefined) return refused('No member has any data. Restore a backup: see docs/BACKUP.md.')
+  if (newest === undefined) return refused('No member has any data. Restore a backup: see docs/RESTORE.md.')
   if (clusters.size > 1) return refused('The disks belong to different clusters. Leave out those that you do not need.')
   const voters = members?.filter(({ role }) => role === 'voter').map(({ id }) => id)
   const intact = disks.filter((disk) => voters?.includes(disk.memberId) ?? isConfigured(disk))

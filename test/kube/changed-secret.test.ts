@@ -1,4 +1,4 @@
-// Changes the instance secret with the commands from docs/KUBERNETES.md, and then scales down with the same reconciler.
+// Changes the instance secret with the commands from docs/KUBERNETES-OPERATIONS.md, and then scales down with the same reconciler.
 import { requireCluster, run } from './support/cluster-tools.ts'
 import { documentedCommands } from './support/documented-commands.ts'
 import { Release, pods } from './support/release.ts'

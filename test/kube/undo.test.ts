@@ -165,10 +165,10 @@ test(
     await jobs.more()
 
     const [find, undo = '', keep = '', ...others] = documentedCommands(
-      'Steps',
+      'Undo a flush',
       release.namespace,
       [],
-      'UNDO-A-FLUSH.md',
+      'RESTORE.md',
     )
     expect(others).toEqual([])
     flushId = [...(await bash(find)).matchAll(/ id=(\d+)/g)].at(-1)?.[1] ?? ''

@@ -37,7 +37,7 @@ Each tenant can store this much. To change it, set tenants.NAME.limits.disk or t
 {{- $diskRoom := mulf (include "insi.bytes" $.Values.persistence.size | int64) 0.8 | int64 }}
 {{- if and $.Values.persistence.enabled $diskRoom (gt $disks $diskRoom) }}
 
-WARNING: the disk quotas allow {{ include "insi.sizeText" $disks }}, but disks of {{ $.Values.persistence.size }} hold at most about {{ include "insi.sizeText" $diskRoom }}. Full disks stop the writes of all tenants. Lower the quotas, or see "Larger disks" in docs/KUBERNETES.md.
+WARNING: the disk quotas allow {{ include "insi.sizeText" $disks }}, but disks of {{ $.Values.persistence.size }} hold at most about {{ include "insi.sizeText" $diskRoom }}. Full disks stop the writes of all tenants. Lower the quotas, or see "Larger disks" in docs/KUBERNETES-OPERATIONS.md.
 {{- end }}
 {{- $limit := (get $.Values.resources "limits" | default dict).memory }}
 {{- $cacheRoom := mulf (include "insi.bytes" $limit | int64) 0.15 | int64 }}

@@ -4,16 +4,19 @@ import path from 'node:path'
 
 const DOCS = path.resolve(import.meta.dirname, '../../../docs')
 
+const KUBERNETES_GUIDES = ['KUBERNETES.md', 'KUBERNETES-OPERATIONS.md', 'KUBERNETES-BACKUP.md']
+
 /** Returns a section's own shell blocks, adapted to a release in this namespace. Adds `values` to each helm command. */
 export function documentedCommands(
   heading: string,
   namespace: string,
   values: readonly string[] = [],
-  page = 'KUBERNETES.md',
+  page?: string,
 ): string[] {
-  const sections = readFileSync(path.join(DOCS, page), 'utf8').split(/^#{2,3} /m)
+  const pages = page === undefined ? KUBERNETES_GUIDES : [page]
+  const sections = pages.flatMap((name) => readFileSync(path.join(DOCS, name), 'utf8').split(/^#{2,3} /m))
   const section = sections.find((text) => text.startsWith(`${heading}\n`))
-  if (section === undefined) throw new Error(`docs/${page} has no section ${heading}`)
+  if (section === undefined) throw new Error(`there is no section ${heading} in ${pages.join(', ')}`)
   return [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) =>
     block
       .replaceAll('kubectl -n insi ', `kubectl -n ${namespace} `)
