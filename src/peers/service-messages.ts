@@ -37,7 +37,10 @@ const tokenDemand = struct({
 
 const tokenGrant = struct({
   granted: uint,
-  /** If not 0, no more tokens will be available for this many milliseconds. */
+  /**
+   * If not 0, no more tokens will be available for this many milliseconds. If all `waiting` tokens are granted nevertheless, they are
+   * reserved, and the last one is due then.
+   */
   waitMs: double,
 })
 

@@ -10,7 +10,7 @@ import type { OperationKind, OperationsService } from './observe/operation-rates
 import { SLOW_REQUEST_MS_MIN } from './observe/request-history.ts'
 import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './observe/request-history.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
-import type { RateLimiter, RateVerdict } from './rates/limiter.ts'
+import type { RateLimiter, RateRetrier, RateVerdict } from './rates/limiter.ts'
 
 interface AdmissionParts {
   readonly addresses: AddressLimiter
@@ -51,14 +51,14 @@ export function createAdmission({ addresses, audit, load, operations, rates, slo
       caller: Caller,
       rateClass: RateClass,
       count: number,
-      isRetried = false,
+      retrier?: RateRetrier,
     ): RateVerdict | Promise<RateVerdict> {
       const entity = { entityId: caller.entityId, rateClass, keyUuid: null }
       if (caller.grants.every(({ requestsPerSecond }) => requestsPerSecond === null))
-        return rates.admit(entity, count, isRetried)
+        return rates.admit(entity, count, retrier)
       // The key's own limit comes first, so that requests beyond it do not count toward the entity's limit.
-      const own = Promise.resolve(rates.admit({ ...entity, keyUuid: caller.presentedKeyUuid }, count, isRetried))
-      return own.then((denial) => denial ?? rates.admit(entity, count, isRetried))
+      const own = Promise.resolve(rates.admit({ ...entity, keyUuid: caller.presentedKeyUuid }, count, retrier))
+      return own.then((denial) => denial ?? rates.admit(entity, count, retrier))
     },
 
     countRejected({ entityId }: Caller): void {

@@ -5,6 +5,7 @@ import { RecentMap } from '../../base/recent-map.ts'
 import { WAITING_CLIENTS_MAX } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { RateSubject, TokenDemand, TokenGrant } from '../../peers/service-messages.ts'
+import { fillMsOf } from './buckets.ts'
 import { creditOf } from './credit.ts'
 
 /** Maximum number of buckets and of accounts per node. */
@@ -25,13 +26,14 @@ const LEADER_PROBE_INTERVAL_MS = 100
 /** Maximum number of entries in one token request. */
 const TOKEN_ENTRIES_MAX = 512
 
-const MS_PER_SECOND = 1_000
-
 /** Requests per node that can wait for the leader's response, or for a bucket to fill. Any others are rejected. */
 export const TOKEN_WAITERS_MAX = WAITING_CLIENTS_MAX
 
 /** Result of a token request to the leader. It counts as lost after GRANT_WAIT_MS. */
 export type TokenRequestResult = 'answered' | 'refused' | 'lost'
+
+/** 0 allows a request, and any other number rejects it for that many milliseconds. A held request has its tokens, but they are not due yet. */
+export type Decision = number | { readonly heldMs: number }
 
 export interface RateAccountsDeps {
   readonly clock: Clock
@@ -41,13 +43,13 @@ export interface RateAccountsDeps {
   readonly limitOf: (subject: RateSubject) => number | null
   /** Grants tokens if this node is the leader by now. Otherwise returns null. */
   readonly grantHere: (demands: readonly TokenDemand[]) => TokenGrant[] | null
-  /** Decides without the leader. Returns 0 or the time to wait in milliseconds. */
-  readonly decideAlone: (subject: RateSubject, count: number, owed: number) => number
+  /** Decides without the leader. */
+  readonly decideAlone: (subject: RateSubject, count: number, owed: number) => Decision
 }
 
 interface Waiter {
   readonly count: number
-  readonly resolve: (waitMs: number) => void
+  readonly resolve: (decision: Decision) => void
 }
 
 interface Account extends RateSubject {
@@ -59,6 +61,8 @@ interface Account extends RateSubject {
   waiters: Waiter[]
   /** The leader has no tokens until then. */
   deniedUntilMs: number
+  /** When the last of the granted tokens is due. Null if the leader had them all. */
+  dueAtMs: number | null
   /** Whether a message about the account is on its way, and whether that has taken longer than GRANT_WAIT_MS. */
   message: 'none' | 'sent' | 'overdue'
 }
@@ -80,18 +84,20 @@ export class RateAccounts {
 
   /** Allows a request for `count` tokens if the credit covers it. */
   borrow(subject: RateSubject, limit: number, count: number): boolean {
-    const account = this.#accountOf(subject, limit)
+    return this.#borrow(this.#accountOf(subject, limit), count)
+  }
+
+  #borrow(account: Account, count: number): boolean {
     if (missingOf(account, count) > 0) return false
     account.owed += count
     this.#ask(account, 'soon')
     return true
   }
 
-  /** 0 if the request is allowed, otherwise the time in milliseconds until the next attempt. */
-  admit(subject: RateSubject, limit: number, count: number): number | Promise<number> {
-    if (this.borrow(subject, limit, count)) return 0
-    const nowMs = this.#deps.clock.monotonicMs()
+  admit(subject: RateSubject, limit: number, count: number): Decision | Promise<Decision> {
     const shared = this.#accountOf(subject, limit)
+    if (this.#borrow(shared, count)) return this.#allow(shared)
+    const nowMs = this.#deps.clock.monotonicMs()
     const account = count > Math.max(1, shared.credit) ? newAccount(subject, limit, true) : shared
     if (nowMs < account.deniedUntilMs) return retryAfterMsOf(account, count, account.deniedUntilMs - nowMs)
     if (!this.#mayWait(shared, nowMs)) {
@@ -99,11 +105,18 @@ export class RateAccounts {
       return this.#deps.decideAlone(subject, count, shared.owed)
     }
     if (this.#waiterCount >= TOKEN_WAITERS_MAX) return GRANT_WAIT_MS
-    const { promise, resolve } = Promise.withResolvers<number>()
+    const { promise, resolve } = Promise.withResolvers<Decision>()
     account.waiters.push({ count, resolve })
     this.#waiterCount += 1
     this.#ask(account, 'now')
     return promise
+  }
+
+  /** For the request that was last added to the debt. Tokens only restore the credit once they are due. */
+  #allow({ credit, dueAtMs, limit, owed }: Account): Decision {
+    if (dueAtMs === null) return 0
+    const heldMs = dueAtMs - this.#deps.clock.monotonicMs() - fillMsOf(credit - owed, limit)
+    return heldMs > 0 ? { heldMs } : 0
   }
 
   #accountOf(subject: RateSubject, limit: number): Account {
@@ -162,7 +175,7 @@ export class RateAccounts {
     }
     const demands = accounts.map(demandOf)
     const grants = this.#deps.grantHere(demands) ?? (await this.#askLeader(accounts, demands))
-    accounts.forEach((account, at) => this.#settle(account, grants[at]))
+    accounts.forEach((account, at) => this.#settle(account, demands[at]?.waiting ?? 0, grants[at]))
   }
 
   async #askLeader(accounts: readonly Account[], demands: TokenDemand[]): Promise<readonly TokenGrant[]> {
@@ -192,12 +205,15 @@ export class RateAccounts {
   }
 
   /** Without a grant, the debt stays until the next request of the account. */
-  #settle(account: Account, grant: TokenGrant | undefined): void {
+  #settle(account: Account, wanted: number, grant: TokenGrant | undefined): void {
     account.message = 'none'
     if (grant === undefined) return this.#decideAlone(account)
     const { clock } = this.#deps
-    const { granted, waitMs } = grant
-    if (account.isWhole) return this.#answerAll(account, () => waitMs)
+    const { granted } = grant
+    const isReserved = granted > 0 && granted === wanted && grant.waitMs > 0
+    const waitMs = isReserved ? 0 : grant.waitMs
+    if (account.isWhole) return this.#answerAll(account, () => (isReserved ? { heldMs: grant.waitMs } : waitMs))
+    if (granted > 0) account.dueAtMs = isReserved ? clock.monotonicMs() + grant.waitMs : null
     account.owed -= granted
     this.#serve(account)
     // Tokens for requests that no longer wait are lost, because the leader only holds back the credit.
@@ -215,7 +231,7 @@ export class RateAccounts {
       if (missingOf(account, count) > 0) break
       account.owed += count
       servedCount += 1
-      resolve(0)
+      resolve(this.#allow(account))
     }
     account.waiters.splice(0, servedCount)
     this.#waiterCount -= servedCount
@@ -225,7 +241,7 @@ export class RateAccounts {
     this.#answerAll(account, (count) => this.#deps.decideAlone(account, count, account.owed))
   }
 
-  #answerAll(account: Account, decide: (count: number) => number): void {
+  #answerAll(account: Account, decide: (count: number) => Decision): void {
     const { waiters } = account
     account.waiters = []
     this.#waiterCount -= waiters.length
@@ -239,14 +255,16 @@ function missingOf({ credit, owed }: Account, count: number): number {
 }
 
 function retryAfterMsOf(account: Account, count: number, nextTokenMs: number): number {
-  return nextTokenMs + (Math.max(0, missingOf(account, count) - 1) * MS_PER_SECOND) / Math.max(1, account.limit)
+  return nextTokenMs + fillMsOf(Math.max(0, missingOf(account, count) - 1), Math.max(1, account.limit))
 }
 
 function demandOf(account: Account): TokenDemand {
-  const { entityId, isWhole, keyUuid, limit, owed, rateClass, waiters } = account
+  const { credit, entityId, isWhole, keyUuid, limit, owed, rateClass, waiters } = account
   const total = waiters.reduce((sum, { count }) => sum + count, owed)
-  const waiting = isWhole ? neededOf(account, limit, total) : total
-  return { entityId, rateClass, keyUuid, waiting, extra: total - waiting, whole: isWhole }
+  // The leader reserves all tokens of a demand or none, so a burst that is too large asks for the limit first.
+  const part = credit > 0 ? Math.min(total, limit) : total
+  const waiting = isWhole ? neededOf(account, limit, total) : part
+  return { entityId, rateClass, keyUuid, waiting, extra: isWhole ? total - waiting : 0, whole: isWhole }
 }
 
 /**
@@ -273,6 +291,7 @@ function newAccount({ entityId, keyUuid, rateClass }: RateSubject, limit: number
     owed: 0,
     waiters: [],
     deniedUntilMs: 0,
+    dueAtMs: null,
     message: 'none',
   }
 }

@@ -27,6 +27,11 @@ export interface Granted {
   readonly waitMs: number
 }
 
+/** How long a bucket needs for that many tokens. */
+export function fillMsOf(tokens: number, rate: number): number {
+  return (tokens / rate) * MS_PER_SECOND
+}
+
 export class TokenBuckets<K> {
   readonly #options: BucketsOptions
   readonly #buckets = new Map<K, Bucket>()
@@ -49,12 +54,12 @@ export class TokenBuckets<K> {
 
   /**
    * Takes `count` tokens and returns 0 if there are `needed`. The rest is owed: later requests wait until the bucket has made up for it.
-   * Otherwise takes none and returns the time in milliseconds until there are enough. This is infinite if `needed` is greater than `burst`.
+   * Otherwise takes none and returns the time in milliseconds until there would be enough, even if `burst` is too small for that.
    * `rate` is in tokens per second.
    */
   take(key: K, rate: number, burst: number, nowMs: number, count = 1, needed = count): number {
     const bucket = this.#filled(key, rate, burst, nowMs)
-    if (bucket.level < needed - TOLERANCE) return ((needed - bucket.level) / rate) * MS_PER_SECOND
+    if (bucket.level < needed - TOLERANCE) return fillMsOf(needed - bucket.level, rate)
     bucket.level -= count
     return 0
   }
@@ -64,7 +69,7 @@ export class TokenBuckets<K> {
     const bucket = this.#filled(key, rate, burst, nowMs)
     const granted = Math.min(wanted, Math.max(0, Math.floor(bucket.level + TOLERANCE)))
     bucket.level -= granted
-    return { granted, waitMs: granted < wanted ? ((1 - bucket.level) / rate) * MS_PER_SECOND : 0 }
+    return { granted, waitMs: granted < wanted ? fillMsOf(1 - bucket.level, rate) : 0 }
   }
 
   #filled(key: K, rate: number, burst: number, nowMs: number): Bucket {

@@ -1,7 +1,8 @@
 // Cluster-wide rate limits of entities and API keys. The leader holds the only bucket for each of them, and other nodes get tokens from it.
-// All nodes together allow at most limit · t + limit requests in t seconds, unless one request needs more than a full bucket:
+// All nodes together allow at most limit · t + limit requests in t seconds, unless one request counts as more than the limit:
 //   - each token is only given out once, and tokens that get lost with a message are not replaced,
 //   - the credit of the other nodes is held back from the bucket, and only comes back when they have paid (see credit.ts),
+//   - a request that the bucket lacks tokens for reserves the next ones, and is held until they are due,
 //   - a new leader starts with empty buckets, unless the cluster is new. Requests wait a moment until they have filled.
 // A node that cannot reach the leader in time must not reject clients that are within their limit. Each node therefore has its own small
 // allowance for this case: a bucket of limit ÷ members that fills at limit ÷ members per second. While the leader is slow or changes, all
@@ -9,13 +10,14 @@
 // second, but it cannot write or make linearizable reads.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { RateSubject, TokenDemand, TokenGrant } from '../../peers/service-messages.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { GRANT_WAIT_MS, RATE_ENTRIES_MAX, RateAccounts, TOKEN_WAITERS_MAX, neededOf, subjectId } from './accounts.ts'
-import type { TokenRequestResult } from './accounts.ts'
-import { TokenBuckets } from './buckets.ts'
+import type { Decision, TokenRequestResult } from './accounts.ts'
+import { TokenBuckets, fillMsOf } from './buckets.ts'
 import { heldBackOf } from './credit.ts'
 
 /**
@@ -30,14 +32,14 @@ const NEW_LEADER_PAUSE_MS = 200
  */
 const NEW_LEADER_PATIENCE_MS = 1_000 + NEW_LEADER_PAUSE_MS
 
-/** Requests do not wait for a token that is further away. */
+/**
+ * Requests do not wait for a token that is further away. A client within its limit can be ahead of the bucket by the credit that is held
+ * back, which takes 250 ms to fill, and by the time that its debts need to reach the leader.
+ */
 const PATIENT_WAIT_MS_MAX = 500
 
-/**
- * A burst on one node cannot use the credit of the others. So when tokens run out, as many requests as there is credit keep trying for this
- * long instead of being rejected. That allowance is renewed once tokens have not run out for the same time.
- */
-const BURST_PATIENCE_MS = 500
+/** After a rejection, no tokens are reserved until this long after its Retry-After. Otherwise a flood would always have requests waiting. */
+const FLOOD_MEMORY_MS = 500
 
 /** Retry-After for a key with a limit of 0. Only raising the limit helps. */
 const NO_RATE_RETRY_MS = 60_000
@@ -65,11 +67,16 @@ export interface RateLimiterDeps {
   readonly observer: RateObserver
 }
 
+/** A caller that waits after a denial and asks again. For it, being held is the same as a denial, so that is reported too. */
+export interface RateRetrier {
+  hasWaited: boolean
+}
+
 /** The properties of a request that matter for its limit. */
 interface Asked extends RateSubject {
   readonly limit: number
   readonly count: number
-  readonly isRetried: boolean
+  readonly retrier: RateRetrier | undefined
 }
 
 const BUCKETS = { entriesMax: RATE_ENTRIES_MAX, idleMsMax: Number.POSITIVE_INFINITY }
@@ -81,12 +88,8 @@ export class RateLimiter {
   #leadsSinceMs: number | null = null
   /** Requests that this node can allow on its own while it cannot reach a leader. */
   readonly #allowance = new TokenBuckets<number | string>({ ...BUCKETS, unknown: 'full' })
-  /** Requests that can still wait for the rest of a burst. These buckets only fill by being idle. */
-  readonly #burstRests = new TokenBuckets<number | string>({
-    ...BUCKETS,
-    unknown: 'full',
-    idleMsMax: BURST_PATIENCE_MS,
-  })
+  /** Until when each subject that has exceeded its limit cannot reserve tokens. */
+  readonly #floodsUntilMs = new RecentMap<number | string, number>(RATE_ENTRIES_MAX)
   readonly #accounts: RateAccounts
   /** The latest leadership epoch seen by a request, and when it was first seen. */
   #epoch: number
@@ -112,59 +115,70 @@ export class RateLimiter {
   /**
    * Whether the entity or key can make another request of the class now, or one that counts as `count` requests. Returns synchronously far
    * below the limit. A request for more data operations than the limit allows at once delays later ones. Never rejects.
-   * `isRetried`: after a denial, the caller waits and asks again.
    */
-  admit(subject: RateSubject, count = 1, isRetried = false): RateVerdict | Promise<RateVerdict> {
+  admit(subject: RateSubject, count = 1, retrier?: RateRetrier): RateVerdict | Promise<RateVerdict> {
     const { entityId, keyUuid, rateClass } = subject
     if (entityId === ROOT_ENTITY_ID) return null
     const limit = this.#limitOf(subject)
     if (limit === null) return null
     if (limit === 0) return this.#verdict(NO_RATE_RETRY_MS, { limit, rateClass })
     this.#noteLeadership()
-    const asked: Asked = { entityId, rateClass, keyUuid, limit, count, isRetried }
-    const waitMs = this.#waitMs(asked)
-    return typeof waitMs === 'number' ? this.#settle(waitMs, asked) : waitMs.then((ms) => this.#settle(ms, asked))
+    const asked: Asked = { entityId, rateClass, keyUuid, limit, count, retrier }
+    const decision = this.#decide(asked)
+    if (decision === 0) return null
+    return decision instanceof Promise
+      ? decision.then((later) => this.#settle(later, asked))
+      : this.#settle(decision, asked)
   }
 
-  /** 0 if the request is allowed, otherwise the time in milliseconds until it would be. */
-  #waitMs(asked: Asked): number | Promise<number> {
+  #decide(asked: Asked): Decision | Promise<Decision> {
     const { count, limit } = asked
     const { leadsSinceMs } = this.#deps.channel
     if (leadsSinceMs === null) return this.#accounts.admit(asked, limit, count)
-    const waitMs = this.#take(asked, limit, leadsSinceMs, count)
+    const decision = this.#take(asked, limit, leadsSinceMs, count)
     // A new leader still has the credit that it had as a follower.
-    return waitMs > 0 && this.#isLeaderNew() && this.#accounts.borrow(asked, limit, count) ? 0 : waitMs
+    const mayBorrow = typeof decision === 'number' && decision > 0 && this.#isLeaderNew()
+    return mayBorrow && this.#accounts.borrow(asked, limit, count) ? 0 : decision
   }
 
-  #settle(waitMs: number, asked: Asked): RateVerdict | Promise<RateVerdict> {
-    if (waitMs === 0) return null
-    const nowMs = this.#deps.clock.monotonicMs()
-    const untilMs = this.#isRestOfBurst(asked, nowMs) ? nowMs + BURST_PATIENCE_MS : nowMs
-    return this.#isPatient(waitMs, untilMs) ? this.#keepAsking(waitMs, asked, untilMs) : this.#verdict(waitMs, asked)
+  #settle(decision: Decision, asked: Asked): RateVerdict | Promise<RateVerdict> {
+    return this.#isPatient(decision) ? this.#keepAsking(decision, asked) : this.#conclude(decision, asked)
   }
 
-  #isRestOfBurst(asked: Asked, nowMs: number): boolean {
-    const heldBack = heldBackOf(asked.limit, this.#deps.channel.memberCount)
-    if (asked.isRetried || heldBack === 0) return false
-    return this.#burstRests.take(subjectId(asked), 0, heldBack, nowMs, asked.count, 1) === 0
+  #conclude(decision: Decision, asked: Asked): RateVerdict | Promise<RateVerdict> {
+    if (typeof decision === 'number') return this.#verdict(decision, asked)
+    if (this.#patientCount >= TOKEN_WAITERS_MAX) return this.#verdict(decision.heldMs, asked)
+    if (asked.retrier !== undefined) {
+      asked.retrier.hasWaited = true
+      this.#deps.observer.onLimited('key', asked.rateClass)
+    }
+    return this.#pause(decision.heldMs)
   }
 
-  /** Whether a request waits for its tokens. It does so until `untilMs`, or while the buckets of a new leader fill. */
-  #isPatient(waitMs: number, untilMs: number): boolean {
-    if (waitMs === 0 || waitMs > PATIENT_WAIT_MS_MAX || this.#patientCount >= TOKEN_WAITERS_MAX) return false
-    return this.#deps.clock.monotonicMs() + waitMs < untilMs || this.#isLeaderNew()
+  /** Whether a request that lacks tokens asks again, because the buckets of a new leader are still filling. */
+  #isPatient(decision: Decision): boolean {
+    return typeof decision === 'number' && decision > 0 && this.#mayWait(decision) && this.#isLeaderNew()
+  }
+
+  #mayWait(waitMs: number): boolean {
+    return waitMs <= PATIENT_WAIT_MS_MAX && this.#patientCount < TOKEN_WAITERS_MAX
   }
 
   /** Other requests may take the first tokens, so the shortest pause doubles each time. */
-  async #keepAsking(firstWaitMs: number, asked: Asked, untilMs: number): Promise<RateVerdict> {
-    let waitMs = firstWaitMs
-    for (let pauseMsMin = 1; this.#isPatient(waitMs, untilMs); pauseMsMin *= 2) {
-      this.#patientCount += 1
-      await delay(this.#deps.clock, Math.max(Math.ceil(waitMs), pauseMsMin))
-      this.#patientCount -= 1
-      waitMs = await this.#waitMs(asked)
+  async #keepAsking(first: Decision, asked: Asked): Promise<RateVerdict> {
+    let decision = first
+    for (let pauseMsMin = 1; typeof decision === 'number' && this.#isPatient(decision); pauseMsMin *= 2) {
+      await this.#pause(Math.max(decision, pauseMsMin))
+      decision = await this.#decide(asked)
     }
-    return this.#verdict(waitMs, asked)
+    return this.#conclude(decision, asked)
+  }
+
+  async #pause(durationMs: number): Promise<null> {
+    this.#patientCount += 1
+    await delay(this.#deps.clock, Math.ceil(durationMs))
+    this.#patientCount -= 1
+    return null
   }
 
   #noteLeadership(): void {
@@ -195,13 +209,44 @@ export class RateLimiter {
     return limit === null ? null : Math.max(0, limit)
   }
 
-  #take(subject: RateSubject, limit: number, leadsSinceMs: number, count: number): number {
+  /** Takes the tokens for a single request: all of them or none. */
+  #take(subject: RateSubject, limit: number, leadsSinceMs: number, count: number): Decision {
     this.#begin(leadsSinceMs)
+    const id = subjectId(subject)
     const burst = this.#burstOf(limit)
     const needed = neededOf(subject, limit, count)
-    // A full bucket is enough for every request that the limit allows.
-    const neededHere = needed > limit ? needed : Math.min(needed, burst)
-    return this.#buckets.take(subjectId(subject), limit, burst, this.#deps.clock.monotonicMs(), count, neededHere)
+    const nowMs = this.#deps.clock.monotonicMs()
+    const dueMs = this.#buckets.take(id, limit, burst, nowMs, count, needed)
+    if (dueMs === 0 || needed > limit) return dueMs
+    if (this.#reserve(id, limit, nowMs, count, dueMs)) return { heldMs: dueMs }
+    // Even in a flood, a full bucket is enough for every request that the limit allows.
+    const waitMs = this.#buckets.take(id, limit, burst, nowMs, count, Math.min(needed, burst))
+    if (waitMs === 0) return { heldMs: dueMs }
+    this.#floodsUntilMs.set(id, nowMs + waitMs + FLOOD_MEMORY_MS)
+    return waitMs
+  }
+
+  /** Takes the tokens for debts and for several requests: all of them, or as many as there are. */
+  #grant(id: number | string, limit: number, nowMs: number, wanted: number): TokenGrant {
+    const grant = this.#buckets.grant(id, limit, this.#burstOf(limit), nowMs, wanted)
+    const missing = wanted - grant.granted
+    if (missing === 0) return grant
+    const dueMs = grant.waitMs + fillMsOf(missing - 1, limit)
+    if (this.#reserve(id, limit, nowMs, missing, dueMs)) return { granted: wanted, waitMs: dueMs }
+    this.#floodsUntilMs.set(id, nowMs + grant.waitMs + FLOOD_MEMORY_MS)
+    return grant
+  }
+
+  /**
+   * Takes tokens that the bucket will only have in `dueMs`, to make up for the credit that it lacks. A new leader does not, because the
+   * debts in its empty buckets would delay clients that are far below their limit.
+   */
+  #reserve(id: number | string, limit: number, nowMs: number, count: number, dueMs: number): boolean {
+    const burst = this.#burstOf(limit)
+    const isFlood = nowMs < (this.#floodsUntilMs.get(id) ?? nowMs)
+    if (burst === limit || isFlood || !this.#mayWait(dueMs) || this.#isLeaderNew()) return false
+    this.#buckets.take(id, limit, burst, nowMs, count, Number.NEGATIVE_INFINITY)
+    return true
   }
 
   #burstOf(limit: number): number {
@@ -214,7 +259,7 @@ export class RateLimiter {
     this.#buckets.restart(leadsSinceMs + NEW_LEADER_PAUSE_MS)
   }
 
-  #decideAlone(subject: RateSubject, count: number, owed: number): number {
+  #decideAlone(subject: RateSubject, count: number, owed: number): Decision {
     const { channel, clock } = this.#deps
     const limit = this.#limitOf(subject)
     if (limit === null) return 0
@@ -241,9 +286,10 @@ export class RateLimiter {
       if (limit === null) return { granted: waiting, waitMs: 0 }
       // A node only asks if its own state has a higher limit, so one of the two is behind, and the node must ask again soon.
       if (limit === 0) return { granted: 0, waitMs: GRANT_WAIT_MS }
-      if (!whole) return this.#buckets.grant(subjectId(demand), limit, this.#burstOf(limit), nowMs, waiting)
-      const waitMs = this.#take(demand, limit, leadsSinceMs, waiting + extra)
-      return { granted: waitMs === 0 ? waiting : 0, waitMs }
+      if (!whole) return this.#grant(subjectId(demand), limit, nowMs, waiting)
+      const decision = this.#take(demand, limit, leadsSinceMs, waiting + extra)
+      if (typeof decision !== 'number') return { granted: waiting, waitMs: decision.heldMs }
+      return { granted: decision === 0 ? waiting : 0, waitMs: decision }
     })
   }
 }

@@ -34,6 +34,8 @@ export class RateCluster {
   readonly limiters: ReadonlyMap<string, RateLimiter>
   /** When requests were allowed, on all nodes. */
   readonly allowedMs: number[] = []
+  /** The same requests, each with the time at which it was sent. */
+  readonly allowed: { sentMs: number; allowedMs: number; count: number }[] = []
   /** What followers asked their leader for. */
   readonly demands: TokenDemand[] = []
   refused = 0
@@ -86,10 +88,11 @@ export class RateCluster {
 
   /** Sends a request that counts as `count` requests. */
   request(nodeId: string, count = 1, rateClass: RateClass = 'data', entityId = ENTITY): void {
+    const sentMs = this.clock.monotonicMs()
     const verdict = must(this.limiters.get(nodeId), nodeId).admit({ entityId, rateClass, keyUuid: null }, count)
-    if (!(verdict instanceof Promise)) return this.#count(nodeId, verdict, count)
+    if (!(verdict instanceof Promise)) return this.#count(nodeId, verdict, count, sentMs)
     this.waited += 1
-    void verdict.then((later) => this.#count(nodeId, later, count))
+    void verdict.then((later) => this.#count(nodeId, later, count, sentMs))
   }
 
   /** Asks the leader for tokens, as a node of any release can. */
@@ -116,12 +119,13 @@ export class RateCluster {
     return excess.worst
   }
 
-  #count(nodeId: string, verdict: RateVerdict, count: number): void {
+  #count(nodeId: string, verdict: RateVerdict, count: number, sentMs: number): void {
     if (verdict !== null) {
       this.refused += count
       this.retryAfterMs = verdict.retryAfterMs
       return
     }
+    this.allowed.push({ sentMs, allowedMs: this.clock.monotonicMs(), count })
     for (let at = 0; at < count; at++) this.allowedMs.push(this.clock.monotonicMs())
     this.allowedOn.set(nodeId, (this.allowedOn.get(nodeId) ?? 0) + count)
   }

@@ -142,7 +142,8 @@ describe.each(['node0', 'node1'])('on %s', (nodeId) => {
   test('a single request can publish as many events as the limit', async () => {
     const cluster = clusterAt(31, 3, 100)
     cluster.request(nodeId, 100, 'events')
-    await cluster.pass(100)
+    // It is held for the quarter of the limit that the followers have as credit.
+    await cluster.pass(100 + SECOND_MS / 4)
     expect(cluster.allowedMs).toHaveLength(100)
   })
 
@@ -195,6 +196,9 @@ describe('in a cluster with earlier releases', () => {
   test('a follower gets tokens for its waiting requests, but none in advance', async () => {
     const cluster = clusterAt(31, 3, 1_000)
     expect(await cluster.ask('node1', { waiting: 3, extra: 50, whole: false })).toEqual({ granted: 3, waitMs: 0 })
-    expect(await cluster.ask('node1', { waiting: 1_000, extra: 5, whole: true })).toEqual({ granted: 1_000, waitMs: 0 })
+    expect(await cluster.ask('node1', { waiting: 1_000, extra: 5, whole: true })).toEqual({
+      granted: 1_000,
+      waitMs: 250,
+    })
   })
 })
