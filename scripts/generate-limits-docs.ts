@@ -31,6 +31,10 @@ const OTHERS = [
   ['Redis databases', count(FIXED.DATABASE_COUNT)],
 ]
 
+/** Their sizes are steps of an algorithm, which mean nothing to a reader. Their errors say what to do. */
+const UNLISTED: readonly Limit[] = [LIMITS.patternEffort, LIMITS.keyPatternEffort]
+const LISTED = Object.values<Limit>(LIMITS).filter((limit) => !UNLISTED.includes(limit))
+
 const REMEDIES = {
   'more memory': '[More memory](MEMORY.md)',
   'more files': code('ulimit -n'),
@@ -58,7 +62,7 @@ export async function renderLimitsDocs(): Promise<GeneratedFile[]> {
   const facts = { config, memory, commandBytesMax, cacheBytesMax, nodeBytesMax: 2 ** 31, quotas: config.entityDefaults }
   let document = await readFile(path.join(ROOT, FILE), 'utf8')
   let tenants = await readFile(path.join(ROOT, QUOTAS_FILE), 'utf8')
-  for (const [section, limits] of Map.groupBy<string, Limit>(Object.values(LIMITS), sectionOf)) {
+  for (const [section, limits] of Map.groupBy<string, Limit>(LISTED, sectionOf)) {
     const rows = limits.map(({ effect, name, remedy, size }) => [
       name.charAt(0).toUpperCase() + name.slice(1),
       size(facts),

@@ -174,7 +174,7 @@ export const LIMITS = {
     reason: 'rate',
     isPassing: true,
     name: 'rate limit of a client address',
-    size: () => 'unlimited',
+    size: () => 'unlimited, except for administration',
     remedy: { option: 'rateLimiters' },
     effect: '`RATE_LIMITED`. Redis commands wait',
     isCauseOf: error('RATE_LIMITED'),
