@@ -14,7 +14,7 @@ import type { Declarations } from './declarations.ts'
 import { setStrictTokens } from './strict-tokens.ts'
 
 /** Null leaves a setting as it is. */
-interface ChangedSettings {
+export interface ChangedSettings {
   readonly cacheDatabases: readonly number[] | null
   readonly strictTokens: boolean | null
 }
