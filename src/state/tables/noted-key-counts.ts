@@ -18,31 +18,27 @@ const MARK_KEY = keyCountKey(null)
 
 export class NotedKeyCounts {
   /** The applied index at which it began. */
-  readonly #epoch: bigint
+  readonly #epoch: number
   /** This entity and later ones were created in the epoch, so a section without a note is empty. */
-  readonly #firstEntityId: bigint
+  readonly firstEntityId: EntityId
 
   constructor(store: Source, { contentSum, index, nextEntityId }: AppliedPoint) {
     const [markedIndex, markedSum, epoch, firstEntityId] = readNote(store, MARK_KEY) ?? []
     const fits = markedIndex === BigInt(index) && markedSum === BigInt(contentSum)
-    this.#epoch = (fits ? epoch : undefined) ?? BigInt(index)
-    this.#firstEntityId = (fits ? firstEntityId : undefined) ?? BigInt(index === 0 ? 0 : nextEntityId)
+    const nextNewId = index === 0 ? 0 : nextEntityId
+    this.#epoch = fits ? Number(epoch ?? index) : index
+    this.firstEntityId = fits ? Number(firstEntityId ?? nextNewId) : nextNewId
   }
 
   /** The notes for a new store that has reached `point`. `tallies` has all sections with keys. */
   static opsOfAll(tallies: ReadonlyMap<Section, Tally>, { contentSum, index }: AppliedPoint): WriteOp[] {
-    const notes = Array.from(tallies, ([section, tally]) => tallyOp(section, BigInt(index), tally))
+    const notes = Array.from(tallies, ([section, tally]) => tallyOp(section, index, tally))
     return [noteOp(MARK_KEY, [index, contentSum, index, 0]), ...notes]
-  }
-
-  /** Only entities with a lower ID can have keys that have not been counted. */
-  get firstEntityId(): EntityId {
-    return Number(this.#firstEntityId)
   }
 
   /** Keeps the notes valid at a later point. */
   markOp({ contentSum, index }: AppliedPoint): WriteOp {
-    return noteOp(MARK_KEY, [index, contentSum, this.#epoch, this.#firstEntityId])
+    return noteOp(MARK_KEY, [index, contentSum, this.#epoch, this.firstEntityId])
   }
 
   /** Undefined if the section has to be counted. */
@@ -50,7 +46,7 @@ export class NotedKeyCounts {
     const note = readNote(store, keyCountKey(section))
     if (note === null) return undefined
     const [epoch, keyCount, ttlCount, expirySumMs = 0n] = note
-    if (epoch === this.#epoch) return { keyCount: Number(keyCount), ttlCount: Number(ttlCount), expirySumMs }
+    if (Number(epoch) === this.#epoch) return { keyCount: Number(keyCount), ttlCount: Number(ttlCount), expirySumMs }
     return this.#isNew(section) ? NO_KEYS : undefined
   }
 
@@ -70,11 +66,11 @@ export class NotedKeyCounts {
   }
 
   #isNew(section: Section): boolean {
-    return entityIdOfSection(section) >= this.#firstEntityId
+    return entityIdOfSection(section) >= this.firstEntityId
   }
 }
 
-const tallyOp = (section: Section, epoch: bigint, tally: Tally): WriteOp =>
+const tallyOp = (section: Section, epoch: number, tally: Tally): WriteOp =>
   noteOp(keyCountKey(section), [epoch, tally.keyCount, tally.ttlCount, tally.expirySumMs])
 
 /** As text, because a sum of times can exceed 64 bits. */
