@@ -13,8 +13,9 @@ const TARGET = path.resolve(process.argv[2] ?? path.join(ROOT, 'build/client'))
 rmSync(TARGET, { recursive: true, force: true })
 mkdirSync(TARGET, { recursive: true })
 await build({
-  entryPoints: [path.join(CLIENT, 'index.ts')],
-  outfile: path.join(TARGET, 'index.js'),
+  entryPoints: { index: path.join(CLIENT, 'index.ts'), react: path.join(CLIENT, 'views/react.ts') },
+  outdir: TARGET,
+  external: ['react'],
   bundle: true,
   // Not minified, because Node.js prints the line that threw an uncaught error. Applications that need small files minify all their code.
   format: 'esm',
@@ -39,9 +40,15 @@ const manifest = {
   type: 'module',
   sideEffects: false,
   engines: { node: '>=22.1' },
-  exports: { types: './types/client/index.d.ts', default: './index.js' },
+  exports: {
+    '.': { types: './types/client/index.d.ts', default: './index.js' },
+    './react': { types: './types/client/views/react.d.ts', default: './react.js' },
+  },
+  peerDependencies: { react: '>=18' },
+  peerDependenciesMeta: { react: { optional: true } },
   // For `moduleResolution: node`.
   types: './types/client/index.d.ts',
+  typesVersions: { '*': { react: ['./types/client/views/react.d.ts'] } },
 }
 writeFileSync(path.join(TARGET, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`)
 for (const file of [path.join(CLIENT, 'README.md'), path.join(ROOT, 'LICENSE')]) {

@@ -26,6 +26,7 @@ export function clientSurface(): SurfaceMap {
     }
     return {
       'insi-client': read('src/client/index.ts'),
+      'insi-client/react': read('src/client/views/react.ts'),
       'insi/client': read('src/client/node-client.ts'),
       'insi/testing': read('src/testing/start-insi.ts'),
       'insi/testing/container': read('src/testing/start-insi-container.ts'),
@@ -106,7 +107,9 @@ class TypeReader {
     }
     const choices = parts.length === 1 ? [] : parts.map((part) => this.#describe(part))
     if (choices.some(isMap)) return Object.fromEntries(choices.map((choice) => [nameOfChoice(choice), choice]))
-    const [signature] = checker.getSignaturesOfType(type, SignatureKind.Call)
+    const signatures = checker.getSignaturesOfType(type, SignatureKind.Call)
+    // An overload that derives its result from a Redis command only refines the next one.
+    const signature = signatures.find((one) => !one.getTypeParameters().some((of) => of.getSymbol()?.name === 'Args'))
     if (signature !== undefined) {
       const result = must(checker.getReturnTypeOfSignature(signature), 'a function returns something')
       return { ...this.#parameters(signature), returns: this.#describe(result) }
@@ -152,7 +155,8 @@ class TypeReader {
 
   #members(type: Type): SurfaceMap {
     this.#outer.add(type)
-    const members = this.#checker.getPropertiesOfType(type).filter(isPublic)
+    const isInternal = (one: Symbol): boolean => one.getJsDocTags(this.#checker).some(({ name }) => name === 'internal')
+    const members = this.#checker.getPropertiesOfType(type).filter((one) => isPublic(one) && !isInternal(one))
     const described = members.map((member) => {
       const isOptional = (member.flags & SymbolFlags.Optional) !== 0
       return [member.name + (isOptional ? '?' : ''), this.#typeOf(member)]

@@ -9,10 +9,11 @@ import { listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
 import type { KeyGroup } from './key-values.ts'
-import { fromBase64Url, linkTokenOf, tokenOf } from './keys.ts'
+import { linkTokenOf, tokenOf } from './keys.ts'
 import type { TokenOptions, TokenRules } from './keys.ts'
 import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
+import { claimsIn } from './transport/api-key.ts'
 import { Resource } from './transport/http.ts'
 import { newIdempotencyKey } from './transport/idempotency-key.ts'
 import { chunksOf, streamOf } from './transport/transport.ts'
@@ -104,14 +105,14 @@ export class Blobs extends Resource {
       return http.linkTo(BLOBS.get, { key, ...asked }, await tokenOf(http, { ...rights, ttlMs }, kind))
     }
     requireArgument(expiresIn === undefined, 'a link with a token expires when the token does')
-    const leftMs = (): number => claimsOf(token).exp * 1000 - http.clock.nowMs()
+    const leftMs = (): number => claimsIn(token).exp * 1000 - http.clock.nowMs()
     if (leftMs() < LINK_MS_MIN) token = await http.token(token)
     if (!(leftMs() > 0)) {
       // This computer's clock may be wrong, so the server decides.
       await http.ask(PING, {})
       token = await http.token()
     }
-    const claims = claimsOf(token)
+    const claims = claimsIn(token) as ReturnType<typeof claimsIn> & TokenOptions & Partial<TokenRules>
     const onlyReads = (claims.allow ?? [claims]).every(({ permissions }) => String(permissions) === 'read')
     return http.linkTo(BLOBS.get, { key, ...asked }, onlyReads ? token : await linkTokenOf(token, key))
   }
@@ -233,11 +234,6 @@ export class Blobs extends Resource {
 const BINARY = 'application/octet-stream'
 /** All content except text has one of these. */
 const FILE_PROPERTIES = ['byteLength', 'getReader', 'stream', Symbol.asyncIterator]
-
-function claimsOf(token: string): TokenOptions & Partial<TokenRules> & { readonly exp: number } {
-  const [, claims = ''] = token.split('.')
-  return JSON.parse(fromBase64Url(claims)) as ReturnType<typeof claimsOf>
-}
 
 function bodyOf(content: FileContent, size: number | null = null): FileBody | StreamBody {
   if (typeof content === 'string' || 'byteLength' in content) return new Blob([content])

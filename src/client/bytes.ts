@@ -57,3 +57,6 @@ export function bytesOfKey(key: string): Uint8Array {
     parts.flatMap((part, at) => (at % 2 === 1 ? Number.parseInt(part, 16) : [...new TextEncoder().encode(part)])),
   )
 }
+
+/** One character for each byte. */
+export const fromBase64Url = (text: string): string => atob(text.replaceAll('-', '+').replaceAll('_', '/'))

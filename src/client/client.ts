@@ -14,12 +14,14 @@ import { LiveCommands } from './live-commands.ts'
 import type { LiveOptions } from './live-commands.ts'
 import { acquireLock } from './lock.ts'
 import type { Lock, LockOptions } from './lock.ts'
+import { checked } from './options.ts'
 import type { ApiKey, CallOptions, ClientOptions, EndpointOptions } from './options.ts'
 import { runOneRedis, runRedis } from './redis.ts'
 import type { RedisCommand, RedisOptions, RedisReply } from './redis.ts'
 import { Transactions } from './transactions.ts'
 import { HttpClient } from './transport/http.ts'
 import { Values } from './values.ts'
+import type { LiveResult, ReplyTo } from './views/result-types.ts'
 
 /**
  * `entity` is the entity's name, `root`, or `alias_for_…` for an alias. `leader` is the leader's Raft address, or empty if there is none.
@@ -84,6 +86,10 @@ export class InsiClient {
    * Runs a Redis command, and returns its reply. Rejects with COMMAND_FAILED and the error of Redis. With a list of commands, returns a
    * reply or an error for each. Commands are not repeated if their outcome is unknown.
    */
+  redis<Name extends string, const Args extends RedisCommand>(
+    command: readonly [Name, ...Args],
+    options?: RedisOptions & { readonly as?: undefined },
+  ): Promise<ReplyTo<Name, Args>>
   redis(command: RedisCommand, options?: RedisOptions): Promise<RedisReply>
   redis(commands: readonly RedisCommand[], options?: RedisOptions): Promise<(RedisReply | ClientError)[]>
   async redis(commands: RedisCommand | readonly RedisCommand[], options: RedisOptions = {}): Promise<unknown> {
@@ -97,8 +103,21 @@ export class InsiClient {
    * when it has changed. A slow loop skips results. XREAD yields StreamEntries, with every entry once. Throws COMMAND_FAILED with the error of
    * Redis, or PERMISSION_DENIED.
    */
-  live<Result = unknown>(command: RedisCommand, options: LiveOptions = {}): AsyncGenerator<Result, void> {
+  live<Name extends string, const Args extends RedisCommand, Result = LiveResult<Name, Args>>(
+    command: readonly [Name, ...Args],
+    options?: LiveOptions & { readonly raw?: false | undefined },
+  ): AsyncGenerator<Result, void>
+  live<Result = unknown>(command: RedisCommand, options?: LiveOptions): AsyncGenerator<Result, void>
+  live(command: RedisCommand, options: LiveOptions = {}): AsyncGenerator<unknown, void> {
     return this.#live.follow(command, options)
+  }
+
+  /**
+   * Calls the token function now, for example after the user's rights have changed. Later requests use the new token. Open streams keep
+   * theirs until they reconnect. If the function fails, rejects with UNREACHABLE and keeps the current token. Does nothing with an API key.
+   */
+  async refreshToken(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
+    await this.#http.refreshToken(checked(options).signal)
   }
 
   /** Creates a client for another API key that uses the same connections. Closing one client closes both. */

@@ -6,7 +6,7 @@ import { SIGNED_TOKEN_LIFETIME_MS_MAX, KEY_ID_CHARS } from '../contract/limits.t
 import { programNameOf } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { wireNameOf } from '../contract/shape.ts'
-import { base64Of } from './bytes.ts'
+import { base64Of, fromBase64Url } from './bytes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import { checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
@@ -145,9 +145,6 @@ async function macOf(secret: Uint8Array<ArrayBuffer>, text: string): Promise<Uin
 }
 
 const utf8Of = (text: string) => new TextEncoder().encode(text)
-
-/** One character for each byte. */
-export const fromBase64Url = (text: string): string => atob(text.replaceAll('-', '+').replaceAll('_', '/'))
 
 function base64UrlOf(value: string | Uint8Array): string {
   return base64Of(value).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')

@@ -1,26 +1,31 @@
 // Follows Redis commands. The views of a client share a connection, which is opened again when they come and go.
 import { delay } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
 import { STREAM_FILTERS_MAX } from '../contract/limits.ts'
 import { REDIS_LIVE } from '../contract/redis-routes.ts'
 import { PURGED_CODE } from '../contract/stream-ends.ts'
 import { bytesOf } from './bytes.ts'
 import { ClientError, requireArgument, requireKnown } from './errors.ts'
+import { ON_RETRY } from './options.ts'
 import { wordsOf } from './redis.ts'
 import type { RedisCommand } from './redis.ts'
-import { STREAM_ACCEPT, messagesOf } from './transport/event-stream.ts'
-import type { HttpClient } from './transport/http.ts'
+import { Connectivity } from './transport/connectivity.ts'
+import { HEARTBEATS_ACCEPT, isRenewal, messagesOf } from './transport/event-stream.ts'
+import type { HttpClient, OpenBody } from './transport/http.ts'
 import { isFinal, isTemporary } from './transport/resuming-stream.ts'
 import type { ResumingOptions } from './transport/resuming-stream.ts'
 
 /** Many proxies reject a request line of 8 KiB. More views get another connection. */
 const QUERY_CHARS_MAX = 7_000
-const [PARAMETER_CHARS, POSITION_CHARS] = [12, 40]
+const [PARAMETER_CHARS, POSITION_CHARS] = [12, 80]
 /** A stream with this many unread results leaves the connection until they have been read. */
 const UNREAD_MAX = 32
 /** A view that has ended stays on its connection for this long, because others often follow. */
 const LEAVE_MS = 1_000
 /** A new connection is not replaced before its first result, or for this long. Otherwise, views that keep coming would get none. */
 const [START_MS_MAX, START_POLL_MS] = [1_000, 20]
+/** Other errors in place of a result say nothing about the command. The node sends a result when it can. */
+const LASTING_CODES: readonly string[] = ['COMMAND_FAILED', 'PERMISSION_DENIED']
 
 export interface LiveOptions extends Pick<ResumingOptions, 'signal' | 'waitForReady' | 'onConnection'> {
   /** The database. Default 0. */
@@ -42,7 +47,7 @@ interface Frame {
   readonly result?: unknown
   readonly position?: string
   readonly error?: string
-  readonly error_type?: 'COMMAND_FAILED'
+  readonly error_type?: 'COMMAND_FAILED' | 'PERMISSION_DENIED'
 }
 
 class View {
@@ -51,23 +56,36 @@ class View {
   readonly isStream: boolean
   readonly unread: unknown[] = []
   position = ''
-  /** Undefined until it has connected. */
-  isOnline: boolean | undefined
+  readonly connectivity: Connectivity
+  /** If it was denied since its last result: how often the token function had been called by then. */
+  deniedAfterCalls: number | undefined
   isPaused = false
   end: { readonly error?: unknown } | undefined
   wake = (): void => {}
   readonly #isHash: boolean
   #last: string | undefined
 
-  constructor(command: RedisCommand, options: LiveOptions) {
+  constructor(command: RedisCommand, options: LiveOptions, clock: Clock) {
     this.command = JSON.stringify(wordsOf(command))
     this.options = options
+    this.connectivity = new Connectivity(clock, (...news) => {
+      try {
+        if (this.end === undefined) options.onConnection?.(...news)
+      } catch (error) {
+        this.finish(error)
+      }
+    })
     this.isStream = /^xread$/i.test(String(command[0]))
     this.#isHash = /^hgetall$/i.test(String(command[0]))
   }
 
   take({ error, error_type: code = 'COMMAND_FAILED', position = '', result }: Frame): void {
-    if (error !== undefined) return this.finish(new ClientError(code, error))
+    if (error !== undefined) {
+      const failure = new ClientError(code, error)
+      return LASTING_CODES.includes(code) ? this.finish(failure) : this.connectivity.set(false, failure)
+    }
+    this.connectivity.set(true)
+    this.deniedAfterCalls = undefined
     this.position = position
     if (!this.isStream) {
       // A new connection begins with the current result, which is usually the same. JSON would turn both infinities into null.
@@ -80,18 +98,9 @@ class View {
     this.wake()
   }
 
-  setOnline(isOnline: boolean): void {
-    if (this.end !== undefined || isOnline === (this.isOnline ?? false)) return
-    this.isOnline = isOnline
-    try {
-      this.options.onConnection?.(isOnline)
-    } catch (error) {
-      this.finish(error)
-    }
-  }
-
   finish(error?: unknown): void {
     this.end ??= { error }
+    this.connectivity.stop()
     this.wake()
   }
 }
@@ -110,6 +119,8 @@ interface Connection {
   readonly views: readonly View[]
   readonly closing: AbortController
   keptUntilMs: number
+  /** There is a newer token, which one of its views needs. */
+  isOutdated?: boolean
 }
 
 export class LiveCommands {
@@ -126,7 +137,7 @@ export class LiveCommands {
   follow<Result>(command: RedisCommand, options: LiveOptions): AsyncGenerator<Result, void> {
     requireArgument(Array.isArray(command) && command.length > 0, "command must be an array, such as ['GET', 'a']")
     requireKnown(options, ['db', 'raw', 'signal', 'waitForReady', 'onConnection'])
-    const view = new View(command, options)
+    const view = new View(command, options, this.#http.clock)
     const results = this.#results(view) as AsyncGenerator<Result, void>
     const leave = results.return.bind(results)
     // Otherwise, this would first wait for the next result, which may never arrive.
@@ -199,7 +210,9 @@ export class LiveCommands {
     const [before, keptUntilMs] = [this.#connections, this.#http.clock.monotonicMs() + START_MS_MAX]
     this.#connections = groups.map(({ views }) => {
       const isSame = (one: Connection): boolean =>
-        one.views.length === views.length && one.views.every((view, at) => view === views[at])
+        one.isOutdated !== true &&
+        one.views.length === views.length &&
+        one.views.every((view, at) => view === views[at])
       return before.find(isSame) ?? { views, closing: new AbortController(), keptUntilMs }
     })
     for (const one of before) if (!this.#connections.includes(one)) one.closing.abort()
@@ -209,41 +222,49 @@ export class LiveCommands {
   async #keepOpen(connection: Connection): Promise<void> {
     const { closing, views } = connection
     const [http, { signal }] = [this.#http, closing]
+    for (const view of views) view.connectivity.beginReplacement()
     for (let attempts = 1; views.some(({ end }) => end === undefined); attempts += 1) {
       let retryAfterMs: number | undefined
       try {
-        if (await this.#receive(connection)) attempts = 1
+        const ending = await this.#receive(connection)
+        if (ending !== 'at once') attempts = 1
+        if (ending === 'for a renewal') {
+          for (const view of views) view.connectivity.beginReplacement()
+          continue
+        }
       } catch (error) {
         if (signal.aborted) return
         retryAfterMs = (error as Partial<ClientError>).facts?.retryAfterMs
         // The connection that this one replaces may still count as a subscriber.
         const isJoining =
           (error as Partial<ClientError>).code === 'SUBSCRIBER_LIMIT_EXCEEDED' &&
-          views.some(({ isOnline }) => isOnline !== undefined)
+          views.some(({ connectivity }) => connectivity.isOnline !== undefined)
         for (const view of views) {
           const mayRetry =
-            view.isOnline === undefined && !isJoining
+            view.connectivity.isOnline === undefined && !isJoining
               ? view.options.waitForReady === true && !isFinal(error)
               : !isFinal(error) || isTemporary(http, error)
-          if (!mayRetry) view.finish(error)
+          if (mayRetry) view.connectivity.onFailure(error)
+          else view.finish(error)
         }
       }
       if (signal.aborted) return
-      for (const view of views) view.setOnline(false)
+      for (const view of views) view.connectivity.set(false)
       await delay(http.clock, http.pauseMs(attempts, retryAfterMs), signal).catch(() => {})
     }
   }
 
-  /** Resolves when the connection has ended, with whether anything has arrived. */
-  async #receive(connection: Connection): Promise<boolean> {
+  /** Resolves when the connection has ended, and says how. */
+  async #receive(connection: Connection): Promise<'at once' | 'after results' | 'for a renewal'> {
     const [{ views }, { signal }] = [connection, connection.closing]
     signal.throwIfAborted()
     const { db, raw } = views[0]?.options ?? {}
     const since = views.some(({ position }) => position) ? views.map(({ position }) => position).join() : undefined
     const input = { command: views.map(({ command }) => command), db, raw, since }
-    const body = await this.#http.open(REDIS_LIVE, input, { signal, accept: STREAM_ACCEPT })
+    const onRetry = (error: ClientError): void => views.forEach((view) => view.connectivity.onFailure(error))
+    const body = await this.#http.open(REDIS_LIVE, input, { signal, accept: HEARTBEATS_ACCEPT, [ON_RETRY]: onRetry })
     const messages = messagesOf(body, { shape: { fromWire: (json) => json as Frame } })
-    for (const view of views) view.setOnline(true)
+    for (const view of views) view.connectivity.set(true)
     for (let hasReceived = false; ;) {
       const { done, value } = await messages.next()
       // The next connection continues after what has been taken so far.
@@ -251,16 +272,30 @@ export class LiveCommands {
       if (done === true) {
         // Someone has deliberately closed the tenant's subscriptions.
         if (value.code === PURGED_CODE) for (const view of views) view.finish()
-        return hasReceived
+        if (isRenewal(this.#http, value)) return 'for a renewal'
+        return hasReceived ? 'after results' : 'at once'
       }
       const view = views[value.frame?.view ?? -1]
       if (view === undefined || view.end !== undefined) continue
       hasReceived = true
       connection.keptUntilMs = 0
-      view.take(value.frame as Frame)
+      const frame = value.frame as Frame
+      if (frame.error_type === 'PERMISSION_DENIED') void this.#retryDenied(view, frame, connection, body)
+      else view.take(frame)
       if (view.unread.length < UNREAD_MAX) continue
       view.isPaused = true
       this.#regroup()
     }
+  }
+
+  /** Asks for a new token once, because it may allow more. */
+  async #retryDenied(view: View, denial: Frame, connection: Connection, body: OpenBody): Promise<void> {
+    const { callCount, credential, tokens } = body
+    view.deniedAfterCalls ??= callCount
+    if (credential.call > view.deniedAfterCalls) return view.take(denial)
+    const newer = await tokens.newerThan(view.deniedAfterCalls).catch(() => credential)
+    if (newer.text === credential.text) return view.take(denial)
+    connection.isOutdated = true
+    this.#plan(0)
   }
 }

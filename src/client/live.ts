@@ -1,10 +1,12 @@
 // A live view of all keys with a prefix: their current entries, and then every change.
+import { systemClock } from '../base/clock.ts'
 import { ITERATE_LIMIT_MAX } from '../contract/limits.ts'
 import { ClientError, requireArgument } from './errors.ts'
-import { checked } from './options.ts'
-import type { ReadOptions } from './options.ts'
+import { ON_RETRY, checked } from './options.ts'
+import type { ReadOptions, RetryListener } from './options.ts'
 import { wholeEntry } from './stored-entry.ts'
 import type { EntriesPage, EntrySource, StoredEntry } from './stored-entry.ts'
+import { Connectivity } from './transport/connectivity.ts'
 import type { ResumingOptions } from './transport/resuming-stream.ts'
 import type { KeyChange, Watch, WatchOptions } from './watch.ts'
 
@@ -55,7 +57,9 @@ export async function* liveView(
   }
   let watch: Watch | undefined
   try {
-    let list = await listAll(store, prefix, reading)
+    // Once there is a watch, it reports the connection.
+    const starting = { ...reading, [ON_RETRY]: new Connectivity(systemClock, onConnection).onFailure }
+    let list = await listAll(store, prefix, starting)
     while (watch === undefined) {
       try {
         watch = await store.watch(prefix, { ...watching, onConnection, reconnectForMs, since: list.asOf })
@@ -88,7 +92,7 @@ interface Listing {
   readonly pages: readonly { readonly asOf: number; readonly last: string | null }[]
 }
 
-async function listAll(store: WatchableStore, prefix: string, options: ReadOptions = {}): Promise<Listing> {
+async function listAll(store: WatchableStore, prefix: string, options: ReadOptions & RetryListener): Promise<Listing> {
   const entries = new Map<string, StoredEntry>()
   const pages: { asOf: number; last: string | null }[] = []
   let next: string | null = null

@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { Consistency } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
+import type { ClientError } from './errors.ts'
 import type { Transport } from './transport/transport.ts'
 
 /** One node. URLs are `http://host:port` or `https://host:port`, with or without the prefix `/db/api/v1`. */
@@ -30,7 +31,7 @@ export interface RetryPolicy {
   readonly retryAfterMaxMs: number
 }
 
-/** An API key, or a function that gets a token, for example from the app's server. It is called again when the token is no longer valid. */
+/** An API key, or a function that gets a token, for example from the app's server. It is called again before the token expires. */
 export type ApiKey = string | (() => string | Promise<string>)
 
 export interface ClientOptions {
@@ -38,7 +39,7 @@ export interface ClientOptions {
   readonly endpoints: readonly EndpointOptions[]
   /** A tenant, alias or root key, or a function that gets a token. */
   readonly apiKey: ApiKey
-  /** Timeout of one HTTP request. Default 10,000. */
+  /** Timeout of one HTTP request. Default 10,000, and 7,000 to open a watch, a subscription or a live view. */
   readonly timeoutMs?: number
   /** How long after its start a call can still be retried. Default 30,000. */
   readonly totalTimeoutMs?: number
@@ -88,6 +89,12 @@ export interface ReadOptions extends CallOptions {
   readonly consistency?: Consistency
 }
 
+/** An option that only the client itself passes. It is called after each round of attempts that will be repeated. */
+export const ON_RETRY = Symbol('onRetry')
+export interface RetryListener {
+  readonly [ON_RETRY]?: (error: ClientError) => void
+}
+
 /** Returns the options of a call. Throws INVALID_ARGUMENT if one is neither a ReadOption nor among the `own` options of the method. */
 export function checked<Options extends object>(
   options: Options,
@@ -104,6 +111,8 @@ export interface PageOptions extends ReadOptions {
 }
 
 export const TIMEOUT_MS_DEFAULT = 10_000
+/** A page should not wait long for a frozen node. */
+export const STREAM_TIMEOUT_MS_DEFAULT = 7_000
 /** For file uploads. */
 export const BLOB_TIMEOUT_MS_DEFAULT = 30 * 60_000
 export const CONNECT_TIMEOUT_MS_DEFAULT = 3_000

@@ -51,11 +51,21 @@ export async function runRedis(
     if (base64 !== undefined) return bytesOf({ value: base64, encoding: 'base64' })
     return error === undefined ? replyOf(result) : new ClientError(code as 'COMMAND_FAILED', error)
   }
-  const replies = replyOf(await http.ask(route, {}, { ...others, body: JSON.stringify(words) })) as RedisReply[]
-  const selected = db === undefined ? null : replies.shift()
-  if (selected instanceof Error) throw selected
-  return replies
+  const run = async (): Promise<(RedisReply | ClientError)[]> => {
+    const replies = replyOf(await http.ask(route, {}, { ...others, body: JSON.stringify(words) })) as RedisReply[]
+    const selected = db === undefined ? null : replies.shift()
+    if (selected instanceof Error) throw selected
+    return replies
+  }
+  const replies = await run()
+  // As after a 403. Commands that have had an effect must not run again, and a script can be denied halfway.
+  const hasNewToken = replies.some(isDenial) && (await http.refreshToken(others.signal).catch(() => false))
+  const hadNoEffect = replies.every(isDenial) && !commands.some(([name]) => /^(eval|fcall)/i.test(String(name)))
+  return hasNewToken && hadNoEffect ? run() : replies
 }
+
+/** The first word of an error is its code in Redis. */
+const isDenial = (reply: unknown): boolean => reply instanceof ClientError && reply.message.startsWith('NOPERM ')
 
 /** Throws if the reply is an error. */
 export async function runOneRedis(http: HttpClient, command: RedisCommand, options: RedisOptions): Promise<unknown> {

@@ -89,3 +89,12 @@ export const EVENTS = {
     meaning: "Closes the caller's subscriptions on all nodes and frees their slots.",
   }),
 } as const
+
+/**
+ * A client offers this as a subprotocol, or as a parameter in `Accept`, to get frequent heartbeats on any stream. Earlier releases ignore it.
+ * A node confirms it with a first comment, such as `: heartbeats 3000 1700000000000`, which has their interval and its time in milliseconds.
+ */
+export const HEARTBEATS_WANTED = 'insi.heartbeats'
+export const HEARTBEATS_COMMENT = ': heartbeats '
+/** Such a client gets this before a long message on a WebSocket, of which a browser sees nothing until all of it has arrived. */
+export const LONG_MESSAGE_COMMENT = ': long'

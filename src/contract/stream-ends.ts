@@ -5,8 +5,9 @@ export interface StreamEnd {
   readonly reason: string
 }
 
-/** Separate, because it is all that the client needs, and its package has to be small. */
+/** Separate, because they are all that the client needs, and its package has to be small. */
 export const PURGED_CODE = 1001
+export const ACCESS_ENDED_CODE = 4401
 
 export const STREAM_ENDS = {
   /** The client has ended the stream. */
@@ -28,11 +29,11 @@ export const STREAM_ENDS = {
   /** The node could not read the events that the client had missed. */
   failed: { code: 1011, reason: 'internal error' },
   /** The key was deleted, or it was an alias and its parent was deleted. */
-  keyDeleted: { code: 4401, reason: 'key deleted' },
+  keyDeleted: { code: ACCESS_ENDED_CODE, reason: 'key deleted' },
   /** The signed token that opened the stream has expired. Clients should connect again with a new one. */
-  tokenExpired: { code: 4401, reason: 'token expired' },
+  tokenExpired: { code: ACCESS_ENDED_CODE, reason: 'token expired' },
   /** The tenant has turned on strict tokens, which refuses the one that opened the stream. */
-  tokenRefused: { code: 4401, reason: 'token is not strict' },
+  tokenRefused: { code: ACCESS_ENDED_CODE, reason: 'token is not strict' },
   /** The watcher was too slow, or the node's state or the entity's data was replaced. Clients should list the entries again, then watch. */
   changesLost: { code: 4410, reason: 'changes were lost: list again' },
   /** The client sent neither a message nor a pong in time. */

@@ -1,6 +1,7 @@
 // Validates requests for a WebSocket or an event stream, and finds the key if it is not in the Authorization header.
 import type { IncomingMessage } from 'node:http'
 import { insiError } from '../contract/errors.ts'
+import { HEARTBEATS_WANTED } from '../contract/event-routes.ts'
 import { ROOT_KEY, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import { ROUTES } from '../contract/routes.ts'
 import { pathOf, queryOf, queryValue } from './query.ts'
@@ -39,6 +40,13 @@ export function wantsEventStream({ headers }: IncomingMessage): boolean {
 /** Browsers accept nothing else for an EventSource. Clients that also accept JSON can handle errors. */
 export function isEventSource(request: IncomingMessage): boolean {
   return wantsEventStream(request) && request.headers.accept?.includes('json') !== true
+}
+
+/** Whether the client wants to notice within seconds that this node is frozen. */
+export function wantsHeartbeats(request: IncomingMessage): boolean {
+  return (
+    request.headers.accept?.includes(HEARTBEATS_WANTED) === true || protocolsOf(request).includes(HEARTBEATS_WANTED)
+  )
 }
 
 /** Throws UPGRADE_REQUIRED or INVALID_PARAMETER if the handshake does not conform to RFC 6455 §4.2.1. */

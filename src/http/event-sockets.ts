@@ -8,6 +8,7 @@ import websocketify from 'koa-websocket'
 import type { WebSocket } from 'ws'
 import { must } from '../base/assert.ts'
 import type { Clock, Timer } from '../base/clock.ts'
+import { LONG_MESSAGE_COMMENT } from '../contract/event-routes.ts'
 import { ANSWER_TIMEOUT_MS, SOCKET_CLOSE_TIMEOUT_MS } from '../contract/limits.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
 import type { StreamEnd } from '../contract/stream-ends.ts'
@@ -15,8 +16,8 @@ import type { EventFrame } from '../services/events/frame.ts'
 import type { AttachSink, EventSink } from '../services/events/subscriber.ts'
 import type { App } from './app.ts'
 import type { RequestContext } from './context.ts'
-import { EVENT_PROTOCOL, SINCE_HEADER, STREAM_PROTOCOL, chosenProtocol } from './event-handshake.ts'
-import { closeMessage, heartbeatOf } from './event-stream.ts'
+import { EVENT_PROTOCOL, SINCE_HEADER, STREAM_PROTOCOL, chosenProtocol, wantsHeartbeats } from './event-handshake.ts'
+import { FREQUENT_HEARTBEAT_MS, closeMessage, heartbeatOf, heartbeatsPromise } from './event-stream.ts'
 
 /** Longest message that a subscriber can send. Its content is ignored. */
 const SUBSCRIBER_MESSAGE_BYTES_MAX = 512
@@ -26,6 +27,8 @@ const SOCKET_PING_INTERVAL_BYTES = 128 * 1024
 /** How long a WebSocket can be silent before it is closed, and how often the node checks this. */
 const SOCKET_SILENCE_MAX_MS = 60_000
 const SOCKET_SWEEP_INTERVAL_MS = 5_000
+/** On a slow network, a message of this size can take longer than a heartbeat. */
+const LONG_MESSAGE_BYTES = 32 * 1024
 
 /**
  * Turns the request into a WebSocket and attaches it. Returns false if the client has already disconnected. For event streams,
@@ -66,7 +69,7 @@ export function serveSockets(app: App, server: http.Server, clock: Clock): void 
   ws.use(({ req, websocket }) => {
     const stream = opening
     opening = null
-    if (stream !== null) connect(websocket, req.socket, clock, stream)
+    if (stream !== null) connect(websocket, req.socket, clock, stream, wantsHeartbeats(req))
   })
   ws.listen(SOCKET_OPTIONS)
   const webSockets = must(ws.server, 'koa-websocket has a server')
@@ -114,8 +117,16 @@ function limitHandshake(socket: Socket, clock: Clock): Timer {
   return deadline
 }
 
-function connect(webSocket: WebSocket, socket: Socket, clock: Clock, { attach, beginsAfter }: Stream): void {
-  const sink = new SocketSink(webSocket, socket)
+function connect(
+  webSocket: WebSocket,
+  socket: Socket,
+  clock: Clock,
+  { attach, beginsAfter }: Stream,
+  isWanted: boolean,
+): void {
+  const hasHeartbeats = isWanted && webSocket.protocol === STREAM_PROTOCOL
+  const sink = new SocketSink(webSocket, socket, hasHeartbeats)
+  if (hasHeartbeats) webSocket.send(heartbeatsPromise(clock))
   if (webSocket.protocol === STREAM_PROTOCOL) sink.sendPosition(beginsAfter ?? null)
   const subscriber = attach(sink)
   let heardMs = clock.monotonicMs()
@@ -124,13 +135,16 @@ function connect(webSocket: WebSocket, socket: Socket, clock: Clock, { attach, b
     const nowMs = clock.monotonicMs()
     if (nowMs - heardMs >= SOCKET_SILENCE_MAX_MS) {
       subscriber?.close(STREAM_ENDS.silent)
-    } else if (nowMs - pingedMs >= SOCKET_PING_INTERVAL_MS) {
+      return
+    }
+    const isPingDue = nowMs - pingedMs >= SOCKET_PING_INTERVAL_MS
+    if (isPingDue) {
       pingedMs = nowMs
       sink.ping()
-      sink.sendPosition(subscriber?.caughtUpTo?.() ?? null)
     }
+    if (isPingDue || hasHeartbeats) sink.sendPosition(subscriber?.caughtUpTo?.() ?? null)
   }
-  const sweeps = clock.every(SOCKET_SWEEP_INTERVAL_MS, sweep, { unref: true })
+  const sweeps = clock.every(hasHeartbeats ? FREQUENT_HEARTBEAT_MS : SOCKET_SWEEP_INTERVAL_MS, sweep, { unref: true })
   const heard = (): void => {
     heardMs = clock.monotonicMs()
   }
@@ -165,10 +179,12 @@ function responseOn(request: IncomingMessage, socket: Socket): http.ServerRespon
 class SocketSink implements EventSink {
   readonly #webSocket: WebSocket
   readonly #socket: Socket
+  readonly #hasHeartbeats: boolean
   #isHeldBack = false
   #bytesSincePing = 0
 
-  constructor(webSocket: WebSocket, socket: Socket) {
+  constructor(webSocket: WebSocket, socket: Socket, hasHeartbeats: boolean) {
+    this.#hasHeartbeats = hasHeartbeats
     this.#webSocket = webSocket
     this.#socket = socket
   }
@@ -178,6 +194,7 @@ class SocketSink implements EventSink {
     this.#sendTogether()
     // All subscribers share the encoded message. WebSocket.send() would encode it for each of them.
     const message = this.#isStream ? frame.streamMessage : frame.message
+    if (this.#hasHeartbeats && message.length >= LONG_MESSAGE_BYTES) this.#webSocket.send(`${LONG_MESSAGE_COMMENT}\n\n`)
     this.#socket.write(message, (error) => {
       if (error === undefined || error === null) onSent()
     })

@@ -4,15 +4,18 @@ import type { Clock } from '../base/clock.ts'
 import { SOCKET_CLOSE_TIMEOUT_MS } from '../contract/limits.ts'
 import { ERRORS } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
+import { HEARTBEATS_COMMENT } from '../contract/event-routes.ts'
 import { STREAM_ENDS } from '../contract/stream-ends.ts'
 import type { StreamEnd } from '../contract/stream-ends.ts'
 import type { AttachSink } from '../services/events/subscriber.ts'
 import { streamHeaders } from './answers.ts'
 import type { RequestContext } from './context.ts'
-import { SINCE_HEADER, isEventSource, isSocketRequest } from './event-handshake.ts'
+import { SINCE_HEADER, isEventSource, isSocketRequest, wantsHeartbeats } from './event-handshake.ts'
 
 /** Interval of the messages that keep an event stream alive through proxies. */
 export const STREAM_HEARTBEAT_MS = 15_000
+/** For clients that have asked for frequent heartbeats. */
+export const FREQUENT_HEARTBEAT_MS = 3_000
 
 const OK = 200
 
@@ -34,7 +37,9 @@ export function acceptStream(ctx: RequestContext, clock: Clock, attach: AttachSi
   const headers = beginsAfter === undefined ? [] : [SINCE_HEADER, String(beginsAfter)]
   res.writeHead(OK, [...streamHeaders(ctx), ...headers])
   const retry = `retry: ${ctx.state.node.streamRetryMs()}\n`
-  res.write(`${retry}${beginsAfter === undefined ? '' : `id: ${beginsAfter}\n`}\n`)
+  const isFrequent = wantsHeartbeats(ctx.req)
+  const promise = isFrequent ? heartbeatsPromise(clock) : ''
+  res.write(`${promise}${retry}${beginsAfter === undefined ? '' : `id: ${beginsAfter}\n`}\n`)
   let isClosed = false
   const subscriber = attach({
     send: (frame, onSent) => {
@@ -56,7 +61,7 @@ export function acceptStream(ctx: RequestContext, clock: Clock, attach: AttachSi
   })
   // If the client stops reading, these accumulate, and the listener closes the connection.
   const heartbeat = clock.every(
-    STREAM_HEARTBEAT_MS,
+    isFrequent ? FREQUENT_HEARTBEAT_MS : STREAM_HEARTBEAT_MS,
     () => {
       if (!isClosed) res.write(heartbeatOf(subscriber?.caughtUpTo?.() ?? null))
     },
@@ -95,6 +100,10 @@ export function refuseStream(ctx: RequestContext, code: ErrorCode, message: stri
 /** A message without data. It moves the position from which a browser resumes, even if the stream had nothing to deliver. */
 export function heartbeatOf(position: number | null): string {
   return position === null ? ': \n\n' : `id: ${position}\n\n`
+}
+
+export function heartbeatsPromise(clock: Clock): string {
+  return `${HEARTBEATS_COMMENT}${FREQUENT_HEARTBEAT_MS} ${Math.round(clock.nowMs())}\n\n`
 }
 
 export function closeMessage({ code, reason }: StreamEnd): string {

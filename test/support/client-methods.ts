@@ -58,6 +58,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
   'InsiClient.lock': [async ({ insi, key, options }) => (await insi.lock(`${key}.lock`, options)).token > 0, true],
   'InsiClient.redis': [({ insi, key, options }) => insi.redis(['GET', key], options), '1'],
   'InsiClient.live': [({ insi, key, options }) => first(insi.live(['GET', key], options)), '1'],
+  'InsiClient.refreshToken': [async ({ insi, options }) => (await insi.refreshToken(options), 'done'), 'done'],
   'InsiClient.withKey': [({ apiKey, key, root }) => root.withKey(apiKey).values.get(key), '1'],
   'InsiClient.close': [
     ({ insi }) => (insi.close(), insi.ping().catch(({ code }: Exports.ClientError) => code)),

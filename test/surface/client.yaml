@@ -922,6 +922,11 @@ insi-client:
       argument 1: RedisCommand
       argument 2: as LiveOptions
       returns: AsyncGenerator<Result, void, any>
+    refreshToken:
+      required arguments: '0'
+      argument 1:
+        signal?: AbortSignal
+      returns: Promise<void>
     withKey:
       required arguments: '1'
       argument 1: string
@@ -1761,6 +1766,7 @@ insi-client:
     onConnection?:
       required arguments: '1'
       argument 1: boolean
+      argument 2: ClientError
       returns: void
   StreamEntries:
     key: string | Uint8Array<ArrayBufferLike>
@@ -1790,6 +1796,7 @@ insi-client:
     onConnection?:
       required arguments: '1'
       argument 1: boolean
+      argument 2: ClientError
       returns: void
   FileWatch:
     ended:
@@ -1803,6 +1810,7 @@ insi-client:
         onConnection?:
           required arguments: '1'
           argument 1: boolean
+          argument 2: ClientError
           returns: void
         since?: number
       returns: Promise<FileWatch>
@@ -1822,6 +1830,7 @@ insi-client:
         onConnection?:
           required arguments: '1'
           argument 1: boolean
+          argument 2: ClientError
           returns: void
         since?: number
       returns: Promise<Watch>
@@ -1837,6 +1846,7 @@ insi-client:
     onConnection?:
       required arguments: '1'
       argument 1: boolean
+      argument 2: ClientError
       returns: void
   Events:
     publish:
@@ -1881,11 +1891,9 @@ insi-client:
     onConnection?:
       required arguments: '1'
       argument 1: boolean
+      argument 2: ClientError
       returns: void
   Subscription:
-    close:
-      required arguments: '0'
-      returns: void
     newestId: number
     ended:
       Promise of: as SubscriptionEnd
@@ -1898,9 +1906,13 @@ insi-client:
         onConnection?:
           required arguments: '1'
           argument 1: boolean
+          argument 2: ClientError
           returns: void
         since?: number
       returns: Promise<Subscription<Data>>
+    close:
+      required arguments: '0'
+      returns: void
   SubscriptionEnd:
     code: number
     reason: string
@@ -2045,6 +2057,25 @@ insi-client:
         strictTokens?: boolean
       argument 2: as CallOptions
       returns: Promise<void>
+insi-client/react:
+  UseLiveOptions:
+    db?: number
+    raw?: boolean
+  useLive:
+    required arguments: '2'
+    argument 1:
+      live:
+        required arguments: '1'
+        argument 1: RedisCommand
+        argument 2: as LiveOptions
+        returns: AsyncGenerator<Result, void, any>
+    argument 2: RedisCommand | null
+    argument 3: as UseLiveOptions
+    returns: LiveState<Result>
+  LiveState:
+    data: Result
+    error: ClientError
+    isOnline: boolean
 insi/client:
   Target: as in insi-client
   bytesOf: as in insi-client
@@ -2829,6 +2860,11 @@ insi/client:
       argument 1: RedisCommand
       argument 2: as LiveOptions
       returns: AsyncGenerator<Result, void, any>
+    refreshToken:
+      required arguments: '0'
+      argument 1:
+        signal?: AbortSignal
+      returns: Promise<void>
     withKey:
       required arguments: '1'
       argument 1: string
@@ -2905,6 +2941,11 @@ insi/client:
       argument 1: RedisCommand
       argument 2: as LiveOptions
       returns: AsyncGenerator<Result, void, any>
+    refreshToken:
+      required arguments: '0'
+      argument 1:
+        signal?: AbortSignal
+      returns: Promise<void>
     close:
       required arguments: '0'
       returns: void

@@ -1,9 +1,11 @@
 // Reads server-sent events (HTML Living Standard §9.2). A message can have an ID, which is the position from which a later stream can
 // continue. Messages without data only advance the position.
 import { messageOf } from '../../base/errors.ts'
+import { HEARTBEATS_COMMENT, HEARTBEATS_WANTED, LONG_MESSAGE_COMMENT } from '../../contract/event-routes.ts'
+import { ACCESS_ENDED_CODE } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import { ClientError } from '../errors.ts'
-import type { HttpClient } from './http.ts'
+import type { HttpClient, OpenBody } from './http.ts'
 
 /** Requests everything after `since`, or from now on if `since` is absent. */
 export type StreamRequest = (
@@ -40,14 +42,16 @@ const LOST: StreamEnd = { code: 1006, reason: '' }
 
 /** Distinguishes this client from a browser's EventSource, which cannot handle any status but 200. */
 export const STREAM_ACCEPT = 'text/event-stream, application/json'
+/** For a stream that can move to another node if its own is frozen. */
+export const HEARTBEATS_ACCEPT = `text/event-stream;${HEARTBEATS_WANTED}=1, application/json`
 
 /** Opens a stream on the first node that accepts it. Rejects with the server's error, or with UNREACHABLE. */
 export async function openStream<Frame>(
   source: StreamSource<Frame>,
   since: number | undefined,
-  closing: AbortSignal,
+  options: Parameters<StreamRequest>[1],
 ): Promise<Connection<Frame>> {
-  const messages = messagesOf(await source.request(since, { signal: closing, accept: STREAM_ACCEPT }), source)
+  const messages = messagesOf(await source.request(since, options), source)
   for (;;) {
     const first = await messages.next()
     if (first.done === true)
@@ -57,24 +61,43 @@ export async function openStream<Frame>(
 }
 
 export async function* messagesOf<Frame>(
-  body: AsyncIterable<Uint8Array>,
+  body: OpenBody,
   source: Omit<StreamSource<Frame>, 'request'>,
 ): AsyncGenerator<StreamMessage<Frame>, StreamEnd> {
   const blocks = blocksOf(body)
+  let heartbeatMs: number | undefined
   for (;;) {
     const next = await blocks.next().catch(() => undefined)
     if (next === undefined || next.done === true) return LOST
+    const isPromise = next.value.startsWith(HEARTBEATS_COMMENT)
+    if (isPromise) {
+      const [intervalMs, serverMs = Number.NaN] = next.value.slice(HEARTBEATS_COMMENT.length).split(' ').map(Number)
+      heartbeatMs = intervalMs
+      body.tokens.learnServerTime(serverMs)
+    }
+    body.heartbeatMs = next.value === LONG_MESSAGE_COMMENT ? undefined : heartbeatMs
+    body.tokens.renewIfDue()
+    if (isPromise) continue
     const fields = next.value.split('\n').map((line) => {
       const at = line.indexOf(': ')
       return { name: line.slice(0, at), value: line.slice(at + 2) }
     })
     const valueOf = (name: string): string | undefined => fields.find((field) => field.name === name)?.value
     const data = fields.flatMap(({ name, value }) => (name === 'data' ? [value] : [])).join('\n')
-    if (valueOf('event') === 'close') return JSON.parse(data) as StreamEnd
+    if (valueOf('event') === 'close') {
+      const end = JSON.parse(data) as StreamEnd
+      if (end.code === ACCESS_ENDED_CODE) body.tokens.discard(body.credential.text)
+      return end
+    }
     const id = valueOf('id')
     const position = id === undefined ? null : Number(id)
     yield data === '' ? { position } : { position, frame: frameOf(data, source) }
   }
+}
+
+/** Whether the stream has only ended with its token. It can continue at once with the next one. */
+export function isRenewal(http: HttpClient, { code }: StreamEnd): boolean {
+  return code === ACCESS_ENDED_CODE && typeof http.apiKey === 'function'
 }
 
 function frameOf<Frame>(data: string, { reviver, shape }: Omit<StreamSource<Frame>, 'request'>): Frame | undefined {

@@ -1,5 +1,6 @@
 // Sends requests with fetch, for browsers, workers, Node.js, Deno and Bun.
 import type { Clock } from '../../base/clock.ts'
+import { HEARTBEATS_WANTED } from '../../contract/event-routes.ts'
 import { CONSOLE_API_KEY } from '../../contract/route.ts'
 import { ANSWER_BYTES_MAX } from '../options.ts'
 import { TransportFailure, chunksOf, describeFailure, streamOf } from './transport.ts'
@@ -65,7 +66,7 @@ export class FetchTransport implements Transport {
         isBrowser && accept?.startsWith('text/event') === true && !authorization.startsWith(CONSOLE_API_KEY)
       let response: Response
       for (let isFirst = isEvents; ; isFirst = false) {
-        const stream = isEvents && (await socketStream(url, authorization, stop, this.#clock).catch(() => false))
+        const stream = isEvents && (await socketStream(url, headers, stop, this.#clock).catch(() => false))
         if (stream instanceof Response) return { status: 200, headers: {}, text: '', body: bodyOf(stream, stop) }
         // Browsers do not say why a WebSocket failed to open. The response to an ordinary request does.
         response = await fetch(url, init)
@@ -126,9 +127,16 @@ async function contentOf(
 }
 
 /** An event stream over a WebSocket. Rejects if it is not accepted within SOCKET_TIMEOUT_MS. */
-async function socketStream({ href }: URL, apiKey: string, stop: AbortSignal, clock: Clock): Promise<Response> {
+async function socketStream(
+  { href }: URL,
+  { accept = '', authorization = '' }: Exchange['headers'],
+  stop: AbortSignal,
+  clock: Clock,
+): Promise<Response> {
   stop.throwIfAborted()
-  const socket = new WebSocket(href.replace('http', 'ws'), ['insi.stream', `insi.bearer.${apiKey.replace(/=+$/, '')}`])
+  const protocols = ['insi.stream', `insi.bearer.${authorization.replace(/=+$/, '')}`]
+  if (accept.includes(HEARTBEATS_WANTED)) protocols.push(HEARTBEATS_WANTED)
+  const socket = new WebSocket(href.replace('http', 'ws'), protocols)
   const opened = Promise.withResolvers<void>()
   const ended = new AbortController()
   const { signal } = ended

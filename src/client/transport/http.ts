@@ -1,7 +1,7 @@
 // Sends requests to the API. Chooses the endpoint, follows allowed redirects, retries what is safe to retry, and turns every failure
 // into a ClientError. All resources of the client call `ask`.
 import { delay, systemClock } from '../../base/clock.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import { LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import { takesIdempotencyKey } from '../../contract/route.ts'
 import type { InputOf, OutputOf, Route } from '../../contract/route.ts'
@@ -10,16 +10,19 @@ import { ClientError, requireKnown } from '../errors.ts'
 import {
   CLIENT_OPTIONS,
   FIRST_ROUNDS_MAX,
+  ON_RETRY,
   REDIRECTS_MAX,
   RETRY_DEFAULT,
+  STREAM_TIMEOUT_MS_DEFAULT,
   TIMEOUT_MS_DEFAULT,
   TOTAL_TIMEOUT_MS_DEFAULT,
   checked,
 } from '../options.ts'
-import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryPolicy } from '../options.ts'
+import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryListener, RetryPolicy } from '../options.ts'
 import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
 import type { AskedFor } from './answer.ts'
 import { ApiKeySource, authorizationOf } from './api-key.ts'
+import type { Credential } from './api-key.ts'
 import { CallQueue, operationOf } from './call-queue.ts'
 import type { SharedResults } from './call-queue.ts'
 import { EndpointList, endpointUrl } from './endpoints.ts'
@@ -30,10 +33,27 @@ import { buildRequest, fieldsOf } from './request.ts'
 import type { RequestFields } from './request.ts'
 import { isNodeSpecific, pauseBeforeRound, retryAdvice, quickRandom } from './retry.ts'
 import type { RetryAdvice } from './retry.ts'
-import { TransportFailure, endingOnSilence } from './transport.ts'
+import { SILENCE_MAX_MS, TransportFailure, afterCatchingUp, endingOnSilence } from './transport.ts'
 import type { Answer, StreamBody, Transport } from './transport.ts'
 
 const EXPLAIN_HEADER = 'x-insi-explain'
+/** A node is tried last after it has not opened a stream for this long, even if the caller no longer needs that stream. */
+const SLOW_OPENING_MS = 500
+const HEARTBEAT_DELAY_MS_MAX = 1_000
+/** The Date header is rounded down to this. */
+const DATE_STEP_MS = 1_000
+
+/** The body of a response that is still arriving. */
+export interface OpenBody extends AsyncIterable<Uint8Array>, Pick<Answer, 'headers'> {
+  /** @internal */
+  readonly credential: Credential
+  /** @internal How often the token function had been called when the request was sent. */
+  readonly callCount: number
+  /** @internal */
+  readonly tokens: ApiKeySource
+  /** @internal The reader sets this while the node has promised to send something that often. */
+  heartbeatMs: number | undefined
+}
 
 /** Sends requests with one API key. Clients with different keys can share connections (see `withKey`). */
 export class HttpClient {
@@ -123,9 +143,7 @@ export class HttpClient {
       const output = outputOf(route, answer, asked)
       return isBatch ? { ...(output as object), facts: factsOf(answer, asked) } : output
     }
-    // A pipe can take any amount of time, and its content cannot be sent again.
-    const { size, isRepeatable: canRepeat = size !== null } = (options.content ?? {}) as Partial<StreamBody>
-    const hasKey = takesIdempotencyKey(route) && canRepeat
+    const hasKey = takesIdempotencyKey(route) && canResend(options.content)
     const isRepeatable = hasKey || route.kind !== 'write'
     // A batch that succeeded has status 200. Any other status says nothing about an earlier attempt.
     const outcomes = isBatch ? [] : OUTCOME_STATUSES
@@ -137,26 +155,40 @@ export class HttpClient {
   async open<Of extends Route>(
     route: Of,
     input: InputOf<Of>,
-    options: ReadOptions & { readonly accept?: string } = {},
-  ): Promise<AsyncIterable<Uint8Array> & Pick<Answer, 'headers'>> {
+    options: ReadOptions & RetryListener & { readonly accept?: string } = {},
+  ): Promise<OpenBody> {
     if (options.accept === undefined) checked(options)
     const fields = fieldsOf(route, input)
+    const clock = this.#clock
     // A backup can wait for a large command.
-    const firstSilenceMsMax = route.name === 'cluster.backup' ? LARGE_COMMAND_WAIT_MS_MAX : undefined
+    const firstSilenceMsMax = route.name === 'cluster.backup' ? LARGE_COMMAND_WAIT_MS_MAX : SILENCE_MAX_MS
+    const timeoutMs =
+      options.timeoutMs ?? this.#options.timeoutMs ?? (route.stream === true ? STREAM_TIMEOUT_MS_DEFAULT : undefined)
     const silence = new AbortController()
     const signal = options.signal === undefined ? silence.signal : AbortSignal.any([options.signal, silence.signal])
-    const send = async (endpoint: ParsedEndpoint) => {
-      const { answer, asked } = await this.#send(endpoint, route, fields, { ...options, signal, isStream: true })
+    const send = async (endpoint: ParsedEndpoint): Promise<OpenBody> => {
+      const startedMs = clock.monotonicMs()
+      const sent = this.#send(endpoint, route, fields, { ...options, timeoutMs, signal, isStream: true })
+      const { answer, asked, callCount, credential } = await sent.catch((error: unknown) => {
+        if (signal.aborted && clock.monotonicMs() - startedMs >= SLOW_OPENING_MS) this.#endpoints.failed(endpoint)
+        throw error
+      })
+      const giveUp = (afterMs: number) => (): void => {
+        this.#endpoints.failed(endpoint)
+        silence.abort(new TransportFailure('timeout', `the node has not sent anything for ${afterMs / 1000} s`))
+      }
+      const wait = (isFirst: boolean): Timer => {
+        const silenceMsMax = isFirst ? firstSilenceMsMax : SILENCE_MAX_MS
+        if (body.heartbeatMs === undefined) return clock.after(silenceMsMax, giveUp(silenceMsMax))
+        const twoMissedMs = 2 * body.heartbeatMs + HEARTBEAT_DELAY_MS_MAX
+        return afterCatchingUp(clock, twoMissedMs, giveUp(twoMissedMs))
+      }
       // A stream that succeeded has a body.
-      const body = answer.body as AsyncIterable<Uint8Array>
-      const chunks = endingOnSilence(
-        body,
-        this.#clock,
-        silence,
-        (failure) => errorOfFailure(failure, asked),
-        firstSilenceMsMax,
-      )
-      return Object.assign(chunks, { headers: answer.headers })
+      const source = answer.body as AsyncIterable<Uint8Array>
+      const chunks = endingOnSilence(source, wait, (failure) => errorOfFailure(failure, asked))
+      const facts = { headers: answer.headers, callCount, credential, tokens: this.#apiKey, heartbeatMs: undefined }
+      const body: OpenBody = Object.assign(chunks, facts)
+      return body
     }
     const call = { route, options, send: () => this.#repeat(route, true, options, send) }
     return this.#queue.add(call) as ReturnType<typeof call.send>
@@ -172,8 +204,15 @@ export class HttpClient {
 
   /** The API key, or the current token. If that is `outdated`, gets a new one if possible. */
   async token(outdated = ''): Promise<string> {
-    this.#apiKey.renew(outdated)
-    return this.#apiKey.get()
+    this.#apiKey.discard(outdated)
+    return (await this.#apiKey.get()).text
+  }
+
+  /** @internal Gets a new token, if the client has a function for that. Resolves with whether it differs from the one before. */
+  async refreshToken(signal?: AbortSignal): Promise<boolean> {
+    const tokens = this.#apiKey
+    const before = tokens.current
+    return (await tokens.newerThan(tokens.callCount, signal)).text !== before
   }
 
   /** Waits until the rate limit allows requests to `route`, and until a connection is free. */
@@ -196,7 +235,7 @@ export class HttpClient {
   async #repeat<Value>(
     route: Route,
     isRepeatable: boolean,
-    options: ReadOptions,
+    options: ReadOptions & RetryListener,
     send: (endpoint: ParsedEndpoint) => Promise<Value>,
     isConclusive: (value: Value) => boolean = () => true,
   ): Promise<Value> {
@@ -214,6 +253,7 @@ export class HttpClient {
         retryAfterMs > this.#policy.retryAfterMaxMs ||
         this.#clock.monotonicMs() + pauseMs >= deadlineMs
       if (advice === 'never' || (isTooLong && !waitForReady)) throw error
+      options[ON_RETRY]?.(error)
       if (error.code === 'RATE_LIMITED' && !isTooLong) {
         // The limit applies to all calls, so further ones would only be rejected, too.
         round -= 1
@@ -291,13 +331,14 @@ export class HttpClient {
     route: Route,
     fields: RequestFields,
     options: StreamOptions,
-  ): Promise<{ readonly answer: Answer; readonly asked: AskedFor }> {
+  ): Promise<Exchanged & { readonly asked: AskedFor }> {
     const request = buildRequest(endpoint, route, fields, options.consistency ?? this.#options.consistency)
     let url = request.url
     for (let count = 1; ; count++) {
       const asked: AskedFor = { method: request.method, url, isRead: route.kind !== 'write' }
-      const answer = await this.#exchange(asked, options.content ?? options.body ?? request.body, options)
-      if (answer.status >= 200 && answer.status < 300) return { answer, asked }
+      const exchanged = await this.#exchangeAuthorized(asked, options.content ?? options.body ?? request.body, options)
+      const { answer } = exchanged
+      if (answer.status >= 200 && answer.status < 300) return { ...exchanged, asked }
       // A redirect has status 0 in browsers.
       if (answer.status >= 400) {
         // A write may have failed because this computer's clock is wrong.
@@ -311,21 +352,42 @@ export class HttpClient {
     }
   }
 
+  /** If the server refuses a token, or its rights are not enough, repeats the request once with a new one. */
+  async #exchangeAuthorized(
+    asked: AskedFor,
+    body: string | StreamBody | undefined,
+    options: StreamOptions,
+  ): Promise<Exchanged> {
+    const [tokens, { signal }] = [this.#apiKey, options]
+    const exchange = (credential: Credential) => this.#exchange(asked, body, options, credential)
+    const first = await exchange(await tokens.get(signal))
+    const { answer, callCount, credential } = first
+    if (!tokens.hasTokens) return first
+    if (answer.status === 401) {
+      tokens.discard(credential.text)
+      return canResend(body) ? exchange(await tokens.get(signal)) : first
+    }
+    if (answer.status !== 403 || errorOfAnswer(answer, asked).code !== 'PERMISSION_DENIED') return first
+    // Without a new token, the 403 is the answer.
+    const newer = await tokens.newerThan(callCount, signal).catch(() => credential)
+    return newer.text !== credential.text && canResend(body) ? exchange(newer) : first
+  }
+
   async #exchange(
     asked: AskedFor,
     body: string | StreamBody | undefined,
     options: StreamOptions,
-    isRenewed = false,
-  ): Promise<Answer> {
+    credential: Credential,
+  ): Promise<Exchanged> {
     const timeoutMs = options.timeoutMs ?? this.#options.timeoutMs ?? TIMEOUT_MS_DEFAULT
     const { onServerTiming } = this.#options
-    const apiKey = await this.#apiKey.get(options.signal)
+    const { callCount } = this.#apiKey
     try {
       const answer = await this.#transport.exchange({
         method: asked.method,
         url: asked.url,
         headers: {
-          authorization: authorizationOf(apiKey),
+          authorization: authorizationOf(credential.text),
           accept: options.accept ?? 'application/json',
           'content-type': options.contentType ?? 'application/json',
           ...(options.idempotencyKey === undefined ? {} : { 'idempotency-key': options.idempotencyKey }),
@@ -338,12 +400,10 @@ export class HttpClient {
         isStream: options.isStream === true,
       })
       this.#endpoints.hasResponded = true
-      if (answer.status === 401 && !isRenewed && this.#apiKey.renew(apiKey)) {
-        return await this.#exchange(asked, body, options, true)
-      }
+      if (this.#apiKey.hasTokens) this.#apiKey.learnServerTime(Date.parse(String(answer.headers.date)) + DATE_STEP_MS)
       const serverTiming = answer.headers['server-timing']
       if (serverTiming !== undefined) onServerTiming?.(String(serverTiming))
-      return answer
+      return { answer, credential, callCount }
     } catch (error) {
       throw errorOfFailure(error, asked)
     }
@@ -379,6 +439,15 @@ interface StreamOptions extends SendOptions {
   readonly isStream?: boolean
   readonly idempotencyKey?: string | undefined
   readonly accept?: string
+}
+
+interface Exchanged extends Pick<OpenBody, 'credential' | 'callCount'> {
+  readonly answer: Answer
+}
+
+/** A pipe can take any amount of time, and its content cannot be sent again. */
+function canResend(body: string | StreamBody | undefined): boolean {
+  return typeof body !== 'object' || (body.isRepeatable ?? body.size !== null)
 }
 
 type RoundOutcome<Value> = { readonly value: Value } | { readonly error: ClientError; readonly advice: RetryAdvice }

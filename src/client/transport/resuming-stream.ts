@@ -3,7 +3,9 @@ import { delay } from '../../base/clock.ts'
 import { PURGED_CODE } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import { ClientError } from '../errors.ts'
-import { CLOSED_BY_CLIENT, openStream } from './event-stream.ts'
+import { ON_RETRY } from '../options.ts'
+import { Connectivity } from './connectivity.ts'
+import { CLOSED_BY_CLIENT, HEARTBEATS_ACCEPT, STREAM_ACCEPT, isRenewal, openStream } from './event-stream.ts'
 import type { Connection, StreamSource } from './event-stream.ts'
 import type { HttpClient } from './http.ts'
 import { isNodeSpecific, retryAdvice } from './retry.ts'
@@ -15,8 +17,11 @@ export interface ResumingOptions {
   readonly reconnectForMs?: number
   /** Whether to wait at the start until a node is ready, instead of giving up after a while. Default false. */
   readonly waitForReady?: boolean
-  /** Called with true when the stream has connected, and with false when it starts to reconnect. */
-  readonly onConnection?: (isOnline: boolean) => void
+  /**
+   * Called with true when the stream has connected, and with false when it starts to reconnect. While it cannot get a valid token, it is
+   * also called with false and the reason.
+   */
+  readonly onConnection?: (isOnline: boolean, reason?: ClientError) => void
 }
 
 export const STREAM_OPTIONS = ['since', 'signal', 'reconnectForMs', 'waitForReady', 'onConnection']
@@ -32,7 +37,7 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
   protected position = 0
   readonly #source: StreamSource<Frame>
   readonly #reconnectForMs: number
-  readonly #onConnection: ResumingOptions['onConnection']
+  readonly #connectivity: Connectivity
   #connection: Connection<Frame> | undefined
   /** Failed attempts to connect since the last frame arrived. The pauses grow with them. */
   #attempts = 0
@@ -45,7 +50,7 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
     this.http = http
     this.#source = source
     this.#reconnectForMs = reconnectForMs
-    this.#onConnection = onConnection
+    this.#connectivity = new Connectivity(http.clock, onConnection)
     if (signal?.aborted === true) this.close()
     // The listener is removed with the stream, because the caller may use the same signal for many streams.
     signal?.addEventListener('abort', () => this.close(), { once: true, signal: this.closing.signal })
@@ -53,7 +58,10 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
 
   /** Connects to a node that accepts the stream. The stream starts after `since`, or with the next frame if `since` is absent. */
   protected connect(since: number | undefined): Promise<Connection<Frame>> {
-    return openStream(this.#source, since, this.closing.signal)
+    // A stream that cannot reconnect is better off waiting for a node that hangs for a moment.
+    const accept = this.#reconnectForMs === 0 ? STREAM_ACCEPT : HEARTBEATS_ACCEPT
+    const options = { signal: this.closing.signal, accept, [ON_RETRY]: this.#connectivity.onFailure }
+    return openStream(this.#source, since, options)
   }
 
   /** Reconnects and continues after the last position. If this returns a frame, that frame is delivered first. */
@@ -80,12 +88,13 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
       }
     }
     this.position = this.#connection.beginsAfter
-    this.#onConnection?.(true)
+    this.#connectivity.set(true)
     return this
   }
 
   close(): void {
     this.closing.abort()
+    this.#connectivity.stop()
     this.#ending.resolve(CLOSED_BY_CLIENT)
   }
 
@@ -108,9 +117,9 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
         if (done === true) {
           // A purge means that someone deliberately closed the entity's subscriptions.
           if (this.#reconnectForMs === 0 || value.code === PURGED_CODE) return this.#ending.resolve(value)
-          if (!this.closing.signal.aborted) this.#onConnection?.(false)
+          this.closing.signal.throwIfAborted()
           frame = await this.#reconnect(value)
-          this.#onConnection?.(true)
+          this.#connectivity.set(true)
         } else {
           this.#attempts = 0
           this.position = value.position ?? this.position
@@ -128,9 +137,12 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
   async #reconnect(ending: StreamEnd): Promise<Frame | undefined> {
     const { clock } = this.http
     const deadlineMs = clock.monotonicMs() + this.#reconnectForMs
-    let lastError: unknown
+    if (isRenewal(this.http, ending)) this.#connectivity.beginReplacement()
+    else {
+      this.#connectivity.set(false)
+      await this.#pause()
+    }
     for (;;) {
-      await this.#pause(lastError)
       try {
         const { connection, first } = await this.resume()
         this.#connection = connection
@@ -140,7 +152,7 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
           this.#ending.resolve(ending)
           throw error
         }
-        lastError = error
+        await this.#pause(error)
       }
     }
   }
@@ -148,6 +160,7 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
   /** Waits before the next attempt, at least as long as the server asked for. */
   #pause(error?: unknown): Promise<void> {
     const { http, closing } = this
+    this.#connectivity.onFailure(error)
     const pauseMs = http.pauseMs(++this.#attempts, (error as ClientError | undefined)?.facts.retryAfterMs)
     return delay(http.clock, pauseMs, closing.signal)
   }

@@ -1,5 +1,5 @@
 // How the client sends a single HTTP request. The package for applications uses fetch, and our own programs use node:http.
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 
 /** A body that is sent while it is being read. `size` is null if it is not known in advance. */
 export interface StreamBody {
@@ -93,29 +93,33 @@ export function describeFailure({ errors = [], message }: Error & { readonly err
 
 /** A working node sends something much more often. */
 export const SILENCE_MAX_MS = 60_000
+const CATCH_UP_MS = 1_000
+
+/**
+ * A timer for something that should have arrived by then. It waits for the last second separately. If the program was busy or suspended,
+ * it can then first read what has arrived in the meantime. More steps would be slow, because background tabs delay chains of timers.
+ */
+export function afterCatchingUp(clock: Clock, delayMs: number, callback: () => void): Timer {
+  let timer = clock.after(delayMs - CATCH_UP_MS, () => (timer = clock.after(CATCH_UP_MS, callback)))
+  return { cancel: () => timer.cancel() }
+}
 
 /**
  * Detects a connection that has gone silent without closing, so that its reader gets an error instead of waiting forever.
- * Yields the bytes of `source`. If none arrive for SILENCE_MAX_MS while the reader is waiting, aborts `silence`, which must end `source`. The
- * time that the reader spends on its own work does not count. Throws the errors of `source` as `errorOf` returns them.
+ * Yields the bytes of `source`. While the reader is waiting, a timer from `wait` runs, which must end `source`. The time that the reader
+ * spends on its own work does not count. Throws the errors of `source` as `errorOf` returns them.
  */
 export async function* endingOnSilence(
   source: AsyncIterable<Uint8Array>,
-  clock: Pick<Clock, 'after'>,
-  silence: AbortController,
+  wait: (isFirst: boolean) => Timer,
   errorOf: (failure: unknown) => unknown,
-  firstSilenceMsMax = SILENCE_MAX_MS,
 ): AsyncGenerator<Uint8Array, void> {
-  const wait = (msMax = SILENCE_MAX_MS) =>
-    clock.after(msMax, () => {
-      silence.abort(new TransportFailure('timeout', `the node has not sent anything for ${msMax / 1000} s`))
-    })
-  let timer = wait(firstSilenceMsMax)
+  let timer = wait(true)
   try {
     for await (const chunk of source) {
       timer.cancel()
       yield chunk
-      timer = wait()
+      timer = wait(false)
     }
   } catch (error) {
     throw errorOf(error)

@@ -2,7 +2,7 @@
 // test/browser runs the API's example in a browser.
 import { transform } from 'esbuild'
 import { spawn, spawnSync } from 'node:child_process'
-import { readFile, readdir, rm, writeFile } from 'node:fs/promises'
+import { readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 import type { AdminClient } from '../../../src/client/admin-client.ts'
@@ -10,7 +10,12 @@ import type { connect as connectSource } from '../../../src/client/client.ts'
 import { applicationWithClient } from '../../support/client-package.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
-import { clientExample, javascriptExample, workerExample } from '../../support/examples/javascript-example.ts'
+import {
+  clientExample,
+  javascriptExample,
+  pageExamples,
+  workerExample,
+} from '../../support/examples/javascript-example.ts'
 import { DATA_CALLS } from '../../unit/client/data-calls.ts'
 import { EVENT_CALLS } from '../../unit/client/event-calls.ts'
 import { KEY_CALLS } from '../../unit/client/key-calls.ts'
@@ -130,19 +135,93 @@ export async function run(file: File, stream: ReadableStream<Uint8Array>): Promi
   return [revision, value, visits, exact, title, picture, link]
 }`
 
+const MODULES = path.resolve(import.meta.dirname, '../../../node_modules')
+
+/** Compiles files in the application with `strict`. */
+async function compilerErrors(files: Readonly<Record<string, string>>, moduleResolution: string): Promise<string> {
+  const module = moduleResolution === 'bundler' ? 'esnext' : moduleResolution
+  const lib = ['es2022', 'dom', 'dom.iterable']
+  const compilerOptions = {
+    module,
+    moduleResolution,
+    lib,
+    target: 'es2022',
+    types: [],
+    jsx: 'react-jsx',
+    strict: true,
+    noEmit: true,
+  }
+  const all = { ...files, 'tsconfig.json': JSON.stringify({ compilerOptions, files: Object.keys(files) }) }
+  for (const [name, text] of Object.entries(all)) await writeFile(path.join(application, name), text)
+  const compiler = path.join(MODULES, 'typescript/bin/tsc')
+  return spawnSync(process.execPath, [compiler], { cwd: application, encoding: 'utf8' }).stdout
+}
+
 test.each(['bundler', 'node16', 'nodenext'])(
   'its types are complete for a web page, with the module resolution %s',
   async (moduleResolution) => {
-    const module = moduleResolution === 'bundler' ? 'esnext' : moduleResolution
-    const lib = ['es2022', 'dom', 'dom.iterable']
-    const compilerOptions = { module, moduleResolution, lib, target: 'es2022', types: [], strict: true, noEmit: true }
-    await writeFile(path.join(application, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['page.ts'] }))
-    await writeFile(path.join(application, 'page.ts'), PAGE)
-    const compiler = path.resolve(import.meta.dirname, '../../../node_modules/typescript/bin/tsc')
-    const { stdout } = spawnSync(process.execPath, [compiler], { cwd: application, encoding: 'utf8' })
-    expect(stdout).toBe('')
+    expect(await compilerErrors({ 'page.ts': PAGE }, moduleResolution)).toBe('')
   },
 )
+
+/** What the examples leave to the application. */
+const APPLICATION = `declare const insi: import('insi-client').InsiClient
+declare const apiKey: string, token: string, user: string
+declare function render(result: unknown): void
+declare function showNotice(text: string): void
+declare function append(id: string, fields: object): void`
+
+const TYPED_PAGE = `import type { RedisReply } from 'insi-client'
+import { useLive } from 'insi-client/react'
+type Same<One, Other> = [One, Other] extends [Other, One] ? true : false
+declare function yields<Expected>(): <Of>(results: AsyncIterable<Of>) => Same<Of, Expected>
+type Text = string | Uint8Array
+type Scored = { member: Text; score: number }
+const words: string[] = ['GET', 'a']
+export const all: true[] = [
+  yields<Scored[]>()(insi.live(['ZRANGE', user, 0, 9, 'WITHSCORES'], { db: 1 })),
+  yields<Text[]>()(insi.live(['ZRANGE', user, user, user])),
+  yields<Scored[] | Text[]>()(insi.live(['ZRANGE', user, 0, 9, ...words])),
+  yields<Scored[] | Text[]>()(insi.live(['ZRANGE', user, 0, 9, user])),
+  yields<unknown>()(insi.live(['HGETALL', user], { raw: true })),
+  yields<unknown>()(insi.live([user, user])),
+  yields<unknown>()(insi.live(words)),
+  yields<string[]>()(insi.live<string[]>(['LRANGE', user, 0, 9])),
+]
+export const declared: AsyncIterable<{ name: string }> = insi.live(['HGETALL', user])
+export const replies: RedisReply[] = [await insi.redis(words), await insi.redis(['XRANGE', user, '-', '+'])]
+export const names = (await insi.redis(['HKEYS', user])) as string[]
+export const length: number = await insi.redis(['LLEN', user])
+export const score: number | null | undefined = useLive(insi, user ? ['ZSCORE', 'z', user] : null).data
+export const own: string[] | undefined = useLive<string[]>(insi, ['HKEYS', user]).data`
+
+describe('in an application with React', () => {
+  const packages = ['react', 'react-dom', '@types']
+  const pathOf = (name: string): string => path.join(application, 'node_modules', name)
+  beforeAll(() => Promise.all(packages.map((name) => symlink(path.join(MODULES, name), pathOf(name)))))
+  afterAll(() => Promise.all(packages.map((name) => rm(pathOf(name)))))
+
+  test('the examples of pages compile with strict, and results have the types of their commands', async () => {
+    const examples = pageExamples().map((code, at) => [`example${at}.tsx`, `${code}\nexport {}`] as const)
+    expect(examples.length).toBeGreaterThan(4)
+    const files = { ...Object.fromEntries(examples), 'application.d.ts': APPLICATION, 'typed.ts': TYPED_PAGE }
+    expect(await compilerErrors(files, 'bundler')).toBe('')
+  })
+
+  test('useLive renders on a server without a request', async () => {
+    const printed = await linesOf(`
+      import { createElement } from 'react'
+      import { renderToString } from 'react-dom/server'
+      import { connect } from 'insi-client'
+      import { useLive } from 'insi-client/react'
+      let count = 0
+      const insi = connect('${url()}', () => String(++count))
+      const Page = () => String(Object.values(useLive(insi, ['GET', 'a'])).map(String))
+      const html = renderToString(createElement(Page))
+      process.on('exit', () => console.log(html, count))`)
+    expect(printed).toEqual({ stdout: 'undefined,undefined,false 0\n', stderr: '' })
+  })
+})
 
 test('the API example sets a value and receives the event that it publishes', async () => {
   const printed = await linesOf(javascriptExample(url(), key))

@@ -31,3 +31,12 @@ export function javascriptExample(url: string, key: string): string {
     throw new Error('docs/EVENTS.md has no example with an address and a token')
   return own
 }
+
+/** The examples of the documents about pages, without those for a backend. */
+export function pageExamples(): string[] {
+  return ['docs/LIVE.md', 'docs/TOKENS.md', 'src/client/README.md']
+    .flatMap((document) => [...readFileSync(path.join(ROOT, document), 'utf8').matchAll(/^```[jt]sx?\n(.*?)^```$/gms)])
+    .map(([, code = '']) => code)
+    .filter((code) => !code.includes('process.env'))
+    .map((code) => (code.startsWith('const insi = connect') ? `import { connect } from 'insi-client'\n${code}` : code))
+}
