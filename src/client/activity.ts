@@ -30,7 +30,10 @@ export class Activity extends Resource {
     return this.http.ask(TRAFFIC.clients, { limit }, call)
   }
 
-  /** The latest commands and requests that took at least 100 ms, slowest first. Those of the last five minutes come before older ones. */
+  /**
+   * The latest commands and requests that took at least 100 ms. `commands` begins with the slowest, and `groups` with the script or
+   * command that has run longest. Those of the last five minutes come before older ones.
+   */
   async slow(options: ActivityOptions = {}): Promise<OutputOf<typeof TRAFFIC.slow>> {
     const { limit, ...call } = checked(options, 'limit')
     return this.http.ask(TRAFFIC.slow, { limit }, call)

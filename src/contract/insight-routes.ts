@@ -213,6 +213,8 @@ const SLOW_COMMAND = object({
   /** When it ended. */
   timeMs: count(1_767_323_045_678),
   durationMs: quantity,
+  /** The part of that in which it has not waited. 0 for brief commands, and absent if the release of its node is too old. */
+  runningMs: optional(quantity),
   /** A Redis command, or the name of a route. */
   command: string('EVALSHA'),
   /** The first one, or the prefix of a request. */
@@ -228,6 +230,18 @@ const SLOW_COMMAND = object({
   clientName: string('worker'),
 })
 export type SlowCommand = ValueOf<typeof SLOW_COMMAND>
+
+/** The slow commands with the same script, or else with the same name. */
+const SLOW_GROUP = object({
+  count: count(3),
+  totalRunningMs: quantity,
+  longestRunningMs: quantity,
+  /** For other commands, the disk, other nodes or rate limits. */
+  longestWaitingMs: quantity,
+  /** The one that has run longest, or else the slowest. */
+  example: SLOW_COMMAND,
+})
+export type SlowGroup = ValueOf<typeof SLOW_GROUP>
 
 const HOT_KEY = object({
   key: string('user:7'),
@@ -255,10 +269,12 @@ export const TRAFFIC = {
     countedAs: 'limits',
     path: '/activity/slow',
     fields: [ROWS],
-    output: object({ commands: listOf(SLOW_COMMAND), silentNodes: SILENT_NODES }),
+    output: object({ commands: listOf(SLOW_COMMAND), groups: optional(listOf(SLOW_GROUP)), silentNodes: SILENT_NODES }),
     meaning:
       `Lists the tenant's Redis commands and HTTP requests that took at least 100 ms, slowest first. ` +
-      `Those of the last five minutes come before older ones. Each node remembers the last ${SLOW_COMMANDS_MAX}. ` +
+      `Those of the last five minutes come before older ones. Each node remembers ${SLOW_COMMANDS_MAX}. ` +
+      '`running_ms` is the part of `duration_ms` in which a command has not waited. `groups` adds them up by script or name, and ' +
+      'begins with the cause: the group that has run longest. ' +
       '`key` is the first key or the prefix. `script_name` is the comment that a script begins with, and needs the permission `manage`. ' +
       FOR_READERS,
   }),

@@ -86,7 +86,10 @@ export function noteSlow(
 ): Subject {
   const subject = subjectOfRequest(ctx, route)
   const sender = { address: clientAddressOf(ctx, deps.trustedProxies), clientName: '' }
-  const request = { timeMs: deps.clock.nowMs(), durationMs, fullName: route.name, isRoute: true } as const
+  // A request for a prefix works until it has its answer. All others are brief, and can only have waited.
+  const hasPrefix = operationsOf(route, ctx.state.input).some(({ prefix }) => prefix !== undefined)
+  const runningMs = hasPrefix ? durationMs : 0
+  const request = { timeMs: deps.clock.nowMs(), durationMs, runningMs, fullName: route.name, isRoute: true } as const
   // The console and the list of queues read all keys, which would hide the slow requests of the application.
   if (ctx.state.session === null && route !== COLLECTIONS)
     deps.services.traffic.slow.add(caller.entityId, { ...request, ...sender, ...subject })

@@ -218,7 +218,13 @@ export const SERVICE_RESPONSES = {
     commonIndex: uint,
   }),
   /** `errorCode` is empty unless the request has failed, and `forgotten` if the outcome of an earlier attempt is no longer known. */
-  jobs: struct({ outcomes: list(bytes), isAlone: boolean, errorCode: string }),
+  jobs: struct({
+    outcomes: list(bytes),
+    isAlone: boolean,
+    errorCode: string,
+    /** Only for a sender that has asked for them. */
+    reports: added(nullable(bytes), null),
+  }),
   /** Null if the node no longer has the parcel. */
   parcel: struct({ piece: nullable(bytes), sizeBytes: uint }),
   'backup-waits': struct({}),

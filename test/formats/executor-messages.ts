@@ -39,6 +39,7 @@ const WORK = {
   isToken: false,
   tokenEndsAtMs: 0,
   wantsChanged: false,
+  wantsReports: false,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

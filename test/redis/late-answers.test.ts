@@ -98,9 +98,9 @@ test('a late answer of an earlier attempt does not count after a later one was s
   replicator.channel.leadershipEpoch += 1
   const second = await attempt(1)
   const outcomes = [outcomeFormat.encode({ ...EMPTY_OUTCOME, replies: [Buffer.from('$-1\r\n')] })]
-  first.answer({ type: 'jobs', outcomes, isAlone: false, errorCode: '' })
+  first.answer({ type: 'jobs', outcomes, isAlone: false, errorCode: '', reports: null })
   // The second attempt may have taken the lock.
-  second.answer({ type: 'jobs', outcomes: [], isAlone: false, errorCode: 'forgotten' })
+  second.answer({ type: 'jobs', outcomes: [], isAlone: false, errorCode: 'forgotten', reports: null })
   await expect(outcome).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
 })
 

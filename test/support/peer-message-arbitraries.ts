@@ -264,6 +264,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
     outcomes: fc.array(fewBytes, { maxLength: 3 }),
     isAlone: fc.boolean(),
     errorCode: text,
+    reports: fc.option(fewBytes),
   }),
   fc.record({ type: type('parcel'), piece: fc.option(fewBytes), sizeBytes: uint }),
   fc.record({ type: type('backup-waits') }),

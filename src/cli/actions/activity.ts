@@ -4,7 +4,7 @@ import { secondText } from '../../base/time-text.ts'
 import { Activity, backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { STREAM_ACCEPT } from '../../client/transport/event-stream.ts'
 import { COLLECTIONS, MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
-import type { LongCollection, SlowCommand } from '../../contract/insight-routes.ts'
+import type { LongCollection, SlowCommand, SlowGroup } from '../../contract/insight-routes.ts'
 import type { Json } from '../../contract/shape.ts'
 import { integerFlag } from '../arguments.ts'
 import { singleLine, tableLines } from '../columns.ts'
@@ -68,22 +68,12 @@ const REPORTS = {
 
   async slow(client, limit, isTerminal) {
     const found = await client.slow({ limit })
+    const headings = isTerminal ? SLOW_COLUMNS.inTerminal : SLOW_COLUMNS.inScripts
+    const groups = found.groups ?? found.commands.map(groupOfOne)
     return {
-      title: 'Slowest commands',
-      headings: ['UTC', 'MS', 'COMMAND', 'KEY', 'SCRIPT', 'DB', 'CLIENT', 'NODE'],
-      rows: found.commands.map((one) => [
-        // Scripts rely on the form without a year and a zone.
-        isTerminal
-          ? secondText(one.timeMs)
-          : secondText(one.timeMs).slice('yyyy-'.length, -'Z'.length).replace('T', ' '),
-        Math.round(one.durationMs),
-        one.command,
-        keyText(one),
-        `${one.script?.slice(0, HASH_CHARS) ?? ''} ${one.scriptName ?? ''}`.trim(),
-        databaseText(one),
-        one.clientName || one.address,
-        one.node,
-      ]),
+      title: 'Slow commands, those that ran longest first',
+      headings,
+      rows: groups.map((one) => slowFieldsOf(one, isTerminal)).map((fields) => headings.map((name) => fields[name])),
       remark: 'No command took 100 ms or longer.',
       silentNodes: found.silentNodes,
       json: TRAFFIC.slow.output.toWire(found),
@@ -102,6 +92,40 @@ const REPORTS = {
     }
   },
 } satisfies Readonly<Record<string, Load>>
+
+/** For a node before 0.4.0, which does not measure how long a command has run. */
+const groupOfOne = (example: SlowCommand): SlowGroup => ({
+  count: 1,
+  totalRunningMs: 0,
+  longestRunningMs: 0,
+  longestWaitingMs: example.durationMs,
+  example,
+})
+
+/** Scripts rely on the order of the released columns, and on the time without a year and a zone. */
+const SLOW_COLUMNS = {
+  inScripts: ['UTC', 'MS', 'COMMAND', 'KEY', 'SCRIPT', 'DB', 'CLIENT', 'NODE', 'COUNT', 'RAN MS', 'LONGEST', 'WAITED'],
+  // A narrow terminal loses the last ones.
+  inTerminal: ['RAN MS', 'LONGEST', 'WAITED', 'COUNT', 'COMMAND', 'SCRIPT', 'KEY', 'UTC', 'DB', 'CLIENT', 'NODE'],
+} as const
+
+function slowFieldsOf({ example, ...group }: SlowGroup, isTerminal: boolean) {
+  const time = secondText(example.timeMs)
+  return {
+    UTC: isTerminal ? time : time.slice('yyyy-'.length, -'Z'.length).replace('T', ' '),
+    MS: Math.round(example.durationMs),
+    COMMAND: example.command,
+    KEY: keyText(example),
+    SCRIPT: `${example.script?.slice(0, HASH_CHARS) ?? ''} ${example.scriptName ?? ''}`.trim(),
+    DB: databaseText(example),
+    CLIENT: example.clientName || example.address,
+    NODE: example.node,
+    COUNT: group.count,
+    'RAN MS': Math.round(group.totalRunningMs),
+    LONGEST: Math.round(group.longestRunningMs),
+    WAITED: Math.round(group.longestWaitingMs),
+  }
+}
 
 const growthOf = ({ growthPerMinute }: LongCollection): number => growthPerMinute ?? 0
 

@@ -28,7 +28,9 @@ export const ACTIVITY_COMMANDS = commandsOf('key', {
     load: async () => (await import('../actions/activity.ts')).clients,
   },
   'activity slow': {
-    summary: 'List the slowest commands, with their key or script.',
+    summary: 'List slow scripts and commands, beginning with the one that ran longest.',
+    details:
+      'RAN MS is the running time of all COUNT commands together, and LONGEST that of a single one. WAITED is the longest wait.',
     flags: [ROWS],
     examples: { 'insic activity slow': 'Redis commands and HTTP requests that took at least 100 ms' },
     load: async () => (await import('../actions/activity.ts')).slow,

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { ClientError } from '../../client/errors.ts'
-import { ACTIVITY_ROWS_MAX } from '../../contract/limits.ts'
+import { ACTIVITY_ROWS_MAX, CAUSE_RUNNING_MS_MIN } from '../../contract/limits.ts'
 import { linkTo, useView } from '../address.ts'
 import { counted, nameText, number } from '../format.ts'
 import { Empty, Problem, useInterval, useLoaded } from '../parts.tsx'
@@ -19,7 +19,9 @@ import {
   SlowCommands,
   agoText,
   escapedKeyOf,
+  millisecondText,
   rateText,
+  scriptTextOf,
 } from './tables.tsx'
 import type { Answers } from './tables.tsx'
 
@@ -133,15 +135,21 @@ function clientCount({ clients, count }: Answers['clients']): Summary {
   return [counted(count, 'client'), names]
 }
 
-function slowestCommand({ commands: [slowest] }: Answers['slow']): Summary {
-  if (slowest === undefined) return ['Nothing', 'All commands were fast.']
-  const { command, durationMs, key, keyEncoding, timeMs } = slowest
+function slowestCommand({ groups: [first] = [] }: Answers['slow']): Summary {
+  if (first === undefined) return ['Nothing', 'All commands were fast.']
+  const { example, longestWaitingMs, totalRunningMs } = first
+  const isCause = totalRunningMs >= CAUSE_RUNNING_MS_MIN
   const figure = (
     <>
-      {number(Math.round(durationMs))} ms <small>{agoText(timeMs)}</small>
+      {millisecondText(isCause ? totalRunningMs : longestWaitingMs)}{' '}
+      <small>
+        {isCause ? 'running' : 'waiting'}, {agoText(example.timeMs)}
+      </small>
     </>
   )
-  return [figure, key === null ? command : `${command} ${escapedKeyOf({ key, keyEncoding })}`]
+  const { command, key, keyEncoding } = example
+  const keyText = key === null ? '' : escapedKeyOf({ key, keyEncoding })
+  return [figure, `${command} ${scriptTextOf(example) || keyText}`]
 }
 
 function hottestKey({ keys: [hottest] }: Answers['hotKeys']): Summary {

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import type { Activity } from '../../client/activity.ts'
 import { bytesOf } from '../../client/bytes.ts'
-import type { ConnectedClient, HotKey } from '../../contract/insight-routes.ts'
+import type { ConnectedClient, HotKey, SlowCommand } from '../../contract/insight-routes.ts'
 import { linkTo } from '../address.ts'
 import { placeOf } from '../databases.tsx'
 import { counted, duration, hexOf, nameText, number } from '../format.ts'
@@ -124,43 +124,53 @@ export function Clients({ clients, count }: Answers['clients']) {
 export const agoText = (timeMs: number): string =>
   `${duration(Math.max(0, Math.round((Date.now() - timeMs) / 1_000) * 1_000))} ago`
 
-export function SlowCommands({ commands }: Answers['slow']) {
-  const longestMs = Math.max(...commands.map(({ durationMs }) => durationMs))
+export const millisecondText = (durationMs: number): string => `${number(Math.round(durationMs))} ms`
+
+export const scriptTextOf = ({ script, scriptName }: SlowCommand): string =>
+  scriptName ?? script?.slice(0, SCRIPT_HASH_CHARS) ?? ''
+
+export function SlowCommands({ groups = [] }: Answers['slow']) {
+  const highestMs = Math.max(...groups.map(({ totalRunningMs }) => totalRunningMs))
   return (
     <>
       <Rows
         label="Slow commands"
-        rows={commands}
+        rows={groups}
         empty="No command was slow."
         columns={{
-          Command: ({ command, script, scriptName }) => (
+          Command: ({ example }) => (
             <>
-              {nameText(command)}{' '}
-              <small class="dim" title={script ?? undefined}>
-                {nameText(scriptName ?? script?.slice(0, SCRIPT_HASH_CHARS) ?? '')}
+              {nameText(example.command)}{' '}
+              <small class="dim" title={example.script ?? undefined}>
+                {nameText(scriptTextOf(example))}
               </small>
             </>
           ),
-          Key: ({ db, key, keyEncoding, space }) =>
-            key === null ? null : db === null || space === null ? (
-              nameText(escapedKeyOf({ key, keyEncoding }))
-            ) : (
-              <KeyLink of={{ db, key, keyEncoding, space }} />
-            ),
-          Took: ({ durationMs }) => (
-            <Bar text={`${number(Math.round(durationMs))} ms`} share={durationMs / longestMs} />
+          'Ran in total': ({ totalRunningMs }) => (
+            <Bar text={millisecondText(totalRunningMs)} share={totalRunningMs / highestMs} />
           ),
-          When: ({ timeMs }) => agoText(timeMs),
-          Client: ({ address, clientName }) => nameText(`${clientName} ${hostOf(address)}`),
-          Node: ({ node }) => node,
+          Count: ({ count }) => number(count),
+          'Longest run': ({ longestRunningMs }) => millisecondText(longestRunningMs),
+          'Longest wait': ({ longestWaitingMs }) => millisecondText(longestWaitingMs),
+          Key: ({ example }) => slowKeyOf(example),
+          When: ({ example }) => agoText(example.timeMs),
+          Client: ({ example }) => nameText(`${example.clientName} ${hostOf(example.address)}`),
+          Node: ({ example }) => example.node,
         }}
       />
       <p class="dim">
-        These are the latest commands and requests that took at least 100 ms, slowest first. Those of the last five
-        minutes come before older ones.
+        These commands and requests took at least 100 ms. Those that ran longest come first, and the others have mainly
+        waited. Those of the last five minutes come before older ones. The key, time and client are those of the longest
+        run.
       </p>
     </>
   )
+}
+
+function slowKeyOf({ db, key, keyEncoding, space }: SlowCommand): ComponentChildren {
+  if (key === null) return null
+  if (db === null || space === null) return nameText(escapedKeyOf({ key, keyEncoding }))
+  return <KeyLink of={{ db, key, keyEncoding, space }} />
 }
 
 export const rateText = (perSecond: number): string =>

@@ -5,6 +5,7 @@ import { insiError } from '../../contract/errors.ts'
 import type { Later } from '../commands/call.ts'
 import { hasFlag, isForWorkers, waitOf } from '../commands/command.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
+import type { CommandReport } from '../executor/command-reports.ts'
 import type { Outcome } from '../executor/formats.ts'
 import type { JobSender } from '../executor/job-sender.ts'
 import { word } from '../protocol/arguments.ts'
@@ -131,7 +132,8 @@ export class Dispatcher implements Dispatching {
 
   /** Answers all commands, unless the connection ends. Steps that rarely wait return no promise, because every `await` slows down a GET. */
   async #run(all: readonly Args[], needsCaller: boolean): Promise<void> {
-    const [connection, meter] = [this.#connection, this.#meter]
+    const connection = this.#connection
+    const meter = this.#meter
     const checked = needsCaller ? this.#checkCaller() : null
     const refusal = checked instanceof Promise ? await checked : checked
     const context = contextOf(connection)
@@ -245,7 +247,7 @@ export class Dispatcher implements Dispatching {
     return { connection, caller: connection.caller, jobs: this.#jobs, answer: this.#reply, report: this.#report }
   }
 
-  readonly #reply = (request: Request, reply: Reply): void => {
+  readonly #reply = (request: Request, reply: Reply, report?: CommandReport): void => {
     const { out } = this.#connection
     this.#answerCount += 1
     if (this.#isSilent) return
@@ -262,10 +264,10 @@ export class Dispatcher implements Dispatching {
         this.#isSilent = true
         this.#connection.quit()
       } else this.#refuse(request.args, error)
-      return this.#meter.count(request, asError(error))
+      return this.#meter.count(request, asError(error), report)
     }
     if (!Buffer.isBuffer(reply)) this.#meter.countReads(request, reply)
-    this.#meter.count(request, Buffer.isBuffer(reply) && isError(reply) ? reply : undefined)
+    this.#meter.count(request, Buffer.isBuffer(reply) && isError(reply) ? reply : undefined, report)
   }
 
   #refuse([name, number]: Args, error: unknown): void {

@@ -16,7 +16,7 @@ import { writeMessage } from '../session/subscriptions.ts'
 import { argsOf } from '../session/transaction.ts'
 import type { Queued } from '../session/transaction.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
-import { jobOf, partOrErrorOf, withReceivers } from './job.ts'
+import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
 import { admit } from './rate-limits.ts'
 import { answerWith, contextOf, isLong, operationsOf, prepare } from './request.ts'
@@ -177,7 +177,8 @@ async function writeReplies(
   // Subscriptions begin after the transaction's own events, so the connection writes those messages itself.
   const subscribes = subscriptions.count === 0 && has('PUBLISH') && (has('SUBSCRIBE') || has('PSUBSCRIBE'))
   if (subscribes) await deps.replicator.readBarrier().catch(() => {})
-  const [messages, left] = [new ReplyWriter(), replies.values()]
+  const messages = new ReplyWriter()
+  const left = replies.values()
   let refusedCount = 0
   await connection.inOneReply(async () => {
     out.array(requests.length)
@@ -188,7 +189,7 @@ async function writeReplies(
       const reply = part instanceof Error ? part : part && left.next().value
       if (reply instanceof Error) answer(request, reply)
       else if (reply && usesData(request)) {
-        answer(request, withReceivers(request, version === out.version ? reply : asResp2(reply)))
+        answer(request, withReceivers(request, version === out.version ? reply : asResp2(reply)), reportOf(part))
         if (subscribes && request.command.name === 'PUBLISH' && !isError(reply))
           addOwnMessage(connection, messages, request.args)
       } else if (reply || out.sizeBytes <= endBytes) await runOwn(request.args)

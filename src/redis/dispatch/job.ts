@@ -5,6 +5,7 @@ import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import { accepted } from '../../state/commands/commands.ts'
 import type { Later } from '../commands/call.ts'
 import { hashOf } from '../commands/scripts.ts'
+import type { CommandReport } from '../executor/command-reports.ts'
 import { UNWANTED } from '../executor/formats.ts'
 import type { Job, JobPart, Outcome, Place, Submitted } from '../executor/formats.ts'
 import { integerOf, placesOf } from '../protocol/arguments.ts'
@@ -26,19 +27,23 @@ export async function runJobs(errand: Errand, requests: readonly Request[]): Pro
     part instanceof Error ? part : jobs.run({ ...jobOf(errand, [part]), isWanted }).catch(asError),
   )
   for (const request of requests) {
+    const part = parts.shift()
     // Each reply is written and forgotten as soon as possible, because it can be large.
     const outcome = await must(running.shift(), 'each request has a job')
     if (outcome === UNWANTED) break
     if (outcome instanceof Error) {
       isCut ||= isUnavailable(outcome)
-      answer(request, outcome)
+      answer(request, outcome, reportOf(part))
     } else {
       report(outcome)
-      answer(request, withReceivers(request, replyOf(outcome)))
+      answer(request, withReceivers(request, replyOf(outcome)), reportOf(part))
       isCut ||= connection.out.sizeBytes > REPLY_BYTES_AT_ONCE
     }
   }
 }
+
+export const reportOf = (part: JobPart | Error | null | undefined): CommandReport | undefined =>
+  part instanceof Error ? undefined : part?.command.report
 
 /** Only this node knows its subscribers, so it makes the reply to PUBLISH. */
 export const withReceivers = ({ command }: Request, reply: Buffer): Reply =>

@@ -38,7 +38,9 @@ export async function readLocally(errand: Errand, requests: readonly Request[]):
     return null
   })
   if (long !== requests[0]) return
-  answer(long, await readInThread(errand, jobOf(errand, [partOf(long)])).then(replyOf, asError))
+  const part = partOf(long)
+  const reply = await readInThread(errand, jobOf(errand, [part])).then(replyOf, asError)
+  answer(long, reply, part.command.report)
 }
 
 /** For a job that only reads the selected database. */

@@ -8,6 +8,7 @@ import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { TableEntry } from '../commands/command.ts'
+import type { CommandReport } from '../executor/command-reports.ts'
 import { isArityMet } from '../protocol/arguments.ts'
 import { errorReplyText, isServerError, isTemporary } from '../protocol/errors.ts'
 import type { RedisConnection } from '../session/connection.ts'
@@ -30,6 +31,8 @@ export class Meter {
   #startedMs = 0
   #admittedMs = 0
   #durationMs = 0
+  /** The part of that in which it has not waited. Brief commands are not timed. */
+  #runningMs = 0
   #wasSlow = false
   #isBlocking = false
   #trace: RequestTrace | null = null
@@ -73,13 +76,19 @@ export class Meter {
   }
 
   /** Call end() after the last command. `error` can be encoded. */
-  count(request: Request, error?: Error | Buffer): void {
+  count(request: Request, error?: Error | Buffer, report?: CommandReport): void {
     const { deps, hasWaited, tenant } = this.#connection
     const { command } = request
-    if (error !== undefined || command !== this.#succeeded?.command) this.end()
     const nowMs = deps.clock.monotonicMs()
+    const durationMs = nowMs - this.#startedMs
+    // Outside of a transaction, a command that lists keys works from its admission to its reply.
+    const hasListed = command.list !== undefined && !this.#connection.transaction.isOpen
+    const runningMs = hasListed ? nowMs - this.#admittedMs : (report?.runningMs ?? 0)
+    const mayBeCause = durationMs >= SLOW_REQUEST_MS_MIN && (runningMs > 0 || command.script !== undefined)
+    if (error !== undefined || mayBeCause || command !== this.#succeeded?.command) this.end()
     const followsSlow = this.#durationMs >= SLOW_REQUEST_MS_MIN
-    this.#durationMs = nowMs - this.#startedMs
+    this.#durationMs = durationMs
+    this.#runningMs = Math.min(runningMs, durationMs)
     if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs)
     deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
     if (error !== undefined)
@@ -87,6 +96,7 @@ export class Meter {
     tenant.stats.countCall(command.fullName, 'ok', this.#durationMs)
     if (this.#succeeded === null || !followsSlow) this.#succeeded = request
     this.#succeededCount += 1
+    if (mayBeCause) this.end()
   }
 
   /** Adds a command that only reads to the tenant's hits and misses. */
@@ -161,7 +171,8 @@ export class Meter {
     deps.services.admission.done(rules, slow, status >= 500, count, fullName.toUpperCase())
     const { address, name: clientName } = this.#connection
     const timeMs = deps.clock.nowMs()
-    deps.services.traffic.slow.add(caller.entityId, { timeMs, durationMs, fullName, address, clientName, ...subject })
+    const command = { timeMs, durationMs, runningMs: this.#runningMs, fullName, address, clientName, ...subject }
+    deps.services.traffic.slow.add(caller.entityId, command, count)
   }
 
   #requestIdOf(name: string): string {

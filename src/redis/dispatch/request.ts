@@ -10,6 +10,7 @@ import type { TableEntry } from '../commands/command.ts'
 import { isRead, planContextOf } from '../commands/plan.ts'
 import type { CommandPlan, PlanContext, PlannedOperation } from '../commands/plan.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
+import type { CommandReport } from '../executor/command-reports.ts'
 import type { Outcome, Place } from '../executor/formats.ts'
 import type { JobSender } from '../executor/job-sender.ts'
 import { isArityMet, placesOf, word } from '../protocol/arguments.ts'
@@ -39,8 +40,8 @@ export interface Errand {
   readonly connection: RedisConnection
   readonly caller: Caller
   readonly jobs: JobSender
-  /** Call this for the requests in their order. */
-  readonly answer: (request: Request, reply: Reply) => void
+  /** Call this for the requests in their order. `report` is that of the executor. */
+  readonly answer: (request: Request, reply: Reply, report?: CommandReport) => void
   /** Call this for each job, because some of what it does is only known afterward. */
   readonly report: (outcome: Outcome) => void
 }

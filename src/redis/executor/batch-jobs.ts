@@ -3,6 +3,7 @@ import { seededInt } from '../../base/hash-mix.ts'
 import { placeId } from '../../cache/claims.ts'
 import type { Lua } from '../lua/lua.ts'
 import { NoRoom } from '../protocol/errors.ts'
+import type { Reporter } from './command-reports.ts'
 import { SEED_COUNT, decodeJobs, failedOutcome } from './formats.ts'
 import type { Batch, Effects, Job, Seen } from './formats.ts'
 import { JobRun } from './job-run.ts'
@@ -16,6 +17,7 @@ export class BatchJobs {
   readonly #batch: Batch
   readonly #overlay: Overlay
   readonly #lua: Lua | null
+  readonly #reporter: Reporter | null
   readonly #outcomes: Buffer[][] = []
   readonly #changedKeys: Seen[][][] = []
   /** By the ID of a key, how many jobs have changed it. */
@@ -24,22 +26,27 @@ export class BatchJobs {
   #hasNoRoom = false
 
   /** `lua` can be null if no job has a script. */
-  constructor(batch: Batch, overlay: Overlay, lua: Lua | null) {
+  constructor(batch: Batch, overlay: Overlay, lua: Lua | null, reporter: Reporter | null) {
     this.#batch = batch
     this.#overlay = overlay
     this.#lua = lua
+    this.#reporter = reporter
     this.#jobCounts = batch.requests.some((one) => one.wantsChanged) ? new Map() : null
   }
 
   /** Yields each job before it runs, until the batch is full. The caller can stop before any but the first. */
   *run(): Generator<Job, void> {
-    const [batch, overlay, lua, jobCounts] = [this.#batch, this.#overlay, this.#lua, this.#jobCounts]
-    let [jobCount, replyBytes] = [0, 0]
+    const batch = this.#batch
+    const overlay = this.#overlay
+    const jobCounts = this.#jobCounts
+    let jobCount = 0
+    let replyBytes = 0
     for (const { auditOrigin, jobs, seed, spaces, wantsChanged } of batch.requests) {
       const own: Buffer[] = []
       const ownKeys: Seen[][] = []
       this.#outcomes.push(own)
       this.#changedKeys.push(ownKeys)
+      this.#reporter?.onRequest()
       for (const job of decodeJobs(jobs)) {
         yield job
         const undo = overlay.mark()
@@ -50,7 +57,9 @@ export class BatchJobs {
           const run = new JobRun({
             batch,
             job,
-            lua,
+            jobAt: own.length,
+            lua: this.#lua,
+            reporter: this.#reporter,
             overlay,
             spaces,
             isAudited: auditOrigin !== '',
@@ -86,6 +95,7 @@ export class BatchJobs {
     return {
       outcomes: this.#outcomes,
       changed: this.#changedKeys.map((jobs) => jobs.map((keys) => keys.map(counted))),
+      reports: this.#reporter?.reports ?? [],
       hasNoRoom: this.#hasNoRoom,
       ...this.#counts,
       ...this.#overlay.effects(this.#batch.events),

@@ -121,6 +121,7 @@ export class BatchRunner {
         canLock: this.#hasLargeCommits,
         time: first.time,
       })
+      for (const [at, one] of open.entries()) one.reports = effects.reports[at]
       if (effects.hasNoRoom) {
         endings.set(open[0], { type: 'no-room' })
         return NOT_RUN
@@ -186,9 +187,11 @@ export class BatchRunner {
 
   /** Resolves with the outcome if it has been committed. With a lock, the only conflict is a receipt of an earlier attempt. */
   async #attemptLarge(run: Run, one: Pending, lock: OpenCommit | null): Promise<Buffer | Ending> {
-    const [pool, ceiling] = [run.state.size === 'huge' ? 'huge' : 'large', this.#ceilingOf(run)] as const
+    const pool = run.state.size === 'huge' ? 'huge' : 'large'
+    const ceiling = this.#ceilingOf(run)
     const attempt = new Attempt(this.#deps, callerOf(one.request), run.claim, lock)
     const effects = await attempt.run([one], { jobCountMax: 1, pool, ceiling, canLock: false, time: one.time })
+    run.batch[0].reports = effects.reports[0]
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
     const outcome = detached(must(effects.outcomes[0]?.[0], 'it has run'))
     this.#deps.services.keyReads.addOfJobs(one.request.entityId, effects.tally)

@@ -2,6 +2,7 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { must } from '../../base/assert.ts'
 import { bufferOf } from '../../base/bytes-map.ts'
+import { systemClock } from '../../base/clock.ts'
 import { openThreadReader } from '../../state/thread-reader.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { Lua } from '../lua/lua.ts'
@@ -48,7 +49,7 @@ function requireMemory(wantedBytes: number): void {
 function serve(readValue?: ReadValue): void {
   parentPort?.on('message', (batch: Uint8Array) => {
     const before = process.threadCpuUsage()
-    const effects = runBatch(lua, bufferOf(batch), ask, readValue, onProgress, requireMemory)
+    const effects = runBatch(lua, systemClock, bufferOf(batch), ask, readValue, onProgress, requireMemory)
     const { system, user } = process.threadCpuUsage(before)
     const hasGarbage = kind === 'large' || Atomics.load(signal, 1) >= MUCH_KIB
     send(effects, { isDone: true, processorMs: (system + user) / 1000 })

@@ -8,8 +8,10 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
 import { codeOf } from '../../peers/leader-requests.ts'
+import { Shortage } from '../protocol/errors.ts'
 import { BatchRunner } from './batch-runner.ts'
 import type { RunnerDeps } from './batch-runner.ts'
+import { reportOfStopped, reportsFormat } from './command-reports.ts'
 import { SEED_COUNT, workFormat } from './formats.ts'
 import { LargeTurns } from './large-turns.ts'
 import { poolOf } from './pending-request.ts'
@@ -47,7 +49,7 @@ export class Executor {
     this.#runner = new BatchRunner(deps, this.#receipts, (one) => !this.#turns.isFree(one) || this.#isHeldBack(one))
     this.#pace = new TokenPace(deps.clock)
     deps.replicator.channel.respond('jobs', async (request, address) => {
-      const failed = { type: 'jobs', outcomes: [], isAlone: false } as const
+      const failed = { type: 'jobs', outcomes: [], isAlone: false, reports: null } as const
       try {
         const answer = await this.run(request, address)
         return answer === 'forgotten' ? { ...failed, errorCode: answer } : { type: 'jobs', ...answer, errorCode: '' }
@@ -79,6 +81,7 @@ export class Executor {
       time: work.isToken ? { isBrief: isBrief(work), usedMs: 0 } : undefined,
       done: Promise.withResolvers(),
       state: firstState(work, isLocal || work.isReader ? [] : [request.space]),
+      reports: undefined,
     }
     this.#serve(one).catch((error: unknown) => one.done.reject(error))
     return one.done.promise
@@ -144,11 +147,16 @@ export class Executor {
     const [first] = batch
     const { state, time } = first
     const { clock } = this.#deps
-    const [startMs, startUsedMs] = [clock.monotonicMs(), time?.usedMs ?? 0]
+    const startMs = clock.monotonicMs()
+    const startUsedMs = time?.usedMs ?? 0
     const { delivered, endings } = await this.#runner.run(batch)
     if (time !== undefined)
       this.#pace.charge(first, state?.turn === 'held' ? clock.monotonicMs() - startMs : time.usedMs - startUsedMs)
-    for (const [one, ending] of endings) advance(one, ending)
+    for (const [one, ending] of endings) {
+      const wasStopped = ending.type === 'failed' && ending.error instanceof Shortage
+      if (wasStopped) one.reports = [reportOfStopped(clock.monotonicMs() - startMs)]
+      advance(one, ending)
+    }
     if (delivered !== undefined) await delivered
   }
 }
@@ -157,12 +165,16 @@ function advance(one: Pending, ending: Ending): void {
   const state = must(one.state, 'a request gets one answer')
   const step = nextStep(one, state, ending)
   one.state = step.type === 'again' ? step.state : null
-  if (step.type === 'answer') one.done.resolve({ outcomes: step.outcomes, isAlone: state.shares === 'nothing' })
+  if (step.type === 'answer')
+    one.done.resolve({ outcomes: step.outcomes, isAlone: state.shares === 'nothing', reports: reportsOf(one) })
   else if (step.type === 'forget') one.done.resolve('forgotten')
   else if (step.type === 'reject') one.done.reject(step.error)
   // It has failed together with other jobs, which may have used the time.
   else if (one.time !== undefined && ending.type === 'failed' && step.state.size === state.size) one.time.usedMs = 0
 }
+
+const reportsOf = ({ reports, wantsReports }: Pending): Buffer | null =>
+  wantsReports && reports?.length ? reportsFormat.encode(reports) : null
 
 /** A commit is checked against one API key. The slow jobs of tokens each have their own time. */
 function batchOf(first: Pending, queue: readonly Queued[]): Batch {

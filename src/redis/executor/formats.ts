@@ -23,6 +23,8 @@ import type { Caller } from '../../services/core/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
 import { patch } from '../../state/commands/update-codec.ts'
 import { NoRoom, RedisError, Shortage, errorReplyText } from '../protocol/errors.ts'
+import { commandReport } from './command-reports.ts'
+import type { CommandReport } from './command-reports.ts'
 
 /** Byte strings are always read as buffers. */
 const buffer = bytes as unknown as Field<Buffer>
@@ -111,6 +113,8 @@ const grants: Field<readonly Grant[]> = {
 export interface JobCommand {
   readonly args: readonly Buffer[]
   readonly text: Buffer | null
+  /** The client's node sets this before the job has its outcome or fails, if the executor has reported anything. */
+  report?: CommandReport
 }
 
 /** A command with the keys that it will probably read. */
@@ -177,6 +181,8 @@ export const workFormat = payloadOf(
     tokenEndsAtMs: added(uint, 0),
     /** The sender wants `changed` in the outcomes. An earlier release ignores this. */
     wantsChanged: added(boolean, false),
+    /** The sender can read `reports` in the answer. Releases before 0.4.0 ignore this. */
+    wantsReports: added(boolean, false),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -378,6 +384,8 @@ export const effectsFormat = payloadOf(
     outcomes: list(list(buffer)),
     /** The same, for the requests that want them. */
     changed: list(list(list(changed))),
+    /** For the first requests. Empty for a batch in the main thread, whose commands are all brief. */
+    reports: list(longList(commandReport)),
     /** The first job has failed, because it needs more room. */
     hasNoRoom: boolean,
     /** It stores a hash whose fields have TTLs. */

@@ -22,6 +22,7 @@ import { ReplyWriter } from '../protocol/reply-writer.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { batchListsOf } from './batch-lists.ts'
 import { CollectionCall } from './collection-call.ts'
+import type { Reporter } from './command-reports.ts'
 import { EMPTY_OUTCOME, SEED_COUNT, encodeOutcomeFromPieces } from './formats.ts'
 import type { Batch, Job, JobCommand } from './formats.ts'
 import { runOperations } from './operations.ts'
@@ -30,12 +31,16 @@ import type { Overlay } from './overlay.ts'
 const WRONG_COUNT = 'ERR Wrong number of args calling command from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
 
-const [OUTCOME_BYTES, LENGTH_BYTES_MAX] = [32, 5]
+const OUTCOME_BYTES = 32
+const LENGTH_BYTES_MAX = 5
 
 interface JobParts {
   readonly batch: Batch
   readonly job: Job
+  /** Its position in its request. */
+  readonly jobAt: number
   readonly lua: Lua | null
+  readonly reporter: Reporter | null
   readonly overlay: Overlay
   readonly spaces: readonly Space[]
   readonly seed: number
@@ -80,7 +85,7 @@ export class JobRun {
     const out = new ReplyWriter()
     out.version = version === 3 ? 3 : 2
     const { replyBytesMax } = this.#parts.batch.ceiling
-    return commands.map(({ args, text }) => {
+    return commands.map(({ args, text }, commandAt) => {
       try {
         if (args[0]?.length === 0) this.#sweep(out, args, scope)
         else if (text === null) this.#command(out, lookUp(args), args, scope)
@@ -88,6 +93,8 @@ export class JobRun {
       } catch (error) {
         out.takeParts()
         out.error(textOf(error))
+      } finally {
+        this.#parts.reporter?.onCommand(this.#parts.jobAt, commandAt)
       }
       this.#replyBytes += out.sizeBytes
       this.#parts.overlay.noteCopy(out.sizeBytes)
@@ -170,7 +177,9 @@ export class JobRun {
     }
     if (access === null || (list ?? run) === undefined) throw new RedisError(cannotCall(entry.name))
     if (scope.isReadOnly && !onlyReads(access)) throw new RedisError(READ_ONLY)
-    const [seed, { grants }, { replyBytesMax }] = [this.#nextSeed(), job, batch.ceiling]
+    const seed = this.#nextSeed()
+    const { grants } = job
+    const { replyBytesMax } = batch.ceiling
     if (run === undefined) {
       requireLists(requireAccess(job, routeOf(access, context.space)), context)
       const open = (number = context.number) => {

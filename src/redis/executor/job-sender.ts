@@ -19,6 +19,7 @@ import { hasFlag } from '../commands/command.ts'
 import { COMMANDS } from '../commands/table.ts'
 import { word } from '../protocol/arguments.ts'
 import { NO_FIELD_TTLS, Refusal } from '../protocol/errors.ts'
+import { reportsFormat } from './command-reports.ts'
 import { Executor } from './executor.ts'
 import type { ExecutorDeps } from './executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
@@ -116,7 +117,11 @@ export class JobSender {
   async runHere(submitted: Submitted): Promise<Outcome> {
     const space = this.#spaceOf(submitted)
     const run = (isShared: boolean) =>
-      this.#withRequest({ name: null, space, isShared }, [submitted], (request) => this.#executor.runHere(request))
+      this.#withRequest({ name: null, space, isShared }, [submitted], async (request) => {
+        const answer = await this.#executor.runHere(request)
+        handOutReports(answer, [submitted])
+        return answer
+      })
     const [brief] = submitted.caller.tokenId === undefined ? [] : (await run(true)).outcomes
     const encoded =
       brief ??
@@ -217,6 +222,7 @@ export class JobSender {
         ? this.#askLeader(request, taken)
         : this.#askLeader({ ...request, isRepeated: true }, taken).catch(() => null))
       if (answer === null) break
+      handOutReports(answer, taken)
       const outcomes = answer.outcomes.map(outcomeOf)
       const [first] = outcomes
       if (first === undefined || first instanceof Error || first.parcelId === 0) return { ...answer, outcomes }
@@ -321,6 +327,7 @@ export class JobSender {
       tokenEndsAtMs:
         endsAtMs === null || lane.isShared ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
       wantsChanged: all.some(({ onSent }) => onSent !== undefined),
+      wantsReports: true,
       ...content,
     })
     this.#sequence += 1
@@ -351,6 +358,15 @@ async function withoutWithdrawn(request: JobsRequest, taken: readonly Waiting[])
   // A flush and a job in a parcel have their own request.
   const work = { ...workFormat.decode(Buffer.from(request.work)), jobs, auditOrigin: '', parcelId: 0, parcelBytes: 0 }
   return { ...request, work: workFormat.encode(work) }
+}
+
+/** A job without an outcome runs again, and gets new reports then. */
+function handOutReports({ outcomes, reports }: JobsAnswer, jobs: readonly Submitted[]): void {
+  if (reports === null) return
+  for (const report of reportsFormat.decode(Buffer.from(reports))) {
+    const command = jobs[report.jobAt]?.job.commands[report.commandAt]
+    if (command !== undefined && report.jobAt < outcomes.length) command.report = report
+  }
 }
 
 function outcomeOf(encoded: Uint8Array): Outcome | Error {

@@ -72,7 +72,7 @@ export async function runInMainThread(batch: Batch, { coldReads, find, pause }: 
     work.onBytes(Math.max(0, sizeBytes - doneBytes))
     doneBytes = sizeBytes
   }
-  const jobs = new BatchJobs(batch, overlay, null)
+  const jobs = new BatchJobs(batch, overlay, null, null)
   for (const _ of jobs.run()) {
     unpausedBytes += BRIEF_BYTES_MAX - work.leftBytes
     work.leftBytes = BRIEF_BYTES_MAX

@@ -253,7 +253,7 @@ export class Overlay {
 
   effects(
     retention: Batch['events'],
-  ): Omit<Effects, 'changed' | 'hasNoRoom' | 'otherCount' | 'outcomes' | 'workerCount'> {
+  ): Omit<Effects, 'changed' | 'hasNoRoom' | 'otherCount' | 'outcomes' | 'reports' | 'workerCount'> {
     const { ceiling } = this.batch
     let idCount = 0
     const newId = (): Buffer => {

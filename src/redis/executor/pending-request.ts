@@ -1,5 +1,6 @@
 // A request to the executor that has no answer yet.
 import type { ServiceRequestOf } from '../../peers/service-messages.ts'
+import type { CommandReport } from './command-reports.ts'
 import type { Pool, TokenTime, Work } from './formats.ts'
 import type { RequestState } from './request-state.ts'
 
@@ -10,6 +11,8 @@ export interface JobsAnswer {
   readonly outcomes: readonly Uint8Array[]
   /** The others should be sent one by one, because one of them has made a batch fail. */
   readonly isAlone: boolean
+  /** In `reportsFormat`. Null if there are none. */
+  readonly reports: Uint8Array | null
 }
 
 export interface Pending extends Work {
@@ -24,6 +27,8 @@ export interface Pending extends Work {
   readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
   /** Null once it has its answer. */
   state: RequestState | null
+  /** Of its latest attempt. */
+  reports: readonly CommandReport[] | undefined
 }
 
 /** They are of the same entity and API key. The state of the first one applies to all. */

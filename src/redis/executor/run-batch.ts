@@ -1,9 +1,11 @@
 // Runs a batch with its scripts. It needs nothing else from the node than answers to its questions, so it can run in a thread.
+import type { Clock } from '../../base/clock.ts'
 import type { ReadValue } from '../../state/thread-reader.ts'
 import { scriptMemory } from '../lua/lua-stack.ts'
 import type { Lua } from '../lua/lua.ts'
 import { NoRoom } from '../protocol/errors.ts'
 import { BatchJobs } from './batch-jobs.ts'
+import { Reporter } from './command-reports.ts'
 import { answerFormat, batchFormat, effectsFormat, questionFormat } from './formats.ts'
 import type { Effects } from './formats.ts'
 import { Overlay } from './overlay.ts'
@@ -20,7 +22,8 @@ const UNASKED_BYTES_MAX = 1024 * 1024
 
 /** Takes and returns what formats.ts has encoded. `readValue` is much faster than a question. */
 export function runBatch(...args: Parameters<typeof effectsOf>): Buffer {
-  const [effects, onProgress] = [effectsOf(...args), args[4]]
+  const effects = effectsOf(...args)
+  const onProgress = args[5]
   const pieces = [...effects.outcomes, ...effects.staged.map(({ parts }) => parts)].flat()
   const sizeBytes = pieces.reduce((sum, { length }) => sum + length, 0)
   onProgress?.(null)
@@ -29,6 +32,7 @@ export function runBatch(...args: Parameters<typeof effectsOf>): Buffer {
 
 function effectsOf(
   lua: Lua,
+  clock: Clock,
   encoded: Buffer,
   ask: (question: Buffer) => Buffer,
   readValue?: ReadValue,
@@ -62,7 +66,7 @@ function effectsOf(
     overlay.onVisit = (count) => spend(count * VISIT_STEPS)
     overlay.onCommand = () => spend(COMMAND_STEPS)
   }
-  const jobs = new BatchJobs(batch, overlay, lua)
+  const jobs = new BatchJobs(batch, overlay, lua, new Reporter(clock))
   const startStepCount = lua.stepCount
   for (const _ of jobs.run()) {
     if (brief.stepCount > BRIEF_STEPS || lua.stepCount - startStepCount > FULL_STEPS) break

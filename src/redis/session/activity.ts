@@ -1,13 +1,15 @@
 // Shows a tenant what its clients do on all nodes together.
-import type { ActivityReports, HotKey, SlowCommand } from '../../contract/insight-routes.ts'
+import type { ActivityReports, HotKey, SlowCommand, SlowGroup } from '../../contract/insight-routes.ts'
 import { mayUse } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
+import { groupNameOf } from '../../services/traffic/slow-commands.ts'
 import type { NotedCommand } from '../../services/traffic/slow-commands.ts'
+import { causesFirst, groupOf, isRecent, merged } from '../../services/traffic/slow-groups.ts'
+import type { Group } from '../../services/traffic/slow-groups.ts'
 import { clientsOf } from './all-clients.ts'
 import type { ConnectionDeps } from './connection.ts'
 
-/** Otherwise, a spike of last week would hide what is slow now. */
-const RECENT_MS = 5 * 60_000
+type NodeCommand = NotedCommand & { readonly node: string }
 
 /** A script can contain secrets, which an API key that only runs it must not see. */
 export const maySeeScripts = (caller: Caller): boolean => mayUse(caller, { needs: ['manage'] })
@@ -27,11 +29,24 @@ export function activityOf(deps: ConnectionDeps, caller: Caller): ActivityReport
 
     async slow(limit) {
       const { answers, silentNodes } = await byNode('slow', { isReset: false })
-      const commands = answers.flatMap(({ answer, node }) => answer.map((one) => shown(one, node, caller)))
-      const sinceMs = deps.services.clock.nowMs() - RECENT_MS
-      const isRecent = ({ timeMs }: SlowCommand): number => Number(timeMs >= sinceMs)
-      commands.sort((one, other) => isRecent(other) - isRecent(one) || other.durationMs - one.durationMs)
-      return { commands: commands.slice(0, limit), silentNodes }
+      const { answers: grouped } = await byNode('slowGroups', {})
+      const nowMs = deps.services.clock.nowMs()
+      const commands = answers.flatMap(({ answer, node }) => answer.map((one) => ({ ...one, node })))
+      commands.sort(
+        (one, other) =>
+          Number(isRecent(other, nowMs)) - Number(isRecent(one, nowMs)) || other.durationMs - one.durationMs,
+      )
+      const parts = answers.flatMap(({ answer, node }) => {
+        // Releases before 0.4.0 only have their list.
+        const own = grouped.find((one) => one.node === node)?.answer ?? answer.map((one) => groupOf(one))
+        return own.map((group) => ({ ...group, example: { ...group.example, node } }))
+      })
+      const groups = causesFirst(addedUp(parts, nowMs), nowMs)
+      return {
+        commands: commands.slice(0, limit).map((one) => shown(one, caller)),
+        groups: groups.slice(0, limit).map((one) => shownGroup(one, caller)),
+        silentNodes,
+      }
     },
 
     async hotKeys(limit) {
@@ -66,12 +81,29 @@ const added = (one: HotKey, other: HotKey): HotKey => ({
 export const wordsOfCommand = ({ fullName, isRoute }: NotedCommand): string[] =>
   isRoute ? [fullName] : fullName.toUpperCase().split('|')
 
-function shown(noted: NotedCommand, node: string, caller: Caller): SlowCommand {
+/** Adds up all nodes and periods. What is older only counts if nothing of its kind is recent. */
+function addedUp(parts: readonly Group<NodeCommand>[], nowMs: number): Group<NodeCommand>[] {
+  return Array.from(Map.groupBy(parts, ({ example }) => groupNameOf(example)).values(), (all) => {
+    const recent = all.filter(({ example }) => isRecent(example, nowMs))
+    return (recent.length > 0 ? recent : all).reduce(merged)
+  })
+}
+
+const shownGroup = (group: Group<NodeCommand>, caller: Caller): SlowGroup => ({
+  count: group.count,
+  totalRunningMs: rounded(group.totalRunningMs),
+  longestRunningMs: rounded(group.longestRunningMs),
+  longestWaitingMs: rounded(group.longestWaitingMs),
+  example: shown(group.example, caller),
+})
+
+function shown(noted: NodeCommand, caller: Caller): SlowCommand {
   const { address, clientName, db = null, key = null, keyEncoding, script = null, space = null } = noted
   return {
-    node,
+    node: noted.node,
     timeMs: Math.round(noted.timeMs),
     durationMs: rounded(noted.durationMs),
+    runningMs: noted.runningMs && rounded(noted.runningMs),
     command: wordsOfCommand(noted).join(' '),
     key,
     keyEncoding,

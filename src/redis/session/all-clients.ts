@@ -208,6 +208,10 @@ const ANSWERS = {
     return deps.services.traffic.slow.of(entityId)
   },
 
+  /** Releases before 0.4.0 answer null. */
+  slowGroups: (_tenant: Own, _details: object, { deps, entityId }: Asked) =>
+    deps.services.traffic.slow.groupsOf(entityId),
+
   // Releases before 0.3.0 answer these with null.
   clients: (_tenant: Own, { limit }: { readonly limit: number }, { deps, entityId }: Asked) =>
     clientRowsOf(deps, entityId, limit),

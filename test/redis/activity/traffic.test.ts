@@ -98,6 +98,23 @@ test('slow commands and requests are in one list, with their key and script, but
   expect((await insi.withKey(await node.http.createKey()).activity.slow()).commands).toEqual([])
 })
 
+test('in a pipeline and in a transaction, the time belongs to the script that has run', async () => {
+  const client = await node.connect(key)
+  const [brief, long] = ["return redis.call('INCR', 'a')", "for at = 1, 1e7 do end return redis.call('INCR', 'a')"]
+  const commands = [brief, long, brief].map((script) => ['EVAL', script, 0])
+  writeMs = 10_000
+  await client.sendAll(commands)
+  await client.sendAll([['MULTI'], ...commands, ['EXEC']])
+
+  const { groups = [] } = await insi.activity.slow()
+  const [ofBrief, ofLong] = [brief, long].map((one) =>
+    groups.find(({ example }) => example.script === hash('sha1', one)),
+  )
+  expect([ofBrief?.count, ofLong?.count]).toEqual([4, 2])
+  expect(ofLong?.totalRunningMs).toBeGreaterThan(ofLong?.longestRunningMs ?? Infinity)
+  expect(ofLong?.longestWaitingMs).toBeGreaterThanOrEqual(10_000)
+})
+
 test('the requests of the console are not among the slow ones', async () => {
   const signedIn = await node.http.call('private', '/db/api/v1/console/session', { token: key, method: 'POST' })
   const headers = { authorization: 'session', cookie: String(signedIn.headers['set-cookie']).split(';')[0] ?? '' }
@@ -196,4 +213,5 @@ test('what is slow now comes before a longer wait of the past', async () => {
 
   const keys = (await insi.activity.slow()).commands.map((one) => one.key)
   expect(keys.filter((one) => one === 'past' || one === 'now')).toEqual(['now', 'past'])
+  expect((await insi.activity.slow()).groups).toMatchObject([{ count: 1, example: { key: 'now' } }])
 })

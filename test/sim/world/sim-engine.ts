@@ -27,7 +27,7 @@ export function simEngine(clock: Clock, random: Random, database?: () => Ordered
         const open: Buffer[] = []
         const ask = (question: Buffer): Buffer =>
           known.next().value ?? (open.push(question), answerFormat.encode({ type: 'end' }))
-        const effects = runBatch((lua ??= new Lua()), batch, ask, readValue)
+        const effects = runBatch((lua ??= new Lua()), clock, batch, ask, readValue)
         if (open[0] === undefined) return effects
         answers.push(await answer(open[0]))
       }

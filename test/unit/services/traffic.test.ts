@@ -78,6 +78,21 @@ test('the slow commands of a tenant, and of all together, are bounded', () => {
   expect(slow.of(0)).toEqual([])
 })
 
+test('a cause stays, however many commands have waited behind it, and all of them are counted', () => {
+  const slow = new SlowCommands()
+  const waited = { timeMs: 0, durationMs: 1_000, runningMs: 0, fullName: 'lpush', address: '', clientName: '' }
+  for (const runningMs of [900, 300]) slow.add(1, { ...waited, fullName: 'evalsha', script: 'a', runningMs })
+  for (let at = 0; at < 500; at += 1) slow.add(1, waited, 2)
+  for (let at = 0; at < 500; at += 1) slow.add(1, { ...waited, fullName: 'evalsha', script: `b${at}`, runningMs: 1 })
+
+  expect(slow.of(1).slice(-2)).toMatchObject([{ runningMs: 300 }, { runningMs: 900 }])
+  expect(slow.groupsOf(1)).toHaveLength(128)
+  expect(slow.groupsOf(1).slice(0, 2)).toMatchObject([
+    { count: 2, totalRunningMs: 1_200, longestRunningMs: 900, longestWaitingMs: 700, example: { runningMs: 900 } },
+    { count: 1_000, totalRunningMs: 0, longestWaitingMs: 1_000 },
+  ])
+})
+
 test('a monitor that falls behind learns how many lines it has missed', () => {
   const feeds = new CommandFeeds(clock)
   expect(feeds.isWanted(1)).toBe(false)
