@@ -40,6 +40,7 @@ const WORK = {
   tokenEndsAtMs: 0,
   wantsChanged: false,
   wantsReports: false,
+  wantsCalls: false,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

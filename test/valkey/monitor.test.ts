@@ -7,7 +7,8 @@ import { startValkey } from './valkey.ts'
 
 const LINES = `get a; NOSUCH a; GET; LPUSH a 1; SELECT 2; MULTI; INCR n; PING; SADD s 1; EXEC; RPUSH l 1; BLPOP l 0; BLPOP l 0.01;
   EVAL return(1) 1 a b; PUBLISH news 1; CONFIG GET databases; SLOWLOG LEN; CLIENT SETNAME a; CLIENT LIST; AUTH default ${ROOT_KEY};
-  HELLO 2 AUTH default ${ROOT_KEY}; ECHO end`
+  EVAL redis.call('get','a')redis.pcall('LPUSH','n',1)redis.pcall('get')redis.pcall('auth','a')redis.call('select',3)redis.call('publish','a',1) 0;
+  MULTI; EVAL redis.call('incr','n') 0; GET n; EXEC; HELLO 2 AUTH default ${ROOT_KEY}; ECHO end`
 
 async function linesAt(port: number, version: number): Promise<string[]> {
   const [client, monitor] = [await RedisClient.open(port, ROOT_KEY), await RedisClient.open(port, ROOT_KEY)]
@@ -18,7 +19,7 @@ async function linesAt(port: number, version: number): Promise<string[]> {
   await eventually('the last line arrives', () => lines.at(-1)?.endsWith('"end"') || undefined)
   const own = new RegExp(String.raw`^\d{10}\.\d{6} (\[\d+) 127\.0\.0\.1:${client.socket.localPort}\]`)
   for (const one of [client, monitor]) one.close()
-  return lines.map((one) => one.replace(own, '$1]'))
+  return lines.map((one) => one.replace(own, '$1]').replace(/^\d{10}\.\d{6} (?=\[\d+ lua\])/, ''))
 }
 
 test.each([2, 3])('a monitor gets the same lines in RESP%i', async (version) => {

@@ -89,7 +89,7 @@ export class Meter {
     const followsSlow = this.#durationMs >= SLOW_REQUEST_MS_MIN
     this.#durationMs = durationMs
     this.#runningMs = Math.min(runningMs, durationMs)
-    if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs)
+    if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs, report)
     deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
     if (error !== undefined)
       return this.#note(request, 1, this.#countError(command, error, !isArityMet(command.arity, request.args)))

@@ -10,6 +10,7 @@ import { nameOf } from '../../state/database-keys.ts'
 import { needsDatabase, onlyReads } from '../commands/access.ts'
 import type { TableEntry } from '../commands/command.ts'
 import { hashOf } from '../commands/scripts.ts'
+import type { CommandReport } from '../executor/command-reports.ts'
 import { word } from '../protocol/arguments.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import type { Request } from './request.ts'
@@ -23,7 +24,7 @@ const SCRIPT_START_BYTES = 1024
 const FIRST_COMMENT = /^(?:#!.*)?\s*--(?:\[=*\[)?[\s*-]*([^\s\]].{0,79})/u
 
 /** Every command that has run gets here, so this allocates nothing unless it is sampled or monitored. */
-export function noteTraffic(connection: RedisConnection, request: Request, nowMs: number): void {
+export function noteTraffic(connection: RedisConnection, request: Request, nowMs: number, report?: CommandReport): void {
   const { owner } = connection
   if (owner === null || request.error !== null) return
   const { feeds, hotKeys } = connection.deps.services.traffic
@@ -34,6 +35,7 @@ export function noteTraffic(connection: RedisConnection, request: Request, nowMs
   // Live views have a name, but no address.
   const sender = { db: (command.access === null ? database : context).number, address: address || name }
   feeds.add(owner.entityId, { ...sender, port: remoteAddress.port }, withoutSecrets(request), contentOf(command))
+  if (report !== undefined) feeds.addCalls(owner.entityId, report)
 }
 
 function sample(sampler: KeySampler, request: Request): void {
@@ -46,11 +48,16 @@ function sample(sampler: KeySampler, request: Request): void {
   }
   const first = script === undefined ? keys[0] : FIRST_SCRIPT_KEY
   if (first === 0) return
-  const last = script === undefined ? (keys[1] < 0 ? args.length + keys[1] : keys[1]) : first + keyCountOf(args) - 1
+  const last = lastKeyAt(request)
   for (let at = first; at <= last && at < BRIEF_KEYS_MAX; at += keys[2] || 1) {
     const key = args[at]
     if (key !== undefined && sampler.wants()) sampler.add(context, key, isWrite)
   }
+}
+
+function lastKeyAt({ args, command: { keys, script } }: Request): number {
+  if (script !== undefined) return FIRST_SCRIPT_KEY + keyCountOf(args) - 1
+  return keys[1] < 0 ? args.length + keys[1] : keys[1]
 }
 
 const keyCountOf = (args: readonly Buffer[]): number => Number(word(args[FIRST_SCRIPT_KEY - 1])) || 0

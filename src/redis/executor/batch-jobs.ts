@@ -41,12 +41,12 @@ export class BatchJobs {
     const jobCounts = this.#jobCounts
     let jobCount = 0
     let replyBytes = 0
-    for (const { auditOrigin, jobs, seed, spaces, wantsChanged } of batch.requests) {
+    for (const { auditOrigin, jobs, seed, spaces, wantsCalls, wantsChanged } of batch.requests) {
       const own: Buffer[] = []
       const ownKeys: Seen[][] = []
       this.#outcomes.push(own)
       this.#changedKeys.push(ownKeys)
-      this.#reporter?.onRequest()
+      this.#reporter?.onRequest(wantsCalls)
       for (const job of decodeJobs(jobs)) {
         yield job
         const undo = overlay.mark()

@@ -183,6 +183,8 @@ export const workFormat = payloadOf(
     wantsChanged: added(boolean, false),
     /** The sender can read `reports` in the answer. Releases before 0.4.0 ignore this. */
     wantsReports: added(boolean, false),
+    /** The reports also have the calls of scripts, because the tenant is monitored. */
+    wantsCalls: added(boolean, false),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -369,7 +371,7 @@ export const batchFormat = payloadOf(
     records: list(found),
     /** The seed stays the same in each attempt, because keys may depend on random numbers. */
     requests: list(
-      struct({ seed: uint, spaces: list(space), jobs: buffer, auditOrigin: string, wantsChanged: boolean }),
+      struct({ seed: uint, spaces: list(space), jobs: buffer, auditOrigin: string, wantsChanged: boolean, wantsCalls: boolean }),
     ),
   }),
 )

@@ -1,5 +1,6 @@
 // Runs the commands of one job against an overlay, and those that its scripts call.
 import { must } from '../../base/assert.ts'
+import { InsiError } from '../../base/errors.ts'
 import { seededInt } from '../../base/hash-mix.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
@@ -142,12 +143,27 @@ export class JobRun {
       const named = COMMANDS.get(name) ?? fail(cannotCall(name))
       const entry = named.children === null || args.length === 1 ? named : named.children.get(upper(args[1]))
       if (entry === undefined || !isArityMet(entry.arity, args)) throw new RedisError(WRONG_COUNT)
-      const count = this.#command(reply, entry, args as readonly string[], scope)
+      const count = this.#calledCommand(reply, entry, args as readonly string[], scope)
       if (entry.access === 'publish') this.#outcome.eventCount += count
       else this.#outcome.operationCount += count
       return reply.value
     } catch (error) {
       return { err: Buffer.from(textOf(error)) }
+    }
+  }
+
+  /** As in Valkey, MONITOR shows a call that has failed, but not one that was refused. AUTH and CONFIG are among those. */
+  #calledCommand(out: Replies, entry: TableEntry, args: readonly string[], scope: Scope): number {
+    const { job, reporter } = this.#parts
+    if (reporter?.wantsCalls !== true) return this.#command(out, entry, args, scope)
+    let isRefused = entry.name !== 'SELECT' && (entry.plan ?? entry.list ?? entry.run) === undefined
+    try {
+      return this.#command(out, entry, args, scope)
+    } catch (error) {
+      isRefused ||= error instanceof InsiError && error.code === 'PERMISSION_DENIED'
+      throw error
+    } finally {
+      if (!isRefused) reporter.onCall(scope.number ?? job.number, args, entry.group === 'pubsub')
     }
   }
 

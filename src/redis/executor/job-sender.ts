@@ -328,6 +328,7 @@ export class JobSender {
         endsAtMs === null || lane.isShared ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
       wantsChanged: all.some(({ onSent }) => onSent !== undefined),
       wantsReports: true,
+      wantsCalls: services.traffic.feeds.isWanted(entityId),
       ...content,
     })
     this.#sequence += 1

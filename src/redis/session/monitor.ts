@@ -80,7 +80,8 @@ class Monitor {
       monitorLine(deps.clock.nowMs(), { db: 0, address: node, port: 0 }, words),
       'keys',
     ]
-    let [after, wasSilent]: [FeedPosition | undefined, boolean] = [undefined, false]
+    let after: FeedPosition | undefined
+    let wasSilent = false
     this.#followed.add(address)
     do {
       const page: FeedPage | undefined =
@@ -90,7 +91,8 @@ class Monitor {
       if (!wasSilent && (page === undefined || hasRestarted)) await this.#send([remark('(silent)')])
       if (page?.skippedCount) await this.#send([remark('(skipped)', String(page.skippedCount))])
       if (page?.lines.length) await this.#send(page.lines)
-      ;[after, wasSilent] = [page?.next ?? after, page === undefined]
+      after = page?.next ?? after
+      wasSilent = page === undefined
       await delay(deps.clock, POLL_MS)
     } while (this.#addresses.includes(address))
     this.#followed.delete(address)
@@ -112,10 +114,10 @@ class Monitor {
   }
 }
 
-const visibleTo = (caller: Caller): Readonly<Record<Content, boolean>> => ({
-  keys: true,
-  messages: caller.grants.every(({ rules }) =>
+function visibleTo(caller: Caller): Readonly<Record<Content, boolean>> {
+  const messages = caller.grants.every(({ rules }) =>
     rules.some(({ permissions, topics }) => permissions.includes('subscribe') && topics === null),
-  ),
-  script: maySeeScripts(caller),
-})
+  )
+  const script = maySeeScripts(caller)
+  return { keys: true, messages, script, 'script and messages': script && messages }
+}

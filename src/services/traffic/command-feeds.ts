@@ -6,7 +6,8 @@ import { MONITOR_ARGUMENT_BYTES_MAX, MONITOR_BYTES_PER_SECOND_MAX } from '../../
 import type { EntityId } from '../../state/commands/commands.ts'
 
 const UNREAD_MS_MAX = 5_000
-const [FEED_BYTES_MAX, NODE_BYTES_MAX] = [1024 * 1024, 16 * 1024 * 1024]
+const FEED_BYTES_MAX = 1024 * 1024
+const NODE_BYTES_MAX = 16 * 1024 * 1024
 /** No further argument is added to a line of this length. */
 const LINE_CHARS_MAX = 4 * MONITOR_ARGUMENT_BYTES_MAX
 /** The heap for a line, besides its text. */
@@ -23,8 +24,11 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 export const REDACTED = '(redacted)'
 
-/** What a command can contain that is not in any key: a message or its topic, or the text of a script. */
-export type Content = 'keys' | 'messages' | 'script'
+/**
+ * What a command can contain that is not in any key: a message or its topic, text from a script, or both. A release that does not know
+ * one of these hides the arguments.
+ */
+export type Content = 'keys' | 'messages' | 'script' | 'script and messages'
 export type FeedLine = readonly [text: string, content: Content]
 
 export interface FeedPosition {
@@ -47,10 +51,23 @@ interface Sender {
   readonly port: number
 }
 
-/** As Valkey writes it, in ASCII. A string in `args` has one character for each byte. */
+interface ScriptCalls {
+  readonly calls: readonly { readonly db: number; readonly text: string; readonly isMessage: boolean }[]
+  readonly skippedCallCount: number
+}
+
+const timeText = (timeMs: number): string =>
+  `${Math.floor(timeMs / 1_000)}.${String(Math.floor((timeMs % 1_000) * 1_000)).padStart(6, '0')}`
+
+/** As Valkey writes it, in ASCII. */
 export function monitorLine(timeMs: number, { address, db, port }: Sender, args: readonly (Buffer | string)[]): string {
-  const time = `${Math.floor(timeMs / 1_000)}.${String(Math.floor((timeMs % 1_000) * 1_000)).padStart(6, '0')}`
-  const parts = [time, `[${db}`, `${address.includes(':') && isIPv6(address) ? `[${address}]` : address}:${port}]`]
+  const host = address.includes(':') && isIPv6(address) ? `[${address}]` : address
+  return `${timeText(timeMs)} [${db} ${host}:${port}] ${argumentsText(args)}`
+}
+
+/** A string in `args` has one character for each byte. */
+export function argumentsText(args: readonly (Buffer | string)[]): string {
+  const parts: string[] = []
   let chars = 0
   for (const [at, one] of args.entries()) {
     const isFull = chars >= LINE_CHARS_MAX
@@ -63,7 +80,7 @@ export function monitorLine(timeMs: number, { address, db, port }: Sender, args:
 }
 
 function quoted(bytes: Buffer | string): string {
-  const start = typeof bytes === 'string' ? bytes : bytes.toString('latin1', 0, MONITOR_ARGUMENT_BYTES_MAX)
+  const start = typeof bytes === 'string' ? bytes.slice(0, MONITOR_ARGUMENT_BYTES_MAX) : bytes.toString('latin1', 0, MONITOR_ARGUMENT_BYTES_MAX)
   const text = start.replaceAll(
     /[^ !#-[\]-~]/g,
     (byte) => ESCAPES[byte] ?? `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`,
@@ -106,7 +123,22 @@ export class CommandFeeds {
     const feed = this.#feeds.get(entityId)
     if (feed === undefined) return
     if (feed.allowedBytes <= 0) return void (feed.refusedCount += 1)
-    const text = monitorLine(this.#clock.nowMs(), sender, args)
+    this.#push(feed, monitorLine(this.#clock.nowMs(), sender, args), content)
+  }
+
+  /** Call this right after add() for the script. Its calls can show any part of its text. */
+  addCalls(entityId: EntityId, { calls, skippedCallCount }: ScriptCalls): void {
+    const feed = this.#feeds.get(entityId)
+    if (feed === undefined) return
+    const time = timeText(this.#clock.nowMs())
+    feed.refusedCount += skippedCallCount
+    for (const { db, isMessage, text } of calls) {
+      if (feed.allowedBytes <= 0) feed.refusedCount += 1
+      else this.#push(feed, `${time} [${db} lua] ${text}`, isMessage ? 'script and messages' : 'script')
+    }
+  }
+
+  #push(feed: Feed, text: string, content: Content): void {
     feed.lines.push([text, content])
     feed.sizeBytes += LINE_BYTES + text.length
     feed.allowedBytes -= (LINE_BYTES + text.length) * feed.readers.size
@@ -145,7 +177,8 @@ export class CommandFeeds {
   }
 
   #noteRead(feed: Feed, readerId: number): void {
-    const [{ readers }, nowMs] = [feed, this.#clock.monotonicMs()]
+    const { readers } = feed
+    const nowMs = this.#clock.monotonicMs()
     const bytesPerMs = ((this.#feedBytesMax / FEED_BYTES_MAX) * MONITOR_BYTES_PER_SECOND_MAX) / 1_000
     feed.allowedBytes = Math.min(this.#feedBytesMax, feed.allowedBytes + (nowMs - feed.readMs) * bytesPerMs)
     feed.readMs = nowMs

@@ -123,6 +123,16 @@ test('MONITOR and the activity cover all nodes', async () => {
   expect(keys).toMatchObject([{ key: 'hot', readsPerSecond: 0 }])
 })
 
+test('MONITOR shows the calls of a script once, whichever node it came through', async () => {
+  const monitor = await connect('node0', 'MONITOR')
+  for (const id of cluster.nodeIds) await connect(id, `EVAL redis.call('SET','by',ARGV[1]) 0 ${id}`, 'ECHO end')
+  const lines = monitor.others as string[]
+  await until(() => lines.filter((line) => line.endsWith('"end"')).length === cluster.nodeIds.length)
+
+  const senders = lines.flatMap((line) => /\[0 lua\] "SET" "by" "(.*)"/.exec(line)?.[1] ?? [])
+  expect(senders.toSorted()).toEqual(cluster.nodeIds)
+})
+
 test('invalidations are redirected to another node, which has its client forget everything when their node dies', async () => {
   const target = await connect('node0')
   const reader = await connect(

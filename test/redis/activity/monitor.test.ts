@@ -34,7 +34,7 @@ async function seenBy(monitor: RedisClient): Promise<string[]> {
   const others = linesOf(monitor)
   await client.line('ECHO end')
   await eventually('the last line arrives', () => String(others.at(-1)).endsWith('"end"') || undefined)
-  return others.slice(0, -1).map((one) => one.replace(/^\d+\.\d{6} \[(\d+) 127\.0\.0\.1:\d+\]/, '$1'))
+  return others.slice(0, -1).map((one) => one.replace(/^\d+\.\d{6} \[(\d+) (?:127\.0\.0\.1:\d+|(lua))\]/, '$1$2'))
 }
 
 test('shows both protocols, but no API keys and no other tenant', async () => {
@@ -88,6 +88,40 @@ test('an API key that only reads sees neither messages nor scripts, and nothing 
   await client.line('SET later 1')
   await monitor.ended()
   expect(linesOf(monitor).join()).not.toContain('later')
+})
+
+test('the calls of a script follow it, without secrets, and only for those who may see scripts', async () => {
+  const watcherWith = async (...permissions: ('manage' | 'read')[]) =>
+    monitoring((await insi.keys.create(permissions.join('-'), { permissions })).key)
+  const monitors = [await monitoring(), await watcherWith('read', 'manage'), await watcherWith('read')]
+  const script =
+    "redis.pcall('AUTH', 'secret') redis.call('set', 'a', string.rep('x', 2000)) " +
+    "redis.call('SELECT', 1) redis.call('PUBLISH', 'news', 'private')"
+  await client.send('EVAL', script, 0)
+  const seen: string[][] = []
+  for (const one of monitors) seen.push(await seenBy(one))
+  const calls = seen.map((lines) => lines.slice(lines.findIndex((one) => one.includes('"EVAL"')) + 1).filter((one) => !one.includes('ECHO')))
+
+  const set = `0lua "set" "a" "${'x'.repeat(1_024)}... (976 more bytes)"`
+  expect(calls).toEqual([
+    [set, '1lua "SELECT" "1"', '1lua "PUBLISH" "news" "private"'],
+    [set, '1lua "SELECT" "1"', '1lua "PUBLISH" "(redacted)"'],
+    ['0lua "set" "(redacted)"', '1lua "SELECT" "(redacted)"', '1lua "PUBLISH" "(redacted)"'],
+  ])
+})
+
+test('each call is shown or counted as skipped once, also if its script has run again as a large one', async () => {
+  const monitor = await monitoring()
+  const callCount = 12_000
+  await client.send('EVAL', "for at = 1, tonumber(ARGV[1]) do redis.call('SET', at, 'value') end", 0, callCount)
+  const countOf = (line: string): number => Number(line.includes(' lua] ') || (/"\(skipped\)" "(\d+)"/.exec(line)?.[1] ?? 0))
+  const total = (): number => linesOf(monitor).reduce((sum, line) => sum + countOf(line), 0)
+  await eventually('the calls have arrived', () => total() >= callCount || undefined)
+  const calls = (await seenBy(monitor)).filter((one) => one.startsWith('0lua'))
+
+  expect(total()).toBe(callCount)
+  expect(calls.length).toBeGreaterThan(1_000)
+  expect(new Set(calls).size).toBe(calls.length)
 })
 
 test('ends with RESET, and with a login that may not read everything', async () => {
