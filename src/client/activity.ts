@@ -52,12 +52,26 @@ export function backlogOf({ groups, isConsumed, members, type }: LongCollection)
   return count[type] < BACKLOG_MIN ? 0 : count[type]
 }
 
-/** Those with a backlog come first, by how large it will soon be. The others keep their order. */
+const URGENCY = { lags: 2, isConsumed: 1, isOnlyLong: 0 }
+
+/** A list of a steady length may be no queue at all, but a history. One that is trimmed even looks consumed. */
+function urgencyOf(one: LongCollection): number {
+  const growth = one.growthPerMinute ?? 0
+  if (backlogOf(one) === 0) return URGENCY.isOnlyLong
+  if (growth > 0 || one.type === 'stream') return URGENCY.lags
+  if (one.type !== 'list' || !one.isConsumed) return URGENCY.isOnlyLong
+  const isCatchingUp = growth < 0
+  return isCatchingUp ? URGENCY.lags : URGENCY.isConsumed
+}
+
+/** How large the backlog will soon be. */
+function weightOf(one: LongCollection): number {
+  const backlog = backlogOf(one)
+  const growth = Math.min(backlog, Math.max(0, one.growthPerMinute ?? 0))
+  return backlog * (one.type === 'zset' ? SORTED_SET_WEIGHT : 1) + FORECAST_MINUTES * growth
+}
+
+/** First those that grow or lag, then those that only have a backlog. The others keep their order. */
 export function backedUpFirst(collections: readonly LongCollection[]): LongCollection[] {
-  const weightOf = (one: LongCollection): number => {
-    const backlog = backlogOf(one)
-    const growth = Math.min(backlog, Math.max(0, one.growthPerMinute ?? 0))
-    return backlog * (one.type === 'zset' ? SORTED_SET_WEIGHT : 1) + FORECAST_MINUTES * growth
-  }
-  return collections.toSorted((one, other) => weightOf(other) - weightOf(one))
+  return collections.toSorted((one, other) => urgencyOf(other) - urgencyOf(one) || weightOf(other) - weightOf(one))
 }

@@ -274,7 +274,7 @@ test('find, change, add and remove members of each type, and run a command', asy
 test('see which queue is backed up, who is connected, what is slow and which key is hot, on a phone', async () => {
   const { key } = await root.entities.create('on-call')
   const insi = root.withKey(key)
-  const queue = String.raw`<b>jobs\x41`
+  const queue = String.raw`<b>jobs\x41` + '\n'
   await insi.redis(['RPUSH', queue, 'first', 'second', 'third'], { db: 2 })
   await insi.redis([
     ['XGROUP', 'CREATE', 'orders', '<i>billing', 0, 'MKSTREAM'],
@@ -304,7 +304,7 @@ test('see which queue is backed up, who is connected, what is slow and which key
     expect(await page.run("return document.querySelector('.questions span:last-child:not(strong *)').innerText")).toBe(
       'later',
     )
-    await click(page, String.raw`<b>jobs\x5cx41`)
+    await click(page, String.raw`<b>jobs\x5cx41\x0a`)
     await shows(page, 'second')
     await click(page, 'Activity')
     for (const [show, text] of Object.entries({

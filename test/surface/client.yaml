@@ -455,8 +455,15 @@ insi-client:
     scriptName: string | null
     address: string
     clientName: string
+    runningMs?: number
     keyEncoding?:
       - base64
+  SlowGroup:
+    count: number
+    totalRunningMs: number
+    longestRunningMs: number
+    longestWaitingMs: number
+    example: as SlowCommand
   KeysPage:
     offset?: number
     limit?: number
@@ -1202,6 +1209,8 @@ insi-client:
           commands:
             ReadonlyArray of: as SlowCommand
           silentNodes: readonly string[]
+          groups?:
+            ReadonlyArray of: as SlowGroup
     hotKeys:
       required arguments: '0'
       argument 1: as ActivityOptions
@@ -2101,6 +2110,7 @@ insi/client:
   HotKey: as in insi-client
   LongCollection: as in insi-client
   SlowCommand: as in insi-client
+  SlowGroup: as in insi-client
   KeysPage: as in insi-client
   KeyScope: as in insi-client
   KeyValueStore: as in insi-client

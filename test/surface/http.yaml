@@ -1742,6 +1742,7 @@ routes:
           node: string
           time_ms: integer
           duration_ms: number
+          running_ms?: number
           command: string
           key: string or null
           key_encoding?:
@@ -1755,6 +1756,30 @@ routes:
           script_name: string or null
           address: string
           client_name: string
+      groups?:
+        array of:
+          count: integer
+          total_running_ms: number
+          longest_running_ms: number
+          longest_waiting_ms: number
+          example:
+            node: string
+            time_ms: integer
+            duration_ms: number
+            running_ms?: number
+            command: string
+            key: string or null
+            key_encoding?:
+              - base64
+            space:
+              null or:
+                - value
+                - cache
+            db: integer or null
+            script: string or null
+            script_name: string or null
+            address: string
+            client_name: string
       silent_nodes: array of string
   activity.hotKeys:
     path: /db/api/v1/activity/hot-keys

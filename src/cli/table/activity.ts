@@ -16,7 +16,7 @@ export const ACTIVITY_COMMANDS = commandsOf('key', {
   },
   'activity queues': {
     summary: 'List the longest lists, sorted sets and streams, with their growth.',
-    details: 'Those that are backed up come first, even if others are longer.',
+    details: 'Those that grow or lag come first, even if others are longer.',
     flags: [ROWS],
     examples: { 'insic activity queues': 'also shows the lag of consumer groups' },
     load: async () => (await import('../actions/activity.ts')).queues,

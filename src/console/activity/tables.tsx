@@ -3,7 +3,6 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import type { Activity } from '../../client/activity.ts'
-import { bytesOf } from '../../client/bytes.ts'
 import type { ConnectedClient, HotKey, SlowCommand } from '../../contract/insight-routes.ts'
 import { linkTo } from '../address.ts'
 import { placeOf } from '../databases.tsx'
@@ -39,8 +38,8 @@ export function Queues({ collections }: Answers['collections']) {
         }}
       />
       <p class="dim">
-        These are the longest lists, sorted sets and streams, backed-up ones first. To retry jobs, use Bull Board,
-        Flower or Sidekiq’s web UI.
+        These are the longest lists, sorted sets and streams, beginning with those that grow or lag. To retry jobs, use
+        Bull Board, Flower or Sidekiq’s web UI.
       </p>
     </>
   )
@@ -234,17 +233,17 @@ function Bar({ share, text }: { readonly text: string; readonly share: number })
   )
 }
 
-/** As the pages Values and Cache name it. */
+/** As the pages Values and Cache name it. See base/escaped-bytes.ts, which needs Node.js. */
 export function escapedKeyOf({ key, keyEncoding }: NamedKey): string {
-  if (keyEncoding === undefined) return key.replaceAll(/\\(?=x[\da-fA-F]{2})|^\\(?=x$)/g, String.raw`\x5c`)
-  const characters = Array.from(bytesOf({ value: key, encoding: keyEncoding }), (byte) =>
-    /[ -[\]-~]/.test(String.fromCharCode(byte)) ? String.fromCharCode(byte) : String.raw`\x` + hexOf([byte]),
-  )
-  return characters.join('') || String.raw`\x`
+  const isText = keyEncoding === undefined
+  const characters = isText ? key : atob(key)
+  const special = isText ? /[^ -~\x80-\uffff]|\\(?=x[\da-fA-F]{2})|^\\(?=x$)/g : /[^ -[\]-~]/g
+  return characters.replaceAll(special, (one) => String.raw`\x` + hexOf([one.charCodeAt(0)])) || String.raw`\x`
 }
 
 function KeyLink({ of }: { readonly of: NamedKey & Pick<HotKey, 'db' | 'space'> }) {
-  const [{ db, space }, key] = [of, escapedKeyOf(of)]
+  const { db, space } = of
+  const key = escapedKeyOf(of)
   const place = placeOf(space === 'cache' ? 'cache' : 'values', db)
   return (
     <>

@@ -24,7 +24,12 @@ const SCRIPT_START_BYTES = 1024
 const FIRST_COMMENT = /^(?:#!.*)?\s*--(?:\[=*\[)?[\s*-]*([^\s\]].{0,79})/u
 
 /** Every command that has run gets here, so this allocates nothing unless it is sampled or monitored. */
-export function noteTraffic(connection: RedisConnection, request: Request, nowMs: number, report?: CommandReport): void {
+export function noteTraffic(
+  connection: RedisConnection,
+  request: Request,
+  nowMs: number,
+  report?: CommandReport,
+): void {
   const { owner } = connection
   if (owner === null || request.error !== null) return
   const { feeds, hotKeys } = connection.deps.services.traffic

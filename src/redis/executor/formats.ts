@@ -371,7 +371,14 @@ export const batchFormat = payloadOf(
     records: list(found),
     /** The seed stays the same in each attempt, because keys may depend on random numbers. */
     requests: list(
-      struct({ seed: uint, spaces: list(space), jobs: buffer, auditOrigin: string, wantsChanged: boolean, wantsCalls: boolean }),
+      struct({
+        seed: uint,
+        spaces: list(space),
+        jobs: buffer,
+        auditOrigin: string,
+        wantsChanged: boolean,
+        wantsCalls: boolean,
+      }),
     ),
   }),
 )

@@ -80,7 +80,10 @@ export function argumentsText(args: readonly (Buffer | string)[]): string {
 }
 
 function quoted(bytes: Buffer | string): string {
-  const start = typeof bytes === 'string' ? bytes.slice(0, MONITOR_ARGUMENT_BYTES_MAX) : bytes.toString('latin1', 0, MONITOR_ARGUMENT_BYTES_MAX)
+  const start =
+    typeof bytes === 'string'
+      ? bytes.slice(0, MONITOR_ARGUMENT_BYTES_MAX)
+      : bytes.toString('latin1', 0, MONITOR_ARGUMENT_BYTES_MAX)
   const text = start.replaceAll(
     /[^ !#-[\]-~]/g,
     (byte) => ESCAPES[byte] ?? `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`,

@@ -100,7 +100,9 @@ test('the calls of a script follow it, without secrets, and only for those who m
   await client.send('EVAL', script, 0)
   const seen: string[][] = []
   for (const one of monitors) seen.push(await seenBy(one))
-  const calls = seen.map((lines) => lines.slice(lines.findIndex((one) => one.includes('"EVAL"')) + 1).filter((one) => !one.includes('ECHO')))
+  const calls = seen.map((lines) =>
+    lines.slice(lines.findIndex((one) => one.includes('"EVAL"')) + 1).filter((one) => !one.includes('ECHO')),
+  )
 
   const set = `0lua "set" "a" "${'x'.repeat(1_024)}... (976 more bytes)"`
   expect(calls).toEqual([
@@ -114,7 +116,8 @@ test('each call is shown or counted as skipped once, also if its script has run 
   const monitor = await monitoring()
   const callCount = 12_000
   await client.send('EVAL', "for at = 1, tonumber(ARGV[1]) do redis.call('SET', at, 'value') end", 0, callCount)
-  const countOf = (line: string): number => Number(line.includes(' lua] ') || (/"\(skipped\)" "(\d+)"/.exec(line)?.[1] ?? 0))
+  const countOf = (line: string): number =>
+    Number(line.includes(' lua] ') || (/"\(skipped\)" "(\d+)"/.exec(line)?.[1] ?? 0))
   const total = (): number => linesOf(monitor).reduce((sum, line) => sum + countOf(line), 0)
   await eventually('the calls have arrived', () => total() >= callCount || undefined)
   const calls = (await seenBy(monitor)).filter((one) => one.startsWith('0lua'))

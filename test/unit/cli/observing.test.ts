@@ -343,12 +343,34 @@ test('activity queues begins with what is backed up, although finished jobs are 
   expect((await insic('--root activity queues --rows 6')).stdout.split('\n')).toEqual([
     'Lists, sorted sets and streams, backed-up ones first',
     'BACKLOG  MEMBERS  PER MINUTE  KEY        TYPE    DB  CONSUMER GROUPS',
-    '5000     5000     0           stuck      list    0   -',
     '400      400      +300        wait       list    0   -',
     '500      500      +200        ranked     zset    0   -',
     '700      900      -5          log        stream  0   g700 (lag 700, pending 2), g3 (lag 3, pending 2), g1 (lag 1, pending 2), 1 more',
+    '5000     5000     0           stuck      list    0   -',
     '8000     8000     -           \\xff       zset    0   -',
     '-        90000    +900        completed  zset    0   -',
     '',
   ])
+})
+
+test('activity queues puts a queue that grows or lags before a list that is only long', async () => {
+  const list = {
+    space: 'value',
+    db: 0,
+    type: 'list',
+    growth_per_minute: 0,
+    consumed: false,
+    groups: [],
+    group_count: 0,
+  }
+  const collections = [
+    { ...list, key: 'recent:views', members: 8_000 },
+    { ...list, key: 'trimmed', members: 5_000, consumed: true },
+    { ...list, key: 'draining', members: 900, growth_per_minute: -30, consumed: true },
+    { ...list, key: 'bull:emails:wait', members: 762, growth_per_minute: 71 },
+  ]
+  server.script = () => json({ collections })
+  expect((await insic('--root activity queues')).stdout).toMatch(
+    /bull:emails:wait.*\n.*draining.*\n.*trimmed.*\n.*recent:views/,
+  )
 })
