@@ -1,12 +1,12 @@
-// Records a request in its tenant's hot keys and slow commands, and for MONITOR.
+// Records a request in its tenant's hot keys and for MONITOR, and describes a slow one.
 import { EVENTS } from '../contract/event-routes.ts'
 import { COLLECTIONS } from '../contract/insight-routes.ts'
 import type { Route } from '../contract/route.ts'
 import { TRANSACTIONS } from '../contract/transaction-routes.ts'
 import type { Caller } from '../services/core/caller.ts'
 import { latin1OfTopic } from '../services/events/binary-topics.ts'
+import type { SlowDetails } from '../services/observe/request-history.ts'
 import { subjectOf } from '../services/traffic/slow-commands.ts'
-import type { Subject } from '../services/traffic/slow-commands.ts'
 import type { Space } from '../state/commands/commands.ts'
 import { STANDARD_DATABASES, databaseOfKey, nameOf } from '../state/database-keys.ts'
 import type { AppDeps, RequestContext } from './context.ts'
@@ -76,30 +76,16 @@ function placeOf(ctx: RequestContext, route: Route, operation: Operation) {
   return { database: keyScopeOf(fields, route).database, name: prefix }
 }
 
-/** Adds a request to the slow ones of its tenant, and returns what it was about. */
-export function noteSlow(
-  ctx: RequestContext,
-  deps: AppDeps,
-  caller: Caller,
-  route: Route,
-  durationMs: number,
-): Subject {
-  const subject = subjectOfRequest(ctx, route)
-  const sender = { address: clientAddressOf(ctx, deps.trustedProxies), clientName: '' }
+/** With its first key, or its prefix. */
+export function describeSlow(ctx: RequestContext, deps: AppDeps, route: Route, durationMs: number): SlowDetails {
+  const operations = operationsOf(route, ctx.state.input)
+  const first = operations.find(({ key, prefix }) => key ?? prefix?.length)
+  const place = first && placeOf(ctx, route, first)
+  const subject = place && subjectOf(place.database, place.name)
   // A request for a prefix works until it has its answer. All others are brief, and can only have waited.
-  const hasPrefix = operationsOf(route, ctx.state.input).some(({ prefix }) => prefix !== undefined)
-  const runningMs = hasPrefix ? durationMs : 0
-  const request = { timeMs: deps.clock.nowMs(), durationMs, runningMs, fullName: route.name, isRoute: true } as const
+  const runningMs = operations.some(({ prefix }) => prefix !== undefined) ? durationMs : 0
+  const address = clientAddressOf(ctx, deps.trustedProxies)
   // The console and the list of queues read all keys, which would hide the slow requests of the application.
-  if (ctx.state.session === null && route !== COLLECTIONS)
-    deps.services.traffic.slow.add(caller.entityId, { ...request, ...sender, ...subject })
-  return subject
-}
-
-/** The first key, or the prefix. */
-function subjectOfRequest(ctx: RequestContext, route: Route): Subject {
-  const first = operationsOf(route, ctx.state.input).find(({ key, prefix }) => key ?? prefix?.length)
-  if (first === undefined) return {}
-  const { database, name } = placeOf(ctx, route, first)
-  return subjectOf(database, name)
+  const isUnlisted = ctx.state.session !== null || route === COLLECTIONS
+  return { ...subject, fullName: route.name, isRoute: true, runningMs, address, clientName: '', isUnlisted }
 }

@@ -1,5 +1,6 @@
 // The rules for a request that do not depend on its protocol: rate limits, the audit log, and what the node counts about it. Every
 // request is described by a route of the contract, even if it did not arrive over HTTP.
+import type { Clock } from '../base/clock.ts'
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
 import type { RateClass } from '../peers/service-messages.ts'
@@ -7,17 +8,19 @@ import type { Caller } from './core/caller.ts'
 import type { AuditService } from './observe/audit.ts'
 import type { AuditOrigin } from './core/audit-note.ts'
 import type { OperationKind, OperationsService } from './observe/operation-rates.ts'
-import { SLOW_REQUEST_MS_MIN } from './observe/request-history.ts'
 import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './observe/request-history.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
 import type { RateLimiter, RateRetrier, RateVerdict } from './rates/limiter.ts'
+import type { SlowCommands } from './traffic/slow-commands.ts'
 
 interface AdmissionParts {
+  readonly clock: Clock
   readonly addresses: AddressLimiter
   readonly audit: AuditService
   readonly load: LoadHistory
   readonly operations: OperationsService
   readonly rates: RateLimiter
+  readonly slowCommands: SlowCommands
   readonly slowRequests: SlowRequests
 }
 
@@ -27,23 +30,21 @@ const RULES = new Map(ROUTES.map((route) => [route, { operation: operationKindOf
 
 export type Admission = ReturnType<typeof createAdmission>
 
-export function createAdmission({ addresses, audit, load, operations, rates, slowRequests }: AdmissionParts) {
+export function createAdmission(parts: AdmissionParts) {
+  const { addresses, audit, clock, load, operations, rates, slowCommands, slowRequests } = parts
   return {
+    entityTraffic: operations.traffic,
+
     /** Whether the limit for the client's address allows the request. The root key is exempt. */
     limitAddress({ addressLimiter }: Route, address: string, isRoot: () => boolean): RateVerdict {
       if (addressLimiter === 'none' || !addresses.limits(addressLimiter) || isRoot()) return null
       return addresses.admit(address, addressLimiter)
     },
 
-    /** Counts requests for the operation rates. */
-    countOperation(route: Route): void {
+    /** Counts requests for the operation rates. `arrivedMs` is monotonic. */
+    countOperation(route: Route, arrivedMs: number): void {
       const kind = RULES.get(route)?.operation ?? null
-      if (kind !== null) operations.count(kind)
-    },
-
-    /** Counts a request for the traffic of its entity. */
-    countTraffic({ entityId }: Caller): void {
-      operations.traffic.count(entityId)
+      if (kind !== null) operations.count(kind, arrivedMs)
     },
 
     /** Whether the limits of the key and of its entity, counted across all nodes, allow `count` operations now. See RateLimiter.admit(). */
@@ -61,26 +62,21 @@ export function createAdmission({ addresses, audit, load, operations, rates, slo
       return own.then((denial) => denial ?? rates.admit(entity, count, retrier))
     },
 
-    countRejected({ entityId }: Caller): void {
-      operations.traffic.countRejected(entityId)
-    },
-
     /** The caller for a request whose changes are recorded in the audit log, if its route says so. */
     audited(caller: Caller, { audited }: Route, origin: () => AuditOrigin): Caller {
       return audited === true ? { ...caller, audit: audit.trailOf(caller, origin()) } : caller
     },
 
     /** Counts a request that has been answered, or `count` similar ones, and remembers it if it was slow. */
-    done(route: Route, request: Omit<DoneRequest, 'route'>, isError: boolean, count = 1, name = route.name): void {
+    done(route: Route, request: DoneRequest, count = 1): void {
+      const { caller, durationMs, slow, status } = request
       const kind = RULES.get(route)?.load ?? null
-      if (kind === null) return
-      load.count(kind, request.durationMs, isError, count)
-      if (kind !== 'other') slowRequests.note(name, request)
-    },
-
-    /** Whether a request belongs in the lists of slow ones. */
-    isSlow(route: Route, durationMs: number): boolean {
-      return durationMs >= SLOW_REQUEST_MS_MIN && (RULES.get(route)?.load ?? 'other') !== 'other'
+      if (kind !== null) load.count(kind, durationMs, status >= 500, count)
+      if (slow === undefined) return
+      const isOfData = kind === 'reads' || kind === 'writes'
+      if (isOfData) slowRequests.note(slow.isRoute ? slow.fullName : slow.fullName.toUpperCase(), request)
+      const isListed = !slow.isRoute || (isOfData && !slow.isUnlisted)
+      if (isListed && caller) slowCommands.add(caller.entityId, { ...slow, durationMs, timeMs: clock.nowMs() }, count)
     },
   }
 }

@@ -212,6 +212,7 @@ export function createServices(given: ServicesDeps) {
   const events = new EventService({ ...loggingAs('events'), httpSeats, onLimit, queueCountMax, subscribersMax })
   const rates = new RateLimiter({ clock, reader, channel, observer })
   const addresses = new AddressLimiter({ clock, observer }, config.rateLimiters)
+  const traffic = createTraffic(localClock)
   return {
     /** Shows the cluster's time. */
     clock,
@@ -222,8 +223,8 @@ export function createServices(given: ServicesDeps) {
     /** For the connections of each listener. */
     rooms,
     nodeMemory,
-    admission: createAdmission({ ...reports, addresses, audit, operations, rates }),
-    traffic: createTraffic(localClock),
+    admission: createAdmission({ ...reports, addresses, audit, clock, operations, rates, slowCommands: traffic.slow }),
+    traffic,
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),
     cacheGroup,

@@ -24,7 +24,7 @@ export function limitAddress({ services, trustedProxies }: AppDeps): Middleware 
       const denial = admission.limitAddress(endpoint.route, clientAddressOf(ctx, trustedProxies), isRoot)
       if (denial !== null) throw rateLimited(denial)
     }
-    admission.countOperation(endpoint.route)
+    admission.countOperation(endpoint.route, ctx.state.startedMs)
     return next()
   }
 }
@@ -37,7 +37,7 @@ export function limitKey({ services: { admission } }: HttpDeps): Middleware {
     const { caller, endpoint } = ctx.state
     if (caller === null || endpoint === null || endpoint.route.keyLimiter === 'none') return next()
     ctx.state.trace?.enter('limiter')
-    admission.countTraffic(caller)
+    admission.entityTraffic.count(caller.entityId, ctx.state.startedMs)
     if (WITH_OPERATIONS.has(endpoint.route)) return next()
     const isAdmitted = limitOperations(admission, caller, endpoint.route.keyLimiter, 1)
     return isAdmitted === undefined ? next() : isAdmitted.then(next)
@@ -56,7 +56,7 @@ export function limitOperations(
 ): Promise<void> | undefined {
   const settle = (denial: RateVerdict): undefined => {
     if (denial === null) return
-    admission.countRejected(caller)
+    admission.entityTraffic.countRejected(caller.entityId)
     const { burst, limit } = denial
     if (rateClass === 'data' || limit === 0 || count <= burst) throw rateLimited(denial, { rateClass })
     const message = `The request publishes ${count} events at once, but the limit of the key is ${limit} per second`

@@ -5,9 +5,10 @@ import type { Log, LogLevel, LogLevelControl } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { ROUTES } from '../../contract/routes.ts'
+import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
-import { noteSlow, noteTraffic } from '../request-traffic.ts'
+import { describeSlow, noteTraffic } from '../request-traffic.ts'
 
 /** Longest X-Request-Id accepted from a client. */
 const REQUEST_ID_CHARS_MAX = 128
@@ -31,7 +32,6 @@ export function requestIds(prefix: string): () => string {
 /** Uses the client's X-Request-Id if it is valid, otherwise generates one. */
 export function observeRequests(deps: AppDeps): Middleware {
   const { clock, logAccess, metrics, nextRequestId, node, services } = deps
-  const { admission } = services
   const { unread } = services.memory
   return async (ctx, next) => {
     const given = ctx.req.headers['x-request-id']
@@ -62,9 +62,8 @@ export function observeRequests(deps: AppDeps): Middleware {
     if (endpoint !== null) {
       const { route } = endpoint
       if (caller !== null) noteTraffic(ctx, deps, caller, route, nowMs)
-      const isSlow = caller !== null && admission.isSlow(route, durationMs)
-      const subject = isSlow ? noteSlow(ctx, deps, caller, route, durationMs) : undefined
-      admission.done(route, { status, requestId, durationMs, caller, subject, trace }, status >= SERVER_ERROR)
+      const slow = durationMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, durationMs) : undefined
+      services.admission.done(route, { status, requestId, durationMs, caller, trace, slow })
     }
     logAccess(ctx, durationMs, nowMs)
   }

@@ -194,7 +194,7 @@ export class Dispatcher implements Dispatching {
   /** Waits for the rate limits. If a group has stopped halfway, or many replies are waiting, the client first has to read those. */
   #admit(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
     const connection = this.#connection
-    const wait = () => admit(connection, requests)?.then(() => this.#meter.onAdmitted())
+    const wait = () => admit(connection, requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
     if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
     return connection
       .flush()

@@ -81,11 +81,11 @@ export async function prepareTransaction(connection: RedisConnection): Promise<R
     if (usesData(request)) unadmitted.push(request)
     argumentCount += args.length
     if (argumentCount < ARGUMENTS_PER_TURN) continue
-    await admit(connection, unadmitted)
+    await admit(connection, unadmitted, connection.deps.clock.monotonicMs())
     await connection.nextTurn()
     ;[unadmitted, argumentCount, isLean] = [[], 0, true]
   }
-  await admit(connection, unadmitted)
+  await admit(connection, unadmitted, connection.deps.clock.monotonicMs())
   return requests
 }
 

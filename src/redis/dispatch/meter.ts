@@ -25,10 +25,10 @@ interface Failure {
 }
 
 export class Meter {
+  startedMs = 0
   readonly #connection: RedisConnection
   readonly #failures = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
   #groupCount = 0
-  #startedMs = 0
   #admittedMs = 0
   #durationMs = 0
   /** The part of that in which it has not waited. Brief commands are not timed. */
@@ -53,13 +53,13 @@ export class Meter {
   }
 
   restart(): void {
-    this.#startedMs = this.#admittedMs = this.#connection.deps.clock.monotonicMs()
+    this.startedMs = this.#admittedMs = this.#connection.deps.clock.monotonicMs()
   }
 
   /** Call this before a command that may wait forever. */
   onBlocking(request: Request): void {
     this.#isBlocking = true
-    noteTraffic(this.#connection, request, this.#startedMs)
+    noteTraffic(this.#connection, request, this.startedMs)
   }
 
   /** Call this if the commands had to wait for their rate limits. */
@@ -70,7 +70,7 @@ export class Meter {
   /** Following a command into the services is slow, so only those after a slow one get all their phases. */
   traced<Result>(work: () => Promise<Result>): Promise<Result> {
     if (!this.#wasSlow) return work()
-    this.#trace = new RequestTrace(this.#connection.deps.clock, 'limiter', this.#startedMs)
+    this.#trace = new RequestTrace(this.#connection.deps.clock, 'limiter', this.startedMs)
     this.#trace.enter('run')
     return runTraced(this.#trace, work)
   }
@@ -80,7 +80,7 @@ export class Meter {
     const { deps, hasWaited, tenant } = this.#connection
     const { command } = request
     const nowMs = deps.clock.monotonicMs()
-    const durationMs = nowMs - this.#startedMs
+    const durationMs = nowMs - this.startedMs
     // Outside of a transaction, a command that lists keys works from its admission to its reply.
     const hasListed = command.list !== undefined && !this.#connection.transaction.isOpen
     const runningMs = hasListed ? nowMs - this.#admittedMs : (report?.runningMs ?? 0)
@@ -154,25 +154,17 @@ export class Meter {
     const rules = request.rules ?? (failure !== undefined && name === 'EXEC' ? TRANSACTIONS.txn : null)
     if (rules === null) return
     const { caller, deps } = this.#connection
-    const [durationMs, status] = [this.#durationMs, failure?.status ?? 200]
-    const done = { status, requestId: '', durationMs, caller, trace: null }
+    const durationMs = this.#durationMs
+    const done = { status: failure?.status ?? 200, requestId: '', durationMs, caller, trace: null }
     this.#wasSlow = durationMs >= SLOW_REQUEST_MS_MIN
-    if (!this.#wasSlow) return deps.services.admission.done(rules, done, status >= 500, count)
-    const limiter = this.#admittedMs - this.#startedMs
+    if (!this.#wasSlow) return deps.services.admission.done(rules, done, count)
+    const limiter = this.#admittedMs - this.startedMs
     const trace = this.#trace ?? { phasesMs: () => ({ limiter, [rules.kind]: durationMs - limiter }) }
-    const subject = subjectOfCommand(this.#connection, request)
-    const slow = {
-      ...done,
-      requestId: this.#requestIdOf(name),
-      subject,
-      trace,
-      ...(failure && { error: failure.word }),
-    }
-    deps.services.admission.done(rules, slow, status >= 500, count, fullName.toUpperCase())
     const { address, name: clientName } = this.#connection
-    const timeMs = deps.clock.nowMs()
-    const command = { timeMs, durationMs, runningMs: this.#runningMs, fullName, address, clientName, ...subject }
-    deps.services.traffic.slow.add(caller.entityId, command, count)
+    const subject = subjectOfCommand(this.#connection, request)
+    const slow = { ...subject, fullName, runningMs: this.#runningMs, address, clientName }
+    const requestId = this.#requestIdOf(name)
+    deps.services.admission.done(rules, { ...done, requestId, trace, slow, error: failure?.word }, count)
   }
 
   #requestIdOf(name: string): string {

@@ -14,13 +14,17 @@ import type { Request } from './request.ts'
 type Verdict = RateVerdict | Promise<RateVerdict>
 
 /** Each key of a command counts, like each operation of a batch. Returns a promise only if the commands have to wait. */
-export function admit(connection: RedisConnection, requests: readonly Request[]): Promise<void> | undefined {
+export function admit(
+  connection: RedisConnection,
+  requests: readonly Request[],
+  arrivedMs: number,
+): Promise<void> | undefined {
   const { addresses, admission } = connection.deps.services
   let [dataCount, eventCount] = [0, 0]
   for (const { args, command, places, plan, rules } of requests) {
     if (rules === null) continue
-    admission.countOperation(rules)
-    admission.countTraffic(connection.caller)
+    admission.countOperation(rules, arrivedMs)
+    admission.entityTraffic.count(connection.caller.entityId, arrivedMs)
     const keys = isLong(command, args) ? keyNamesOf(command, args) : places
     const count = plan?.operations.length ?? Math.max(1, command.wait === undefined ? keys.length : 1)
     if (rules.keyLimiter === 'data') dataCount += count

@@ -55,7 +55,7 @@ class SlidingCounts {
 
   #turnTo(nowMs: number): void {
     const slot = Math.floor(nowMs / SLOT_MS)
-    if (slot === this.#slot) return
+    if (slot <= this.#slot) return
     const first = Math.max(this.#slot + 1, slot - SLOTS)
     for (let next = first; next <= slot; next++) {
       const from = (next % (SLOTS + 1)) * COUNTERS
@@ -83,8 +83,8 @@ export class OperationsService {
   }
 
   /** Counts a request that this node received. */
-  count(kind: OperationKind): void {
-    this.#counts.add(OPERATION_KINDS.indexOf(kind), 1, this.#clock.monotonicMs())
+  count(kind: OperationKind, arrivedMs: number): void {
+    this.#counts.add(OPERATION_KINDS.indexOf(kind), 1, arrivedMs)
   }
 
   /** Counts published events that were applied on this node. */
@@ -177,8 +177,7 @@ export class EntityTraffic {
     this.#clock = clock
   }
 
-  count(entityId: EntityId): void {
-    const nowMs = this.#clock.monotonicMs()
+  count(entityId: EntityId, nowMs = this.#clock.monotonicMs()): void {
     const known = this.#entities.get(entityId)
     const traffic = known ?? { requests: 0, rejected: 0, weight: 0, weighedMs: nowMs }
     traffic.requests += 1

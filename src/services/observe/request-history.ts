@@ -6,7 +6,7 @@ import type { Load, SlowRequest } from '../../contract/node-routes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
-import type { Subject } from '../traffic/slow-commands.ts'
+import type { NotedCommand } from '../traffic/slow-commands.ts'
 
 const LOAD_KINDS = ['reads', 'writes', 'other'] as const
 export type LoadKind = (typeof LOAD_KINDS)[number]
@@ -107,9 +107,13 @@ const SLOW_REQUESTS_MAX = 50
 export const SLOW_REQUEST_MS_MIN = 100
 const CHECK_INTERVAL_MS = 1_000
 
-export interface DoneRequest extends Pick<SlowRequest, 'route' | 'status' | 'error' | 'requestId' | 'durationMs'> {
+/** With `isUnlisted`, the tenant does not see it. */
+export type SlowDetails = Omit<NotedCommand, 'durationMs' | 'id' | 'timeMs'> & { readonly isUnlisted?: boolean }
+
+/** A request over either protocol, once it has its answer. */
+export interface DoneRequest extends Pick<SlowRequest, 'status' | 'error' | 'requestId' | 'durationMs'> {
   readonly caller: Caller | null
-  readonly subject?: Subject | undefined
+  readonly slow?: SlowDetails | undefined
   readonly trace: Pick<RequestTrace, 'phasesMs'> | null
 }
 
@@ -126,15 +130,16 @@ export class SlowRequests {
     this.#reader = deps.reader
   }
 
-  note(route: string, done: Omit<DoneRequest, 'route'>): void {
+  note(route: string, done: DoneRequest): void {
     if (done.durationMs < SLOW_REQUEST_MS_MIN) return
     // Under overload, all requests are slow.
     const isTooFast = done.durationMs <= (this.#slowest[SLOW_REQUESTS_MAX - 1]?.durationMs ?? 0)
     if (isTooFast && this.#clock.monotonicMs() < this.#checkedMs + CHECK_INTERVAL_MS) return
     this.#checkedMs = this.#clock.monotonicMs()
-    const { caller, durationMs, subject: { key, keyEncoding, script } = {}, trace, ...request } = { ...done, route }
+    const { caller, durationMs, slow: { key, keyEncoding, script } = {}, trace, ...request } = done
     const noted = {
       ...request,
+      route,
       ...(key !== undefined && { key, keyEncoding }),
       ...(script !== undefined && { script }),
       time: new Date(this.#clock.nowMs() - durationMs).toISOString(),
