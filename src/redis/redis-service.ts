@@ -2,8 +2,8 @@
 import { Parcels } from '../peers/parcels.ts'
 import type { RedisDeps } from './cluster/deps.ts'
 import { ClusterQuestions } from './cluster/questions.ts'
-import { ABOUT_SENTINEL, SentinelRoles } from './cluster/sentinel-roles.ts'
-import { ABOUT_SENTINEL_CLIENT, Stalls } from './cluster/stalls.ts'
+import { SentinelRoles } from './cluster/sentinel-roles.ts'
+import { Stalls } from './cluster/stalls.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import { FieldSweeper } from './executor/field-sweeper.ts'
 import type { Engine } from './executor/formats.ts'
@@ -11,7 +11,7 @@ import { JobSender } from './executor/job-sender.ts'
 import { THRESHOLDS } from './executor/ceiling.ts'
 import type { Thresholds } from './executor/ceiling.ts'
 import { Threads } from './executor/threads.ts'
-import { answerHere } from './session/all-clients.ts'
+import { answerAboutClients } from './session/all-clients.ts'
 import type { ConnectionDeps } from './session/connection.ts'
 import { Backlogs } from './session/outbox.ts'
 import { Tenants } from './session/tenants.ts'
@@ -36,7 +36,7 @@ export function createRedisService(
   }),
 ): RedisService {
   const questions = new ClusterQuestions(deps)
-  questions.onThreads = () => engine.prepare?.()
+  questions.answer('threads', () => engine.prepare?.())
   const jobs = new JobSender({ thresholds: THRESHOLDS, ...deps, engine, questions, parcels: new Parcels(deps) })
   const sweeper = new FieldSweeper(deps, jobs)
   return {
@@ -65,9 +65,6 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     nextId: () => (lastId += 1),
   }
   questions.subscriptionsOf = (entityId) => Array.from(all.tenants.connectionsOf(entityId), (one) => one.subscriptions)
-  questions.answerAboutClients = (question) => {
-    if (question.about === ABOUT_SENTINEL_CLIENT) return all.stalls.onTold(question)
-    return question.about === ABOUT_SENTINEL ? all.sentinel.report() : answerHere(all, question)
-  }
+  answerAboutClients(all)
   return all
 }

@@ -1,8 +1,21 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, and what a tenant's clients are doing.
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
-import { anything, choice, count, integer, listOf, named, object, optional, string } from '../../contract/shape.ts'
-import type { Shape } from '../../contract/shape.ts'
+import {
+  anything,
+  boolean,
+  choice,
+  count,
+  integer,
+  listOf,
+  named,
+  nullable,
+  object,
+  optional,
+  string,
+} from '../../contract/shape.ts'
+import type { Shape, ValueOf } from '../../contract/shape.ts'
+import { askNode, askOtherNodes } from '../../peers/json-questions.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
@@ -16,8 +29,6 @@ const ANSWER_WAIT_MS = 1_000
 const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
 /** Cursors are numbers, and some clients store them in 53 bits. */
 const CURSOR_BYTES = 6
-/** Earlier releases answer it with null. */
-const ABOUT_THREADS = 'threads'
 /** A node that has restarted learns it after this time. */
 const ANNOUNCE_MS = 2_000
 
@@ -34,46 +45,60 @@ interface Subscribed {
   readonly patterns: ReadonlyMap<string, unknown>
 }
 
-/** See session/all-clients.ts. */
-export interface ClientsQuestion {
-  readonly about: string
-  readonly entityId: EntityId
-  readonly details: object
+const ENTITY_ID = named('entityId', integer())
+const ABOUT = object({ entityId: ENTITY_ID, details: anything })
+const about = <Answer>(answer: Shape<Answer>) => ({ asked: ABOUT, answer })
+export const ABOUT_NO_TENANT = { entityId: 0, details: {} }
+
+/**
+ * The shapes of each question and of its answer. The name of the first four is their first member. The others are sent with their name in
+ * `about`, and a release that does not know one answers null. Earlier releases also check the order of the members.
+ */
+const QUESTIONS = {
+  cursor: {
+    asked: object({ cursor: integer() }),
+    answer: object({ entityId: ENTITY_ID, space: choice('value', 'cache'), after: string() }),
+  },
+  channelsOf: {
+    asked: object({ channelsOf: named('channelsOf', integer()) }),
+    // There can be too many channels to check in one turn. Earlier releases send no `patterns`.
+    answer: object({
+      channels: anything,
+      patternCount: named('patternCount', count()),
+      patterns: optional(listOf(string())),
+    }),
+  },
+  script: { asked: object({ script: string(), entityId: ENTITY_ID }), answer: string() },
+  forgetScriptsOf: { asked: object({ forgetScriptsOf: named('forgetScriptsOf', integer()) }), answer: anything },
+  threads: about(anything),
+  sentinel: about(
+    object({ id: string(), host: string(), port: integer(), master: nullable(string()), partners: listOf(string()) }),
+  ),
+  sentinelClient: about(anything),
+  // True since 0.3.0.
+  hasTests: about(anything),
+  // session/all-clients.ts answers the others, and has their types.
+  list: about(string()),
+  kill: about(count()),
+  unblock: about(count()),
+  invalidate: about(boolean()),
+  figures: about(anything),
+  slow: about(anything),
+  slowGroups: about(anything),
+  clients: about(anything),
+  hotKeys: about(anything),
+  monitor: about(anything),
 }
+type Name = keyof typeof QUESTIONS
+type Asked<Of extends Name> = ValueOf<(typeof QUESTIONS)[Of]['asked']>
+export type AnswerTo<Of extends Name> = ValueOf<(typeof QUESTIONS)[Of]['answer']>
 
-/** Sent as JSON, because earlier releases only know that. */
-type Question =
-  | { readonly cursor: number }
-  | { readonly channelsOf: EntityId }
-  | { readonly script: string; readonly entityId: EntityId }
-  | { readonly forgetScriptsOf: EntityId }
-  | ClientsQuestion
-
-/** The members of each question, with their types. */
-const QUESTION_SHAPES: ReadonlySet<string> = new Set([
-  'cursor number',
-  'channelsOf number',
-  'script string,entityId number',
-  'forgetScriptsOf number',
-  'about string,entityId number,details object',
-])
-
-/** Throws unless it is a question. */
-function questionOf(json: string): Question {
-  const value: unknown = JSON.parse(json)
-  const shape = Object.entries(value ?? {}).map(([name, member]) => `${name} ${typeof member}`)
-  if (!QUESTION_SHAPES.has(shape.join())) throw new Error('the question is unknown')
-  return value as Question
+function questionOf<Of extends Name>(name: Of, asked: Asked<Of>, waitMs = ANSWER_WAIT_MS) {
+  const shapes: { readonly asked: Shape; readonly answer: Shape } = QUESTIONS[name]
+  const members = shapes.asked.toWire(asked) as object
+  const json = JSON.stringify(shapes.asked === ABOUT ? { about: name, ...members } : members)
+  return { request: { type: 'redis', json } as const, shape: shapes.answer as Shape<AnswerTo<Of>>, waitMs }
 }
-
-const BOOKMARK = object({ entityId: named('entityId', integer()), space: choice('value', 'cache'), after: string() })
-/** Earlier releases send no `patterns`. */
-const COUNTS = object({
-  // There can be too many to check in one turn.
-  channels: anything,
-  patternCount: named('patternCount', count()),
-  patterns: optional(listOf(string())),
-})
 
 type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
 
@@ -85,10 +110,8 @@ export class ClusterQuestions {
   readonly cursors = new Cursors()
   /** Replaced once the node can have connections. */
   subscriptionsOf = (_entityId: EntityId): readonly Subscribed[] => []
-  /** The same. */
-  answerAboutClients = (_question: ClientsQuestion): unknown => null
-  /** Called when any node has needed a thread. */
-  onThreads = (): void => {}
+  /** By the name of a question. They return JSON. */
+  readonly #answerers = new Map<string, (sent: unknown) => Promise<string>>()
   #announcedMs = -Infinity
   /** For questions whose answers contain all channels or connections of an entity. */
   readonly longAnswers = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
@@ -98,12 +121,29 @@ export class ClusterQuestions {
     this.#channel = deps.replicator.channel
     this.#channel.respond('redis', async ({ json }) => {
       try {
-        const answer = await this.#answer(questionOf(json))
+        const sent = JSON.parse(json) as { readonly about?: string }
+        const answer = (await this.#answerers.get(sent.about ?? Object.keys(sent)[0] ?? '')?.(sent)) ?? 'null'
         return Buffer.byteLength(answer) > ANSWER_BYTES_MAX ? null : { type: 'redis', json: answer }
       } catch {
         return null
       }
     })
+    this.#answerers.set('channelsOf', (sent) =>
+      this.#ownChannelsJson(QUESTIONS.channelsOf.asked.fromWire(sent).channelsOf),
+    )
+    this.answer('script', ({ entityId, script }) => this.#scripts.get(entityId, script)?.toString('base64'))
+    this.answer('forgetScriptsOf', ({ forgetScriptsOf }) => this.#scripts.forget(forgetScriptsOf))
+    this.answer('hasTests', () => true)
+    this.answer('cursor', ({ cursor }) => {
+      const bookmark = this.cursors.use(cursor)
+      return bookmark && { ...bookmark, after: bookmark.after.toString('base64') }
+    })
+  }
+
+  /** Until this is called, the node answers null. */
+  answer<Of extends Name>(name: Of, answerer: (asked: Asked<Of>) => unknown): void {
+    const read = (sent: unknown) => QUESTIONS[name].asked.fromWire(sent) as Asked<Of>
+    this.#answerers.set(name, async (sent) => JSON.stringify((await answerer(read(sent))) ?? null))
   }
 
   /** Returns the cursor from which any node continues. */
@@ -117,7 +157,7 @@ export class ClusterQuestions {
   async bookmarkOf(cursor: number): Promise<ScanBookmark | undefined> {
     const own = this.cursors.use(cursor)
     if (own !== undefined) return own
-    const [found] = await this.#askAll({ cursor }, BOOKMARK)
+    const [found] = await this.answersOfOthers('cursor', { cursor })
     return found && { ...found, after: Buffer.from(found.after, 'base64') }
   }
 
@@ -135,7 +175,7 @@ export class ClusterQuestions {
   async scriptOf(entityId: EntityId, hash: string): Promise<Buffer | undefined> {
     const own = this.#scripts.get(entityId, hash)
     if (own !== undefined) return own
-    const [found] = await this.#askAll({ script: hash, entityId }, string())
+    const [found] = await this.answersOfOthers('script', { script: hash, entityId })
     if (found === undefined) return undefined
     this.#scripts.add(entityId, Buffer.from(found, 'base64'))
     return this.#scripts.get(entityId, hash)
@@ -143,16 +183,15 @@ export class ClusterQuestions {
 
   async forgetScripts(entityId: EntityId): Promise<void> {
     this.#scripts.forget(entityId)
-    await this.#askAll({ forgetScriptsOf: entityId }, anything)
+    await this.askOthers('forgetScriptsOf', { forgetScriptsOf: entityId })
   }
 
-  /** Tells all nodes that batches need a thread, because any of them can be the next leader. Call it as often as you like. */
+  /** Tells the other nodes that batches need a thread, because any of them can be the next leader. Call it as often as you like. */
   announceThreads(): void {
     const nowMs = this.#deps.clock.monotonicMs()
     if (nowMs - this.#announcedMs < ANNOUNCE_MS) return
     this.#announcedMs = nowMs
-    this.onThreads()
-    void this.#askAll({ about: ABOUT_THREADS, entityId: 0, details: {} }, anything)
+    void this.askOthers('threads', ABOUT_NO_TENANT)
   }
 
   /** Of all nodes that respond in time. */
@@ -168,7 +207,7 @@ export class ClusterQuestions {
   async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
     const { channels, patterns } = await this.#ownChannels(entityId)
     let unnamedCount = 0
-    for (const other of await this.#askAll({ channelsOf: entityId }, COUNTS)) {
+    for (const other of await this.answersOfOthers('channelsOf', { channelsOf: entityId })) {
       const counts = Object(other.channels) as Readonly<Record<string, unknown>>
       await this.#pace.each(Object.keys(counts), (name) => {
         const added = counts[name]
@@ -181,7 +220,8 @@ export class ClusterQuestions {
   }
 
   async #ownChannels(entityId: EntityId) {
-    const [channels, patterns] = [new Map<string, number>(), new Set<string>()]
+    const channels = new Map<string, number>()
+    const patterns = new Set<string>()
     for (const one of this.subscriptionsOf(entityId)) {
       await this.#pace.each(one.patterns.keys(), (name) => patterns.add(name))
       for (const names of [one.channels, one.shards])
@@ -190,52 +230,26 @@ export class ClusterQuestions {
     return { channels, patterns }
   }
 
-  /** In the shape of COUNTS. */
+  /** The answer to `channelsOf`. */
   async #ownChannelsJson(entityId: EntityId): Promise<string> {
     const { channels, patterns } = await this.#ownChannels(entityId)
-    const [counts, names]: [string[], string[]] = [[], []]
+    const counts: string[] = []
+    const names: string[] = []
     await this.#pace.each(channels.keys(), (name) => counts.push(`${JSON.stringify(name)}:${channels.get(name)}`))
     await this.#pace.each(patterns, (name) => names.push(JSON.stringify(name)))
     return `{"channels":{${counts.join()}},"patternCount":${names.length},"patterns":[${names.join()}]}`
   }
 
-  async #answer(question: Question): Promise<string> {
-    if ('about' in question && question.about === ABOUT_THREADS) {
-      this.onThreads()
-      return 'null'
-    }
-    if ('about' in question) return JSON.stringify(await this.answerAboutClients(question))
-    if ('channelsOf' in question) return this.#ownChannelsJson(question.channelsOf)
-    if ('script' in question) {
-      return JSON.stringify(this.#scripts.get(question.entityId, question.script)?.toString('base64') ?? null)
-    }
-    if ('forgetScriptsOf' in question) {
-      this.#scripts.forget(question.forgetScriptsOf)
-      return 'null'
-    }
-    const bookmark = this.cursors.use(question.cursor)
-    return JSON.stringify(bookmark === undefined ? null : { ...bookmark, after: bookmark.after.toString('base64') })
+  ask<Of extends Name>(address: string, name: Of, asked: Asked<Of>, waitMs?: number) {
+    return askNode(this.#channel, address, questionOf(name, asked, waitMs))
   }
 
-  /** Undefined if no answer comes in time, or one of another shape, such as null from a node that does not know. */
-  async ask<Answer>(
-    address: string,
-    question: Question,
-    shape: Shape<Answer>,
-    waitMs = ANSWER_WAIT_MS,
-  ): Promise<Answer | undefined> {
-    const response = await this.#channel.ask(address, { type: 'redis', json: JSON.stringify(question) }, waitMs)
-    try {
-      return response === null ? undefined : shape.fromWire(JSON.parse(response.json))
-    } catch {
-      return undefined
-    }
+  askOthers<Of extends Name>(name: Of, asked: Asked<Of>, waitMs?: number) {
+    return askOtherNodes(this.#channel, questionOf(name, asked, waitMs))
   }
 
-  async #askAll<Answer>(question: Question, shape: Shape<Answer>): Promise<Answer[]> {
-    const answers = await Promise.all(
-      this.#channel.otherAddresses().map((address) => this.ask(address, question, shape)),
-    )
-    return answers.filter((one) => one !== undefined)
+  /** Without the nodes that have none. */
+  async answersOfOthers<Of extends Name>(name: Of, asked: Asked<Of>, waitMs?: number): Promise<AnswerTo<Of>[]> {
+    return (await this.askOthers(name, asked, waitMs)).map(({ answer }) => answer).filter((one) => one !== undefined)
   }
 }

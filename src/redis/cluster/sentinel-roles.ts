@@ -4,26 +4,15 @@ import type { Address } from '../../base/address.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
-import { integer, listOf, nullable, object, string } from '../../contract/shape.ts'
-import type { ValueOf } from '../../contract/shape.ts'
 import type { RedisDeps } from './deps.ts'
-import type { ClusterQuestions } from './questions.ts'
-
-/** Earlier releases answer questions about this with null, so they get no role. */
-export const ABOUT_SENTINEL = 'sentinel'
+import { ABOUT_NO_TENANT } from './questions.ts'
+import type { AnswerTo, ClusterQuestions } from './questions.ts'
 
 const LOOK_INTERVAL_MS = 500
 /** A node is gone when it has not answered twice. */
 const REPORT_WAIT_MS = 1_500
 
-const REPORT = object({
-  id: string(),
-  host: string(),
-  port: integer(),
-  master: nullable(string()),
-  partners: listOf(string()),
-})
-type Report = ValueOf<typeof REPORT>
+type Report = AnswerTo<'sentinel'>
 
 export interface SentinelNode extends Address {
   readonly id: string
@@ -54,6 +43,7 @@ export class SentinelRoles {
   constructor(deps: RedisDeps, questions: ClusterQuestions) {
     this.#deps = deps
     this.#questions = questions
+    questions.answer('sentinel', () => this.report())
   }
 
   start(own: Address, onChange: (change: RoleChange) => void): void {
@@ -78,7 +68,7 @@ export class SentinelRoles {
     this.#named.add(id)
   }
 
-  /** Answers the question of another node. Null unless this one is ready. */
+  /** Null unless this node is ready. Earlier releases always answer that, so they get no role. */
   report(): Report | null {
     const { nodeId: id, services } = this.#deps
     const { cluster, health } = services
@@ -88,9 +78,7 @@ export class SentinelRoles {
 
   /** Of the nodes that are ready. */
   async #reports(): Promise<Report[]> {
-    const question = { about: ABOUT_SENTINEL, entityId: 0, details: {} }
-    const addresses = this.#deps.replicator.channel.otherAddresses()
-    const others = await Promise.all(addresses.map((one) => this.#questions.ask(one, question, REPORT, REPORT_WAIT_MS)))
+    const others = await this.#questions.answersOfOthers('sentinel', ABOUT_NO_TENANT, REPORT_WAIT_MS)
     return [...others, this.report()].flatMap((one) => one ?? []).sort((left, right) => (left.id < right.id ? -1 : 1))
   }
 

@@ -2,13 +2,9 @@
 // A socket does not tell a client that has moved from one that needs no replies, so the nodes tell each other who uses Sentinel.
 import { RecentMap } from '../../base/recent-map.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
-import { anything } from '../../contract/shape.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { RedisDeps } from './deps.ts'
-import type { ClientsQuestion, ClusterQuestions } from './questions.ts'
-
-/** Earlier releases ignore this. */
-export const ABOUT_SENTINEL_CLIENT = 'sentinelClient'
+import type { ClusterQuestions } from './questions.ts'
 
 /** The other nodes wait at least this long before they announce a switch. */
 const STALL_MS = WAITING_MS_MAX
@@ -43,6 +39,9 @@ export class Stalls {
   constructor(deps: StallDeps, questions: ClusterQuestions) {
     this.#deps = deps
     this.#questions = questions
+    questions.answer('sentinelClient', ({ details }) => {
+      this.#sentinelPrograms.set((details as { readonly program: string }).program, true)
+    })
   }
 
   /** Call this once a second. */
@@ -52,18 +51,12 @@ export class Stalls {
 
   /** Call this when a Sentinel client learns which node is its master. */
   onSentTo(client: Client, nodeId: string): void {
-    const { clock, replicator } = this.#deps
-    const [program, nowMs] = [programOf(client), clock.monotonicMs()]
+    const program = programOf(client)
+    const nowMs = this.#deps.clock.monotonicMs()
     this.#sentinelPrograms.set(program, true)
     if (nowMs - (this.#toldAtMs.get(`${nodeId} ${program}`) ?? -Infinity) < TELL_AGAIN_MS) return
     this.#toldAtMs.set(`${nodeId} ${program}`, nowMs)
-    const question = { about: ABOUT_SENTINEL_CLIENT, entityId: 0, details: { program } }
-    for (const address of replicator.channel.otherAddresses()) void this.#questions.ask(address, question, anything)
-  }
-
-  onTold({ details }: ClientsQuestion): null {
-    if ('program' in details) this.#sentinelPrograms.set(String(details.program), true)
-    return null
+    void this.#questions.askOthers('sentinelClient', { entityId: 0, details: { program } })
   }
 
   /** Whether it is a Sentinel client that was connected before a stall, which has ended within the last `lastMs`. */

@@ -200,7 +200,10 @@ export class Attempt {
     }
     const effects = await engine.run(batchFormat.encode({ ...batch, records }), answer, pool, time).catch(asError)
     // Not earlier, because nodes on the same machine would slow down the start of this thread.
-    if (engine.prepare !== undefined && pool.endsWith('-writers')) questions.announceThreads()
+    if (engine.prepare !== undefined && pool.endsWith('-writers')) {
+      engine.prepare()
+      questions.announceThreads()
+    }
     if (this.#failure !== null) throw this.#failure.error
     if (effects instanceof Error) throw effects
     return effectsFormat.decode(effects)

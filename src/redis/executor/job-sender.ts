@@ -7,13 +7,13 @@ import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
 import { JOBS_PER_LANE_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
-import { anything } from '../../contract/shape.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../services/authorization/grants.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import { FIELD_TTLS_VERSION, IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
+import { ABOUT_NO_TENANT } from '../cluster/questions.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
 import { hasFlag } from '../commands/command.ts'
 import { COMMANDS } from '../commands/table.ts'
@@ -260,7 +260,7 @@ export class JobSender {
     const isNew = (one: Waiting): boolean => uses(one, 'since-0.3.0') || uses(one, 'sets-field-ttls')
     const transactions = taken.filter((one) => one.job.commands.length > 1 && isNew(one))
     if (transactions.length === 0) return
-    const answer = await questions.ask(address, { about: 'hasTests', entityId: 0, details: {} }, anything)
+    const answer = await questions.ask(address, 'hasTests', ABOUT_NO_TENANT)
     if (answer === undefined) throw insiError('NO_LEADER')
     if (answer === true) this.#upgradedEpoch = epoch
     else for (const one of transactions) one.withdrawal = new Refusal(UNKNOWN_TO_LEADER)

@@ -1,9 +1,8 @@
 // The connections of a tenant on all nodes. Each node answers for its own.
 import { formatAddress } from '../../base/address.ts'
-import { anything } from '../../contract/shape.ts'
 import type { FeedPosition } from '../../services/traffic/command-feeds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import type { ClientsQuestion } from '../cluster/questions.ts'
+import { ABOUT_NO_TENANT } from '../cluster/questions.ts'
 import { RedisError } from '../protocol/errors.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
 import { Tenant } from './tenants.ts'
@@ -23,11 +22,7 @@ export interface ClientFilter {
 }
 
 type Own = Tenant<RedisConnection>
-
-interface Asked {
-  readonly deps: ConnectionDeps
-  readonly entityId: EntityId
-}
+type Asked = Pick<RedisConnection, 'deps'> & { readonly entityId: EntityId }
 
 /** The fields by which connections can be selected. */
 const NAMES = {
@@ -59,11 +54,9 @@ function matches(connection: RedisConnection, name: string, value: string): bool
 }
 
 /** Throws if the filter is newer than another node. */
-export async function requireKnown({ caller, deps }: RedisConnection, { fields }: ClientFilter): Promise<void> {
+export async function requireKnown({ deps }: RedisConnection, { fields }: ClientFilter): Promise<void> {
   if (Object.keys(fields).every((name) => name in NAMES)) return
-  const question = { about: 'hasTests', entityId: caller.entityId, details: {} }
-  const asked = deps.replicator.channel.otherAddresses().map((one) => deps.questions.ask(one, question, anything))
-  if ((await Promise.all(asked)).includes(null))
+  if ((await deps.questions.answersOfOthers('hasTests', ABOUT_NO_TENANT)).includes(null))
     throw new RedisError('ERR this filter only works when all nodes have been upgraded')
 }
 
@@ -137,9 +130,6 @@ const ANSWERS = {
     }
     return text
   },
-
-  /** Releases before 0.3.0 answer null. */
-  hasTests: (_tenant: Own, _details: object): boolean => true,
 
   kill: (tenant: Own, filter: ClientFilter): number => matching(tenant, filter).map((one) => one.quit()).length,
 
@@ -226,10 +216,12 @@ type Topic = keyof typeof ANSWERS
 type DetailsOf<About extends Topic> = Parameters<(typeof ANSWERS)[About]>[1]
 type AnswerTo<About extends Topic> = ReturnType<(typeof ANSWERS)[About]>
 
-export function answerHere(deps: ConnectionDeps, { about, details, entityId }: ClientsQuestion): unknown {
-  return Object.hasOwn(ANSWERS, about)
-    ? ANSWERS[about as Topic](deps.tenants.get(entityId) ?? new Tenant(), details as never, { deps, entityId })
-    : null
+const answerHere = (deps: ConnectionDeps, about: Topic, entityId: EntityId, details: unknown): unknown =>
+  ANSWERS[about](deps.tenants.get(entityId) ?? new Tenant(), details as never, { deps, entityId })
+
+export function answerAboutClients(deps: ConnectionDeps): void {
+  for (const about of Object.keys(ANSWERS) as Topic[])
+    deps.questions.answer(about, ({ details, entityId }) => answerHere(deps, about, entityId, details))
 }
 
 /** The name of the node with this Raft address, or else the address. */
@@ -239,29 +231,23 @@ export const nodeAt = ({ config }: ConnectionDeps, address: string): string =>
 /** Asks the nodes about the tenant of a caller. */
 export function clientsOf({ caller: { entityId }, deps }: Pick<RedisConnection, 'caller' | 'deps'>) {
   const here = <About extends Topic>(about: About, details: DetailsOf<About>) =>
-    answerHere(deps, { about, entityId, details }) as AnswerTo<About>
+    answerHere(deps, about, entityId, details) as AnswerTo<About>
   /** Undefined if the node does not answer. */
   const at = async <About extends Topic>(address: string, about: About, details: DetailsOf<About>, waitMs?: number) =>
-    ((await deps.questions.ask(address, { about, entityId, details }, anything, waitMs)) ?? undefined) as
+    ((await deps.questions.ask<Topic>(address, about, { entityId, details }, waitMs)) ?? undefined) as
       AnswerTo<About> | undefined
   const byNode = <About extends Topic>(about: About, details: DetailsOf<About>) =>
     deps.questions.longAnswers.run(entityId, async () => {
-      const addresses = deps.replicator.channel.otherAddresses()
-      const others = await Promise.all(addresses.map((one) => at(one, about, details)))
-      const answers: { node: string; answer: unknown }[] = [
-        { node: deps.nodeId, answer: await Promise.resolve(here(about, details)) },
-      ]
+      const others = await deps.questions.askOthers<Topic>(about, { entityId, details })
+      const answers = [{ node: deps.nodeId, answer: await Promise.resolve(here(about, details)) }]
       const silentNodes: string[] = []
-      for (const [index, address] of addresses.entries()) {
-        const [node, answer] = [nodeAt(deps, address), others[index]]
-        if (answer === undefined) silentNodes.push(node)
-        else answers.push({ node, answer })
+      for (const { address, answer = null } of others) {
+        if (answer === null) silentNodes.push(nodeAt(deps, address))
+        else answers.push({ node: nodeAt(deps, address), answer: answer as Awaited<AnswerTo<About>> })
       }
-      return { answers: answers as { node: string; answer: Awaited<AnswerTo<About>> }[], silentNodes }
+      return { answers, silentNodes }
     })
-  const everywhere = async <About extends Topic>(
-    about: About,
-    details: DetailsOf<About>,
-  ): Promise<Awaited<AnswerTo<About>>[]> => (await byNode(about, details)).answers.map(({ answer }) => answer)
+  const everywhere = async <About extends Topic>(about: About, details: DetailsOf<About>) =>
+    (await byNode(about, details)).answers.map(({ answer }) => answer)
   return { at, byNode, everywhere, here }
 }

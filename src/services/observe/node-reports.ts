@@ -2,6 +2,7 @@
 import { NODE_PROBLEMS, NODE_REQUESTS } from '../../contract/node-routes.ts'
 import type { NodeRequests, Protection } from '../../contract/node-routes.ts'
 import type { Shape } from '../../contract/shape.ts'
+import { askOtherNodes } from '../../peers/json-questions.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { Parts } from '../core/parts.ts'
 import { CachedQueues } from './cached-queues.ts'
@@ -61,16 +62,8 @@ function reportsOfAll<Report extends { readonly nodeId: string }>(
 ): () => Promise<readonly Report[]> {
   channel.respond(type, async () => ({ type, json: JSON.stringify(shape.toWire(await own())) }))
   return async () => {
-    const others = channel.otherAddresses().map(async (address) => {
-      const response = await channel.ask(address, { type }, REPORT_WAIT_MS)
-      try {
-        return response === null ? [] : [shape.fromWire(JSON.parse(response.json))]
-      } catch {
-        // During an upgrade, the node may run a release with another format.
-        return []
-      }
-    })
-    const reports = [await own(), ...(await Promise.all(others)).flat()]
+    const others = askOtherNodes(channel, { request: { type }, shape, waitMs: REPORT_WAIT_MS })
+    const reports = [await own(), ...(await others).flatMap(({ answer }) => answer ?? [])]
     return reports.toSorted((one, other) => one.nodeId.localeCompare(other.nodeId, 'en', { numeric: true }))
   }
 }
