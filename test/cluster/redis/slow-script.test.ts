@@ -47,7 +47,7 @@ test.each(['Redis', 'HTTP'])(
       const command = ['EVAL', SCRIPT, 1, 'report', stepCount] as const
       const script = protocol === 'HTTP' ? insi.redis([...command]) : sender.send(...command)
       await eventually('the script has arrived', async () =>
-        String(await waiters[0]?.send('SCRIPT', 'EXISTS', SHA)) === '1' ? true : undefined,
+        JSON.stringify(await waiters[0]?.send('SCRIPT', 'EXISTS', SHA)) === '[1]' ? true : undefined,
       )
       const jobs = Array.from({ length: 10 }, () => queue.add('next', {}))
       await Promise.all([script, ...jobs, ...waiters.map((one) => one.line('LPUSH views 1'))])

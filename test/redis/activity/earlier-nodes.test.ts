@@ -20,7 +20,8 @@ afterAll(() => node.stop())
 
 test('questions have the members that earlier releases expect, in their order', async () => {
   const client = await node.connect()
-  for (const line of ['SCAN 7', 'PUBSUB NUMPAT', 'SCRIPT EXISTS a', 'SCRIPT FLUSH', 'SLOWLOG LEN']) await client.line(line)
+  for (const line of ['SCAN 7', 'PUBSUB NUMPAT', 'SCRIPT EXISTS a', 'SCRIPT FLUSH', 'SLOWLOG LEN'])
+    await client.line(line)
 
   expect(sent.map((one) => one.replace(/(Id|Of)":\d+/, '$1":1'))).toEqual(
     expect.arrayContaining([
