@@ -29,6 +29,7 @@ import { EntityRestoreService } from './entities/entity-restore.ts'
 import { PurgeDriver } from './entities/purge-driver.ts'
 import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
+import { Outlets } from './events/outlets.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
 import { createConnectionRooms } from './fairness/connection-room.ts'
@@ -181,8 +182,9 @@ export function createServices(given: ServicesDeps) {
     endOne: (entityId) => [events, watches, cacheWatches].some((one) => one.endOldest(entityId)),
     onEnded: onLimit,
   })
-  const watches = new WatchService({ ...shared, data: reader, onLimit }, httpSeats)
-  const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told, onLimit }, httpSeats)
+  const outlets = new Outlets({ clock: localClock, memory, onLimit })
+  const watches = new WatchService({ ...shared, data: reader, onLimit, outlets }, httpSeats)
+  const cacheWatches = new WatchService({ ...shared, data: cacheGroup.told, onLimit, outlets }, httpSeats)
   const waiters = new KeyWaiters(localClock)
   const missingKeys = new MissingKeys()
   const [keyNotices, keyWrites] = [new KeyFeed(shared, 'notice'), new KeyFeed(shared, 'write')]
@@ -209,7 +211,14 @@ export function createServices(given: ServicesDeps) {
   const logFeed = new LogFeed({ ...shared, blobs, backup: config.backup })
   const protection = new ProtectionService({ ...loggingAs('backup'), backup: config.backup, logFeed })
   const { eventChannelSize: queueCountMax, maxConnections: subscribersMax } = config.sessions
-  const events = new EventService({ ...loggingAs('events'), httpSeats, onLimit, queueCountMax, subscribersMax })
+  const events = new EventService({
+    ...loggingAs('events'),
+    httpSeats,
+    onLimit,
+    outlets,
+    queueCountMax,
+    subscribersMax,
+  })
   const rates = new RateLimiter({ clock, reader, channel, observer })
   const addresses = new AddressLimiter({ clock, observer }, config.rateLimiters)
   const traffic = createTraffic(localClock)
@@ -290,7 +299,7 @@ export function createServices(given: ServicesDeps) {
     missingKeys,
     keyNotices,
     keyWrites,
-    liveViews: new LiveViews({ ...shared, cacheGroup, events, keyWrites, onLimit }),
+    liveViews: new LiveViews({ ...shared, cacheGroup, events, keyWrites, outlets }),
     events,
     /** The node starts and stops it. */
     subscriptions: together([events, watches, cacheWatches]),

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { escapeBytes } from '../../base/escaped-bytes.ts'
-import type { LiveResult, Spend } from '../../services/changes/live-pages.ts'
+import type { LiveResult } from '../../services/changes/live-pages.ts'
 
 /** What a list means. The protocol only says that for maps. */
 export type ListShape = 'plain' | 'scores' | 'scored' | 'ranked' | 'entries' | 'entry' | 'id' | 'fields'
@@ -13,9 +13,8 @@ const NAMES: Partial<Record<ListShape, readonly string[]>> = {
   entry: ['id', 'fields'],
 }
 const ITEMS: Partial<Record<ListShape, ListShape>> = { scores: 'scored', entries: 'entry', entry: 'fields' }
-/** Converting this much takes as long as one send. An item counts as ITEM_BYTES more. */
-const [EFFORT_BYTES, ITEM_BYTES] = [4 * 1024, 200]
-const EFFORT_PER_STEP = 25
+/** This much is converted in one turn. An item counts as ITEM_BYTES more. */
+const [TURN_BYTES, ITEM_BYTES] = [100 * 1024, 200]
 
 /** An entry of a stream. */
 export interface ConvertedEntry {
@@ -26,18 +25,18 @@ export interface ConvertedEntry {
 
 export class ReplyJson {
   readonly #bytes: Buffer
-  readonly #spend: Spend
+  readonly #nextTurn: () => Promise<void>
   readonly #isRaw: boolean
   #at = 0
   #text = ''
   /** Of the last entry. */
   #id = ''
-  #unspentBytes = 0
+  #turnBytes = 0
 
   /** With `isRaw`, lists stay lists. */
-  constructor(bytes: Buffer, spend: Spend, isRaw: boolean) {
+  constructor(bytes: Buffer, nextTurn: () => Promise<void>, isRaw: boolean) {
     this.#bytes = bytes
-    this.#spend = spend
+    this.#nextTurn = nextTurn
     this.#isRaw = isRaw
   }
 
@@ -63,7 +62,7 @@ export class ReplyJson {
       parts.push(Buffer.from(this.#text))
       this.#text = ''
       if (step.done === true) return Buffer.concat(parts)
-      await this.#spend(step.value)
+      await this.#nextTurn()
     }
   }
 
@@ -78,10 +77,10 @@ export class ReplyJson {
     return entries
   }
 
-  *#value(shape: ListShape, isName = false): Generator<number, void> {
-    if ((this.#unspentBytes += ITEM_BYTES) >= EFFORT_PER_STEP * EFFORT_BYTES) {
-      yield this.#unspentBytes / EFFORT_BYTES
-      this.#unspentBytes = 0
+  *#value(shape: ListShape, isName = false): Generator<void> {
+    if ((this.#turnBytes += ITEM_BYTES) >= TURN_BYTES) {
+      yield
+      this.#turnBytes = 0
     }
     const [sign, line] = this.head()
     if (!'*~%'.includes(sign) || line === '-1') {
@@ -116,7 +115,7 @@ export class ReplyJson {
     const bytes = this.#bytes.subarray(this.#at, this.#at + length)
     if (bytes.length < length) throw new Error('the reply is incomplete')
     this.#at += length + 2
-    this.#unspentBytes += length
+    this.#turnBytes += length
     return isName && !isUtf8(bytes) ? JSON.stringify(escapeBytes(bytes)) : jsonOfBytes(bytes)
   }
 }

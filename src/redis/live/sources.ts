@@ -4,7 +4,7 @@ import { latin1Of } from '../../base/latin1.ts'
 import { insiError } from '../../contract/errors.ts'
 import { LIVE_ARGUMENTS_MAX, LIVE_RESULT_BYTES_MAX } from '../../contract/limits.ts'
 import type { LiveRequest } from '../../contract/redis-routes.ts'
-import type { LiveCommand, LivePart, LiveSource, Spend } from '../../services/changes/live-pages.ts'
+import type { LiveCommand, LivePart, LiveSource } from '../../services/changes/live-pages.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { hasFlag, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
@@ -119,21 +119,21 @@ class SharedReads {
   }
 
   ofCommand(command: TableEntry, args: Args): LiveSource['read'] {
-    return async (_position, spend, signal) => {
+    return async (_position, signal) => {
       const { bytes } = await this.#run([args], this.isRaw ? 2 : 3, LIVE_RESULT_BYTES_MAX, signal)
       if (bytes.length > LIVE_RESULT_BYTES_MAX) return this.#tooLarge()
-      const reply = new ReplyJson(bytes, spend, this.isRaw)
+      const reply = this.#replyOf(bytes)
       return reply.error === null ? resultOf([await reply.next(shapeOf(command))]) : failureOf(reply.error)
     }
   }
 
   ofStream(key: Buffer): LiveSource['read'] {
     let countMax = ENTRIES_PER_READ_MAX
-    return async (position, spend, signal) => {
+    return async (position, signal) => {
       let [from, hasAnchor, hasGap] = [position, true, false]
       for (;;) {
         const range = { position: from, countMax, hasAnchor }
-        const found = await this.#readRange(key, rangeFrom(key, range), spend, signal)
+        const found = await this.#readRange(key, rangeFrom(key, range), signal)
         if (typeof found === 'string') return failureOf(found)
         const step = found && stepFrom(range, { ...found, entityId: this.#caller.entityId })
         const sizeBytes = step?.entries.reduce((sum, { reply }) => sum + reply.length, 0) ?? 0
@@ -155,12 +155,12 @@ class SharedReads {
   }
 
   /** Resolves with the text of an error, or with null if the range is too large. */
-  async #readRange(key: Buffer, range: readonly (Buffer | string)[], spend: Spend, signal: AbortSignal) {
+  async #readRange(key: Buffer, range: readonly (Buffer | string)[], signal: AbortSignal) {
     // XINFO comes last, because it ends with two entries of any size.
     const commands = [range, ['XINFO', 'STREAM', key]].map((args) => args.map((one) => Buffer.from(one)))
     const { bytes, hasNoRoom } = await this.#run(commands, 3, STREAM_REPLY_BYTES_MAX, signal)
     if (hasNoRoom) return null
-    return streamIn(new ReplyJson(bytes, spend, this.isRaw)).catch((error: unknown) => {
+    return streamIn(this.#replyOf(bytes)).catch((error: unknown) => {
       if (bytes.length <= STREAM_REPLY_BYTES_MAX) throw error
       return null
     })
@@ -185,6 +185,11 @@ class SharedReads {
     })
     if (errors.some(isPassing)) throw errors.find(isPassing)
     return { bytes: Buffer.concat(parts), hasNoRoom: errors.some((error) => error instanceof NoRoom) }
+  }
+
+  #replyOf(bytes: Buffer): ReplyJson {
+    const { channel } = this.#deps.replicator
+    return new ReplyJson(bytes, () => new Promise((resolve) => channel.schedule(resolve)), this.isRaw)
   }
 
   #tooLarge() {

@@ -8,9 +8,9 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import { TEXT_END_BYTE, databaseOfKey, isMarked, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { HeldBytes } from '../fairness/byte-budget.ts'
+import { Rounds } from '../fairness/rounds.ts'
 import type { Parts } from '../core/parts.ts'
 
-const TURN_MS = 2
 /** A listener gets this many at a time. */
 const CHANGES_PER_STEP = 16
 const CHANGE_BYTES = 128
@@ -41,13 +41,13 @@ export class KeyFeed {
   readonly #deps: Parts<'clock' | 'memory' | 'reader'>
   readonly #type: 'notice' | 'write'
   readonly #audiences = new Map<EntityId, Audience>()
-  /** The steps of those with waiting changes. */
-  readonly #due = new Map<Audience, Generator<void>>()
-  #isScheduled = false
+  /** Those with waiting changes. */
+  readonly #due: Rounds<Audience>
 
   constructor(deps: Parts<'clock' | 'memory' | 'reader'>, type: 'notice' | 'write') {
     this.#deps = deps
     this.#type = type
+    this.#due = new Rounds(deps.clock)
   }
 
   /** Returns a function that ends it. */
@@ -77,7 +77,7 @@ export class KeyFeed {
       }
     }
     for (const audience of missed) for (const one of audience?.listeners ?? []) one.onMissed(space)
-    if (!this.#isScheduled) this.#takeTurns()
+    this.#due.run()
   }
 
   /** Whether the listeners of an entity have yet to hear of changes that this node has applied. */
@@ -100,21 +100,10 @@ export class KeyFeed {
     if (!audience.held.add(CHANGE_BYTES + name.length)) return false
     const { event = '', replacedRevision = 0, revision = 0 }: Partial<KeyChange> = change
     audience.waiting.push({ number, space, name, event, revision, replacedRevision })
-    if (!this.#due.has(audience)) this.#due.set(audience, stepsOf(audience))
+    if (this.#due.has(audience)) return true
+    const steps = stepsOf(audience)
+    this.#due.add(audience, () => steps.next().done === true)
     return true
-  }
-
-  #takeTurns(): void {
-    const { clock } = this.#deps
-    const endMs = clock.monotonicMs() + TURN_MS
-    // One that is added again is visited again.
-    for (const [audience, steps] of this.#due) {
-      this.#due.delete(audience)
-      if (steps.next().done !== true) this.#due.set(audience, steps)
-      if (clock.monotonicMs() >= endMs) break
-    }
-    this.#isScheduled = this.#due.size > 0
-    if (this.#isScheduled) clock.after(0, () => this.#takeTurns(), { unref: true })
   }
 }
 

@@ -1,12 +1,7 @@
-// A connection with live views. It has no queue: a view that has to wait for the connection is read again when there is room.
-import type { StreamEnd } from '../../contract/stream-ends.ts'
+// A connection with live views. A view that has to wait for the connection is read again when there is room.
 import type { Database } from '../../state/database-keys.ts'
-import { EventFrame, FramesInFlight } from '../events/frame.ts'
-import type { UnsentFrames } from '../events/frame.ts'
-import type { EventSink } from '../events/subscriber.ts'
-
-/** Uses up some of the tenant's turn. One send is 1. Returns a promise if the work has to wait for the next turn. */
-export type Spend = (effort: number) => Promise<void> | undefined
+import { EventFrame } from '../events/frame.ts'
+import type { Outlet } from '../events/outlets.ts'
 
 export interface LiveResult {
   /** The end of a frame, such as `"result":1}`. */
@@ -28,7 +23,7 @@ export interface LiveSource extends Database {
   /** Its result also changes with the time. */
   readonly isTimed: boolean
   /** The result has every write that was acknowledged before the call. Rejects if this node cannot tell it for now. */
-  read(position: string, spend: Spend, signal: AbortSignal): Promise<LiveResult>
+  read(position: string, signal: AbortSignal): Promise<LiveResult>
 }
 
 export interface LivePart {
@@ -52,38 +47,37 @@ export interface Follower {
   /** The version of its view that it has got. */
   version: number
   digest: string
-  isSending: boolean
+  /** The number of its last frame in the outlet. */
+  frameNumber: number
 }
 
 export class LivePage {
   /** For each command. */
   readonly followers: readonly (readonly Follower[])[]
-  readonly inFlight: FramesInFlight
-  isOpen = true
-  readonly #sink: EventSink
-  readonly #unsent: UnsentFrames
-  readonly #onRoom: () => void
-  #hasSkipped = false
-  /** Set by the owner. */
-  close: (end: StreamEnd) => void = () => {}
+  readonly outlet: Outlet
+  /** A follower waits for room in the outlet. */
+  hasSkipped = false
 
-  constructor(commands: readonly LiveCommand[], sink: EventSink, unsent: UnsentFrames, onRoom: () => void) {
-    this.#sink = sink
-    this.#unsent = unsent
-    this.#onRoom = onRoom
-    this.inFlight = new FramesInFlight(unsent)
+  constructor(commands: readonly LiveCommand[], outlet: Outlet) {
+    this.outlet = outlet
     this.followers = commands.map((parts, number) =>
       'json' in parts
         ? []
-        : parts.map((part) => ({ ...part, page: this, number, version: 0, digest: '', isSending: false })),
+        : parts.map((part) => ({ ...part, page: this, number, version: 0, digest: '', frameNumber: 0 })),
     )
   }
 
-  /** After false, `onRoom` is called when that may have changed. */
-  hasRoomFor({ isSending }: Follower): boolean {
-    const hasRoom = !isSending && this.inFlight.hasRoom
-    this.#hasSkipped ||= !hasRoom
-    return hasRoom
+  /** For a result that is still to be read, and may be about this large. */
+  hasRoomFor({ frameNumber }: Follower, sizeBytes: number): boolean {
+    const hasRoom = frameNumber <= this.outlet.sentCount && this.outlet.hasRoom
+    this.hasSkipped ||= !hasRoom
+    return hasRoom && this.mayHold(sizeBytes)
+  }
+
+  mayHold(sizeBytes: number): boolean {
+    const mustWait = this.outlet.mustWait(sizeBytes)
+    this.hasSkipped ||= mustWait
+    return this.outlet.isOpen && !mustWait
   }
 
   /** Sends the result if it is news. Pages that get the same result share `frames`. */
@@ -98,25 +92,12 @@ export class LivePage {
     const id = positions?.join(',') ?? null
     const frame = frames.get(`${number} ${id}`) ?? frameOf(number, json, positions?.[number], id)
     frames.set(`${number} ${id}`, frame)
-    follower.isSending = true
-    this.#send(frame, () => (follower.isSending = false))
+    this.outlet.send(frame)
+    follower.frameNumber = this.outlet.addedCount
   }
 
   refuse(number: number, { json }: LiveResult): void {
-    this.#send(frameOf(number, json, undefined, null), () => {})
-  }
-
-  #send(frame: EventFrame, onSent: () => void): void {
-    this.#unsent.add(frame)
-    this.inFlight.add(frame)
-    this.#sink.send(frame, () => {
-      if (!this.isOpen) return
-      this.inFlight.removeOldest()
-      onSent()
-      if (!this.#hasSkipped) return
-      this.#hasSkipped = false
-      this.#onRoom()
-    })
+    this.outlet.send(frameOf(number, json, undefined, null))
   }
 }
 

@@ -5,21 +5,21 @@
 import type { CacheGroup } from '../../cache/cache-group.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
-import { LIVE_INTERVAL_MS, SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { LIVE_INTERVAL_MS } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
-import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import type { EventService } from '../events/events.ts'
-import { UnsentFrames } from '../events/frame.ts'
 import type { EventFrame } from '../events/frame.ts'
-import type { AttachSink, EventSink } from '../events/subscriber.ts'
+import type { Outlet, Outlets } from '../events/outlets.ts'
+import type { AttachSink } from '../events/subscriber.ts'
+import { Rounds } from '../fairness/rounds.ts'
 import { Turns } from '../fairness/turns.ts'
 import type { KeyChange, KeyFeed } from './key-feed.ts'
 import { LivePage } from './live-pages.ts'
-import type { Follower, LiveCommand, LiveSource } from './live-pages.ts'
+import type { Follower, LiveCommand, LiveResult, LiveSource } from './live-pages.ts'
 
 const CHECK_INTERVAL_MS = 1_000
 /** A node sends pages away if it cannot confirm for this long that it has every write, or cannot read one of their views. */
@@ -27,19 +27,18 @@ const UNCONFIRMED_MS_MAX = 3_000
 /** A view pauses for half as long as it took to read and send, up to this. */
 const PAUSE_MS_MAX = 1_000
 const RETRY_MS = 250
-/** These two are for each tenant. */
+/** For each tenant. */
 const READS_AT_ONCE_MAX = 8
-const EFFORT_PER_TURN = 100
 /** A tenant's views whose last read was this slow or large take turns with each other. */
 const [EXPENSIVE_MS, EXPENSIVE_BYTES] = [250, 256 * 1024]
 /** The views of all nodes together use at most this share of a tenant's rate limit, so that pages cannot stop its backend. */
 const RATE_SHARE = 1 / 2
 
-interface LiveViewsDeps extends Parts<'clock' | 'memory' | 'reader' | 'replicator'> {
+interface LiveViewsDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'readBarrier'>
   readonly events: Pick<EventService, 'admit'>
   readonly keyWrites: KeyFeed
-  readonly onLimit: (entityId: EntityId, limit: 'allUnsentEvents') => void
+  readonly outlets: Outlets
 }
 
 export class LiveViews {
@@ -47,6 +46,7 @@ export class LiveViews {
   readonly counts = { followed: 0, read: 0 }
   readonly #deps: LiveViewsDeps
   readonly #tenants = new Map<EntityId, TenantViews>()
+  readonly #deliveries: Rounds<EntityId>
   #timer: Timer | undefined
   #confirmedMs = 0
   #isConfirming = false
@@ -54,42 +54,51 @@ export class LiveViews {
 
   constructor(deps: LiveViewsDeps) {
     this.#deps = deps
+    this.#deliveries = new Rounds(deps.clock)
   }
 
   /** A page is a subscriber without topics. That gives it a slot and a seat, and ends it when its key or its tenant is gone. */
   async admit(caller: Caller, commands: readonly LiveCommand[]): Promise<{ attach: AttachSink; cancel(): void }> {
     const admission = await this.#deps.events.admit(caller, { topics: [], since: null })
     const attach: AttachSink = (sink) => {
-      let leave = (): void => {}
-      const close = (end: StreamEnd): void => {
-        leave()
-        sink.close(end)
-      }
-      const subscriber = admission.attach({ wants: () => false, send: () => {}, close })
+      let target: Pick<Outlet, 'close'> = sink
+      const subscriber = admission.attach({
+        wants: () => false,
+        send: () => {},
+        close: (end) => target.close(end),
+      })
       if (subscriber === undefined) return undefined
-      const stream = { close: (end: StreamEnd) => subscriber.close(end) }
-      leave = this.#join(caller.entityId, commands, sink, stream.close)
-      return stream
+      const tenant = this.#viewsOf(caller.entityId)
+      const outlet = this.#deps.outlets.open(caller.entityId, sink, {
+        onRoom: () => page.hasSkipped && tenant.resume(page),
+        onEnd: (end) => {
+          this.counts.followed -= commands.length
+          tenant.remove(page)
+          if (tenant.pages.size === 0) this.#tenants.delete(caller.entityId)
+          if (this.#tenants.size === 0) this.#timer?.cancel()
+          subscriber.close(end)
+        },
+      })
+      target = outlet
+      const page = new LivePage(commands, outlet)
+      this.counts.followed += commands.length
+      tenant.pages.add(page)
+      tenant.resume(page)
+      for (const [number, command] of commands.entries()) if ('json' in command) page.refuse(number, command)
+      return outlet
     }
     return { attach, cancel: () => admission.cancel() }
   }
 
-  #join(entityId: EntityId, commands: readonly LiveCommand[], sink: EventSink, close: LivePage['close']): () => void {
+  #viewsOf(entityId: EntityId): TenantViews {
     const { clock } = this.#deps
     if (this.#tenants.size === 0) {
       this.#confirmedMs = clock.monotonicMs()
       this.#timer = clock.every(CHECK_INTERVAL_MS, () => this.#check(), { unref: true })
     }
-    const tenant = this.#tenants.get(entityId) ?? new TenantViews(this.#deps, entityId, this.counts)
+    const tenant = this.#tenants.get(entityId) ?? new TenantViews(this.#deps, entityId, this.counts, this.#deliveries)
     this.#tenants.set(entityId, tenant)
-    const page = tenant.add(commands, sink, close)
-    this.counts.followed += commands.length
-    return () => {
-      this.counts.followed -= commands.length
-      tenant.remove(page)
-      if (tenant.pages.size === 0) this.#tenants.delete(entityId)
-      if (this.#tenants.size === 0) this.#timer?.cancel()
-    }
+    return tenant
   }
 
   #check(): void {
@@ -111,7 +120,8 @@ export class LiveViews {
       this.#confirmedMs = clock.monotonicMs()
     } catch {
       if (clock.monotonicMs() - this.#confirmedMs < UNCONFIRMED_MS_MAX) return
-      for (const { pages } of this.#tenants.values()) for (const page of pages) page.close(STREAM_ENDS.notCurrent)
+      for (const { pages } of this.#tenants.values())
+        for (const { outlet } of pages) outlet.close(STREAM_ENDS.notCurrent)
       return
     }
     const usesCache = this.#tenants.values().some((tenant) => tenant.usesCache)
@@ -132,6 +142,8 @@ interface View {
   isDue: boolean
   isBusy: boolean
   isExpensive: boolean
+  /** Of its last result. */
+  sizeBytes: number
   pausedUntilMs: number
   /** Infinity unless its last read has failed. */
   failingSinceMs: number
@@ -148,18 +160,16 @@ class TenantViews {
   readonly #byPlace = new Map<string, Set<View>>()
   readonly #turns = new Turns({ runningMax: READS_AT_ONCE_MAX, waitingMax: Infinity })
   readonly #expensiveTurns = new Turns({ runningMax: 1, waitingMax: Infinity })
-  readonly #unsent: UnsentFrames
+  readonly #deliveries: Rounds<EntityId>
   readonly #stopListening: () => void
-  #effort = 0
-  #nextTurn: Promise<void> | undefined
   /** When the rate limit allows the next read. */
   #allowedMs = -Infinity
 
-  constructor(deps: LiveViewsDeps, entityId: EntityId, counts: { read: number }) {
+  constructor(deps: LiveViewsDeps, entityId: EntityId, counts: { read: number }, deliveries: Rounds<EntityId>) {
     this.#deps = deps
     this.#entityId = entityId
     this.#counts = counts
-    this.#unsent = new UnsentFrames(deps.memory.streams.begin({ entityId }, 'lasting'))
+    this.#deliveries = deliveries
     this.#stopListening = deps.keyWrites.listen(entityId, this)
   }
 
@@ -167,25 +177,17 @@ class TenantViews {
     return this.#views.values().some(({ source }) => source.space === 'cache')
   }
 
-  add(commands: readonly LiveCommand[], sink: EventSink, close: LivePage['close']): LivePage {
-    const wake = (): void => {
-      for (const follower of page.followers.flat()) {
-        const view = this.#viewOf(follower.source)
-        view.followers.add(follower)
-        if (follower.version < view.version) this.#wake(view)
-      }
+  /** Reads what the page has not got yet. */
+  resume(page: LivePage): void {
+    page.hasSkipped = false
+    for (const follower of page.followers.flat()) {
+      const view = this.#viewOf(follower.source)
+      view.followers.add(follower)
+      if (follower.version < view.version) this.#wake(view)
     }
-    const page = new LivePage(commands, sink, this.#unsent, wake)
-    page.close = close
-    this.pages.add(page)
-    for (const [number, command] of commands.entries()) if ('json' in command) page.refuse(number, command)
-    wake()
-    return page
   }
 
   remove(page: LivePage): void {
-    page.isOpen = false
-    page.inFlight.clear()
     this.pages.delete(page)
     if (this.pages.size === 0) this.#stopListening()
     for (const follower of page.followers.flat()) {
@@ -227,6 +229,7 @@ class TenantViews {
       isDue: false,
       isBusy: false,
       isExpensive: false,
+      sizeBytes: 0,
       pausedUntilMs: -Infinity,
       failingSinceMs: Infinity,
     }
@@ -267,32 +270,40 @@ class TenantViews {
     const { clock } = this.#deps
     const { ending, followers, source, version } = view
     view.isDue = false
-    const ready = followers.values().filter((one) => one.version < version && one.page.hasRoomFor(one))
+    const ready = followers.values().filter((one) => one.version < version && one.page.hasRoomFor(one, view.sizeBytes))
     for (const [position, group] of Map.groupBy(ready, (one) => one.position)) {
-      if (!group.some(({ page }) => page.isOpen)) continue
+      if (!group.some(({ page }) => page.outlet.isOpen)) continue
       await this.#untilAllowed(source)
-      await this.#spend(1)
       const startMs = clock.monotonicMs()
       this.#counts.read += 1
-      const result = await source.read(position, this.#spend, ending.signal).catch(() => null)
+      const result = await source.read(position, ending.signal).catch(() => null)
       if (result === null || this.#hasMoved(view)) return this.#onFailure(view, group)
       view.failingSinceMs = Infinity
       view.isExpensive = clock.monotonicMs() - startMs > EXPENSIVE_MS || result.json.length > EXPENSIVE_BYTES
+      view.sizeBytes = result.json.length
       const hasMore = result.progress?.hasMore === true
-      const frames = new Map<string, EventFrame>()
-      for (const follower of group) {
-        const turn = this.#spend(1 + (result.json.length >> 14))
-        if (turn !== undefined) await turn
-        if (!follower.page.isOpen) continue
-        follower.version = hasMore ? 0 : version
-        follower.page.deliver(follower, result, frames)
-        this.#freeMemory()
-      }
+      await this.#deliver(group, result, hasMore ? 0 : version)
       view.isDue ||= hasMore
       const nowMs = clock.monotonicMs()
       const pauseMs = Math.min((nowMs - startMs) / 2, PAUSE_MS_MAX)
       view.pausedUntilMs = Math.max(nowMs + pauseMs, hasMore ? 0 : startMs + LIVE_INTERVAL_MS)
     }
+  }
+
+  #deliver(group: readonly Follower[], result: LiveResult, version: number): Promise<void> {
+    const [followers, frames] = [group.values(), new Map<string, EventFrame>()]
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const step = (): boolean => {
+      const follower = followers.next().value
+      if (follower === undefined) resolve()
+      else if (follower.page.mayHold(result.json.length)) {
+        follower.version = version
+        follower.page.deliver(follower, result, frames)
+      }
+      return follower === undefined
+    }
+    this.#deliveries.add(this.#entityId, step).runLater()
+    return promise
   }
 
   /** Reads again after a pause. If that does not help, another node may be able to serve the pages. */
@@ -302,7 +313,7 @@ class TenantViews {
     view.pausedUntilMs = nowMs + RETRY_MS
     view.isDue = true
     if (this.#hasMoved(view) || nowMs - view.failingSinceMs >= UNCONFIRMED_MS_MAX)
-      for (const { page } of group) page.close(STREAM_ENDS.notCurrent)
+      for (const { page } of group) page.outlet.close(STREAM_ENDS.notCurrent)
   }
 
   #untilAllowed({ cost }: LiveSource): Promise<void> | undefined {
@@ -314,28 +325,5 @@ class TenantViews {
     const gapMs = (1_000 * cost * replicator.channel.memberCount) / (RATE_SHARE * perSecond)
     this.#allowedMs = Math.max(this.#allowedMs, nowMs - 1_000) + gapMs
     return waitMs > 0 ? delay(clock, waitMs) : undefined
-  }
-
-  readonly #spend = (effort: number): Promise<void> | undefined => {
-    this.#nextTurn ??= new Promise((resolve) => {
-      this.#deps.replicator.channel.schedule(() => {
-        this.#effort = 0
-        this.#nextTurn = undefined
-        resolve()
-      })
-    })
-    if (this.#effort >= EFFORT_PER_TURN) return this.#nextTurn.then(() => this.#spend(effort))
-    this.#effort += effort
-    return undefined
-  }
-
-  #freeMemory(): void {
-    while (this.#unsent.sizeBytes > SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX && this.pages.size > 0) {
-      this.#deps.onLimit(this.#entityId, 'allUnsentEvents')
-      this.pages
-        .values()
-        .reduce((most, one) => (one.inFlight.sizeBytes > most.inFlight.sizeBytes ? one : most))
-        .close(STREAM_ENDS.tooSlow)
-    }
   }
 }

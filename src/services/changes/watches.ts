@@ -8,7 +8,6 @@ import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
-import { SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { Change } from '../../state/changes.ts'
@@ -17,22 +16,20 @@ import { isMarked, nameOf } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
 import { ClueIndex, startClue } from '../events/clue-index.ts'
-import { EventFrame, FramesInFlight, UnsentFrames } from '../events/frame.ts'
+import { EventFrame } from '../events/frame.ts'
+import type { Outlet, Outlets } from '../events/outlets.ts'
 import type { EventSink } from '../events/subscriber.ts'
 import type { Parts } from '../core/parts.ts'
+import { Rounds } from '../fairness/rounds.ts'
 import { ChangeWindow } from './change-window.ts'
 import type { RecordedChange, RecordedRevision, WatchedChange, WatchedSpace } from './change-window.ts'
 import { refusalOfStream } from '../events/stream-access.ts'
 import type { StreamSeats } from '../events/stream-seats.ts'
 
-/** Unsent bytes for all watchers of an entity together. One change can be very large, and each watcher can want a different part of it. */
-export const WATCH_UNSENT_BYTES_PER_ENTITY_MAX = 16 * 1024 * 1024
-
-/** How long an entity's watchers receive changes before everyone else gets a turn. */
-const TURN_MS = 2
 const SHARED_FRAMES_BYTES_MAX = 16 * 1024 * 1024
 
-interface WatchServiceDeps extends Parts<'clock' | 'memory' | 'reader' | 'readGate'> {
+interface WatchServiceDeps extends Parts<'clock' | 'reader' | 'readGate'> {
+  readonly outlets: Outlets
   /** Where the watched data is. */
   readonly data: Pick<StateReader, 'appliedIndex'>
   /** Called when a watcher is closed for being too slow. */
@@ -54,14 +51,11 @@ interface Watcher {
   readonly space: WatchedSpace
   readonly prefixes: readonly Buffer[]
   readonly keyEncoding: KeyEncoding | null
-  readonly sink: EventSink
+  readonly outlet: Outlet
   /** The newest revision that has been checked for this watcher. */
   revision: number
   /** The next revision's position in the window. */
   position: number
-  /** What the connection has not sent yet, oldest first. */
-  readonly inFlight: FramesInFlight
-  isOpen: boolean
 }
 
 /** The watchers of an entity. */
@@ -70,7 +64,6 @@ interface Audience {
   /** The others sleep. Their revision and position are out of date, but nothing after those is for them. */
   readonly awake: Set<Watcher>
   readonly byPrefix: ClueIndex<Watcher>
-  readonly unsent: UnsentFrames
 }
 
 interface SharedFrame {
@@ -92,10 +85,9 @@ export class WatchService {
   readonly #frames = new Map<RecordedRevision, SharedFrame[]>()
   #framesBytes = 0
   readonly #audiences = new Map<EntityId, Audience>()
-  /** Watchers that have not yet been checked for the newest changes, by entity. The first has waited the longest. */
-  readonly #due = new Map<EntityId, Set<Watcher>>()
-  /** Entities with watchers that wait until others have received their changes. */
-  readonly #crowded = new Set<EntityId>()
+  /** Watchers that have not yet been checked for the newest changes. */
+  readonly #due = new Set<Watcher>()
+  readonly #rounds: Rounds<EntityId>
   readonly #seats: StreamSeats
   /** All changes up to this revision are in the window. */
   #seenIndex: number
@@ -106,6 +98,7 @@ export class WatchService {
   constructor(deps: WatchServiceDeps, seats: StreamSeats) {
     this.#deps = deps
     this.#seats = seats
+    this.#rounds = new Rounds(deps.clock)
     this.#seenIndex = deps.data.appliedIndex
     this.#window = new ChangeWindow(this.#seenIndex)
   }
@@ -113,7 +106,7 @@ export class WatchService {
   /** Ends the entity's oldest watcher, because another entity needs its seat. Returns false if there is none. */
   endOldest(entityId: EntityId): boolean {
     const [oldest] = this.#audiences.get(entityId)?.all ?? []
-    if (oldest !== undefined) this.#close(oldest, STREAM_ENDS.seatNeeded)
+    oldest?.outlet.close(STREAM_ENDS.seatNeeded)
     return oldest !== undefined
   }
 
@@ -135,12 +128,12 @@ export class WatchService {
   }
 
   onApplied(changes: readonly Change[]): void {
-    const [touched, split] = [new Set<EntityId>(), new Set<EntityId>()]
+    const [touched, split] = [new Set<Audience>(), new Set<EntityId>()]
     for (const change of changes) {
       if (change.type === 'write' || change.type === 'blob') {
         const audience = this.#audiences.get(change.entityId)
         if (audience !== undefined) {
-          touched.add(change.entityId)
+          touched.add(audience)
           this.#rouse(audience, change)
         }
         this.#window.add(change.type === 'write' ? change : watchedBlob(change))
@@ -152,9 +145,9 @@ export class WatchService {
     this.#seenIndex = this.#deps.data.appliedIndex
     for (const entityId of split) {
       this.#window.beginAfter(entityId, this.#seenIndex)
-      for (const watcher of this.#watchersOf(entityId)) this.#close(watcher, STREAM_ENDS.changesLost)
+      for (const watcher of this.#watchersOf(entityId)) watcher.outlet.close(STREAM_ENDS.changesLost)
     }
-    for (const entityId of touched) this.#wake(entityId, this.#audiences.get(entityId)?.awake ?? [])
+    for (const { awake } of touched) this.#wake(awake)
     this.#window.trim()
   }
 
@@ -174,27 +167,20 @@ export class WatchService {
     }
   }
 
-  /** Sends these watchers their changes. An entity with many watchers does not keep everyone else waiting. */
-  #wake(entityId: EntityId, watchers: Iterable<Watcher>): void {
-    const due = this.#due.get(entityId)
-    if (due === undefined) {
-      this.#due.set(entityId, new Set(watchers))
-      this.#takeTurn(entityId)
-    } else for (const watcher of watchers) due.add(watcher)
-  }
-
-  #takeTurn(entityId: EntityId): void {
-    const { clock } = this.#deps
-    const endMs = clock.monotonicMs() + TURN_MS
-    const due = this.#due.get(entityId) ?? new Set()
-    for (const watcher of due) {
-      due.delete(watcher)
-      if (!this.#pump(watcher, endMs)) due.add(watcher)
-      if (clock.monotonicMs() >= endMs) break
+  /** Sends these watchers their changes. */
+  #wake(watchers: Iterable<Watcher>): void {
+    for (const watcher of watchers) {
+      if (this.#due.has(watcher)) continue
+      this.#due.add(watcher)
+      this.#rounds.add(watcher.entityId, () => {
+        const hasMore = this.#step(watcher)
+        if (!hasMore) this.#due.delete(watcher)
+        // Watchers that are still waiting for their turn need the same frames again.
+        if (this.#due.size === 0 || this.#framesBytes >= SHARED_FRAMES_BYTES_MAX) this.#forgetFrames()
+        return !hasMore
+      })
     }
-    if (due.size === 0) this.#due.delete(entityId)
-    else clock.after(0, () => this.#takeTurn(entityId), { unref: true })
-    this.#forgetFrames()
+    this.#rounds.run()
   }
 
   /** The changes of the cache continue elsewhere. */
@@ -231,39 +217,28 @@ export class WatchService {
       all: new Set(),
       awake: new Set(),
       byPrefix: new ClueIndex(),
-      unsent: new UnsentFrames(this.#deps.memory.streams.begin(caller, 'lasting')),
     }
     this.#audiences.set(entityId, audience)
-    const watcher: Watcher = {
-      entityId,
-      keyUuid,
-      space,
-      prefixes,
-      keyEncoding,
-      sink,
-      revision,
-      position: 0,
-      inFlight: new FramesInFlight(audience.unsent),
-      isOpen: true,
-    }
+    const outlet = this.#deps.outlets.open(entityId, sink, {
+      onRoom: () => this.#isBehind(watcher) && this.#wake([watcher]),
+      onEnd: () => this.#remove(watcher, audience),
+    })
+    const watcher: Watcher = { entityId, keyUuid, space, prefixes, keyEncoding, outlet, revision, position: 0 }
     audience.all.add(watcher)
     audience.awake.add(watcher)
     for (const prefix of prefixes) audience.byPrefix.add(startClue(latin1Of(prefix)), watcher)
     this.count += 1
     // Tell the client where the watch starts before there are any changes.
-    this.#send(watcher, frameOf(revision, [], null))
+    outlet.send(frameOf(revision, [], null))
     const end = this.#isStopping ? STREAM_ENDS.stopping : refusalOfStream(this.#deps.reader, caller)
-    if (end === null) this.#wake(entityId, [watcher])
-    else this.#close(watcher, end)
-    return {
-      close: (end: StreamEnd) => this.#close(watcher, end),
-      caughtUpTo: () => this.#caughtUpTo(watcher),
-    }
+    if (end === null) this.#wake([watcher])
+    else outlet.close(end)
+    return { close: (end: StreamEnd) => outlet.close(end), caughtUpTo: () => this.#caughtUpTo(watcher) }
   }
 
   /** The newest revision up to which a watcher has received all changes. Null if some are still waiting. */
   #caughtUpTo(watcher: Watcher): number | null {
-    if (!watcher.isOpen || this.#isBehind(watcher) || watcher.inFlight.sizeBytes > 0) return null
+    if (!watcher.outlet.isOpen || this.#isBehind(watcher) || watcher.outlet.sizeBytes > 0) return null
     watcher.revision = Math.max(watcher.revision, this.#seenIndex)
     return watcher.revision
   }
@@ -276,54 +251,37 @@ export class WatchService {
     return this.#audiences.get(watcher.entityId)?.awake.has(watcher) === true
   }
 
-  /** Returns false if the watcher needs another turn. If it has to wait for its connection, that wakes it. */
-  #pump(watcher: Watcher, endMs: number): boolean {
-    if (!this.#isAwake(watcher)) return true
-    const revisions = this.#window.revisions(watcher.entityId)
-    if (this.#window.since(watcher.entityId) > watcher.revision) {
-      this.#deps.onLimit(watcher.entityId, 'recentChanges')
-      this.#close(watcher, STREAM_ENDS.changesLost)
-      return true
+  /** Sends one revision. Returns whether the watcher needs another step. If it has to wait for its outlet, that wakes it. */
+  #step(watcher: Watcher): boolean {
+    const { entityId, outlet, prefixes, space } = watcher
+    if (!this.#isAwake(watcher)) return false
+    if (this.#window.since(entityId) > watcher.revision) {
+      this.#deps.onLimit(entityId, 'recentChanges')
+      outlet.close(STREAM_ENDS.changesLost)
+      return false
     }
-    if (revisions === undefined) return true
-    watcher.position = Math.max(watcher.position, revisions.firstPosition)
-    while (watcher.position < revisions.endPosition && watcher.inFlight.hasRoom) {
-      const recorded = revisions.at(watcher.position)
-      if (recorded === undefined || recorded.revision <= watcher.revision) {
-        watcher.position += 1
-        continue
-      }
-      const { prefixes, space } = watcher
+    const revisions = this.#window.revisions(entityId)
+    watcher.position = Math.max(watcher.position, revisions?.firstPosition ?? 0)
+    while ((revisions?.at(watcher.position)?.revision ?? Infinity) <= watcher.revision) watcher.position += 1
+    const recorded = revisions?.at(watcher.position)
+    if (recorded !== undefined) {
+      if (!outlet.hasRoom) return false
       const wanted = recorded.changes.filter(
         (change) => change.space === space && prefixes.some((prefix) => change.hasPrefix(prefix)),
       )
-      // Small changes never wait, so a few stuck clients cannot hold them up for everyone else.
-      if (wanted.length > 0 && recorded.sizeBytes > SUBSCRIBER_IN_FLIGHT_BYTES_MAX && this.#isCrowded(watcher))
-        return true
+      if (wanted.length > 0 && outlet.mustWait(recorded.sizeBytes)) return false
       watcher.position += 1
       watcher.revision = recorded.revision
       const frame = wanted.length > 0 ? this.#sharedFrame(recorded, wanted, watcher) : undefined
-      if (frame === null) {
-        this.#close(watcher, STREAM_ENDS.changesLost)
-        return true
-      }
-      if (frame !== undefined) this.#send(watcher, frame)
-      if (this.#deps.clock.monotonicMs() >= endMs) return false
+      if (frame === null) outlet.close(STREAM_ENDS.changesLost)
+      else if (frame !== undefined) outlet.send(frame)
     }
-    if (!this.#isBehind(watcher)) this.#audiences.get(watcher.entityId)?.awake.delete(watcher)
-    return true
+    if (this.#isBehind(watcher)) return true
+    this.#audiences.get(entityId)?.awake.delete(watcher)
+    return false
   }
 
-  /** Whether the watchers of an entity have too much unsent data. If so, this watcher continues once there is less. */
-  #isCrowded({ entityId }: Watcher): boolean {
-    const isCrowded = (this.#audiences.get(entityId)?.unsent.sizeBytes ?? 0) >= WATCH_UNSENT_BYTES_PER_ENTITY_MAX
-    if (isCrowded) this.#crowded.add(entityId)
-    return isCrowded
-  }
-
-  /** Watchers that are still waiting for their turn need the same frames again. */
   #forgetFrames(): void {
-    if (this.#due.size > 0 && this.#framesBytes < SHARED_FRAMES_BYTES_MAX) return
     this.#frames.clear()
     this.#framesBytes = 0
   }
@@ -354,29 +312,9 @@ export class WatchService {
     return frame
   }
 
-  #send(watcher: Watcher, frame: EventFrame): void {
-    const { entityId, inFlight } = watcher
-    this.#audiences.get(entityId)?.unsent.add(frame)
-    inFlight.add(frame)
-    watcher.sink.send(frame, () => {
-      // A closed watcher has nothing in flight anymore.
-      if (!watcher.isOpen) return
-      inFlight.removeOldest()
-      if (this.#isBehind(watcher)) this.#wake(entityId, [watcher])
-      this.#wakeCrowded(entityId)
-    })
-  }
-
-  /** Continues with the watchers that had to wait for others. */
-  #wakeCrowded(entityId: EntityId): void {
-    const { sizeBytes = 0 } = this.#audiences.get(entityId)?.unsent ?? {}
-    if (sizeBytes >= WATCH_UNSENT_BYTES_PER_ENTITY_MAX || !this.#crowded.delete(entityId)) return
-    this.#wake(entityId, this.#audiences.get(entityId)?.awake ?? [])
-  }
-
   #onKeyDeleted({ entityId, isWholeEntity, keyUuid }: Extract<Change, { readonly type: 'key-deleted' }>): void {
     for (const watcher of this.#watchersOf(entityId)) {
-      if (isWholeEntity || watcher.keyUuid === keyUuid) this.#close(watcher, STREAM_ENDS.keyDeleted)
+      if (isWholeEntity || watcher.keyUuid === keyUuid) watcher.outlet.close(STREAM_ENDS.keyDeleted)
     }
     if (isWholeEntity) this.#window.forget(entityId)
   }
@@ -385,7 +323,7 @@ export class WatchService {
   #onRestored({ entityId, replacedId }: Extract<Change, { readonly type: 'entity-restored' }>): void {
     this.#window.beginAfter(entityId, this.#deps.data.appliedIndex)
     if (replacedId === null) return
-    for (const watcher of this.#watchersOf(replacedId)) this.#close(watcher, STREAM_ENDS.changesLost)
+    for (const watcher of this.#watchersOf(replacedId)) watcher.outlet.close(STREAM_ENDS.changesLost)
     this.#window.forget(replacedId)
   }
 
@@ -397,7 +335,7 @@ export class WatchService {
   #closeAll(end: StreamEnd, isClosed: (watcher: Watcher) => boolean = () => true): void {
     // It is safe to delete from a map while iterating over its keys.
     for (const entityId of this.#audiences.keys()) {
-      for (const watcher of this.#watchersOf(entityId).filter(isClosed)) this.#close(watcher, end)
+      for (const watcher of this.#watchersOf(entityId).filter(isClosed)) watcher.outlet.close(end)
     }
   }
 
@@ -406,22 +344,13 @@ export class WatchService {
     return [...(this.#audiences.get(entityId)?.all ?? [])]
   }
 
-  #close(watcher: Watcher, end: StreamEnd): void {
-    if (!watcher.isOpen) return
-    watcher.isOpen = false
-    const audience = this.#audiences.get(watcher.entityId)
-    audience?.all.delete(watcher)
-    audience?.awake.delete(watcher)
-    for (const prefix of watcher.prefixes) audience?.byPrefix.delete(startClue(latin1Of(prefix)), watcher)
+  #remove(watcher: Watcher, { all, awake, byPrefix }: Audience): void {
+    all.delete(watcher)
+    awake.delete(watcher)
+    for (const prefix of watcher.prefixes) byPrefix.delete(startClue(latin1Of(prefix)), watcher)
     this.count -= 1
-    watcher.inFlight.clear()
-    if (audience?.all.size === 0) {
-      this.#audiences.delete(watcher.entityId)
-      this.#crowded.delete(watcher.entityId)
-    }
+    if (all.size === 0) this.#audiences.delete(watcher.entityId)
     this.#seats.release(watcher.entityId)
-    watcher.sink.close(end)
-    this.#wakeCrowded(watcher.entityId)
   }
 }
 

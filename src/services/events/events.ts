@@ -21,15 +21,14 @@ import type { TopicFilter } from './topics.ts'
 /** Subscribers are disconnected over this period when the node stops, so that they do not all reconnect at once. */
 const SUBSCRIBER_DRAIN_SPREAD_MS = 1_000
 
-export interface EventServiceDeps extends CommonParts, Parts<'commandOf' | 'memory'> {
+export interface EventServiceDeps
+  extends CommonParts, Parts<'commandOf'>, Pick<EventHubDeps, 'outlets' | 'queueCountMax'> {
   /** Maximum number of subscribers on this node, whatever their protocol. */
   readonly subscribersMax: number
   /** For the subscribers and watches over HTTP. */
   readonly httpSeats: StreamSeats
   /** Called when a subscriber is closed because of a limit. */
-  readonly onLimit: EventHubDeps['onLimit'] & StreamSeatsOptions['onEnded']
-  /** Maximum number of events that can wait for one subscriber. */
-  readonly queueCountMax: number
+  readonly onLimit: StreamSeatsOptions['onEnded']
   readonly liveMembers: LiveMembers
 }
 

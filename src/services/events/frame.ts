@@ -1,7 +1,7 @@
 // The frames that subscribers receive for events. The JSON is created once and shared by all subscribers.
 import { isDeeperThan } from '../../base/json-values.ts'
-import { EVENT_LEVELS_MAX, SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../contract/limits.ts'
-import type { HeldBytes } from '../fairness/byte-budget.ts'
+import { EVENT_LEVELS_MAX } from '../../contract/limits.ts'
+import type { StreamEnd } from '../../contract/stream-ends.ts'
 import { bytesOfTopic, isBinaryTopic } from './binary-topics.ts'
 
 /** An event as stored in the state. `data` is JSON text. */
@@ -22,7 +22,7 @@ export class EventFrame {
   readonly json: Buffer
   /** What was published, as JSON text. Null if the frame is not an event. */
   event: { readonly topic: string; readonly data: Buffer } | null = null
-  /** How many subscribers or watchers have not received it yet. */
+  /** How many streams have not received it yet. */
   holderCount = 0
   /** Clients that received the frame resume from here. */
   readonly #position: number | string | null
@@ -58,75 +58,12 @@ export class EventFrame {
   }
 }
 
-/** The heap that a frame needs besides its content, for each subscriber's queue, and for each connection that is sending it. */
-const FRAME_BYTES = 600
-const HOLDER_BYTES = 16
-const SENDING_BYTES = 400
-
-/**
- * The frames that the subscribers or watchers of an entity have not received yet. A frame for several of them is in memory only once, so it
- * counts only once.
- */
-export class UnsentFrames {
-  /** Of their content. */
-  sizeBytes = 0
-  readonly heap: HeldBytes
-
-  constructor(heap: HeldBytes) {
-    this.heap = heap
-  }
-
-  add(frame: EventFrame): void {
-    frame.holderCount += 1
-    this.#count(frame, 1, frame.holderCount === 1)
-  }
-
-  remove(frame: EventFrame): void {
-    frame.holderCount -= 1
-    this.#count(frame, -1, frame.holderCount === 0)
-  }
-
-  #count({ event, json }: EventFrame, sign: number, isOnlyHolder: boolean): void {
-    if (isOnlyHolder) this.sizeBytes += sign * json.length
-    this.heap.force(sign * (HOLDER_BYTES + (isOnlyHolder ? FRAME_BYTES + (event?.topic.length ?? 0) : 0)))
-  }
-}
-
-/** The frames that the connection of a subscriber or watcher has not sent yet. Others wait until there is room. */
-export class FramesInFlight {
-  /** Oldest first. */
-  readonly #frames: EventFrame[] = []
-  readonly #unsent: UnsentFrames
-  sizeBytes = 0
-
-  constructor(unsent: UnsentFrames) {
-    this.#unsent = unsent
-  }
-
-  get hasRoom(): boolean {
-    return this.sizeBytes === 0 || (this.sizeBytes < SUBSCRIBER_IN_FLIGHT_BYTES_MAX && !this.#unsent.heap.isOver)
-  }
-
-  /** The frame must have been added to the unsent ones. */
-  add(frame: EventFrame): void {
-    // The memory that is counted for the connection covers the first one.
-    if (this.#frames.length > 0) this.#unsent.heap.force(SENDING_BYTES)
-    this.#frames.push(frame)
-    this.sizeBytes += frame.json.length
-  }
-
-  /** Also removes it from the unsent ones. */
-  removeOldest(): void {
-    const frame = this.#frames.shift()
-    if (frame === undefined) return
-    this.sizeBytes -= frame.json.length
-    this.#unsent.remove(frame)
-    if (this.#frames.length > 0) this.#unsent.heap.force(-SENDING_BYTES)
-  }
-
-  clear(): void {
-    while (this.#frames.length > 0) this.removeOldest()
-  }
+/** The connection of a stream. Its methods never throw. */
+export interface FrameSink {
+  /** Calls `onSent` when the frame has been written to the network, in the order of the frames, unless the connection has ended. */
+  send(frame: EventFrame, onSent: () => void): void
+  /** Sends the reason to the client and closes the connection. Nothing is sent after that. */
+  close(end: StreamEnd): void
 }
 
 /**

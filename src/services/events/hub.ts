@@ -1,22 +1,22 @@
 // Manages the subscribers of this node and delivers applied events to them. Events that cannot be delivered immediately wait in a list of
 // limited size. If the list is full, subscribers read them from the store instead.
 import { delay } from '../../base/clock.ts'
-import { Fifo } from '../../base/fifo.ts'
-import { SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { Change } from '../../state/changes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Parts } from '../core/parts.ts'
+import { Rounds } from '../fairness/rounds.ts'
 import { isSharded, latin1OfTopic } from './binary-topics.ts'
 import { ClueIndex } from './clue-index.ts'
 import type { Clue } from './clue-index.ts'
-import { eventFrame, UnsentFrames } from './frame.ts'
-import type { EventFields, EventFrame } from './frame.ts'
+import { eventFrame } from './frame.ts'
+import type { EventFields } from './frame.ts'
+import type { Outlets } from './outlets.ts'
 import { EventPages } from './pages.ts'
 import { EventSubscriber } from './subscriber.ts'
-import type { EventCounters, EventSink, SlowLimit, SubscriberRequest } from './subscriber.ts'
+import type { EventCounters, EventSink, SubscriberRequest } from './subscriber.ts'
 import { TopicIndex } from './topics.ts'
 import type { TopicFilter } from './topics.ts'
 
@@ -34,11 +34,10 @@ const EFFORT_PER_DELIVERY = 200
 /** Asking a subscriber how many messages it gets takes as long as comparing this many characters. */
 const COUNT_EFFORT = 10
 
-export interface EventHubDeps extends Parts<'clock' | 'memory' | 'random' | 'reader'> {
+export interface EventHubDeps extends Parts<'clock' | 'random' | 'reader'> {
   /** Called when a subscriber has ended and its slot can be released. */
   readonly onEnd: (request: SubscriberRequest) => void
-  /** Called when a subscriber is closed for being too slow. */
-  readonly onLimit: (entityId: EntityId, limit: SlowLimit) => void
+  readonly outlets: Outlets
   /** Maximum number of events that can wait for one subscriber. */
   readonly queueCountMax: number
 }
@@ -51,22 +50,7 @@ interface EntitySubscribers {
   readonly scope: string
   /** The newest event on any topic since the first subscriber joined. */
   newestEventId: number
-  /** Events that some subscribers may not have received yet. */
-  deliveries: Delivery[]
-  readonly unsent: UnsentFrames
 }
-
-interface Delivery {
-  readonly event: EventFields
-  /** Null until it is this event's turn, because finding the subscribers also takes time. */
-  to: readonly EventSubscriber[] | null
-  /** Created for the first subscriber. */
-  frame: EventFrame | null
-  next: number
-}
-
-/** How long subscribers read missed events before everyone else gets a turn. */
-const REPLAY_TURN_MS = 2
 
 export class EventHub {
   readonly counters: EventCounters = { sentFrameCount: 0, slowSubscriberCount: 0 }
@@ -77,23 +61,23 @@ export class EventHub {
   count = 0
   /** A subscriber adds to this if it compares patterns during a delivery. */
   spentEffort = 0
-  /** Entities with deliveries. */
-  readonly #due = new Set<EntitySubscribers>()
+  /** Applied events that some subscribers have not been offered yet. */
+  readonly #deliveries: Rounds<EntitySubscribers>
   #undeliveredCount = 0
   #undeliveredBytes = 0
-  #isDeliveryDue = false
-  /** Subscribers that read missed events, by entity. The first entity has waited the longest. */
-  readonly #replays = new Map<EntitySubscribers, Fifo<() => void>>()
-  #isReplayDue = false
+  /** Subscribers that read missed events. */
+  readonly #replays: Rounds<EntityId>
 
   constructor(deps: EventHubDeps) {
     this.#deps = deps
     this.#pages = new EventPages(deps.reader)
+    this.#deliveries = new Rounds(deps.clock, DELIVERIES_PER_TURN_MAX)
+    this.#replays = new Rounds(deps.clock)
   }
 
   /** Adds a subscriber. It receives all events applied from now on. */
   attach(request: SubscriberRequest, sink: EventSink): EventSubscriber {
-    const { memory, reader, queueCountMax } = this.#deps
+    const { outlets, reader, queueCountMax } = this.#deps
     const { entityId, filters, scope } = request
     const entity = this.#entities.get(entityId) ?? {
       index: new TopicIndex(),
@@ -101,8 +85,6 @@ export class EventHub {
       all: new Set(),
       scope,
       newestEventId: reader.eventWindow(entityId).lastEventId,
-      deliveries: [],
-      unsent: new UnsentFrames(memory.streams.begin(request)),
     }
     this.#entities.set(entityId, entity)
     const subscriber = new EventSubscriber(request, sink, {
@@ -110,11 +92,9 @@ export class EventHub {
       pages: this.#pages,
       queueCountMax,
       counters: this.counters,
-      newestDelivered: () => (entity.deliveries.length === 0 ? entity.newestEventId : null),
-      later: (callback) => this.#replayLater(entity, callback),
-      unsent: entity.unsent,
-      onUnsent: () => this.#freeMemory(entity),
-      onSlow: (limit) => this.#onSlow(entityId, limit),
+      newestDelivered: () => (this.#deliveries.has(entity) ? null : entity.newestEventId),
+      later: (callback) => this.#replays.add(entityId, () => (callback(), true)).runLater(),
+      outlets,
       onEnd: (ended) => this.#remove(ended),
     })
     entity.all.add(subscriber)
@@ -168,7 +148,7 @@ export class EventHub {
   /** Implements ChangeListener (state/changes.ts). */
   onApplied(changes: readonly Change[]): void {
     for (const change of changes) this.#take(change)
-    if (this.#due.size > 0 && !this.#isDeliveryDue) this.#deliver()
+    this.#deliveries.run()
   }
 
   /** Closes all subscribers of an entity and returns their number. */
@@ -208,22 +188,6 @@ export class EventHub {
     if (this.count > 0) await delay(clock, spreadMs + 1)
   }
 
-  /** Closes the slowest subscribers of an entity if all of them together hold too much. */
-  #freeMemory({ all, unsent }: EntitySubscribers): void {
-    while (unsent.sizeBytes > SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX || unsent.heap.isFarOver) {
-      let slowest: EventSubscriber | undefined
-      for (const one of all) if (one.unsentBytes > (slowest?.unsentBytes ?? 0)) slowest = one
-      if (slowest === undefined) return
-      this.#onSlow(slowest.request.entityId, unsent.heap.isFarOver ? 'streamMemory' : 'allUnsentEvents')
-      slowest.close(STREAM_ENDS.tooSlow)
-    }
-  }
-
-  #onSlow(entityId: EntityId, limit: SlowLimit): void {
-    this.counters.slowSubscriberCount += 1
-    this.#deps.onLimit(entityId, limit)
-  }
-
   #take(change: Change): void {
     switch (change.type) {
       case 'event':
@@ -260,8 +224,8 @@ export class EventHub {
     const entity = this.#entities.get(entityId)
     if (entity === undefined) return
     entity.newestEventId = event.eventId
-    entity.deliveries.push({ event, to: null, frame: null, next: 0 })
-    this.#due.add(entity)
+    const steps = this.#deliver(entity, event)
+    this.#deliveries.add(entity, () => steps.next().done === true)
     this.#undeliveredCount += 1
     this.#undeliveredBytes += event.data.length
     if (this.#undeliveredCount > UNDELIVERED_EVENTS_MAX || this.#undeliveredBytes > UNDELIVERED_BYTES_MAX) {
@@ -269,81 +233,17 @@ export class EventHub {
     }
   }
 
-  /**
-   * Delivers a limited number of frames per turn, so that many subscribers do not block the event loop. Entities take turns, so that one
-   * with many subscribers does not delay the events of the others.
-   */
-  #deliver(): void {
-    this.#isDeliveryDue = false
-    let budget = DELIVERIES_PER_TURN_MAX
-    const share = Math.ceil(budget / this.#due.size)
-    // An entity that is added again is visited again.
-    for (const entity of this.#due) {
-      this.#due.delete(entity)
-      budget -= this.#deliverTo(entity, share)
-      if (entity.deliveries.length > 0) this.#due.add(entity)
-      if (budget <= 0) break
+  *#deliver(entity: EntitySubscribers, event: EventFields): Generator<void> {
+    const subscribers = candidatesFor(entity, event.topic)
+    this.#deliveries.spend(Math.ceil((entity.index.lastCost + entity.clues.lastCost) / PATTERN_WORDS_PER_DELIVERY))
+    let frame
+    for (const subscriber of subscribers) {
+      this.spentEffort = 0
+      subscriber.offer((frame ??= eventFrame(entity.scope, event)))
+      if (this.#deliveries.spend(1 + Math.floor(this.spentEffort / EFFORT_PER_DELIVERY))) yield
     }
-    if (this.#due.size === 0) return
-    this.#isDeliveryDue = true
-    this.#deps.clock.after(0, () => this.#deliver())
-  }
-
-  /** Returns how much of the turn's budget this has used. It can be slightly more than `share`. */
-  #deliverTo(entity: EntitySubscribers, share: number): number {
-    let budget = share
-    let doneCount = 0
-    this.spentEffort = 0
-    // Closing a slow subscriber can change the list, so it is read again each time.
-    for (;;) {
-      const delivery = entity.deliveries[doneCount]
-      if (delivery === undefined || budget <= 0) break
-      const { event } = delivery
-      if (delivery.to === null) {
-        delivery.to = candidatesFor(entity, event.topic)
-        budget -= Math.ceil((entity.index.lastCost + entity.clues.lastCost) / PATTERN_WORDS_PER_DELIVERY)
-      }
-      const { to } = delivery
-      // At least one, so that every turn makes progress.
-      while (delivery.next < to.length) {
-        delivery.frame ??= eventFrame(entity.scope, event)
-        to[delivery.next++]?.offer(delivery.frame)
-        budget -= 1 + Math.floor(this.spentEffort / EFFORT_PER_DELIVERY)
-        this.spentEffort = 0
-        if (budget <= 0) break
-      }
-      if (delivery.next < to.length) break
-      this.#undeliveredCount -= 1
-      this.#undeliveredBytes -= event.data.length
-      doneCount += 1
-    }
-    entity.deliveries.splice(0, doneCount)
-    return share - budget
-  }
-
-  /** Calls `callback` in a later turn. Entities take turns, so that one with many subscribers does not delay everyone else. */
-  #replayLater(entity: EntitySubscribers, callback: () => void): void {
-    const waiting = this.#replays.get(entity) ?? new Fifo()
-    waiting.push(callback)
-    this.#replays.set(entity, waiting)
-    if (this.#isReplayDue) return
-    this.#isReplayDue = true
-    this.#deps.clock.after(0, () => this.#replaySome())
-  }
-
-  #replaySome(): void {
-    const { clock } = this.#deps
-    const endMs = clock.monotonicMs() + REPLAY_TURN_MS
-    // An entity that is added again is visited again.
-    for (const [entity, waiting] of this.#replays) {
-      const callback = waiting.shift()
-      this.#replays.delete(entity)
-      if (waiting.length > 0) this.#replays.set(entity, waiting)
-      callback?.()
-      if (clock.monotonicMs() >= endMs) break
-    }
-    this.#isReplayDue = this.#replays.size > 0
-    if (this.#isReplayDue) clock.after(0, () => this.#replaySome())
+    this.#undeliveredCount -= 1
+    this.#undeliveredBytes -= event.data.length
   }
 
   /**
@@ -366,8 +266,7 @@ export class EventHub {
   }
 
   #readFromStore(): void {
-    for (const entity of this.#due) entity.deliveries = []
-    this.#due.clear()
+    this.#deliveries.clear()
     this.#undeliveredCount = 0
     this.#undeliveredBytes = 0
     for (const { all } of this.#entities.values()) for (const subscriber of all) subscriber.catchUp()

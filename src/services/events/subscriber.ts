@@ -1,4 +1,4 @@
-// A single subscriber: the events it wants, its position, and the frames waiting to be sent.
+// A single subscriber: the events it wants, and its position.
 //
 //   store ──replay──┐
 //                   ├─► queue (bounded) ─► in flight (bounded) ─► connection
@@ -13,28 +13,18 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { isBinaryTopic, isSharded } from './binary-topics.ts'
 import type { Clue } from './clue-index.ts'
-import { FramesInFlight, gapFrame } from './frame.ts'
-import type { EventFrame, UnsentFrames } from './frame.ts'
+import { gapFrame } from './frame.ts'
+import type { EventFrame, FrameSink } from './frame.ts'
+import type { Outlet, Outlets } from './outlets.ts'
 import type { EventPages } from './pages.ts'
 import { TopicIndex } from './topics.ts'
 import type { TopicFilter } from './topics.ts'
 
-/** See observe/limit-list.ts. */
-export type SlowLimit = 'allUnsentEvents' | 'streamMemory' | 'unsentEventBytes' | 'unsentEvents'
-
-/** The connection of a subscriber. Its methods never throw. */
-export interface EventSink {
+export interface EventSink extends FrameSink {
   /** Whether to send a frame, which the filters may not match. By default, those are sent that they do match. */
   wants?(frame: EventFrame): boolean
   /** How many messages the client receives for an event that the filters match. By default, one. Finding out uses up `effort`. */
   messageCount?(topic: string, effort: { left: number }): number
-  /**
-   * Sends a frame. Calls `onSent` later, when it has been written to the network, in the order of the frames. Does not call it if the connection
-   * has ended.
-   */
-  send(frame: EventFrame, onSent: () => void): void
-  /** Sends the reason to the client and closes the connection. Nothing is sent after that. */
-  close(end: StreamEnd): void
 }
 
 interface AttachedStream {
@@ -79,11 +69,7 @@ export interface SubscriberDeps {
   /** The newest event that the hub has offered to all subscribers of the entity. Null while it is delivering. */
   readonly newestDelivered: () => number | null
   readonly queueCountMax: number
-  readonly unsent: UnsentFrames
-  /** Called after frames were added to `unsent`. May close subscribers. */
-  readonly onUnsent: () => void
-  /** Called before it is closed for having too many waiting events. */
-  readonly onSlow: (limit: SlowLimit) => void
+  readonly outlets: Outlets
   /** The subscriber increments them. */
   readonly counters: EventCounters
 }
@@ -96,21 +82,21 @@ export class EventSubscriber {
   clues: Set<Clue> | undefined
   readonly #sink: EventSink
   readonly #deps: SubscriberDeps
+  readonly #outlet: Outlet
   #position: number
   #isReplaying: boolean
   #isReplayDue = false
-  #isOpen = true
-  /** Null while nothing is waiting, which saves memory because most subscribers are idle. */
-  #queue: EventFrame[] | null = null
-  #queueBytes = 0
-  readonly #inFlight: FramesInFlight
 
   constructor(request: SubscriberRequest, sink: EventSink, deps: SubscriberDeps) {
     this.request = request
     this.filters = new Set(request.filters)
     this.#sink = sink
     this.#deps = deps
-    this.#inFlight = new FramesInFlight(deps.unsent)
+    this.#outlet = deps.outlets.open(request.entityId, sink, {
+      counters: deps.counters,
+      onRoom: () => this.#isReplaying && this.#replayLater(),
+      onEnd: () => deps.onEnd(this),
+    })
     this.#position = request.since ?? deps.reader.eventWindow(request.entityId).lastEventId
     this.#isReplaying = request.since !== null
     if (this.#isReplaying) this.#replayLater()
@@ -118,17 +104,13 @@ export class EventSubscriber {
 
   /** Number and size of the waiting frames. */
   get waiting(): { readonly count: number; readonly sizeBytes: number } {
-    return { count: this.#queue?.length ?? 0, sizeBytes: this.#queueBytes }
-  }
-
-  get unsentBytes(): number {
-    return this.#queueBytes + this.#inFlight.sizeBytes
+    return { count: this.#outlet.queuedCount, sizeBytes: this.#outlet.queuedBytes }
   }
 
   /** The newest event up to which everything has been sent. Null if something is still waiting. */
   caughtUpTo(): number | null {
-    const newest = this.#isOpen && !this.#isReplaying && this.#queue === null ? this.#deps.newestDelivered() : null
-    if (newest === null || this.#inFlight.sizeBytes > 0) return null
+    const newest = this.#outlet.isOpen && !this.#isReplaying ? this.#deps.newestDelivered() : null
+    if (newest === null || this.#outlet.sizeBytes > 0) return null
     this.#position = Math.max(this.#position, newest)
     return this.#position
   }
@@ -140,33 +122,22 @@ export class EventSubscriber {
 
   /** Delivers a live event with a matching topic. */
   offer(frame: EventFrame): void {
-    if (!this.#isOpen || this.#isReplaying || frame.eventId === null || frame.eventId <= this.#position) return
+    if (!this.#outlet.isOpen || this.#isReplaying || frame.eventId === null || frame.eventId <= this.#position) return
     this.#position = frame.eventId
     this.#enqueue(frame)
-    const { count, sizeBytes } = this.waiting
-    if (count > this.#deps.queueCountMax || sizeBytes > SUBSCRIBER_QUEUE_BYTES_MAX) {
-      this.#deps.onSlow(sizeBytes > SUBSCRIBER_QUEUE_BYTES_MAX ? 'unsentEventBytes' : 'unsentEvents')
-      this.close(STREAM_ENDS.tooSlow)
-    } else this.#deps.onUnsent()
+    if (this.#outlet.queuedBytes > SUBSCRIBER_QUEUE_BYTES_MAX) this.#outlet.drop('unsentEventBytes')
+    else if (this.#outlet.queuedCount > this.#deps.queueCountMax) this.#outlet.drop('unsentEvents')
   }
 
   /** Some live events could not be delivered, so the subscriber reads them from the store until it has caught up. */
   catchUp(): void {
-    if (this.#isReplaying || !this.#isOpen) return
     this.#isReplaying = true
     this.#replayLater()
   }
 
   /** Closes the subscriber and drops all waiting frames. Does nothing if it is already closed. */
   close(end: StreamEnd): void {
-    if (!this.#isOpen) return
-    this.#isOpen = false
-    for (const frame of this.#queue ?? []) this.#deps.unsent.remove(frame)
-    this.#inFlight.clear()
-    this.#queue = null
-    this.#queueBytes = 0
-    this.#deps.onEnd(this)
-    this.#sink.close(end)
+    this.#outlet.close(end)
   }
 
   #takes(topic: string): boolean {
@@ -174,42 +145,7 @@ export class EventSubscriber {
   }
 
   #enqueue(frame: EventFrame): void {
-    if (!this.#takes(frame.event?.topic ?? '') || this.#sink.wants?.(frame) === false) return
-    this.#deps.unsent.add(frame)
-    if (this.#queue === null && this.#inFlight.hasRoom) {
-      this.#send(frame)
-      return
-    }
-    this.#queue ??= []
-    this.#queue.push(frame)
-    this.#queueBytes += frame.json.length
-  }
-
-  #send(frame: EventFrame): void {
-    this.#inFlight.add(frame)
-    this.#deps.counters.sentFrameCount += 1
-    this.#sink.send(frame, () => {
-      // A closed subscriber has released everything.
-      if (!this.#isOpen) return
-      this.#inFlight.removeOldest()
-      if (this.#queue !== null || this.#isReplaying) this.#pump()
-    })
-  }
-
-  #pump(): void {
-    const queue = this.#queue
-    if (queue !== null) {
-      let sentCount = 0
-      for (const frame of queue) {
-        if (!this.#inFlight.hasRoom) break
-        this.#queueBytes -= frame.json.length
-        this.#send(frame)
-        sentCount += 1
-      }
-      if (sentCount === queue.length) this.#queue = null
-      else queue.splice(0, sentCount)
-    }
-    if (this.#queue === null && this.#isReplaying) this.#replayLater()
+    if (this.#takes(frame.event?.topic ?? '') && this.#sink.wants?.(frame) !== false) this.#outlet.send(frame)
   }
 
   /** Replays one page per turn, because there may be millions of events on other topics. */
@@ -218,16 +154,14 @@ export class EventSubscriber {
     this.#isReplayDue = true
     this.#deps.later(() => {
       this.#isReplayDue = false
-      if (this.#isOpen) this.#replay()
+      if (this.#outlet.isOpen && this.#outlet.hasRoom) this.#replay()
     })
   }
 
   #replay(): void {
-    if (this.#queue !== null || !this.#inFlight.hasRoom) return
     try {
       if (this.#replayPage() > 0) this.#replayLater()
       else this.#isReplaying = false
-      this.#deps.onUnsent()
     } catch {
       this.close(STREAM_ENDS.failed)
     }
@@ -250,7 +184,7 @@ export class EventSubscriber {
       this.#passLosses(eventId)
       this.#position = eventId
       // A Redis client is disconnected at once if it is too far behind.
-      if (this.#isOpen && isWanted(topic)) this.#enqueue(frame)
+      if (this.#outlet.isOpen && isWanted(topic)) this.#enqueue(frame)
     }
     if (events.length === 0) this.#passLosses(Number.POSITIVE_INFINITY)
     return events.length

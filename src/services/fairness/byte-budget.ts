@@ -91,9 +91,10 @@ export class HeldBytes {
     return !this.#budget.hasRoom(this.#account, this.#budget.bytesOf(this.#account))
   }
 
-  /** Whether the entity would still be over its limit if this held a third less. */
+  /** Whether the entity would still be over its limit if this held a third less. Never true if it holds very little. */
   get isFarOver(): boolean {
-    return !this.#budget.hasRoom(this.#account, -this.sizeBytes / 3)
+    const isLittle = this.sizeBytes <= this.#budget.totalBytesMax * SMALL_SHARE
+    return !isLittle && !this.#budget.hasRoom(this.#account, -this.sizeBytes / 3)
   }
 
   /** Whether this much more would fit if the node were not short of memory. */

@@ -13,7 +13,8 @@ import { ByteBudget } from './byte-budget.ts'
 export const HEAP_SHARES = {
   cache: 1 / 4,
   requests: 1 / 4,
-  streams: 1 / 16,
+  /** Most of this is outside the heap. See events/outlets.ts. */
+  streams: 1 / 4,
   keys: 1 / 16,
   /** For each HTTP listener. */
   pipelined: 1 / 16,
@@ -48,7 +49,7 @@ export function createClientMemory(heapBytes: number, commandBytesMax: number, s
   return {
     /** Requests and commands in progress, and what connections and streams keep between them. */
     requests: new ByteBudget(heapBytes * HEAP_SHARES.requests),
-    /** Events and changes that subscribers and watchers have not received yet, without their content. */
+    /** Events, changes and results that subscribers, watchers and pages have not received yet. */
     streams: new ByteBudget(heapBytes * HEAP_SHARES.streams),
     /** The keys that Redis clients cache, and the changes of keys that they have not been told yet. */
     keys: new ByteBudget(heapBytes * HEAP_SHARES.keys),

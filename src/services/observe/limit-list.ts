@@ -507,19 +507,19 @@ export const LIMITS = {
   allUnsentEvents: {
     reason: 'capacity',
     isPassing: true,
-    name: 'size limit for the events that wait for all its subscribers over HTTP',
+    name: 'size limit for what waits for all its subscribers, watches and live views over HTTP',
     size: () => bytes(FIXED.SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX),
     remedy: 'more nodes',
-    effect: 'The slowest subscriber is disconnected, and can resume',
+    effect: 'The slowest one is disconnected, and can resume',
   },
   streamMemory: {
     reason: 'capacity',
     isPassing: true,
     budget: 'streams',
-    name: 'memory limit for keeping track of unsent events',
+    name: 'memory limit for unsent events, changes and results',
     size: ({ memory }) => bytes(memory.streams.accountBytesMax),
     remedy: 'more memory',
-    effect: 'The slowest subscriber is disconnected, and can resume',
+    effect: 'The slowest stream is disconnected, and can resume',
   },
   liveResult: {
     reason: 'size',

@@ -1,7 +1,7 @@
 import { STREAM_ENDS } from '../../../../src/contract/stream-ends.ts'
 import type { StreamEnd } from '../../../../src/contract/stream-ends.ts'
-import { WATCH_UNSENT_BYTES_PER_ENTITY_MAX } from '../../../../src/services/changes/watches.ts'
 import type { EventFrame } from '../../../../src/services/events/frame.ts'
+import { CROWDED_BYTES } from '../../../../src/services/events/outlets.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
@@ -88,9 +88,7 @@ test('the amount of data that the watchers of an entity have not received yet is
   await services.transactions.batch(ROOT_CALLER, [set('big', Buffer.alloc(1024 * 1024, 1)), ...own])
   let receivedCount = 0
   while (sent.length > 0) {
-    expect(sent.reduce((sum, { frame }) => sum + frame.json.length, 0)).toBeLessThan(
-      WATCH_UNSENT_BYTES_PER_ENTITY_MAX + 7 * 1024 * 1024,
-    )
+    expect(sent.reduce((sum, { frame }) => sum + frame.json.length, 0)).toBeLessThan(CROWDED_BYTES + 7 * 1024 * 1024)
     receivedCount += 1
     sent.shift()?.onSent()
   }

@@ -9,6 +9,7 @@ import type { StreamEnd } from '../../../../src/contract/stream-ends.ts'
 import type { Caller } from '../../../../src/services/core/caller.ts'
 import type { EventFrame } from '../../../../src/services/events/frame.ts'
 import { DELIVERIES_PER_TURN_MAX, EventHub } from '../../../../src/services/events/hub.ts'
+import { Outlets } from '../../../../src/services/events/outlets.ts'
 import type { EventSink, EventSubscriber } from '../../../../src/services/events/subscriber.ts'
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts'
 import { configOf } from '../../../support/nodes/config-of.ts'
@@ -173,11 +174,10 @@ test('if many entities have events, they are delivered over several turns too', 
   const { clock, state } = node
   const hub = new EventHub({
     clock,
-    memory: node.services.memory,
+    outlets: new Outlets({ clock, memory: node.services.memory, onLimit: () => {} }),
     random: systemRandom,
     reader: state.reader,
     onEnd: () => {},
-    onLimit: () => {},
     queueCountMax: 10,
   })
   const request = { scope: '', keyUuid: '', filters: [{ topic: 't', pattern: null }], since: null, epoch: 0 }
