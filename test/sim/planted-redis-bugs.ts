@@ -1,11 +1,14 @@
-// Known bugs in the executor and in large commits that a test can add to the program, to prove that the simulation finds them.
+// Known bugs in the executor, large commits, live views and tracking that a test can add to the program, to prove that the simulation finds them.
 import { Executor } from '../../src/redis/executor/executor.ts'
 import { OverlayPages } from '../../src/redis/trees/overlay-pages.ts'
 import type { Node } from '../../src/redis/trees/nodes.ts'
+import { Tracker } from '../../src/redis/session/tracker.ts'
+import { LivePage } from '../../src/services/changes/live-pages.ts'
 import { KeyWaiters } from '../../src/services/changes/key-waiters.ts'
 import { LargeCommits } from '../../src/services/keys/large-commits.ts'
 import { LockTable } from '../../src/state/tables/lock-table.ts'
 import { blockingPops } from './clients/blocking-pops.ts'
+import { followers } from './clients/followers.ts'
 import { largeCommits } from './clients/large-commits.ts'
 import { scripts } from './clients/scripts.ts'
 import { replaceMethod } from './replace-method.ts'
@@ -84,6 +87,48 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
         return function repeatLast(this: LargeCommits, commit, all, reply) {
           for (const one of all) Object.assign(one, { parts: [...one.parts, ...one.parts.slice(-1)] })
           return stage.call(this, commit, all, reply)
+        }
+      }),
+  },
+  {
+    name: 'live view not read again when its page has room',
+    seed: 1,
+    application: followers,
+    symptom: /a page.* is stale at rest/,
+    activate: () =>
+      replaceMethod(LivePage.prototype, 'hasRoomFor', (hasRoomFor) => {
+        return function forgetSkip(this: LivePage, ...args) {
+          const hasRoom = hasRoomFor.apply(this, args)
+          this.hasSkipped = false
+          return hasRoom
+        }
+      }),
+  },
+  {
+    name: 'gap in a followed stream not reported',
+    seed: 1,
+    application: followers,
+    symptom: /without a gap/,
+    activate: () =>
+      replaceMethod(LivePage.prototype, 'deliver', (deliver) => {
+        return function hideGap(this: LivePage, follower, result, frames) {
+          const json = Buffer.from(String(result.json).replace('"gap":true', '"gap":false'))
+          deliver.call(this, follower, { ...result, json }, frames)
+        }
+      }),
+  },
+  {
+    name: 'tracked key only invalidated once',
+    seed: 1,
+    application: followers,
+    symptom: /TRACKING is stale at rest/,
+    activate: () =>
+      replaceMethod(Tracker.prototype, 'invalidate', (invalidate) => {
+        const told = new Map<Tracker, Set<string>>()
+        return function invalidateOnce(this: Tracker, name) {
+          const names = told.get(this) ?? new Set()
+          if (!names.has(name)) invalidate.call(this, name)
+          told.set(this, names.add(name))
         }
       }),
   },

@@ -10,6 +10,7 @@ import { cacheEntries } from './clients/cache-entries.ts'
 import { evictions } from './clients/evictions.ts'
 import { fieldTtls } from './clients/field-ttls.ts'
 import { files } from './clients/files.ts'
+import { followers } from './clients/followers.ts'
 import { TINY_THRESHOLDS, largeCommits } from './clients/large-commits.ts'
 import { scripts } from './clients/scripts.ts'
 import { stringParts } from './clients/string-parts.ts'
@@ -39,7 +40,17 @@ const CONVERGE_MS_MAX = 30_000
 /** Each leader keeps the reply of a large commit for 30 s. */
 const FINISH_MS_MAX = 100_000
 /** Each run has some of them, in addition to the clients of workload.ts. */
-const APPLICATIONS = { scripts, blockingPops, largeCommits, cacheEntries, evictions, files, fieldTtls, stringParts }
+const APPLICATIONS = {
+  scripts,
+  blockingPops,
+  largeCommits,
+  cacheEntries,
+  evictions,
+  files,
+  fieldTtls,
+  stringParts,
+  followers,
+}
 const APPLICATION_RATE = 0.4
 /** The fraction of runs in which the nodes start with an earlier release. */
 const UPGRADE_RATE = 0.2

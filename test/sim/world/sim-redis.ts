@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { RedisConnection } from '../../../src/redis/session/connection.ts'
+import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { RedisDeps } from '../../../src/redis/cluster/deps.ts'
 import type { Thresholds } from '../../../src/redis/executor/ceiling.ts'
 import { connectionDepsOf, createRedisService } from '../../../src/redis/redis-service.ts'
@@ -13,8 +14,13 @@ const CHECK_MS = 1_000
 
 export type Words = readonly string[]
 
-/** Sends ASCII commands to a database on a new connection. Resolves with their replies in RESP2, or never if the node dies. */
-export type SimRedis = (token: string, database: number, commands: readonly Words[]) => Promise<string>
+export interface SimRedis {
+  /** Sends ASCII commands to a database on a new connection. Resolves with their replies in RESP2, or never if the node dies. */
+  (token: string, database: number, commands: readonly Words[]): Promise<string>
+  /** Opens a connection that stays. */
+  readonly connect: (receive: (text: string) => void) => { socket: Duplex; send(commands: readonly Words[]): void }
+  readonly deps: ConnectionDeps
+}
 
 export const arrayOf = (words: Words): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
@@ -27,23 +33,28 @@ export function simRedis(
   const metrics = { onCommand: () => {}, onServerError: () => {} }
   const service = createRedisService(node, simEngine(clock, random, database))
   const deps = connectionDepsOf({ ...node, metrics, nodeId: 'simulated' }, service)
-  return async (token, number, commands) => {
-    let replies = ''
+  const connect: SimRedis['connect'] = (receive) => {
     const socket = new Duplex({
       read: () => {},
       write: (chunk: Buffer, _encoding, done) => {
-        replies += chunk.toString()
+        receive(chunk.toString())
         done()
       },
     })
     Object.assign(socket, { remoteAddress: '127.0.0.1', setNoDelay: () => {}, setTimeout: () => {} })
     const connection = new RedisConnection(socket as Socket, deps.nextId(), deps)
     const check = clock.every(CHECK_MS, () => connection.check(config.limits.headersTimeoutMs))
-    socket.push([['AUTH', token], ['SELECT', `${number}`], ...commands, ['QUIT']].map(arrayOf).join(''))
-    await new Promise((resolve) => socket.on('finish', () => socket.destroy()).on('close', resolve))
-    check.cancel()
+    socket.on('finish', () => socket.destroy()).on('close', () => check.cancel())
+    return { socket, send: (commands) => socket.push(commands.map(arrayOf).join('')) }
+  }
+  const request = async (token: string, number: number, commands: readonly Words[]): Promise<string> => {
+    let replies = ''
+    const connection = connect((text) => (replies += text))
+    connection.send([['AUTH', token], ['SELECT', `${number}`], ...commands, ['QUIT']])
+    await new Promise((resolve) => connection.socket.on('close', resolve))
     // If AUTH has failed, its error is the reason for the others.
     if (replies.startsWith('-')) return replies.slice(0, replies.indexOf('\n') + 1)
     return replies.replace(/^(\+OK\r\n){2}|\+OK\r\n$/g, '')
   }
+  return Object.assign(request, { connect, deps })
 }
