@@ -108,7 +108,7 @@ function attachAndSkip(admission: WatchAdmission, sink: EventSink): ReturnType<W
 
 const GAP_NOT_ANNOUNCED: PlantedBug = {
   name: 'missed events not reported',
-  seed: 53,
+  seed: 60,
   activate: () =>
     replaceMethod(EventHub.prototype, 'attach', (original) => {
       return function attachWithoutGaps(this: EventHub, request, sink) {
@@ -124,7 +124,7 @@ const GAP_NOT_ANNOUNCED: PlantedBug = {
 
 const STREAM_OUTLIVES_KEY: PlantedBug = {
   name: 'subscriber stays connected after its API key is deleted',
-  seed: 162,
+  seed: 192,
   activate: () =>
     replaceMethod(EventHub.prototype, 'onApplied', (original) => {
       return function passOver(this: EventHub, changes) {
