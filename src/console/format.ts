@@ -62,9 +62,13 @@ export function exactTime(text: string, offsetMinutes = -new Date(text).getTimez
   return `${local.slice(0, 10)} ${local.slice(11, 19)}${offsetMinutes < 0 ? '-' : '+'}${offset}`
 }
 
-export function time(text: string | null): string {
-  return text === null ? '–' : new Date(text).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })
+/** The style `medium` has seconds. */
+export function time(text: string | null, timeStyle: 'short' | 'medium' = 'short'): string {
+  return text === null ? '–' : new Date(text).toLocaleString(undefined, { dateStyle: 'medium', timeStyle })
 }
+
+/** Whether a text is probably a time in milliseconds. It is then between 2017 and 2049. */
+export const isTimestamp = (text: string): boolean => /^(1[5-9]|2[0-4])\d{11}$/.test(text)
 
 /** Gives each line of `text` the ending that it has in `original`, because text fields change all line endings. */
 export function withLineEndings(text: string, original: string): string {

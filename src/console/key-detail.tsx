@@ -17,6 +17,7 @@ import {
   FactList,
   FormButton,
   LabeledInput,
+  Loading,
   Problem,
   Snippets,
   useLoaded,
@@ -57,57 +58,73 @@ export function KeyDetail({ db, identity, name, page, version }: DetailProps) {
   const draft = `${identity.entity} ${page}${db} ${name}`
   const mayWrite = may(identity, 'write')
   const [isEditing, setEditing] = useState(drafts.has(draft))
-  const [failure, setFailure] = useState<unknown>()
-  const sizeBytes = useMemo(() => (typeof found === 'object' && found !== null ? bytesOf(found).length : 0), [found])
   const stopEditing = (): void => {
     drafts.delete(draft)
     setEditing(false)
     reload()
   }
+  const content = () => {
+    if (found === undefined) return error === undefined ? <Loading what="the key" /> : null
+    if (found === 'collection') return <CollectionView place={place} name={name} mayWrite={mayWrite} />
+    if (isEditing)
+      return <KeyEditor place={place} draft={draft} entry={found} onDone={stopEditing} onConflict={reload} />
+    if (found === null) return <Empty title="This key does not exist. It may have been deleted." />
+    return <StringView place={place} name={name} entry={found} mayWrite={mayWrite} onEdit={() => setEditing(true)} />
+  }
   return (
     <>
       <h2>{nameText(name)}</h2>
-      <Problem error={failure ?? error} />
-      {found === undefined ? null : found === 'collection' ? (
-        <CollectionView place={place} name={name} mayWrite={mayWrite} />
-      ) : isEditing ? (
-        <KeyEditor place={place} draft={draft} entry={found} onDone={stopEditing} onConflict={reload} />
-      ) : found === null ? (
-        <Empty title="This key does not exist. It may have been deleted." />
-      ) : (
-        <>
-          <Value entry={found} />
-          <FactList facts={factsOf(found, sizeBytes)} />
-          <div class="actions">
-            {mayWrite && isText(found) && sizeBytes <= PEER_VALUE_SIZE_BYTES_MAX ? (
-              <Button label="Edit" onClick={() => setEditing(true)} />
-            ) : null}
-            <Button
-              label="Download"
-              class="secondary outline"
-              onClick={() => saveFile(name.slice(folderOf(name).length), bytesOf(found))}
-            />
-            {mayWrite && sizeBytes > VALUE_BYTES_MAX_DEFAULT ? (
-              <FormButton
-                label="Delete"
-                submit="Delete this value"
-                class="secondary outline"
-                isDangerous
-                action={() => store.delete(name).then(() => closeKey(page, name))}
-              >
-                <p>The value is so large that this cannot be undone.</p>
-              </FormButton>
-            ) : mayWrite ? (
-              <Button
-                label="Delete"
-                class="secondary outline"
-                onClick={() => void remove(place, found).catch(setFailure)}
-              />
-            ) : null}
-          </div>
-        </>
-      )}
+      <Problem error={error} />
+      {content()}
       {found === 'collection' ? null : <Snippets snippets={snippetsOf(place, name)} />}
+    </>
+  )
+}
+
+interface StringProps {
+  readonly place: Place
+  readonly name: string
+  readonly entry: StoredValue
+  readonly mayWrite: boolean
+  readonly onEdit: () => void
+}
+
+function StringView({ entry, mayWrite, name, onEdit, place }: StringProps) {
+  const [failure, setFailure] = useState<unknown>()
+  const sizeBytes = useMemo(() => bytesOf(entry).length, [entry])
+  const mayEdit = mayWrite && isText(entry) && sizeBytes <= PEER_VALUE_SIZE_BYTES_MAX
+  const canUndo = sizeBytes <= VALUE_BYTES_MAX_DEFAULT
+  const deleteButton = canUndo ? (
+    <Button label="Delete" class="secondary outline" onClick={() => void remove(place, entry).catch(setFailure)} />
+  ) : (
+    <FormButton
+      label="Delete"
+      submit="Delete this value"
+      class="secondary outline"
+      isDangerous
+      action={() =>
+        storeOf(place)
+          .delete(name)
+          .then(() => closeKey(place.page, name))
+      }
+    >
+      <p>The value is so large that this cannot be undone.</p>
+    </FormButton>
+  )
+  return (
+    <>
+      <Problem error={failure} />
+      <Value entry={entry} />
+      <FactList facts={factsOf(entry, sizeBytes)} />
+      <div class="actions">
+        {mayEdit ? <Button label="Edit" onClick={onEdit} /> : null}
+        <Button
+          label="Download"
+          class="secondary outline"
+          onClick={() => saveFile(name.slice(folderOf(name).length), bytesOf(entry))}
+        />
+        {mayWrite ? deleteButton : null}
+      </div>
     </>
   )
 }

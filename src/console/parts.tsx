@@ -92,6 +92,10 @@ export function Problem({ about, error }: { readonly about?: string; readonly er
   )
 }
 
+export function Loading({ what }: { readonly what: string }) {
+  return <p aria-busy="true">Loading {what} …</p>
+}
+
 /** A button that does not submit a form. */
 export function Button({ label, ...attributes }: ButtonProps) {
   return (

@@ -6,7 +6,7 @@ import { linkTo, useView } from './address.ts'
 import { placeOf, storeOf, useDatabases } from './databases.tsx'
 import type { Place } from './databases.tsx'
 import { nameText, nounOf, number } from './format.ts'
-import { Problem, Table, UsageMeter, useInterval, useLoaded } from './parts.tsx'
+import { Loading, Problem, Table, UsageMeter, useInterval, useLoaded } from './parts.tsx'
 import { insi, may, mayList } from './session.ts'
 import type { Identity, StoreName } from './session.ts'
 
@@ -57,10 +57,6 @@ export function UsagePage({ identity }: { readonly identity: Identity }) {
       )}
     </div>
   )
-}
-
-function Loading({ what }: { readonly what: string }) {
-  return <p aria-busy="true">Loading {what} …</p>
 }
 
 /** The bytes in each section of values or files. They share the disk, so their bars have one scale. */

@@ -18,14 +18,25 @@ export interface MemberPage {
   readonly next: string | null
 }
 
-export interface CollectionKind {
-  /** For the name and the value of a member. */
-  readonly columns: readonly string[]
+/** A way to go through a collection. */
+export interface Order {
+  readonly label: string
   /** `from` is null for the first page. */
   readonly read: (key: Value, from: string | null, count: number) => RedisCommand
   readonly pageOf: (reply: RedisReply[], from: string | null, count: number) => MemberPage
+}
+
+export interface CollectionKind {
+  /** For the name and the value of a member. */
+  readonly columns: readonly string[]
+  /** The command that returns the number of members. */
+  readonly length: string
+  /** One for each end, if the collection has ends. */
+  readonly orders: readonly [Order, ...Order[]]
   /** What the user types for a new member. */
   readonly inputs: readonly string[]
+  /** Whether a member can have its inputs several times. */
+  readonly repeatsInputs?: boolean
   /** Its reply is 0 if the member exists. */
   readonly add: (key: Value, inputs: readonly string[]) => RedisCommand
   /** The reply to these is -1 if the member is no longer as the user saw it. */
@@ -33,7 +44,7 @@ export interface CollectionKind {
   readonly remove: (key: Value, member: Member) => RedisCommand
 }
 
-const pairsOf = (items: RedisReply | undefined): Member[] =>
+export const pairsOf = (items: RedisReply | undefined): Member[] =>
   (items as Value[]).flatMap((name, at, all) => (at % 2 === 0 ? { name, value: all[at + 1] } : []))
 
 const cursorOf = ([cursor]: RedisReply[]): string | null => (cursor === '0' ? null : (cursor as string))
@@ -43,6 +54,46 @@ const ranks = (from: string | null, count: number): number[] => [Number(from), N
 const byRank = (members: readonly Member[], from: string | null, count: number): MemberPage => ({
   members,
   next: members.length < count ? null : String(Number(from) + count),
+})
+
+const FIRST_ELEMENTS: Order = {
+  label: 'From the start',
+  read: (key, from, count) => ['LRANGE', key, ...ranks(from, count)],
+  pageOf: (reply, from, count) => {
+    const members = reply.map((value, at) => ({ name: String(Number(from) + at), value }))
+    return byRank(members, from, count)
+  },
+}
+
+/** As in Redis, the last element has the index -1. */
+const LAST_ELEMENTS: Order = {
+  label: 'From the end',
+  read: (key, from, count) => ['LRANGE', key, -Number(from) - count, -Number(from) - 1],
+  pageOf: (reply, from, count) => {
+    const members = reply.toReversed().map((value, at) => ({ name: String(-Number(from) - at - 1), value }))
+    return byRank(members, from, count)
+  },
+}
+
+const byScore = (label: string, command: 'ZRANGE' | 'ZREVRANGE'): Order => ({
+  label,
+  read: (key, from, count) => [command, key, ...ranks(from, count), 'WITHSCORES'],
+  pageOf: (reply, from, count) => byRank(pairsOf(reply), from, count),
+})
+
+const byId = (label: string, command: 'XRANGE' | 'XREVRANGE', start: string, end: string): Order => ({
+  label,
+  read: (key, from, count) => [command, key, from === null ? start : `(${from}`, end, 'COUNT', count],
+  pageOf: (reply, _from, count) => {
+    const members = reply.flatMap(pairsOf)
+    return { members, next: members.length < count ? null : (members.at(-1)?.name as string) }
+  },
+})
+
+const scanning = (command: 'HSCAN' | 'SSCAN', membersOf: (items: RedisReply | undefined) => Member[]): Order => ({
+  label: 'All',
+  read: (key, from, count) => [command, key, from ?? 0, 'COUNT', count],
+  pageOf: (reply) => ({ members: membersOf(reply[1]), next: cursorOf(reply) }),
 })
 
 /** Runs the Lua code in `then` only if the command `get` still returns the value of the member. */
@@ -60,8 +111,8 @@ const ifUnchanged =
 export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   hash: {
     columns: ['Field', 'Value'],
-    read: (key, from, count) => ['HSCAN', key, from ?? 0, 'COUNT', count],
-    pageOf: (reply) => ({ members: pairsOf(reply[1]), next: cursorOf(reply) }),
+    length: 'HLEN',
+    orders: [scanning('HSCAN', pairsOf)],
     inputs: ['Field', 'Value'],
     add: (key, inputs) => ['HSETNX', key, ...inputs],
     // The field keeps its TTL. During an upgrade, the leader may not know HSETEX.
@@ -73,31 +124,29 @@ export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   },
   list: {
     columns: ['Index', 'Element'],
-    read: (key, from, count) => ['LRANGE', key, ...ranks(from, count)],
-    pageOf: (reply, from, count) =>
-      byRank(
-        reply.map((value, at) => ({ name: String(Number(from) + at), value })),
-        from,
-        count,
-      ),
+    length: 'LLEN',
+    orders: [FIRST_ELEMENTS, LAST_ELEMENTS],
     inputs: ['Element'],
     add: (key, inputs) => ['RPUSH', key, ...inputs],
     change: ifUnchanged('LINDEX', "redis.call('LSET', key, name, new)"),
-    // No command removes by index, so the element first gets a random value.
-    remove: ifUnchanged('LINDEX', "redis.call('LSET', key, name, new) redis.call('LREM', key, 1, new)"),
+    // No command removes by index, so the element first gets a random value. LREM looks for it from the end that the index counts from.
+    remove: ifUnchanged(
+      'LINDEX',
+      "redis.call('LSET', key, name, new) redis.call('LREM', key, tonumber(name) < 0 and -1 or 1, new)",
+    ),
   },
   set: {
     columns: ['Member'],
-    read: (key, from, count) => ['SSCAN', key, from ?? 0, 'COUNT', count],
-    pageOf: (reply) => ({ members: (reply[1] as Value[]).map((name) => ({ name })), next: cursorOf(reply) }),
+    length: 'SCARD',
+    orders: [scanning('SSCAN', (names) => (names as Value[]).map((name) => ({ name })))],
     inputs: ['Member'],
     add: (key, inputs) => ['SADD', key, ...inputs],
     remove: (key, { name }) => ['SREM', key, name],
   },
   zset: {
     columns: ['Member', 'Score'],
-    read: (key, from, count) => ['ZRANGE', key, ...ranks(from, count), 'WITHSCORES'],
-    pageOf: (reply, from, count) => byRank(pairsOf(reply), from, count),
+    length: 'ZCARD',
+    orders: [byScore('Lowest first', 'ZRANGE'), byScore('Highest first', 'ZREVRANGE')],
     inputs: ['Member', 'Score'],
     add: (key, inputs) => ['ZADD', key, 'NX', ...inputs.toReversed()],
     change: ifUnchanged('ZSCORE', "redis.call('ZADD', key, new, name)"),
@@ -105,12 +154,10 @@ export const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   },
   stream: {
     columns: ['ID', 'Fields'],
-    read: (key, from, count) => ['XREVRANGE', key, from === null ? '+' : `(${from}`, '-', 'COUNT', count],
-    pageOf: (reply, _from, count) => {
-      const members = reply.flatMap(pairsOf)
-      return { members, next: members.length < count ? null : (members.at(-1)?.name as string) }
-    },
+    length: 'XLEN',
+    orders: [byId('Newest first', 'XREVRANGE', '+', '-'), byId('Oldest first', 'XRANGE', '-', '+')],
     inputs: ['Field', 'Value'],
+    repeatsInputs: true,
     add: (key, inputs) => ['XADD', key, '*', ...inputs],
     remove: (key, { name }) => ['XDEL', key, name],
   },

@@ -6,6 +6,9 @@ import type { Place } from '../databases.tsx'
 import { hexOf } from '../format.ts'
 import { insi } from '../session.ts'
 
+/** Of a member. */
+export const SHOWN_CHARS_MAX = 10_000
+
 export const numberOf = (place: Place): number => scopeOf(place).db ?? STANDARD_DATABASE[spaceOf(place.page)]
 
 /** Each number has values and a cache, but commands reach only one of them. They must not change a key that the page does not show. */
@@ -22,4 +25,9 @@ export async function send(place: Place, command: RedisCommand): Promise<RedisRe
 export function textOf(reply: RedisReply | undefined): string {
   if (reply instanceof Uint8Array) return `(${reply.length} bytes) ${hexOf(reply.subarray(0, 256))}`
   return Array.isArray(reply) ? reply.map(textOf).join(' ') : String(reply ?? '(nil)')
+}
+
+export function shortened(reply: RedisReply | undefined): string {
+  const text = textOf(reply)
+  return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)} …` : text
 }

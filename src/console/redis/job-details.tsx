@@ -1,7 +1,7 @@
 // Makes the members of job queues readable: IDs link to their jobs, timestamps show their time, and stack traces have lines.
 import type { ComponentChildren } from 'preact'
 import { linkTo, useView } from '../address.ts'
-import { isJson, time } from '../format.ts'
+import { isJson, isTimestamp, time } from '../format.ts'
 import { Formatted } from '../parts.tsx'
 
 /** Bull and BullMQ list IDs in PREFIX:QUEUE:STATE, and store each job in PREFIX:QUEUE:ID. */
@@ -30,9 +30,7 @@ export function MemberValue({ text }: { readonly text: string }) {
   return (
     <>
       <Formatted text={text} />
-      {/^(1[5-9]|2[0-4])\d{11}$/.test(text) ? (
-        <small class="dim"> ({time(new Date(Number(text)).toISOString())})</small>
-      ) : null}
+      {isTimestamp(text) ? <small class="dim"> ({time(new Date(Number(text)).toISOString())})</small> : null}
     </>
   )
 }

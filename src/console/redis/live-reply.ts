@@ -1,10 +1,13 @@
-// Follows a Redis command while the tab is visible.
+// Follows or repeats a Redis command while the tab is visible.
 import { useEffect, useState } from 'preact/hooks'
 import type { RedisCommand, RedisReply } from '../../client/redis.ts'
 import type { Place } from '../databases.tsx'
-import { useVisibility } from '../parts.tsx'
+import { useInterval, useLoaded, useVisibility } from '../parts.tsx'
+import type { Loaded } from '../parts.tsx'
 import { insi } from '../session.ts'
-import { numberOf } from './commands.ts'
+import { numberOf, send } from './commands.ts'
+
+const POLL_INTERVAL_MS = 3_000
 
 /**
  * The newest reply. Undefined at first, and if the command cannot be followed, for example because the tenant has too many subscribers. The
@@ -16,7 +19,8 @@ export function useLiveReply(
   reload: () => void,
 ): RedisReply | undefined {
   const [live, setLive] = useState<{ readonly id: string; readonly reply: RedisReply }>()
-  const [id, isVisible] = [JSON.stringify(command), useVisibility()]
+  const id = JSON.stringify(command)
+  const isVisible = useVisibility()
   useEffect(() => {
     if (command === undefined || !isVisible) return undefined
     const closing = new AbortController()
@@ -39,4 +43,12 @@ export function useLiveReply(
     return () => closing.abort()
   }, [id, isVisible])
   return live?.id === id ? live?.reply : undefined
+}
+
+/** The reply to a command, which is sent again every few seconds. For commands that change too often to be followed. */
+export function usePolledReply(place: Place, command: RedisCommand | undefined): Loaded<RedisReply> {
+  const id = JSON.stringify(command)
+  const { error, reload, value } = useLoaded(async () => command && { id, reply: await send(place, command) }, [id])
+  useInterval(reload, POLL_INTERVAL_MS)
+  return { error, reload, value: value?.id === id ? value?.reply : undefined }
 }
