@@ -35,6 +35,11 @@ interface MoveOptions extends CallOptions {
   readonly overwrite?: boolean
 }
 
+interface CopyOptions extends MoveOptions, FileHeaders {
+  /** The media type. Default: that of the original. */
+  readonly contentType?: string | undefined
+}
+
 const HEADERS = ['contentDisposition', 'cacheControl', 'contentLanguage'] as const
 
 export interface UploadOptions extends CallOptions, FileHeaders {
@@ -173,20 +178,21 @@ export class Blobs extends Resource {
     return (await this.http.ask(BLOBS.move, { key, target, overwrite }, others)).revision
   }
 
-  /** Like `move`, but keeps the original. The copy has the same headers, except for those in `options`. */
-  async copy(key: string, target: string, options: MoveOptions & FileHeaders = {}): Promise<number> {
+  /** Like `move`, but keeps the original. The copy has the same type and headers, except for those in `options`. */
+  async copy(key: string, target: string, options: CopyOptions = {}): Promise<number> {
     for (const one of [key, target]) requireKey(one)
     const {
       cacheControl,
       contentDisposition,
       contentLanguage,
+      contentType,
       overwrite = true,
       ...others
-    } = checked(options, 'overwrite', ...HEADERS)
+    } = checked(options, 'overwrite', 'contentType', ...HEADERS)
     const [file] = (await this.entries(`${key}*`, { ...others, limit: 1 })).blobs
     const isSlow = file?.key === key && file.size > REPEATED_COPY_BYTES_MAX
     const route = isSlow ? { ...BLOBS.copy, unreplicated: true as const } : BLOBS.copy
-    const input = { key, target, overwrite, cacheControl, contentDisposition, contentLanguage }
+    const input = { key, target, overwrite, contentType, cacheControl, contentDisposition, contentLanguage }
     return (await this.http.ask(route, input, { timeoutMs: BLOB_TIMEOUT_MS_DEFAULT, ...others })).revision
   }
 

@@ -1466,12 +1466,13 @@ insi-client:
       argument 1: string
       argument 2: string
       argument 3:
-        overwrite?: boolean
+        contentType?: string
         signal?: AbortSignal
         timeoutMs?: number
         contentDisposition?: string
         cacheControl?: string
         contentLanguage?: string
+        overwrite?: boolean
       returns: Promise<number>
     delete:
       required arguments: '1'

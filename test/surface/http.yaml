@@ -876,6 +876,7 @@ routes:
       key: string
       target: string
       overwrite: boolean
+      content_type: string
       content_disposition: string
       cache_control: string
       content_language: string

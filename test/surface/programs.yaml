@@ -302,6 +302,7 @@ insic:
       requires: <key> <target>
       flags:
         --overwrite: no value
+        --content-type: text
         --content-disposition: text
         --cache-control: text
         --content-language: text
@@ -672,6 +673,7 @@ insic:
       requires: <key> <target>
       flags:
         --overwrite: no value
+        --content-type: text
         --content-disposition: text
         --cache-control: text
         --content-language: text

@@ -53,16 +53,16 @@ export async function upload(context: CommandContext): Promise<void> {
 }
 
 function headersOf({ flags }: CommandContext) {
-  const [contentDisposition, cacheControl, contentLanguage] = [
-    'content-disposition',
-    'cache-control',
-    'content-language',
-  ].map((name) => flags[name]?.toString())
-  return { contentDisposition, cacheControl, contentLanguage }
+  return {
+    contentDisposition: flags['content-disposition']?.toString(),
+    cacheControl: flags['cache-control']?.toString(),
+    contentLanguage: flags['content-language']?.toString(),
+  }
 }
 
 export async function copy(context: CommandContext): Promise<void> {
-  const options = { overwrite: context.flags.overwrite === true, ...headersOf(context) }
+  const contentType = context.flags['content-type']?.toString()
+  const options = { overwrite: context.flags.overwrite === true, contentType, ...headersOf(context) }
   await new Blobs(context.http()).copy(argument(context, 0), argument(context, 1), options)
   succeed(context)
 }

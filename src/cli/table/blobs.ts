@@ -81,9 +81,12 @@ export const BLOB_COMMANDS = commandsOf('key', {
     summary: 'Copy a file without downloading it.',
     details: 'The copy has the same type and headers, except for those that you set.',
     args: [BLOB_KEY, TARGET],
-    flags: [OVERWRITE, ...HEADERS],
+    flags: [OVERWRITE, flag('--content-type <type>', 'The media type of the copy, such as audio/mp4.'), ...HEADERS],
     flagsAround: true,
-    examples: { 'insic file copy photos/1 photos/2': 'exits with 1 if photos/2 already exists' },
+    examples: {
+      'insic file copy photos/1 photos/2': 'exits with 1 if photos/2 already exists',
+      'insic file copy song song --overwrite --content-type audio/mp4': 'changes the type of song',
+    },
     load: blobCommand('copy'),
   },
   'file move': {

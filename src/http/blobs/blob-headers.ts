@@ -15,9 +15,11 @@ const MEDIA_TYPE =
 const ENCODING = /^(gzip|br)$/i
 const ENCODED = /; content-encoding=(gzip|br)$/
 
+export const isMediaType = (text: string): boolean => text.length <= CONTENT_TYPE_CHARS_MAX && MEDIA_TYPE.test(text)
+
 /** The media type that the client sent, or that of the first name with a known extension. Empty if only the content can tell. */
 export function typeOf(header = '', ...names: readonly string[]): string {
-  const isKnown = header.length <= CONTENT_TYPE_CHARS_MAX && MEDIA_TYPE.test(header) && !UNKNOWN_TYPE.test(header)
+  const isKnown = isMediaType(header) && !UNKNOWN_TYPE.test(header)
   return isKnown ? header : (names.map(mediaTypeOf).find((type) => type !== '') ?? '')
 }
 
@@ -29,6 +31,12 @@ export function typeOfBody(headers: IncomingHttpHeaders, key: string): string {
     return `${type || 'application/octet-stream'}; content-encoding=${encoding.toLowerCase()}`
   requireNoEncoding(headers)
   return type
+}
+
+/** The type to store for a copy. It has the bytes of the original, so it is compressed in the same way. */
+export function typeOfCopy(originalType: string, newType = originalType): string {
+  const [encodingParameter = ''] = ENCODED.exec(originalType) ?? []
+  return newType.replace(ENCODED, '') + encodingParameter
 }
 
 /** The policy keeps a file from running scripts in the API's origin. */

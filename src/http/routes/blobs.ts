@@ -12,7 +12,7 @@ import { idOfClient } from '../../services/blobs/staged-uploads.ts'
 import type { FileUpload, UploadTarget } from '../../services/blobs/upload.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { fileHeaders, sendEmpty, sendJson } from '../answers.ts'
-import { contentHeaders, fileAnswer, typeOf, typeOfBody } from '../blobs/blob-headers.ts'
+import { contentHeaders, fileAnswer, isMediaType, typeOf, typeOfBody, typeOfCopy } from '../blobs/blob-headers.ts'
 import { cacheHeaders, headersToKeep, presentationHeaders } from '../blobs/served-headers.ts'
 import { readForm } from '../blobs/upload-form.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -26,6 +26,7 @@ import {
   PARAMETER_WORDS,
   REQUEST_WORDS,
   bodyFields,
+  invalidField,
   payloadWords,
   queryFields,
   queryText,
@@ -63,9 +64,13 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       const revision = await withConditions(ctx, () => blobs.staged.commit(caller, id, target))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
-    ...placing(BLOBS.copy, (caller, key, place, fields) =>
-      blobs.copy(caller, key, place, (before) => headersToKeep((name) => textField(fields, name), {}, before)),
-    ),
+    ...placing(BLOBS.copy, (caller, key, place, fields) => {
+      const newType = mediaTypeField(fields, 'content_type')
+      return blobs.copy(caller, key, place, (original) => ({
+        contentType: typeOfCopy(original.contentType, newType),
+        headers: headersToKeep((name) => textField(fields, name), {}, original.headers),
+      }))
+    }),
     ...placing(BLOBS.move, (caller, key, place) => blobs.move(caller, key, place)),
     ...routeHandler(BLOBS.uploads, async ({ prefix }, { caller }) => {
       const uploads = await blobs.staged.unfinished(caller.entityId, prefix)
@@ -127,6 +132,13 @@ function placing(
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
   }
+}
+
+/** Undefined if it is absent. */
+function mediaTypeField(fields: Fields, name: string): string | undefined {
+  const type = textField(fields, name)
+  if (type === undefined || isMediaType(type)) return type
+  throw invalidField(fields, name, 'must be a media type, such as image/png')
 }
 
 /** The headers that an upload asks to keep. A form can also have them under their own names, as for S3. */

@@ -42,6 +42,9 @@ const DELETE_RANGE_STEPS_MAX = 100
 /** A blob's content and its owner. */
 type OwnedContent = Pick<StoredBlob, 'contentId' | 'key' | 'sizeBytes'> & { readonly entityId: EntityId }
 
+/** What can differ between a blob and its copy. */
+type Presentation = Pick<StoredBlob, 'contentType' | 'headers'>
+
 export class BlobService {
   readonly staged: StagedUploads
   readonly #deps: BlobDeps
@@ -284,26 +287,25 @@ export class BlobService {
   }
 
   /**
-   * Uploads the content of a blob again, because content belongs to only one blob. `headersOf` gets the headers of the original. Rejects like
-   * find(), read() and an upload.
+   * Uploads the content of a blob again, because content belongs to only one blob. Rejects like find(), read() and an upload.
    */
   async copy(
     caller: Caller,
     key: Buffer,
     place: Pick<UploadTarget, 'expected' | 'key'>,
-    headersOf: (headers: string) => string = (headers) => headers,
+    presentationOf: (original: Presentation) => Presentation = (original) => original,
   ): Promise<number> {
     const firstResult = (): Promise<number> => putBlob(this.#deps, caller, { ...place, contentType: '' }, NO_CONTENT)
     if (await isRepeatedUpload(this.#deps, caller)) return firstResult()
     return this.upload(caller, async (upload) => {
       try {
         const blob = await this.find(caller, key, 'linearizable')
-        requireUpload(caller, { ...blob, key: place.key })
+        const { contentType, headers } = presentationOf(blob)
+        requireUpload(caller, { key: place.key, contentType, sizeBytes: blob.sizeBytes })
         await upload.check(place)
         upload.expect(blob.sizeBytes)
         await upload.receive(this.contentOf({ ...blob, entityId: caller.entityId }))
-        const target = { ...place, contentType: blob.contentType, headers: headersOf(blob.headers), needsHeaders: true }
-        return await upload.commit(target, true)
+        return await upload.commit({ ...place, contentType, headers, needsHeaders: true }, true)
       } catch (error) {
         // An earlier attempt may have been applied in the meantime.
         if (!upload.isCommitSent && (await isRepeatedUpload(this.#deps, caller))) return firstResult()

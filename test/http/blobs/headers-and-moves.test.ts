@@ -127,12 +127,43 @@ describe('headers', () => {
     for (const words of [
       ['upload', 'a', file, '--content-disposition', INVOICE, '--cache-control', 'max-age=1'],
       ['copy', 'a', 'b', '--cache-control', 'max-age=60', '--content-language', 'de'],
+      ['copy', 'b', 'b', '--overwrite', '--content-type', 'text/csv'],
       ['move', 'b', 'c'],
     ])
       expect(
         await run(['blob', ...words], { INSI_API_KEY: token, INSI_PUBLIC_ADDRESS: new URL(url).host }),
       ).toMatchObject({ stdout: 'OK\n' })
-    expect(await headersOf('c')).toMatchObject(kept)
+    expect(await headersOf('c')).toMatchObject({ ...kept, 'content-type': 'text/csv' })
+  })
+})
+
+describe('the type of a copy', () => {
+  test('can be changed, and the file keeps its content, headers and compression', async () => {
+    await upload('a', { 'Content-Type': 'text/plain', 'Content-Disposition': INVOICE })
+    await insi.blobs.copy('a', 'a', { contentType: 'audio/mp4' })
+    expect(await headersOf('a')).toMatchObject({ 'content-type': 'audio/mp4', 'content-disposition': INVOICE })
+    expect(await textOf('a')).toBe('text')
+
+    await upload('packed', { 'Content-Type': 'text/plain', 'Content-Encoding': 'gzip' })
+    await insi.blobs.copy('packed', 'b', { contentType: 'text/csv' })
+    expect(await headersOf('b')).toMatchObject({ 'content-type': 'text/csv', 'content-encoding': 'gzip' })
+  })
+
+  test.each(['', 'audio', 'image/png, text/html', 'text/plain\r\nX: y', 7])('cannot be %j', async (type) => {
+    await upload('a', {})
+    const answer = await call('blob/copy', { key: 'a', target: 'b', content_type: type })
+    expect(answer.json()).toMatchObject({ error_type: 'INVALID_FIELD' })
+  })
+
+  test('must be one that the API key may upload', async () => {
+    const rules = { name: 'k', permissions: ['read', 'write'], upload_types: ['image/*'] }
+    const { key } = (await call('keys/create', rules)).json() as { key: string }
+    const statusOf = async (from: string, type: string): Promise<number> =>
+      (await call('blob/copy', { key: from, target: 'b', content_type: type }, {}, key)).status
+    await upload('image', { 'Content-Type': 'image/png' })
+    await upload('text', { 'Content-Type': 'text/plain' })
+    expect(await statusOf('image', 'text/html')).toBe(403)
+    expect(await statusOf('text', 'image/png')).toBe(200)
   })
 })
 
