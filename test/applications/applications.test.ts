@@ -1,6 +1,7 @@
 // Programs that need more than data commands, before and after their leader is killed. Their data is written through another node.
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
+import { install, starterFor } from '../queues/programs.ts'
 import { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { ExampleProgram } from '../support/examples/example-program.ts'
@@ -22,8 +23,9 @@ beforeEach(async () => {
 })
 afterEach(() => cluster.destroy())
 
+const redisUrl = (): string => `redis://:${key}@${address}`
 const start = (...command: [string, ...string[]]) =>
-  new ExampleProgram(command, { ...process.env, REDIS_URL: `redis://:${key}@${address}` })
+  new ExampleProgram(command, { ...process.env, REDIS_URL: redisUrl() })
 const get = (target: string) => fetch(`http://127.0.0.1:${port}/${target}`)
 
 async function acrossFailover(
@@ -97,6 +99,36 @@ test("Lettuce's client-side cache keeps no old value after a large write", async
   )
 
   expect(lettuce.output).not.toContain('NullPointerException')
+})
+
+function startPython(name: string): ExampleProgram {
+  const packages = path.join(cluster.layout.home, 'python')
+  install(packages, '-r', fileOf('python/requirements.txt'))
+  return starterFor(packages)(redisUrl(), 'python3', fileOf(`python/${name}.py`))
+}
+
+// They refuse a server that reports a version before 7.4.
+test.each([
+  ['Jedis', () => startJava('JedisCache')],
+  ['redis-py', () => startPython('local_cache')],
+])('the client-side cache of %s follows a key', async (_name, startClient) => {
+  await using client = startClient()
+
+  await acrossFailover(
+    client,
+    (stage) => `SET price ${stage}`,
+    (stage) => client.output.endsWith(`cached ${stage}\n`),
+  )
+})
+
+test('a field of a model in Redis OM expires', async () => {
+  await using models = startPython('expiring_field')
+
+  await acrossFailover(
+    models,
+    (stage) => `SET user ${stage}`,
+    (stage) => models.output.includes(`expired ${stage}`),
+  )
 })
 
 test("Spring Session's indexed repository sees sessions expire", async () => {

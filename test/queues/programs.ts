@@ -5,7 +5,7 @@ import { ExampleProgram } from '../support/examples/example-program.ts'
 
 export const fileOf = (name: string): string => path.join(import.meta.dirname, name)
 
-function install(directory: string, ...words: string[]): void {
+export function install(directory: string, ...words: string[]): void {
   execFileSync('python3', ['-m', 'pip', 'install', '--no-compile', '--target', directory, ...words], { stdio: 'pipe' })
 }
 
@@ -22,7 +22,7 @@ export function programsWithCelery(version: string, home: string) {
   return starterFor(directory, home)
 }
 
-function starterFor(home: string, ...more: string[]) {
+export function starterFor(home: string, ...more: string[]) {
   const python = { PYTHONPATH: [home, ...more, import.meta.dirname].join(':'), PYTHONPYCACHEPREFIX: home }
   return (url: string, ...command: [string, ...string[]]) =>
     new ExampleProgram(command, { ...process.env, ...python, REDIS_URL: url })

@@ -89,7 +89,7 @@ test.each<readonly [string, Reply]>([
   ['#!lua flags=allow-key-locking\nreturn 1', 1],
   ['#!lua flags=odd\nreturn 1', new Error('ERR Unexpected flag in script shebang: odd')],
   ['return os.execute', null],
-  ['print("a") return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}', ['7.2.4', 0x07_02_04]],
+  ['print("a") return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}', ['7.4.0', 0x07_04_00]],
   [
     'return {bit.band(7, 14, -1), bit.lshift(1, 31), bit.rshift(-1, 28), bit.tohex(2^32 + 255, -4)}',
     [6, -(2 ** 31), 15, '00FF'],

@@ -44,7 +44,7 @@ test('INFO describes only the tenant', async () => {
     ['MGET', 'b', 'c'],
   ])
   expect(await info(client)).toMatchObject({
-    redis_version: '7.2.4',
+    redis_version: '7.4.0',
     connected_clients: '2',
     total_connections_received: '2',
     total_commands_processed: '4',
@@ -139,6 +139,7 @@ test('INFO counts the traffic, expired keys, channels, scripts and waiting clien
   await writer.send('SCRIPT', 'LOAD', 'return 1')
   writer.close()
   await client.line('WATCH large')
+  expect(await client.line('CLIENT INFO')).toContain(' watch=1 ')
   const popped = waiter.line('BLPOP jobs 1000')
   const expected = {
     expired_keys: '3',
@@ -147,6 +148,7 @@ test('INFO counts the traffic, expired keys, channels, scripts and waiting clien
     pubsubshard_channels: '1',
     number_of_cached_scripts: '1',
     watching_clients: '1',
+    total_watched_keys: '1',
     clients_in_timeout_table: '1',
   }
   node.http.services.purgeDriver.start()

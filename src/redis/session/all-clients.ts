@@ -103,7 +103,7 @@ function fieldsOf(connection: RedisConnection): Record<string, number | string> 
     'lib-name': library.name,
     'lib-ver': library.version,
     // Before version 9.19, go-redis rejects unknown fields.
-    ...(!library.name.startsWith('go-redis') && { store: database.space }),
+    ...(!library.name.startsWith('go-redis') && { watch: transaction.watched.length, store: database.space }),
   }
 }
 
@@ -171,6 +171,7 @@ const ANSWERS = {
         tracking_clients: all.filter(({ tracker }) => tracker !== null).length,
         pubsub_clients: all.filter(({ subscriptions }) => subscriptions.count > 0).length,
         watching_clients: all.filter(({ transaction }) => transaction.watched.length > 0).length,
+        total_watched_keys: all.reduce((sum, { transaction }) => sum + transaction.watched.length, 0),
         clients_in_timeout_table: all.filter(({ blocked }) => blocked?.hasTimeout).length,
         mem_clients_normal: all.reduce((sum, { memory }) => sum + memory.sizeBytes, 0),
       })),

@@ -36,7 +36,7 @@ async function figuresOf(connection: RedisConnection): Promise<Figures> {
     const answer = await at(address, 'figures', {}, FIGURES_WAIT_MS)
     if (answer !== undefined) tenant.otherFigures.set(address, answer)
     return Object.entries(tenant.otherFigures.get(address) ?? {}).filter(
-      ([name]) => answer ?? !/clients|_per_sec$/.test(name),
+      ([name]) => answer ?? !/clients|watched|_per_sec$/.test(name),
     )
   })
   const sums = here('figures', {})
@@ -119,7 +119,7 @@ async function channelsOf({ deps, tenant }: RedisConnection, { entityId }: Calle
 async function statsOf(connection: RedisConnection, caller: Caller, figures: Figures): Promise<Facts> {
   const kbpsOf = (name: string): string => ((figures[name] ?? 0) / 1024).toFixed(2)
   return {
-    ...only(/^(total|instantaneous|keyspace|rejected|client)_/, figures),
+    ...only(/^(total|instantaneous|keyspace|rejected|client)_(?!watched)/, figures),
     instantaneous_input_kbps: kbpsOf('input_bytes_per_sec'),
     instantaneous_output_kbps: kbpsOf('output_bytes_per_sec'),
     expired_keys: (figures['shared_expired_values'] ?? 0) + (figures['expired_cache_entries'] ?? 0),
@@ -153,7 +153,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
   }),
   Clients: async ({ deps }, caller, figures) => ({
     blocked_clients: 0,
-    ...only(/^(\w+_clients|clients_\w+)$/, await figures()),
+    ...only(/^(\w+_clients|clients_\w+|total_watched_keys)$/, await figures()),
     ...usageFor(caller, { maxclients: clientsMaxIn(deps.services.rooms.redis) }),
   }),
   Memory: async (connection, caller, figures) => {
