@@ -274,7 +274,7 @@ export const TRAFFIC = {
       `Lists the tenant's Redis commands and HTTP requests that took at least 100 ms, slowest first. ` +
       `Those of the last five minutes come before older ones. Each node remembers ${SLOW_COMMANDS_MAX}. ` +
       '`running_ms` is the part of `duration_ms` in which a command has not waited. `groups` adds them up by script or name, and ' +
-      'begins with the cause: the group that has run longest. ' +
+      'begins with the cause: the group with the longest run. ' +
       '`key` is the first key or the prefix. `script_name` is the comment that a script begins with, and needs the permission `manage`. ' +
       FOR_READERS,
   }),

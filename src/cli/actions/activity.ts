@@ -106,7 +106,7 @@ const groupOfOne = (example: SlowCommand): SlowGroup => ({
 const SLOW_COLUMNS = {
   inScripts: ['UTC', 'MS', 'COMMAND', 'KEY', 'SCRIPT', 'DB', 'CLIENT', 'NODE', 'COUNT', 'RAN MS', 'LONGEST', 'WAITED'],
   // A narrow terminal loses the last ones.
-  inTerminal: ['RAN MS', 'LONGEST', 'WAITED', 'COUNT', 'COMMAND', 'SCRIPT', 'KEY', 'UTC', 'DB', 'CLIENT', 'NODE'],
+  inTerminal: ['LONGEST', 'COUNT', 'RAN MS', 'WAITED', 'COMMAND', 'SCRIPT', 'KEY', 'UTC', 'DB', 'CLIENT', 'NODE'],
 } as const
 
 function slowFieldsOf({ example, ...group }: SlowGroup, isTerminal: boolean) {

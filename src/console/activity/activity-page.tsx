@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { backedUpFirst, backlogOf } from '../../client/activity.ts'
 import { ClientError } from '../../client/errors.ts'
+import type { SlowGroup } from '../../contract/insight-routes.ts'
 import { ACTIVITY_ROWS_MAX, CAUSE_RUNNING_MS_MIN } from '../../contract/limits.ts'
 import { linkTo, useView } from '../address.ts'
 import { counted, nameText, number } from '../format.ts'
@@ -135,15 +136,22 @@ function clientCount({ clients, count }: Answers['clients']): Summary {
   return [counted(count, 'client'), names]
 }
 
+/** The time that has put a group first. */
+function decidingTimeOf(group: SlowGroup): readonly [timeMs: number, activity: string] {
+  if (group.longestRunningMs >= CAUSE_RUNNING_MS_MIN) return [group.longestRunningMs, 'running']
+  if (group.totalRunningMs >= CAUSE_RUNNING_MS_MIN) return [group.totalRunningMs, 'running in total']
+  return [group.longestWaitingMs, 'waiting']
+}
+
 function slowestCommand({ groups: [first] = [] }: Answers['slow']): Summary {
   if (first === undefined) return ['Nothing', 'All commands were fast.']
-  const { example, longestWaitingMs, totalRunningMs } = first
-  const isCause = totalRunningMs >= CAUSE_RUNNING_MS_MIN
+  const { example } = first
+  const [timeMs, activity] = decidingTimeOf(first)
   const figure = (
     <>
-      {millisecondText(isCause ? totalRunningMs : longestWaitingMs)}{' '}
+      {millisecondText(timeMs)}{' '}
       <small>
-        {isCause ? 'running' : 'waiting'}, {agoText(example.timeMs)}
+        {activity}, {agoText(example.timeMs)}
       </small>
     </>
   )

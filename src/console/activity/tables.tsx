@@ -129,7 +129,7 @@ export const scriptTextOf = ({ script, scriptName }: SlowCommand): string =>
   scriptName ?? script?.slice(0, SCRIPT_HASH_CHARS) ?? ''
 
 export function SlowCommands({ groups = [] }: Answers['slow']) {
-  const highestMs = Math.max(...groups.map(({ totalRunningMs }) => totalRunningMs))
+  const highestMs = Math.max(...groups.map(({ longestRunningMs }) => longestRunningMs))
   return (
     <>
       <Rows
@@ -145,11 +145,11 @@ export function SlowCommands({ groups = [] }: Answers['slow']) {
               </small>
             </>
           ),
-          'Ran in total': ({ totalRunningMs }) => (
-            <Bar text={millisecondText(totalRunningMs)} share={totalRunningMs / highestMs} />
+          'Longest run': ({ longestRunningMs }) => (
+            <Bar text={millisecondText(longestRunningMs)} share={longestRunningMs / highestMs} />
           ),
           Count: ({ count }) => number(count),
-          'Longest run': ({ longestRunningMs }) => millisecondText(longestRunningMs),
+          'Ran in total': ({ totalRunningMs }) => millisecondText(totalRunningMs),
           'Longest wait': ({ longestWaitingMs }) => millisecondText(longestWaitingMs),
           Key: ({ example }) => slowKeyOf(example),
           When: ({ example }) => agoText(example.timeMs),

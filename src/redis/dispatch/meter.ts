@@ -84,8 +84,9 @@ export class Meter {
     // Outside of a transaction, a command that lists keys works from its admission to its reply.
     const hasListed = command.list !== undefined && !this.#connection.transaction.isOpen
     const runningMs = hasListed ? nowMs - this.#admittedMs : (report?.runningMs ?? 0)
-    const mayBeCause = durationMs >= SLOW_REQUEST_MS_MIN && (runningMs > 0 || command.script !== undefined)
-    if (error !== undefined || mayBeCause || command !== this.#succeeded?.command) this.end()
+    const isSlow = durationMs >= SLOW_REQUEST_MS_MIN
+    const mayBeCause = isSlow && runningMs > 0
+    if (error !== undefined || mayBeCause || !this.#isLikeLast(request, isSlow)) this.end()
     const followsSlow = this.#durationMs >= SLOW_REQUEST_MS_MIN
     this.#durationMs = durationMs
     this.#runningMs = Math.min(runningMs, durationMs)
@@ -118,6 +119,15 @@ export class Meter {
     if (this.#succeeded !== null) this.#note(this.#succeeded, this.#succeededCount)
     this.#succeeded = null
     this.#succeededCount = 0
+  }
+
+  /** Slow scripts only count as one if they have the same text or hash. */
+  #isLikeLast(request: Request, isSlow: boolean): boolean {
+    const { command } = request
+    if (command !== this.#succeeded?.command) return false
+    if (!isSlow || command.script === undefined) return true
+    const [, source] = request.args
+    return source !== undefined && this.#succeeded.args[1]?.equals(source) === true
   }
 
   #countError(command: TableEntry | undefined, error: Error | Buffer, isRejected: boolean): Failure {

@@ -41,13 +41,17 @@ export function merged<Example extends Timed>(one: Group<Example>, other: Group<
   }
 }
 
-/** Recent groups come first. If none has run for long, the longest wait leads, because the disk or another node may be slow. */
+/**
+ * Recent groups come first. One long run holds up more than many brief ones, so it leads. If nothing has run for long, the longest wait
+ * leads, because the disk or another node may be slow.
+ */
 export function causesFirst<Example extends Timed>(groups: readonly Group<Example>[], nowMs: number): Group<Example>[] {
-  const causedMsOf = ({ totalRunningMs }: Group<Example>): number => (isCause(totalRunningMs) ? totalRunningMs : 0)
+  const ifCause = (runningMs: number): number => (isCause(runningMs) ? runningMs : 0)
   return groups.toSorted(
     (one, other) =>
       Number(isRecent(other.example, nowMs)) - Number(isRecent(one.example, nowMs)) ||
-      causedMsOf(other) - causedMsOf(one) ||
+      ifCause(other.longestRunningMs) - ifCause(one.longestRunningMs) ||
+      ifCause(other.totalRunningMs) - ifCause(one.totalRunningMs) ||
       other.longestWaitingMs - one.longestWaitingMs,
   )
 }

@@ -83,12 +83,14 @@ test('a cause stays, however many commands have waited behind it, and all of the
   const waited = { timeMs: 0, durationMs: 1_000, runningMs: 0, fullName: 'lpush', address: '', clientName: '' }
   for (const runningMs of [900, 300]) slow.add(1, { ...waited, fullName: 'evalsha', script: 'a', runningMs })
   for (let at = 0; at < 500; at += 1) slow.add(1, waited, 2)
+  for (let at = 0; at < 500; at += 1) slow.add(1, { ...waited, fullName: 'evalsha', script: 'brief', runningMs: 5 })
   for (let at = 0; at < 500; at += 1) slow.add(1, { ...waited, fullName: 'evalsha', script: `b${at}`, runningMs: 1 })
 
   expect(slow.of(1).slice(-2)).toMatchObject([{ runningMs: 300 }, { runningMs: 900 }])
   expect(slow.groupsOf(1)).toHaveLength(128)
-  expect(slow.groupsOf(1).slice(0, 2)).toMatchObject([
+  expect(slow.groupsOf(1).slice(0, 3)).toMatchObject([
     { count: 2, totalRunningMs: 1_200, longestRunningMs: 900, longestWaitingMs: 700, example: { runningMs: 900 } },
+    { count: 500, totalRunningMs: 2_500, longestRunningMs: 5 },
     { count: 1_000, totalRunningMs: 0, longestWaitingMs: 1_000 },
   ])
 })
