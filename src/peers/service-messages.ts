@@ -37,10 +37,7 @@ const tokenDemand = struct({
 
 const tokenGrant = struct({
   granted: uint,
-  /**
-   * If not 0, no more tokens will be available for this many milliseconds. If all `waiting` tokens are granted nevertheless, they are
-   * reserved, and the last one is due then.
-   */
+  /** If not 0, no more tokens will be available for this many milliseconds. See also ASK_AGAIN in services/rates/credit.ts. */
   waitMs: double,
 })
 
@@ -170,6 +167,8 @@ export const SERVICE_REQUESTS = {
   parcel: struct({ id: uint, number: nullable(uint) }),
   /** Asks the leader not to begin large commits for a moment. */
   'backup-waits': struct({}),
+  /** The leader asks a member not to allow requests on credit for a while. See services/rates/credit.ts. */
+  'credit-recall': struct({ subject: rateSubject, durationMs: uint }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -239,6 +238,8 @@ export const SERVICE_RESPONSES = {
     path: string,
     markedClusterId: nullable(string),
   }),
+  /** The credit that the member had used. It no longer owes these tokens. */
+  'credit-recall': struct({ owed: uint }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -10,7 +10,7 @@ import type { AuditOrigin } from './core/audit-note.ts'
 import type { OperationKind, OperationsService } from './observe/operation-rates.ts'
 import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './observe/request-history.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
-import type { RateLimiter, RateRetrier, RateVerdict } from './rates/limiter.ts'
+import type { RateLimiter, RateVerdict } from './rates/limiter.ts'
 import type { SlowCommands } from './traffic/slow-commands.ts'
 
 interface AdmissionParts {
@@ -48,18 +48,12 @@ export function createAdmission(parts: AdmissionParts) {
     },
 
     /** Whether the limits of the key and of its entity, counted across all nodes, allow `count` operations now. See RateLimiter.admit(). */
-    limitKey(
-      caller: Caller,
-      rateClass: RateClass,
-      count: number,
-      retrier?: RateRetrier,
-    ): RateVerdict | Promise<RateVerdict> {
+    limitKey(caller: Caller, rateClass: RateClass, count: number): RateVerdict | Promise<RateVerdict> {
       const entity = { entityId: caller.entityId, rateClass, keyUuid: null }
-      if (caller.grants.every(({ requestsPerSecond }) => requestsPerSecond === null))
-        return rates.admit(entity, count, retrier)
+      if (caller.grants.every(({ requestsPerSecond }) => requestsPerSecond === null)) return rates.admit(entity, count)
       // The key's own limit comes first, so that requests beyond it do not count toward the entity's limit.
-      const own = Promise.resolve(rates.admit({ ...entity, keyUuid: caller.presentedKeyUuid }, count, retrier))
-      return own.then((denial) => denial ?? rates.admit(entity, count, retrier))
+      const own = Promise.resolve(rates.admit({ ...entity, keyUuid: caller.presentedKeyUuid }, count))
+      return own.then((denial) => denial ?? rates.admit(entity, count))
     },
 
     /** The caller for a request whose changes are recorded in the audit log, if its route says so. */

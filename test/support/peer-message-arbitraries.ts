@@ -166,6 +166,15 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   }),
   fc.record({ type: type('parcel'), id: uint, number: fc.option(uint) }),
   fc.record({ type: type('backup-waits') }),
+  fc.record({
+    type: type('credit-recall'),
+    subject: fc.record({
+      entityId: uint,
+      rateClass: fc.constantFrom('data' as const, 'events' as const),
+      keyUuid: fc.option(text),
+    }),
+    durationMs: uint,
+  }),
 )
 
 const response: fc.Arbitrary<PeerResponse> = fc.oneof(
@@ -268,6 +277,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   }),
   fc.record({ type: type('parcel'), piece: fc.option(fewBytes), sizeBytes: uint }),
   fc.record({ type: type('backup-waits') }),
+  fc.record({ type: type('credit-recall'), owed: uint }),
 )
 
 /** Any message that one node may send to another. */

@@ -59,7 +59,7 @@ async function admitAddress(connection: RedisConnection, requests: readonly Requ
 function take(connection: RedisConnection, rateClass: RateClass, count: number): Promise<void> | undefined {
   if (count === 0) return undefined
   const { admission } = connection.deps.services
-  const ask = (part: number): Verdict => admission.limitKey(connection.caller, rateClass, part, connection)
+  const ask = (part: number): Verdict => admission.limitKey(connection.caller, rateClass, part)
   const first = ask(count)
   if (first !== null) return takeSlowly(connection, ask, count, first)
   requireValid(connection)

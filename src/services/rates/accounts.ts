@@ -6,7 +6,7 @@ import { WAITING_CLIENTS_MAX } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { RateSubject, TokenDemand, TokenGrant } from '../../peers/service-messages.ts'
 import { fillMsOf } from './buckets.ts'
-import { creditOf } from './credit.ts'
+import { ASK_AGAIN, RECALL_MS, creditOf } from './credit.ts'
 
 /** Maximum number of buckets and of accounts per node. */
 export const RATE_ENTRIES_MAX = 20_000
@@ -32,9 +32,6 @@ export const TOKEN_WAITERS_MAX = WAITING_CLIENTS_MAX
 /** Result of a token request to the leader. It counts as lost after GRANT_WAIT_MS. */
 export type TokenRequestResult = 'answered' | 'refused' | 'lost'
 
-/** 0 allows a request, and any other number rejects it for that many milliseconds. A held request has its tokens, but they are not due yet. */
-export type Decision = number | { readonly heldMs: number }
-
 export interface RateAccountsDeps {
   readonly clock: Clock
   readonly channel: PeerChannel
@@ -43,13 +40,13 @@ export interface RateAccountsDeps {
   readonly limitOf: (subject: RateSubject) => number | null
   /** Grants tokens if this node is the leader by now. Otherwise returns null. */
   readonly grantHere: (demands: readonly TokenDemand[]) => TokenGrant[] | null
-  /** Decides without the leader. */
-  readonly decideAlone: (subject: RateSubject, count: number, owed: number) => Decision
+  /** Decides without the leader. Returns 0 or the time to wait in milliseconds. */
+  readonly decideAlone: (subject: RateSubject, count: number, owed: number) => number
 }
 
 interface Waiter {
   readonly count: number
-  readonly resolve: (decision: Decision) => void
+  readonly resolve: (waitMs: number) => void
 }
 
 interface Account extends RateSubject {
@@ -61,8 +58,10 @@ interface Account extends RateSubject {
   waiters: Waiter[]
   /** The leader has no tokens until then. */
   deniedUntilMs: number
-  /** When the last of the granted tokens is due. Null if the leader had them all. */
-  dueAtMs: number | null
+  /** The account has no credit until then. */
+  recalledUntilMs: number
+  /** Recalls that wait for the response to the account's message. */
+  recalls: (() => void)[]
   /** Whether a message about the account is on its way, and whether that has taken longer than GRANT_WAIT_MS. */
   message: 'none' | 'sent' | 'overdue'
 }
@@ -73,6 +72,7 @@ export class RateAccounts {
   /** The accounts for the next message. */
   readonly #due = new Set<Account>()
   readonly #isScheduled = { now: false, soon: false }
+  readonly #startedMs: number
   #waiterCount = 0
   /** The leadership epoch in which the leader did not respond in time, unless it has done so since. */
   #silentEpoch: number | null = null
@@ -80,24 +80,39 @@ export class RateAccounts {
 
   constructor(deps: RateAccountsDeps) {
     this.#deps = deps
+    this.#startedMs = deps.clock.monotonicMs()
+  }
+
+  /** Gives up the credit, and returns the debt for the leader to charge. That is only known once a payment on its way has been answered. */
+  recall(subject: RateSubject, durationMs: number): Promise<number> {
+    const account = this.#accountOf(subject, this.#deps.limitOf(subject) ?? 0)
+    return new Promise((resolve) => {
+      const giveUp = (): void => {
+        resolve(account.owed)
+        // Requests that count as several now need their own accounts.
+        if (account.credit > 0) this.#answerAll(account, () => ASK_AGAIN)
+        account.owed = account.credit = 0
+        account.recalledUntilMs = this.#deps.clock.monotonicMs() + durationMs
+      }
+      if (account.message === 'none') giveUp()
+      else account.recalls.push(giveUp)
+    })
   }
 
   /** Allows a request for `count` tokens if the credit covers it. */
   borrow(subject: RateSubject, limit: number, count: number): boolean {
-    return this.#borrow(this.#accountOf(subject, limit), count)
-  }
-
-  #borrow(account: Account, count: number): boolean {
+    const account = this.#accountOf(subject, limit)
     if (missingOf(account, count) > 0) return false
     account.owed += count
     this.#ask(account, 'soon')
     return true
   }
 
-  admit(subject: RateSubject, limit: number, count: number): Decision | Promise<Decision> {
-    const shared = this.#accountOf(subject, limit)
-    if (this.#borrow(shared, count)) return this.#allow(shared)
+  /** 0 if the request is allowed, otherwise the time in milliseconds until the next attempt. */
+  admit(subject: RateSubject, limit: number, count: number): number | Promise<number> {
+    if (this.borrow(subject, limit, count)) return 0
     const nowMs = this.#deps.clock.monotonicMs()
+    const shared = this.#accountOf(subject, limit)
     const account = count > Math.max(1, shared.credit) ? newAccount(subject, limit, true) : shared
     if (nowMs < account.deniedUntilMs) return retryAfterMsOf(account, count, account.deniedUntilMs - nowMs)
     if (!this.#mayWait(shared, nowMs)) {
@@ -105,24 +120,21 @@ export class RateAccounts {
       return this.#deps.decideAlone(subject, count, shared.owed)
     }
     if (this.#waiterCount >= TOKEN_WAITERS_MAX) return GRANT_WAIT_MS
-    const { promise, resolve } = Promise.withResolvers<Decision>()
+    const { promise, resolve } = Promise.withResolvers<number>()
     account.waiters.push({ count, resolve })
     this.#waiterCount += 1
     this.#ask(account, 'now')
     return promise
   }
 
-  /** For the request that was last added to the debt. Tokens only restore the credit once they are due. */
-  #allow({ credit, dueAtMs, limit, owed }: Account): Decision {
-    if (dueAtMs === null) return 0
-    const heldMs = dueAtMs - this.#deps.clock.monotonicMs() - fillMsOf(credit - owed, limit)
-    return heldMs > 0 ? { heldMs } : 0
-  }
-
   #accountOf(subject: RateSubject, limit: number): Account {
     const key = subjectId(subject)
     let account = this.#accounts.get(key)
-    if (account === undefined) this.#accounts.set(key, (account = newAccount(subject, limit, false)))
+    if (account === undefined) {
+      this.#accounts.set(key, (account = newAccount(subject, limit, false)))
+      // The previous process may have given up its credit.
+      if (this.#deps.channel.startNumber > 1) account.recalledUntilMs = this.#startedMs + RECALL_MS
+    }
     this.#setLimit(account, limit)
     return account
   }
@@ -131,7 +143,9 @@ export class RateAccounts {
     if (account.isWhole) return
     if (limit !== account.limit) account.deniedUntilMs = 0
     account.limit = limit
-    account.credit = creditOf(limit, this.#deps.channel.memberCount)
+    if (account.recalledUntilMs > 0 && account.recalledUntilMs <= this.#deps.clock.monotonicMs())
+      account.recalledUntilMs = 0
+    account.credit = account.recalledUntilMs > 0 ? 0 : creditOf(limit, this.#deps.channel.memberCount)
     // After the limit has been lowered, paying for everything could take hours.
     account.owed = Math.min(account.owed, account.credit)
   }
@@ -161,7 +175,7 @@ export class RateAccounts {
   }
 
   #sendAll(): void {
-    const accounts = [...this.#due]
+    const accounts = [...this.#due].filter(({ owed, waiters }) => owed > 0 || waiters.length > 0)
     this.#due.clear()
     for (let from = 0; from < accounts.length; from += TOKEN_ENTRIES_MAX) {
       void this.#send(accounts.slice(from, from + TOKEN_ENTRIES_MAX))
@@ -175,7 +189,10 @@ export class RateAccounts {
     }
     const demands = accounts.map(demandOf)
     const grants = this.#deps.grantHere(demands) ?? (await this.#askLeader(accounts, demands))
-    accounts.forEach((account, at) => this.#settle(account, demands[at]?.waiting ?? 0, grants[at]))
+    accounts.forEach((account, at) => {
+      this.#settle(account, grants[at])
+      for (const giveUp of account.recalls.splice(0)) giveUp()
+    })
   }
 
   async #askLeader(accounts: readonly Account[], demands: TokenDemand[]): Promise<readonly TokenGrant[]> {
@@ -205,15 +222,12 @@ export class RateAccounts {
   }
 
   /** Without a grant, the debt stays until the next request of the account. */
-  #settle(account: Account, wanted: number, grant: TokenGrant | undefined): void {
+  #settle(account: Account, grant: TokenGrant | undefined): void {
     account.message = 'none'
     if (grant === undefined) return this.#decideAlone(account)
     const { clock } = this.#deps
-    const { granted } = grant
-    const isReserved = granted > 0 && granted === wanted && grant.waitMs > 0
-    const waitMs = isReserved ? 0 : grant.waitMs
-    if (account.isWhole) return this.#answerAll(account, () => (isReserved ? { heldMs: grant.waitMs } : waitMs))
-    if (granted > 0) account.dueAtMs = isReserved ? clock.monotonicMs() + grant.waitMs : null
+    const { granted, waitMs } = grant
+    if (account.isWhole) return this.#answerAll(account, () => waitMs)
     account.owed -= granted
     this.#serve(account)
     // Tokens for requests that no longer wait are lost, because the leader only holds back the credit.
@@ -231,7 +245,7 @@ export class RateAccounts {
       if (missingOf(account, count) > 0) break
       account.owed += count
       servedCount += 1
-      resolve(this.#allow(account))
+      resolve(0)
     }
     account.waiters.splice(0, servedCount)
     this.#waiterCount -= servedCount
@@ -241,7 +255,7 @@ export class RateAccounts {
     this.#answerAll(account, (count) => this.#deps.decideAlone(account, count, account.owed))
   }
 
-  #answerAll(account: Account, decide: (count: number) => Decision): void {
+  #answerAll(account: Account, decide: (count: number) => number): void {
     const { waiters } = account
     account.waiters = []
     this.#waiterCount -= waiters.length
@@ -255,16 +269,15 @@ function missingOf({ credit, owed }: Account, count: number): number {
 }
 
 function retryAfterMsOf(account: Account, count: number, nextTokenMs: number): number {
+  if (nextTokenMs === ASK_AGAIN) return ASK_AGAIN
   return nextTokenMs + fillMsOf(Math.max(0, missingOf(account, count) - 1), Math.max(1, account.limit))
 }
 
 function demandOf(account: Account): TokenDemand {
-  const { credit, entityId, isWhole, keyUuid, limit, owed, rateClass, waiters } = account
+  const { entityId, isWhole, keyUuid, limit, owed, rateClass, waiters } = account
   const total = waiters.reduce((sum, { count }) => sum + count, owed)
-  // The leader reserves all tokens of a demand or none, so a burst that is too large asks for the limit first.
-  const part = credit > 0 ? Math.min(total, limit) : total
-  const waiting = isWhole ? neededOf(account, limit, total) : part
-  return { entityId, rateClass, keyUuid, waiting, extra: isWhole ? total - waiting : 0, whole: isWhole }
+  const waiting = isWhole ? neededOf(account, limit, total) : total
+  return { entityId, rateClass, keyUuid, waiting, extra: total - waiting, whole: isWhole }
 }
 
 /**
@@ -291,7 +304,8 @@ function newAccount({ entityId, keyUuid, rateClass }: RateSubject, limit: number
     owed: 0,
     waiters: [],
     deniedUntilMs: 0,
-    dueAtMs: null,
+    recalledUntilMs: 0,
+    recalls: [],
     message: 'none',
   }
 }

@@ -64,12 +64,12 @@ export class TokenBuckets<K> {
     return 0
   }
 
-  /** Takes as many of `wanted` tokens as there are. */
-  grant(key: K, rate: number, burst: number, nowMs: number, wanted: number): Granted {
+  /** Takes as many of `wanted` tokens as there are, with the `overdraft` that may be owed. */
+  grant(key: K, rate: number, burst: number, nowMs: number, wanted: number, overdraft = 0): Granted {
     const bucket = this.#filled(key, rate, burst, nowMs)
-    const granted = Math.min(wanted, Math.max(0, Math.floor(bucket.level + TOLERANCE)))
+    const granted = Math.min(wanted, Math.max(0, Math.floor(bucket.level + overdraft + TOLERANCE)))
     bucket.level -= granted
-    return { granted, waitMs: granted < wanted ? fillMsOf(1 - bucket.level, rate) : 0 }
+    return { granted, waitMs: granted < wanted ? fillMsOf(1 - bucket.level - overdraft, rate) : 0 }
   }
 
   #filled(key: K, rate: number, burst: number, nowMs: number): Bucket {

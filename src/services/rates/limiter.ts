@@ -2,7 +2,7 @@
 // All nodes together allow at most limit · t + limit requests in t seconds, unless one request counts as more than the limit:
 //   - each token is only given out once, and tokens that get lost with a message are not replaced,
 //   - the credit of the other nodes is held back from the bucket, and only comes back when they have paid (see credit.ts),
-//   - a request that the bucket lacks tokens for reserves the next ones, and is held until they are due,
+//   - the bucket is only overdrawn by credit that the leader has recalled,
 //   - a new leader starts with empty buckets, unless the cluster is new. Requests wait a moment until they have filled.
 // A node that cannot reach the leader in time must not reject clients that are within their limit. Each node therefore has its own small
 // allowance for this case: a bucket of limit ÷ members that fills at limit ÷ members per second. While the leader is slow or changes, all
@@ -16,9 +16,10 @@ import type { RateSubject, TokenDemand, TokenGrant } from '../../peers/service-m
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { GRANT_WAIT_MS, RATE_ENTRIES_MAX, RateAccounts, TOKEN_WAITERS_MAX, neededOf, subjectId } from './accounts.ts'
-import type { Decision, TokenRequestResult } from './accounts.ts'
-import { TokenBuckets, fillMsOf } from './buckets.ts'
-import { heldBackOf } from './credit.ts'
+import type { TokenRequestResult } from './accounts.ts'
+import { TokenBuckets } from './buckets.ts'
+import { ASK_AGAIN, Recall, creditOf, heldBackOf } from './credit.ts'
+import type { RecallDeps, Recalled } from './credit.ts'
 
 /**
  * The buckets of a new leader start to fill after this delay, because other nodes may still be deciding on their own until then. Must be at
@@ -32,14 +33,11 @@ const NEW_LEADER_PAUSE_MS = 200
  */
 const NEW_LEADER_PATIENCE_MS = 1_000 + NEW_LEADER_PAUSE_MS
 
-/**
- * Requests do not wait for a token that is further away. A client within its limit can be ahead of the bucket by the credit that is held
- * back, which takes 250 ms to fill, and by the time that its debts need to reach the leader.
- */
+/** Requests do not wait for a token that is further away. */
 const PATIENT_WAIT_MS_MAX = 500
 
-/** After a rejection, no tokens are reserved until this long after its Retry-After. Otherwise a flood would always have requests waiting. */
-const FLOOD_MEMORY_MS = 500
+/** The longest pause of a request that waits for recalled credit. */
+const RECALL_PAUSE_MS_MAX = 8
 
 /** Retry-After for a key with a limit of 0. Only raising the limit helps. */
 const NO_RATE_RETRY_MS = 60_000
@@ -67,16 +65,10 @@ export interface RateLimiterDeps {
   readonly observer: RateObserver
 }
 
-/** A caller that waits after a denial and asks again. For it, being held is the same as a denial, so that is reported too. */
-export interface RateRetrier {
-  hasWaited: boolean
-}
-
 /** The properties of a request that matter for its limit. */
 interface Asked extends RateSubject {
   readonly limit: number
   readonly count: number
-  readonly retrier: RateRetrier | undefined
 }
 
 const BUCKETS = { entriesMax: RATE_ENTRIES_MAX, idleMsMax: Number.POSITIVE_INFINITY }
@@ -88,13 +80,13 @@ export class RateLimiter {
   #leadsSinceMs: number | null = null
   /** Requests that this node can allow on its own while it cannot reach a leader. */
   readonly #allowance = new TokenBuckets<number | string>({ ...BUCKETS, unknown: 'full' })
-  /** Until when each subject that has exceeded its limit cannot reserve tokens. */
-  readonly #floodsUntilMs = new RecentMap<number | string, number>(RATE_ENTRIES_MAX)
+  readonly #recalls = new RecentMap<number | string, Recall>(RATE_ENTRIES_MAX)
+  readonly #recallDeps: RecallDeps
   readonly #accounts: RateAccounts
   /** The latest leadership epoch seen by a request, and when it was first seen. */
   #epoch: number
   #epochSinceMs = Number.NEGATIVE_INFINITY
-  /** Number of requests waiting for a bucket to fill. */
+  /** Number of requests waiting for a bucket to fill, or for recalled credit. */
   #patientCount = 0
 
   constructor(deps: RateLimiterDeps) {
@@ -110,75 +102,65 @@ export class RateLimiter {
       decideAlone: (subject, count, owed) => this.#decideAlone(subject, count, owed),
     })
     channel.respond('tokens', ({ demands }) => ({ type: 'tokens', grants: this.#grantAll(demands) ?? [] }))
+    this.#recallDeps = {
+      clock,
+      channel,
+      silentUntilMs: new Map(),
+      charge: (subject, owed) => this.#charge(subject, owed),
+    }
+    channel.respond('credit-recall', async ({ durationMs, subject }) => ({
+      type: 'credit-recall',
+      owed: await this.#accounts.recall(subject, durationMs),
+    }))
   }
 
   /**
    * Whether the entity or key can make another request of the class now, or one that counts as `count` requests. Returns synchronously far
    * below the limit. A request for more data operations than the limit allows at once delays later ones. Never rejects.
    */
-  admit(subject: RateSubject, count = 1, retrier?: RateRetrier): RateVerdict | Promise<RateVerdict> {
+  admit(subject: RateSubject, count = 1): RateVerdict | Promise<RateVerdict> {
     const { entityId, keyUuid, rateClass } = subject
     if (entityId === ROOT_ENTITY_ID) return null
     const limit = this.#limitOf(subject)
     if (limit === null) return null
     if (limit === 0) return this.#verdict(NO_RATE_RETRY_MS, { limit, rateClass })
     this.#noteLeadership()
-    const asked: Asked = { entityId, rateClass, keyUuid, limit, count, retrier }
-    const decision = this.#decide(asked)
-    if (decision === 0) return null
-    return decision instanceof Promise
-      ? decision.then((later) => this.#settle(later, asked))
-      : this.#settle(decision, asked)
+    const asked: Asked = { entityId, rateClass, keyUuid, limit, count }
+    const waitMs = this.#waitMs(asked)
+    return typeof waitMs === 'number' ? this.#settle(waitMs, asked) : waitMs.then((ms) => this.#settle(ms, asked))
   }
 
-  #decide(asked: Asked): Decision | Promise<Decision> {
+  /** 0 if the request is allowed, otherwise the time in milliseconds until it would be. */
+  #waitMs(asked: Asked): number | Promise<number> {
     const { count, limit } = asked
     const { leadsSinceMs } = this.#deps.channel
     if (leadsSinceMs === null) return this.#accounts.admit(asked, limit, count)
-    const decision = this.#take(asked, limit, leadsSinceMs, count)
+    const waitMs = this.#take(asked, limit, leadsSinceMs, count)
     // A new leader still has the credit that it had as a follower.
-    const mayBorrow = typeof decision === 'number' && decision > 0 && this.#isLeaderNew()
-    return mayBorrow && this.#accounts.borrow(asked, limit, count) ? 0 : decision
+    return waitMs > 0 && this.#isLeaderNew() && this.#accounts.borrow(asked, limit, count) ? 0 : waitMs
   }
 
-  #settle(decision: Decision, asked: Asked): RateVerdict | Promise<RateVerdict> {
-    return this.#isPatient(decision) ? this.#keepAsking(decision, asked) : this.#conclude(decision, asked)
+  #settle(waitMs: number, asked: Asked): RateVerdict | Promise<RateVerdict> {
+    return this.#isPatient(waitMs) ? this.#keepAsking(waitMs, asked) : this.#verdict(waitMs, asked)
   }
 
-  #conclude(decision: Decision, asked: Asked): RateVerdict | Promise<RateVerdict> {
-    if (typeof decision === 'number') return this.#verdict(decision, asked)
-    if (this.#patientCount >= TOKEN_WAITERS_MAX) return this.#verdict(decision.heldMs, asked)
-    if (asked.retrier !== undefined) {
-      asked.retrier.hasWaited = true
-      this.#deps.observer.onLimited('key', asked.rateClass)
-    }
-    return this.#pause(decision.heldMs)
-  }
-
-  /** Whether a request that lacks tokens asks again, because the buckets of a new leader are still filling. */
-  #isPatient(decision: Decision): boolean {
-    return typeof decision === 'number' && decision > 0 && this.#mayWait(decision) && this.#isLeaderNew()
-  }
-
-  #mayWait(waitMs: number): boolean {
-    return waitMs <= PATIENT_WAIT_MS_MAX && this.#patientCount < TOKEN_WAITERS_MAX
+  /** Whether a request that lacks tokens asks again, because credit is on its way or the buckets of a new leader are still filling. */
+  #isPatient(waitMs: number): boolean {
+    if (waitMs === 0 || waitMs > PATIENT_WAIT_MS_MAX || this.#patientCount >= TOKEN_WAITERS_MAX) return false
+    return waitMs === ASK_AGAIN || this.#isLeaderNew()
   }
 
   /** Other requests may take the first tokens, so the shortest pause doubles each time. */
-  async #keepAsking(first: Decision, asked: Asked): Promise<RateVerdict> {
-    let decision = first
-    for (let pauseMsMin = 1; typeof decision === 'number' && this.#isPatient(decision); pauseMsMin *= 2) {
-      await this.#pause(Math.max(decision, pauseMsMin))
-      decision = await this.#decide(asked)
+  async #keepAsking(firstWaitMs: number, asked: Asked): Promise<RateVerdict> {
+    let waitMs = firstWaitMs
+    for (let pauseMs = 1; this.#isPatient(waitMs); pauseMs *= 2) {
+      if (waitMs === ASK_AGAIN) pauseMs = Math.min(pauseMs, RECALL_PAUSE_MS_MAX)
+      this.#patientCount += 1
+      await delay(this.#deps.clock, Math.max(Math.ceil(waitMs), pauseMs))
+      this.#patientCount -= 1
+      waitMs = await this.#waitMs(asked)
     }
-    return this.#conclude(decision, asked)
-  }
-
-  async #pause(durationMs: number): Promise<null> {
-    this.#patientCount += 1
-    await delay(this.#deps.clock, Math.ceil(durationMs))
-    this.#patientCount -= 1
-    return null
+    return this.#verdict(waitMs, asked)
   }
 
   #noteLeadership(): void {
@@ -210,43 +192,45 @@ export class RateLimiter {
   }
 
   /** Takes the tokens for a single request: all of them or none. */
-  #take(subject: RateSubject, limit: number, leadsSinceMs: number, count: number): Decision {
+  #take(subject: RateSubject, limit: number, leadsSinceMs: number, count: number): number {
     this.#begin(leadsSinceMs)
     const id = subjectId(subject)
     const burst = this.#burstOf(limit)
     const needed = neededOf(subject, limit, count)
     const nowMs = this.#deps.clock.monotonicMs()
-    const dueMs = this.#buckets.take(id, limit, burst, nowMs, count, needed)
-    if (dueMs === 0 || needed > limit) return dueMs
-    if (this.#reserve(id, limit, nowMs, count, dueMs)) return { heldMs: dueMs }
-    // Even in a flood, a full bucket is enough for every request that the limit allows.
-    const waitMs = this.#buckets.take(id, limit, burst, nowMs, count, Math.min(needed, burst))
-    if (waitMs === 0) return { heldMs: dueMs }
-    this.#floodsUntilMs.set(id, nowMs + waitMs + FLOOD_MEMORY_MS)
-    return waitMs
+    const firstWaitMs = this.#buckets.take(id, limit, burst, nowMs, count, needed)
+    if (firstWaitMs === 0 || needed > limit) return firstWaitMs
+    const { isPending, overdraft } = this.#recall(subject, limit, nowMs)
+    // If a member keeps its credit, a full bucket must be enough. Otherwise the largest requests would be rejected forever.
+    const neededHere = isPending ? needed - overdraft : Math.min(needed - overdraft, burst)
+    const waitMs = this.#buckets.take(id, limit, burst, nowMs, count, neededHere)
+    return waitMs > 0 && isPending ? ASK_AGAIN : waitMs
   }
 
-  /** Takes the tokens for debts and for several requests: all of them, or as many as there are. */
-  #grant(id: number | string, limit: number, nowMs: number, wanted: number): TokenGrant {
-    const grant = this.#buckets.grant(id, limit, this.#burstOf(limit), nowMs, wanted)
-    const missing = wanted - grant.granted
-    if (missing === 0) return grant
-    const dueMs = grant.waitMs + fillMsOf(missing - 1, limit)
-    if (this.#reserve(id, limit, nowMs, missing, dueMs)) return { granted: wanted, waitMs: dueMs }
-    this.#floodsUntilMs.set(id, nowMs + grant.waitMs + FLOOD_MEMORY_MS)
-    return grant
+  /** Takes the tokens for debts and for several requests, as many as there are. */
+  #grant(subject: RateSubject, limit: number, nowMs: number, wanted: number): TokenGrant {
+    const [id, burst] = [subjectId(subject), this.#burstOf(limit)]
+    const first = this.#buckets.grant(id, limit, burst, nowMs, wanted)
+    if (first.granted === wanted) return first
+    const { isPending, overdraft } = this.#recall(subject, limit, nowMs)
+    const { granted, waitMs } = this.#buckets.grant(id, limit, burst, nowMs, wanted - first.granted, overdraft)
+    return { granted: first.granted + granted, waitMs: waitMs > 0 && isPending ? ASK_AGAIN : waitMs }
   }
 
-  /**
-   * Takes tokens that the bucket will only have in `dueMs`, to make up for the credit that it lacks. A new leader does not, because the
-   * debts in its empty buckets would delay clients that are far below their limit.
-   */
-  #reserve(id: number | string, limit: number, nowMs: number, count: number, dueMs: number): boolean {
-    const burst = this.#burstOf(limit)
-    const isFlood = nowMs < (this.#floodsUntilMs.get(id) ?? nowMs)
-    if (burst === limit || isFlood || !this.#mayWait(dueMs) || this.#isLeaderNew()) return false
-    this.#buckets.take(id, limit, burst, nowMs, count, Number.NEGATIVE_INFINITY)
-    return true
+  /** A new leader recalls nothing, because its buckets are also empty for clients that are far below their limit. */
+  #recall(subject: RateSubject, limit: number, nowMs: number): Recalled {
+    const credit = creditOf(limit, this.#deps.channel.memberCount)
+    if (credit === 0 || this.#isLeaderNew()) return { overdraft: 0, isPending: false }
+    let recall = this.#recalls.get(subjectId(subject))
+    if (recall === undefined) this.#recalls.set(subjectId(subject), (recall = new Recall(this.#recallDeps, subject)))
+    return recall.use(credit, nowMs)
+  }
+
+  #charge(subject: RateSubject, owed: number): void {
+    const limit = this.#limitOf(subject)
+    if (limit === null || limit === 0) return
+    const nowMs = this.#deps.clock.monotonicMs()
+    this.#buckets.take(subjectId(subject), limit, this.#burstOf(limit), nowMs, Math.min(owed, limit), -Infinity)
   }
 
   #burstOf(limit: number): number {
@@ -259,7 +243,7 @@ export class RateLimiter {
     this.#buckets.restart(leadsSinceMs + NEW_LEADER_PAUSE_MS)
   }
 
-  #decideAlone(subject: RateSubject, count: number, owed: number): Decision {
+  #decideAlone(subject: RateSubject, count: number, owed: number): number {
     const { channel, clock } = this.#deps
     const limit = this.#limitOf(subject)
     if (limit === null) return 0
@@ -286,10 +270,9 @@ export class RateLimiter {
       if (limit === null) return { granted: waiting, waitMs: 0 }
       // A node only asks if its own state has a higher limit, so one of the two is behind, and the node must ask again soon.
       if (limit === 0) return { granted: 0, waitMs: GRANT_WAIT_MS }
-      if (!whole) return this.#grant(subjectId(demand), limit, nowMs, waiting)
-      const decision = this.#take(demand, limit, leadsSinceMs, waiting + extra)
-      if (typeof decision !== 'number') return { granted: waiting, waitMs: decision.heldMs }
-      return { granted: decision === 0 ? waiting : 0, waitMs: decision }
+      if (!whole) return this.#grant(demand, limit, nowMs, waiting)
+      const waitMs = this.#take(demand, limit, leadsSinceMs, waiting + extra)
+      return { granted: waitMs === 0 ? waiting : 0, waitMs }
     })
   }
 }

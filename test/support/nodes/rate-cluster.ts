@@ -31,11 +31,11 @@ export interface Network {
 export class RateCluster {
   readonly clock = new VirtualClock()
   readonly network: Network = { lossRate: 0, cutOff: new Set(), delayMs: 0 }
-  readonly limiters: ReadonlyMap<string, RateLimiter>
+  readonly limiters = new Map<string, RateLimiter>()
   /** When requests were allowed, on all nodes. */
   readonly allowedMs: number[] = []
-  /** The same requests, each with the time at which it was sent. */
-  readonly allowed: { sentMs: number; allowedMs: number; count: number }[] = []
+  /** When the requests were sent that have been decided, in the order of the decisions. */
+  readonly decided: { sentMs: number; waitedMs: number; isAllowed: boolean }[] = []
   /** What followers asked their leader for. */
   readonly demands: TokenDemand[] = []
   refused = 0
@@ -43,7 +43,7 @@ export class RateCluster {
   waited = 0
   /** The Retry-After of the latest rejection. */
   retryAfterMs = 0
-  /** Requests to the leader. */
+  /** Requests between nodes. */
   messageCount = 0
   /** For each node, how many requests it has allowed. */
   readonly allowedOn = new Map<string, number>()
@@ -51,32 +51,36 @@ export class RateCluster {
   limit: number | null
   /** The limit on nodes that have not applied the latest change yet. */
   readonly formerLimits = new Map<string, number>()
+  readonly #nodeIds: readonly string[]
   #epoch = 1
   #leadsSinceMs = Number.NEGATIVE_INFINITY
   readonly #random: SeededRandom
   readonly #requests = new Map<string, PeerRequests>()
 
   constructor(nodeCount: number, limit: number | null, seed: number) {
-    const nodeIds = Array.from({ length: nodeCount }, (_, at) => `node${at}`)
+    this.#nodeIds = Array.from({ length: nodeCount }, (_, at) => `node${at}`)
     this.#random = new SeededRandom(seed)
     this.limit = limit
     this.leader = 'node0'
-    const limiters = nodeIds.map((nodeId) => {
-      const requests = new PeerRequests(
-        this.clock,
-        { send: (to, message) => this.#send(nodeId, to, message) },
-        systemRandom,
-      )
-      this.#requests.set(nodeId, requests)
-      const limiter = new RateLimiter({
-        clock: this.clock,
-        reader: { entity: () => this.#entity(nodeId), key: () => undefined },
-        channel: this.#channel(nodeId, nodeIds, requests),
-        observer: { onLimited: () => {}, onTokenRequest: () => {} },
-      })
-      return [nodeId, limiter] as const
+    for (const nodeId of this.#nodeIds) this.start(nodeId, 1)
+  }
+
+  /** Starts or restarts a node. */
+  start(nodeId: string, startNumber: number): void {
+    const requests = new PeerRequests(
+      this.clock,
+      { send: (to, message) => this.#send(nodeId, to, message) },
+      systemRandom,
+    )
+    this.#requests.get(nodeId)?.stop()
+    this.#requests.set(nodeId, requests)
+    const limiter = new RateLimiter({
+      clock: this.clock,
+      reader: { entity: () => this.#entity(nodeId), key: () => undefined },
+      channel: this.#channel(nodeId, startNumber, requests),
+      observer: { onLimited: () => {}, onTokenRequest: () => {} },
     })
-    this.limiters = new Map(limiters)
+    this.limiters.set(nodeId, limiter)
   }
 
   /** null: no leader. */
@@ -120,12 +124,12 @@ export class RateCluster {
   }
 
   #count(nodeId: string, verdict: RateVerdict, count: number, sentMs: number): void {
+    this.decided.push({ sentMs, waitedMs: this.clock.monotonicMs() - sentMs, isAllowed: verdict === null })
     if (verdict !== null) {
       this.refused += count
       this.retryAfterMs = verdict.retryAfterMs
       return
     }
-    this.allowed.push({ sentMs, allowedMs: this.clock.monotonicMs(), count })
     for (let at = 0; at < count; at++) this.allowedMs.push(this.clock.monotonicMs())
     this.allowedOn.set(nodeId, (this.allowedOn.get(nodeId) ?? 0) + count)
   }
@@ -159,7 +163,8 @@ export class RateCluster {
     return this.#random.int(CHANCES) / CHANCES
   }
 
-  #channel(nodeId: string, nodeIds: readonly string[], requests: PeerRequests): PeerChannel {
+  #channel(nodeId: string, startNumber: number, requests: PeerRequests): PeerChannel {
+    const nodeIds = this.#nodeIds
     const leadsSinceMs = (): number | null => (this.leader === nodeId ? this.#leadsSinceMs : null)
     const leaderAddress = (): string | null => (this.leader === nodeId ? null : this.leader)
     const epoch = (): number => this.#epoch
@@ -177,7 +182,7 @@ export class RateCluster {
       memberCount: nodeIds.length,
       commandVersion: 1,
       leaderCommandVersion: 1,
-      startNumber: 1,
+      startNumber,
       otherAddresses: () => nodeIds.filter((other) => other !== nodeId),
       appliedMembers: undefined,
       ask: (to, request, timeoutMs) => requests.ask(to, request, timeoutMs),

@@ -142,8 +142,7 @@ describe.each(['node0', 'node1'])('on %s', (nodeId) => {
   test('a single request can publish as many events as the limit', async () => {
     const cluster = clusterAt(31, 3, 100)
     cluster.request(nodeId, 100, 'events')
-    // It is held for the quarter of the limit that the followers have as credit.
-    await cluster.pass(100 + SECOND_MS / 4)
+    await cluster.pass(200)
     expect(cluster.allowedMs).toHaveLength(100)
   })
 
@@ -153,7 +152,8 @@ describe.each(['node0', 'node1'])('on %s', (nodeId) => {
     [100, 10],
   ])('with a limit of %i, a request for %i succeeds after its Retry-After', async (limit, count) => {
     const cluster = clusterAt(0, 3, limit)
-    await cluster.pass(2 * SECOND_MS, () => cluster.request(nodeId, count))
+    // The flood ends between two tokens, so that no later request takes the one that the last rejection has announced.
+    await cluster.pass(2 * SECOND_MS + 50, () => cluster.request(nodeId, count))
     await cluster.pass(2 * LATENCY_MS_MAX)
     const { refused } = cluster
     const allowedCount = cluster.allowedMs.length
@@ -196,9 +196,9 @@ describe('in a cluster with earlier releases', () => {
   test('a follower gets tokens for its waiting requests, but none in advance', async () => {
     const cluster = clusterAt(31, 3, 1_000)
     expect(await cluster.ask('node1', { waiting: 3, extra: 50, whole: false })).toEqual({ granted: 3, waitMs: 0 })
-    expect(await cluster.ask('node1', { waiting: 1_000, extra: 5, whole: true })).toEqual({
-      granted: 1_000,
-      waitMs: 250,
-    })
+    // The first answer is a rejection for no time, while the leader recalls the credit.
+    const whole = { waiting: 1_000, extra: 5, whole: true }
+    expect(await cluster.ask('node1', whole)).toEqual({ granted: 0, waitMs: Number.MIN_VALUE })
+    expect(await cluster.ask('node1', whole)).toEqual({ granted: 1_000, waitMs: 0 })
   })
 })

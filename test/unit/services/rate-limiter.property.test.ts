@@ -209,7 +209,8 @@ describe('a request that counts as several', () => {
     const cluster = new RateCluster(NODES, 30, 15)
     cluster.request('node1', 100)
     await cluster.pass(SECOND_MS)
-    expect(cluster.demands).toMatchObject([{ waiting: 30, extra: 70, whole: true }])
+    expect(cluster.allowedMs).toHaveLength(100)
+    for (const asked of cluster.demands) expect(asked).toMatchObject({ waiting: 30, extra: 70, whole: true })
   })
 
   test('never gets more events than the limit at once, and is also decided without a leader', async () => {
