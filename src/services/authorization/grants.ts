@@ -282,11 +282,13 @@ function hasPrefix({ keyPrefixes }: Rule, name: Uint8Array): boolean {
   return keyPrefixes === null || keyPrefixes.some((prefix) => startsWith(name, prefix))
 }
 
+const isPattern = (text: string): boolean => Array.isArray(parsePattern(text))
+
 function hasTopic({ topicNames, topics }: Rule, topic: string): boolean {
   if (topics === null) return true
   const name = unsharded(topic)
   // Over HTTP, a subscription to a name such as `user:*` would receive the events of all users.
-  const isNamed = topicNames?.includes(name) === true && !Array.isArray(parsePattern(name))
+  const isNamed = topicNames?.includes(name) === true && !isPattern(name)
   return isNamed || topics.some((allowed) => coversTopics(allowed, name))
 }
 
@@ -318,10 +320,14 @@ function topicRefusal(rules: readonly Rule[]): Error {
   const names = rules.flatMap(({ topicNames = [] }) => topicNames)
   if (names.length === 0) return refusal('use the topics', rules, 'topics')
   const allowed = [
-    ...names.map((name) => `the exact topic ${JSON.stringify(name)}`),
+    ...names.filter((name) => !isPattern(name)).map((name) => `the exact topic ${JSON.stringify(name)}`),
     ...rules.flatMap(({ topics }) => topics ?? []).map((pattern) => `the topics ${JSON.stringify(pattern)}`),
   ]
-  return insiError('PERMISSION_DENIED', `This token can only use ${allowed.join(' or ')}`)
+  const sentences = [
+    allowed.length === 0 ? 'This token cannot use any topic' : `This token can only use ${allowed.join(' or ')}`,
+    ...names.filter(isPattern).map((name) => `The name ${JSON.stringify(name)} is a pattern, so it allows nothing`),
+  ]
+  return insiError('PERMISSION_DENIED', sentences.join('. '))
 }
 
 function refusal(action: string, rules: readonly Rule[], name: PatternName | 'spaces'): Error {

@@ -195,7 +195,9 @@ test.each([
 
 test.each(['user:*', 'user.*', 'user.>', '>'])('the exact topic %s is no pattern', async (name) => {
   const token = await insi.keys.createToken({ permissions: ['subscribe'], topicNames: [name, 'end'] })
-  await expect(insi.withKey(token).events.subscribe(name)).rejects.toThrow('the exact topic')
+  await expect(insi.withKey(token).events.subscribe(name)).rejects.toThrow(
+    `can only use the exact topic "end". The name "${name}" is a pattern, so it allows nothing`,
+  )
   const listener = await node.connect(token)
   await listener.sendAll([['PSUBSCRIBE', '*']])
   await owner.sendAll(['user:7', 'user.7', 'end'].map((topic) => ['PUBLISH', topic, 1]))
