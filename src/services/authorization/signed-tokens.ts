@@ -11,7 +11,7 @@
 // A token never allows more than its key does, and never allows managing keys. It becomes invalid when its key does.
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
-import { meantName } from '../../config/spelling.ts'
+import { meantName, nearestName } from '../../config/spelling.ts'
 import { insiError } from '../../contract/errors.ts'
 import {
   DATABASE_COUNT,
@@ -179,7 +179,9 @@ function warningOf(claims: Readonly<Record<string, unknown>>): string | undefine
     Object.entries(claims).find(
       ([one, value]) =>
         unknownMember([one], [...RIGHTS, ALLOW]) !== undefined &&
-        (hasRuleRight(one, value) || nestedRestriction([one], value) !== undefined),
+        (hasRuleRight(one, value) ||
+          isMisspelledUploadRight(one, value) ||
+          nestedRestriction([one], value) !== undefined),
     ) ?? []
   if (name === undefined) return undefined
   const shown = JSON.stringify(name.slice(0, SHOWN_NAME_CHARS_MAX))
@@ -189,15 +191,24 @@ function warningOf(claims: Readonly<Record<string, unknown>>): string | undefine
 /** Whether a member is or contains something that looks like `keys`, `topic_names` or `db`. */
 function hasRuleRight(fullName: string, value: unknown): boolean {
   const name = plainName(fullName.replace(NAMESPACE, ''))
-  if (/^(db|database)$/.test(name) && /^\d+$/.test(typeof value === 'string' ? value : JSON.stringify(value)))
-    return true
-  if (/^(exact|allowed)?keys$|^exacttopics$/.test(name)) return true
+  if (/^(db|database)(s|index|number)?$/.test(name) && [value].flat().some(isWholeNumber)) return true
+  if (/^(exact|allowed)?keys$|^keynames$|^exact(key|topic)s?$/.test(name)) return true
   const inner = typeof value === 'string' ? jsonIn(value) : value
   return (
     typeof inner === 'object' &&
     inner !== null &&
     Object.entries(inner).some(([one, member]) => hasRuleRight(one, member))
   )
+}
+
+/** Also as text. */
+const isWholeNumber = (value: unknown): boolean =>
+  (typeof value === 'string' || typeof value === 'number') && /^\d+$/.test(String(value))
+
+/** Only a list can be meant as `upload_types`, because claims such as `upload_time` are similar. */
+function isMisspelledUploadRight(name: string, value: unknown): boolean {
+  const right = Array.isArray(value) ? 'upload_types' : 'max_upload_bytes'
+  return nearestName(name.slice(0, SHOWN_NAME_CHARS_MAX), [right]) !== undefined
 }
 
 type Claims = (name: string) => unknown

@@ -53,6 +53,12 @@ test.each([
   [{ key_prefixes: ['board'] }, 'no "permissions"'],
   [{ permissions, db: 2 }, '"db" has no effect'],
   [{ permissions, db: '2' }, '"db" has no effect'],
+  [{ permissions, db: [2] }, '"db" has no effect'],
+  [{ permissions, databases: [2, 3] }, '"databases" has no effect'],
+  [{ permissions, dbIndex: 2 }, '"dbIndex" has no effect'],
+  [{ permissions, key_names: ['a'] }, '"key_names" has no effect'],
+  [{ permissions, upload_typs: ['image/png'] }, '"upload_typs" has no effect'],
+  [{ permissions, max_uplod_bytes: 3 }, '"max_uplod_bytes" has no effect'],
   [{ allow: [{ permissions }], database: 2 }, '"database" has no effect'],
   [{ permissions, app: { topics: ['a'] } }, '"app" has no effect'],
   [{ permissions, app: { only: { keys: ['a'] } } }, '"app" has no effect'],
@@ -79,6 +85,7 @@ test('the setting accepts the claims of an application, rules and links, and lea
   await insi.blobs.set('a', 'content')
   const tokens = [
     await sign({ permissions, sub: 'ann', db: 'postgres', user: { name: 'Ann' } }),
+    await sign({ permissions, databases: ['sales'], dbs: [], key_name: 'web', upload_time: 7, type: ['a'] }),
     await insi.keys.createToken({ permissions: ['read'], keys: ['a'], db: 2 }),
     await sign({}, await node.http.createKey()),
   ]
