@@ -2,8 +2,9 @@
 // has changed.
 import { InsiError, messageOf } from '../base/errors.ts'
 import type { ReconcilerDeps } from './deps.ts'
+import { writeIdentity } from './identity-marker.ts'
 import type { EventNote } from './kube.ts'
-import { CLUSTER_FILE_KEY, CLUSTER_ID_KEY } from './observe.ts'
+import { CLUSTER_FILE_KEY } from './observe.ts'
 import type { Observation } from './observe.ts'
 import type { Action, MembershipPlan } from './plan.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
@@ -109,14 +110,12 @@ export class Applier {
     }
   }
 
-  /** Written only once, except by a replacement. After that, no other cluster can be created for this release. */
+  /** Written only once, except by a replacement. */
   async #applyIdentity({ identity, snapshot }: Observation): Promise<void> {
-    const { clock, kube, log, names } = this.#deps
     const { markedClusterId, raft } = snapshot
     if (raft === null || markedClusterId !== null || identity === null) return
-    const bootstrappedAt = new Date(clock.nowMs()).toISOString()
-    await kube.applyConfigMap(names.identity, { [CLUSTER_ID_KEY]: raft.clusterId, bootstrappedAt })
-    log.info({ clusterId: raft.clusterId }, 'wrote the identity marker')
+    await writeIdentity(this.#deps, raft.clusterId)
+    this.#deps.log.info({ clusterId: raft.clusterId }, 'wrote the identity marker')
   }
 
   async #applyNodes(observed: Observation): Promise<void> {

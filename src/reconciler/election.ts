@@ -54,10 +54,7 @@ export class Election {
   async run(signal: AbortSignal, onGained: () => void): Promise<void> {
     const { clock, log, random } = this.#deps
     while (!signal.aborted) {
-      await this.#tryToHold().then(
-        () => this.#unreachable.succeeded(),
-        (error: unknown) => this.#unreachable.failed(messageOf(error)),
-      )
+      await this.#unreachable.note(this.#tryToHold())
       const { isHolder } = this
       if (isHolder !== this.#wasHolder) log.info({ isHolder }, isHolder ? 'acquired the lease' : 'lost the lease')
       if (isHolder && !this.#wasHolder) onGained()

@@ -1,67 +1,44 @@
-// Reports what no decision depends on: the version, the formats, backups, the last restore, and whose requests are refused. Runs in a
-// separate loop, so that it never delays a membership change.
-import { delay } from '../base/clock.ts'
-import { messageOf } from '../base/errors.ts'
+// Reports what no decision depends on: the version, the formats, backups, the last restore, and whose requests are refused.
 import { Insight } from '../client/insight.ts'
 import { rollbackText } from '../contract/cluster-view.ts'
 import { OVERVIEW } from '../contract/node-routes.ts'
-import type { ReconcilerDeps } from './deps.ts'
 import type { ConfigMapData } from './kube.ts'
 import type { Observation } from './observe.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
+import { SideLoop } from './side-loop.ts'
 
 const POLL_MS = 30_000
 const MS_PER_SECOND = 1_000
 
-export class Facts {
-  readonly #deps: ReconcilerDeps
-  #observed: Observation | null = null
+export class Facts extends SideLoop<Observation> {
+  readonly #failingBackup = new RepeatedFailure(this.deps, 'cannot read the backup job')
+  readonly #failingReport = new RepeatedFailure(this.deps, 'cannot report on the cluster')
   #lastBackup = ''
   /** A restore creates a new cluster, so the audit log is searched only once for each. */
   #restore: { readonly clusterId: string; readonly time: string } | null = null
   /** A node that has just started has not heard from the archiver yet. */
   #archived = { clusterId: '', until: '' }
-  #woken = new AbortController()
 
-  constructor(deps: ReconcilerDeps) {
-    this.#deps = deps
+  protected override isNews(observed: Observation | null): boolean {
+    return gistOf(observed) !== gistOf(this.seen)
   }
 
-  /** Call this after each look at the cluster, with null if the status must not be written. */
-  follow(observed: Observation | null): void {
-    if (gistOf(observed) !== gistOf(this.#observed)) this.#woken.abort()
-    this.#observed = observed
-  }
-
-  /** Runs until the signal aborts. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    signal.addEventListener('abort', () => this.#woken.abort(), { once: true })
-    const steps = [
-      [() => this.readBackup(), new RepeatedFailure(this.#deps, 'cannot read the backup job')],
-      [() => this.report(), new RepeatedFailure(this.#deps, 'cannot report on the cluster')],
-    ] as const
-    while (!signal.aborted) {
-      this.#woken = new AbortController()
-      for (const [step, failing] of steps) {
-        await step().then(
-          () => failing.succeeded(),
-          (error: unknown) => failing.failed(messageOf(error)),
-        )
-      }
-      await delay(this.#deps.clock, POLL_MS, this.#woken.signal).catch(() => undefined)
-    }
+  protected async round(): Promise<number> {
+    await this.#failingBackup.note(this.readBackup())
+    await this.#failingReport.note(this.report())
+    return POLL_MS
   }
 
   /** Call this before stopping. After a rollback, no reconciler would update these keys. Never rejects. */
   async withdraw(): Promise<void> {
-    const { kube, names } = this.#deps
+    const { kube, names } = this.deps
     const { restoredTo = '', version } = (await kube.readConfigMap(names.status).catch(() => null)) ?? {}
     if (version !== undefined) await kube.applyFacts(names.status, { restoredTo }).catch(() => undefined)
   }
 
   /** If the job cannot be read, the metric keeps its value, so the backup appears to age. */
   async readBackup(): Promise<void> {
-    const { backupCronJob, kube, metrics } = this.#deps
+    const { backupCronJob, kube, metrics } = this.deps
     if (backupCronJob === null) return
     const { createdAt, succeededAt } = await kube.readCronJob(backupCronJob)
     const seconds = ((succeededAt ?? createdAt)?.getTime() ?? 0) / MS_PER_SECOND
@@ -71,9 +48,9 @@ export class Facts {
 
   /** Without a leader, the status keeps what was last known, unless that cluster was given up. */
   async report(): Promise<void> {
-    const { kube, names, raft } = this.#deps
-    if (this.#observed === null) return
-    const { markedClusterId, pods, raft: view } = this.#observed.snapshot
+    const { kube, names, raft } = this.deps
+    if (this.seen === null) return
+    const { markedClusterId, pods, raft: view } = this.seen.snapshot
     const status = await kube.readConfigMap(names.status)
     if (status === null) return
     if (view === null) {

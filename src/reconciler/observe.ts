@@ -1,11 +1,11 @@
 // Reads everything that a pass needs: the StatefulSet, its pods, the ConfigMaps and the cluster. Nothing is cached.
 import type { ReconcilerDeps } from './deps.ts'
+import { CLUSTER_ID_KEY } from './identity-marker.ts'
 import { KubeFailure } from './kube.ts'
 import type { ConfigMapData } from './kube.ts'
 import type { Snapshot } from './snapshot.ts'
 
 export const CLUSTER_FILE_KEY = 'cluster.yaml'
-export const CLUSTER_ID_KEY = 'clusterId'
 
 export interface Observation {
   readonly snapshot: Snapshot

@@ -1,9 +1,9 @@
 // Follows whether the cluster could be restored if it were lost now, for the condition Protected and its Events.
-import { delay } from '../base/clock.ts'
 import { OVERVIEW } from '../contract/node-routes.ts'
 import type { Protection } from '../contract/node-routes.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
 import type { EventNote } from './kube.ts'
+import { SideLoop } from './side-loop.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { Finding } from './status.ts'
 
@@ -31,38 +31,28 @@ function notesOf(before: Protection | undefined, now: Protection): EventNote[] {
   return notes
 }
 
-export class ProtectionWatch {
-  readonly #deps: ReconcilerDeps
+export class ProtectionWatch extends SideLoop<Snapshot> {
   readonly #listener: Listener
-  #snapshot: Snapshot | null = null
   /** The last answer, and the cluster that it is about. */
   #current: { readonly clusterId: string; readonly protection: Protection } | undefined
   /** Outlasts a time without answers. */
   #reported: Protection | undefined
 
   constructor(deps: ReconcilerDeps, listener: Listener) {
-    this.#deps = deps
+    super(deps)
     this.#listener = listener
-  }
-
-  /** Call this after each look at the cluster, with null if this process is not in charge. */
-  follow(snapshot: Snapshot | null): void {
-    this.#snapshot = snapshot
   }
 
   /** Undefined if it is not known. */
   finding({ raft }: Snapshot): Finding | undefined {
-    if (this.#deps.backupCronJob === null) return DISABLED
+    if (this.deps.backupCronJob === null) return DISABLED
     const current = this.#current
     return current !== undefined && current.clusterId === raft?.clusterId ? findingOf(current.protection) : undefined
   }
 
-  /** Runs until the signal aborts. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && this.#deps.backupCronJob !== null) {
-      await this.pass()
-      await delay(this.#deps.clock, POLL_MS, signal).catch(() => undefined)
-    }
+  protected async round(): Promise<number> {
+    if (this.deps.backupCronJob !== null) await this.pass()
+    return POLL_MS
   }
 
   /** Never rejects. */
@@ -77,9 +67,9 @@ export class ProtectionWatch {
   }
 
   async #ask() {
-    const { pods = [], raft = null } = this.#snapshot ?? {}
+    const { pods = [], raft = null } = this.seen ?? {}
     if (raft === null) return undefined
-    const overview = await this.#deps.raft
+    const overview = await this.deps.raft
       .aside(pods, (http) => http.ask(OVERVIEW, {}, { timeoutMs: POLL_MS }))
       .catch(() => undefined)
     return overview?.protection && { clusterId: raft.clusterId, protection: overview.protection }

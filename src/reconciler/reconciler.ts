@@ -151,7 +151,6 @@ export class Reconciler {
     if (this.#election.isHolder) await this.#reportUnchecked('the reconciler has stopped')
   }
 
-  /** These run separately, so that they never delay a membership change. */
   get #sideLoops() {
     return [this.#tenants, this.#facts, this.#protection, this.#rollout, this.#witness, this.#replacement]
   }

@@ -1,4 +1,5 @@
 // Logs a recurring failure when it starts, when its reason changes, at regular intervals, and when it ends, instead of every time.
+import { messageOf } from '../base/errors.ts'
 import type { ReconcilerDeps } from './deps.ts'
 
 const REMINDER_INTERVAL_MS = 60_000
@@ -18,6 +19,18 @@ export class RepeatedFailure {
   constructor(deps: Pick<ReconcilerDeps, 'clock' | 'log'>, what: string) {
     this.#deps = deps
     this.#what = what
+  }
+
+  /** Notes how `attempt` ends. Resolves with undefined if it fails. */
+  async note<Result>(attempt: Promise<Result>): Promise<Result | undefined> {
+    try {
+      const result = await attempt
+      this.succeeded()
+      return result
+    } catch (error) {
+      this.failed(messageOf(error))
+      return undefined
+    }
   }
 
   failed(reason: string, details: Readonly<Record<string, unknown>> = {}): void {

@@ -1,19 +1,17 @@
 // Carries out backup.replaceCluster: asks the nodes where they stand, and gives the orders of replacement-plan.ts.
-import { delay } from '../base/clock.ts'
-import { messageOf } from '../base/errors.ts'
 import { Cluster } from '../client/cluster.ts'
 import { CLUSTER } from '../contract/cluster-routes.ts'
 import type { ReplacementOrder } from '../contract/cluster-routes.ts'
 import type { ReplacementReport } from '../contract/cluster-view.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
-import { CLUSTER_ID_KEY } from './observe.ts'
+import { REPLACED_ID_KEY, writeIdentity } from './identity-marker.ts'
 import type { Observation } from './observe.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { REPLACE_KEY, idleText, namesCluster, planReplacement } from './replacement-plan.ts'
+import { SideLoop } from './side-loop.ts'
 import { freezeOf } from './snapshot.ts'
 import type { PodView } from './snapshot.ts'
 
-const REPLACED_ID_KEY = 'replacedClusterId'
 const REPEAT_MS = 1_000
 const ANSWER_TIMEOUT_MS = 3_000
 
@@ -21,37 +19,24 @@ const ANSWER_TIMEOUT_MS = 3_000
 export const isReplacing = ({ nodes, snapshot: { markedClusterId } }: Observation): boolean =>
   markedClusterId !== null && namesCluster(nodes?.[REPLACE_KEY] ?? '', markedClusterId)
 
-export class Replacement {
-  readonly #deps: ReconcilerDeps
+export class Replacement extends SideLoop<Observation> {
   readonly #listener: Listener
-  #observed: Observation | null = null
+  readonly #failing = new RepeatedFailure(this.deps, 'cannot carry out backup.replaceCluster')
   /** For the status. */
   text = ''
 
   constructor(deps: ReconcilerDeps, listener: Listener) {
-    this.#deps = deps
+    super(deps)
     this.#listener = listener
   }
 
-  /** Call this after each look at the cluster, with null if this process is not in charge. */
-  follow(observed: Observation | null): void {
-    this.#observed = observed
-  }
-
-  /** Runs until the signal aborts. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    const failing = new RepeatedFailure(this.#deps, 'cannot carry out backup.replaceCluster')
-    while (!signal.aborted) {
-      await this.pass().then(
-        () => failing.succeeded(),
-        (error: unknown) => failing.failed(messageOf(error)),
-      )
-      await delay(this.#deps.clock, REPEAT_MS, signal).catch(() => undefined)
-    }
+  protected async round(): Promise<number> {
+    await this.#failing.note(this.pass())
+    return REPEAT_MS
   }
 
   async pass(): Promise<void> {
-    const observed = this.#observed
+    const observed = this.seen
     if (observed === null || observed.nodes === null) return
     const { markedClusterId: clusterId, pods, raft, set } = observed.snapshot
     if (clusterId === null || set === null || freezeOf(set) !== null) return this.#show('')
@@ -69,12 +54,15 @@ export class Replacement {
     )
     const step = planReplacement(value, clusterId, reporters)
     // The answers can take seconds.
-    if (this.#observed?.nodes?.[REPLACE_KEY] !== observed.nodes[REPLACE_KEY] || this.#observed === null) return
+    if (this.seen?.nodes?.[REPLACE_KEY] !== observed.nodes[REPLACE_KEY] || this.seen === null) return
     const { leader, marked, order, text = idle, to = [] } = step
     const answers = order === undefined ? [] : await Promise.all(to.map((name) => ask(name, order)))
-    if (marked !== undefined) await this.#mark(marked, clusterId, text)
+    if (marked !== undefined) {
+      await writeIdentity(this.deps, marked, clusterId)
+      await this.#listener.tell({ reason: 'ClusterReplaced', note: text, isWarning: false })
+    }
     if (leader !== undefined)
-      await this.#deps.raft.aside(pods, (http, options) =>
+      await this.deps.raft.aside(pods, (http, options) =>
         new Cluster(http).step({ action: 'transfer', target: leader }, options),
       )
     const failedAt = answers.findIndex((answer) => answer.problem !== null)
@@ -85,25 +73,14 @@ export class Replacement {
   /** Rejects if the node does not respond, or is from an earlier release. */
   #ask(pods: readonly PodView[], name: string, order: ReplacementOrder): Promise<ReplacementReport> {
     const own = pods.filter((pod) => pod.name === name)
-    return this.#deps.raft.aside(own, (http) => http.ask(CLUSTER.replace, order, { timeoutMs: ANSWER_TIMEOUT_MS }))
-  }
-
-  async #mark(clusterId: string, replacedId: string, note: string): Promise<void> {
-    const { clock, kube, names } = this.#deps
-    const bootstrappedAt = new Date(clock.nowMs()).toISOString()
-    await kube.applyConfigMap(names.identity, {
-      [CLUSTER_ID_KEY]: clusterId,
-      [REPLACED_ID_KEY]: replacedId,
-      bootstrappedAt,
-    })
-    await this.#listener.tell({ reason: 'ClusterReplaced', note, isWarning: false })
+    return this.deps.raft.aside(own, (http) => http.ask(CLUSTER.replace, order, { timeoutMs: ANSWER_TIMEOUT_MS }))
   }
 
   async #show(text: string, isRefused = false): Promise<void> {
     if (text === this.text) return
     this.text = text
     this.#listener.onChange()
-    if (text !== '') this.#deps.log[isRefused ? 'warn' : 'info']({ reason: text }, 'backup.replaceCluster')
+    if (text !== '') this.deps.log[isRefused ? 'warn' : 'info']({ reason: text }, 'backup.replaceCluster')
     if (isRefused) await this.#listener.tell({ reason: 'ReplacementWaits', note: text, isWarning: true })
   }
 }

@@ -1,9 +1,9 @@
 // Lets new values reach nodes that wait for a cluster. Kubernetes replaces the next pod only when the last one is ready, and none is ready
 // without a cluster. So the replaced ones pass the readiness probe for a moment.
-import { delay } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { CLUSTER } from '../contract/cluster-routes.ts'
 import type { ReconcilerDeps } from './deps.ts'
+import { SideLoop } from './side-loop.ts'
 import { freezeOf } from './snapshot.ts'
 import type { PodView, Snapshot } from './snapshot.ts'
 
@@ -29,46 +29,30 @@ export function podsToMakeWay({ pods, raft, set }: Snapshot, clusterless: readon
     .map(({ name }) => name)
 }
 
-type RolloutDeps = Pick<ReconcilerDeps, 'clock' | 'log' | 'raft'>
-
-export class StalledRollout {
-  readonly #deps: RolloutDeps
-  #snapshot: Snapshot | null = null
+export class StalledRollout extends SideLoop<Snapshot, Pick<ReconcilerDeps, 'clock' | 'log' | 'raft'>> {
   #told: readonly string[] = []
 
-  constructor(deps: RolloutDeps) {
-    this.#deps = deps
-  }
-
-  /** Call this after each look at the cluster, with null if this process is not in charge. */
-  follow(snapshot: Snapshot | null): void {
-    this.#snapshot = snapshot
-  }
-
-  /** Runs until the signal aborts. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      await this.pass()
-      await delay(this.#deps.clock, REPEAT_MS, signal).catch(() => undefined)
-    }
+  protected async round(): Promise<number> {
+    await this.pass()
+    return REPEAT_MS
   }
 
   /** Never rejects. */
   async pass(): Promise<void> {
-    const snapshot = this.#snapshot
+    const snapshot = this.seen
     if (snapshot === null) return
     const { pods } = snapshot
     const mayBeStalled = podsToMakeWay(snapshot, namesOf(pods)).length > 0
     const answers = mayBeStalled ? await Promise.all(pods.map((pod) => this.#isClusterless(pod))) : []
     const chosen = podsToMakeWay(snapshot, namesOf(pods.filter((_, at) => answers[at])))
     if (chosen.join() !== this.#told.join() && chosen.length > 0)
-      this.#deps.log.info({ pods: chosen }, 'no node has a cluster, so these pods let the rollout continue')
+      this.deps.log.info({ pods: chosen }, 'no node has a cluster, so these pods let the rollout continue')
     const affected = pods.filter(({ name }) => chosen.includes(name) || this.#told.includes(name))
     this.#told = chosen
     await Promise.allSettled(
       affected.map((pod) => {
         const durationMs = chosen.includes(pod.name) ? MAKE_WAY_MS : 0
-        return this.#deps.raft.aside([pod], (http) =>
+        return this.deps.raft.aside([pod], (http) =>
           http.ask(CLUSTER.makeWay, { durationMs }, { timeoutMs: ANSWER_TIMEOUT_MS }),
         )
       }),
@@ -77,7 +61,7 @@ export class StalledRollout {
 
   /** In every release, a member without a leader responds with its own view, and other nodes with NO_LEADER. */
   #isClusterless(pod: PodView): Promise<boolean> {
-    return this.#deps.raft
+    return this.deps.raft
       .aside([pod], (http) => http.ask(CLUSTER.status, {}, { timeoutMs: ANSWER_TIMEOUT_MS }))
       .then(
         () => false,

@@ -1,6 +1,4 @@
-// Creates, updates and deletes the tenants that the chart lists, fills their Secrets, and reports each in the status. Runs in a separate loop, so
-// that a tenant never delays a membership change.
-import { delay } from '../base/clock.ts'
+// Creates, updates and deletes the tenants that the chart lists, fills their Secrets, and reports each in the status.
 import { messageOf } from '../base/errors.ts'
 import { Entities } from '../client/entities.ts'
 import type { EnsuredEntity, EntityDeclaration } from '../client/entities.ts'
@@ -12,7 +10,7 @@ import { KubeFailure } from './kube.ts'
 import type { ConfigMapData, EventNote, SecretName } from './kube.ts'
 import type { Observation } from './observe.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
-import type { PodView } from './snapshot.ts'
+import { SideLoop } from './side-loop.ts'
 import { TENANT_LIST_KEY, secretFields } from './tenant-list.ts'
 import type { Tenant, TenantAddress, TenantList } from './tenant-list.ts'
 import { foreignData, foreignSecret, ownerOf } from './tenant-owner.ts'
@@ -35,70 +33,46 @@ class OlderNode extends Error {
   override readonly message = 'a node runs an earlier version. Finish the upgrade'
 }
 
-export class Tenants {
-  readonly #deps: ReconcilerDeps
+export class Tenants extends SideLoop<Observation> {
   readonly #tell: (note: EventNote) => Promise<void>
-  readonly #failing: RepeatedFailure
+  readonly #failing = new RepeatedFailure(this.deps, 'a tenant is not ready')
   readonly #release: string
-  /** The text of the list, which is empty without tenants. Null while nothing may be changed. */
-  #list: string | null = null
-  #pods: readonly PodView[] = []
-  #isRolling = false
-  #woken = new AbortController()
+  #failureCount = 0
 
   /** `tell` writes an Event, and never rejects. */
   constructor(deps: ReconcilerDeps, tell: (note: EventNote) => Promise<void>) {
-    this.#deps = deps
+    super(deps)
     this.#tell = tell
     this.#release = `${deps.names.set}.${deps.kube.namespace}`
-    this.#failing = new RepeatedFailure(deps, 'a tenant is not ready')
   }
 
-  /** Call this after each look at the cluster, with null if nothing may be changed. */
-  follow(observed: Observation | null): void {
-    const list = observed?.nodes ? (observed.nodes[TENANT_LIST_KEY] ?? '') : null
-    const isRolling = observed?.snapshot.set?.isRolling === true
-    if (list !== this.#list || (this.#isRolling && !isRolling)) this.#woken.abort()
-    this.#isRolling = isRolling
-    this.#list = list
-    this.#pods = observed?.snapshot.pods ?? []
+  protected override isNews(observed: Observation | null): boolean {
+    const hasRolledOut = isRolling(this.seen) && !isRolling(observed)
+    return hasRolledOut || listOf(observed) !== listOf(this.seen)
   }
 
-  /** Runs until the signal aborts. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    signal.addEventListener('abort', () => this.#woken.abort(), { once: true })
-    let failures = 0
-    while (!signal.aborted) {
-      this.#woken = new AbortController()
-      try {
-        await this.pass()
-        this.#failing.succeeded()
-        failures = 0
-      } catch (error) {
-        this.#failing.failed(messageOf(error))
-        failures += 1
-      }
-      const pauseMs = failures === 0 ? IDLE_MS : Math.min(IDLE_MS, FAILED_MIN_MS * 2 ** (failures - 1))
-      await delay(this.#deps.clock, pauseMs, this.#woken.signal).catch(() => (failures = 0))
-    }
+  protected async round(wasWoken: boolean): Promise<number> {
+    const isDone = await this.#failing.note(this.pass().then(() => true))
+    if (isDone || wasWoken) this.#failureCount = 0
+    return isDone ? IDLE_MS : Math.min(IDLE_MS, FAILED_MIN_MS * 2 ** this.#failureCount++)
   }
 
   /** Handles every tenant once. Rejects at the end if one is not ready. */
   async pass(): Promise<void> {
-    const { kube, names } = this.#deps
-    const text = this.#list
+    const { kube, names } = this.deps
+    const text = listOf(this.seen)
     if (text === null) return
     const list = text === '' ? null : (JSON.parse(text) as TenantList)
     const before = (await kube.readConfigMap(names.status)) ?? {}
     const status: Record<string, string> = {}
     const problems: string[] = []
     for (const [name, work] of await this.#workFor(list, before)) {
-      if (this.#list !== text) return
+      if (listOf(this.seen) !== text) return
       const key = STATUS_PREFIX + name
       try {
         status[key] = await work()
       } catch (error) {
-        if (error instanceof OlderNode && this.#isRolling) {
+        if (error instanceof OlderNode && isRolling(this.seen)) {
           status[key] = before[key] ?? WAITING
           continue
         }
@@ -132,7 +106,7 @@ export class Tenants {
       for (const one of tenants) work.set(one.name, () => this.#apply(one, list.address, entityOf(one)))
     }
     // A pod that is being rolled back could not apply the cluster's first declaration, and would not start.
-    const isFirst = this.#isRolling && entities.size === 0
+    const isFirst = isRolling(this.seen) && entities.size === 0
     if (isFirst || [...entities.values()].some(({ owner }) => owner === undefined)) {
       for (const name of work.keys()) work.set(name, () => Promise.reject(new OlderNode()))
     }
@@ -144,7 +118,7 @@ export class Tenants {
     const found = new Map<string, EntityInsight>()
     for (let next: number | null = 0; next !== null;) {
       const offset: number = next
-      const page = await this.#deps.raft.aside(this.#pods, (http, options) =>
+      const page = await this.deps.raft.aside(podsOf(this.seen), (http, options) =>
         new Insight(http).entities({ offset, ...options }),
       )
       for (const one of page.entities) if (one.declared === true && one.status === 'active') found.set(one.name, one)
@@ -155,12 +129,12 @@ export class Tenants {
 
   async #apply(tenant: Tenant, address: TenantAddress, entity: EntityInsight | undefined): Promise<string> {
     const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name, secret, strictTokens } = tenant
-    const { kube, readCa } = this.#deps
+    const { kube, readCa } = this.deps
     // Nothing that is wrong with its Secrets may prevent this.
     if (tenant.revoked === true) {
       await this.#ensure(name, { id, owner: entity?.owner || ownerOf(this.#release, tenant), revoked: true })
       // Pods of an earlier release still accept its keys.
-      if (this.#isRolling) throw new OlderNode()
+      if (isRolling(this.seen)) throw new OlderNode()
       return REVOKED
     }
     const owner = entity?.owner ?? ''
@@ -206,7 +180,7 @@ export class Tenants {
 
   async #unlisted({ keyUuid, name, owner, revoked }: EntityInsight): Promise<string> {
     // Otherwise, any namespace could have its data.
-    if (owner === '' && !this.#isRolling) await this.#ensure(name, { id: keyUuid, owner: ownerOf(this.#release) })
+    if (owner === '' && !isRolling(this.seen)) await this.#ensure(name, { id: keyUuid, owner: ownerOf(this.#release) })
     return `Unlisted: it has its data, and its keys ${revoked === true ? 'are revoked' : 'still work'}`
   }
 
@@ -218,14 +192,14 @@ export class Tenants {
     if (entity.owner === '' && !wasListed) {
       throw new Error('it was not deleted, because the chart has not created it. Use insic --root tenant delete')
     }
-    await this.#deps.raft.aside(this.#pods, (http, options) => new Entities(http).delete(entity.token, options))
+    await this.deps.raft.aside(podsOf(this.seen), (http, options) => new Entities(http).delete(entity.token, options))
     await this.#changed('TenantDeleted', entity.name, 'deleted the entity')
     return DELETED
   }
 
   async #ensure(name: string, declaration: EntityDeclaration): Promise<EnsuredEntity> {
-    const entity = await this.#deps.raft
-      .aside(this.#pods, (http, options) => new Entities(http).ensure(name, declaration, options))
+    const entity = await this.deps.raft
+      .aside(podsOf(this.seen), (http, options) => new Entities(http).ensure(name, declaration, options))
       .catch((error: unknown) => {
         throw isFromOlderNode(error) ? new OlderNode() : error
       })
@@ -238,7 +212,7 @@ export class Tenants {
 
   async #readSecret(secret: SecretName): Promise<Readonly<Record<string, string>> | null> {
     try {
-      return await this.#deps.kube.readSecret(secret)
+      return await this.deps.kube.readSecret(secret)
     } catch (error) {
       // A namespace that does not exist has no Role either, so Kubernetes answers the same for both.
       if (!(error instanceof KubeFailure && error.isDenied)) throw error
@@ -250,18 +224,18 @@ export class Tenants {
   async #chosenKey(from: NonNullable<Tenant['keyFrom']>): Promise<string> {
     const found = await this.#readSecret(from)
     if (found === null) throw new Error(`the Secret ${nameOf(from)} does not exist. Create it with the key ${from.key}`)
-    const apiKey = this.#deps.secretOf(found[from.key] ?? '')
+    const apiKey = this.deps.secretOf(found[from.key] ?? '')
     if (apiKey === '') throw new Error(`${from.key} is missing or empty in the Secret ${nameOf(from)}`)
     return apiKey
   }
 
   async #changed(reason: string, tenant: string, what: string): Promise<void> {
-    this.#deps.log.info({ tenant }, what)
+    this.deps.log.info({ tenant }, what)
     await this.#tell({ reason, note: `${tenant}: ${what}`, isWarning: false })
   }
 
   async #report(status: Readonly<Record<string, string>>): Promise<void> {
-    const { kube, names } = this.#deps
+    const { kube, names } = this.deps
     const found = await kube.readConfigMap(names.status)
     if (found === null) return
     const keys = [...Object.keys(found).filter((key) => key.startsWith(STATUS_PREFIX)), ...Object.keys(status)]
@@ -269,6 +243,10 @@ export class Tenants {
   }
 }
 
+/** The text of the list, which is empty without tenants. Null while nothing may be changed. */
+const listOf = (seen: Observation | null): string | null => (seen?.nodes ? (seen.nodes[TENANT_LIST_KEY] ?? '') : null)
+const isRolling = (seen: Observation | null): boolean => seen?.snapshot.set?.isRolling === true
+const podsOf = (seen: Observation | null) => seen?.snapshot.pods ?? []
 const nameOf = ({ name, namespace }: SecretName): string => `${namespace}/${name}`
 
 function isFromOlderNode(error: unknown): boolean {

@@ -1,13 +1,11 @@
 // Tells the first node what Kubernetes knows about earlier clusters, until it has created one. See backup.witness.
-import { delay } from '../base/clock.ts'
-import { messageOf } from '../base/errors.ts'
 import { ClientError } from '../client/errors.ts'
 import { CLUSTER } from '../contract/cluster-routes.ts'
-import type { ReconcilerDeps } from './deps.ts'
 import { KubeFailure } from './kube.ts'
 import type { Observation } from './observe.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { isReplacing } from './replacement.ts'
+import { SideLoop } from './side-loop.ts'
 import type { PodView } from './snapshot.ts'
 import { LAST_CLUSTER_KEY } from './status.ts'
 import { TENANT_LIST_KEY, tenantTestimony } from './tenant-list.ts'
@@ -20,41 +18,21 @@ const REPEAT_MS = 1_000
 const MS_PER_SECRET = 20
 const SECRETS_AT_ONCE = 10
 
-export class Witness {
-  readonly #deps: ReconcilerDeps
-  #observed: Observation | null = null
+export class Witness extends SideLoop<Observation> {
+  readonly #failing = new RepeatedFailure(this.deps, 'cannot tell the first node about earlier clusters')
 
-  constructor(deps: ReconcilerDeps) {
-    this.#deps = deps
-  }
-
-  /** Call this after each look at the cluster, with null if this process is not in charge. */
-  follow(observed: Observation | null): void {
-    this.#observed = observed
-  }
-
-  /** Runs until the signal aborts. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    const failing = new RepeatedFailure(this.#deps, 'cannot tell the first node about earlier clusters')
-    while (!signal.aborted) {
-      let secretCount = 0
-      try {
-        secretCount = await this.testify()
-        failing.succeeded()
-      } catch (error) {
-        failing.failed(messageOf(error))
-      }
-      await delay(this.#deps.clock, Math.max(REPEAT_MS, secretCount * MS_PER_SECRET), signal).catch(() => undefined)
-    }
+  protected async round(): Promise<number> {
+    const secretCount = (await this.#failing.note(this.testify())) ?? 0
+    return Math.max(REPEAT_MS, secretCount * MS_PER_SECRET)
   }
 
   /** Resolves with the number of Secrets that it has read. Rejects instead of sending an incomplete report. */
   async testify(): Promise<number> {
-    const observed = this.#observed
+    const observed = this.seen
     const founder = observed === null ? undefined : founderOf(observed)
     if (observed === null || founder === undefined) return 0
     const { identity, nodes, status } = observed
-    if (nodes === null) throw new Error(`the ConfigMap ${this.#deps.names.nodes} cannot be read`)
+    if (nodes === null) throw new Error(`the ConfigMap ${this.deps.names.nodes} cannot be read`)
     const list = JSON.parse(nodes[TENANT_LIST_KEY] ?? '{"tenants": []}') as TenantList
     const wanted = list.tenants.filter(({ revoked }) => revoked !== true)
     const filled: string[] = []
@@ -66,7 +44,7 @@ export class Witness {
     // Without the ConfigMap, nothing was ever marked, or the namespace is being deleted.
     const releasedCluster = (identity !== null && status?.[LAST_CLUSTER_KEY]) || undefined
     const testimony = { ...tenantTestimony(list, filled), releasedCluster }
-    await this.#deps.raft
+    await this.deps.raft
       .aside([founder], (http, options) => http.ask(CLUSTER.testify, testimony, options))
       .catch((error: unknown) => {
         const isOlderNode = error instanceof ClientError && error.facts.status === 404
@@ -76,7 +54,7 @@ export class Witness {
   }
 
   async #isFilled({ secret }: Tenant): Promise<boolean> {
-    const { kube, names } = this.#deps
+    const { kube, names } = this.deps
     if (secret === undefined) return false
     const found = await kube.readSecret(secret).catch((error: unknown) => {
       // The namespace or its Role does not exist yet.
