@@ -50,6 +50,32 @@ export class ClientError extends InsiError {
   }
 }
 
+/** Redis replies have no codes, and the server may be another product or release. So this is the only place that reads their text. */
+const REPLY_KINDS = {
+  wrongType: /^WRONGTYPE/,
+  noKey: /^ERR no such key/,
+  noGroup: /^NOGROUP/,
+  moved: /^MOVED/,
+  loading: /^LOADING/,
+  tryAgain: /^TRYAGAIN/,
+  noRoom: /^OOM/,
+  outcomeUnknown: /^ERR The outcome is unknown/,
+  forbidden: /^NOPERM/,
+  forbiddenInScript: /^ERR.*(ACL|can't run this command)/,
+  unknownCommand: /^ERR.*(unknown[\w ]* command|unsupported|not available|not supported)/i,
+  noKeepDeleted: /KEEPDELETED/,
+  tooLarge: /too large|too much (data|memory)|fewer members|replies are larger/i,
+}
+
+/** Takes the place of a reply that cannot be fetched because of its size. */
+export class TooLargeReply extends Error {}
+
+/** Whether the reply to a Redis command is an error of one of these kinds. */
+export function isErrorReply(reply: unknown, ...kinds: (keyof typeof REPLY_KINDS)[]): boolean {
+  if (reply instanceof TooLargeReply) return kinds.includes('tooLarge')
+  return reply instanceof Error && kinds.some((kind) => REPLY_KINDS[kind].test(reply.message))
+}
+
 /** Throws INVALID_ARGUMENT with `message` if `condition` is false. */
 export function requireArgument(condition: boolean, message: string): asserts condition {
   if (!condition) throw new ClientError('INVALID_ARGUMENT', message)

@@ -3,7 +3,7 @@ import { delay } from '../base/clock.ts'
 import { STANDARD_DATABASE } from '../contract/limits.ts'
 import type { Space } from '../contract/limits.ts'
 import { bytesOf, bytesOfKey } from './bytes.ts'
-import { ClientError } from './errors.ts'
+import { ClientError, isErrorReply } from './errors.ts'
 import { TOTAL_TIMEOUT_MS_DEFAULT } from './options.ts'
 import type { ReadOptions } from './options.ts'
 import { runRedis } from './redis.ts'
@@ -13,7 +13,6 @@ import { retryAdvice } from './transport/retry.ts'
 
 export const HASHES_PER_REQUEST = 100
 const RETRY_DELAY_MS = 250
-const TOO_LARGE = /too large|too much (data|memory)|replies are larger/i
 
 interface HashKey {
   readonly key: string
@@ -54,7 +53,7 @@ export class HashReader {
         return await this.#ask(keys, options)
       } catch (error) {
         if (!(error instanceof ClientError)) throw error
-        if (TOO_LARGE.test(error.message)) {
+        if (isErrorReply(error, 'tooLarge')) {
           if (keys.length > 1) break
           throw new ClientError(
             'VALUE_TOO_LARGE',
@@ -63,8 +62,7 @@ export class HashReader {
             error,
           )
         }
-        const isTemporary =
-          error.message.startsWith('TRYAGAIN') || retryAdvice(error, { isRepeatable: true }) !== 'never'
+        const isTemporary = isErrorReply(error, 'tryAgain') || retryAdvice(error, { isRepeatable: true }) !== 'never'
         // Otherwise, the client has already tried for long enough.
         const isPatient = reconnectForMs !== undefined || waitForReady === true || error.code !== 'UNREACHABLE'
         if (!isTemporary || !isPatient || clock.monotonicMs() >= endMs) throw error
@@ -87,7 +85,7 @@ export class HashReader {
     // The other store can have a hash with the same key.
     if (!String(info).includes(` store=${this.#space}`)) return keys.map(() => 'hidden')
     return replies.map((reply) => {
-      if (reply instanceof Error && !reply.message.startsWith('WRONGTYPE')) throw reply
+      if (reply instanceof Error && !isErrorReply(reply, 'wrongType')) throw reply
       return Array.isArray(reply) && reply.length > 0 ? objectOf(reply) : 'changed'
     })
   }

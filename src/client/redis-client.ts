@@ -4,8 +4,8 @@ import { unescape } from 'node:querystring'
 import { addAbortSignal } from 'node:stream'
 import tls from 'node:tls'
 import { LONG_VALUE_BYTES_MAX, LONG_VALUE_BYTES_MAX_DEFAULT, redisRepliesBytesMax } from '../contract/limits.ts'
-import { ClientError } from './errors.ts'
-import { describeFailure } from './transport/transport.ts'
+import { ClientError, TooLargeReply, isErrorReply } from './errors.ts'
+import { TransportFailure, describeFailure } from './transport/transport.ts'
 
 const PORT_DEFAULT = '6379'
 /** How long to wait for a connection, and for the next part of a response. */
@@ -26,8 +26,8 @@ const ADVICE: Readonly<Record<string, string>> = {
   MOVED: '. Use a primary node of the cluster, and wait until the cluster has finished moving slots',
 }
 
-/** What can happen if only one side uses TLS. */
-const MISMATCH = /ECONNRESET|closed|no response|wrong version/
+/** What the system and OpenSSL report if only one side uses TLS. The server can also close the connection, or stay silent. */
+const MISMATCH = /ECONNRESET|wrong version/
 
 /** Null if the key does not exist, or if the command does not support its type. */
 export type Reply = Buffer | number | null | readonly Reply[]
@@ -53,7 +53,8 @@ export class RedisClient {
     const servername = net.isIP(host) === 0 ? host : ''
     const security = { servername, rejectUnauthorized: !skipVerify }
     const socket = url.protocol === 'rediss:' ? tls.connect({ ...destination, ...security }) : net.connect(destination)
-    socket.on('timeout', () => socket.destroy(new Error(`no response within ${SILENCE_MS_MAX / 1000} seconds`)))
+    const silence = `no response within ${SILENCE_MS_MAX / 1000} seconds`
+    socket.on('timeout', () => socket.destroy(new TransportFailure('timeout', silence)))
     this.#socket = addAbortSignal(signal, socket)
     this.#chunks = socket[Symbol.asyncIterator]()
   }
@@ -103,7 +104,7 @@ export class RedisClient {
     } catch (error) {
       const { host, protocol } = this.#url
       const reason = describeFailure(error as Error).trim()
-      const isMismatch = this.#socket.bytesRead === 0 && MISMATCH.test(reason)
+      const isMismatch = this.#socket.bytesRead === 0 && (error instanceof TransportFailure || MISMATCH.test(reason))
       const other = protocol === 'redis:' ? 'uses TLS, write rediss://' : 'does not use TLS, write redis://'
       this.close()
       throw new Error(`cannot read from ${host}: ${reason}${isMismatch ? `. If the server ${other}` : ''}`, {
@@ -121,9 +122,10 @@ export class RedisClient {
     const [type = '', rest] = [line[0], line.slice(1)]
     if (type === '+') return Buffer.from(rest)
     if (type === '-') {
-      if (this.#leftBytes !== undefined) return errorOf(rest)
-      if (rest.startsWith('WRONGTYPE')) return null
-      throw errorOf(rest)
+      const error = errorOf(rest)
+      if (this.#leftBytes !== undefined) return error
+      if (isErrorReply(error, 'wrongType')) return null
+      throw error
     }
     if (!/^[:$*]-?\d+$/.test(line)) throw new Error('it is not a Redis server')
     const size = Number(rest)
@@ -134,13 +136,13 @@ export class RedisClient {
       if (this.#leftBytes === undefined || (size <= REPLIES_BYTES_MAX && (this.#leftBytes -= size) >= 0))
         return (await this.#take(size + 2)).subarray(0, size)
       for (let left = size + 2; left > 0; left -= STEP_BYTES) await this.#take(Math.min(left, STEP_BYTES))
-      return new RedisReplyError(TOO_LARGE)
+      return new TooLargeReply(TOO_LARGE)
     }
     const items: Reply[] = []
     let error: RedisReplyError | undefined
     for (let at = 0; at < size; at += 1) {
       const item = await this.#reply()
-      if (item instanceof RedisReplyError) error = item
+      if (item instanceof Error) error = item
       else if (error === undefined) items.push(item)
     }
     return error ?? items
@@ -168,7 +170,7 @@ export class RedisClient {
     const chunks = [this.#unread]
     for (let missing = size - this.#unread.length; missing > 0;) {
       const { value: chunk } = await this.#chunks.next()
-      if (chunk === undefined) throw new Error('the server closed the connection')
+      if (chunk === undefined) throw new TransportFailure('lost', 'the server closed the connection')
       chunks.push(chunk)
       missing -= chunk.length
     }

@@ -1,7 +1,7 @@
 // Runs Redis commands over HTTP.
 import { LONE_SELECT_REPLY, REDIS } from '../contract/redis-routes.ts'
 import { base64Of, bytesOf } from './bytes.ts'
-import { ClientError, requireFinite } from './errors.ts'
+import { ClientError, isErrorReply, requireFinite } from './errors.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { HttpClient } from './transport/http.ts'
@@ -64,8 +64,7 @@ export async function runRedis(
   return hasNewToken && hadNoEffect ? run() : replies
 }
 
-/** The first word of an error is its code in Redis. */
-const isDenial = (reply: unknown): boolean => reply instanceof ClientError && reply.message.startsWith('NOPERM ')
+const isDenial = (reply: unknown): boolean => isErrorReply(reply, 'forbidden')
 
 /** Throws if the reply is an error. */
 export async function runOneRedis(http: HttpClient, command: RedisCommand, options: RedisOptions): Promise<unknown> {

@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events'
 import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { AdminClient } from '../client/admin-client.ts'
-import { ClientError } from '../client/errors.ts'
+import { ClientError, isErrorReply } from '../client/errors.ts'
 import { RETRY_DEFAULT } from '../client/options.ts'
 import type { EndpointOptions } from '../client/options.ts'
 import { RedisClient, RedisReplyError } from '../client/redis-client.ts'
@@ -196,14 +196,6 @@ interface RedisCall {
   readonly skipVerify: boolean
 }
 
-/** Beginnings of error replies, and their codes. The entities under load have no quotas, so only a full disk rejects their writes. */
-const MEANINGS = [
-  ['LOADING', 'NO_LEADER'],
-  ['TRYAGAIN', 'NO_LEADER'],
-  ['OOM', 'DISK_FULL'],
-  ['ERR The outcome is unknown', 'OUTCOME_UNKNOWN'],
-] as const
-
 /**
  * Uses a new connection, so that a command to a node that is down certainly had no effect. Failures become errors of the client library, so
  * that both protocols are judged by the same rules.
@@ -230,6 +222,8 @@ function failureOf({ cause, message }: Error, { command, url }: RedisCall, isSen
     if (!isSent) return fail('UNREACHABLE')
     return fail(command[0] === 'GET' ? 'CONNECTION_LOST' : 'OUTCOME_UNKNOWN')
   }
-  const meaning = MEANINGS.find(([beginning]) => cause.message.startsWith(beginning))
-  return fail(meaning?.[1] ?? 'UNEXPECTED_ANSWER')
+  if (isErrorReply(cause, 'loading', 'tryAgain')) return fail('NO_LEADER')
+  // The entities under load have no quotas, so only a full disk rejects their writes.
+  if (isErrorReply(cause, 'noRoom')) return fail('DISK_FULL')
+  return fail(isErrorReply(cause, 'outcomeUnknown') ? 'OUTCOME_UNKNOWN' : 'UNEXPECTED_ANSWER')
 }

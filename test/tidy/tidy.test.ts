@@ -40,6 +40,18 @@ const BANNED: readonly BannedCall[] = [
     allowedIn: [/^src\/bin\//],
     instead: 'throw or resolve; only an entry point may end the process',
   },
+  {
+    pattern:
+      /(\bmessage|messageOf\(.*\)|String\(error\))(\??\.(startsWith|endsWith|includes)\(| === '[A-Z])|\.(test|exec)\((\w+\.)*(message\b|messageOf\(|String\(error)/,
+    allowedIn: [
+      // Libraries, other servers and earlier releases give these files nothing but text.
+      /^src\/(archive\/encryption|archive\/s3\/s3-errors|storage\/shortage|client\/errors)\.ts$/,
+      /^src\/(cli\/actions\/transactions|reconciler\/tenants)\.ts$/,
+      // It only avoids saying something twice.
+      /^src\/http\/input\.ts$/,
+    ],
+    instead: 'tell errors apart by their type or code, and Redis replies with isErrorReply()',
+  },
   { pattern: /\b(TODO|FIXME|XXX|HACK)\b/, allowedIn: [], instead: 'finish it, or open an issue' },
   { pattern: /@ts-ignore|@ts-nocheck|\bas any\b/, allowedIn: [], instead: 'give it a type' },
   { pattern: /\bdebugger\b/, allowedIn: [], instead: 'remove it' },

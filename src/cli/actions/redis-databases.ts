@@ -1,9 +1,8 @@
 // The databases of an entity as Redis commands reach them over HTTP. Each number is either durable or a cache.
-import { ClientError } from '../../client/errors.ts'
+import { ClientError, TooLargeReply, isErrorReply } from '../../client/errors.ts'
 import { runRedis } from '../../client/redis.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
 import type { Space } from '../../contract/limits.ts'
-import { TOO_LARGE } from '../transfer/collection-parts.ts'
 import type { Row } from '../transfer/collection-parts.ts'
 import type { SourceReply } from '../transfer/collection-reader.ts'
 
@@ -20,9 +19,9 @@ export class RedisDatabases {
     try {
       return await runRedis(this.#http, commands, { db, signal })
     } catch (error) {
-      const isTooLarge = error instanceof ClientError && (error.facts.status === 413 || TOO_LARGE.test(error.message))
+      const isTooLarge = error instanceof ClientError && (error.facts.status === 413 || isErrorReply(error, 'tooLarge'))
       if (!isTooLarge) throw error
-      return commands.map(() => new Error('too large'))
+      return commands.map(() => new TooLargeReply('too large'))
     }
   }
 

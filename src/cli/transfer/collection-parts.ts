@@ -25,9 +25,6 @@ export interface Part {
 export const expiryOfRow = ({ type }: Pick<Part, 'type'>, row: Row): number =>
   type === 'hash' && row.length > MEMBER_WIDTHS.hash ? Number(row[MEMBER_WIDTHS.hash]) : Infinity
 
-/** Matches the errors about commands or replies that exceed a limit. */
-export const TOO_LARGE = /too large|too much (data|memory)|fewer members|replies are larger/i
-
 /** Each word counts this much more, which also limits the number of words in a request. */
 const WORD_OVERHEAD = 50
 const PART_SIZE_MAX = 256 * 1024

@@ -1,7 +1,8 @@
 // Reads collections page by page with Redis commands, from Insi for `export` or from another server for `import`.
 import { setImmediate } from 'node:timers/promises'
 import { EXPIRES_AT_MS_MAX } from '../../base/expiry.ts'
-import { TOO_LARGE, chunksOf, runsOf, sizeOf } from './collection-parts.ts'
+import { isErrorReply } from '../../client/errors.ts'
+import { chunksOf, runsOf, sizeOf } from './collection-parts.ts'
 import type { CollectionType, Part, Row, Section, Word } from './collection-parts.ts'
 import type { LeftOut } from './left-out.ts'
 
@@ -30,9 +31,7 @@ local times = redis.call('HPEXPIRETIME', key, 'FIELDS', #fields, unpack(fields))
 for at, ms in ipairs(times) do times[at] = math.min(ms, ${EXPIRES_AT_MS_MAX}) end
 return {words, times}`
 
-const UNKNOWN = /^ERR.*(unknown[\w ]* command|unsupported|not available|not supported)/i
-const FORBIDDEN = /^NOPERM|^ERR.*(ACL|can't run this command)/
-const CHANGED = /^(WRONGTYPE|NOGROUP|ERR no such key)/
+class MembersMoved extends Error {}
 
 export type SourceReply = Word | number | null | Error | readonly SourceReply[]
 
@@ -119,8 +118,9 @@ async function* partsOf(
     if (ttlMs !== MISSING && part !== undefined) yield { ...part, isLast: true, ttlMs, readMs }
     else if (ttlMs !== MISSING || (part?.number ?? 0) > 0) source.leftOut.add('changed_while_reading', key)
   } catch (error) {
-    if (!matches(error, TOO_LARGE) && !matches(error, CHANGED)) throw error
-    source.leftOut.add(matches(error, CHANGED) ? 'changed_while_reading' : 'value_too_large', key)
+    const hasChanged = error instanceof MembersMoved || isErrorReply(error, 'wrongType', 'noGroup', 'noKey')
+    if (!hasChanged && !isErrorReply(error, 'tooLarge')) throw error
+    source.leftOut.add(hasChanged ? 'changed_while_reading' : 'value_too_large', key)
   }
 }
 
@@ -143,10 +143,10 @@ async function askIfPossible<Reply extends SourceReply>(
   refusals.set(source, refused)
   if (refused.has(name)) return undefined
   return ask<Reply>(name, ...args).catch((error: unknown) => {
-    if (!matches(error, UNKNOWN) && !matches(error, FORBIDDEN)) throw error
+    if (!isErrorReply(error, 'unknownCommand', 'forbidden', 'forbiddenInScript')) throw error
     if (name === 'HTTL' && !refused.has(name))
       source.warn?.('This user may not run HPEXPIRETIME, so fields of hashes are copied without their TTLs.')
-    refused.set(name, matches(error, UNKNOWN) ? 'unknown' : 'forbidden')
+    refused.set(name, isErrorReply(error, 'unknownCommand') ? 'unknown' : 'forbidden')
     return undefined
   })
 }
@@ -204,8 +204,6 @@ async function timesOf(source: Source, ask: Ask, key: Buffer, page: readonly Row
   return all
 }
 
-const matches = (error: unknown, pattern: RegExp): boolean => error instanceof Error && pattern.test(error.message)
-
 /** Calls `read` until it says that there is no more. After a reply that is too large, it asks for less. */
 async function* paged(
   section: Section,
@@ -213,7 +211,7 @@ async function* paged(
 ): AsyncGenerator<Page, void> {
   for (let count = PAGE_ROWS_FIRST; ;) {
     const page = await read(count).catch((error: unknown) => {
-      if (count === 1 || !matches(error, TOO_LARGE)) throw error
+      if (count === 1 || !isErrorReply(error, 'tooLarge')) throw error
     })
     if (page === undefined) count = Math.ceil(count / 16)
     else {
@@ -240,7 +238,7 @@ async function* scan(ask: Ask, key: Buffer, type: 'hash' | 'set' | 'zset'): Asyn
       return isByName ? { rows: [], hasMore: false } : { rows: runsOf(words, width, () => 1), hasMore: next !== '0' }
     })
   } catch (error) {
-    if (type !== 'hash' || !matches(error, TOO_LARGE)) throw error
+    if (type !== 'hash' || !isErrorReply(error, 'tooLarge')) throw error
     // A scan can return more than it was asked for. Fields that are read twice do no harm.
     isByName = true
   }
@@ -261,7 +259,7 @@ function listPages(ask: Ask, key: Buffer): AsyncGenerator<Page, void> {
     const words = await ask<Word[]>('LRANGE', key, String(Math.max(0, next - 1)), String(next + count - 1))
     const repeated = last === undefined ? undefined : words.shift()
     if (last !== undefined && (repeated === undefined || !Buffer.from(last).equals(Buffer.from(repeated))))
-      throw new Error('ERR no such key, or it has changed')
+      throw new MembersMoved()
     next += words.length
     last = words.at(-1)
     return { rows: words.map((word) => [word]), hasMore: words.length === count }

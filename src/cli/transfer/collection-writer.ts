@@ -1,11 +1,11 @@
 // Stores the parts of collections for `import`. Each is built under a temporary name, and replaces its key only when it is complete.
 import { must } from '../../base/assert.ts'
 import { systemRandom } from '../../base/random.ts'
-import { ClientError } from '../../client/errors.ts'
+import { ClientError, isErrorReply } from '../../client/errors.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
-import { TOO_LARGE, chunksOf, expiryOfRow, runsOf, sizeOf } from './collection-parts.ts'
+import { chunksOf, expiryOfRow, runsOf, sizeOf } from './collection-parts.ts'
 import type { Part, Row, Word } from './collection-parts.ts'
 import { hasExpired, ttlOf } from './import-file.ts'
 import type { ImportedEntry } from './import-file.ts'
@@ -125,15 +125,15 @@ export class CollectionWriter {
         for (const [at, [draft, words]] of steps.entries()) {
           const [command] = words
           const reply = replies[at]
-          const message = reply instanceof Error ? reply.message : undefined
           if (draft.problem !== undefined) continue
           // It still had its placeholder, so all of its fields have expired.
-          if (message === 'ERR no such key' && draft.isLasting !== true) draft.problem = ''
-          else if (message === 'ERR no such key' || (reply === 0 && NEED_DRAFT.has(command)))
+          if (isErrorReply(reply, 'noKey') && draft.isLasting !== true) draft.problem = ''
+          else if (isErrorReply(reply, 'noKey') || (reply === 0 && NEED_DRAFT.has(command)))
             draft.problem =
               hasExpired(draft.latest) || (draft.latest.ttlMs ?? Infinity) <= Date.now() - startMs ? '' : 'evicted'
-          else if (TOO_LARGE.test(message ?? '')) draft.problem = 'value_too_large'
-          else if (message !== undefined) throw new ClientError('COMMAND_FAILED', `${draft.first.location}: ${message}`)
+          else if (isErrorReply(reply, 'tooLarge')) draft.problem = 'value_too_large'
+          else if (reply instanceof Error)
+            throw new ClientError('COMMAND_FAILED', `${draft.first.location}: ${reply.message}`)
           else if (command === 'XCLAIM' && Array.isArray(reply) && reply.length === 0) deleted.push([draft, words])
         }
         if (deleted.length > 0) await this.#claimDeleted(db, deleted, signal)
@@ -151,7 +151,7 @@ export class CollectionWriter {
     for (const [at, [{ first, key }]] of steps.entries()) {
       const reply = replies[at]
       if (!(reply instanceof Error)) continue
-      if (!reply.message.includes('KEEPDELETED'))
+      if (!isErrorReply(reply, 'noKeepDeleted'))
         throw new ClientError('COMMAND_FAILED', `${first.location}: ${reply.message}`)
       this.#leftOut.add('pending_but_deleted_stream_entry', key)
     }

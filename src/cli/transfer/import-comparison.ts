@@ -1,5 +1,6 @@
 // Compares a Redis server with its copy in Insi, and deletes the keys that only the copy has if the user asks for it.
 import { hash } from 'node:crypto'
+import { isErrorReply } from '../../client/errors.ts'
 import type { CommandContext } from '../command.ts'
 import { expiryOfRow } from './collection-parts.ts'
 import type { Part, Row, Word } from './collection-parts.ts'
@@ -80,7 +81,7 @@ export class Comparison {
       const ask: Source['ask'] = (commands) => this.#databases.ask(pair.db, commands, signal)
       const [page] = await ask([['SCAN', '0']])
       if (page instanceof Error) {
-        if (isRequired || !page.message.startsWith('NOPERM')) throw page
+        if (isRequired || !isErrorReply(page, 'forbidden')) throw page
         source.warn('The API key cannot list keys, so the copy was not checked.')
         break
       }
@@ -116,7 +117,7 @@ async function* extraKeys(source: RedisSource, pair: DatabasePair, target: Sourc
     const keys = names.map((name) => Buffer.from(name)).filter(source.isWanted)
     const types = await source.ask(keys.map((key) => ['TYPE', key]))
     // The keys of other nodes in a cluster are checked when those are imported.
-    for (const type of types) if (type instanceof Error && !type.message.startsWith('MOVED')) throw type
+    for (const type of types) if (type instanceof Error && !isErrorReply(type, 'moved')) throw type
     yield keys.filter((_, at) => types[at] === 'none')
     cursor = next
   } while (cursor !== '0')

@@ -1,9 +1,10 @@
 // Reads keys with Redis commands as entries for `import`, and counts those that Insi cannot store.
+import { isErrorReply } from '../../client/errors.ts'
 import { keyFields } from '../../contract/encoded-key.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { LONG_VALUE_BYTES_MAX, STANDARD_DATABASE, TTL_MS_MAX } from '../../contract/limits.ts'
 import type { CommandContext } from '../command.ts'
-import { COLLECTION_TYPES, TOO_LARGE, runsOf } from './collection-parts.ts'
+import { COLLECTION_TYPES, runsOf } from './collection-parts.ts'
 import type { Word } from './collection-parts.ts'
 import { readCollections } from './collection-reader.ts'
 import type { CollectionKey, Source, SourceReply } from './collection-reader.ts'
@@ -47,7 +48,7 @@ export async function* entriesOf(source: Source, keys: readonly Buffer[]): Async
     for (const [key, value, left] of await askAbout(source, group, 'GET', 'PTTL')) {
       const ttlMs = Number(left)
       if (value instanceof Error)
-        leftOut.add(TOO_LARGE.test(value.message) ? 'value_too_large' : 'changed_while_reading', key)
+        leftOut.add(isErrorReply(value, 'tooLarge') ? 'value_too_large' : 'changed_while_reading', key)
       else if (value !== null && (ttlMs > 0 || ttlMs === REDIS_NEVER_MS)) {
         const { text, encoding } = encodeValue(Buffer.from(value as Word))
         yield { ...entryOf(key, ttlMs, readMs, leftOut), value: text, encoding }
@@ -70,8 +71,8 @@ export async function askAbout(
   for (const keys of runsOf(all, KEYS_BYTES_MAX, ({ length }) => length)) {
     const replies = await source.ask(keys.flatMap((key) => names.map((name) => [name, key])))
     for (const reply of replies) {
-      if (!(reply instanceof Error) || reply.message.startsWith('WRONGTYPE')) continue
-      if (!names.includes('GET') || !TOO_LARGE.test(reply.message)) throw reply
+      if (!(reply instanceof Error) || isErrorReply(reply, 'wrongType')) continue
+      if (!names.includes('GET') || !isErrorReply(reply, 'tooLarge')) throw reply
     }
     for (const [at, key] of keys.entries())
       found.push([key, ...replies.slice(at * names.length, (at + 1) * names.length)])

@@ -3,7 +3,7 @@ import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { bytesOf } from '../../client/bytes.ts'
 import { InsiClient } from '../../client/client.ts'
 import { SettingsClient } from '../../client/entities.ts'
-import { ClientError } from '../../client/errors.ts'
+import { ClientError, TooLargeReply, isErrorReply } from '../../client/errors.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import { BATCH_COMMANDS_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
@@ -13,7 +13,7 @@ import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { STDIO, readText } from '../file-input.ts'
 import { entriesText, showingProgress } from '../output.ts'
-import { TOO_LARGE, sizeOf } from './collection-parts.ts'
+import { sizeOf } from './collection-parts.ts'
 import { CollectionWriter } from './collection-writer.ts'
 import { Comparison } from './import-comparison.ts'
 import { Evictions, missingOf } from './import-evictions.ts'
@@ -235,9 +235,9 @@ async function sendLong(databases: RedisDatabases, entry: PlacedEntry, signal: A
   const [reply] =
     (await databases.spaceOf(db, signal)) === space
       ? await databases.ask(db, [command], signal)
-      : [new Error('Value is too large for a database that Redis commands cannot reach')]
+      : [new TooLargeReply('Value is too large for a database that Redis commands cannot reach')]
   if (!(reply instanceof Error)) return [entry]
-  const isTooLarge = TOO_LARGE.test(reply.message)
+  const isTooLarge = isErrorReply(reply, 'tooLarge')
   if (!isTooLarge || leaveOut === undefined)
     throw new ClientError(isTooLarge ? 'VALUE_TOO_LARGE' : 'COMMAND_FAILED', `${location}: ${reply.message}`)
   leaveOut()

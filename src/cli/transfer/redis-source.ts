@@ -1,5 +1,6 @@
 // The Redis or Valkey server that `import` reads: its databases, the names of its keys, and whether it has all of the current data.
 import { isUtf8 } from 'node:buffer'
+import { isErrorReply } from '../../client/errors.ts'
 import { RedisClient } from '../../client/redis-client.ts'
 import type { Reply } from '../../client/redis-client.ts'
 import { DATABASE_COUNT, KEY_BYTES_MAX, STANDARD_DATABASE } from '../../contract/limits.ts'
@@ -199,6 +200,6 @@ async function databasesOf(
       counts.set(db, isSelected && typeof size === 'number' ? size : undefined)
   }
   // If INFO works, it is known whether the others have keys.
-  const isForbidden = info instanceof Error && replies[2] instanceof Error && replies[2].message.startsWith('NOPERM')
+  const isForbidden = info instanceof Error && isErrorReply(replies[2], 'forbidden')
   return { counts, canSelect: canSelect || listed.some((db) => db > 0), isForbidden }
 }

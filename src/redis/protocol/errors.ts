@@ -88,9 +88,11 @@ export const failureOf = (error: unknown) => ({
 })
 
 export function codeText(code: ErrorCode, message = ERRORS[code].meaning): string {
-  const { retryable } = ERRORS[code]
-  return TEXTS[code] ?? `${BEGINNINGS[code] ?? (retryable ? 'TRYAGAIN' : 'ERR')} ${message}`
+  return TEXTS[code] ?? `${meansTryAgain(code) ? 'TRYAGAIN' : (BEGINNINGS[code] ?? 'ERR')} ${message}`
 }
+
+const meansTryAgain = (code: string): boolean =>
+  isErrorCode(code) && ERRORS[code].retryable && !(code in TEXTS || code in BEGINNINGS)
 
 /** Over HTTP, these have the status 503, although the node is healthy. */
 const isSubscriberLimit = (error: unknown): boolean =>
@@ -98,9 +100,7 @@ const isSubscriberLimit = (error: unknown): boolean =>
 
 /** Whether the node could not run a command for now. A new connection would not help against a tenant's quota. */
 export const isTemporary = (error: unknown): error is InsiError =>
-  error instanceof InsiError &&
-  error.code !== 'SUBSCRIBER_LIMIT_EXCEEDED' &&
-  errorReplyText(error).startsWith('TRYAGAIN')
+  error instanceof InsiError && error.code !== 'SUBSCRIBER_LIMIT_EXCEEDED' && meansTryAgain(error.code)
 
 /** Whether an error says nothing about the command or its data, so that a read should be repeated. */
 export function isPassing(error: unknown): boolean {
