@@ -91,6 +91,9 @@ export const isMissingObject = (error: unknown): boolean => isCausedBy(error, ['
 /** Whether an operation has failed for lack of a permission. Wrong credentials do not count. */
 export const isDenied = (error: unknown): boolean => isCausedBy(error, ['EACCES', 'EPERM', 'EROFS', 'AccessDenied'])
 
+export const hasWrongCredentials = (error: unknown): boolean =>
+  isCausedBy(error, ['CredentialsProviderError', 'InvalidAccessKeyId', 'SignatureDoesNotMatch'])
+
 /** Errors of the file system have a code, and those of S3 have a name. */
 function isCausedBy(error: unknown, kinds: readonly string[]): boolean {
   const cause = (error as Error).cause as NodeJS.ErrnoException | undefined

@@ -26,7 +26,8 @@ export async function ciphers(): Promise<Ciphers | null> {
 
 async function ciphersOf(keys: readonly string[]): Promise<Ciphers> {
   const age = await import('./age.ts')
-  const [encrypter, decrypter] = [new age.Encrypter(), new age.Decrypter()]
+  const encrypter = new age.Encrypter()
+  const decrypter = new age.Decrypter()
   try {
     for (const key of keys) {
       const isPublic = key.startsWith('age1')

@@ -61,7 +61,7 @@ export interface UnusedValue {
 
 export interface History {
   readonly records: readonly ClusterRecord[]
-  /** The clusters with a file of their own. The record of any other one is from its claim. */
+  /** The clusters whose record is in a separate file. The other records come from claims. */
   readonly filed: readonly string[]
   /** Each writer takes the next turn. Lowest first. */
   readonly claims: readonly { readonly turn: number; readonly cluster: string }[]

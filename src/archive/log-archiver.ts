@@ -117,17 +117,8 @@ export class LogArchiver {
   #basePauseMs = RETRY_MS
   /** The last entry that a mark in the location says is stored. */
   #markedThrough = 0
-  /** The monotonic time from which the next segment is due. */
-  #segmentAtMs = 0
-  /** The same if it changes no data. */
-  #idleAtMs = 0
-  /** The same for an early segment. */
-  #earlyAtMs = 0
-  /** When to look for a new backup, and when also for missing objects. */
-  #checkAtMs = 0
-  #listAtMs = 0
-  /** No base is stored before this. */
-  #baseAtMs = 0
+  /** The monotonic times before which each kind of work is not done. */
+  readonly #dueMs = { segment: 0, idleSegment: 0, earlySegment: 0, base: 0, newBackupCheck: 0, lostObjectCheck: 0 }
 
   constructor(deps: ArchiverDeps) {
     this.#deps = deps
@@ -159,7 +150,7 @@ export class LogArchiver {
       ...steps.map((step) => this.#repeat(step)),
     ])
     try {
-      do this.#segmentAtMs = this.#idleAtMs = 0
+      do this.#dueMs.segment = this.#dueMs.idleSegment = 0
       while (await this.#storeSegment())
       const run = this.#run
       if (run?.stored === undefined || !run.permit.isGranted) return
@@ -202,7 +193,7 @@ export class LogArchiver {
     const stored = run?.base && run.stored
     const isGranted = run?.permit.isGranted === true
     // Without new changes, the archive is as recent as the last answer.
-    if (stored) this.#archivedMs = isGranted && stored.through >= (run.changedThrough ?? 0) ? run.timeMs : stored.timeMs
+    if (stored) this.#archivedMs = isGranted && areChangesStored(run) ? run.timeMs : stored.timeMs
     const isFailing = this.#deps.clock.monotonicMs() >= (this.#failure?.sinceMs ?? Infinity) + FAILING_MS
     const failure = isFailing ? this.#failure?.problem : undefined
     const lack = isGranted && !run.base ? 'the archiver has not stored a full copy of the data yet' : undefined
@@ -236,7 +227,7 @@ export class LogArchiver {
       const last = periodsOf(await listLog(this.#folder, `${cluster}-`), cluster).at(-1)
       this.#run = last ? { ...last.end, permit, base: last.bases.at(-1), stored: last.end } : fresh
       this.#archivedMs = 1
-      this.#baseAtMs = this.#markedThrough = 0
+      this.#dueMs.base = this.#markedThrough = 0
       tell('INFO', 'Archiving the log', { cluster, after: String(this.#run.through) })
       return true
     }
@@ -281,7 +272,7 @@ export class LogArchiver {
 
   /** A new value, so that it also counts while a segment is being stored. */
   #hurry(): void {
-    this.#segmentAtMs = this.#idleAtMs = this.#deps.clock.monotonicMs()
+    this.#dueMs.segment = this.#dueMs.idleSegment = this.#deps.clock.monotonicMs()
   }
 
   #accept(run: Run, page: LogPage): void {
@@ -309,10 +300,10 @@ export class LogArchiver {
       return others > 0
     }
     const nowMs = this.#deps.clock.monotonicMs()
-    const dueMs = this.#segmentAtMs
+    const dueMs = this.#dueMs.segment
     if (this.#waiting[0]?.run !== run || (nowMs < dueMs && this.#waitingBytes < SEGMENT_BYTES)) return false
-    const isIdle = this.#run === run && run.stored !== undefined && run.stored.through >= (run.changedThrough ?? 0)
-    if (isIdle && nowMs < this.#idleAtMs) return false
+    const isIdle = this.#run === run && areChangesStored(run)
+    if (isIdle && nowMs < this.#dueMs.idleSegment) return false
     const items = this.#waiting.splice(0, fitting(this.#waiting).length)
     const isAll = this.#waiting.length === 0
     const replaced = isIdle ? run.quiet : undefined
@@ -332,9 +323,9 @@ export class LogArchiver {
     const previous = run.stored
     run.stored = segment
     run.quiet = isIdle && pages.length < QUIET_PAGES_MAX ? pages : undefined
-    if (isAll && !isIdle && this.#segmentAtMs === dueMs) this.#segmentAtMs = nowMs + SEGMENT_MS
+    if (isAll && !isIdle && this.#dueMs.segment === dueMs) this.#dueMs.segment = nowMs + SEGMENT_MS
     this.#idleMs = isIdle ? Math.min(2 * this.#idleMs, IDLE_MS_MAX) : SEGMENT_MS
-    this.#idleAtMs = nowMs + this.#idleMs
+    this.#dueMs.idleSegment = nowMs + this.#idleMs
     if (previous?.kind === 'log' && (replaced || isEmpty(previous)) && objectName(previous) !== objectName(segment))
       await this.#folder.remove(objectName(previous))
     return true
@@ -342,8 +333,9 @@ export class LogArchiver {
 
   /** While a large file holds up the segments, stores their entries and small files anyway, in case everything is lost meanwhile. */
   async #storeEarly(): Promise<boolean> {
-    const [copying, nowMs] = [this.#copying, this.#deps.clock.monotonicMs()]
-    if (!copying || nowMs < Math.max(copying.sinceMs + EARLY_MS, this.#earlyAtMs)) return false
+    const copying = this.#copying
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (!copying || nowMs < Math.max(copying.sinceMs + EARLY_MS, this.#dueMs.earlySegment)) return false
     const { run } = copying
     if (!run.permit.isGranted) return false
     const { changedThrough = 0, earlyThrough = 0 } = run
@@ -356,7 +348,7 @@ export class LogArchiver {
     await this.#writer.copyFiles(run.cluster, small)
     const pages = items.map(({ page }) => page)
     run.earlyThrough = (await this.#writer.writePages(run.cluster, 'early', pages)).through
-    if (items.length === due.length) this.#earlyAtMs = nowMs + EARLY_MS
+    if (items.length === due.length) this.#dueMs.earlySegment = nowMs + EARLY_MS
     return true
   }
 
@@ -367,19 +359,22 @@ export class LogArchiver {
     const nowMs = clock.monotonicMs()
     if (run?.stored === undefined || !run.permit.isGranted) return
     await this.#forgetUnreadableBase(run)
-    if (nowMs < this.#baseAtMs || (run.base && nowMs < this.#checkAtMs)) return
-    if (run.base && nowMs >= this.#listAtMs) await this.#forgetLostBase(run, run.stored)
+    if (nowMs < this.#dueMs.base || (run.base && nowMs < this.#dueMs.newBackupCheck)) return
+    if (run.base && nowMs >= this.#dueMs.lostObjectCheck) await this.#forgetLostBase(run, run.stored)
     const backup = (await archive.list()).findLast(({ cluster }) => cluster === run.cluster)
     const isNew = backup !== undefined && backup.name !== this.#newestBackup
     if (run.base === undefined || (isNew && Date.parse(backup.createdAt) > run.base.timeMs)) {
       const isRoutine = run.base !== undefined
-      const isFrequent = nowMs - this.#baseAtMs < BASE_PAUSE_MS_MAX
+      const isFrequent = nowMs - this.#dueMs.base < BASE_PAUSE_MS_MAX
       this.#basePauseMs = isFrequent ? Math.min(2 * this.#basePauseMs, BASE_PAUSE_MS_MAX) : RETRY_MS
-      await this.#storeBase(run).finally(() => (this.#baseAtMs = clock.monotonicMs() + this.#basePauseMs))
-      if (isRoutine) [this.#baseAtMs, this.#basePauseMs] = [0, RETRY_MS]
+      await this.#storeBase(run).finally(() => (this.#dueMs.base = clock.monotonicMs() + this.#basePauseMs))
+      if (isRoutine) {
+        this.#dueMs.base = 0
+        this.#basePauseMs = RETRY_MS
+      }
     }
     this.#newestBackup = backup?.name
-    this.#checkAtMs = nowMs + CHECK_MS
+    this.#dueMs.newBackupCheck = nowMs + CHECK_MS
     if ((run.changedThrough ?? 0) > this.#markedThrough) await this.#mark(run)
   }
 
@@ -396,7 +391,7 @@ export class LogArchiver {
     if (run.keys === undefined && (await this.#fits(run.base, keys))) return void (run.keys = keys.join())
     this.#deps.tell('INFO', 'The last full copy of the data was not made with the current keys', {})
     run.base = undefined
-    this.#baseAtMs = 0
+    this.#dueMs.base = 0
   }
 
   async #fits(base: LogObject, keys: readonly string[]): Promise<boolean> {
@@ -418,7 +413,7 @@ export class LogArchiver {
     const { clock, tell } = this.#deps
     const { clusters, self } = await run.permit.review(this.#wishes)
     const objectCount = clusters.reduce((sum, { objects }) => sum + objects.length, 0)
-    this.#listAtMs = clock.monotonicMs() + objectCount * LIST_MS_PER_OBJECT
+    this.#dueMs.lostObjectCheck = clock.monotonicMs() + objectCount * LIST_MS_PER_OBJECT
     if (self?.periods.some(({ end }) => end.through >= stored.through) === true) return
     tell('WARN', 'The archive has a gap, because some of its files are missing', {})
     run.base = undefined
@@ -457,6 +452,9 @@ function fitting(items: readonly Item[]): readonly Item[] {
   )
   return count === -1 ? items : items.slice(0, count)
 }
+
+const areChangesStored = ({ changedThrough = 0, stored }: Run): boolean =>
+  stored !== undefined && stored.through >= changedThrough
 
 const filesOf = (items: readonly Item[]): LogFile[] => items.flatMap(({ page }) => page.files)
 

@@ -41,7 +41,8 @@ export class LogWriter {
 
   /** The pages must not be empty, and must have no gap. */
   async writePages(cluster: string, kind: 'log' | 'early', pages: readonly LogPage[]): Promise<LogObject> {
-    const [{ after }, { through, timeMs }] = [must(pages[0], 'there is a page'), must(pages.at(-1), 'there is a page')]
+    const { after } = must(pages[0], 'there is a page')
+    const { through, timeMs } = must(pages.at(-1), 'there is a page')
     const segment = { cluster, after, through, timeMs, kind }
     await this.write(
       segment,

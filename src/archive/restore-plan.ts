@@ -133,7 +133,15 @@ export function lossRefusal(loss: string, plan: Plan | null): Refusal {
 /** The time that asks for all of `plan`. The last entries of a segment can be later than its time. */
 const acceptingMs = (plan: Plan): number => plan.reachedMs + ('name' in plan ? 0 : 1)
 
-/** `acceptsEnd`: the time may stand for the end of the data even if nothing seems to be missing after it. */
+/**
+ * The first of these that fits:
+ * 1. All that is left, if the time is just after its end.
+ * 2. A backup of exactly this time.
+ * 3. The log up to this time, or up to a gap that begins just before it.
+ * 4. The last backup before it, unless the log should have had more, or writes before the time are lost.
+ *
+ * Without `acceptsEnd`, a time never means the beginning of a gap, and only means the end if writes after that are lost.
+ */
 export function planAtTime(
   clusters: readonly StoredCluster[],
   head: StoredCluster,
@@ -142,20 +150,22 @@ export function planAtTime(
 ): Plan | Refusal {
   const { loss, plan: rest } = remainsOf(clusters, head)
   const lateMs = rest === null ? -1 : timeMs - acceptingMs(rest)
-  if (rest !== null && (acceptsEnd || loss !== null) && lateMs >= 0 && lateMs < ACCEPTING_MS_MAX) return rest
+  const isAfterEnd = lateMs >= 0
+  const meansEnd = isAfterEnd && lateMs < ACCEPTING_MS_MAX && (acceptsEnd || loss !== null)
+  if (rest !== null && meansEnd) return rest
   const line = lineOf(clusters, head)
   const earlier = line
     .flatMap(({ backups }) => backups)
     .sort((a, b) => a.timeMs - b.timeMs)
     .findLast((backup) => backup.timeMs <= timeMs)
   if (earlier?.timeMs === timeMs) return backupPlan(earlier)
-  const ends = line.flatMap(({ periods }) => periods.map(({ end }) => end.timeMs))
-  const acceptedMs = acceptsEnd ? ends.find((endMs) => endMs < timeMs && timeMs - endMs < ACCEPTING_MS_MAX) : undefined
   const logged = planAt(line, 'timeMs', timeMs)
   if (!('problem' in logged)) return logged
-  if (acceptedMs !== undefined) return planAt(line, 'timeMs', acceptedMs)
+  const ends = line.flatMap(({ periods }) => periods.map(({ end }) => end.timeMs))
+  const gapStartMs = ends.find((endMs) => endMs < timeMs && timeMs - endMs < ACCEPTING_MS_MAX)
+  if (acceptsEnd && gapStartMs !== undefined) return planAt(line, 'timeMs', gapStartMs)
   if (line.some((one) => shouldHaveLogged(one, earlier, timeMs))) return logged
-  if (loss !== null && lateMs >= 0) return lossRefusal(loss, rest)
+  if (loss !== null && isAfterEnd) return lossRefusal(loss, rest)
   if (earlier) return backupPlan(earlier)
   return { problem: `there is no archived log, and no backup from before ${timeText(timeMs)}`, timesMs: [] }
 }

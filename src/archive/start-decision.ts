@@ -154,8 +154,9 @@ function decideWith(situation: Situation, evidence: Evidence): Decision {
   const { askedMs, head, place } = choice
 
   const isCopy = place !== own || (owner !== null && (head.owner ?? owner) !== owner)
-  const rivals =
-    own === null || (isCopy && place === own) ? [] : rivalsOf(own.clusters, owner, place === own ? head.cluster : null)
+  const ownHead = place === own ? head.cluster : null
+  const replacesNothing = own === null || (isCopy && place === own)
+  const rivals = replacesNothing ? [] : rivalsOf(own.clusters, owner, ownHead)
   const living = rivals.find((one) => lastSignMs(one) !== null)
   if (living !== undefined && !replacing?.isTrial && silentMs(rivals) < SILENCE_MS) {
     const silence = `until the cluster ${describe(living)} has given no sign of life for ${SILENCE_MS / 1_000} s`

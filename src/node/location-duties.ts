@@ -1,5 +1,5 @@
 // Connects a node to its backup location: it watches the location while it runs, and stores its last writes there when it stops.
-import { ArchiveError, isDenied, shortClusterId } from '../archive/archive.ts'
+import { ArchiveError, hasWrongCredentials, isDenied, shortClusterId } from '../archive/archive.ts'
 import { DamagedHistory } from '../archive/history.ts'
 import type { Mark } from '../archive/history.ts'
 import { storeLastWrites } from '../archive/last-writes.ts'
@@ -22,7 +22,6 @@ import type { StateMachine } from '../state/state-machine.ts'
 const TICK_MS = 1_000
 /** How long a node tries to leave its mark if the archiver has its writes. A NetworkPolicy may keep it from the location. */
 const MARK_MS_MAX = 3_000
-const WRONG_CREDENTIALS = new Set(['CredentialsProviderError', 'InvalidAccessKeyId', 'SignatureDoesNotMatch'])
 
 export interface DutiesDeps {
   readonly config: Config
@@ -163,5 +162,5 @@ export class LocationDuties {
 /** Whether the storage may just be unavailable. */
 function isPassing(error: unknown): boolean {
   if (!(error instanceof ArchiveError) || error instanceof Refused || error instanceof DamagedHistory) return false
-  return !isDenied(error) && !WRONG_CREDENTIALS.has((error.cause as Error | undefined)?.name ?? '')
+  return !isDenied(error) && !hasWrongCredentials(error)
 }

@@ -107,27 +107,31 @@ export class Founder implements FirstStart {
 
   /** Each step begins here, right after the other nodes have confirmed that they have no cluster. */
   async obstacle(signal: AbortSignal): Promise<string | null> {
-    const { backup, clock, log, node, onFinished, retirement } = this.#deps
-    const hold = (): string | null => (retirement.replacing === null ? retirement.reason : null)
-    if (hold() !== null) return hold()
-    if (this.#step === undefined && this.#ending === undefined && clock.monotonicMs() >= this.#nextStepMs)
-      this.#step = this.#takeStep().finally(() => (this.#step = undefined))
+    const { backup, clock, log, retirement } = this.#deps
+    const mayOnlyJoin = (): boolean => retirement.reason !== null && retirement.replacing === null
+    if (mayOnlyJoin()) return retirement.reason
+    const isStepDue = this.#step === undefined && this.#ending === undefined && clock.monotonicMs() >= this.#nextStepMs
+    if (isStepDue) this.#step = this.#takeStep().finally(() => (this.#step = undefined))
     await Promise.race([this.#step, delay(clock, QUICK_MS, signal)])
     if (!isDeepStrictEqual(this.#target, retirement.replacing?.target)) this.#ending = undefined
     const ending = this.#ending
     const situation = retirement.reason === null ? 'this node has no data' : 'this node replaces its cluster'
-    if (ending === undefined || this.isStopped || hold() !== null) return `${situation}, and ${this.#status}`
-    if (ending.type === 'empty') {
-      const hasLocation = (backup.location ?? backup.checkedBy ?? backup.restore) !== null
-      if (hasLocation) log.warn({ reason: ending.reason }, 'nothing is restored, and the cluster starts empty')
-      else log.info({ reason: 'backup.location is not set' }, 'the cluster starts empty')
-      return null
-    }
+    if (ending === undefined || this.isStopped || mayOnlyJoin()) return `${situation}, and ${this.#status}`
+    if (ending.type === 'adopt') return this.#finish(ending.remarks, signal)
+    const hasLocation = (backup.location ?? backup.checkedBy ?? backup.restore) !== null
+    if (hasLocation) log.warn({ reason: ending.reason }, 'nothing is restored, and the cluster starts empty')
+    else log.info({ reason: 'backup.location is not set' }, 'the cluster starts empty')
+    return null
+  }
+
+  /** Hands the restored data to the next start of the node. */
+  async #finish(remarks: readonly string[], signal: AbortSignal): Promise<never> {
+    const { node, onFinished, retirement } = this.#deps
     this.isFinished = true
     await retirement.handOn(path.join(node.directory, UNFINISHED), must(this.#restored, 'it has restored').clusterId)
     await rename(path.join(node.directory, UNFINISHED), path.join(node.directory, FINISHED))
     await syncDirectory(node.directory)
-    this.#logRestore(ending.remarks)
+    this.#logRestore(remarks)
     onFinished()
     // The node must not join another cluster anymore.
     if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
@@ -182,8 +186,8 @@ export class Founder implements FirstStart {
     const outcome = await this.#founding.step(replacing).catch((error: unknown): Outcome => {
       const advice = isMissingDirectory(error) ? '. Mount or create the directory' : ''
       // Someone who wants a restore is not advised to start empty because of an error.
-      const wayOut =
-        backup.restore === null && replacing === null ? '. To start empty, set backup.restore to never' : ''
+      const wantsRestore = backup.restore !== null || replacing !== null
+      const wayOut = wantsRestore ? '' : '. To start empty, set backup.restore to never'
       return { type: 'wait', reason: `${messageOf(error).replace(/\.$/, '')}${advice}${wayOut}` }
     })
     if (outcome.type === 'wait') {
@@ -218,10 +222,10 @@ export class Founder implements FirstStart {
     this.#restored = { ...restored, location }
     const cluster = shortClusterId(restored.clusterId)
     // A person who asks for another cluster gives up the tenants that it never had.
-    const [tenant] = typeof retirement.replacing?.target === 'object' ? [] : restored.unknownTenants
+    const isOtherCluster = typeof retirement.replacing?.target === 'object'
+    const tenant = isOtherCluster ? undefined : restored.unknownTenants[0]
     const lostTenant = tenant && `the Secret of the tenant ${tenant} has a key, but the restored data lacks that tenant`
-    const loss = lostTenant ?? lossIn(restored)
-    return { cluster, origin: restored.origin, loss }
+    return { cluster, origin: restored.origin, loss: lostTenant ?? lossIn(restored) }
   }
 
   #logRestore(remarks: readonly string[]): void {

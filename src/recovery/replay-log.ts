@@ -143,7 +143,8 @@ export async function applyLog(
 
 async function* pagesOf(folder: ReplayPlan['folder'], segments: readonly LogObject[]): AsyncGenerator<LogPage> {
   const ahead: Promise<LogPage[]>[] = []
-  let [next, count] = [0, SEGMENTS_AHEAD.min]
+  let next = 0
+  let count = SEGMENTS_AHEAD.min
   while (next < segments.length || ahead.length > 0) {
     for (const segment of segments.slice(next, next + Math.max(0, count - ahead.length))) {
       const pages = readSegment(folder, segment)
@@ -185,7 +186,8 @@ export async function fetchFiles(
   const missing = new Map<LogObject, Uint8Array>()
   for await (const { blob } of allBlobs(state.reader)) {
     const name = contentNameOf(blob.contentId)
-    const [present, object] = [await files.open(name), archived.get(name)]
+    const present = await files.open(name)
+    const object = archived.get(name)
     if (present !== undefined) await present.close()
     else if (object !== undefined) missing.set(object, blob.sha256)
   }

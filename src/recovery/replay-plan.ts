@@ -94,13 +94,15 @@ async function planOf(
 
 /** Waits if the point is about to be archived. Returns whether it has waited. */
 async function waitFor(folder: Archive, head: StoredCluster, point: Exclude<RestorePoint, 'latest'>): Promise<boolean> {
-  const [measure, wanted] =
-    'timeMs' in point ? (['timeMs', point.timeMs] as const) : (['through', point.beforeId] as const)
+  const measure = 'timeMs' in point ? 'timeMs' : 'through'
+  const wanted = 'timeMs' in point ? point.timeMs : point.beforeId
   const endMs = systemClock.nowMs() + WAIT_MS_MAX
   for (let { objects } = head; ; objects = await followLog(folder, head.cluster, objects)) {
-    const [end, nowMs] = [periodsOf(objects, head.cluster).at(-1)?.end, systemClock.nowMs()]
+    const end = periodsOf(objects, head.cluster).at(-1)?.end
+    const nowMs = systemClock.nowMs()
     const isComing = end !== undefined && end[measure] < wanted && nowMs - end.timeMs < LAG_MS_MAX
-    if (!isComing || nowMs >= endMs || (measure === 'timeMs' && wanted >= endMs)) return objects !== head.objects
+    const isTooLate = nowMs >= endMs || (measure === 'timeMs' && wanted >= endMs)
+    if (!isComing || isTooLate) return objects !== head.objects
     await delay(systemClock, POLL_MS)
   }
 }

@@ -72,7 +72,8 @@ function handlerFor(sdk: typeof Library, route: Route): Handler {
   const agents = route.proxy === null && route.ca === null ? {} : agentsFor(route)
   const within = (socketTimeout: number) =>
     new sdk.NodeHttpHandler({ connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout, ...agents })
-  const [forParts, forOthers] = [within(PART_SILENCE_TIMEOUT_MS), within(SILENCE_TIMEOUT_MS)]
+  const forParts = within(PART_SILENCE_TIMEOUT_MS)
+  const forOthers = within(SILENCE_TIMEOUT_MS)
   return {
     handle: (request, options) => ('partNumber' in request.query ? forParts : forOthers).handle(request, options),
   }

@@ -43,7 +43,8 @@ export async function listAll(prefix: string, read: (request: PageRequest) => Pr
 
 /** Divides what follows a page into parts of a few pages each. Null if it cannot, for example because the storage does not sort its keys. */
 function restAfter({ after = '', prefix }: PageRequest, keys: readonly string[]): PageRequest[] | null {
-  const [first, last] = [keys[0], keys.at(-1)]
+  const first = keys[0]
+  const last = keys.at(-1)
   if (first === undefined || last === undefined || !keys.every((key, at) => key > (keys[at - 1] ?? after))) return null
   let shared = 0
   while (shared < first.length && first[shared] === last[shared]) shared += 1
