@@ -51,7 +51,8 @@ export function groupAt(
   const end = run.findLastIndex((one) => !onlyReads(one)) + 1
   // The reads around the writes save their own round trip, unless they would turn direct writes into jobs.
   const areJobs = !run.slice(first, end).every(isDirect)
-  const canJoin = (reads: readonly Request[]): boolean => (areJobs || reads.every(isDirect)) && areSmall(reads)
+  const canJoin = (reads: readonly Request[]): boolean =>
+    reads.length === 0 || ((areJobs || reads.every(isDirect)) && areSmall(reads))
   if (!canJoin(run.slice(0, first))) return readsAlone()
   const isLastRun = start + run.length === requests.length
   return isReadingRemote && isLastRun && canJoin(run.slice(end)) ? run : run.slice(0, end)
