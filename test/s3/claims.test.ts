@@ -1,13 +1,12 @@
 // What a real server does when several writers create the same object, and when objects are deleted in a bucket with versions.
-import { CreateBucketCommand, ListObjectVersionsCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3'
+import { ListObjectVersionsCommand, PutBucketVersioningCommand } from '@aws-sdk/client-s3'
 import { text } from 'node:stream/consumers'
 import { openDirectory } from '../../src/archive/location.ts'
 import { storageForTests } from './storage.ts'
 
-const { client } = await storageForTests()
+const { client } = await storageForTests(['plain', 'versions'])
 
 beforeAll(async () => {
-  for (const Bucket of ['plain', 'versions']) await client.send(new CreateBucketCommand({ Bucket }))
   const VersioningConfiguration = { Status: 'Enabled' } as const
   await client.send(new PutBucketVersioningCommand({ Bucket: 'versions', VersioningConfiguration }))
 })

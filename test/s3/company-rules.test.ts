@@ -1,13 +1,12 @@
 // A real server with a private certificate, behind a real proxy. The bucket only accepts requests from the proxy, and uploads that ask for
 // server-side encryption.
-import { CreateBucketCommand, HeadObjectCommand } from '@aws-sdk/client-s3'
+import { HeadObjectCommand } from '@aws-sdk/client-s3'
 import { NodeHttpHandler } from '@smithy/node-http-handler'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import path from 'node:path'
 import type { Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
@@ -29,9 +28,8 @@ type Variables = Readonly<Record<string, string>>
 const MULTIPART_BYTES = 17 * 2 ** 20
 const NO_KEYS = { AWS_ACCESS_KEY_ID: '', AWS_SECRET_ACCESS_KEY: '', AWS_SESSION_TOKEN: '' }
 
-const { client, server } = await storageForTests({ hasTls: true })
+const { client, directory, server } = await storageForTests(['strict', 'open'], { hasTls: true })
 const endpoint = new URL(server.options.endpoint)
-const directory = await mkdtemp(path.join(tmpdir(), 'insi-company-'))
 const proxy = await startTinyproxy(directory, endpoint.port)
 let company: Variables
 
@@ -67,7 +65,6 @@ async function restrictedKeys(): Promise<Variables> {
 }
 
 beforeAll(async () => {
-  for (const Bucket of ['strict', 'open']) await client.send(new CreateBucketCommand({ Bucket }))
   company = {
     ...server.environment,
     ...(await restrictedKeys()),
@@ -80,10 +77,7 @@ beforeAll(async () => {
   }
 })
 
-afterAll(async () => {
-  await proxy.stop()
-  await rm(directory, { recursive: true })
-})
+afterAll(() => proxy.stop())
 
 function open(changes: Variables = {}, bucket = 'strict') {
   for (const name of Object.keys(process.env)) if (/^AWS_|^INSI_BACKUP|_PROXY$/i.test(name)) delete process.env[name]

@@ -1,17 +1,11 @@
 // A running program uses the credentials that INSI_BACKUP_ENV_DIR has now, on a real server that checks signatures.
-import { CreateBucketCommand } from '@aws-sdk/client-s3'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { isDenied } from '../../src/archive/archive.ts'
 import { openDirectory } from '../../src/archive/location.ts'
 import { storageForTests } from './storage.ts'
 
-const { client, server } = await storageForTests()
-const directory = await mkdtemp(path.join(tmpdir(), 'insi-variables-'))
-
-beforeAll(() => client.send(new CreateBucketCommand({ Bucket: 'kept' })))
-afterAll(() => rm(directory, { recursive: true }))
+const { directory, server } = await storageForTests(['kept'])
 
 const set = (name: string, value: string) => writeFile(path.join(directory, name), `${value}\n`)
 

@@ -12,7 +12,7 @@ import { storageForTests, store } from './storage.ts'
 const NAMES = ['insi-0ea36cf1-20261121T031500Z.insi', 'insi-0ea36cf1-20261122T031500Z.insi'] as const
 
 const { lookup } = dns
-const { client } = await storageForTests()
+const { client } = await storageForTests([])
 
 beforeAll(async () => {
   await client.send(new CreateBucketCommand({ Bucket: 'locked', ObjectLockEnabledForBucket: true }))
