@@ -82,12 +82,12 @@ END
     phase=$(json "pod/$pod" '{.status.phase}') || stop "The pod $pod could not be read. Run this script again."
     case $phase in Succeeded | Failed) break ;; esac
     [ -z "$node" ] || require_scaled_down "$pod"
-    ! is_late "$began" || return 2
     if [ "$phase" = Running ]; then
+      ! is_late "$began" || return 2
       news=$(kube logs "$pod" --tail=1 2>/dev/null) || news=''
       [[ $news != Progress:* ]] || tell "$news"
     else
-      [ $SECONDS -lt $start_deadline ] || return 2
+      [ $SECONDS -lt $start_deadline ] || { pod_log="The pod $pod${node:+ for the disk of $node} did not start within ${timeout:-$3} s."; return 2; }
       # For example an image that cannot be pulled, or a missing claim.
       news=$(json "pod/$pod" '{.status.containerStatuses[0].state.waiting.reason}{.status.conditions[?(@.reason=="Unschedulable")].message}') ||
         news=''

@@ -119,7 +119,7 @@ if [ "$current" = "$abandoned" ]; then
     if ask "$node" "$insid describe-disk --as $node"; then
       reports+=$output$'\n'
     else
-      echo "    ${pod_log:-The disk of $node was not read within ${timeout:-120} s.}"
+      echo "    ${pod_log:-The disk of $node was not read${timeout:+ within $timeout s}.}"
     fi
   done
   [ -n "$nodes" ] || stop "There are no disks. Restore a backup: see docs/KUBERNETES-BACKUP.md."

@@ -118,7 +118,7 @@ if [ "$result" = 1 ]; then
   stop "$pod_log" "The backup was not restored. The log is in the pod $pod. Fix the problem and run this script again."
 elif [ "$result" != 0 ]; then
   kube describe pod "$pod" >&2
-  stop "The restore did not finish within ${timeout:-3600} s (--timeout)."
+  stop "${pod_log:-The restore did not finish within $timeout s (--timeout).}"
 fi
 sed -n '/^$/q;s/^/    /p' <<<"$pod_log"
 kube delete pod "$pod" --wait >/dev/null

@@ -49,3 +49,11 @@ test('a restore can take hours and shows its progress, unless it has a timeout',
   const limited = await runScript(slow(), `${COMMAND} --timeout 5000`)
   expect(limited).toMatchObject({ code: 1, output: expect.stringContaining('within 5000 s') })
 })
+
+test('it says so if the pod never starts', async () => {
+  const release = new EmptyRelease()
+  const answer = release.answer.bind(release)
+  release.answer = (line, stdin) => (line.includes('.status.phase') ? 'Pending' : answer(line, stdin))
+  const { output } = await runScript(release, `${COMMAND} --timeout 5000`)
+  expect(output).toContain('The pod insi-restore for the disk of insi-0 did not start within 5000 s.')
+})
