@@ -415,7 +415,7 @@ groups:
           namespace: insi
           release: insi
         annotations:
-          summary: Only {{ $value | humanizePercentage }} of the disk space of {{ $labels.pod }} is free.
+          summary: 'The disk of {{ $labels.pod }} is low on space, or lacks room for a copy of the data: {{ $value | humanizePercentage }} is free.'
           description: Enlarge the disks, or lower the tenants' limits. All nodes store the same data, so all disks fill up together.
           runbook: docs/runbooks/InsiDiskLow.md
       - alert: InsiDiskFull
@@ -485,7 +485,7 @@ groups:
           description: A node that needs a snapshot cannot catch up without one. Check the disk of the receiving node.
           runbook: docs/runbooks/InsiSnapshotsFail.md
       - alert: InsiBlobsMissing
-        expr: max by (pod) (insi_blobs_missing{namespace="insi",pod!=""}) > 0
+        expr: max by (pod) (insi_blobs_missing{namespace="insi",pod!=""}) > 0 unless on (pod) (delta(insi_blobs_missing{namespace="insi",pod!=""}[10m]) < 0 and on (pod) insi_raft_role{namespace="insi",pod!="",role="learner"} == 1)
         for: 30m
         labels:
           severity: warning

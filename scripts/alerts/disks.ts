@@ -1,11 +1,12 @@
 // Alerts about disks and snapshots.
 import { CURES } from '../../src/services/observe/health.ts'
-import { growing, lasting, onNodes, onPod, ours } from './rule.ts'
+import { LEARNER_COPIES_FILES, growing, lasting, onNodes, onPod, ours } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 
 const FREE = ours('insi_disk_free_bytes')
 const SIZE = ours('insi_disk_size_bytes')
 const freeRatio = `max by (pod) (${FREE}) / max by (pod) (${SIZE})`
+const LOW = 'The disk of RELEASE-0 is low on space, or lacks room for a copy of the data'
 const GIB = 1_073_741_824
 const sizes = onNodes('insi_disk_size_bytes', [`${10 * GIB}x500`])
 const free = (values: string): typeof sizes => [...sizes, ...onNodes('insi_disk_free_bytes', [values])]
@@ -27,7 +28,8 @@ export const DISK_ALERTS: readonly AlertRule[] = [
     severity: 'warning',
     for: '5m',
     expression: `${freeRatio} < 0.15 or (${freeRatio} and on (pod) ${ours('insi_copy_lacks_room')} == 1)`,
-    summary: 'Only {{ $value | humanizePercentage }} of the disk space of {{ $labels.pod }} is free.',
+    summary:
+      'The disk of {{ $labels.pod }} is low on space, or lacks room for a copy of the data: {{ $value | humanizePercentage }} is free.',
     advice: CURES.InsiDiskLow,
     companions: ['InsiDiskFull', 'InsiDiskFillsUp'],
     cases: [
@@ -36,14 +38,14 @@ export const DISK_ALERTS: readonly AlertRule[] = [
         series: free(`${GIB}x20`),
         pendingAtMinute: 3,
         atMinute: 10,
-        fires: [{ labels: { pod: 'RELEASE-0' }, summary: 'Only 10% of the disk space of RELEASE-0 is free.' }],
+        fires: [{ labels: { pod: 'RELEASE-0' }, summary: `${LOW}: 10% is free.` }],
       },
       { when: 'half is free', series: free(`${5 * GIB}x20`), atMinute: 10, fires: [] },
       {
         when: 'half is free, but that is too little for a copy of the data',
         series: [...free(`${5 * GIB}x20`), ...onNodes('insi_copy_lacks_room', ['1x20'])],
         atMinute: 10,
-        fires: [{ labels: { pod: 'RELEASE-0' }, summary: 'Only 50% of the disk space of RELEASE-0 is free.' }],
+        fires: [{ labels: { pod: 'RELEASE-0' }, summary: `${LOW}: 50% is free.` }],
       },
       {
         when: 'the file system does not report its size',
@@ -240,7 +242,7 @@ export const DISK_ALERTS: readonly AlertRule[] = [
     name: 'InsiBlobsMissing',
     severity: 'warning',
     for: '30m',
-    expression: `max by (pod) (${ours('insi_blobs_missing')}) > 0`,
+    expression: `max by (pod) (${ours('insi_blobs_missing')}) > 0 unless on (pod) (${LEARNER_COPIES_FILES})`,
     summary: '{{ $labels.pod }} is missing the content of {{ $value | humanize }} files.',
     advice:
       'It reads them from other nodes and keeps trying to copy them. If another node loses its disk now, files can be lost. Start any nodes that are down.',
@@ -252,6 +254,18 @@ export const DISK_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 20,
         atMinute: 40,
         fires: [{ labels: { pod: 'RELEASE-1' }, summary: 'RELEASE-1 is missing the content of 3 files.' }],
+      },
+      {
+        when: 'of two learners and a voter, only one learner and the voter make progress',
+        series: [
+          ...onNodes('insi_raft_role', ['1x60', '1x60', '0x60'], 'role="learner"'),
+          ...onNodes('insi_blobs_missing', ['900-10x60', '3x60', '900-10x60']),
+        ],
+        atMinute: 40,
+        fires: [
+          { labels: { pod: 'RELEASE-1' }, summary: 'RELEASE-1 is missing the content of 3 files.' },
+          { labels: { pod: 'RELEASE-2' }, summary: 'RELEASE-2 is missing the content of 500 files.' },
+        ],
       },
       {
         when: 'new files always arrive within minutes',
