@@ -5,7 +5,7 @@ import type { LogIndex, Membership, PeerStatus } from '../../raft/types.ts'
 import { must } from '../../base/assert.ts'
 import type { ReplicaDeps, ReplicaOptions } from '../replica-options.ts'
 import { isNoSpace } from '../../storage/shortage.ts'
-import type { LogHolds } from './log-holds.ts'
+import type { LogPins } from './log-pins.ts'
 import type { ReplicaLog } from './replica-log.ts'
 
 /**
@@ -20,7 +20,7 @@ const SHORT_OF_ROOM_FACTOR = 1 / 8
  * The log is kept for a transfer while the disk has room for this many compactions. The disk is almost full below two, so a transfer ends
  * before it can make the cluster reject writes.
  */
-const HOLD_COMPACTIONS_MIN = 3
+const PIN_COMPACTIONS_MIN = 3
 
 const RETRY_MS = 1_000
 
@@ -35,15 +35,15 @@ export interface LogShape {
   readonly sizeBytesAfterCut: number
   /** Lowest index after which an active follower still needs entries. Infinity if there is none. */
   readonly neededAfter: LogIndex
-  /** The same for those who are receiving a copy of the state, or are catching up after one. See log-holds.ts. */
-  readonly heldAfter: LogIndex
+  /** The same for those who are receiving a copy of the state, or are catching up after one. See log-pins.ts. */
+  readonly pinnedAfter: LogIndex
   /** The disk has room for the log to grow without a limit. */
   readonly hasRoom: boolean
 }
 
 /** The index up to which the log should be truncated, or null. Has no side effects. */
 export function planCut(shape: LogShape, limits: LogCutLimits): LogIndex | null {
-  const { baseIndex, lastIndex, sizeBytes, sizeBytesAfterCut, neededAfter, heldAfter, hasRoom } = shape
+  const { baseIndex, lastIndex, sizeBytes, sizeBytesAfterCut, neededAfter, pinnedAfter, hasRoom } = shape
   const { logEntriesMax, logSizeBytesMax } = limits
   const entryCount = lastIndex - baseIndex
   // Data that could not be removed last time must not trigger another truncation immediately.
@@ -51,7 +51,7 @@ export function planCut(shape: LogShape, limits: LogCutLimits): LogIndex | null 
   if (entryCount <= logEntriesMax && sizeBytes <= sizeBytesTrigger) return null
   const isTooLarge = entryCount > HELD_BACK_FACTOR * logEntriesMax || sizeBytes > HELD_BACK_FACTOR * logSizeBytesMax
   const forFollowers = isTooLarge ? Number.POSITIVE_INFINITY : neededAfter
-  const forTransfers = isTooLarge && !hasRoom ? Number.POSITIVE_INFINITY : heldAfter
+  const forTransfers = isTooLarge && !hasRoom ? Number.POSITIVE_INFINITY : pinnedAfter
   const usualCount = Math.min(logEntriesMax, Math.ceil(logSizeBytesMax / averageSizeBytesOf(shape)))
   // Each truncation syncs the state, which is not worth it for the few entries that a receiver has just stored.
   if (forTransfers < wantedIndexOf(shape, limits) && forTransfers - baseIndex < usualCount / 4) return null
@@ -84,7 +84,7 @@ export interface LogCutterDeps extends Pick<ReplicaDeps, 'clock' | 'diskRoom' | 
   readonly options: LogCutLimits
   readonly membershipAt: (index: LogIndex) => Membership
   readonly neededAfter: () => LogIndex
-  readonly holds: LogHolds
+  readonly pins: LogPins
   /** Runs a task while no entries are being applied. */
   readonly runBetweenBatches: (task: () => Promise<void>) => void
 }
@@ -139,7 +139,7 @@ export class LogCutter {
   }
 
   #shape(appliedIndex: LogIndex): LogShape {
-    const { diskRoom, holds, log, neededAfter } = this.#deps
+    const { diskRoom, pins, log, neededAfter } = this.#deps
     const { base, lastIndex, sizeBytes } = log
     // On a full disk, the log cannot grow until something has been removed.
     const sizeBytesAfterCut = diskRoom.room === 'full' ? 0 : this.#sizeBytesAfterCut
@@ -150,22 +150,22 @@ export class LogCutter {
       sizeBytes,
       sizeBytesAfterCut,
       neededAfter: neededAfter(),
-      heldAfter: holds.lowestIndex(base.index),
-      hasRoom: diskRoom.room === 'ample' && diskRoom.hasFree(HOLD_COMPACTIONS_MIN),
+      pinnedAfter: pins.lowestIndex(base.index),
+      hasRoom: diskRoom.room === 'ample' && diskRoom.hasFree(PIN_COMPACTIONS_MIN),
     }
   }
 
   async #cut(syncedIndex: LogIndex, startedMs: number): Promise<void> {
-    const { clock, holds, log, logger, membershipAt, observer } = this.#deps
+    const { clock, pins, log, logger, membershipAt, observer } = this.#deps
     // If the disk was slow, the log may have grown a lot in the meantime, or a snapshot may have replaced it.
     const shape = this.#shape(Math.min(syncedIndex, log.durableIndex))
     const target = planCut(shape, this.#limits)
     if (target === null) return
-    const isForFollower = target === shape.neededAfter && target < shape.heldAfter
+    const isForFollower = target === shape.neededAfter && target < shape.pinnedAfter
     const isComplete = isForFollower || target === wantedIndexOf(shape, this.#limits)
-    if (target > shape.heldAfter) {
-      holds.overtake(target)
-      logger.warn({ reason: holds.problem }, 'a transfer cannot finish. Enlarge the disk, or write less')
+    if (target > shape.pinnedAfter) {
+      pins.overtake(target)
+      logger.warn({ reason: pins.problem }, 'a transfer cannot finish. Enlarge the disk, or write less')
     }
     const entryCount = target - log.base.index
     const term = must(log.termAt(target), `the log has no term at ${target}`)

@@ -12,7 +12,7 @@ import type { ApplyResult, PeerIdentity, ClusterMembers } from '../ports.ts'
 import { ApplyLoop } from './apply.ts'
 import { Fitness } from './fitness.ts'
 import { LogCutter, lowestMatchIndex } from './log-cut.ts'
-import { LogHolds } from './log-holds.ts'
+import { LogPins } from './log-pins.ts'
 import { ReplicaLog } from './replica-log.ts'
 import { ReplicaLoop } from './loop.ts'
 import type { LoopHooks } from './loop.ts'
@@ -40,7 +40,7 @@ export class ReplicaMember {
   readonly keeper: MembershipKeeper
   readonly rooms: DiskRooms
   readonly time: ClusterTime
-  readonly holds = new LogHolds(() => this.#deps.clock.monotonicMs())
+  readonly pins = new LogPins(() => this.#deps.clock.monotonicMs())
   readonly #fitness = new Fitness()
   readonly #deps: MemberDeps
   readonly #log: ReplicaLog
@@ -109,9 +109,9 @@ export class ReplicaMember {
     this.#fitness.set('disk_full', this.rooms.isAloneWithoutRoom(nowMs))
     if (!this.#receiver.isInstalling) this.#missing.tick(nowMs)
     this.#fitness.tick(this.raft, this.#busySinceMs, nowMs)
-    if (!this.holds.isIdle) {
+    if (!this.pins.isIdle) {
       const { peers } = this.raft.status()
-      this.holds.review(peers, this.#log.base.index, this.#cutter.isLogShort)
+      this.pins.review(peers, this.#log.base.index, this.#cutter.isLogShort)
       this.#sender.cancelNeedless(peers)
     }
     if (this.#deps.diskRoom.room !== 'ample') this.#cutter.cutIfDue(this.#deps.state.appliedIndex)
@@ -185,7 +185,7 @@ export class ReplicaMember {
 
   get transfers(): TransferStatus {
     const progress = [...this.#sender.progress, ...this.#receiver.progress]
-    return { progress, lackOfRoom: this.holds.problem ?? this.#receiver.problem }
+    return { progress, lackOfRoom: this.pins.problem ?? this.#receiver.problem }
   }
 
   /** See SnapshotSender.sentBytesTo(). */
@@ -340,7 +340,7 @@ export class ReplicaMember {
       leaderTerm: () => (this.raft.role === 'leader' ? this.raft.term : null),
       membershipAt: (index) => this.raft.membershipAt(index),
       onFinished: (member, ok) => this.#loop.tell((raft) => raft.snapshotFinished(member, ok)),
-      keepLog: (member, index) => this.holds.begin(member, index),
+      keepLog: (member, index) => this.pins.begin(member, index),
     })
   }
 
@@ -362,7 +362,7 @@ export class ReplicaMember {
       log: this.#log,
       membershipAt: (index) => this.raft.membershipAt(index),
       neededAfter: () => lowestMatchIndex(this.raft.status().peers.values()),
-      holds: this.holds,
+      pins: this.pins,
       runBetweenBatches: (task) =>
         this.#apply.runBetweenBatches(async () => {
           await task()

@@ -19,8 +19,8 @@ import { tracedWrite } from '../proposals/write-phases.ts'
 import { tickTiming } from '../replica-options.ts'
 import type { ReplicaDeps, ReplicaOptions } from '../replica-options.ts'
 import { Joining } from './joining.ts'
-import { ARCHIVER } from './log-holds.ts'
-import type { EndOfCopy } from './log-holds.ts'
+import { ARCHIVER } from './log-pins.ts'
+import type { EndOfCopy } from './log-pins.ts'
 import { ReplicaMember } from './member.ts'
 import { ReadBarriers } from './reads.ts'
 import { Repairing } from './repairing.ts'
@@ -149,7 +149,7 @@ export class Replica {
   appliedEntries(from: number, to: number, sizeBytesMax: number): readonly Entry[] | undefined {
     const { log, state } = this.#deps
     this.#archivedIndex = from - 1
-    this.#member?.holds.advance(ARCHIVER, from - 1)
+    this.#member?.pins.advance(ARCHIVER, from - 1)
     // While a snapshot is being installed, the log may still have entries that were never committed.
     const isInLog = from < to && log.termAt(state.appliedIndex) === state.appliedTerm
     return isInLog ? log.entries(from, to, sizeBytesMax) : undefined
@@ -157,7 +157,7 @@ export class Replica {
 
   keepLogForArchiver(index: number): EndOfCopy | undefined {
     const after = Math.max(this.#deps.log.base.index, Math.min(index, this.#archivedIndex))
-    return this.#member?.holds.begin(ARCHIVER, after)
+    return this.#member?.pins.begin(ARCHIVER, after)
   }
 
   get isRepairing(): boolean {

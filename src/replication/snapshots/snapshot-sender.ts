@@ -41,7 +41,7 @@ const NO_ROOM_PAUSE_MS = 50
 
 const NO_DATA = new Uint8Array(0)
 
-type EndHold = (isDelivered: boolean) => void
+type EndPin = (isDelivered: boolean) => void
 
 export interface SnapshotSenderDeps extends Pick<ReplicaDeps, 'clock' | 'logger' | 'observer' | 'state'> {
   readonly chunkSizeBytes: number
@@ -53,7 +53,7 @@ export interface SnapshotSenderDeps extends Pick<ReplicaDeps, 'clock' | 'logger'
   readonly membershipAt: (index: LogIndex) => Membership
   readonly onFinished: (member: MemberId, ok: boolean) => void
   /** Keeps the entries after `index` for the member. */
-  readonly keepLog: (member: MemberId, index: LogIndex) => EndHold
+  readonly keepLog: (member: MemberId, index: LogIndex) => EndPin
 }
 
 interface Transfer {
@@ -62,7 +62,7 @@ interface Transfer {
   readonly term: Term
   readonly window: SnapshotWindow
   /** Null until the snapshot has been opened. */
-  endHold: EndHold | null
+  endPin: EndPin | null
   sizeBytes: number
 }
 
@@ -162,7 +162,7 @@ export class SnapshotSender {
     }
     this.#transfers.delete(transfer.member)
     this.#asking.delete(transfer.member)
-    transfer.endHold?.(isSent)
+    transfer.endPin?.(isSent)
     const durationMs = clock.monotonicMs() - beganAtMs
     observer.onSnapshot({ direction: 'sent', ok: isSent, sizeBytes: transfer.sizeBytes, durationMs })
     if (isSent) this.#report(transfer, true)
@@ -192,7 +192,7 @@ export class SnapshotSender {
     const { id: transferId, term, window } = transfer
     const { index } = snapshot
     const meta: SnapshotMeta = { index, term: snapshot.term, membership: this.#deps.membershipAt(index) }
-    transfer.endHold = this.#deps.keepLog(transfer.member, index)
+    transfer.endPin = this.#deps.keepLog(transfer.member, index)
     const { clock } = this.#deps
     const beganAtMs = clock.monotonicMs()
     const timeoutMs = (): number =>
@@ -219,7 +219,7 @@ export class SnapshotSender {
       window.fail('this node is no longer the leader of the term')
       return false
     })
-    return { member, id: this.#nextTransferId++, term, window, endHold: null, sizeBytes: 0 }
+    return { member, id: this.#nextTransferId++, term, window, endPin: null, sizeBytes: 0 }
   }
 }
 

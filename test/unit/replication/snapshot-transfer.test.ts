@@ -3,7 +3,7 @@ import { silentLog } from '../../../src/base/log.ts'
 import type { PeerStatus, SnapshotMeta } from '../../../src/raft/types.ts'
 import type { PeerMessageOf } from '../../../src/replication/peer-messages.ts'
 import { silentObserver } from '../../support/nodes/silent-observer.ts'
-import { LogHolds } from '../../../src/replication/replica/log-holds.ts'
+import { LogPins } from '../../../src/replication/replica/log-pins.ts'
 import type { DiskRoom } from '../../../src/storage/disk-space.ts'
 import { SnapshotReceiver } from '../../../src/replication/snapshots/snapshot-receiver.ts'
 import { SnapshotSender } from '../../../src/replication/snapshots/snapshot-sender.ts'
@@ -43,7 +43,7 @@ interface Fixture {
   /** All chunks passed to the transport. */
   readonly chunks: PeerMessageOf<'SnapshotChunk'>[]
   readonly finished: boolean[]
-  readonly holds: LogHolds
+  readonly pins: LogPins
   readonly disk: { room: DiskRoom }
   /** How the channel handles a chunk or a response. */
   channel: {
@@ -59,7 +59,7 @@ async function createFixture(isAccepted = true): Promise<Fixture> {
   const [source, target] = [await createState(ENTRY_COUNT), await createState(0)]
   const chunks: PeerMessageOf<'SnapshotChunk'>[] = []
   const finished: boolean[] = []
-  const holds = new LogHolds(() => clock.monotonicMs())
+  const pins = new LogPins(() => clock.monotonicMs())
   const disk = { room: 'ample' as DiskRoom, allowSpending() {}, hasFree: () => true }
   const channel: Fixture['channel'] = { onChunk: () => 'pass', onAck: () => true }
   const sender = new SnapshotSender({
@@ -79,7 +79,7 @@ async function createFixture(isAccepted = true): Promise<Fixture> {
     leaderTerm: () => 3,
     membershipAt: (index) => ({ members: [{ id: `member at ${index}`, role: 'voter', raftAddress: 'a:7000' }] }),
     onFinished: (_member, ok) => finished.push(ok),
-    keepLog: (member, index) => holds.begin(member, index),
+    keepLog: (member, index) => pins.begin(member, index),
   })
   const receiver = new SnapshotReceiver({
     state: target,
@@ -101,7 +101,7 @@ async function createFixture(isAccepted = true): Promise<Fixture> {
     }
     expect(finished).toHaveLength(1)
   }
-  return { clock, sender, receiver, source, target, chunks, finished, holds, disk, channel, untilFinished }
+  return { clock, sender, receiver, source, target, chunks, finished, pins, disk, channel, untilFinished }
 }
 
 async function install(receiver: SnapshotReceiver, meta: SnapshotMeta): Promise<void> {
@@ -223,38 +223,38 @@ describe('a snapshot transfer', () => {
   })
 
   test('keeps the log from being truncated beyond the index that it covers, until it fails', async () => {
-    const { channel, holds, sender, untilFinished } = await createFixture()
+    const { channel, pins, sender, untilFinished } = await createFixture()
     channel.onAck = () => false
-    expect(holds.lowestIndex(0)).toBe(Number.POSITIVE_INFINITY)
+    expect(pins.lowestIndex(0)).toBe(Number.POSITIVE_INFINITY)
     sender.start(MEMBER)
     await new Promise((resolve) => setImmediate(resolve))
-    expect(holds.lowestIndex(0)).toBe(ENTRY_COUNT)
+    expect(pins.lowestIndex(0)).toBe(ENTRY_COUNT)
     await untilFinished()
-    expect(holds.lowestIndex(0)).toBe(Number.POSITIVE_INFINITY)
+    expect(pins.lowestIndex(0)).toBe(Number.POSITIVE_INFINITY)
   })
 
   test('keeps the log until the member has installed it and caught up, because it would need another one otherwise', async () => {
-    const { clock, holds, sender, untilFinished } = await createFixture()
+    const { clock, pins, sender, untilFinished } = await createFixture()
     sender.start(MEMBER)
     await untilFinished()
-    holds.review(peers('snapshot', 0), 0, true)
-    expect(holds.lowestIndex(0)).toBe(ENTRY_COUNT)
+    pins.review(peers('snapshot', 0), 0, true)
+    expect(pins.lowestIndex(0)).toBe(ENTRY_COUNT)
     for (let index = ENTRY_COUNT; index < ENTRY_COUNT + 60; index++) {
       clock.advance(60_000)
-      holds.review(peers('replicate', index), 0, false)
-      expect(holds.lowestIndex(0)).toBe(index)
+      pins.review(peers('replicate', index), 0, false)
+      expect(pins.lowestIndex(0)).toBe(index)
     }
-    holds.review(peers('replicate', 1_000), 0, true)
-    expect(holds.isIdle).toBe(true)
+    pins.review(peers('replicate', 1_000), 0, true)
+    expect(pins.isIdle).toBe(true)
   })
 
   test('does not keep the log for a member that gets no further', async () => {
-    const { clock, holds, sender, untilFinished } = await createFixture()
+    const { clock, pins, sender, untilFinished } = await createFixture()
     sender.start(MEMBER)
     await untilFinished()
     clock.advance(121_000)
-    holds.review(peers('replicate', ENTRY_COUNT), 0, false)
-    expect(holds.isIdle).toBe(true)
+    pins.review(peers('replicate', ENTRY_COUNT), 0, false)
+    expect(pins.isIdle).toBe(true)
   })
 
   test('that has been running for long survives a longer pause, and shows its progress', async () => {

@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { silentLog } from '../../../../src/base/log.ts'
 import { LogCutter, lowestMatchIndex, planCut } from '../../../../src/replication/replica/log-cut.ts'
 import type { LogShape } from '../../../../src/replication/replica/log-cut.ts'
-import { LogHolds } from '../../../../src/replication/replica/log-holds.ts'
+import { LogPins } from '../../../../src/replication/replica/log-pins.ts'
 import type { ReplicaLog } from '../../../../src/replication/replica/replica-log.ts'
 import { silentObserver } from '../../../support/nodes/silent-observer.ts'
 import type { ReplicatedState } from '../../../../src/replication/ports.ts'
@@ -20,7 +20,7 @@ function shape(overrides: Partial<LogShape>): LogShape {
     sizeBytes: 50_000,
     sizeBytesAfterCut: 0,
     neededAfter: Number.POSITIVE_INFINITY,
-    heldAfter: Number.POSITIVE_INFINITY,
+    pinnedAfter: Number.POSITIVE_INFINITY,
     hasRoom: true,
     ...overrides,
   }
@@ -48,14 +48,16 @@ describe('the plan for truncating the log', () => {
   })
 
   test('keeps any number of entries for a transfer, unless the disk has no room', () => {
-    const long = { lastIndex: 90_000, appliedIndex: 90_000, heldAfter: 300 }
+    const long = { lastIndex: 90_000, appliedIndex: 90_000, pinnedAfter: 300 }
     expect(planCut(shape(long), LIMITS)).toBe(300)
     expect(planCut(shape({ ...long, hasRoom: false }), LIMITS)).toBeGreaterThan(300)
-    expect(planCut(shape({ lastIndex: 1_500, appliedIndex: 1_500, heldAfter: 300, hasRoom: false }), LIMITS)).toBe(300)
+    expect(planCut(shape({ lastIndex: 1_500, appliedIndex: 1_500, pinnedAfter: 300, hasRoom: false }), LIMITS)).toBe(
+      300,
+    )
   })
 
   test('does not truncate for every few entries that the receiver of a transfer stores', () => {
-    expect(planCut(shape({ lastIndex: 90_000, appliedIndex: 90_000, heldAfter: 10 }), LIMITS)).toBeNull()
+    expect(planCut(shape({ lastIndex: 90_000, appliedIndex: 90_000, pinnedAfter: 10 }), LIMITS)).toBeNull()
   })
 
   test('truncates a long log in steps', () => {
@@ -117,7 +119,7 @@ class CutLog {
       diskRoom: this.disk,
       membershipAt: () => ({ members: [] }),
       neededAfter: () => Number.POSITIVE_INFINITY,
-      holds: new LogHolds(() => 0),
+      pins: new LogPins(() => 0),
       runBetweenBatches: (task) => {
         this.task = task()
         this.task.catch(() => null)

@@ -4,12 +4,12 @@ import type { LogIndex, MemberId, PeerStatus } from '../../raft/types.ts'
 import { nodeIdOf } from '../membership/peers.ts'
 
 /** How long the log is kept after a copy has been sent, if its receiver makes no progress. It can install the copy or restart in this time. */
-const HOLD_STALL_MS = 120_000
+const PIN_STALL_MS = 120_000
 
 export const ARCHIVER = Symbol('archiver')
 type Receiver = MemberId | typeof ARCHIVER
 
-interface Hold {
+interface Pin {
   readonly receiver: Receiver
   /** The receiver needs the entries after this one. */
   after: LogIndex
@@ -23,10 +23,10 @@ interface Hold {
 /** Call this when a copy has been sent, or has failed. */
 export type EndOfCopy = (isDelivered: boolean) => void
 
-export class LogHolds {
+export class LogPins {
   readonly #nowMs: () => number
-  readonly #holds = new Set<Hold>()
-  /** Receivers whose entries were removed for lack of room and that have not caught up since, and when they last had a hold. */
+  readonly #pins = new Set<Pin>()
+  /** Receivers whose entries were removed for lack of room and that have not caught up since, and when they last had a pin. */
   readonly #overtaken = new Map<Receiver, number>()
 
   constructor(monotonicMs: () => number) {
@@ -34,7 +34,7 @@ export class LogHolds {
   }
 
   get isIdle(): boolean {
-    return this.#holds.size === 0 && this.#overtaken.size === 0
+    return this.#pins.size === 0 && this.#overtaken.size === 0
   }
 
   /** Why a receiver cannot catch up, or null. */
@@ -46,51 +46,51 @@ export class LogHolds {
 
   begin(receiver: Receiver, after: LogIndex): EndOfCopy {
     // The archiver reads the log while it stores a base.
-    const hold: Hold = { receiver, after, isSending: true, isFollowing: receiver === ARCHIVER, progressMs: 0 }
-    this.#holds.add(hold)
+    const pin: Pin = { receiver, after, isSending: true, isFollowing: receiver === ARCHIVER, progressMs: 0 }
+    this.#pins.add(pin)
     return (isDelivered) => {
-      if (!isDelivered) return void this.#holds.delete(hold)
-      for (const other of this.#holds) if (other.receiver === receiver && other !== hold) this.#holds.delete(other)
-      hold.isSending = false
-      hold.progressMs = this.#nowMs()
+      if (!isDelivered) return void this.#pins.delete(pin)
+      for (const other of this.#pins) if (other.receiver === receiver && other !== pin) this.#pins.delete(other)
+      pin.isSending = false
+      pin.progressMs = this.#nowMs()
     }
   }
 
   /** Call this when `receiver` has the log up to `index`, and continues from there. */
   advance(receiver: Receiver, index: LogIndex): void {
-    for (const hold of this.#holds) {
-      if (hold.receiver !== receiver || index < hold.after) continue
-      if (index > hold.after) hold.progressMs = this.#nowMs()
-      hold.after = index
-      hold.isFollowing = true
+    for (const pin of this.#pins) {
+      if (pin.receiver !== receiver || index < pin.after) continue
+      if (index > pin.after) pin.progressMs = this.#nowMs()
+      pin.after = index
+      pin.isFollowing = true
     }
   }
 
-  /** Ends the holds that are no longer needed. `isLogShort`: the log is within its usual limits. */
+  /** Ends the pins that are no longer needed. `isLogShort`: the log is within its usual limits. */
   review(peers: ReadonlyMap<MemberId, PeerStatus>, baseIndex: LogIndex, isLogShort: boolean): void {
     const nowMs = this.#nowMs()
     for (const [member, peer] of peers) if (peer.state === 'replicate') this.advance(member, peer.matchIndex)
-    for (const hold of this.#holds) {
-      const { after, isFollowing, isSending, progressMs, receiver } = hold
+    for (const pin of this.#pins) {
+      const { after, isFollowing, isSending, progressMs, receiver } = pin
       if (this.#overtaken.has(receiver)) this.#overtaken.set(receiver, nowMs)
       if (isSending) continue
       const hasItsEntries = isFollowing && after >= baseIndex
       const hasCaughtUp = hasItsEntries && isLogShort
       const isGone = receiver !== ARCHIVER && !peers.has(receiver)
       if (hasItsEntries || isGone) this.#overtaken.delete(receiver)
-      if (hasCaughtUp || isGone || nowMs - progressMs > HOLD_STALL_MS) this.#holds.delete(hold)
+      if (hasCaughtUp || isGone || nowMs - progressMs > PIN_STALL_MS) this.#pins.delete(pin)
     }
     for (const [receiver, seenMs] of this.#overtaken)
-      if (nowMs - seenMs > HOLD_STALL_MS) this.#overtaken.delete(receiver)
+      if (nowMs - seenMs > PIN_STALL_MS) this.#overtaken.delete(receiver)
   }
 
   /** The lowest index after which entries are needed, or Infinity. It is too late for receivers that need some before `baseIndex`. */
   lowestIndex(baseIndex: LogIndex): LogIndex {
-    return Math.min(...[...this.#holds].flatMap(({ after }) => (after >= baseIndex ? after : [])))
+    return Math.min(...[...this.#pins].flatMap(({ after }) => (after >= baseIndex ? after : [])))
   }
 
   /** Call this when the log is truncated up to `index` for lack of room. */
   overtake(index: LogIndex): void {
-    for (const { after, receiver } of this.#holds) if (after < index) this.#overtaken.set(receiver, this.#nowMs())
+    for (const { after, receiver } of this.#pins) if (after < index) this.#overtaken.set(receiver, this.#nowMs())
   }
 }
