@@ -113,8 +113,9 @@ export class InsiClient {
   }
 
   /**
-   * Calls the token function now, for example after the user's rights have changed. Later requests use the new token. Open streams keep
-   * theirs until they reconnect. If the function fails, rejects with UNREACHABLE and keeps the current token. Does nothing with an API key.
+   * Calls the token function now, for example after the user or their rights have changed. Later requests use the new token. Open streams
+   * continue with it, or fail with PERMISSION_DENIED. If the function fails, rejects with UNREACHABLE and keeps the current token.
+   * Does nothing with an API key.
    */
   async refreshToken(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     await this.#http.refreshToken(checked(options).signal)

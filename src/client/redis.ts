@@ -4,7 +4,7 @@ import { base64Of, bytesOf } from './bytes.ts'
 import { ClientError, isErrorReply, requireFinite } from './errors.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
-import type { HttpClient } from './transport/http.ts'
+import type { Authorized, HttpClient } from './transport/http.ts'
 
 /** A longer text may not fit into a request as JSON, in which a character can take six bytes. */
 const TEXT_CHARS_MAX = 256 * 1024
@@ -51,17 +51,21 @@ export async function runRedis(
     if (base64 !== undefined) return bytesOf({ value: base64, encoding: 'base64' })
     return error === undefined ? replyOf(result) : new ClientError(code as 'COMMAND_FAILED', error)
   }
+  let sent: Authorized | undefined
+  const onAnswer = (request: Authorized): void => void (sent = request)
   const run = async (): Promise<(RedisReply | ClientError)[]> => {
-    const replies = replyOf(await http.ask(route, {}, { ...others, body: JSON.stringify(words) })) as RedisReply[]
+    const replies = replyOf(
+      await http.ask(route, {}, { ...others, onAnswer, body: JSON.stringify(words) }),
+    ) as RedisReply[]
     const selected = db === undefined ? null : replies.shift()
     if (selected instanceof Error) throw selected
     return replies
   }
   const replies = await run()
   // As after a 403. Commands that have had an effect must not run again, and a script can be denied halfway.
-  const hasNewToken = replies.some(isDenial) && (await http.refreshToken(others.signal).catch(() => false))
+  const newToken = sent !== undefined && replies.some(isDenial) ? await http.tokenAfter(sent, others.signal) : undefined
   const hadNoEffect = replies.every(isDenial) && !commands.some(([name]) => /^(eval|fcall)/i.test(String(name)))
-  return hasNewToken && hadNoEffect ? run() : replies
+  return newToken !== undefined && hadNoEffect ? run() : replies
 }
 
 const isDenial = (reply: unknown): boolean => isErrorReply(reply, 'forbidden')

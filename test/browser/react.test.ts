@@ -37,6 +37,7 @@ const appOf = (urls: readonly string[]): string => `
     renders.push({ name, data, isOnline, error: error?.code })
     return <p>{name} {error?.code ?? data?.step} {isOnline ? 'online' : 'offline'}</p>
   }
+  globalThis.insi = insi
   createRoot(document.getElementById('root')).render(<StrictMode><Job /></StrictMode>)
   for await (const { data } of await insi.events.subscribe('steps')) events.push(data)`
 
@@ -44,10 +45,12 @@ let cluster: ProcessCluster
 let chromium: Chromium
 let backend: InsiClient
 let script = ''
-const keys = ['job:1']
+let keys = ['job:1']
+let isLoggedIn = true
 const site = createServer(({ url }, response) => {
   if (url === '/app.js') response.writeHead(200, { 'content-type': 'text/javascript' }).end(script)
   else if (url !== '/token') response.writeHead(200, { 'content-type': 'text/html' }).end(PAGE)
+  else if (!isLoggedIn) response.writeHead(401).end('Unauthorized')
   else {
     const rules = { permissions: ['read', 'subscribe'], keys, topics: ['steps'] } as const
     void backend.keys.createToken({ ...rules, ttlMs: 20_000 }).then((token) => response.end(token))
@@ -138,4 +141,20 @@ test('it shows the right result across renewals, a killed leader and a frozen no
   await shows(page, 'job:3 PERMISSION_DENIED offline')
   const mixed = `renders.filter(({ name, data }) => data && (name === 'job:1') === (data.step === 'other') || name === 'job:3' && data)`
   expect(await page.run(`return ${mixed}`)).toEqual([])
+})
+
+test('it recovers when a user logs in, and does not show their data to the next one', async () => {
+  const urls = cluster.nodeIds.map((one) => cluster.publicUrl(one))
+  backend?.close()
+  backend = connect(urls, await cluster.createKey())
+  await backend.redis(['HSET', 'job:1', 'step', 'private'])
+  isLoggedIn = false
+  const page = await openPage(urls)
+  await shows(page, 'job:1 AUTHENTICATION_FAILED offline')
+  isLoggedIn = true
+  await shows(page, 'job:1 private online')
+  keys = ['job:2']
+  await page.run('await insi.refreshToken()')
+  await shows(page, 'job:1 PERMISSION_DENIED offline')
+  expect(await page.run('return renders.at(-1).data === undefined')).toBe(true)
 })

@@ -1,5 +1,5 @@
 // How a client authenticates: with an API key, or with tokens that it renews before they expire.
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { ROOT_KEY, SIGNED_TOKEN } from '../../contract/key-shapes.ts'
 import { base64Of, fromBase64Url } from '../bytes.ts'
@@ -46,6 +46,9 @@ export class ApiKeySource {
   #pending: Promise<Token> | undefined
   #calledAtMs = 0
   #serverAheadMs = 0
+  /** Tokens from earlier calls have been replaced, and may belong to another user. */
+  #oldestCall = 0
+  readonly #replacementListeners = new Set<() => void>()
 
   constructor(apiKey: ApiKey, clock: Clock) {
     // JavaScript callers may pass undefined.
@@ -57,11 +60,6 @@ export class ApiKeySource {
 
   get hasTokens(): boolean {
     return typeof this.#apiKey === 'function'
-  }
-
-  /** The API key, or the token if there is one. */
-  get current(): string | undefined {
-    return typeof this.#apiKey === 'string' ? this.#apiKey : this.#token?.text
   }
 
   /**
@@ -81,6 +79,25 @@ export class ApiKeySource {
     if (!this.hasTokens) return this.get()
     if (this.#token !== undefined && this.#token.call > callCount) return this.#token
     return untilAborted(() => (this.callCount > callCount ? this.#pending : undefined) ?? this.#ask(), signal)
+  }
+
+  /** Gets a new token, and ends the use of all earlier ones. */
+  async replace(signal?: AbortSignal): Promise<void> {
+    const { call } = await this.newerThan(this.callCount, signal)
+    this.#oldestCall = Math.max(this.#oldestCall, call)
+    for (const listener of this.#replacementListeners) listener()
+  }
+
+  isReplaced({ call }: Credential): boolean {
+    return call < this.#oldestCall
+  }
+
+  /** Calls back at once if it has already been replaced. */
+  whenReplaced(credential: Credential, callback: () => void): Timer {
+    const listener = (): void => (this.isReplaced(credential) ? callback() : undefined)
+    this.#replacementListeners.add(listener)
+    listener()
+    return { cancel: () => void this.#replacementListeners.delete(listener) }
   }
 
   /** Gets the next token in the background, if the current one expires soon. */
@@ -135,7 +152,7 @@ export class ApiKeySource {
     const receive = (text: string): Token => {
       const receivedAt = { monotonicMs: clock.monotonicMs(), wallMs: clock.nowMs() }
       const token = { text, call, expiresAtMs: expiryOf(text), receivedAt }
-      if (call > (this.#token?.call ?? 0)) this.#token = token
+      if (call > (this.#token?.call ?? this.#oldestCall)) this.#token = token
       return token
     }
     this.#pending = untilAborted(() => askFor(this.#apiKey as Exclude<ApiKey, string>), stop)

@@ -39,6 +39,7 @@ export interface Connection<Frame> {
 
 export const CLOSED_BY_CLIENT: StreamEnd = { code: 1000, reason: '' }
 const LOST: StreamEnd = { code: 1006, reason: '' }
+const TOKEN_REPLACED: StreamEnd = { code: ACCESS_ENDED_CODE, reason: 'token replaced' }
 
 /** Distinguishes this client from a browser's EventSource, which cannot handle any status but 200. */
 export const STREAM_ACCEPT = 'text/event-stream, application/json'
@@ -54,6 +55,7 @@ export async function openStream<Frame>(
   const messages = messagesOf(await source.request(since, options), source)
   for (;;) {
     const first = await messages.next()
+    if (first.value === TOKEN_REPLACED) return openStream(source, since, options)
     if (first.done === true)
       throw new ClientError('CONNECTION_LOST', `the stream ended before it started: ${first.value.reason}`)
     if (first.value.position !== null) return { beginsAfter: first.value.position, messages }
@@ -68,6 +70,10 @@ export async function* messagesOf<Frame>(
   let heartbeatMs: number | undefined
   for (;;) {
     const next = await blocks.next().catch(() => undefined)
+    if (body.tokens.isReplaced(body.credential)) {
+      await blocks.return().catch(() => {})
+      return TOKEN_REPLACED
+    }
     if (next === undefined || next.done === true) return LOST
     const isPromise = next.value.startsWith(HEARTBEATS_COMMENT)
     if (isPromise) {

@@ -177,11 +177,16 @@ export class HttpClient {
         this.#endpoints.failed(endpoint)
         silence.abort(new TransportFailure('timeout', `the node has not sent anything for ${afterMs / 1000} s`))
       }
-      const wait = (isFirst: boolean): Timer => {
+      const silenceTimer = (isFirst: boolean): Timer => {
         const silenceMsMax = isFirst ? firstSilenceMsMax : SILENCE_MAX_MS
         if (body.heartbeatMs === undefined) return clock.after(silenceMsMax, giveUp(silenceMsMax))
         const twoMissedMs = 2 * body.heartbeatMs + HEARTBEAT_DELAY_MS_MAX
         return afterCatchingUp(clock, twoMissedMs, giveUp(twoMissedMs))
+      }
+      const wait = (isFirst: boolean): Timer => {
+        const timers = [silenceTimer(isFirst)]
+        if (route.stream === true) timers.push(this.#apiKey.whenReplaced(credential, () => silence.abort()))
+        return { cancel: () => timers.forEach((timer) => timer.cancel()) }
       }
       // A stream that succeeded has a body.
       const source = answer.body as AsyncIterable<Uint8Array>
@@ -208,11 +213,15 @@ export class HttpClient {
     return (await this.#apiKey.get()).text
   }
 
-  /** @internal Gets a new token, if the client has a function for that. Resolves with whether it differs from the one before. */
-  async refreshToken(signal?: AbortSignal): Promise<boolean> {
-    const tokens = this.#apiKey
-    const before = tokens.current
-    return (await tokens.newerThan(tokens.callCount, signal)).text !== before
+  /** @internal Gets a new token, if the client has a function for that. Streams continue with it. */
+  async refreshToken(signal?: AbortSignal): Promise<void> {
+    await this.#apiKey.replace(signal)
+  }
+
+  /** @internal Gets another token than that of a denied request, if there is one. Requests that were denied together share it. */
+  async tokenAfter({ callCount, credential }: Authorized, signal?: AbortSignal): Promise<Credential | undefined> {
+    const newer = await this.#apiKey.newerThan(callCount, signal).catch(() => credential)
+    return newer.text === credential.text ? undefined : newer
   }
 
   /** Waits until the rate limit allows requests to `route`, and until a connection is free. */
@@ -337,6 +346,7 @@ export class HttpClient {
     for (let count = 1; ; count++) {
       const asked: AskedFor = { method: request.method, url, isRead: route.kind !== 'write' }
       const exchanged = await this.#exchangeAuthorized(asked, options.content ?? options.body ?? request.body, options)
+      options.onAnswer?.(exchanged)
       const { answer } = exchanged
       if (answer.status >= 200 && answer.status < 300) return { ...exchanged, asked }
       // A redirect has status 0 in browsers.
@@ -361,7 +371,7 @@ export class HttpClient {
     const [tokens, { signal }] = [this.#apiKey, options]
     const exchange = (credential: Credential) => this.#exchange(asked, body, options, credential)
     const first = await exchange(await tokens.get(signal))
-    const { answer, callCount, credential } = first
+    const { answer, credential } = first
     if (!tokens.hasTokens) return first
     if (answer.status === 401) {
       tokens.discard(credential.text)
@@ -369,8 +379,8 @@ export class HttpClient {
     }
     if (answer.status !== 403 || errorOfAnswer(answer, asked).code !== 'PERMISSION_DENIED') return first
     // Without a new token, the 403 is the answer.
-    const newer = await tokens.newerThan(callCount, signal).catch(() => credential)
-    return newer.text !== credential.text && canResend(body) ? exchange(newer) : first
+    const newer = await this.tokenAfter(first, signal)
+    return newer !== undefined && canResend(body) ? exchange(newer) : first
   }
 
   async #exchange(
@@ -433,6 +443,8 @@ interface SendOptions extends ReadOptions {
   readonly body?: string
   /** See Exchange. */
   readonly extendsTimeout?: boolean
+  /** @internal */
+  readonly onAnswer?: (request: Authorized) => void
 }
 
 interface StreamOptions extends SendOptions {
@@ -441,7 +453,10 @@ interface StreamOptions extends SendOptions {
   readonly accept?: string
 }
 
-interface Exchanged extends Pick<OpenBody, 'credential' | 'callCount'> {
+/** @internal */
+export type Authorized = Pick<OpenBody, 'credential' | 'callCount'>
+
+interface Exchanged extends Authorized {
   readonly answer: Answer
 }
 

@@ -7,7 +7,7 @@ import type { LiveOptions } from '../live-commands.ts'
 import type { RedisCommand } from '../redis.ts'
 import type { LiveResult } from './result-types.ts'
 
-/** The pause after a node has refused a new view for now, for example because it is full. */
+/** The pause after a node has refused a new view for now, for example because it is full, or the user is not logged in yet. */
 const RETRY_MS = 3_000
 
 export interface LiveState<Result> {
@@ -78,7 +78,8 @@ async function follow(
       return update({ isOnline: false })
     } catch (error) {
       update({ ...WAITING, error: error as ClientError })
-      if (((error as Partial<ClientError>).facts?.status ?? 0) < 500) return
+      const { code, facts } = error as Partial<ClientError>
+      if (code !== 'AUTHENTICATION_FAILED' && (facts?.status ?? 0) < 500) return
       await delay(systemClock, RETRY_MS, options.signal).catch(() => {})
     }
   }

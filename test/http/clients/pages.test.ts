@@ -78,6 +78,32 @@ test.each(Object.entries(READS))('if %s is denied, the client asks for a new tok
   page.close()
 })
 
+test('commands that are denied together share one new token', async () => {
+  let count = 0
+  const page = connect(url, () => backend.keys.createToken({ permissions: ['read'], keys: [++count > 1 ? 'b' : 'a'] }))
+  const replies = await Promise.all(Array.from({ length: 20 }, () => page.redis(['GET', 'b'])))
+  expect([new Set(replies), count]).toEqual([new Set(['2']), 2])
+  page.close()
+})
+
+test('after refreshToken, what only the previous user may see ends', async () => {
+  let user = 'a'
+  const rules = { permissions: ['read', 'subscribe'] } as const
+  const page = connect(url, () => backend.keys.createToken({ ...rules, keyPrefixes: [user, 'h'], topicNames: [user] }))
+  const [own, shared, entries] = [page.live(['GET', 'a']), page.live(['HGET', 'h', 'age']), page.values.live('a')]
+  await Promise.all([own.next(), shared.next(), entries.next()])
+  const events = await page.events.subscribe('a')
+  const ends = Promise.allSettled([own.next(), entries.next(), first(events)])
+  const denied = { reason: { code: 'PERMISSION_DENIED' } }
+  user = 'b'
+  await page.refreshToken()
+  expect(await ends).toMatchObject([denied, denied, denied])
+  await backend.redis(['HSET', 'h', 'age', 30])
+  expect((await shared.next()).value).toBe('30')
+  await backend.redis(['HDEL', 'h', 'age'])
+  page.close()
+})
+
 test('commands that have had an effect do not run again with a new token', async () => {
   let count = 0
   const rules = { permissions: ['read', 'write'], keys: ['n'] } as const

@@ -78,6 +78,33 @@ describe.each(STREAMS)('%s', (_name, follow) => {
     expect(nodes.tokenCount).toBeLessThan(6)
   })
 
+  test('continues unnoticed with the token from refreshToken', async () => {
+    const insi = nodes.connect(nodes.token)
+    const page = start(follow, insi)
+    await nodes.pass(1_000)
+    nodes.add()
+    await nodes.pass(0)
+    nodes.add()
+    await insi.refreshToken()
+    nodes.add()
+    await nodes.pass(5_000)
+    expect([page, nodes.opened]).toEqual([{ numbers: [1, 2, 3], states: [true] }, ['a', 'a']])
+  })
+
+  test('does not stay on a token that was requested before refreshToken', async () => {
+    const slowly = () => new Promise<string>((give) => nodes.clock.after(2_000, () => give(nodes.token())))
+    let getToken: () => Promise<string> | string = slowly
+    const insi = nodes.connect(() => getToken())
+    const page = start(follow, insi)
+    await nodes.pass(1_000)
+    getToken = nodes.token
+    await insi.refreshToken()
+    await nodes.pass(2_000)
+    nodes.add()
+    await nodes.pass(1_000)
+    expect([page, nodes.opened]).toEqual([{ numbers: [1], states: [true] }, ['a', 'a']])
+  })
+
   test('is offline if its next token takes too long, and says why', async () => {
     let getToken = (): Promise<string> | string => nodes.token()
     const page = start(
