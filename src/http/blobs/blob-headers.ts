@@ -10,7 +10,7 @@ const CONTENT_TYPE_CHARS_MAX = 255
 const UNKNOWN_TYPE = /^(application\/(octet-stream|x-www-form-urlencoded).*|)$/i
 /** One media type with parameters (RFC 9110 §8.3.1). Browsers would use the last of several, and other characters break the response. */
 const MEDIA_TYPE =
-  /^[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+(\s*;\s*[\w!#$%&'*+.^`|~-]+=("[ !#-[\]-~]*"|[\w!#$%&'*+.^`|~-]+))*$/
+  /^[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+([ \t]*;[ \t]*[\w!#$%&'*+.^`|~-]+=("[ !#-[\]-~]*"|[\w!#$%&'*+.^`|~-]+))*$/
 /** The encodings that all browsers support. */
 const ENCODING = /^(gzip|br)$/i
 const ENCODED = /; content-encoding=(gzip|br)$/

@@ -149,11 +149,14 @@ describe('the type of a copy', () => {
     expect(await headersOf('b')).toMatchObject({ 'content-type': 'text/csv', 'content-encoding': 'gzip' })
   })
 
-  test.each(['', 'audio', 'image/png, text/html', 'text/plain\r\nX: y', 7])('cannot be %j', async (type) => {
-    await upload('a', {})
-    const answer = await call('blob/copy', { key: 'a', target: 'b', content_type: type })
-    expect(answer.json()).toMatchObject({ error_type: 'INVALID_FIELD' })
-  })
+  test.each(['', 'audio', 'image/png, text/html', 'text/plain\r\nX: y', 'image/png;\r\na=b', 7])(
+    'cannot be %j',
+    async (type) => {
+      await upload('a', {})
+      const answer = await call('blob/copy', { key: 'a', target: 'b', content_type: type })
+      expect(answer.json()).toMatchObject({ error_type: 'INVALID_FIELD' })
+    },
+  )
 
   test('must be one that the API key may upload', async () => {
     const rules = { name: 'k', permissions: ['read', 'write'], upload_types: ['image/*'] }
