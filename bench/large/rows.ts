@@ -190,6 +190,7 @@ async function expiry({ cluster, sizeGB }: Scene): Promise<string> {
   // Includes room for the key of the other tenant.
   const emptyBytes = (await usedBytes()) + 100
   let writtenCount = 0
+  let writingMiB = 0
   const write = (to: number, atMs: number): Promise<void> =>
     writeRange(cluster, 'expiring', [0, to], async (redis, keys) => {
       if (Date.now() > atMs - EXPIRY_MARGIN_MS) return
@@ -200,6 +201,7 @@ async function expiry({ cluster, sizeGB }: Scene): Promise<string> {
         atMs,
       )
       writtenCount += keys.length
+      writingMiB = Math.max(writingMiB, node.privateMiB())
     })
   await cluster.connect('expiring')
   await node.quiet()
@@ -211,13 +213,18 @@ async function expiry({ cluster, sizeGB }: Scene): Promise<string> {
   await write(count, expiresAtMs)
   await sleep(Math.max(0, expiresAtMs - Date.now() - 100))
   const beforeMiB = node.privateMiB()
-  let peakMiB = beforeMiB
+  const samplesMiB: number[] = []
   return withNeighbor(cluster, 'SET', async () => {
     await node.until('the keys are removed', 600_000, async () => {
-      peakMiB = Math.max(peakMiB, node.privateMiB())
+      samplesMiB.push(node.privateMiB())
       return (await usedBytes()) <= emptyBytes
     })
-    return `${whole(writtenCount)} keys removed in ${duration(Date.now() - expiresAtMs)}; memory ${beforeMiB} MiB before, ${peakMiB} MiB at most`
+    const peaksMiB = [0, 1, 2, 3].map((quarter) => {
+      const start = Math.floor((quarter * samplesMiB.length) / 4)
+      return Math.max(...samplesMiB.slice(start, start + Math.ceil(samplesMiB.length / 4)))
+    })
+    const memory = `${writingMiB} MiB while writing them, ${beforeMiB} MiB at rest, at most ${peaksMiB.join(', ')} MiB in each quarter`
+    return `${whole(writtenCount)} keys removed in ${duration(Date.now() - expiresAtMs)}; memory ${memory}`
   })
 }
 
