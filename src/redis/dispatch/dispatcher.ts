@@ -80,7 +80,9 @@ export class Dispatcher implements Dispatching {
       this.#holdOwnMessages(requests)
       // An AUTH changes who would be charged.
       const runOwn = (args: Args) => this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
-      await runTransaction(this.#errand, requests, runOwn)
+      await runTransaction(this.#errand, requests, runOwn, (runningMs) =>
+        this.#meter.onFailedTransaction(requests, runningMs),
+      )
       // CLIENT TRACKING runs after the transaction's reads.
       const { tracker } = connection
       if (tracker !== null && requests.some(({ command }) => command.fullName === 'client|tracking'))

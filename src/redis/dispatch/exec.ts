@@ -33,6 +33,7 @@ const NONE = [] as const
 /** What a command adds to the job. Null if it only concerns the connection. */
 type Part = JobPart | Error | null
 type RunOwn = (args: readonly Buffer[]) => Promise<void>
+type OnFailed = (runningMs: number) => void
 
 const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
 
@@ -99,15 +100,20 @@ async function authorizeLong(connection: RedisConnection, { args, command, conte
   }
 }
 
-/** Writes the reply to EXEC. `runOwn` runs a command that uses no data. */
-export async function runTransaction(errand: Errand, requests: readonly Request[], runOwn: RunOwn): Promise<void> {
+/** Writes the reply to EXEC. `runOwn` runs a command that uses no data. `onFailed` is called if its job fails as a whole. */
+export async function runTransaction(
+  errand: Errand,
+  requests: readonly Request[],
+  runOwn: RunOwn,
+  onFailed: OnFailed,
+): Promise<void> {
   const { caller, connection } = errand
   const { deps, out, transaction } = connection
   const { watched } = transaction
   if (watched.length > 0 && (await transaction.hasNewKeys(caller))) return out.nullArray()
-  if (!requests.every(isDirect)) return runAsJob(errand, requests, runOwn)
+  if (!requests.every(isDirect)) return runAsJob(errand, requests, runOwn, onFailed)
   const operations = operationsOf(requests)
-  if (operations.length > BRIEF_KEYS_MAX) return runAsJob(errand, requests, runOwn)
+  if (operations.length > BRIEF_KEYS_MAX) return runAsJob(errand, requests, runOwn, onFailed)
   const outcome =
     watched.length === 0 && operations.every(isRead)
       ? await deps.services.transactions.read(caller, operations, (read) => ({
@@ -115,13 +121,13 @@ export async function runTransaction(errand: Errand, requests: readonly Request[
           results: readAll(operations, read),
         }))
       : await writeTogether(errand, operations, watched.map(compareOf))
-  if (!outcome?.results) return runAsJob(errand, requests, runOwn)
+  if (!outcome?.results) return runAsJob(errand, requests, runOwn, onFailed)
   if (!outcome.succeeded) return out.nullArray()
   out.array(requests.length)
   answerWith(errand, requests, outcome.results)
 }
 
-async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTransaction>): Promise<void> {
+async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<typeof runTransaction>): Promise<void> {
   const { out, transaction } = errand.connection
   const parts = await partsOf(errand, requests)
   const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
@@ -132,7 +138,10 @@ async function runAsJob(...[errand, requests, runOwn]: Parameters<typeof runTran
   const isLocal =
     transaction.watched.length === 0 &&
     requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
-  const outcome = await (isLocal ? readInThread(errand, job) : errand.jobs.run(job))
+  const outcome = await (isLocal ? readInThread(errand, job) : errand.jobs.run(job)).catch((error: unknown) => {
+    onFailed(sent.reduce((sumMs, part) => sumMs + (reportOf(part)?.runningMs ?? 0), 0))
+    throw error
+  })
   const { replies } = outcome
   if (replies === null) return out.nullArray()
   errand.report(outcome)

@@ -39,6 +39,8 @@ export class Meter {
   /** Commands with the same name that have just succeeded together are noted as one. This is the first slow one, or else the last. */
   #succeeded: Request | null = null
   #succeededCount = 0
+  /** The commands of such a transaction get no replies, so its EXEC stands for them. */
+  #failedTransaction: { readonly runningMs: number; readonly script: Request | undefined } | null = null
 
   constructor(connection: RedisConnection) {
     this.#connection = connection
@@ -67,6 +69,12 @@ export class Meter {
     this.#admittedMs = this.#connection.deps.clock.monotonicMs()
   }
 
+  /** Call this before its EXEC is counted. With several scripts, it is unknown which one was stopped. */
+  onFailedTransaction(requests: readonly Request[], runningMs: number): void {
+    const scripts = requests.filter(({ command }) => command.script !== undefined)
+    this.#failedTransaction = { runningMs, script: scripts.length === 1 ? scripts[0] : undefined }
+  }
+
   /** Following a command into the services is slow, so only those after a slow one get all their phases. */
   traced<Result>(work: () => Promise<Result>): Promise<Result> {
     if (!this.#wasSlow) return work()
@@ -92,8 +100,7 @@ export class Meter {
     this.#runningMs = Math.min(runningMs, durationMs)
     if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs, report)
     deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
-    if (error !== undefined)
-      return this.#note(request, 1, this.#countError(command, error, !isArityMet(command.arity, request.args)))
+    if (error !== undefined) return this.#countFailed(request, error)
     tenant.stats.countCall(command.fullName, 'ok', this.#durationMs)
     if (this.#succeeded === null || !followsSlow) this.#succeeded = request
     this.#succeededCount += 1
@@ -130,6 +137,14 @@ export class Meter {
     return source !== undefined && this.#succeeded.args[1]?.equals(source) === true
   }
 
+  #countFailed(request: Request, error: Error | Buffer): void {
+    const { args, command } = request
+    const transaction = this.#failedTransaction
+    this.#failedTransaction = null
+    if (transaction !== null) this.#runningMs = Math.min(transaction.runningMs, this.#durationMs)
+    this.#note(request, 1, this.#countError(command, error, !isArityMet(command.arity, args)), transaction?.script)
+  }
+
   #countError(command: TableEntry | undefined, error: Error | Buffer, isRejected: boolean): Failure {
     const connection = this.#connection
     const { clock, log, metrics, services } = connection.deps
@@ -158,7 +173,7 @@ export class Meter {
     return { status: isErrorCode(code) ? ERRORS[code].status : isOwnFault ? 500 : 400, word }
   }
 
-  #note(request: Request, count: number, failure?: Failure): void {
+  #note(request: Request, count: number, failure?: Failure, cause = request): void {
     const { fullName, name } = request.command
     // A transaction that has run is noted with its commands.
     const rules = request.rules ?? (failure !== undefined && name === 'EXEC' ? TRANSACTIONS.txn : null)
@@ -171,7 +186,7 @@ export class Meter {
     const limiter = this.#admittedMs - this.startedMs
     const trace = this.#trace ?? { phasesMs: () => ({ limiter, [rules.kind]: durationMs - limiter }) }
     const { address, name: clientName } = this.#connection
-    const subject = subjectOfCommand(this.#connection, request)
+    const subject = subjectOfCommand(this.#connection, cause)
     const slow = { ...subject, fullName, runningMs: this.#runningMs, address, clientName }
     const requestId = this.#requestIdOf(name)
     deps.services.admission.done(rules, { ...done, requestId, trace, slow, error: failure?.word }, count)
