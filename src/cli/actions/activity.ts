@@ -71,7 +71,7 @@ const REPORTS = {
     const headings = isTerminal ? SLOW_COLUMNS.inTerminal : SLOW_COLUMNS.inScripts
     const groups = found.groups ?? found.commands.map(groupOfOne)
     return {
-      title: 'Slow commands, those that ran longest first',
+      title: isTerminal ? 'Slow commands, those that ran longest first' : 'Slowest commands',
       headings,
       rows: groups.map((one) => slowFieldsOf(one, isTerminal)).map((fields) => headings.map((name) => fields[name])),
       remark: 'No command took 100 ms or longer.',
@@ -102,7 +102,7 @@ const groupOfOne = (example: SlowCommand): SlowGroup => ({
   example,
 })
 
-/** Scripts rely on the order of the released columns, and on the time without a year and a zone. */
+/** Scripts rely on the title, on the order of the released columns, and on the time without a year and a zone. */
 const SLOW_COLUMNS = {
   inScripts: ['UTC', 'MS', 'COMMAND', 'KEY', 'SCRIPT', 'DB', 'CLIENT', 'NODE', 'COUNT', 'RAN MS', 'LONGEST', 'WAITED'],
   // A narrow terminal loses the last ones.
