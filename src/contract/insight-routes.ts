@@ -165,6 +165,8 @@ const LONG_COLLECTION = object({
   members: count(1200),
   /** How much `members` has changed in the last minute. Null in the first seconds in which the node knows the key. */
   growthPerMinute: nullable(integer(300)),
+  /** It keeps growing, unlike one that was filled once. Releases before 0.4.0 do not say. */
+  isGrowing: named('growing', optional(boolean())),
   /** The node has seen it shrink repeatedly, as a queue with workers does. */
   isConsumed: named('consumed', boolean()),
   /** The consumer groups of a stream, as in XINFO GROUPS. Bytes of a name that are not text are escaped. */
@@ -183,6 +185,7 @@ export const COLLECTIONS = route('read', ACTIVITY, {
   meaning:
     "Lists the tenant's longest lists, sorted sets and streams in all databases, longest first. `growth_per_minute` is the change in the " +
     'last minute. It can be null for five seconds after the node has started or first seen the key. ' +
+    '`growing` is true if it keeps growing, and false if it was filled only once. ' +
     '`consumed` is true once the node has seen it shrink repeatedly. A stream has the first ' +
     `${ACTIVITY_GROUPS_MAX} of its \`group_count\` consumer groups, as in \`XINFO GROUPS\`. The list ends early after 64 KiB of keys, and ` +
     `while the node searches a very large tenant for the shorter ones. ${FOR_READERS}`,

@@ -440,6 +440,7 @@ insi-client:
     groupCount: number
     keyEncoding?:
       - base64
+    isGrowing?: boolean
   SlowCommand:
     node: string
     timeMs: number

@@ -1,7 +1,7 @@
 // The tables of the page Activity.
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { backedUpFirst, backlogOf } from '../../client/activity.ts'
+import { backedUpFirst, backlogOf, isFallingBehind } from '../../client/activity.ts'
 import type { Activity } from '../../client/activity.ts'
 import type { ConnectedClient, HotKey, SlowCommand } from '../../contract/insight-routes.ts'
 import { linkTo } from '../address.ts'
@@ -66,7 +66,8 @@ export function Growth({ of, unit = '' }: { readonly of: Collection; readonly un
   const growth = of.growthPerMinute
   if (growth === null || growth === 0) return <span class="dim">{growth === 0 ? 'steady' : 'measuring …'}</span>
   const text = `${growth > 0 ? '▲ +' : '▼ −'}${number(Math.abs(growth))}${unit}`
-  if (backlogOf(of) === 0) return <span class="dim">{text}</span>
+  const wasFilledOnce = growth > 0 && !isFallingBehind(of)
+  if (backlogOf(of) === 0 || wasFilledOnce) return <span class="dim">{text}</span>
   return growth > 0 ? <b class="bad">{text}</b> : <span class="good">{text}</span>
 }
 

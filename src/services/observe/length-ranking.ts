@@ -5,6 +5,8 @@ import type { QueueHead } from '../../state/record-lists.ts'
 const MINUTE_MS = 60_000
 /** Growth is noted in steps of this length, and is unknown before one has passed. */
 const STEP_MS = 5_000
+/** Between the first and the last rise. A single burst can fall into two steps that follow each other. */
+const GROWING_STEPS_MIN = 2
 /** What is kept when the shorter ones are forgotten, which happens at twice as much. */
 const KEPT_COUNT = 256
 const KEPT_BYTES = 256 * 1024
@@ -145,4 +147,17 @@ export function growthOf({ before, members, sinceMs }: Ranked, nowMs: number): n
   const firstStep = Math.round((nowMs - MINUTE_MS) / STEP_MS)
   const at = before.findIndex((step, index) => index % 2 === 0 && step >= firstStep)
   return at === -1 ? 0 : Math.round(((members - (before[at + 1] ?? 0)) * MINUTE_MS) / knownMs)
+}
+
+/** Whether it has grown over several steps of the last minute, and has not been still for longer than that. One that was filled once has not. */
+export function keepsGrowing(ranked: Ranked, nowMs: number): boolean {
+  const { before, members } = ranked
+  const nowStep = Math.floor(nowMs / STEP_MS)
+  const risingSteps = before.filter((step, at) => {
+    const isRecentStep = at % 2 === 0 && step >= nowStep - MINUTE_MS / STEP_MS
+    return isRecentStep && (before[at + 3] ?? members) > (before[at + 1] ?? 0)
+  })
+  const lastStep = risingSteps.at(-1) ?? nowStep
+  const spanSteps = lastStep - (risingSteps[0] ?? nowStep)
+  return spanSteps >= GROWING_STEPS_MIN && nowStep - lastStep <= spanSteps && (growthOf(ranked, nowMs) ?? 0) > 0
 }

@@ -17,7 +17,7 @@ import { regularWork } from '../core/regular-work.ts'
 import type { RegularWork } from '../core/regular-work.ts'
 import { Turns } from '../fairness/turns.ts'
 import type { ConsumerGroups, HeadReaders } from '../keys/key-values.ts'
-import { LengthRanking, NONE, growthOf, longestFirst } from './length-ranking.ts'
+import { LengthRanking, NONE, growthOf, keepsGrowing, longestFirst } from './length-ranking.ts'
 import type { Ranked } from './length-ranking.ts'
 
 const SPACES = ['value', 'cache'] as const
@@ -339,5 +339,6 @@ function describe({ ranked, space }: { readonly ranked: Ranked; readonly space: 
   const { isConsumed, members, type } = ranked
   const db = databaseOfKey(space, storedKey).number
   const growthPerMinute = growthOf(ranked, nowMs)
-  return { storedKey, name: nameOf(storedKey), space, db, type, members, growthPerMinute, isConsumed }
+  const isGrowing = keepsGrowing(ranked, nowMs)
+  return { storedKey, name: nameOf(storedKey), space, db, type, members, growthPerMinute, isGrowing, isConsumed }
 }

@@ -51,7 +51,7 @@ test('it lists the lists, sorted sets and streams of all databases, and none of 
   await client.line('XADD stream * a 1')
   await (await node.connect()).send(...push('foreign', 9))
   expect(await rows()).toMatchObject([
-    { key: 'list', db: 0, space: 'value', type: 'list', members: 4, growth_per_minute: 4, groups: [] },
+    { key: 'list', db: 0, space: 'value', type: 'list', members: 4, growth_per_minute: 4, growing: false, groups: [] },
     { key: '/w==', key_encoding: 'base64', db: 15, members: 3 },
     { key: 'cached', db: 1, space: 'cache', type: 'zset', members: 2 },
     { key: 'stream', db: 15, type: 'stream', members: 1 },

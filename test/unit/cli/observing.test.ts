@@ -365,12 +365,13 @@ test('activity queues puts a queue that grows or lags before a list that is only
   }
   const collections = [
     { ...list, key: 'recent:views', members: 8_000 },
+    { ...list, key: 'just:filled', members: 7_000, growth_per_minute: 7_000, growing: false },
     { ...list, key: 'trimmed', members: 5_000, consumed: true },
     { ...list, key: 'draining', members: 900, growth_per_minute: -30, consumed: true },
     { ...list, key: 'bull:emails:wait', members: 762, growth_per_minute: 71 },
   ]
   server.script = () => json({ collections })
   expect((await insic('--root activity queues')).stdout).toMatch(
-    /bull:emails:wait.*\n.*draining.*\n.*trimmed.*\n.*recent:views/,
+    /bull:emails:wait.*\n.*draining.*\n.*trimmed.*\n.*just:filled.*\n.*recent:views/,
   )
 })

@@ -1,6 +1,6 @@
 // The ranking of collections by length, compared with a map that forgets nothing.
 import * as fc from 'fast-check'
-import { LengthRanking, NONE, growthOf } from '../../../../src/services/observe/length-ranking.ts'
+import { LengthRanking, NONE, growthOf, keepsGrowing } from '../../../../src/services/observe/length-ranking.ts'
 
 const START_MS = 1_000_000_000
 const list = (members: number) => ({ type: 'list', members, expiresAtMs: 0 }) as const
@@ -84,4 +84,20 @@ test('a collection is consumed if it keeps shrinking, but not if it only grows o
     write('workers stopped', second < 10 ? 20 - second : second + 20)
   }
   expect(ranking.at(START_MS).flatMap(({ isConsumed, name }) => (isConsumed ? name : []))).toEqual(['workers stopped'])
+})
+
+test('a collection that was filled once does not keep growing, even if that took a while', () => {
+  const ranking = new LengthRanking(START_MS)
+  const growing: Record<number, string[]> = {}
+  for (let second = 0; second < 120; second += 1) {
+    const nowMs = START_MS + second * 1_000
+    const write = (name: string, members: number) => ranking.onWrite(name, list(members), second === 0, nowMs)
+    write('steadily', second + 1)
+    write('trimmed', 100)
+    if (second % 20 === 0) write('in bursts', 100 * (second + 1))
+    if (second === 24 || second === 25) write('at once', 4_000 * (second - 23))
+    if (second < 15) write('slowly', 500 * (second + 1))
+    growing[second] = ranking.at(nowMs).flatMap((one) => (keepsGrowing(one, nowMs) ? one.name : []))
+  }
+  for (const second of [26, 39, 119]) expect(growing[second]).toEqual(['steadily', 'in bursts'])
 })
