@@ -1,4 +1,5 @@
 // Prepares for people what nodes report: their load, their slowest requests and the audit log.
+import { slownessOf } from '../contract/node-routes.ts'
 import type { NodeRequests, SlowRequest } from '../contract/node-routes.ts'
 import { LOAD_STEP_MS } from '../contract/limits.ts'
 import type { AuditEntry } from '../contract/insight-routes.ts'
@@ -9,18 +10,18 @@ export interface NodeSlowRequest extends SlowRequest {
   readonly nodeId: string
 }
 
-/** The slowest requests of all nodes, slowest first. */
+/** The slowest requests of all nodes. Those that have run come before those that have waited for them. */
 export function slowestOf(nodes: readonly NodeRequests[]): readonly NodeSlowRequest[] {
   return nodes
     .flatMap(({ nodeId, slowest }) => slowest.map((request) => ({ ...request, nodeId })))
-    .toSorted((one, other) => other.durationMs - one.durationMs)
+    .toSorted((one, other) => slownessOf(other) - slownessOf(one))
 }
 
 /** The phases that took the longest, such as `fsync 120, queue 30` in ms. */
-export function longestPhases({ phasesMs }: SlowRequest): string {
+export function longestPhases({ phasesMs, runningMs = 0 }: SlowRequest): string {
   // `write` contains the phases from `queue` to `apply`, which are missing if the write failed.
   const isWritten = phasesMs['apply'] !== undefined
-  return Object.entries(phasesMs)
+  return Object.entries({ ...phasesMs, running: runningMs })
     .filter(([phase, spentMs]) => spentMs >= 1 && !(isWritten && phase === 'write'))
     .toSorted(([, one], [, other]) => other - one)
     .slice(0, PHASES_SHOWN)

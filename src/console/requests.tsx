@@ -1,7 +1,7 @@
 // What the nodes have served within the last hour.
 import { useMemo, useState, useEffect, useRef } from 'preact/hooks'
 import UPlot from 'uplot'
-import { longestPhases, slowestOf, totalLoad } from '../client/monitoring.ts'
+import { longestPhases, slowestOf, subjectText, totalLoad } from '../client/monitoring.ts'
 import type { NodeSlowRequest, TotalLoad } from '../client/monitoring.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../contract/limits.ts'
 import { REQUESTS } from '../contract/node-routes.ts'
@@ -65,7 +65,9 @@ function SlowRequests({ requests }: { readonly requests: readonly NodeSlowReques
       {requests.slice(0, SLOW_SHOWN).map((request) => (
         <tr key={`${request.nodeId} ${request.requestId} ${request.time}`} class="line">
           <td>{new Date(request.time).toLocaleTimeString()}</td>
-          <td>{request.route}</td>
+          <td>
+            {request.route} <small class="dim">{nameText(subjectText(request))}</small>
+          </td>
           <td>{nameText(request.entity ?? '–')}</td>
           <td>{number(Math.round(request.durationMs))} ms</td>
           <td>{longestPhases(request)}</td>

@@ -141,9 +141,17 @@ const SLOW_REQUEST = object({
   script: optional(string('<sha1>')),
   requestId: string('8f14e45f-1'),
   durationMs: quantity,
+  /** The part of that in which a Redis command has not waited. Brief ones are not timed. */
+  runningMs: optional(quantity),
   phasesMs: mapOf(quantity),
 })
 export type SlowRequest = ValueOf<typeof SLOW_REQUEST>
+
+/** A script takes no longer than the requests that wait for it, but must come first. A long wait for a disk still beats a brief script. */
+const RUNNING_WEIGHT = 10
+export const slownessOf = ({ durationMs, runningMs = 0 }: Pick<SlowRequest, 'durationMs' | 'runningMs'>): number =>
+  RUNNING_WEIGHT * runningMs + (durationMs - runningMs)
+
 export const NODE_REQUESTS = object({
   nodeId: string('node0'),
   cpuCores: absentOrNull(quantity),
@@ -160,7 +168,9 @@ export const REQUESTS = route('node', ROOT, {
     'What each node has served within the last hour, or since it started. `load` has an item for every 10 s, with the number of requests, ' +
     'how many failed with a 5xx, and how long the median and the slowest 1% took. It covers the routes of the public listener except ' +
     'streams. `other` covers routes that neither read nor write data, and the content of files. `slowest` has up to 50 reads and writes that took ' +
-    'at least 100 ms, with their first `key` and their `script`. For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
+    'at least 100 ms, with their first `key` and their `script`. `running_ms` is the part in which a Redis command has not waited, and counts ' +
+    `${RUNNING_WEIGHT} times for the order. ` +
+    'For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
     '`refused` counts what a quota, a limit or a missing permission has refused. The `route` of a Redis command is its name. ' +
     '`cpu_cores` is how many processor cores the node has used since it was last asked. Nodes that do not respond are left out.',
 })

@@ -1676,6 +1676,7 @@ routes:
             - stream
           members: integer
           growth_per_minute: integer or null
+          growing?: boolean
           consumed: boolean
           groups:
             array of:
@@ -3180,6 +3181,7 @@ routes:
               script?: string
               request_id: string
               duration_ms: number
+              running_ms?: number
               phases_ms:
                 any name: number
   welcome:

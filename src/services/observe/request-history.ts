@@ -2,6 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { RequestTrace } from '../../base/request-trace.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
+import { slownessOf } from '../../contract/node-routes.ts'
 import type { Load, SlowRequest } from '../../contract/node-routes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
@@ -132,11 +133,15 @@ export class SlowRequests {
 
   note(route: string, done: DoneRequest): void {
     if (done.durationMs < SLOW_REQUEST_MS_MIN) return
+    const { caller, durationMs, slow, trace, ...request } = done
+    const { key, keyEncoding, script } = slow ?? {}
+    // For a route, that time is only a guess. Browsing in the console must not hide a slow script.
+    const runningMs = slow?.isRoute ? 0 : (slow?.runningMs ?? 0)
     // Under overload, all requests are slow.
-    const isTooFast = done.durationMs <= (this.#slowest[SLOW_REQUESTS_MAX - 1]?.durationMs ?? 0)
+    const last = this.#slowest[SLOW_REQUESTS_MAX - 1]
+    const isTooFast = last !== undefined && slownessOf({ durationMs, runningMs }) <= slownessOf(last)
     if (isTooFast && this.#clock.monotonicMs() < this.#checkedMs + CHECK_INTERVAL_MS) return
     this.#checkedMs = this.#clock.monotonicMs()
-    const { caller, durationMs, slow: { key, keyEncoding, script } = {}, trace, ...request } = done
     const noted = {
       ...request,
       route,
@@ -145,10 +150,11 @@ export class SlowRequests {
       time: new Date(this.#clock.nowMs() - durationMs).toISOString(),
       entity: this.#nameOf(caller),
       durationMs: rounded(durationMs),
+      ...(runningMs > 0 && { runningMs: rounded(runningMs) }),
       phasesMs: Object.fromEntries(Object.entries(trace?.phasesMs() ?? {}).map(([name, ms]) => [name, rounded(ms)])),
     }
     this.#slowest = [...this.slowest, noted]
-      .toSorted((one, other) => other.durationMs - one.durationMs)
+      .toSorted((one, other) => slownessOf(other) - slownessOf(one))
       .slice(0, SLOW_REQUESTS_MAX)
   }
 

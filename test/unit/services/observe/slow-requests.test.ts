@@ -39,3 +39,16 @@ test('a read that the node makes for a tenant has the name of that tenant', () =
     slow.note('value.get', { status: 200, requestId: 'a', durationMs: 500, caller, trace: null })
   expect(slow.slowest.map(({ entity }) => entity)).toEqual(['root', 'shop'])
 })
+
+test('a script comes before the requests that have waited for it, but a brief one does not hide a long wait', () => {
+  const slow = new SlowRequests({ clock: new VirtualClock(), reader: { entity: () => undefined } })
+  const note = (route: string, durationMs: number, runningMs: number, more = {}): void => {
+    const details = { fullName: route, runningMs, address: '', clientName: '', ...more }
+    slow.note(route, { status: 200, requestId: 'a', durationMs, caller: null, trace: null, slow: details })
+  }
+  for (let at = 0; at < 150; at += 1) note('LPUSH', 1_200, 0)
+  note('EVAL', 1_000, 990)
+  note('EVALSHA', 100, 60)
+  note('value.groups', 1_100, 1_100, { isRoute: true })
+  expect(slow.slowest.slice(0, 2)).toMatchObject([{ route: 'EVAL', runningMs: 990 }, { route: 'LPUSH' }])
+})
