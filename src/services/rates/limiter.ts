@@ -150,13 +150,13 @@ export class RateLimiter {
     return waitMs === ASK_AGAIN || this.#isLeaderNew()
   }
 
-  /** Other requests may take the first tokens, so the shortest pause doubles each time. */
+  /** Other requests may take the first tokens, so the shortest pause doubles each time. It ends when the leader is no longer new. */
   async #keepAsking(firstWaitMs: number, asked: Asked): Promise<RateVerdict> {
     let waitMs = firstWaitMs
     for (let pauseMs = 1; this.#isPatient(waitMs); pauseMs *= 2) {
-      if (waitMs === ASK_AGAIN) pauseMs = Math.min(pauseMs, RECALL_PAUSE_MS_MAX)
+      const pauseMsMax = waitMs === ASK_AGAIN ? RECALL_PAUSE_MS_MAX : this.#patienceLeftMs()
       this.#patientCount += 1
-      await delay(this.#deps.clock, Math.max(Math.ceil(waitMs), pauseMs))
+      await delay(this.#deps.clock, Math.ceil(Math.max(waitMs, Math.min(pauseMs, pauseMsMax))))
       this.#patientCount -= 1
       waitMs = await this.#waitMs(asked)
     }
@@ -171,8 +171,12 @@ export class RateLimiter {
   }
 
   #isLeaderNew(): boolean {
+    return this.#patienceLeftMs() > 0
+  }
+
+  #patienceLeftMs(): number {
     const { channel, clock } = this.#deps
-    return clock.monotonicMs() - (channel.leadsSinceMs ?? this.#epochSinceMs) < NEW_LEADER_PATIENCE_MS
+    return (channel.leadsSinceMs ?? this.#epochSinceMs) + NEW_LEADER_PATIENCE_MS - clock.monotonicMs()
   }
 
   #verdict(waitMs: number, { limit, rateClass }: Pick<Asked, 'limit' | 'rateClass'>): RateVerdict {

@@ -176,3 +176,15 @@ test('a follower that restarts does not get recalled credit back', async () => {
   await cluster.pass(SECOND_MS)
   expectWithinBound(cluster, { delayMs: 0, limit: 100 })
 })
+
+test.each(['node0', 'node1'])('on %s, a flood is only held while the leader is new', async (nodeId) => {
+  const cluster = new RateCluster(3, 300, SEED)
+  const flood = (): void => cluster.request(nodeId)
+  for (const leader of ['node1', 'node2', 'node0']) {
+    cluster.setLeader(null)
+    await cluster.pass(300, flood)
+    cluster.setLeader(leader)
+    await cluster.pass(1_700, flood)
+  }
+  expect(Math.max(...cluster.decided.map(({ waitedMs }) => waitedMs))).toBeLessThan(2 * SECOND_MS)
+})
