@@ -1,7 +1,8 @@
 // Lets watchers read a string in pieces as it was after each write, without a copy for each. A version keeps the pieces that the next write
 // has replaced or removed. The others are those of the next version, or still in the store.
 import { latin1Of } from '../base/latin1.ts'
-import { decodePieces, joinPieces, pieceStoreKeyOf, storedPiece } from './string-pieces.ts'
+import type { ColdReads } from '../storage/cold-reads.ts'
+import { decodePieces, joinPieces, pieceCountOf, pieceStoreKeyOf, storedPiece } from './string-pieces.ts'
 import type { RecordSource } from './string-pieces.ts'
 
 const NUMBER_BYTES = 2
@@ -18,6 +19,7 @@ export class StringVersion {
   readonly #kept = new Map<number, Buffer>()
   #store: RecordSource | null = null
   #next: StringVersion | null = null
+  #fetching: Promise<unknown> | undefined
 
   constructor(headKey: Buffer, head: Buffer, revision: number) {
     const { id, sizeBytes } = decodePieces(head)
@@ -31,11 +33,23 @@ export class StringVersion {
     const found = new Map(this.#kept)
     for (let later = this.#next; later !== null; later = later.#next)
       for (const [number, piece] of later.#kept) if (!found.has(number)) found.set(number, piece)
+    const stored = (number: number) =>
+      this.#store ? storedPiece(this.#store, this.#keyOf(number), this.#revision) : undefined
+    return joinPieces(this.sizeBytes, (number) => found.get(number) ?? stored(number))
+  }
+
+  /** Brings its pieces into memory, once for all who ask at the same time. Never rejects. */
+  fetch(coldReads: ColdReads, owner: number): Promise<unknown> {
+    const pieces = { length: pieceCountOf(this.sizeBytes) }
+    const keysOf = (): Buffer[] => Array.from(pieces, (_, number) => this.#keyOf(number))
+    this.#fetching ??= coldReads.fetch(keysOf(), owner, Infinity).finally(() => (this.#fetching = undefined))
+    return this.#fetching
+  }
+
+  #keyOf(number: number): Buffer {
     const key = Buffer.from(this.name + '\0'.repeat(NUMBER_BYTES), 'latin1')
-    return joinPieces(this.sizeBytes, (number) => {
-      key.writeUInt16BE(number, this.name.length)
-      return found.get(number) ?? (this.#store ? storedPiece(this.#store, Buffer.from(key), this.#revision) : undefined)
-    })
+    key.writeUInt16BE(number, this.name.length)
+    return key
   }
 
   begin(store: RecordSource, previous: StringVersion | undefined): void {

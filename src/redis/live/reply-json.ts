@@ -1,7 +1,8 @@
 // Turns a reply into JSON text with the shapes that people expect. A long reply takes several turns.
 import { isUtf8 } from 'node:buffer'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { escapeBytes } from '../../base/escaped-bytes.ts'
+import type { ErrorCode } from '../../contract/errors.ts'
 import type { LiveResult } from '../../services/changes/live-pages.ts'
 
 /** What a list means. The protocol only says that for maps. */
@@ -126,13 +127,12 @@ export const jsonOfBytes = (bytes: Buffer): string =>
 export const resultOf = (json: readonly (Buffer | string)[], progress?: LiveResult['progress']): LiveResult =>
   frameEndOf(['"result":', ...json, '}'], progress)
 
-export const failureOf = (error: string): LiveResult =>
-  frameEndOf([JSON.stringify({ error, error_type: errorTypeOf(error) }).slice(1)])
+export const failureOf = (error: string, type: ErrorCode = errorTypeOf(error)): LiveResult =>
+  frameEndOf([JSON.stringify({ error, error_type: type }).slice(1)])
 
 export const errorTypeOf = (error: string) => (error.startsWith('NOPERM') ? 'PERMISSION_DENIED' : 'COMMAND_FAILED')
 
 function frameEndOf(parts: readonly (Buffer | string)[], progress?: LiveResult['progress']): LiveResult {
   const json = Buffer.concat(parts.map((one) => (typeof one === 'string' ? Buffer.from(one) : one)))
-  const digest = createHash('sha256').update(json).digest('base64') + (progress?.position ?? '')
-  return { json, digest, ...(progress && { progress }) }
+  return progress ? { json, digest: '', progress } : { json, digest: hash('sha256', json, 'base64') }
 }

@@ -4,7 +4,7 @@ import { latin1Of } from '../../base/latin1.ts'
 import { insiError } from '../../contract/errors.ts'
 import { LIVE_ARGUMENTS_MAX, LIVE_RESULT_BYTES_MAX } from '../../contract/limits.ts'
 import type { LiveRequest } from '../../contract/redis-routes.ts'
-import type { LiveCommand, LivePart, LiveSource } from '../../services/changes/live-pages.ts'
+import type { LiveCommand, LivePart, LiveResult, LiveSource } from '../../services/changes/live-pages.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { hasFlag, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
@@ -12,7 +12,7 @@ import { idOf } from '../commands/streams/stream.ts'
 import { contextOf, prepare } from '../dispatch/request.ts'
 import { runRequest } from '../http-requests.ts'
 import { word } from '../protocol/arguments.ts'
-import { NoRoom, RedisError, SYNTAX_ERROR, failureOf as causeOf, isPassing } from '../protocol/errors.ts'
+import { NoRoom, RedisError, SYNTAX_ERROR, Shortage, failureOf as causeOf, isPassing } from '../protocol/errors.ts'
 import type { ConnectionDeps, RedisConnection } from '../session/connection.ts'
 import { ReplyJson, errorTypeOf, failureOf, jsonOfBytes, resultOf } from './reply-json.ts'
 import type { ConvertedEntry, ListShape } from './reply-json.ts'
@@ -79,7 +79,7 @@ function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, si
     names: names.map(latin1Of),
     cost: command.name === 'XREAD' ? 2 : names.length,
     isTimed: TIMED.has(command.fullName),
-    read,
+    read: (...request) => read(...request).catch(shortageOf),
   })
   if (command.name !== 'XREAD')
     return [{ source: sourceOf(args.slice(1), keys, reads.ofCommand(command, args)), position: '', isResumed: false }]
@@ -94,6 +94,12 @@ function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, si
       isResumed: resumed !== '',
     }
   })
+}
+
+/** Throws all other errors. */
+function shortageOf(error: unknown): LiveResult {
+  if (!(error instanceof Shortage)) throw error
+  return { ...failureOf(error.message, 'OVERLOADED'), isShortage: true }
 }
 
 function shapeOf({ group, name }: TableEntry): ListShape {
@@ -129,8 +135,8 @@ class SharedReads {
 
   ofStream(key: Buffer): LiveSource['read'] {
     let countMax = ENTRIES_PER_READ_MAX
-    return async (position, signal) => {
-      let [from, hasAnchor, hasGap] = [position, true, false]
+    return async (position, signal, wasRemoved) => {
+      let [from, hasAnchor, hasGap] = [position, true, wasRemoved]
       for (;;) {
         const range = { position: from, countMax, hasAnchor }
         const found = await this.#readRange(key, rangeFrom(key, range), signal)

@@ -23,6 +23,8 @@ export interface KeyChange extends Database {
   /** Only a write has these two. */
   readonly revision: number
   readonly replacedRevision: number
+  /** The write has removed the key. */
+  readonly isRemoval?: boolean
 }
 
 export interface KeyListener {
@@ -99,7 +101,8 @@ export class KeyFeed {
     const name = latin1Of(nameOf(change.key))
     if (!audience.held.add(CHANGE_BYTES + name.length)) return false
     const { event = '', replacedRevision = 0, revision = 0 }: Partial<KeyChange> = change
-    audience.waiting.push({ number, space, name, event, revision, replacedRevision })
+    const isRemoval = change.type === 'write' && change.value === null
+    audience.waiting.push({ number, space, name, event, revision, replacedRevision, isRemoval })
     if (this.#due.has(audience)) return true
     const steps = stepsOf(audience)
     this.#due.add(audience, () => steps.next().done === true)

@@ -6,8 +6,10 @@ import type { Outlet } from '../events/outlets.ts'
 export interface LiveResult {
   /** The end of a frame, such as `"result":1}`. */
   readonly json: Buffer
-  /** The same for equal results. */
+  /** The same for equal results. Empty for the entries of a stream. */
   readonly digest: string
+  /** It only says that the node lacks the memory or the time for the command. */
+  readonly isShortage?: boolean
   /** Only for streams. */
   readonly progress?: { readonly position: string; readonly isEmpty: boolean; readonly hasMore: boolean }
 }
@@ -22,8 +24,11 @@ export interface LiveSource extends Database {
   readonly cost: number
   /** Its result also changes with the time. */
   readonly isTimed: boolean
-  /** The result has every write that was acknowledged before the call. Rejects if this node cannot tell it for now. */
-  read(position: string, signal: AbortSignal): Promise<LiveResult>
+  /**
+   * The result has every write that was acknowledged before the call. Rejects if this node cannot tell it for now. `wasRemoved` means that
+   * the stream has been removed since the read that returned `position`.
+   */
+  read(position: string, signal: AbortSignal, wasRemoved: boolean): Promise<LiveResult>
 }
 
 export interface LivePart {
@@ -46,6 +51,10 @@ export interface Follower {
   isResumed: boolean
   /** The version of its view that it has got. */
   version: number
+  /** That of its view, when it joined or its position was read. */
+  removalCount: number
+  /** When the first of its failed reads began. Infinity if the last one has succeeded. */
+  failingSinceMs: number
   digest: string
   /** The number of its last frame in the outlet. */
   frameNumber: number
@@ -60,10 +69,9 @@ export class LivePage {
 
   constructor(commands: readonly LiveCommand[], outlet: Outlet) {
     this.outlet = outlet
+    const start = { page: this, version: 0, removalCount: 0, failingSinceMs: Infinity, digest: '', frameNumber: 0 }
     this.followers = commands.map((parts, number) =>
-      'json' in parts
-        ? []
-        : parts.map((part) => ({ ...part, page: this, number, version: 0, digest: '', frameNumber: 0 })),
+      'json' in parts ? [] : parts.map((part) => ({ ...part, ...start, number })),
     )
   }
 
@@ -82,7 +90,8 @@ export class LivePage {
 
   /** Sends the result if it is news. Pages that get the same result share `frames`. */
   deliver(follower: Follower, { digest, json, progress }: LiveResult, frames: Map<string, EventFrame>): void {
-    const isNews = digest !== follower.digest && !(progress?.isEmpty === true && follower.isResumed)
+    const hasProgressed = progress !== undefined && !(progress.isEmpty && follower.isResumed)
+    const isNews = hasProgressed || digest !== follower.digest
     follower.digest = digest
     follower.position = progress?.position ?? follower.position
     follower.isResumed ||= progress !== undefined

@@ -22,11 +22,14 @@ import { LivePage } from './live-pages.ts'
 import type { Follower, LiveCommand, LiveResult, LiveSource } from './live-pages.ts'
 
 const CHECK_INTERVAL_MS = 1_000
-/** A node sends pages away if it cannot confirm for this long that it has every write, or cannot read one of their views. */
+/** A node sends its pages away if it cannot confirm for this long that it has every write. */
 const UNCONFIRMED_MS_MAX = 3_000
+/** Pages do not hear of failed reads until they have lasted this long. */
+const QUIET_FAILURE_MS = 3_000
 /** A view pauses for half as long as it took to read and send, up to this. */
 const PAUSE_MS_MAX = 1_000
-const RETRY_MS = 250
+/** After a failed read, a view pauses for as long as that took, within these limits. */
+const [RETRY_MS_MIN, RETRY_MS_MAX] = [250, 5_000]
 /** For each tenant. */
 const READS_AT_ONCE_MAX = 8
 /** A tenant's views whose last read was this slow or large take turns with each other. */
@@ -139,17 +142,21 @@ interface View {
   readonly ending: AbortController
   /** Increases when its result may have changed. */
   version: number
+  /** How often one of its keys was removed. */
+  removalCount: number
   isDue: boolean
   isBusy: boolean
   isExpensive: boolean
   /** Of its last result. */
   sizeBytes: number
   pausedUntilMs: number
-  /** Infinity unless its last read has failed. */
-  failingSinceMs: number
 }
 
 const placesOf = ({ names, number }: LiveSource): string[] => names.map((name) => `${number} ${name}`)
+
+function sendAway(followers: Iterable<Follower>): void {
+  for (const { page } of followers) page.outlet.close(STREAM_ENDS.notCurrent)
+}
 
 class TenantViews {
   readonly pages = new Set<LivePage>()
@@ -182,6 +189,7 @@ class TenantViews {
     page.hasSkipped = false
     for (const follower of page.followers.flat()) {
       const view = this.#viewOf(follower.source)
+      if (!view.followers.has(follower)) follower.removalCount = view.removalCount
       view.followers.add(follower)
       if (follower.version < view.version) this.#wake(view)
     }
@@ -204,8 +212,12 @@ class TenantViews {
   }
 
   onChanges(changes: readonly KeyChange[]): void {
-    for (const { name, number } of changes)
-      for (const view of this.#byPlace.get(`${number} ${name}`) ?? []) this.#outdate(view)
+    for (const { isRemoval = false, name, number } of changes) {
+      for (const view of this.#byPlace.get(`${number} ${name}`) ?? []) {
+        view.removalCount += Number(isRemoval)
+        this.#outdate(view)
+      }
+    }
   }
 
   onMissed(space: Space): void {
@@ -226,12 +238,12 @@ class TenantViews {
       followers,
       ending,
       version: 1,
+      removalCount: 0,
       isDue: false,
       isBusy: false,
       isExpensive: false,
       sizeBytes: 0,
       pausedUntilMs: -Infinity,
-      failingSinceMs: Infinity,
     }
     this.#views.set(source.id, view)
     for (const place of placesOf(source)) this.#byPlace.set(place, (this.#byPlace.get(place) ?? new Set()).add(view))
@@ -268,36 +280,46 @@ class TenantViews {
   /** Reads for the followers that are behind and have room. Those of a stream can be at different positions. */
   async #serve(view: View): Promise<void> {
     const { clock } = this.#deps
-    const { ending, followers, source, version } = view
+    const { ending, followers, removalCount, source, version } = view
     view.isDue = false
     const ready = followers.values().filter((one) => one.version < version && one.page.hasRoomFor(one, view.sizeBytes))
-    for (const [position, group] of Map.groupBy(ready, (one) => one.position)) {
-      if (!group.some(({ page }) => page.outlet.isOpen)) continue
+    const wasRemoved = (one: Follower): boolean => one.isResumed && one.removalCount < removalCount
+    for (const group of Map.groupBy(ready, (one) => `${one.position} ${wasRemoved(one)}`).values()) {
+      const first = group.find(({ page }) => page.outlet.isOpen)
+      if (first === undefined) continue
       await this.#untilAllowed(source)
       const startMs = clock.monotonicMs()
       this.#counts.read += 1
-      const result = await source.read(position, ending.signal).catch(() => null)
-      if (result === null || this.#hasMoved(view)) return this.#onFailure(view, group)
-      view.failingSinceMs = Infinity
-      view.isExpensive = clock.monotonicMs() - startMs > EXPENSIVE_MS || result.json.length > EXPENSIVE_BYTES
+      const result = await source.read(first.position, ending.signal, wasRemoved(first)).catch(() => null)
+      view.isExpensive = clock.monotonicMs() - startMs > EXPENSIVE_MS || (result?.json.length ?? 0) > EXPENSIVE_BYTES
+      if (this.#hasMoved(view)) return sendAway(followers)
+      if (result === null || result.isShortage === true) {
+        await this.#onFailure(view, group, result, startMs)
+        continue
+      }
       view.sizeBytes = result.json.length
       const hasMore = result.progress?.hasMore === true
-      await this.#deliver(group, result, hasMore ? 0 : version)
+      await this.#deliver(group, result, (follower) => {
+        follower.version = hasMore ? 0 : version
+        follower.failingSinceMs = Infinity
+        if (result.progress !== undefined) follower.removalCount = removalCount
+      })
       view.isDue ||= hasMore
       const nowMs = clock.monotonicMs()
       const pauseMs = Math.min((nowMs - startMs) / 2, PAUSE_MS_MAX)
-      view.pausedUntilMs = Math.max(nowMs + pauseMs, hasMore ? 0 : startMs + LIVE_INTERVAL_MS)
+      view.pausedUntilMs = Math.max(view.pausedUntilMs, nowMs + pauseMs, hasMore ? 0 : startMs + LIVE_INTERVAL_MS)
     }
   }
 
-  #deliver(group: readonly Follower[], result: LiveResult, version: number): Promise<void> {
+  /** Leaves out the followers that have no room. */
+  #deliver(group: readonly Follower[], result: LiveResult, onTaken?: (follower: Follower) => void): Promise<void> {
     const [followers, frames] = [group.values(), new Map<string, EventFrame>()]
     const { promise, resolve } = Promise.withResolvers<void>()
     const step = (): boolean => {
       const follower = followers.next().value
       if (follower === undefined) resolve()
       else if (follower.page.mayHold(result.json.length)) {
-        follower.version = version
+        onTaken?.(follower)
         follower.page.deliver(follower, result, frames)
       }
       return follower === undefined
@@ -306,14 +328,18 @@ class TenantViews {
     return promise
   }
 
-  /** Reads again after a pause. If that does not help, another node may be able to serve the pages. */
-  #onFailure(view: View, group: readonly Follower[]): void {
+  /**
+   * Reads again after a pause. If that does not help, another node may be able to serve the pages. They stay after a shortage, because the
+   * command may be too much for every node, and their other views work.
+   */
+  async #onFailure(view: View, group: readonly Follower[], shortage: LiveResult | null, startMs: number) {
     const nowMs = this.#deps.clock.monotonicMs()
-    view.failingSinceMs = Math.min(view.failingSinceMs, nowMs)
-    view.pausedUntilMs = nowMs + RETRY_MS
+    view.pausedUntilMs = nowMs + Math.min(Math.max(nowMs - startMs, RETRY_MS_MIN), RETRY_MS_MAX)
     view.isDue = true
-    if (this.#hasMoved(view) || nowMs - view.failingSinceMs >= UNCONFIRMED_MS_MAX)
-      for (const { page } of group) page.outlet.close(STREAM_ENDS.notCurrent)
+    for (const one of group) one.failingSinceMs = Math.min(one.failingSinceMs, startMs)
+    const overdue = group.filter((one) => nowMs - one.failingSinceMs >= QUIET_FAILURE_MS)
+    if (shortage === null) sendAway(overdue)
+    else await this.#deliver(overdue, shortage)
   }
 
   #untilAllowed({ cost }: LiveSource): Promise<void> | undefined {

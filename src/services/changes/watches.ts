@@ -3,6 +3,7 @@
 // Watchers do not have their own queues. They all read from the window of recent changes, as fast as their connection allows. A watcher is
 // closed if the window has dropped changes that it had not read yet. One that has read everything sleeps until a key with one of its
 // prefixes changes.
+import { must } from '../../base/assert.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
@@ -14,6 +15,7 @@ import type { Change } from '../../state/changes.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { isMarked, nameOf } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
+import { NotFetched, withoutWaiting } from '../../storage/cold-reads.ts'
 import type { Caller } from '../core/caller.ts'
 import { ClueIndex, startClue } from '../events/clue-index.ts'
 import { EventFrame } from '../events/frame.ts'
@@ -56,6 +58,8 @@ interface Watcher {
   revision: number
   /** The next revision's position in the window. */
   position: number
+  /** The last revision whose strings were fetched from the disk for it. */
+  fetchedRevision?: number
 }
 
 /** The watchers of an entity. */
@@ -145,9 +149,9 @@ export class WatchService {
     this.#seenIndex = this.#deps.data.appliedIndex
     for (const entityId of split) {
       this.#window.beginAfter(entityId, this.#seenIndex)
-      for (const watcher of this.#watchersOf(entityId)) watcher.outlet.close(STREAM_ENDS.changesLost)
+      this.#close(entityId, STREAM_ENDS.changesLost)
     }
-    for (const { awake } of touched) this.#wake(awake)
+    for (const { awake } of touched) this.#wake(awake).run()
     this.#window.trim()
   }
 
@@ -167,8 +171,8 @@ export class WatchService {
     }
   }
 
-  /** Sends these watchers their changes. */
-  #wake(watchers: Iterable<Watcher>): void {
+  /** These watchers get their changes when the rounds run. */
+  #wake(watchers: Iterable<Watcher>): Rounds<EntityId> {
     for (const watcher of watchers) {
       if (this.#due.has(watcher)) continue
       this.#due.add(watcher)
@@ -180,7 +184,7 @@ export class WatchService {
         return !hasMore
       })
     }
-    this.#rounds.run()
+    return this.#rounds
   }
 
   /** The changes of the cache continue elsewhere. */
@@ -220,7 +224,7 @@ export class WatchService {
     }
     this.#audiences.set(entityId, audience)
     const outlet = this.#deps.outlets.open(entityId, sink, {
-      onRoom: () => this.#isBehind(watcher) && this.#wake([watcher]),
+      onRoom: () => this.#isBehind(watcher) && this.#wake([watcher]).run(),
       onEnd: () => this.#remove(watcher, audience),
     })
     const watcher: Watcher = { entityId, keyUuid, space, prefixes, keyEncoding, outlet, revision, position: 0 }
@@ -231,7 +235,7 @@ export class WatchService {
     // Tell the client where the watch starts before there are any changes.
     outlet.send(frameOf(revision, [], null))
     const end = this.#isStopping ? STREAM_ENDS.stopping : refusalOfStream(this.#deps.reader, caller)
-    if (end === null) this.#wake([watcher])
+    if (end === null) this.#wake([watcher]).run()
     else outlet.close(end)
     return { close: (end: StreamEnd) => outlet.close(end), caughtUpTo: () => this.#caughtUpTo(watcher) }
   }
@@ -251,7 +255,7 @@ export class WatchService {
     return this.#audiences.get(watcher.entityId)?.awake.has(watcher) === true
   }
 
-  /** Sends one revision. Returns whether the watcher needs another step. If it has to wait for its outlet, that wakes it. */
+  /** Sends one revision. Returns whether the watcher needs another step. If it has to wait for its outlet or the disk, that wakes it. */
   #step(watcher: Watcher): boolean {
     const { entityId, outlet, prefixes, space } = watcher
     if (!this.#isAwake(watcher)) return false
@@ -270,10 +274,11 @@ export class WatchService {
         (change) => change.space === space && prefixes.some((prefix) => change.hasPrefix(prefix)),
       )
       if (wanted.length > 0 && outlet.mustWait(recorded.sizeBytes)) return false
+      const frame = wanted.length > 0 ? this.#frameFor(watcher, recorded, wanted) : undefined
+      if (frame === 'fetching') return false
       watcher.position += 1
       watcher.revision = recorded.revision
-      const frame = wanted.length > 0 ? this.#sharedFrame(recorded, wanted, watcher) : undefined
-      if (frame === null) outlet.close(STREAM_ENDS.changesLost)
+      if (frame === 'lost') outlet.close(STREAM_ENDS.changesLost)
       else if (frame !== undefined) outlet.send(frame)
     }
     if (this.#isBehind(watcher)) return true
@@ -286,12 +291,28 @@ export class WatchService {
     this.#framesBytes = 0
   }
 
-  /** Null if the pieces of a string are damaged, or if a snapshot is replacing them. */
-  #sharedFrame(
-    recorded: RecordedRevision,
-    changes: readonly RecordedChange[],
-    { keyEncoding }: Watcher,
-  ): EventFrame | null {
+  /** It is lost if the pieces of a string are damaged, or if a snapshot is replacing them. */
+  #frameFor(watcher: Watcher, recorded: RecordedRevision, changes: readonly RecordedChange[]) {
+    const create = (): EventFrame => this.#sharedFrame(recorded, changes, watcher)
+    if (changes.every(({ version }) => version === undefined)) return create()
+    try {
+      return watcher.fetchedRevision === recorded.revision ? create() : withoutWaiting(create, undefined)
+    } catch (error) {
+      if (!(error instanceof NotFetched)) return 'lost'
+      void this.#fetch(watcher, recorded.revision, changes)
+      return 'fetching'
+    }
+  }
+
+  async #fetch(watcher: Watcher, revision: number, changes: readonly RecordedChange[]): Promise<void> {
+    const coldReads = must(this.#deps.reader.coldReads, 'only a cold store asks for a fetch')
+    await Promise.all(changes.flatMap(({ version }) => version?.fetch(coldReads, watcher.entityId) ?? []))
+    watcher.fetchedRevision = Math.max(watcher.fetchedRevision ?? 0, revision)
+    // The others that have waited for it can then share its frame.
+    this.#wake([watcher]).runLater()
+  }
+
+  #sharedFrame(recorded: RecordedRevision, changes: readonly RecordedChange[], { keyEncoding }: Watcher): EventFrame {
     const frames = this.#frames.get(recorded) ?? []
     const known = frames.find(
       (shared) =>
@@ -300,22 +321,14 @@ export class WatchService {
         shared.changes.every((one, at) => one === changes[at]),
     )
     if (known !== undefined) return known.frame
-    let frame: EventFrame
-    try {
-      frame = frameOf(recorded.revision, changes, keyEncoding)
-    } catch (error) {
-      if (changes.some(({ version }) => version !== undefined)) return null
-      throw error
-    }
+    const frame = frameOf(recorded.revision, changes, keyEncoding)
     this.#framesBytes += frame.json.length
     this.#frames.set(recorded, [...frames, { changes, keyEncoding, frame }])
     return frame
   }
 
   #onKeyDeleted({ entityId, isWholeEntity, keyUuid }: Extract<Change, { readonly type: 'key-deleted' }>): void {
-    for (const watcher of this.#watchersOf(entityId)) {
-      if (isWholeEntity || watcher.keyUuid === keyUuid) watcher.outlet.close(STREAM_ENDS.keyDeleted)
-    }
+    this.#close(entityId, STREAM_ENDS.keyDeleted, (watcher) => isWholeEntity || watcher.keyUuid === keyUuid)
     if (isWholeEntity) this.#window.forget(entityId)
   }
 
@@ -323,7 +336,7 @@ export class WatchService {
   #onRestored({ entityId, replacedId }: Extract<Change, { readonly type: 'entity-restored' }>): void {
     this.#window.beginAfter(entityId, this.#deps.data.appliedIndex)
     if (replacedId === null) return
-    for (const watcher of this.#watchersOf(replacedId)) watcher.outlet.close(STREAM_ENDS.changesLost)
+    this.#close(replacedId, STREAM_ENDS.changesLost)
     this.#window.forget(replacedId)
   }
 
@@ -332,16 +345,12 @@ export class WatchService {
     this.#closeAll(STREAM_ENDS.changesLost)
   }
 
-  #closeAll(end: StreamEnd, isClosed: (watcher: Watcher) => boolean = () => true): void {
-    // It is safe to delete from a map while iterating over its keys.
-    for (const entityId of this.#audiences.keys()) {
-      for (const watcher of this.#watchersOf(entityId).filter(isClosed)) watcher.outlet.close(end)
-    }
+  #closeAll(end: StreamEnd, isMeant?: (watcher: Watcher) => boolean): void {
+    for (const entityId of this.#audiences.keys()) this.#close(entityId, end, isMeant)
   }
 
-  /** Returns a copy, because closing a watcher changes the set. */
-  #watchersOf(entityId: EntityId): Watcher[] {
-    return [...(this.#audiences.get(entityId)?.all ?? [])]
+  #close(entityId: EntityId, end: StreamEnd, isMeant: (watcher: Watcher) => boolean = () => true): void {
+    for (const watcher of this.#audiences.get(entityId)?.all ?? []) if (isMeant(watcher)) watcher.outlet.close(end)
   }
 
   #remove(watcher: Watcher, { all, awake, byPrefix }: Audience): void {

@@ -12,6 +12,8 @@ import type { EventFrame, FrameSink } from './frame.ts'
 export const CROWDED_BYTES = SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX / 2
 /** A stream has stalled if it has not completed a frame for a second. */
 const [CHECK_MS, STALLED_CHECKS] = [250, 4]
+/** While there is enough memory, large frames get more time. Otherwise, slow connections would keep closing each other. */
+const SLOW_BYTES_PER_CHECK = 128 * 1024
 /** The heap that a frame needs besides its content, for each stream that holds it, and for each connection that is sending it. */
 const [FRAME_BYTES, HOLDER_BYTES, SENDING_BYTES] = [600, 16, 400]
 /** Content is outside the heap, and is copied once for sending. The heap is scarcer, so its bytes count more. */
@@ -94,14 +96,16 @@ class Backlog {
   /** Stalled streams only stay as long as no other needs their memory. */
   check(): void {
     this.checkCount += 1
-    const isInTheWay = (): boolean => this.isCrowded && (this.waiting.size > 0 || this.#isFull || this.held.isOver)
-    this.#closeSlowest(isInTheWay, STALLED_CHECKS)
+    const isShort = (): boolean => this.#isFull || (this.sizeBytes > 0 && this.held.isOver)
+    const isInTheWay = (): boolean => this.isCrowded && this.waiting.size > 0
+    this.#closeSlowest(isShort, () => STALLED_CHECKS)
+    this.#closeSlowest(isInTheWay, (one) => STALLED_CHECKS + Math.floor(one.sendingBytes / SLOW_BYTES_PER_CHECK))
     this.wake()
   }
 
   /** A queue can grow too fast to wait for the next check. */
   onQueued(): void {
-    this.#closeSlowest(() => this.#isFull || this.held.isFarOver, 0)
+    this.#closeSlowest(() => this.#isFull || this.held.isFarOver)
   }
 
   wake(): void {
@@ -112,9 +116,11 @@ class Backlog {
     }
   }
 
-  #closeSlowest(isNeeded: () => boolean, checksMin: number): void {
+  #closeSlowest(isNeeded: () => boolean, checksMinOf: (outlet: Outlet) => number = () => 0): void {
     if (!isNeeded()) return
-    const slow = [...this.outlets].filter((one) => one.sizeBytes > 0 && this.checkCount - one.movedAt >= checksMin)
+    const slow = [...this.outlets].filter(
+      (one) => one.sizeBytes > 0 && this.checkCount - one.movedAt >= checksMinOf(one),
+    )
     for (const outlet of slow.sort((one, other) => other.sizeBytes - one.sizeBytes))
       if (isNeeded()) outlet.drop(this.held.isOver ? 'streamMemory' : 'allUnsentEvents')
   }
@@ -157,8 +163,12 @@ export class Outlet {
     return this.queuedCount === 0 && this.#canSend
   }
 
+  get sendingBytes(): number {
+    return this.sizeBytes - this.queuedBytes
+  }
+
   get #canSend(): boolean {
-    const sendingBytes = this.sizeBytes - this.queuedBytes
+    const { sendingBytes } = this
     return sendingBytes === 0 || (sendingBytes < SUBSCRIBER_IN_FLIGHT_BYTES_MAX && !this.#backlog.held.isOver)
   }
 

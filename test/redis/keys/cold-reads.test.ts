@@ -1,5 +1,6 @@
 // With records that are not in memory, requests get the same answers, and the main thread does not wait for the disk.
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { ColdDisk, ColdStore } from '../../support/memory/cold-disk.ts'
 import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-store.ts'
@@ -131,6 +132,22 @@ describe('a string in pieces', () => {
     const { fetchedCount } = disk.coldReads
     await expectFetched(() => client.line(line))
     expect(disk.coldReads.fetchedCount - fetchedCount).toBeLessThan(SLOW_LOOKUPS_MAX)
+  })
+
+  test('a watcher of it', async () => {
+    const { authenticator, watches } = node.http.services
+    const request = { space: 'value', prefixes: [Buffer.from('pieces')], since: null } as const
+    const admission = await watches.admit(await authenticator.authenticate(token), request)
+    const { promise, reject, resolve } = Promise.withResolvers<boolean>()
+    const watcher = admission.attach({
+      send: ({ json }, onSent) => {
+        if (json.includes('pieces')) resolve(json.includes(`"${PIECES.repeat(3)}y"`))
+        setImmediate(onSent)
+      },
+      close: ({ reason }) => reject(new Error(reason)),
+    })
+    expect(await expectFetched(() => client.line('APPEND pieces y').then(() => promise))).toBe(true)
+    watcher.close(STREAM_ENDS.left)
   })
 
   test('its expiration', async () => {

@@ -7,6 +7,8 @@ import type { InsiClient } from '../../../src/client/client.ts'
 import type { LiveOptions, StreamEntries } from '../../../src/client/live-commands.ts'
 import type { RedisCommand } from '../../../src/client/redis.ts'
 import { LIVE_RESULT_BYTES_MAX } from '../../../src/contract/limits.ts'
+import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
+import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { HAS_ALL_CASES } from '../../support/run-count.ts'
@@ -464,6 +466,28 @@ describe('a stream', () => {
     expect(await next()).toMatchObject({ entries: [], gap: true })
     await client.redis(filled([10]))
     expect(await next()).toMatchObject({ entries: [{ id: '10-0' }], gap: false })
+  })
+
+  test('reports each deletion to a connected page, even if the next stream looks the same', async () => {
+    const fill = (middle: number) => insi.redis([...filled([1]), ['XADD', 's', 2, 'n', middle], ...filled([3])])
+    await fill(0)
+    const caller = await node.services.authenticator.authenticate(token)
+    const commands = [['XREAD', 'STREAMS', 's', '$'].map((word) => Buffer.from(word))]
+    const followed = await liveCommandsOf(node.connectionDeps, caller, { commands, db: 0, isRaw: false, since: '' })
+    // The stream is not read while a frame is unsent, so no read finds it missing.
+    const frames: { json: string; onSent: () => void }[] = []
+    const stream = (await node.services.liveViews.admit(caller, followed)).attach({
+      send: ({ json }, onSent) => frames.push({ json: String(json), onSent }),
+      close: () => {},
+    })
+    await until(() => expect(frames).toHaveLength(1))
+    for (const count of [1, 2]) {
+      await insi.redis(DEL)
+      await fill(count)
+      frames.at(-1)?.onSent()
+      await until(() => expect(frames[count]?.json).toContain('"entries":[],"gap":true'))
+    }
+    stream?.close(STREAM_ENDS.left)
   })
 
   test('continues after a position from version 0.3.0', async () => {

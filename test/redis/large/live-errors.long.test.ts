@@ -1,5 +1,6 @@
 // An error that passes neither ends a live view nor becomes its result.
 import { connect } from '../../../src/client/client.ts'
+import type { RedisCommand } from '../../../src/client/redis.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import { errorOfFailure, failedOutcome, outcomeFormat } from '../../../src/redis/executor/formats.ts'
 import { Threads } from '../../../src/redis/executor/threads.ts'
@@ -55,6 +56,39 @@ test.each([
   expect(await results).toMatchObject([{ text }, { entries: [{ id: '1-0' }], gap: false }])
   expect(counts.read).toBeGreaterThanOrEqual(read + 4)
   for (const view of views) await view.return()
+  insi.close()
+})
+
+const until = (check: () => unknown) => eventually('it holds', () => (check(), true), { pollMs: 5 })
+
+/** Records the results of a view, and whether it is online or why not. */
+function follow(insi: ReturnType<typeof connect>, command: RedisCommand) {
+  const [results, states]: [unknown[], unknown[]] = [[], []]
+  const view = insi.live(command, { onConnection: (isOnline, reason) => void states.push(reason?.message ?? isOnline) })
+  const ended = (async () => {
+    for await (const result of view) results.push(result)
+  })()
+  return { results, states, end: () => view.return().then(() => ended) }
+}
+
+test('a view that the node cannot read learns why, and the others of its page stay online', async () => {
+  const insi = connect(`http://127.0.0.1:${node.http.port('public')}`, await node.http.createKey())
+  const text = 'x'.repeat(3 * MIB)
+  await insi.redis([
+    ['HSET', 'h', 'text', text],
+    ['XADD', 's', 1, 'text', text],
+  ])
+  const [stream, small] = [follow(insi, ['XREAD', 'STREAMS', 's', '$']), follow(insi, ['GET', 'a'])]
+  const hash = follow(insi, ['HGETALL', 'h'])
+  await until(() => expect([hash, stream, small].map(({ results }) => results.length)).toEqual([1, 1, 1]))
+  const end = fillMemory()
+  // Both are read again, and have the same results.
+  node.http.services.keyWrites.onMissed('value')
+  const reason = expect.stringContaining('more memory') as unknown
+  await until(() => expect([hash.states.length, stream.states.length]).toEqual([2, 2])).finally(end)
+  await until(() => expect([hash.states, stream.states]).toEqual([0, 1].map(() => [true, reason, true])))
+  expect(small.states).toEqual([true])
+  for (const view of [hash, stream, small]) await view.end()
   insi.close()
 })
 

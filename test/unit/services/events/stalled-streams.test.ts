@@ -1,4 +1,5 @@
 // Stalled subscribers, watchers and pages of many tenants share one small budget.
+import { LIVE_RESULT_BYTES_MAX } from '../../../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../../../src/contract/stream-ends.ts'
 import type { StreamEnd } from '../../../../src/contract/stream-ends.ts'
 import type { LiveSource } from '../../../../src/services/changes/live-pages.ts'
@@ -114,4 +115,21 @@ test('all kinds of streams of a tenant count together, and are closed when the n
   }
   expect(clients.map(({ end }) => end)).toEqual(clients.map(() => STREAM_ENDS.tooSlow))
   expect(budget.totalBytes).toBe(0)
+})
+
+test('pages on slow connections get their large results while others of their tenant wait', async () => {
+  await node.state.close()
+  node = await serviceNode({ heapBytes: 2048 * 1024 * 1024 })
+  const [caller, json] = [await newTenant(), Buffer.alloc(LIVE_RESULT_BYTES_MAX)]
+  const outcomes: string[] = []
+  for (let at = 0; at < 12; at += 1) {
+    const read = async () => ({ json, digest: '1' })
+    const source: LiveSource = { id: `${at}`, space: 'value', number: 0, names: [], cost: 0, isTimed: false, read }
+    ;(await node.services.liveViews.admit(caller, [[{ source, position: '', isResumed: false }]])).attach({
+      send: (_frame, onSent) => node.clock.after(3_000, () => (outcomes.push('sent'), onSent())),
+      close: ({ reason }) => outcomes.push(reason),
+    })
+  }
+  await pass(8_000)
+  expect(outcomes).toEqual(Array.from({ length: 12 }, () => 'sent'))
 })
