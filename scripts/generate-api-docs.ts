@@ -69,16 +69,34 @@ function accessTable(): string {
   return table(['Listener', 'API key', 'Rate limit per key', 'Rate limit per address', 'Routes'], rows)
 }
 
-function routeSection(route: Route): string {
+/** A route of the cache refers to the route for values, if that has the same fields. */
+function fieldsOf(route: Route): string[] {
+  const own = ownFieldsOf(route)
+  if (own.length === 0 || !route.path.includes('/cache/')) return own
+  const twin = ROUTES.find((other) => other.path === route.path.replace('/cache/', '/'))
+  if (twin === undefined || ownFieldsOf(twin).join() !== own.join()) return own
+  const anchor = anchorOf(titleOf(twin)).replaceAll(/[,/]/g, '')
+  return [`Has the same fields as [${code(twin.path)}](${path.basename(FILE)}#${anchor}).`]
+}
+
+function ownFieldsOf(route: Route): string[] {
   const hasKeyFields = route.fields.some(({ name }) => name === 'key_encoding')
   const keyFields = route.fields.filter(({ name }) => hasKeyFields && KEY_FIELDS.includes(name))
   const ownFields = route.fields.filter((field) => !keyFields.includes(field))
   const keyNames = keyFields.map(({ name }) => code(name)).join(' and ')
   return [
-    `### ${route.methods.join(', ')} ${route.path}`,
-    route.auth === 'root' ? `${route.meaning} Needs the root key.` : route.meaning,
     ...(ownFields.length === 0 ? [] : [fieldTable(ownFields)]),
     ...(hasKeyFields ? [`Accepts [${keyNames}](#databases-and-binary-keys).`] : []),
+  ]
+}
+
+const titleOf = (route: Route): string => `${route.methods.join(', ')} ${route.path}`
+
+function routeSection(route: Route): string {
+  return [
+    `### ${titleOf(route)}`,
+    route.auth === 'root' ? `${route.meaning} Needs the root key.` : route.meaning,
+    ...fieldsOf(route),
     `Response: ${answerOf(route)}`,
     ...(route.errors.length === 0 ? [] : [`Errors: ${route.errors.map(errorOf).join(', ')}.`]),
   ].join('\n\n')
