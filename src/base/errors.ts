@@ -16,6 +16,26 @@ export class InsiError extends Error {
   }
 }
 
+/** @public services/observe/limit-list.ts adds the names, so that lower layers can use them without importing it. */
+export interface LimitNames {
+  /** A rate limit that allows no requests at all. The tenant's quotas say which one. */
+  readonly zeroRate: unknown
+}
+export type LimitName = keyof LimitNames
+
+/** An error whose code alone does not say which limit has caused it. */
+export class LimitError extends InsiError {
+  readonly limit: LimitName | undefined
+
+  constructor(limit: LimitName | undefined, code: string, message: string, details: ErrorDetails = {}) {
+    super(code, message, { details })
+    this.limit = limit
+  }
+}
+
+export const limitNameOf = (error: unknown): LimitName | undefined =>
+  error instanceof Error && 'limit' in error && typeof error.limit === 'string' ? (error.limit as LimitName) : undefined
+
 /** The message of any thrown value, for logs. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)

@@ -1,5 +1,6 @@
 // Shows the cluster as a whole: its nodes, its load, and what has changed recently. Operators also change it here. Requires the root key.
 import { useState } from 'preact/hooks'
+import { AWAY } from '../contract/cluster-view.ts'
 import type { ClusterStatus, ClusterMember } from '../contract/cluster-view.ts'
 import { OVERVIEW } from '../contract/node-routes.ts'
 import type { Overview } from '../contract/node-routes.ts'
@@ -237,7 +238,7 @@ function actionsFor({ isLeader, role }: ClusterMember): readonly Action[] {
 
 function MemberState({ member: { active, diskRoom, problem, storing } }: { readonly member: ClusterMember }) {
   if (active === null) return <span class="dim">unknown</span>
-  if (!active) return <span class="bad">{problem === 'does not respond' ? 'away' : problem}</span>
+  if (!active) return <span class="bad">{problem === AWAY ? 'away' : problem}</span>
   if (storing !== true) return <span class="bad">{problem ?? 'does not store data'}</span>
   if (diskRoom === 'full' || diskRoom === 'short') return <span class="bad">disk almost full</span>
   return <span class="good">works</span>

@@ -2,6 +2,9 @@
 import { boolean, choice, count, integer, listOf, named, nullable, object, optional, string, time } from './shape.ts'
 import type { ValueOf } from './shape.ts'
 
+/** The `problem` of a member that is away for no known reason. Every release sends it, so it cannot be reworded. */
+export const AWAY = 'does not respond'
+
 const QUORUM = object({
   voters: count(3),
   /** Voters that must store an entry before it is committed. */

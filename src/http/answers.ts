@@ -2,7 +2,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
-import { insiError } from '../contract/errors.ts'
+import { LimitError } from '../base/errors.ts'
 import { SMALL_RESPONSE_BYTES_MAX } from '../contract/limits.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
 import type { HeldBytes } from '../services/fairness/byte-budget.ts'
@@ -131,8 +131,8 @@ export function holdUntilRead(ctx: RequestContext, sizeBytes: number): void {
   const reason = 'Too many responses are waiting to be read by their clients'
   // A write may already have been applied.
   if (ctx.state.endpoint?.route.kind === 'write')
-    throw insiError('OUTCOME_UNKNOWN', `${reason}. The write may have been applied`)
-  throw insiError('OVERLOADED', reason)
+    throw new LimitError('unreadMemory', 'OUTCOME_UNKNOWN', `${reason}. The write may have been applied`)
+  throw new LimitError('unreadMemory', 'OVERLOADED', reason)
 }
 
 /** Returns false if too many are waiting. */

@@ -85,8 +85,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const app = createApp(appDeps, { name, hasConsole, findEndpoint: findEndpoint(routes, handlers, deps) })
     const onLimit: GuardOptions['onLimit'] = (owner, limit) => refusals.note(owner, limit, 'connection')
     const room = rooms[name]
-    const onFull = (): void =>
-      void refusals.note(null, { code: 'TOO_MANY_CONNECTIONS', text: room.describe(room.countMax) }, 'connection')
+    const onFull = (): void => void refusals.note(null, room.refusal(room.countMax), 'connection')
     const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, room, onFull }
     const server = new HttpServer(app.listener(), deps, options)
     if (isPublic) serveSockets(app, server.server, deps.clock)

@@ -27,7 +27,7 @@ import type { Consistency, RequestField } from '../contract/route.ts'
 import type { Shape } from '../contract/shape.ts'
 import { arePatternsSmall, isUploadType } from '../services/authorization/grants.ts'
 import { parsePattern } from '../services/events/topics.ts'
-import { checkedKey, checkedTopic, checkedTopicBytes, checkedValue } from '../services/keys/names.ts'
+import { checkedKey, checkedTopic, checkedTopicBytes, checkedValue, valueTooLarge } from '../services/keys/names.ts'
 import type { RequestContext } from './context.ts'
 import { invalidField, isObject, queryText } from './request-fields.ts'
 import type { Fields } from './request-fields.ts'
@@ -152,7 +152,7 @@ function jsonField(fields: Fields, name: string, bytesMax: number): Buffer {
     throw invalidField(fields, name, `must be nested in at most ${EVENT_LEVELS_MAX} levels`)
   }
   if (json.length <= bytesMax) return json
-  throw insiError('VALUE_TOO_LARGE', `Data is too large: ${json.length} bytes. The limit is ${bytesMax} bytes`)
+  throw valueTooLarge('Data', json.length, bytesMax)
 }
 
 const SPACE_DEFAULT = 'value'

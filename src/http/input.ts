@@ -1,5 +1,5 @@
 // Parses the fields of a request, or of an object in it, as the contract defines them.
-import { InsiError } from '../base/errors.ts'
+import { InsiError, LimitError, limitNameOf } from '../base/errors.ts'
 import { unknownMember } from '../base/member-finder.ts'
 import { unknownName } from '../config/spelling.ts'
 import { insiError } from '../contract/errors.ts'
@@ -114,7 +114,7 @@ export function locating<Result>(location: string, work: () => Result): Result {
     return work()
   } catch (error) {
     if (!(error instanceof InsiError) || error.message.includes(location)) throw error
-    throw new InsiError(error.code, `${error.message}: ${location}`, { details: error.details })
+    throw new LimitError(limitNameOf(error), error.code, `${error.message}: ${location}`, error.details)
   }
 }
 

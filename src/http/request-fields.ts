@@ -1,7 +1,8 @@
 // Reads the fields of a request from the query of a GET or from the JSON object in a body.
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
-import { messageOf } from '../base/errors.ts'
+import { LimitError, messageOf } from '../base/errors.ts'
+import type { LimitName } from '../base/errors.ts'
 import { hasMoreValues } from '../base/json-values.ts'
 import { memberFinder } from '../base/member-finder.ts'
 import { insiError } from '../contract/errors.ts'
@@ -118,7 +119,12 @@ export function eachValue<Value>({ req }: RequestContext, name: string, parse: (
   if (values.length === 0) return [parse(fields)]
   const countMax = STREAM_FILTERS_MAX[name === 'topic' || name === 'command' ? name : 'prefix']
   if (values.length > countMax) {
-    throw invalidField(fields, name, `can be repeated at most ${countMax} times`)
+    throw invalidField(
+      fields,
+      name,
+      `can be repeated at most ${countMax} times`,
+      name === 'command' ? 'liveCommands' : undefined,
+    )
   }
   return values.map((value) => parse({ ...fields, get: (asked) => (asked === name ? value : fields.get(asked)) }))
 }
@@ -131,8 +137,9 @@ function decoded<Found>(read: (query: string, name: string) => Found, query: str
   }
 }
 
-export function invalidField(fields: Fields, name: string, reason: string): Error {
-  if (fields.source === 'query') return insiError('INVALID_PARAMETER', `Invalid ${name} parameter: ${reason}`)
+export function invalidField(fields: Fields, name: string, reason: string, limit?: LimitName): Error {
+  if (fields.source === 'query')
+    return new LimitError(limit, 'INVALID_PARAMETER', `Invalid ${name} parameter: ${reason}`)
   return insiError('INVALID_FIELD', `${fields.words.invalid}: "${name}" ${reason}`)
 }
 

@@ -113,7 +113,7 @@ export class RedisServer {
     const { services, tenants } = this.#deps
     tenants.rejectedCount += 1
     const room = services.rooms.redis
-    services.refusals.note(null, { code: 'TOO_MANY_CONNECTIONS', text: room.describe(room.countMax) }, 'connection')
+    services.refusals.note(null, room.refusal(room.countMax), 'connection')
   }
 
   #check(): void {

@@ -178,7 +178,7 @@ export function createServices(given: ServicesDeps) {
   const onLimit = (entityId: EntityId, cause: Cause): void => void reports.refusals.note({ entityId }, cause, 'stream')
   const httpSeats: StreamSeats = new StreamSeats({
     countMax: () => Math.ceil(rooms.public.countMax * STREAMS_CONNECTION_SHARE),
-    describe: (countMax) => rooms.public.describe(countMax),
+    refusal: (countMax) => rooms.public.refusal(countMax),
     endOne: (entityId) => [events, watches, cacheWatches].some((one) => one.endOldest(entityId)),
     onEnded: onLimit,
   })

@@ -1,7 +1,7 @@
 // The primary's part of the cache. It applies commands in order, and answers them when all in-sync copies have what they wrote.
 import { must } from '../../base/assert.ts'
 import type { Timer } from '../../base/clock.ts'
-import { InsiError, messageOf } from '../../base/errors.ts'
+import { InsiError, LimitError, messageOf } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CACHE_OPEN_BYTES_MAX } from '../../contract/limits.ts'
@@ -156,7 +156,7 @@ export class CachePrimary {
     if (this.isEnded) throw noPrimary()
     // The commands that fill the queue may be waiting for this holder.
     if (this.#openBytes > CACHE_OPEN_BYTES_MAX && !isHolder)
-      throw insiError('OVERLOADED', 'Too many writes are waiting for the cache')
+      throw new LimitError('pendingCacheWrites', 'OVERLOADED', 'Too many writes are waiting for the cache')
     this.#openBytes += command.length
     try {
       return await new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 // Authenticates the caller by the token in the Authorization header: alone, after `Bearer `, or as the password of `Basic`. For streams, it
 // can also be in the query or a subprotocol. For blob links and Redis commands, it can be in the query.
 import { isUtf8 } from 'node:buffer'
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, LimitError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Authenticator } from '../../services/authorization/authenticator.ts'
 import type { Caller } from '../../services/core/caller.ts'
@@ -30,7 +30,11 @@ export function authenticate({ services }: HttpDeps): Middleware {
       const held = services.memory.requests.begin(null)
       if (!services.authenticator.hasLease && !held.add(memoryOfRequest(ctx.req))) {
         caller.catch(() => {})
-        throw insiError('OVERLOADED', 'Too many requests are waiting for their API keys to be checked')
+        throw new LimitError(
+          'requestMemory',
+          'OVERLOADED',
+          'Too many requests are waiting for their API keys to be checked',
+        )
       }
       return caller
         .finally(() => held.release())

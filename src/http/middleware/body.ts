@@ -4,6 +4,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { addChunk } from '../../base/chunks.ts'
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
+import { LimitError } from '../../base/errors.ts'
 import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
 import {
@@ -151,7 +152,9 @@ function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promis
         // Most bodies are small, arrive in one piece, and are processed immediately.
         const isBrief = sizeBytes === declaredBytes && sizeBytes <= SMALL_BODY_BYTES_MAX
         if (!isBrief && !held.add(chunk.length)) {
-          giveUp(insiError('OVERLOADED', 'Too many request bodies are arriving at the same time'))
+          giveUp(
+            new LimitError('arrivingMemory', 'OVERLOADED', 'Too many request bodies are arriving at the same time'),
+          )
         }
       }
       // Keep reading for a while, because some clients only read the response after sending the whole body.

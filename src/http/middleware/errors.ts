@@ -1,5 +1,5 @@
 // Converts every thrown error to a response, and logs the details that a 500 hides.
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, limitNameOf } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
@@ -45,7 +45,8 @@ export function errors({ clock, config, log, nodeId, services }: HttpDeps): Midd
       }
       const { status, headers, code, message } = errorAnswer(error)
       const { caller, endpoint, requestId } = ctx.state
-      const failure = { code, text: message, details: error instanceof InsiError ? error.details : undefined }
+      const details = error instanceof InsiError ? error.details : undefined
+      const failure = { code, text: message, details, limit: limitNameOf(error) }
       if (endpoint !== null) services.refusals.note(caller, failure, endpoint.route.name, requestId)
       // Programs search the message, so it never contains the name of a tenant.
       const explained = (text: string): string => services.refusals.explained(text, caller, failure)

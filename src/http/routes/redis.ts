@@ -1,4 +1,6 @@
 // The routes that run Redis commands.
+import { LimitError } from '../../base/errors.ts'
+import type { LimitName } from '../../base/errors.ts'
 import type { NetworkList } from '../../base/network-list.ts'
 import { ERRORS, insiError } from '../../contract/errors.ts'
 import { redisRepliesBytesMax } from '../../contract/limits.ts'
@@ -53,19 +55,20 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
     const parts: Uint8Array[] = []
     let [sizeBytes, convertedBytes] = [0, 0]
     const hold = (memoryBytes: number): void => {
-      if (ctx.state.held?.add(memoryBytes) === false) throw lost('too large for the free memory')
+      if (ctx.state.held?.add(memoryBytes) === false) throw lost('requestMemory', 'too large for the free memory')
     }
     const receive = (bytes: Uint8Array): void => {
       parts.push(bytes)
       sizeBytes += bytes.length
-      if (sizeBytes > repliesBytesMax) throw lost(`larger than ${repliesBytesMax} bytes`)
+      if (sizeBytes > repliesBytesMax) throw lost('repliesOverHttp', `larger than ${repliesBytesMax} bytes`)
       hold(bytes.length)
     }
     await runRedis({ ...clientOf(ctx), commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
     const raw = await joined(parts.splice(0), sizeBytes)
     const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {
       convertedBytes += moreBytes
-      if (convertedBytes > CONVERTED_BYTES_MAX) throw lost(`larger than ${CONVERTED_BYTES_MAX} bytes`)
+      if (convertedBytes > CONVERTED_BYTES_MAX)
+        throw lost('repliesOverHttp', `larger than ${CONVERTED_BYTES_MAX} bytes`)
       hold(MEMORY_PER_CONVERTED_BYTE * moreBytes)
     })
     const length = commands.length + (isTransaction ? 2 : 0)
@@ -108,8 +111,12 @@ function wantsRaw({ req: { headers } }: RequestContext): boolean {
   throw insiError('INVALID_PARAMETER', 'Upstash-Response-Format must be json, or resp2 without Upstash-Encoding')
 }
 
-const lost = (reason: string): Error =>
-  insiError('OUTCOME_UNKNOWN', `The replies are ${reason}. Commands may have taken effect. Read less at a time`)
+const lost = (limit: LimitName, reason: string): Error =>
+  new LimitError(
+    limit,
+    'OUTCOME_UNKNOWN',
+    `The replies are ${reason}. Commands may have taken effect. Read less at a time`,
+  )
 
 const isError = (reply: JsonReply): reply is ReplyError => isObject(reply) && 'error' in reply
 

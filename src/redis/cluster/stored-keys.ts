@@ -122,7 +122,8 @@ export async function scanPage(
 }
 
 export function checkKeyCount(count: number): void {
-  if (count > REDIS_KEYS_MAX) throw new Refusal(`ERR more than ${REDIS_KEYS_MAX} keys match. Use SCAN`)
+  if (count > REDIS_KEYS_MAX)
+    throw new Refusal(`ERR more than ${REDIS_KEYS_MAX} keys match. Use SCAN`, { limit: 'foundKeys' })
 }
 
 /** `hold` counts the memory of each page. */

@@ -78,7 +78,9 @@ export function randomEntries(call: Call, tree: Members, count: number): Entry[]
   if (tree.count === 0) return []
   if (count >= tree.count) return [...tree.range()]
   if (-count > RANDOM_COUNT_MAX)
-    throw new Refusal(`ERR value is out of range. The limit is ${RANDOM_COUNT_MAX} repeated members`)
+    throw new Refusal(`ERR value is out of range. The limit is ${RANDOM_COUNT_MAX} repeated members`, {
+      limit: 'randomMembers',
+    })
   // Shuffles only the ranks that are needed.
   const moved = new Map<number, number>()
   return Array.from({ length: Math.abs(count) }, (_, at) => {

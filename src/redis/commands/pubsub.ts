@@ -1,7 +1,6 @@
 // The commands for messages and subscriptions.
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, LimitError } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
-import { insiError } from '../../contract/errors.ts'
 import { REDIS_PATTERN_EFFORT_MAX, TOPIC_BYTES_MAX } from '../../contract/limits.ts'
 import { mayReceive } from '../../services/authorization/grants.ts'
 import { bytesOfTopic, isSharded, latin1OfTopic, sharded, topicOfBytes } from '../../services/events/binary-topics.ts'
@@ -33,7 +32,8 @@ const publishing = (kind: SubscriptionKind): Command =>
     const topic = topicFor(kind, channelOf(channel))
     checkValueSize(message.length, context.valueBytesMax)
     if (message.length > PEER_VALUE_SIZE_BYTES_MAX)
-      throw insiError(
+      throw new LimitError(
+        'message',
         'VALUE_TOO_LARGE',
         `The message is too large: ${message.length} bytes. The limit is ${PEER_VALUE_SIZE_BYTES_MAX} bytes`,
       )

@@ -53,6 +53,7 @@ function run(call: Call, args: readonly string[]): void {
   if (one.length * other.length > LCS_PAIRS_MAX)
     throw new Refusal(
       `ERR the strings are too long for LCS. The limit for the product of their lengths is ${LCS_PAIRS_MAX}`,
+      { limit: 'subsequence' },
     )
   call.spend((one.length * other.length) / PAIRS_PER_MEMBER)
   const matches = matchesOf(one, other)

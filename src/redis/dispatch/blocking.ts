@@ -20,7 +20,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
   const { answer, caller, connection } = errand
   const { clock, services } = connection.deps
   if (first.places.length > REDIS_AWAITED_KEYS_MAX)
-    throw new Refusal(`ERR a command can wait for at most ${REDIS_AWAITED_KEYS_MAX} keys`)
+    throw new Refusal(`ERR a command can wait for at most ${REDIS_AWAITED_KEYS_MAX} keys`, { limit: 'awaitedKeys' })
   const request = await pinned(errand, first)
   const endMs = wait.timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + wait.timeoutMs
   const places = request.places.slice(0, request.command.awaitedCount)

@@ -203,7 +203,8 @@ async function writeReplies(
           addOwnMessage(connection, messages, request.args)
       } else if (reply || out.sizeBytes <= endBytes) await runOwn(request.args)
       // Only the first error is explained and counted, because there can be millions.
-      else if ((refusedCount += 1) === 1) answer(request, new RedisError(REPLIES_TOO_LARGE))
+      else if ((refusedCount += 1) === 1)
+        answer(request, new RedisError(REPLIES_TOO_LARGE, { limit: 'transactionReplies' }))
       else out.error(REPLIES_TOO_LARGE)
     }
     out.raw(messages.take())

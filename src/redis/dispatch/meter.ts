@@ -10,13 +10,10 @@ import type { CommandResult } from '../../state/commands/commands.ts'
 import type { TableEntry } from '../commands/command.ts'
 import type { CommandReport } from '../executor/command-reports.ts'
 import { isArityMet } from '../protocol/arguments.ts'
-import { errorReplyText, isServerError, isTemporary } from '../protocol/errors.ts'
+import { errorWordOf, failureOf, isServerError, isTemporary } from '../protocol/errors.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import type { Request } from './request.ts'
 import { noteTraffic, subjectOfCommand } from './traffic.ts'
-
-/** Enough of an encoded error to classify it. */
-const ERROR_START_BYTES = 80
 
 /** `status` is what HTTP would respond with, and `word` begins the reply. */
 interface Failure {
@@ -150,14 +147,11 @@ export class Meter {
     const { clock, log, metrics, services } = connection.deps
     const { fullName = 'unknown', name = 'UNKNOWN' } = command ?? {}
     const requestId = this.#requestIdOf(name)
-    const text = Buffer.isBuffer(error) ? error.toString('latin1', 1, ERROR_START_BYTES) : errorReplyText(error)
-    const code = error instanceof InsiError ? error.code : ''
-    // A script can return any text. A limit ends the whole job instead, so it never arrives as an encoded reply.
-    const mayBeRefusal = !Buffer.isBuffer(error) || text.startsWith('NOPERM ')
-    const isRefused =
-      mayBeRefusal && services.refusals.note(connection.owner, { code, text }, fullName.toUpperCase(), requestId)
+    // A limit ends the whole job, so an encoded reply can only be refused for a lack of permission.
+    const failure = failureOf(error)
+    const isRefused = services.refusals.note(connection.owner, failure, fullName.toUpperCase(), requestId)
     const isLoading = isTemporary(error) && !connection.memory.isForRequest
-    const word = isLoading ? 'LOADING' : (/^[A-Z]{1,32}(?=\s|$)/.exec(text)?.[0] ?? 'ERR')
+    const word = isLoading ? 'LOADING' : errorWordOf(failure.text)
     if (connection.isLoggedIn) {
       const { stats } = connection.tenant
       stats.countError(word)
@@ -170,6 +164,7 @@ export class Meter {
       const skipped = isRejected ? null : this.#failures.take(clock.monotonicMs())
       if (skipped !== null) log.warn({ requestId, command: name, err: error, skipped }, 'command failed')
     }
+    const code = error instanceof InsiError ? error.code : ''
     return { status: isErrorCode(code) ? ERRORS[code].status : isOwnFault ? 500 : 400, word }
   }
 

@@ -92,7 +92,7 @@ async function takeSlowly(
 }
 
 async function wait(connection: RedisConnection, { limit, retryAfterMs }: NonNullable<RateVerdict>): Promise<void> {
-  if (limit === 0) throw new RedisError('ERR the rate limit of this API key allows no requests')
+  if (limit === 0) throw new RedisError('ERR the rate limit of this API key allows no requests', { limit: 'zeroRate' })
   connection.hasWaited = true
   if (!connection.isClosed) await connection.flush()
   await delay(connection.deps.clock, Math.min(Math.max(1, retryAfterMs), SESSION_CHECK_INTERVAL_MS))

@@ -92,9 +92,12 @@ export function prepare(connection: RedisConnection, args: readonly Buffer[], co
 /** A command that the connection serves itself runs in the main thread. */
 function requireBrief({ argumentsMax }: TableEntry, args: readonly Buffer[]): void {
   const countMax = argumentsMax ?? BRIEF_KEYS_MAX
-  if (args.length - 1 > countMax) throw new Refusal(`ERR the command has too many arguments. The limit is ${countMax}`)
+  if (args.length - 1 > countMax)
+    throw new Refusal(`ERR the command has too many arguments. The limit is ${countMax}`, { limit: 'serverArguments' })
   if (argumentsMax === undefined && args.reduce((sum, { length }) => sum + length, 0) > SERVED_BYTES_MAX)
-    throw new Refusal(`ERR the command is too large. The limit is ${SERVED_BYTES_MAX} bytes`)
+    throw new Refusal(`ERR the command is too large. The limit is ${SERVED_BYTES_MAX} bytes`, {
+      limit: 'serverArguments',
+    })
 }
 
 /** Whether planning a command, or checking its keys, would hold up the node. A thread does that then. */

@@ -193,7 +193,8 @@ export class Attempt {
       try {
         return answerFormat.encode(await this.#answer(questionFormat.decode(question)))
       } catch (error) {
-        if (error instanceof RedisError) return answerFormat.encode({ type: 'error', text: error.message })
+        if (error instanceof RedisError)
+          return answerFormat.encode({ type: 'error', text: error.message, limit: error.limit ?? null })
         this.#failure = { error }
         return answerFormat.encode({ type: 'end' })
       }

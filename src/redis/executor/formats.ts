@@ -15,10 +15,12 @@ import {
 } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { ByteWriter } from '../../base/byte-codec.ts'
-import { InsiError, messageOf } from '../../base/errors.ts'
-import { insiError, isErrorCode } from '../../contract/errors.ts'
+import { InsiError, LimitError, limitNameOf, messageOf } from '../../base/errors.ts'
+import type { LimitName } from '../../base/errors.ts'
+import { isErrorCode } from '../../contract/errors.ts'
 import { ANY_UPLOAD, PERMISSIONS, SPACES, isNarrow } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
+import { limitInOldText } from '../../peers/old-limit-texts.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
 import { patch } from '../../state/commands/update-codec.ts'
@@ -258,9 +260,11 @@ function failureOf(error: unknown): Failure {
   return { code: REFUSALS.find(([, type]) => error instanceof type)?.[0] ?? '', text: errorReplyText(error) }
 }
 
-export function errorOfFailure({ code, text }: Failure): Error {
+/** See failedOutcome(). */
+export function errorOfFailure({ code, text }: Failure, replies: Outcome['replies']): Error {
+  const limit = replies === null ? limitInOldText(text) : (replies[0]?.toString() as LimitName | undefined)
   const type = REFUSALS.find(([name]) => name === code)?.[1] ?? RedisError
-  return isErrorCode(code) ? insiError(code, text) : new type(text)
+  return isErrorCode(code) ? new LimitError(limit, code, text) : new type(text, { limit })
 }
 
 /** A key that a job has changed: its revision before the batch, and how many jobs of the batch have changed it. */
@@ -268,7 +272,7 @@ const changed = struct({ ...seen.fields, jobCount: uint })
 
 const outcome = struct({
   failure: nullable(failure),
-  /** One for each command, ready to be sent. Null if the job has failed, or if a watched key has changed. */
+  /** One for each command, ready to be sent. Null if a watched key has changed. After a failure, see failedOutcome(). */
   replies: nullable(longList(buffer)),
   /** How many keys its scripts have read or changed, counted for each command. */
   operationCount: uint,
@@ -314,8 +318,12 @@ export const EMPTY_OUTCOME: Outcome = {
   changed: null,
 }
 
-export const failedOutcome = (error: unknown): Buffer =>
-  outcomeFormat.encode({ ...EMPTY_OUTCOME, failure: failureOf(error) })
+/** The name of the limit takes the place of the replies. Releases before 0.4.0 ignore it there, but would reject a new field. */
+export function failedOutcome(error: unknown): Buffer {
+  const limit = limitNameOf(error)
+  const replies = limit === undefined ? [] : [Buffer.from(limit)]
+  return outcomeFormat.encode({ ...EMPTY_OUTCOME, failure: failureOf(error), replies })
+}
 
 export const outcomesFormat = payloadOf('outcomes', list(buffer))
 
@@ -469,7 +477,7 @@ export const answerFormat = payloadOf(
     cursor: struct({ cursor: uint }),
     member: struct({ key: buffer }),
     /** Only the job fails. */
-    error: struct({ text: string }),
+    error: struct({ text: string, limit: nullable(string) }),
     /** The batch is no longer needed. */
     end: struct({}),
   }),

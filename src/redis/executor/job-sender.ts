@@ -2,7 +2,7 @@
 // Jobs that arrive in the meantime share the next one. The key's signed tokens have another lane, and a job that has to wait gets its own.
 import { whenGathered } from '../../services/keys/gathering.ts'
 import { must } from '../../base/assert.ts'
-import { asError } from '../../base/errors.ts'
+import { LimitError, asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { placeId } from '../../cache/claims.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -105,7 +105,10 @@ export class JobSender {
       const queue = this.#lanes.get(name)
       if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [one])
       else if (queue.length < JOBS_PER_LANE_MAX) queue.push(one)
-      else one.done.reject(insiError('OVERLOADED', 'Too many commands of this API key are waiting'))
+      else
+        one.done.reject(
+          new LimitError('pendingCommands', 'OVERLOADED', 'Too many commands of this API key are waiting'),
+        )
     }
   }
 
@@ -372,7 +375,7 @@ function handOutReports({ outcomes, reports }: JobsAnswer, jobs: readonly Submit
 
 function outcomeOf(encoded: Uint8Array): Outcome | Error {
   const outcome = outcomeFormat.decode(Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length))
-  return outcome.failure === null ? outcome : errorOfFailure(outcome.failure)
+  return outcome.failure === null ? outcome : errorOfFailure(outcome.failure, outcome.replies)
 }
 
 /** How many of the jobs, from the first, share a request. */

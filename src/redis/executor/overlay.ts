@@ -1,5 +1,6 @@
 // The records that a batch sees: the stored ones, which it asks for when it needs them, and its own changes.
 import { must } from '../../base/assert.ts'
+import type { LimitName } from '../../base/errors.ts'
 import { hashOfBytes } from '../../base/hash-mix.ts'
 import { placeId } from '../../cache/claims.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
@@ -116,7 +117,8 @@ export class Overlay {
   ask<Asked extends Question>(question: Asked): AnswerTo<Asked['type']> {
     const answer = this.#ask(question)
     if (answer.type === 'end') throw new Ended()
-    if (answer.type === 'error') throw new Refusal(answer.text)
+    if (answer.type === 'error')
+      throw new Refusal(answer.text, { limit: (answer.limit ?? undefined) as LimitName | undefined })
     return answer as AnswerTo<Asked['type']>
   }
 

@@ -35,6 +35,7 @@ const [GROWN_KIB, SHORT_IDLE_MS_MAX] = [1024, 1_000]
 const takesTooLong = (msMax: number, isToken: boolean): Shortage =>
   new Shortage(
     `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
+    { limit: 'commandTime' },
   )
 
 interface Sort extends Pick<ThreadData, 'kind'> {

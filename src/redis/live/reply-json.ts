@@ -4,6 +4,7 @@ import { hash } from 'node:crypto'
 import { escapeBytes } from '../../base/escaped-bytes.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import type { LiveResult } from '../../services/changes/live-pages.ts'
+import { replyCodeOf } from '../protocol/errors.ts'
 
 /** What a list means. The protocol only says that for maps. */
 export type ListShape = 'plain' | 'scores' | 'scored' | 'ranked' | 'entries' | 'entry' | 'id' | 'fields'
@@ -127,10 +128,8 @@ export const jsonOfBytes = (bytes: Buffer): string =>
 export const resultOf = (json: readonly (Buffer | string)[], progress?: LiveResult['progress']): LiveResult =>
   frameEndOf(['"result":', ...json, '}'], progress)
 
-export const failureOf = (error: string, type: ErrorCode = errorTypeOf(error)): LiveResult =>
+export const failureOf = (error: string, type: ErrorCode = replyCodeOf(error)): LiveResult =>
   frameEndOf([JSON.stringify({ error, error_type: type }).slice(1)])
-
-export const errorTypeOf = (error: string) => (error.startsWith('NOPERM') ? 'PERMISSION_DENIED' : 'COMMAND_FAILED')
 
 function frameEndOf(parts: readonly (Buffer | string)[], progress?: LiveResult['progress']): LiveResult {
   const json = Buffer.concat(parts.map((one) => (typeof one === 'string' ? Buffer.from(one) : one)))

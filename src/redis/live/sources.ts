@@ -1,5 +1,6 @@
 // Turns commands into the sources of live views. Each page is authorized like a client that sends the command. The reads that pages share
 // then run on a connection of the tenant, with its limits and metrics.
+import { LimitError } from '../../base/errors.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { insiError } from '../../contract/errors.ts'
 import { LIVE_ARGUMENTS_MAX, LIVE_RESULT_BYTES_MAX } from '../../contract/limits.ts'
@@ -12,9 +13,17 @@ import { idOf } from '../commands/streams/stream.ts'
 import { contextOf, prepare } from '../dispatch/request.ts'
 import { runRequest } from '../http-requests.ts'
 import { word } from '../protocol/arguments.ts'
-import { NoRoom, RedisError, SYNTAX_ERROR, Shortage, failureOf as causeOf, isPassing } from '../protocol/errors.ts'
+import {
+  NoRoom,
+  RedisError,
+  SYNTAX_ERROR,
+  Shortage,
+  failureOf as causeOf,
+  isPassing,
+  replyCodeOf,
+} from '../protocol/errors.ts'
 import type { ConnectionDeps, RedisConnection } from '../session/connection.ts'
-import { ReplyJson, errorTypeOf, failureOf, jsonOfBytes, resultOf } from './reply-json.ts'
+import { ReplyJson, failureOf, jsonOfBytes, resultOf } from './reply-json.ts'
 import type { ConvertedEntry, ListShape } from './reply-json.ts'
 import { POSITION, rangeFrom, stepFrom } from './stream-position.ts'
 import type { StreamFacts } from './stream-position.ts'
@@ -51,7 +60,8 @@ export async function liveCommandsOf(
         commands.push(partsOf(connection, args, reads, positions[at] ?? []))
       } catch (error) {
         const cause = causeOf(error)
-        if (request.commands.length === 1) throw insiError(errorTypeOf(cause.text), cause.text)
+        const ownLimit = cause.limit === 'liveArguments' ? cause.limit : undefined
+        if (request.commands.length === 1) throw new LimitError(ownLimit, replyCodeOf(cause.text), cause.text)
         deps.services.refusals.note(caller, cause, 'stream')
         commands.push(failureOf(connection.errorText(error)))
       }
@@ -63,7 +73,9 @@ export async function liveCommandsOf(
 function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, since: readonly string[]): LivePart[] {
   // The keys of a much longer command would only be checked when it runs.
   if (args.length > LIVE_ARGUMENTS_MAX)
-    throw new RedisError(`ERR the command is too long to follow. The limit is ${LIVE_ARGUMENTS_MAX} arguments`)
+    throw new RedisError(`ERR the command is too long to follow. The limit is ${LIVE_ARGUMENTS_MAX} arguments`, {
+      limit: 'liveArguments',
+    })
   const context = contextOf(connection)
   const { command, error } = prepare(connection, args, context)
   if (error !== null) throw error

@@ -1,12 +1,20 @@
 // The texts of errors. Clients and scripts search for the words that Redis uses, so these begin like them.
-import { InsiError, messageOf } from '../../base/errors.ts'
-import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
+import { InsiError, LimitError, limitNameOf, messageOf } from '../../base/errors.ts'
+import type { LimitName } from '../../base/errors.ts'
+import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 
 /** An error whose message is sent as it is. The client is to blame for it. */
 export class RedisError extends Error {
   override readonly name = 'RedisError'
+  /** The limit that has caused it, if any. */
+  readonly limit: LimitName | undefined
+
+  constructor(message?: string, options?: ErrorOptions & { readonly limit?: LimitName | undefined }) {
+    super(message, options)
+    this.limit = options?.limit
+  }
 }
 
 /** A limit that Redis does not have. It undoes the whole script or transaction, and scripts cannot catch it. */
@@ -24,10 +32,14 @@ export const tooMuchMemory = (neededBytes: number, bytesMax: number): NoRoom =>
   new NoRoom(
     `ERR the command needs too much memory: at least ${Math.ceil(neededBytes / MIB)} MiB. The limit is ${Math.floor(bytesMax / MIB)} MiB. ` +
       'Nothing was changed. Split it',
+    { limit: 'commandMemory' },
   )
 
 export const outOfMemory = (cause?: unknown): Shortage =>
-  new Shortage('ERR the command needs more memory than the node has. Nothing was changed', { cause })
+  new Shortage('ERR the command needs more memory than the node has. Nothing was changed', {
+    cause,
+    limit: 'nodeMemory',
+  })
 
 /** Arguments and replies can take half of the memory of a command, because they are copied. */
 export const tooMuchToCopy = (sizeBytes: number, bytesMax: number): NoRoom => tooMuchMemory(2 * sizeBytes, 2 * bytesMax)
@@ -35,7 +47,11 @@ export const tooMuchToCopy = (sizeBytes: number, bytesMax: number): NoRoom => to
 /** Throws VALUE_TOO_LARGE. */
 export function checkValueSize(sizeBytes: number, bytesMax: number): void {
   if (sizeBytes <= bytesMax) return
-  throw insiError('VALUE_TOO_LARGE', `Value is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes. Split it`)
+  throw new LimitError(
+    'redisValue',
+    'VALUE_TOO_LARGE',
+    `Value is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes. Split it`,
+  )
 }
 
 export const SYNTAX_ERROR = 'ERR syntax error'
@@ -81,11 +97,19 @@ export function errorReplyText(error: unknown): string {
   return codeText(error.code, messageOf(error))
 }
 
-/** For finding the limit that has caused an error. */
-export const failureOf = (error: unknown) => ({
-  code: error instanceof InsiError ? error.code : '',
-  text: errorReplyText(error),
-})
+/** Enough of an encoded error to classify it. */
+const ERROR_START_BYTES = 80
+
+/** The first word of an error reply is its type. */
+export const errorWordOf = (text: string): string => /^[A-Z]{1,32}(?=\s|$)/.exec(text)?.[0] ?? 'ERR'
+
+export const replyCodeOf = (text: string) => (errorWordOf(text) === 'NOPERM' ? 'PERMISSION_DENIED' : 'COMMAND_FAILED')
+
+/** For finding the limit that has caused an error. A Buffer is an encoded reply. */
+export function failureOf(error: unknown) {
+  const text = Buffer.isBuffer(error) ? error.toString('latin1', 1, ERROR_START_BYTES) : errorReplyText(error)
+  return { code: error instanceof InsiError ? error.code : replyCodeOf(text), text, limit: limitNameOf(error) }
+}
 
 export function codeText(code: ErrorCode, message = ERRORS[code].meaning): string {
   return TEXTS[code] ?? `${meansTryAgain(code) ? 'TRYAGAIN' : (BEGINNINGS[code] ?? 'ERR')} ${message}`

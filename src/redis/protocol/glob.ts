@@ -79,7 +79,8 @@ function afterStars(pattern: string, start: number, effort: Effort): number {
 /** Throws when `effort` is used up. */
 export function spend(effort: Effort, count: number): void {
   effort.left -= count
-  if (effort.left < 0) throw new Refusal('ERR comparing this pattern takes too long. Use a simpler one')
+  if (effort.left < 0)
+    throw new Refusal('ERR comparing this pattern takes too long. Use a simpler one', { limit: 'keyPatternEffort' })
 }
 
 /** Where the part of the pattern ends that one byte has to match. Negative if `code` does not match it. */

@@ -1,6 +1,7 @@
 // Splits what a client sends into commands: arrays of byte strings, or lines of text as people type them.
 // https://redis.io/docs/latest/develop/reference/protocol-spec/
 import { addChunk } from '../../base/chunks.ts'
+import type { LimitName } from '../../base/errors.ts'
 import { redisWordsOf } from '../../base/shell-quoted.ts'
 import { REDIS_LINE_BYTES_MAX } from '../../contract/limits.ts'
 
@@ -9,6 +10,10 @@ const REDIS_ARGUMENTS_MAX = 2 ** 31 - 1
 /** The client does not follow the protocol, so nothing after this can be understood. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'
+}
+
+class LongLine extends ProtocolError {
+  readonly limit: LimitName = 'inlineCommand'
 }
 
 const [CARRIAGE_RETURN, LINE_FEED, DOLLAR, STAR, MINUS, ZERO, NINE] = [
@@ -203,7 +208,7 @@ export class RequestParser {
   #parseLine(): readonly Buffer[] | undefined {
     const end = this.#data.indexOf(LINE_FEED, this.#at)
     const sizeBytes = (end === -1 ? this.#data.length : end) - this.#at
-    if (sizeBytes > REDIS_LINE_BYTES_MAX) throw new ProtocolError('too big inline request')
+    if (sizeBytes > REDIS_LINE_BYTES_MAX) throw new LongLine('too big inline request')
     if (end === -1) return this.#need(sizeBytes + 1)
     const line = this.#data.subarray(this.#at, end)
     this.#at = end + 1

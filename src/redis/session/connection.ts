@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { Address } from '../../base/address.ts'
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, limitNameOf } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
 import {
   REDIS_COMMANDS_AT_ONCE_MAX,
@@ -386,7 +386,7 @@ export class RedisConnection {
     this.quit()
     tenants.countRejected(caller.entityId)
     if (this.memory.isForRequest) throw outOfClientMemory()
-    const cause = hasRoom ? 'requestMemory' : { code: 'TOO_MANY_CONNECTIONS', text: room.describe(clientsMaxIn(room)) }
+    const cause = hasRoom ? 'requestMemory' : room.refusal(clientsMaxIn(room))
     services.refusals.note(caller, cause, 'connection', `redis-${this.id}`)
     throw new RedisError(TOO_MANY_CLIENTS)
   }
@@ -501,7 +501,9 @@ export class RedisConnection {
         } else if (this.out.sizeBytes > 0) {
           await this.flush()
         } else if (this.#protocolError !== null) {
-          throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`)
+          throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`, {
+            limit: limitNameOf(this.#protocolError),
+          })
         } else if (this.#parser.isHeldBack || !this.#expectRest()) {
           this.#heldBackSinceMs ??= this.deps.clock.monotonicMs()
           this.#socket.pause()
@@ -547,7 +549,8 @@ export class RedisConnection {
   #expectRest(): boolean {
     this.#parser.dropParsed()
     if (!this.memory.setArriving(this.#parser.wantedBytes)) {
-      if (this.#hasWaitedEnough) throw new Shortage('ERR too many commands are arriving at the same time')
+      if (this.#hasWaitedEnough)
+        throw new Shortage('ERR too many commands are arriving at the same time', { limit: 'arrivingMemory' })
       return false
     }
     this.#heldBackSinceMs = null
@@ -572,7 +575,9 @@ export class RedisConnection {
       if (this.#heldBackSinceMs === null || (!isHopeless && !this.#hasWaitedEnough)) return 'wait'
       this.#refusedAtMs = nowMs
       this.#refusal = isTooLarge
-        ? new RedisError('ERR the command has too many arguments for the memory of this node')
+        ? new RedisError('ERR the command has too many arguments for the memory of this node', {
+            limit: 'requestMemory',
+          })
         : outOfClientMemory()
     }
     this.#heldBackSinceMs = null
@@ -587,7 +592,9 @@ export class RedisConnection {
     const { commandBytesMax, lastCommandBytes } = this.#parser
     const tooLarge = this.isLoggedIn
       ? tooMuchToCopy(lastCommandBytes, commandBytesMax)
-      : new RedisError(`ERR the command is too large before the login. The limit is ${commandBytesMax} bytes`)
+      : new RedisError(`ERR the command is too large before the login. The limit is ${commandBytesMax} bytes`, {
+          limit: 'loginCommand',
+        })
     return this.dispatcher.answer(refusal ?? tooLarge)
   }
 

@@ -20,7 +20,7 @@ export async function startMonitor(connection: RedisConnection): Promise<void> {
   const { monitors } = connection.deps
   const ownCount = [...monitors.values()].filter((entityId) => entityId === caller.entityId).length
   if (ownCount >= MONITORS_PER_ENTITY_MAX || monitors.size >= MONITORS_MAX)
-    throw new RedisError('ERR too many clients are running MONITOR')
+    throw new RedisError('ERR too many clients are running MONITOR', { limit: 'monitors' })
   connection.holdMessages()
   await new Monitor(connection).start()
 }

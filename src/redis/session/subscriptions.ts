@@ -94,7 +94,9 @@ export class Subscriptions {
       sizeBytes += memoryOf(kind, topic)
     })
     if (this.of(kind).size + topics.size > REDIS_SUBSCRIPTIONS_MAX)
-      throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions of this kind`)
+      throw new RedisError(`ERR a connection can have at most ${REDIS_SUBSCRIPTIONS_MAX} subscriptions of this kind`, {
+        limit: 'subscriptions',
+      })
     const subscriber = (this.#subscriber ??= await this.#begin(caller))
     if (!held.add(sizeBytes)) {
       if (this.count === 0) this.end()

@@ -65,7 +65,7 @@ export class Transaction {
     const { clock, missingKeys, readGate, transactions } = this.#services
     const { entityId } = caller
     if (this.watched.length + keys.length > GUARDED_COMMANDS_MAX)
-      throw new RedisError(`ERR a connection can watch at most ${GUARDED_COMMANDS_MAX} keys`)
+      throw new RedisError(`ERR a connection can watch at most ${GUARDED_COMMANDS_MAX} keys`, { limit: 'watchedKeys' })
     const places = this.#kept(keys).map((key) => ({ space, key }))
     for (let start = 0; start < places.length; start += PROCESSED_OPERATIONS_PER_ENTITY_MAX) {
       const part = places.slice(start, start + PROCESSED_OPERATIONS_PER_ENTITY_MAX)

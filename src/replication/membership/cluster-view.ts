@@ -1,5 +1,5 @@
 // The operators' view of the cluster: its members, how far behind they are, and how many more voters it can lose.
-import type { ClusterMember, ClusterView, Quorum } from '../../contract/cluster-view.ts'
+import type { AWAY, ClusterMember, ClusterView, Quorum } from '../../contract/cluster-view.ts'
 import { majorityOf } from '../../raft/quorum.ts'
 import type { MemberId, PeerStatus, RaftStatus } from '../../raft/types.ts'
 import type { DiskRoom } from '../../storage/disk-space.ts'
@@ -70,7 +70,9 @@ function problemOf(
   snapshotBytes = 0,
 ): string | null {
   if (member?.active !== true)
-    return hasOtherSecret ? 'has a different instance secret than the leader' : 'does not respond'
+    return hasOtherSecret
+      ? 'has a different instance secret than the leader'
+      : ('does not respond' satisfies typeof AWAY)
   if (member.storing) return null
   if (diskRoom === 'full') return 'responds, but cannot store anything because its disk is full'
   return member.state === 'snapshot'

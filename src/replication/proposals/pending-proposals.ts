@@ -7,7 +7,7 @@
 //
 // A proposal only fails with a specific error if it has not been and will never be applied. Otherwise it fails with OUTCOME_UNKNOWN.
 import { assert } from '../../base/assert.ts'
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, LimitError } from '../../base/errors.ts'
 import type { Entry, LogIndex, SnapshotMeta, Term } from '../../raft/types.ts'
 import type { ApplyResult } from '../ports.ts'
 import type { ProposalOutcome, ReplicaObserver, TracedWrite } from '../replica-observer.ts'
@@ -65,7 +65,7 @@ export function noLeader(): InsiError {
 
 /** The write was definitely not applied because the node is overloaded. */
 export function overloaded(): InsiError {
-  return new InsiError('OVERLOADED', 'too many writes are already waiting. Nothing was changed')
+  return new LimitError('pendingWrites', 'OVERLOADED', 'too many writes are already waiting. Nothing was changed')
 }
 
 /** The write may have been applied, may still be applied, or may never be applied. */

@@ -1,6 +1,7 @@
 // Forwards proposals from a follower to the leader. The follower sends its callers' commands in batches, and the leader responds with the
 // results. If the response gets lost, the follower finds out the outcome from the log (see proposals/origins.ts).
-import { InsiError } from '../../base/errors.ts'
+import { LimitError } from '../../base/errors.ts'
+import type { InsiError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
 import { ResultReader, ResultWriter } from '../../peers/result-text.ts'
 import type { Entry, Term } from '../../raft/types.ts'
@@ -198,7 +199,8 @@ export class Forwarder {
     const mayRetry = ({ command }: Proposal): boolean =>
       mayRetryAll || (code === 'UPGRADE_PENDING' && versionOfCommand(command) === FIRST_COMMAND_VERSION)
     this.#proposals.putBack(openIn(request).filter(mayRetry))
-    this.#giveUp(response.requestId, request, new InsiError(code, message))
+    const limit = code === 'OVERLOADED' ? 'pendingWrites' : undefined
+    this.#giveUp(response.requestId, request, new LimitError(limit, code, message))
   }
 
   /** The connection to `raftAddress` was lost. It is unknown whether the requests have arrived. */

@@ -4,7 +4,7 @@
 //   barrier --> gathering --start of a round--> asked --read index known--> applying --applied up to it--> done
 //                   ^                             |
 //                   +-----no leader confirmed it--+
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, LimitError } from '../../base/errors.ts'
 import { READ_WAITERS_MAX } from '../../peers/replicator.ts'
 import { ROUNDS_IN_FLIGHT_MAX } from '../../raft/read-queue.ts'
 import type { LogIndex, ReadState } from '../../raft/types.ts'
@@ -68,7 +68,7 @@ export class ReadBarriers {
   barrier(nowMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#waiterCount >= READ_WAITERS_MAX) {
-        reject(new InsiError('OVERLOADED', `${READ_WAITERS_MAX} reads are already waiting`))
+        reject(new LimitError('pendingReads', 'OVERLOADED', `${READ_WAITERS_MAX} reads are already waiting`))
         return
       }
       const waiter: Waiter = { startedMs: nowMs, resolve, reject, isSettled: false }

@@ -1,6 +1,6 @@
 // Admits uploads and downloads. Each gets an open file and a small buffer for as long as its client takes. They only take turns for work that
 // does not depend on a client, so a slow one delays no other.
-import { insiError } from '../../contract/errors.ts'
+import { LimitError } from '../../base/errors.ts'
 import { BLOB_TRANSFER_BYTES } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Caller } from '../core/caller.ts'
@@ -12,7 +12,8 @@ export const FEW_TRANSFERS_MAX = 32
 
 const BEGINNING_BYTES = 1024 * 1024
 
-export const tooManyTransfers = (): Error => insiError('OVERLOADED', 'Too many uploads or downloads are in progress')
+export const tooManyTransfers = (): Error =>
+  new LimitError('transfers', 'OVERLOADED', 'Too many uploads or downloads are in progress')
 
 export class Transfers {
   /** Reading the disk must leave threads for the log. */

@@ -1,6 +1,7 @@
 // Submits commands for services: encodes them, replicates them, and converts rejections to catalog errors.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
+import { LimitError } from '../../base/errors.ts'
 import { currentTrace } from '../../base/request-trace.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CLAIM_WAIT_MS_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
@@ -72,7 +73,8 @@ export class Proposer {
       if (result.details?.['locked'] !== undefined)
         await this.#waitForLock(command, (lockedSinceMs ??= this.#deps.clock.monotonicMs()))
       else if (result.details?.['claimed'] === undefined) attempt += 1
-      else if (waitedMs >= CLAIM_WAIT_MS_MAX) throw insiError('OVERLOADED', 'Scripts have kept these keys for too long')
+      else if (waitedMs >= CLAIM_WAIT_MS_MAX)
+        throw new LimitError('claimWait', 'OVERLOADED', 'Scripts have kept these keys for too long')
       else {
         const pauseMs = Math.min(1 + waitedMs, CLAIM_PAUSE_MS_MAX)
         waitedMs += pauseMs

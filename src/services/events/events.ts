@@ -67,7 +67,11 @@ export class EventService {
     this.#reclaimer = createSlotReclaimer(deps, deps.liveMembers)
     this.#seats = new StreamSeats({
       countMax: () => deps.subscribersMax,
-      describe: (countMax) => `this node has too many subscribers. The limit is ${countMax}`,
+      refusal: (countMax) => ({
+        code: 'TOO_MANY_CONNECTIONS',
+        limit: 'streams',
+        text: `this node has too many subscribers. The limit is ${countMax}`,
+      }),
       endOne: (entityId) => this.hub.closeOldest(entityId, STREAM_ENDS.seatNeeded, () => true),
       onEnded: deps.onLimit,
     })

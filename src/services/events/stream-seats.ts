@@ -1,15 +1,16 @@
 // The seats that a node has for subscriptions and watches.
-import { insiError } from '../../contract/errors.ts'
+import { LimitError } from '../../base/errors.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import type { NoRoomLeft } from '../fairness/connection-room.ts'
 
 export interface StreamSeatsOptions {
   /** For all entities together. */
   readonly countMax: () => number
   /** Says which limit that is. */
-  readonly describe: (countMax: number) => string
+  readonly refusal: (countMax: number) => NoRoomLeft
   /** Ends one stream of the entity and releases its seat before returning. Returns false if the entity has no open stream yet. */
   readonly endOne: (entityId: EntityId) => boolean
-  readonly onEnded: (entityId: EntityId, cause: { readonly code: string; readonly text: string }) => void
+  readonly onEnded: (entityId: EntityId, cause: NoRoomLeft) => void
 }
 
 /** With a smaller difference, the entity that loses a seat could immediately take it back, and the two would alternate forever. */
@@ -39,11 +40,11 @@ export class StreamSeats {
    * TOO_MANY_CONNECTIONS.
    */
   take(entityId: EntityId): void {
-    const { countMax, endOne, onEnded } = this.#options
+    const { countMax, endOne, onEnded, refusal } = this.#options
     if (this.count >= countMax()) {
       const giver = this.#giverFor(entityId)
       if (giver === undefined || !endOne(giver)) throw this.#refusal()
-      onEnded(giver, { code: 'TOO_MANY_CONNECTIONS', text: this.#refusal().message })
+      onEnded(giver, refusal(countMax()))
     }
     this.count += 1
     this.#counts.set(entityId, this.#countOf(entityId) + 1)
@@ -57,8 +58,8 @@ export class StreamSeats {
   }
 
   #refusal(): Error {
-    const { countMax, describe } = this.#options
-    return insiError('TOO_MANY_CONNECTIONS', `Too many connections: ${describe(countMax())}`)
+    const { code, limit, text } = this.#options.refusal(this.#options.countMax())
+    return new LimitError(limit, code, `Too many connections: ${text}`)
   }
 
   /** The entity with the most seats, if it is far enough ahead of `entityId`. */

@@ -5,7 +5,7 @@
 // A report contains all slots of a member, so the slots must not change while it is in progress. Acquisitions and releases wait for
 // reports, and reports wait for them.
 import type { Timer } from '../../base/clock.ts'
-import { messageOf } from '../../base/errors.ts'
+import { LimitError, messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SLOT_CHECK_INTERVAL_MS, SLOT_WAIT_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
@@ -83,7 +83,7 @@ export class SubscriptionSlots {
       if (clock.monotonicMs() > endMs) {
         // Otherwise, all that are late would be refused in one turn of the event loop.
         await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
-        throw insiError('OVERLOADED', 'Too many subscriptions are starting at the same time')
+        throw new LimitError('subscriptionWait', 'OVERLOADED', 'Too many subscriptions are starting at the same time')
       }
       await this.#refuseWhenFull(caller.entityId)
       for (let attempt = 1; attempt <= ACQUIRE_ATTEMPTS_MAX; attempt += 1) {

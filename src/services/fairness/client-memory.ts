@@ -1,5 +1,5 @@
 // Divides the memory of a node between the things that clients can make it hold. docs/MEMORY.md lists them.
-import { insiError } from '../../contract/errors.ts'
+import { LimitError } from '../../base/errors.ts'
 import {
   ARRIVING_BYTES_MAX,
   ARRIVING_BYTES_PER_ENTITY_MAX,
@@ -67,5 +67,9 @@ export function createClientMemory(heapBytes: number, commandBytesMax: number, s
 }
 
 export function outOfClientMemory(): Error {
-  return insiError('OVERLOADED', 'Your requests and connections use too much memory on this node. Nothing was changed')
+  return new LimitError(
+    'requestMemory',
+    'OVERLOADED',
+    'Your requests and connections use too much memory on this node. Nothing was changed',
+  )
 }

@@ -1,5 +1,6 @@
 // Divides the sockets that a node can afford between its listeners. A few are reserved for each listener, so that clients cannot block
 // probes or operators. The rest goes to those that need it.
+import type { LimitName } from '../../base/errors.ts'
 import type { Listener } from '../../contract/route.ts'
 import { HEAP_BYTES_PER_CONNECTION } from './client-memory.ts'
 
@@ -10,6 +11,14 @@ const RESERVED_SHARE_MAX = 1 / 10
 /** An eighth of the files that clients can use is for uploads and downloads. */
 export const BLOB_FILES_PER_SOCKET = 1 / 7
 
+const LIMIT_OF_LACK = { files: 'openFiles', heap: 'connectionHeap', room: 'connections' } as const
+
+export interface NoRoomLeft {
+  readonly code: 'TOO_MANY_CONNECTIONS'
+  readonly limit: LimitName
+  readonly text: string
+}
+
 /** The room that one listener has. */
 export interface ListenerRoom {
   /** Open sockets. See accepting.ts. */
@@ -17,7 +26,7 @@ export interface ListenerRoom {
   /** How many it can have, given what the others have at the moment. */
   readonly countMax: number
   /** Says why there is no room for more than `limit`, which is `countMax` or a share of it. See observe/limit-list.ts. */
-  describe(limit: number): string
+  refusal(limit: number): NoRoomLeft
 }
 
 export interface ConnectionLimits {
@@ -44,8 +53,11 @@ export function createConnectionRooms({ connectionsMax, heapBytes = Infinity, so
       get countMax() {
         return Math.min(connectionsMax, Math.max(reserved, leftByOthers()))
       },
-      describe: (limit: number) =>
-        `this node has no ${leftByOthers() < connectionsMax ? 'files' : lack} for more. The limit is ${limit}`,
+      refusal(limit: number): NoRoomLeft {
+        const lacking = leftByOthers() < connectionsMax ? 'files' : lack
+        const text = `this node has no ${lacking} for more. The limit is ${limit}`
+        return { code: 'TOO_MANY_CONNECTIONS', limit: LIMIT_OF_LACK[lacking], text }
+      },
     }
     return room
   })

@@ -1,7 +1,7 @@
 // Lets each entity do a limited amount of work at a time. The rest is queued.
 import type { Clock } from '../../base/clock.ts'
+import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
-import { insiError } from '../../contract/errors.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
 interface Line {
@@ -25,7 +25,11 @@ interface TurnLimits<Key> {
 }
 
 const tooManyWaiting = (): Error =>
-  insiError('OVERLOADED', 'This API key has too many large requests in progress. Nothing was changed')
+  new LimitError(
+    'waitingRequests',
+    'OVERLOADED',
+    'This API key has too many large requests in progress. Nothing was changed',
+  )
 
 export class Turns<Key = EntityId> {
   readonly #limits: TurnLimits<Key>

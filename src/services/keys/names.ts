@@ -1,5 +1,7 @@
 // What keys, topics and values can look like, whichever protocol they arrive with. Keys and topics are valid Unicode text, which the
 // protocols check.
+import { LimitError } from '../../base/errors.ts'
+import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import { KEY_BYTES_MAX, TOPIC_BYTES_MAX } from '../../contract/limits.ts'
 import { topicOfBytes } from '../events/binary-topics.ts'
@@ -19,7 +21,17 @@ export function checkedKeySize(key: Buffer): Buffer {
 /** Throws VALUE_TOO_LARGE. */
 export function checkedValue(value: Buffer, bytesMax: number): Buffer {
   if (value.length <= bytesMax) return value
-  throw insiError('VALUE_TOO_LARGE', `Value is too large: ${value.length} bytes. The limit is ${bytesMax} bytes`)
+  throw valueTooLarge('Value', value.length, bytesMax)
+}
+
+export function valueTooLarge(what: 'Data' | 'Value', sizeBytes: number, bytesMax: number): Error {
+  // No option raises the limit any further.
+  const limit = bytesMax === PEER_VALUE_SIZE_BYTES_MAX ? undefined : 'value'
+  return new LimitError(
+    limit,
+    'VALUE_TOO_LARGE',
+    `${what} is too large: ${sizeBytes} bytes. The limit is ${bytesMax} bytes`,
+  )
 }
 
 /** Throws INVALID_TOPIC. */
@@ -37,5 +49,9 @@ export function checkedTopicBytes(bytes: Buffer): string {
 
 function checkTopicSize(sizeBytes: number): void {
   if (sizeBytes <= TOPIC_BYTES_MAX) return
-  throw insiError('INVALID_TOPIC', `The topic is too long: ${sizeBytes} bytes. The limit is ${TOPIC_BYTES_MAX} bytes`)
+  throw new LimitError(
+    'topic',
+    'INVALID_TOPIC',
+    `The topic is too long: ${sizeBytes} bytes. The limit is ${TOPIC_BYTES_MAX} bytes`,
+  )
 }

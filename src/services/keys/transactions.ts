@@ -1,7 +1,7 @@
 // Runs several operations on values, cache and events in a single log entry. In a batch they are independent, and a txn is atomic. A batch
 // that only reads needs no log entry.
 import { must } from '../../base/assert.ts'
-import { InsiError } from '../../base/errors.ts'
+import { InsiError, LimitError } from '../../base/errors.ts'
 import type { CacheGroup } from '../../cache/cache-group.ts'
 import { ERRORS, insiError } from '../../contract/errors.ts'
 import {
@@ -392,12 +392,12 @@ function rejectedTxn(
 function checkSize(commands: readonly OperationCommand[], compare: readonly Compare[] = []): void {
   if (commands.length > GUARDED_COMMANDS_MAX) {
     const message = `There are too many operations: ${commands.length}. The limit is ${GUARDED_COMMANDS_MAX}`
-    throw insiError('BODY_TOO_LARGE', message)
+    throw new LimitError('operations', 'BODY_TOO_LARGE', message)
   }
   const counted = commands.filter(({ type }) => type !== 'kv.receipt')
   const compareBytes = compare.reduce((sum, one) => sum + one.key.length + ('value' in one ? one.value.length : 0), 0)
   const sizeBytes = counted.reduce((sum, command) => sum + operationSizeBytes(command), compareBytes)
   if (sizeBytes <= OPERATIONS_BYTES_MAX) return
   const message = `The operations together are too large: ${sizeBytes} bytes. The limit is ${OPERATIONS_BYTES_MAX} bytes`
-  throw insiError('BODY_TOO_LARGE', message)
+  throw new LimitError('operations', 'BODY_TOO_LARGE', message)
 }

@@ -1,8 +1,8 @@
 // Every limit that refuses or disconnects a client: its name, its size, how to raise it, and which errors report it. refusals.ts puts that
 // into errors, the log and the problems of the node, and `node scripts/generate.ts` into docs/LIMITS.md.
 //
-// To add a limit, add an entry. If it throws an error, `isCauseOf` is enough. If it closes a connection, call Refusals.note() with its key.
-// test/tidy/limit-errors.test.ts finds the errors that no entry recognizes.
+// To add a limit, add an entry. Pass its key to the LimitError or RedisError, or to Refusals.note() if it closes a connection. A limit with
+// its own error code only needs `isCauseOf`. test/tidy/limit-errors.test.ts finds the errors that name no limit.
 import type { ErrorDetails } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { Config } from '../../config/config.ts'
@@ -29,10 +29,11 @@ export type RefusalReason =
   | 'protocol'
   | 'capacity'
 
-/** An error. Only its code and its text arrive from other nodes. `code` is empty for errors that only Redis clients get. */
+/** An error. Its text never decides which limit has caused it. */
 export interface Failure {
   readonly code: string
   readonly text: string
+  readonly limit?: string | undefined
   readonly details?: ErrorDetails | undefined
 }
 
@@ -71,7 +72,7 @@ export interface Limit {
   readonly budget?: keyof ClientMemory
   /** Clients retry or resume by themselves, so it is only a problem if it is reached again after a minute. */
   readonly isPassing?: boolean
-  /** Errors can quote a client, so this must check the code, and how the text begins unless only the node writes it. */
+  /** For errors that do not name their limit. */
   readonly isCauseOf?: (failure: Failure, quotas: EntityLimits) => boolean
 }
 
@@ -88,28 +89,16 @@ export const count = (amount: number | null, unit = ''): string =>
   amount === null ? 'unlimited' : String(amount).replaceAll(/\B(?=(\d{3})+$)/g, ',') + unit
 const seconds = (durationMs: number): string => `${durationMs / 1000} s`
 
-const error =
-  (code: ErrorCode | '', pattern?: RegExp) =>
-  (failure: Failure): boolean =>
-    failure.code === code && (pattern?.test(failure.text) ?? true)
-
-const either =
-  (...all: readonly ((failure: Failure) => boolean)[]) =>
-  (failure: Failure): boolean =>
-    all.some((one) => one(failure))
-
-const LONG_VIEW = /^ERR the command is too long to follow/
-const UNREAD = /^Too many responses are waiting/
-const isZeroRate = error('', /^ERR the rate limit/)
+const error = (code: ErrorCode) => (failure: Failure) => failure.code === code
 
 const rateOf =
   (rateClass: string, quota: 'dataRequestsPerSecond' | 'eventRequestsPerSecond') =>
-  ({ code, details, text }: Failure, quotas: EntityLimits): boolean =>
+  ({ code, details, limit }: Failure, quotas: EntityLimits): boolean =>
     code === 'RATE_LIMITED'
       ? details?.['rateClass'] === rateClass && details['limit'] === quotas[quota]
-      : quotas[quota] === 0 && isZeroRate({ code, text })
+      : quotas[quota] === 0 && limit === 'zeroRate'
 
-/** The first entry that recognizes an error is its cause. */
+/** If an error does not name its limit, the first entry that recognizes it is its cause. */
 export const LIMITS = {
   disk: {
     reason: 'disk',
@@ -194,7 +183,6 @@ export const LIMITS = {
     size: ({ config }) => bytes(config.limits.redisValueSizeBytesMax),
     remedy: { option: 'limits.valueSizeMax' },
     effect: '`ERR Value is too large`',
-    isCauseOf: error('VALUE_TOO_LARGE', /Split it/),
   },
   value: {
     reason: 'size',
@@ -202,10 +190,6 @@ export const LIMITS = {
     size: ({ config }) => bytes(config.limits.valueSizeBytesMax),
     remedy: { option: 'limits.valueSizeMax' },
     effect: `\`VALUE_TOO_LARGE\`. It is never more than ${bytes(PEER_VALUE_SIZE_BYTES_MAX)}`,
-    isCauseOf: error(
-      'VALUE_TOO_LARGE',
-      new RegExp(`(Value|Data) is too large: .* is (?!${PEER_VALUE_SIZE_BYTES_MAX} )`),
-    ),
   },
   message: {
     reason: 'size',
@@ -213,7 +197,6 @@ export const LIMITS = {
     size: () => bytes(PEER_VALUE_SIZE_BYTES_MAX),
     remedy: 'none',
     effect: '`ERR The message is too large`. Celery publishes its results',
-    isCauseOf: error('VALUE_TOO_LARGE', /The message is too large/),
   },
   body: {
     reason: 'size',
@@ -221,7 +204,7 @@ export const LIMITS = {
     size: ({ config }) => `up to ${bytes(config.limits.bodySizeBytesMax)}, depending on the route`,
     remedy: { option: 'limits.bodySizeMax' },
     effect: '`BODY_TOO_LARGE`. It also grows with `limits.valueSizeMax`',
-    isCauseOf: error('BODY_TOO_LARGE', /The request body/),
+    isCauseOf: error('BODY_TOO_LARGE'),
   },
   operations: {
     reason: 'size',
@@ -229,7 +212,6 @@ export const LIMITS = {
     size: () => bytes(FIXED.OPERATIONS_BYTES_MAX),
     remedy: 'none',
     effect: '`BODY_TOO_LARGE`',
-    isCauseOf: error('BODY_TOO_LARGE'),
   },
   storedData: {
     reason: 'size',
@@ -246,7 +228,6 @@ export const LIMITS = {
     size: ({ commandBytesMax }) => bytes(commandBytesMax),
     remedy: { option: 'limits.commandMemory' },
     effect: '`ERR the command needs too much memory`',
-    isCauseOf: error('', /^ERR the command needs too much/),
   },
   commandTime: {
     reason: 'time',
@@ -254,7 +235,6 @@ export const LIMITS = {
     size: ({ config }) => seconds(config.limits.commandTimeMs),
     remedy: { option: 'limits.commandTime' },
     effect: '`ERR the command or script takes too long`',
-    isCauseOf: error('', /^ERR the command or script takes too long/),
   },
   foundKeys: {
     reason: 'size',
@@ -262,7 +242,6 @@ export const LIMITS = {
     size: () => count(FIXED.REDIS_KEYS_MAX),
     remedy: 'none',
     effect: 'An error. Use `SCAN`',
-    isCauseOf: error('', /^ERR more than \d+ keys/),
   },
   serverArguments: {
     reason: 'size',
@@ -270,7 +249,6 @@ export const LIMITS = {
     size: () => `${count(FIXED.BRIEF_KEYS_MAX)}, with ${bytes(FIXED.SERVED_BYTES_MAX)} in total`,
     remedy: 'none',
     effect: 'An error',
-    isCauseOf: error('', /^ERR the command (has too many arguments|is too large)\. The limit/),
   },
 
   subscriptions: {
@@ -279,7 +257,6 @@ export const LIMITS = {
     size: () => count(FIXED.REDIS_SUBSCRIPTIONS_MAX, ' of each'),
     remedy: 'none',
     effect: 'An error. Use more connections',
-    isCauseOf: error('', /^ERR a connection can have at most/),
   },
   awaitedKeys: {
     reason: 'size',
@@ -287,7 +264,6 @@ export const LIMITS = {
     size: () => count(FIXED.REDIS_AWAITED_KEYS_MAX),
     remedy: 'none',
     effect: 'An error. Use more connections',
-    isCauseOf: error('', /^ERR a command can wait for at most/),
   },
   patternEffort: {
     reason: 'time',
@@ -302,7 +278,6 @@ export const LIMITS = {
     size: () => count(FIXED.GUARDED_COMMANDS_MAX),
     remedy: 'none',
     effect: 'An error',
-    isCauseOf: error('', /^ERR a connection can watch at most/),
   },
   trackedPrefixes: {
     reason: 'size',
@@ -310,7 +285,6 @@ export const LIMITS = {
     size: () => `${FIXED.TRACKED_PREFIXES_MAX}, with ${bytes(FIXED.TRACKED_PREFIXES_BYTES_MAX)} in total`,
     remedy: 'none',
     effect: 'An error. Use shorter prefixes',
-    isCauseOf: error('', /^ERR a connection can track at most/),
   },
   transactionReplies: {
     reason: 'size',
@@ -318,7 +292,6 @@ export const LIMITS = {
     size: () => bytes(FIXED.OWN_REPLY_BYTES_MAX),
     remedy: 'none',
     effect: 'The remaining commands of that kind fail. The others run',
-    isCauseOf: error('', /^ERR the replies of the transaction are too large/),
   },
   repliesOverHttp: {
     reason: 'size',
@@ -327,7 +300,6 @@ export const LIMITS = {
       `${bytes(FIXED.redisRepliesBytesMax(config.limits.redisValueSizeBytesMax))}, or ${bytes(FIXED.redisRepliesBytesMax(0))} of short strings`,
     remedy: { option: 'limits.valueSizeMax' },
     effect: '`OUTCOME_UNKNOWN`',
-    isCauseOf: error('OUTCOME_UNKNOWN', /^The replies are larger than/),
   },
   randomMembers: {
     reason: 'size',
@@ -335,7 +307,6 @@ export const LIMITS = {
     size: () => count(FIXED.RANDOM_COUNT_MAX),
     remedy: 'none',
     effect: '`ERR value is out of range`',
-    isCauseOf: error('', /^ERR value is out of range\. The limit/),
   },
   subsequence: {
     reason: 'size',
@@ -343,7 +314,6 @@ export const LIMITS = {
     size: () => count(FIXED.LCS_PAIRS_MAX),
     remedy: 'none',
     effect: 'An error',
-    isCauseOf: error('', /^ERR the strings are too long for LCS/),
   },
   polygon: {
     reason: 'size',
@@ -351,7 +321,6 @@ export const LIMITS = {
     size: () => count(FIXED.POLYGON_CORNERS_MAX),
     remedy: 'none',
     effect: 'An error',
-    isCauseOf: error('', /^ERR the polygon has too many/),
   },
   keyPatternEffort: {
     reason: 'time',
@@ -359,7 +328,6 @@ export const LIMITS = {
     size: () => count(FIXED.REDIS_PATTERN_EFFORT_MAX, ' steps'),
     remedy: 'none',
     effect: 'An error. Use a simpler pattern',
-    isCauseOf: error('', /^ERR comparing this pattern takes too long/),
   },
   topic: {
     reason: 'size',
@@ -367,7 +335,6 @@ export const LIMITS = {
     size: () => bytes(FIXED.TOPIC_BYTES_MAX),
     remedy: 'none',
     effect: '`INVALID_TOPIC`',
-    isCauseOf: error('INVALID_TOPIC', /^(ERR )?The topic is too long/),
   },
   apiKeys: {
     reason: 'size',
@@ -400,7 +367,6 @@ export const LIMITS = {
     size: () => bytes(FIXED.REDIS_LOGIN_BYTES_MAX),
     remedy: 'none',
     effect: 'An error',
-    isCauseOf: error('', /^ERR the command is too large before the login/),
   },
   inlineCommand: {
     reason: 'protocol',
@@ -408,7 +374,6 @@ export const LIMITS = {
     size: () => bytes(FIXED.REDIS_LINE_BYTES_MAX),
     remedy: 'none',
     effect: 'An error, and the connection is closed',
-    isCauseOf: error('', /^ERR Protocol error: too big inline/),
   },
   headersTime: {
     reason: 'protocol',
@@ -439,7 +404,6 @@ export const LIMITS = {
     remedy: { option: 'limits.connectionsMax' },
     effect:
       '`ERR max number of clients reached`, `TOO_MANY_CONNECTIONS`, or the connection is closed. See [Clients](#clients)',
-    isCauseOf: error('TOO_MANY_CONNECTIONS', /no room for more/),
   },
   openFiles: {
     reason: 'capacity',
@@ -447,7 +411,6 @@ export const LIMITS = {
     size: () => 'about seven eighths of `ulimit -n`, for all listeners',
     remedy: 'more files',
     effect: 'The same',
-    isCauseOf: error('TOO_MANY_CONNECTIONS', /no files for more/),
   },
   connectionHeap: {
     reason: 'capacity',
@@ -455,7 +418,6 @@ export const LIMITS = {
     size: () => `one for each ${bytes(HEAP_BYTES_PER_CONNECTION)}, on each listener`,
     remedy: 'more memory',
     effect: 'The same',
-    isCauseOf: error('TOO_MANY_CONNECTIONS', /no heap for more/),
   },
   streams: {
     reason: 'capacity',
@@ -478,7 +440,6 @@ export const LIMITS = {
     size: () => `${FIXED.MONITORS_PER_ENTITY_MAX} for a tenant and ${FIXED.MONITORS_MAX} in all, on each node`,
     remedy: 'none',
     effect: '`ERR too many clients are running MONITOR`. Those of a tenant share 2 MiB of lines a second',
-    isCauseOf: error('', /^ERR too many clients are running MONITOR/),
   },
   messageMemory: {
     reason: 'capacity',
@@ -527,7 +488,6 @@ export const LIMITS = {
     size: () => bytes(FIXED.LIVE_RESULT_BYTES_MAX),
     remedy: 'none',
     effect: 'That view gets an error',
-    isCauseOf: error('', /^ERR the result is too large to follow/),
   },
   liveCommands: {
     reason: 'size',
@@ -535,7 +495,6 @@ export const LIMITS = {
     size: () => count(FIXED.STREAM_FILTERS_MAX.command),
     remedy: 'none',
     effect: '`INVALID_PARAMETER`. The client opens another connection',
-    isCauseOf: error('INVALID_PARAMETER', /^Invalid command parameter: can be repeated/),
   },
   liveArguments: {
     reason: 'size',
@@ -543,7 +502,6 @@ export const LIMITS = {
     size: () => count(FIXED.LIVE_ARGUMENTS_MAX),
     remedy: 'none',
     effect: 'That view gets an error',
-    isCauseOf: either(error('', LONG_VIEW), error('COMMAND_FAILED', LONG_VIEW)),
   },
   recentChanges: {
     reason: 'capacity',
@@ -561,7 +519,6 @@ export const LIMITS = {
       count(Math.floor(memory.transfers.accountBytesMax / FIXED.BLOB_TRANSFER_BYTES), ' on each node'),
     remedy: 'more nodes',
     effect: '`OVERLOADED`. It is lower with a smaller heap or `ulimit -n`',
-    isCauseOf: error('OVERLOADED', /uploads or downloads/),
   },
   unreadTime: {
     reason: 'capacity',
@@ -583,7 +540,6 @@ export const LIMITS = {
     size: ({ config }) => count(config.limits.pendingProposalsMax),
     remedy: { option: 'limits.pendingProposalsMax' },
     effect: '`OVERLOADED`',
-    isCauseOf: error('OVERLOADED', /too many writes/),
   },
   pendingCacheWrites: {
     reason: 'capacity',
@@ -591,7 +547,6 @@ export const LIMITS = {
     size: () => bytes(FIXED.CACHE_OPEN_BYTES_MAX),
     remedy: 'none',
     effect: '`OVERLOADED`',
-    isCauseOf: error('OVERLOADED', /waiting for the cache/),
   },
   pendingReads: {
     reason: 'capacity',
@@ -599,7 +554,6 @@ export const LIMITS = {
     size: () => count(READ_WAITERS_MAX),
     remedy: 'more nodes',
     effect: '`OVERLOADED`',
-    isCauseOf: error('OVERLOADED', /reads are already waiting/),
   },
   pendingCommands: {
     reason: 'capacity',
@@ -607,7 +561,6 @@ export const LIMITS = {
     size: () => count(FIXED.JOBS_PER_LANE_MAX),
     remedy: 'more nodes',
     effect: '`OVERLOADED`',
-    isCauseOf: error('OVERLOADED', /commands of this API key are waiting/),
   },
   subscriptionWait: {
     reason: 'capacity',
@@ -615,7 +568,6 @@ export const LIMITS = {
     size: () => seconds(FIXED.SLOT_WAIT_MS_MAX),
     remedy: 'more nodes',
     effect: '`OVERLOADED`',
-    isCauseOf: error('OVERLOADED', /subscriptions are starting/),
   },
   claimWait: {
     reason: 'capacity',
@@ -623,7 +575,6 @@ export const LIMITS = {
     size: () => seconds(FIXED.CLAIM_WAIT_MS_MAX),
     remedy: 'none',
     effect: '`OVERLOADED`',
-    isCauseOf: error('OVERLOADED', /Scripts have kept these keys/),
   },
   waitingRequests: {
     reason: 'capacity',
@@ -631,7 +582,6 @@ export const LIMITS = {
     size: () => `${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)}, for ${seconds(FIXED.WAITING_MS_MAX)}`,
     remedy: 'none',
     effect: '`OVERLOADED`',
-    isCauseOf: error('OVERLOADED', /too many large requests/),
   },
   nodeMemory: {
     reason: 'capacity',
@@ -639,7 +589,6 @@ export const LIMITS = {
     size: ({ nodeBytesMax }) => bytes(nodeBytesMax),
     remedy: 'more memory',
     effect: 'Large Redis commands wait, or fail. The other limits on memory shrink',
-    isCauseOf: error('', /^ERR the command needs more memory than the node has/),
   },
   requestMemory: {
     reason: 'capacity',
@@ -648,11 +597,6 @@ export const LIMITS = {
     size: ({ memory }) => bytes(memory.requests.accountBytesMax),
     remedy: 'more memory',
     effect: `\`OVERLOADED\`. A Redis command first waits for ${seconds(FIXED.WAITING_MS_MAX)}`,
-    isCauseOf: either(
-      error('OVERLOADED', /connections use too much memory|API keys to be checked/),
-      error('OUTCOME_UNKNOWN', /^The replies are too large for the free memory/),
-      error('', /^ERR the command has too many arguments for the memory/),
-    ),
   },
   waitingMemory: {
     reason: 'capacity',
@@ -668,7 +612,6 @@ export const LIMITS = {
     size: ({ memory }) => bytes(memory.arriving.accountBytesMax),
     remedy: { option: 'limits.commandMemory' },
     effect: `\`OVERLOADED\`. A Redis connection waits for ${seconds(FIXED.WAITING_MS_MAX)}, and is then closed`,
-    isCauseOf: either(error('OVERLOADED', /bodies are arriving/), error('', /^ERR too many commands are arriving/)),
   },
   unreadMemory: {
     reason: 'capacity',
@@ -677,7 +620,6 @@ export const LIMITS = {
     size: ({ memory }) => bytes(memory.unread.accountBytesMax),
     remedy: { option: 'limits.commandMemory' },
     effect: '`OVERLOADED` for a read, and `OUTCOME_UNKNOWN` for a write. A Redis connection is closed',
-    isCauseOf: either(error('OVERLOADED', UNREAD), error('OUTCOME_UNKNOWN', UNREAD)),
   },
   cache: {
     reason: 'capacity',
@@ -699,20 +641,23 @@ export const LIMITS = {
 
 export type LimitKey = keyof typeof LIMITS
 
-/** Refusals that have no size to raise. */
-const OTHER_REASONS: readonly (readonly [(failure: Failure) => boolean, RefusalReason])[] = [
-  [error('FLUSH_PROTECTED'), 'flush'],
-  [error('PERMISSION_DENIED'), 'permission'],
-  [error('VALUE_TOO_LARGE'), 'size'],
-  [error('OVERLOADED'), 'capacity'],
-  [error('', /^NOPERM /), 'permission'],
-  [isZeroRate, 'rate'],
-]
+declare module '../../base/errors.ts' {
+  interface LimitNames extends Record<LimitKey, unknown> {}
+}
 
-const ALL: readonly Limit[] = Object.values(LIMITS)
+/** Refusals that have no size to raise. */
+const OTHER_REASONS: Readonly<Record<string, RefusalReason>> = {
+  FLUSH_PROTECTED: 'flush',
+  PERMISSION_DENIED: 'permission',
+  VALUE_TOO_LARGE: 'size',
+  OVERLOADED: 'capacity',
+} satisfies Partial<Record<ErrorCode, RefusalReason>>
+
+/** A later release can send a name that this one does not have. */
+const BY_NAME: ReadonlyMap<string | undefined, Limit> = new Map(Object.entries(LIMITS))
 
 export const limitOf = (failure: Failure, quotas: EntityLimits): Limit | undefined =>
-  ALL.find(({ isCauseOf }) => isCauseOf?.(failure, quotas))
+  BY_NAME.get(failure.limit) ?? BY_NAME.values().find(({ isCauseOf }) => isCauseOf?.(failure, quotas))
 
-export const otherReasonOf = (failure: Failure): RefusalReason | undefined =>
-  OTHER_REASONS.find(([isCauseOf]) => isCauseOf(failure))?.[1]
+export const otherReasonOf = ({ code, limit }: Failure): RefusalReason | undefined =>
+  limit === 'zeroRate' ? 'rate' : OTHER_REASONS[code]

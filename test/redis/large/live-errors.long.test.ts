@@ -93,6 +93,6 @@ test('a view that the node cannot read learns why, and the others of its page st
 })
 
 test('an error keeps its type on the way from a thread or the leader', () => {
-  const { failure } = outcomeFormat.decode(failedOutcome(outOfMemory()))
-  expect(failure && errorOfFailure(failure)).toBeInstanceOf(outOfMemory().constructor)
+  const { failure, replies } = outcomeFormat.decode(failedOutcome(outOfMemory()))
+  expect(failure && errorOfFailure(failure, replies)).toBeInstanceOf(outOfMemory().constructor)
 })

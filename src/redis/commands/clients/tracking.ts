@@ -1,6 +1,7 @@
 // The subcommands of CLIENT for caches in clients.
 import { TRACKED_PREFIXES_BYTES_MAX, TRACKED_PREFIXES_MAX } from '../../../contract/limits.ts'
 import { textsOf, word } from '../../protocol/arguments.ts'
+import { RedisError } from '../../protocol/errors.ts'
 import { clientsOf } from '../../session/all-clients.ts'
 import type { RedisConnection } from '../../session/connection.ts'
 import { TrackedKeys } from '../../session/tracked-keys.ts'
@@ -61,8 +62,9 @@ function optionsOf(args: readonly string[], before: TrackingOptions | undefined)
     ...new Set([...(before?.prefixes ?? []), ...(flags.has('bcast') && added.length === 0 ? [''] : added)]),
   ]
   if (prefixes.length > TRACKED_PREFIXES_MAX || prefixes.join('').length > TRACKED_PREFIXES_BYTES_MAX)
-    fail(
+    throw new RedisError(
       `ERR a connection can track at most ${TRACKED_PREFIXES_MAX} prefixes, of ${TRACKED_PREFIXES_BYTES_MAX} bytes together`,
+      { limit: 'trackedPrefixes' },
     )
   return { flags, prefixes, redirectId }
 }

@@ -84,7 +84,9 @@ function polygonOf(countText: string, rest: ArrayIterator<string>): Area {
   const texts = Array.from({ length: Math.min(2 * count, POLYGON_CORNERS_MAX * 2) }, () => rest.next().value)
   if (count < 3 || texts.includes(undefined)) fail('ERR GEOSEARCH BYPOLYGON must have at least 3 vertices')
   if (count > POLYGON_CORNERS_MAX)
-    throw new Refusal(`ERR the polygon has too many vertices. The limit is ${POLYGON_CORNERS_MAX}`)
+    throw new Refusal(`ERR the polygon has too many vertices. The limit is ${POLYGON_CORNERS_MAX}`, {
+      limit: 'polygon',
+    })
   const corners = Array.from({ length: count }, (_, at) => pointOf(texts[2 * at], texts[2 * at + 1]))
   return { isBox: false, corners, eastMeters: 0, northMeters: 0, unitMeters: 1 }
 }
