@@ -8,19 +8,23 @@ import { VirtualClock } from '../../support/virtual-clock.ts'
 test('a partner that freezes while another node returns gets the usual time, and then its clients are told', async () => {
   const clock = new VirtualClock()
   let [ready, frozenAtMs] = [['partner'], Infinity]
-  const ask = async (id: string, _question: unknown, _shape: unknown, waitMs: number) => {
+  const ask = async (id: string, waitMs: number) => {
     if (id === 'partner' && clock.monotonicMs() >= frozenAtMs) return delay(clock, waitMs)
     return ready.includes(id) ? { id, host: id, port: 1, master: null, partners: [] } : undefined
   }
+  const questions = {
+    answer() {},
+    answersOfOthers: (_name: string, _asked: unknown, waitMs: number) =>
+      Promise.all(['partner', 'returning'].map((id) => ask(id, waitMs))),
+  }
   const replicator = {
-    channel: { otherAddresses: () => ['partner', 'returning'] },
     status: () => ({ leader: { nodeId: 'own' } }),
     readBarrier: async () => {
       if (ready.includes('returning')) frozenAtMs = Math.min(frozenAtMs, clock.monotonicMs())
     },
   }
   const services = { cluster: {}, health: { started: () => true } }
-  const roles = new SentinelRoles({ clock, nodeId: 'own', replicator, services } as never, { ask } as never)
+  const roles = new SentinelRoles({ clock, nodeId: 'own', replicator, services } as never, questions as never)
   const changes: RoleChange[] = []
   const nextChange = async (): Promise<RoleChange | undefined> => {
     while (changes.length === 0 && clock.step()) await new Promise(setImmediate)
