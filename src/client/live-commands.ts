@@ -17,7 +17,8 @@ import type { ResumingOptions } from './transport/resuming-stream.ts'
 
 /** Many proxies reject a request line of 8 KiB. More views get another connection. */
 const QUERY_CHARS_MAX = 7_000
-const [PARAMETER_CHARS, POSITION_CHARS] = [12, 80]
+const PARAMETER_CHARS = 12
+const POSITION_CHARS = 80
 /** A stream with this many unread results leaves the connection until they have been read. */
 const UNREAD_MAX = 32
 /** A view that has ended stays on its connection for this long, because others often follow. */

@@ -119,12 +119,8 @@ export function eachValue<Value>({ req }: RequestContext, name: string, parse: (
   if (values.length === 0) return [parse(fields)]
   const countMax = STREAM_FILTERS_MAX[name === 'topic' || name === 'command' ? name : 'prefix']
   if (values.length > countMax) {
-    throw invalidField(
-      fields,
-      name,
-      `can be repeated at most ${countMax} times`,
-      name === 'command' ? 'liveCommands' : undefined,
-    )
+    const limit = name === 'command' ? 'liveCommands' : undefined
+    throw invalidField(fields, name, `can be repeated at most ${countMax} times`, limit)
   }
   return values.map((value) => parse({ ...fields, get: (asked) => (asked === name ? value : fields.get(asked)) }))
 }

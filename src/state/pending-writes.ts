@@ -168,7 +168,8 @@ export class PendingWrites {
   /** Like get(), but does not count as work. */
   peek(key: Buffer): Buffer | undefined {
     const op = this.#ops.get(key)
-    return op === undefined ? this.#store.get(key) : op.type === 'put' ? (op.value as Buffer) : undefined
+    if (op === undefined) return this.#store.get(key)
+    return op.type === 'put' ? (op.value as Buffer) : undefined
   }
 
   get(key: Buffer): Buffer | undefined {

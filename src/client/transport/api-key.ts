@@ -142,7 +142,9 @@ export class ApiKeySource {
   }
 
   #ask(): Promise<Token> {
-    const [clock, call] = [this.#clock, ++this.callCount]
+    const clock = this.#clock
+    this.callCount += 1
+    const call = this.callCount
     this.#calledAtMs = clock.monotonicMs()
     const slow = new AbortController()
     const timer = clock.after(TIMEOUT_MS_DEFAULT, () =>

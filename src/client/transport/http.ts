@@ -368,7 +368,8 @@ export class HttpClient {
     body: string | StreamBody | undefined,
     options: StreamOptions,
   ): Promise<Exchanged> {
-    const [tokens, { signal }] = [this.#apiKey, options]
+    const tokens = this.#apiKey
+    const { signal } = options
     const exchange = (credential: Credential) => this.#exchange(asked, body, options, credential)
     const first = await exchange(await tokens.get(signal))
     const { answer, credential } = first

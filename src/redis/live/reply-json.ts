@@ -15,8 +15,10 @@ const NAMES: Partial<Record<ListShape, readonly string[]>> = {
   entry: ['id', 'fields'],
 }
 const ITEMS: Partial<Record<ListShape, ListShape>> = { scores: 'scored', entries: 'entry', entry: 'fields' }
-/** This much is converted in one turn. An item counts as ITEM_BYTES more. */
-const [TURN_BYTES, ITEM_BYTES] = [100 * 1024, 200]
+/** This much is converted in one turn. */
+const TURN_BYTES = 100 * 1024
+/** Each item counts as this much more than its size. */
+const ITEM_BYTES = 200
 
 /** An entry of a stream. */
 export interface ConvertedEntry {

@@ -97,7 +97,8 @@ function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, si
     return [{ source: sourceOf(args.slice(1), keys, reads.ofCommand(command, args)), position: '', isResumed: false }]
   return keys.map((key, at) => {
     const start = word(args.at(at - keys.length))
-    const [resumed = '', mark = ''] = [since[at], since[keys.length + at]]
+    const resumed = since[at] ?? ''
+    const mark = since[keys.length + at] ?? ''
     if (start !== '$' && start !== '+') idOf(start)
     if (resumed !== '') idOf(resumed.split('/')[0])
     return {
@@ -148,7 +149,9 @@ class SharedReads {
   ofStream(key: Buffer): LiveSource['read'] {
     let countMax = ENTRIES_PER_READ_MAX
     return async (position, signal, wasRemoved) => {
-      let [from, hasAnchor, hasGap] = [position, true, wasRemoved]
+      let from = position
+      let hasAnchor = true
+      let hasGap = wasRemoved
       for (;;) {
         const range = { position: from, countMax, hasAnchor }
         const found = await this.#readRange(key, rangeFrom(key, range), signal)

@@ -10,7 +10,8 @@ import type { ConvertedEntry } from './reply-json.ts'
 /** A mark has this shape too. A page can therefore move to a node with version 0.3.0, which checks it and ignores it. */
 export const POSITION = /^\d{1,20}-\d{1,20}(\/\d{1,15})?$/
 const MARK = /^(\d+)-(\d{7})(\d{9})?\/(\d+)$/
-const [TENANT_DIGITS, ANCHOR_DIGITS] = [7, 9]
+const TENANT_DIGITS = 7
+const ANCHOR_DIGITS = 9
 const FIRST_MS_MAX = 10 ** 15 - 1
 
 /** From XINFO STREAM. */
@@ -79,10 +80,12 @@ export function stepFrom({ countMax, hasAnchor, position }: Range, found: Found)
   }
   const [place = '', markText = ''] = position.split(';')
   const [idText, countText] = place.split('/')
-  const [id, lastId] = [idOf(idText), idOf(lastText)]
+  const id = idOf(idText)
+  const lastId = idOf(lastText)
   const count = countText === undefined ? null : Number(countText)
   const anchorId = textOfId(id)
-  const [before, now] = [markIn(markText), markOf(found, anchorId)]
+  const before = markIn(markText)
+  const now = markOf(found, anchorId)
   const isRestored = before !== null && before.tenant !== now.tenant
 
   if (lastId < id) {

@@ -29,7 +29,8 @@ const QUIET_FAILURE_MS = 3_000
 /** A view pauses for half as long as it took to read and send, up to this. */
 const PAUSE_MS_MAX = 1_000
 /** After a failed read, a view pauses for as long as that took, within these limits. */
-const [RETRY_MS_MIN, RETRY_MS_MAX] = [250, 5_000]
+const RETRY_MS_MIN = 250
+const RETRY_MS_MAX = 5_000
 /** For each tenant. */
 const READS_AT_ONCE_MAX = 8
 /** A tenant's views whose last read was this slow or large take turns with each other. */
@@ -313,7 +314,8 @@ class TenantViews {
 
   /** Leaves out the followers that have no room. */
   #deliver(group: readonly Follower[], result: LiveResult, onTaken?: (follower: Follower) => void): Promise<void> {
-    const [followers, frames] = [group.values(), new Map<string, EventFrame>()]
+    const followers = group.values()
+    const frames = new Map<string, EventFrame>()
     const { promise, resolve } = Promise.withResolvers<void>()
     const step = (): boolean => {
       const follower = followers.next().value

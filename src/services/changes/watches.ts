@@ -132,7 +132,8 @@ export class WatchService {
   }
 
   onApplied(changes: readonly Change[]): void {
-    const [touched, split] = [new Set<Audience>(), new Set<EntityId>()]
+    const touched = new Set<Audience>()
+    const split = new Set<EntityId>()
     for (const change of changes) {
       if (change.type === 'write' || change.type === 'blob') {
         const audience = this.#audiences.get(change.entityId)

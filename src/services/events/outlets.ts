@@ -10,14 +10,21 @@ import type { EventFrame, FrameSink } from './frame.ts'
 
 /** Large changes and results wait while a tenant has this much that is unsent. The rest of its limit is for events, which cannot wait. */
 export const CROWDED_BYTES = SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX / 2
-/** A stream has stalled if it has not completed a frame for a second. */
-const [CHECK_MS, STALLED_CHECKS] = [250, 4]
+const CHECK_MS = 250
+/** A stream has stalled if it has not completed a frame for this many checks. */
+const STALLED_CHECKS = 4
 /** While there is enough memory, large frames get more time. Otherwise, slow connections would keep closing each other. */
 const SLOW_BYTES_PER_CHECK = 128 * 1024
-/** The heap that a frame needs besides its content, for each stream that holds it, and for each connection that is sending it. */
-const [FRAME_BYTES, HOLDER_BYTES, SENDING_BYTES] = [600, 16, 400]
-/** Content is outside the heap, and is copied once for sending. The heap is scarcer, so its bytes count more. */
-const [CONTENT_WEIGHT, HEAP_WEIGHT] = [2, 4]
+/** The heap that a frame needs besides its content. */
+const FRAME_BYTES = 600
+/** The heap that a frame needs for each stream that holds it. */
+const HOLDER_BYTES = 16
+/** The heap that a frame needs for each connection that is sending it. */
+const SENDING_BYTES = 400
+/** Content is outside the heap, and is copied once for sending. */
+const CONTENT_WEIGHT = 2
+/** The heap is scarcer than other memory, so its bytes count more. */
+const HEAP_WEIGHT = 4
 
 /** See observe/limit-list.ts. */
 type SlowLimit = 'allUnsentEvents' | 'streamMemory' | 'unsentEventBytes' | 'unsentEvents'

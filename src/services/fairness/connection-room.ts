@@ -25,8 +25,8 @@ export interface ListenerRoom {
   count: number
   /** How many it can have, given what the others have at the moment. */
   readonly countMax: number
-  /** Says why there is no room for more than `limit`, which is `countMax` or a share of it. See observe/limit-list.ts. */
-  refusal(limit: number): NoRoomLeft
+  /** Says why there is no room for more than `allowedCount`, which is `countMax` or a share of it. */
+  refusal(allowedCount: number): NoRoomLeft
 }
 
 export interface ConnectionLimits {
@@ -53,9 +53,9 @@ export function createConnectionRooms({ connectionsMax, heapBytes = Infinity, so
       get countMax() {
         return Math.min(connectionsMax, Math.max(reserved, leftByOthers()))
       },
-      refusal(limit: number): NoRoomLeft {
+      refusal(allowedCount: number): NoRoomLeft {
         const lacking = leftByOthers() < connectionsMax ? 'files' : lack
-        const text = `this node has no ${lacking} for more. The limit is ${limit}`
+        const text = `this node has no ${lacking} for more. The limit is ${allowedCount}`
         return { code: 'TOO_MANY_CONNECTIONS', limit: LIMIT_OF_LACK[lacking], text }
       },
     }

@@ -213,7 +213,8 @@ export class RateLimiter {
 
   /** Takes the tokens for debts and for several requests, as many as there are. */
   #grant(subject: RateSubject, limit: number, nowMs: number, wanted: number): TokenGrant {
-    const [id, burst] = [subjectId(subject), this.#burstOf(limit)]
+    const id = subjectId(subject)
+    const burst = this.#burstOf(limit)
     const first = this.#buckets.grant(id, limit, burst, nowMs, wanted)
     if (first.granted === wanted) return first
     const { isPending, overdraft } = this.#recall(subject, limit, nowMs)
