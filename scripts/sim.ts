@@ -13,7 +13,7 @@ const PROGRESS_SEEDS = 50
 /** This many seeds must reach every rare situation. */
 const REPRESENTATIVE_SEEDS = 200
 
-/** A run of this many seeds continues until every type of command has been applied, or until it is representative. */
+/** A run of at least this many seeds continues until every type of command has been applied. It gives up after REPRESENTATIVE_SEEDS. */
 const ALL_TYPES_SEEDS_MIN = 40
 
 const HELP = `npm run sim -- [options]: run clusters in a simulator with random faults. The same seed always gives the same run

@@ -98,10 +98,10 @@ export const SNAPSHOT_PROGRESSES =
   `${SENT_TO_PEER} > 0 unless ${SENT_TO_PEER} <= max by (peer) (max_over_time(${SENT_BYTES}[6h] offset 3m))` +
   ` unless resets(${SENT_TO_PEER}[6h:1m]) > 1`
 
-/** The learners that lack fewer and fewer files. */
+/** The learners whose number of missing files is falling. */
 export const LEARNER_COPIES_FILES = `delta(${ours('insi_blobs_missing')}[10m]) < 0 and on (pod) ${ours('insi_raft_role', 'role="learner"')} == 1`
 
-/** Has a result while a member gets further with its copy of the data. */
+/** Has a result while a member makes progress in copying the data. */
 export const COPY_PROGRESSES = `(${SNAPSHOT_PROGRESSES}) or (${LEARNER_COPIES_FILES})`
 
 /** The number of replicas that the StatefulSet should have, from kube-state-metrics or the active reconciler. */

@@ -23,7 +23,7 @@ export interface LimitNames {
 }
 export type LimitName = keyof LimitNames
 
-/** An error whose code alone does not say which limit has caused it. */
+/** An error whose code alone does not say which limit caused it. */
 export class LimitError extends InsiError {
   readonly limit: LimitName | undefined
 

@@ -52,13 +52,13 @@ export function backlogOf({ groups, isConsumed, members, type }: LongCollection)
   return count[type] < BACKLOG_MIN ? 0 : count[type]
 }
 
-/** A collection that was filled once and never consumed may be no queue at all. */
+/** A collection that was filled once and never consumed may not be a queue. */
 export const isFallingBehind = ({ growthPerMinute, isConsumed, isGrowing = true }: LongCollection): boolean =>
   (growthPerMinute ?? 0) > 0 && (isGrowing || isConsumed)
 
 const URGENCY = { lags: 2, isConsumed: 1, isOnlyLong: 0 }
 
-/** A list of a steady length may be no queue at all, but a history. One that is trimmed even looks consumed. */
+/** A list with a steady length may be a history instead of a queue. One that is trimmed even looks consumed. */
 function urgencyOf(one: LongCollection): number {
   const growth = one.growthPerMinute ?? 0
   if (backlogOf(one) === 0) return URGENCY.isOnlyLong

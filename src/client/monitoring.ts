@@ -10,7 +10,7 @@ export interface NodeSlowRequest extends SlowRequest {
   readonly nodeId: string
 }
 
-/** The slowest requests of all nodes. Those that have run come before those that have waited for them. */
+/** The slowest requests of all nodes. A request that ran for a long time comes before those that waited for it. */
 export function slowestOf(nodes: readonly NodeRequests[]): readonly NodeSlowRequest[] {
   return nodes
     .flatMap(({ nodeId, slowest }) => slowest.map((request) => ({ ...request, nodeId })))

@@ -216,7 +216,7 @@ const SLOW_COMMAND = object({
   /** When it ended. */
   timeMs: count(1_767_323_045_678),
   durationMs: quantity,
-  /** The part of that in which it has not waited. 0 for brief commands, and absent if the release of its node is too old. */
+  /** The duration without the time spent waiting. 0 for brief commands, and absent if the release of its node is too old. */
   runningMs: optional(quantity),
   /** A Redis command, or the name of a route. */
   command: string('EVALSHA'),

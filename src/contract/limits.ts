@@ -337,7 +337,7 @@ export const ACTIVITY_ROWS_MAX = 1_000
 export const ACTIVITY_NAME_BYTES_MAX = 512
 /** Slow commands that a node remembers for each tenant. */
 export const SLOW_COMMANDS_MAX = 128
-/** A slow command that has run for this long is a cause. Any other has mainly waited. */
+/** A slow command that ran for this long counts as a cause of the delay. The others mainly waited. */
 export const CAUSE_RUNNING_MS_MIN = 50
 /** A node begins each kind of report for a tenant at most this often. They do not count toward its rate limit. */
 export const ACTIVITY_INTERVAL_MS = 100

@@ -141,7 +141,7 @@ const SLOW_REQUEST = object({
   script: optional(string('<sha1>')),
   requestId: string('8f14e45f-1'),
   durationMs: quantity,
-  /** The part of that in which a Redis command has not waited. Brief ones are not timed. */
+  /** The duration of a Redis command without the time spent waiting. Brief commands are not timed. */
   runningMs: optional(quantity),
   phasesMs: mapOf(quantity),
 })

@@ -9,7 +9,7 @@ export interface JsonQuestion<Answer> {
   readonly waitMs: number
 }
 
-/** Undefined if no answer comes in time, or one of another shape, as from a node that does not know or runs another release. */
+/** Undefined if the answer is late or has another shape, for example because the node does not know it or runs another release. */
 export async function askNode<Answer>(channel: PeerChannel, address: string, question: JsonQuestion<Answer>) {
   const response = await channel.ask(address, question.request, question.waitMs)
   try {

@@ -1,4 +1,4 @@
-// Releases before 0.4.0 do not say which limit has failed a Redis job. These are the texts that they send, so they never change.
+// Releases before 0.4.0 do not say which limit made a Redis job fail. These are the texts that they send, so they never change.
 import type { LimitName } from '../base/errors.ts'
 
 const BEGINNINGS: readonly (readonly [string, LimitName])[] = [

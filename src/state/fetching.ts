@@ -15,7 +15,7 @@ export type { ColdReads } from '../storage/cold-reads.ts'
 /** A read may end early, for example because its reply is full. The limit doubles each time that it does not. */
 const FIRST_FETCHED_BYTES_MAX = 2 * 1024 * 1024
 
-/** More than fit into the first rounds of fetching. */
+/** This is more than the first rounds of fetching can hold. */
 const PIECES_AT_ONCE_MAX = 4_096
 
 interface Place {

@@ -133,7 +133,7 @@ export class ApiKeySource {
   /** Whether only this share of its life is left, and at most `msMax`. */
   #endsWithin(token: Token, share: number, msMax: number): boolean {
     const { monotonicMs, wallMs } = token.receivedAt
-    // Monotonic time can stand still while the computer sleeps.
+    // Monotonic time can stop while the computer sleeps.
     const ageMs = Math.max(this.#clock.monotonicMs() - monotonicMs, this.#clock.nowMs() - wallMs)
     const leftMs = this.#leftMs(token)
     const lifeMs = ageMs + leftMs

@@ -35,7 +35,7 @@ export class Connectivity {
     else this.#listener(isOnline, reason)
   }
 
-  /** An attempt to connect has failed. Only a problem with the token is news, because it may not go away by itself. */
+  /** An attempt to connect has failed. Only a problem with the token is reported, because it may not go away by itself. */
   readonly onFailure = (error: unknown): void => {
     if (error instanceof ClientError && isTokenFailure(error)) this.set(false, error)
   }

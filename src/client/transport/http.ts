@@ -218,7 +218,7 @@ export class HttpClient {
     await this.#apiKey.replace(signal)
   }
 
-  /** @internal Gets another token than that of a denied request, if there is one. Requests that were denied together share it. */
+  /** @internal Gets a newer token than the one that was denied, if there is one. Requests that were denied together share it. */
   async tokenAfter({ callCount, credential }: Authorized, signal?: AbortSignal): Promise<Credential | undefined> {
     const newer = await this.#apiKey.newerThan(callCount, signal).catch(() => credential)
     return newer.text === credential.text ? undefined : newer

@@ -248,7 +248,7 @@ export class ClusterQuestions {
     return askOtherNodes(this.#channel, questionOf(name, asked, waitMs))
   }
 
-  /** Without the nodes that have none. */
+  /** Leaves out the nodes that have no answer. */
   async answersOfOthers<Of extends Name>(name: Of, asked: Asked<Of>, waitMs?: number): Promise<AnswerTo<Of>[]> {
     return (await this.askOthers(name, asked, waitMs)).map(({ answer }) => answer).filter((one) => one !== undefined)
   }

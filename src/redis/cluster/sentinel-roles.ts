@@ -68,7 +68,7 @@ export class SentinelRoles {
     this.#named.add(id)
   }
 
-  /** Null unless this node is ready. Earlier releases always answer that, so they get no role. */
+  /** Null unless this node is ready. Earlier releases always answer null, so they get no role. */
   report(): Report | null {
     const { nodeId: id, services } = this.#deps
     const { cluster, health } = services

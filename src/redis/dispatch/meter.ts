@@ -28,7 +28,7 @@ export class Meter {
   #groupCount = 0
   #admittedMs = 0
   #durationMs = 0
-  /** The part of that in which it has not waited. Brief commands are not timed. */
+  /** The duration without the time spent waiting. Brief commands are not timed. */
   #runningMs = 0
   #wasSlow = false
   #isBlocking = false
@@ -36,7 +36,7 @@ export class Meter {
   /** Commands with the same name that have just succeeded together are noted as one. This is the first slow one, or else the last. */
   #succeeded: Request | null = null
   #succeededCount = 0
-  /** The commands of such a transaction get no replies, so its EXEC stands for them. */
+  /** The commands of such a transaction get no replies, so its EXEC is counted instead. */
   #failedTransaction: { readonly runningMs: number; readonly script: Request | undefined } | null = null
 
   constructor(connection: RedisConnection) {
@@ -147,7 +147,7 @@ export class Meter {
     const { clock, log, metrics, services } = connection.deps
     const { fullName = 'unknown', name = 'UNKNOWN' } = command ?? {}
     const requestId = this.#requestIdOf(name)
-    // A limit ends the whole job, so an encoded reply can only be refused for a lack of permission.
+    // A limit ends the whole job, so the only refusal that arrives as an encoded reply is NOPERM.
     const failure = failureOf(error)
     const isRefused = services.refusals.note(connection.owner, failure, fullName.toUpperCase(), requestId)
     const isLoading = isTemporary(error) && !connection.memory.isForRequest

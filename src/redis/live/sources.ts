@@ -187,7 +187,7 @@ class SharedReads {
     })
   }
 
-  /** Several commands are a transaction. Replies are cut off just after `bytesMax`. Rejects with errors that will pass. */
+  /** Several commands are a transaction. Replies are cut off just after `bytesMax`. Rejects with temporary errors. */
   async #run(commands: readonly Args[], version: 2 | 3, bytesMax: number, signal: AbortSignal) {
     const parts: Uint8Array[] = []
     const errors: unknown[] = []

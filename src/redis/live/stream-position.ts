@@ -41,7 +41,7 @@ interface Found {
 interface Step {
   readonly position: string
   readonly entries: readonly ConvertedEntry[]
-  /** Entries that the page has not got may be gone, or those that it has got belong to another stream. */
+  /** Entries that the page has not received may be gone, or those that it has received belong to another stream. */
   readonly hasGap: boolean
   readonly hasMore: boolean
   /** The stream has to be read again from `position`. */

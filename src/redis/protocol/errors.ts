@@ -8,7 +8,7 @@ import { UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 /** An error whose message is sent as it is. The client is to blame for it. */
 export class RedisError extends Error {
   override readonly name = 'RedisError'
-  /** The limit that has caused it, if any. */
+  /** The limit that caused it, if any. */
   readonly limit: LimitName | undefined
 
   constructor(message?: string, options?: ErrorOptions & { readonly limit?: LimitName | undefined }) {
@@ -23,7 +23,7 @@ export class Refusal extends RedisError {}
 /** A job needs more than is left of a batch. It then runs alone, and after that as a large one. Only then does its client get this. */
 export class NoRoom extends Refusal {}
 
-/** The node has lacked the memory or the time for a command. The same command can succeed later. */
+/** The node did not have enough memory or time for a command. The same command can succeed later. */
 export class Shortage extends Refusal {}
 
 const MIB = 1024 * 1024
@@ -105,7 +105,7 @@ export const errorWordOf = (text: string): string => /^[A-Z]{1,32}(?=\s|$)/.exec
 
 export const replyCodeOf = (text: string) => (errorWordOf(text) === 'NOPERM' ? 'PERMISSION_DENIED' : 'COMMAND_FAILED')
 
-/** For finding the limit that has caused an error. A Buffer is an encoded reply. */
+/** Returns what is needed to find the limit that caused an error. A Buffer is an encoded reply. */
 export function failureOf(error: unknown) {
   const text = Buffer.isBuffer(error) ? error.toString('latin1', 1, ERROR_START_BYTES) : errorReplyText(error)
   return { code: error instanceof InsiError ? error.code : replyCodeOf(text), text, limit: limitNameOf(error) }

@@ -81,7 +81,7 @@ const added = (one: HotKey, other: HotKey): HotKey => ({
 export const wordsOfCommand = ({ fullName, isRoute }: NotedCommand): string[] =>
   isRoute ? [fullName] : fullName.toUpperCase().split('|')
 
-/** Adds up all nodes and periods. What is older only counts if nothing of its kind is recent. */
+/** Adds up all nodes and periods. Older periods only count if their group has no recent one. */
 function addedUp(parts: readonly Group<NodeCommand>[], nowMs: number): Group<NodeCommand>[] {
   return Array.from(Map.groupBy(parts, ({ example }) => groupNameOf(example)).values(), (all) => {
     const recent = all.filter(({ example }) => isRecent(example, nowMs))

@@ -76,7 +76,7 @@ export function isSignedToken(token: string): boolean {
   return token.includes('.')
 }
 
-/** Resolves with undefined if the text is no token at all. Otherwise, a refusal says what is wrong with it. */
+/** Resolves with undefined if the text is not a token. Otherwise, a refusal says what is wrong with it. */
 export async function verifySignedToken(
   token: string,
   { nowMs, secretsOf }: SignedTokenOptions,
@@ -201,7 +201,7 @@ function hasRuleRight(fullName: string, value: unknown): boolean {
   )
 }
 
-/** Also as text. */
+/** Also accepts a string of digits. */
 const isWholeNumber = (value: unknown): boolean =>
   (typeof value === 'string' || typeof value === 'number') && /^\d+$/.test(String(value))
 

@@ -51,7 +51,7 @@ export interface Follower {
   isResumed: boolean
   /** The version of its view that it has got. */
   version: number
-  /** That of its view, when it joined or its position was read. */
+  /** The removal count of its view when it joined, or when its position was read. */
   removalCount: number
   /** When the first of its failed reads began. Infinity if the last one has succeeded. */
   failingSinceMs: number

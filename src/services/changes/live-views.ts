@@ -185,7 +185,7 @@ class TenantViews {
     return this.#views.values().some(({ source }) => source.space === 'cache')
   }
 
-  /** Reads what the page has not got yet. */
+  /** Reads what the page has not received yet. */
   resume(page: LivePage): void {
     page.hasSkipped = false
     for (const follower of page.followers.flat()) {

@@ -292,7 +292,7 @@ export class WatchService {
     this.#framesBytes = 0
   }
 
-  /** It is lost if the pieces of a string are damaged, or if a snapshot is replacing them. */
+  /** The frame cannot be created if the pieces of a string are damaged, or if a snapshot is replacing them. */
   #frameFor(watcher: Watcher, recorded: RecordedRevision, changes: readonly RecordedChange[]) {
     const create = (): EventFrame => this.#sharedFrame(recorded, changes, watcher)
     if (changes.every(({ version }) => version === undefined)) return create()

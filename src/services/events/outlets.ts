@@ -8,7 +8,7 @@ import type { Parts } from '../core/parts.ts'
 import type { HeldBytes } from '../fairness/byte-budget.ts'
 import type { EventFrame, FrameSink } from './frame.ts'
 
-/** Large changes and results wait while a tenant has this much that is unsent. The rest of its limit is for events, which cannot wait. */
+/** Large changes and results wait while a tenant has this many unsent bytes. The rest of its limit is for events, which cannot wait. */
 export const CROWDED_BYTES = SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX / 2
 const CHECK_MS = 250
 /** A stream has stalled if it has not completed a frame for this many checks. */

@@ -5,7 +5,7 @@ import type { QueueHead } from '../../state/record-lists.ts'
 const MINUTE_MS = 60_000
 /** Growth is noted in steps of this length, and is unknown before one has passed. */
 const STEP_MS = 5_000
-/** Between the first and the last rise. A single burst can fall into two steps that follow each other. */
+/** The steps between the first and the last rise. A single burst can fall into two steps that follow each other. */
 const GROWING_STEPS_MIN = 2
 /** What is kept when the shorter ones are forgotten, which happens at twice as much. */
 const KEPT_COUNT = 256
@@ -149,7 +149,7 @@ export function growthOf({ before, members, sinceMs }: Ranked, nowMs: number): n
   return at === -1 ? 0 : Math.round(((members - (before[at + 1] ?? 0)) * MINUTE_MS) / knownMs)
 }
 
-/** Whether it has grown over several steps of the last minute, and has not been still for longer than that. One that was filled once has not. */
+/** Whether it grew over several steps of the last minute, and has not paused for longer than it grew. A single burst does not count. */
 export function keepsGrowing(ranked: Ranked, nowMs: number): boolean {
   const { before, members } = ranked
   const nowStep = Math.floor(nowMs / STEP_MS)

@@ -29,7 +29,7 @@ export type RefusalReason =
   | 'protocol'
   | 'capacity'
 
-/** An error. Its text never decides which limit has caused it. */
+/** An error. Its text never decides which limit caused it. */
 export interface Failure {
   readonly code: string
   readonly text: string

@@ -26,7 +26,7 @@ export interface NotedCommand extends Subject {
   readonly id: number
   readonly timeMs: number
   readonly durationMs: number
-  /** The part of that in which it has not waited. Releases before 0.4.0 do not measure it. */
+  /** The duration without the time spent waiting. Releases before 0.4.0 do not measure it. */
   readonly runningMs?: number
   /** As in `client|list`, or the name of a route. */
   readonly fullName: string
@@ -38,7 +38,7 @@ export interface NotedCommand extends Subject {
 export const subjectOf = ({ number, space }: Database, name: Buffer | undefined): Subject =>
   name === undefined ? {} : { ...shortKeyFields(name), space, db: number }
 
-/** Commands with the same one are added up. */
+/** Commands with the same group name are added up. */
 export const groupNameOf = ({ fullName, script }: NotedCommand): string => script ?? fullName
 
 interface Noted {
