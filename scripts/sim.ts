@@ -58,10 +58,10 @@ function report(result: SimulationResult): void {
     console.error(`seed ${result.seed} (${result.nodeCount} nodes) FAILED: ${result.violation}`)
     console.error(`replay: npm run sim -- --seeds 1 --from ${result.seed} --trace`)
   }
-  if (totals.done % PROGRESS_SEEDS === 0 || totals.done === count) {
+  if (totals.done % PROGRESS_SEEDS === 0 || totals.done >= count) {
     const seconds = (performance.now() - startedMs) / 1000
     console.log(
-      `${totals.done}/${count} seeds, ${totals.failed} failed, ${totals.acknowledged} operations acknowledged, ` +
+      `${totals.done}/${Math.max(count, totals.done)} seeds, ${totals.failed} failed, ${totals.acknowledged} operations acknowledged, ` +
         `${totals.committed} entries committed, ${totals.faults} faults, ` +
         `${Math.round(totals.virtualMs / 1000)} s simulated in ${seconds.toFixed(1)} s`,
     )

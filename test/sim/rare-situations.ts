@@ -1,22 +1,24 @@
 // Rare situations that `npm run sim` must reach when it simulates many clusters. Otherwise, it would not test what it is supposed to.
 import { TYPE_CODES, decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { operationsIn } from '../../src/state/commands/commands.ts'
-import type { Command } from '../../src/state/commands/commands.ts'
+import type { Command, CommandResult } from '../../src/state/commands/commands.ts'
 import type { StateMachine } from '../../src/state/state-machine.ts'
 import type { SimTrace } from './world/sim-trace.ts'
 
 /** Notes the types of the commands that a state machine accepts, and of those inside them. */
 export function noteAppliedTypes(machine: StateMachine, trace: SimTrace): void {
-  const note = (command: Command): void => {
+  const note = (command: Command | undefined, result: CommandResult | undefined): void => {
+    if (command === undefined || result?.ok !== true) return
     trace.reach(`${command.type} applied`)
-    for (const part of 'command' in command ? [command.command] : (operationsIn(command) ?? [])) note(part)
+    if ('command' in command) return note(command.command, result)
+    const parts = command.type === 'txn' && result.succeeded === false ? command.else : operationsIn(command)
+    result.results?.forEach((partResult, at) => note(parts?.[at], partResult))
   }
   const apply = machine.apply.bind(machine)
   machine.apply = async (entries, ...more) => {
     const results = await apply(entries, ...more)
     for (const [at, { data }] of entries.entries()) {
-      const command = results[at]?.ok === true ? decodeCommand(data) : undefined
-      if (command !== undefined) note(command)
+      if (results[at]?.ok === true) note(decodeCommand(data), results[at])
     }
     return results
   }
