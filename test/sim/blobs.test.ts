@@ -173,7 +173,13 @@ test.each(SEEDS)(
     expect(run.acknowledged.size).toBeGreaterThan(20)
     expect(run.tooEarly).toEqual([])
     await run.untilCopied()
-    const areTidy = async (): Promise<boolean[]> => Promise.all(cluster.nodes.map(isTidy))
+    const areTidy = async (): Promise<boolean[]> => {
+      let isListed = false
+      const listing = Promise.all(cluster.nodes.map(isTidy)).finally(() => (isListed = true))
+      // A cold disk only answers while the clock runs.
+      await cluster.until('the blobs are listed', () => isListed)
+      return listing
+    }
     // Content without a blob is removed after a while. Waiting until unfinished uploads expire would take too long.
     for (let look = 0; look < 10 && (await areTidy()).includes(false); look += 1) {
       run.cancelUnfinished()
