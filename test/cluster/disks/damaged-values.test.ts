@@ -68,6 +68,9 @@ test('if a value is damaged in a table, only that value is lost', async () => {
 })
 
 test('damage that is discovered when a value is read makes the node repair itself', async () => {
+  // A repaired node counts its keys, and stores the number with the next write. Otherwise, the next count would discover the damage.
+  expect((await cluster.call('node0', '/', { body: ['DBSIZE'] })).status).toBe(200)
+  expect((await cluster.set('node0', KEYS[1] ?? '', `value of ${KEYS[1]}`)).status).toBe(200)
   await cluster.end('node0', 'SIGTERM')
   await withStore(async (stores) => {
     const key = dataKey(PREFIXES.value, 0, Buffer.from(KEYS[0] ?? ''))

@@ -29,7 +29,7 @@ export async function expectOnlyOwnJob(tokenFor: (user: string, apiKey: string) 
       for (const other of users.filter((one) => one !== user))
         await expect(jobOf(other)).rejects.toThrow('can only use')
       for (const topic of ['user:*', 'user:bob'])
-        await expect(page.events.subscribe(topic)).rejects.toThrow('can only use')
+        await expect(page.events.subscribe(topic)).rejects.toThrow(user === '*' ? 'allows nothing' : 'can only use')
       await expect(page.values.delete(`job:${user}`)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' })
     }
   } finally {
