@@ -23,11 +23,11 @@ export class KeyReads {
     if (space === 'cache') this.ofCache(entityId)[result] += readCount
   }
 
-  add(entityId: EntityId, tally: ReadTally): void {
-    for (const space of ['value', 'cache'] as const) {
-      this.count(entityId, space, true, tally[space].hit)
-      this.count(entityId, space, false, tally[space].miss)
-    }
+  add(entityId: EntityId, { cache, value }: ReadTally): void {
+    this.totals.value.hit += value.hit
+    this.totals.value.miss += value.miss
+    this.count(entityId, 'cache', true, cache.hit)
+    this.count(entityId, 'cache', false, cache.miss)
   }
 
   /** Like add(), for the executor. The connections that have sent the jobs do not learn of their reads. */

@@ -147,6 +147,8 @@ export class OperationsService {
 
 /** Short enough to show a flood within seconds, and long enough for a steady number. */
 const HALF_LIFE_MS = 5_000
+/** Requests within this time count as simultaneous. */
+const WEIGHING_STEP_MS = 1
 
 interface Traffic {
   requests: number
@@ -181,8 +183,11 @@ export class EntityTraffic {
     const known = this.#entities.get(entityId)
     const traffic = known ?? { requests: 0, rejected: 0, weight: 0, weighedMs: nowMs }
     traffic.requests += 1
-    traffic.weight = weightOf(traffic, nowMs) + 1
-    traffic.weighedMs = nowMs
+    if (nowMs - traffic.weighedMs >= WEIGHING_STEP_MS) {
+      traffic.weight = weightOf(traffic, nowMs)
+      traffic.weighedMs = nowMs
+    }
+    traffic.weight += 1
     if (known === undefined) this.#entities.set(entityId, traffic)
   }
 
