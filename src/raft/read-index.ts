@@ -16,7 +16,7 @@
 //   2. The first leader of a later term has all entries that this one has committed, including one of this term. Only one membership change
 //      can be uncommitted, so its configuration is this leader's latest or the one before. Their majorities overlap (thesis §4.1), so it
 //      needs the vote of one of the two. It had therefore not been elected when the read started.
-//   3. This leader has committed an entry of its own term, so its commit index includes all writes from before the read.
+//   3. This leader has committed an entry in the current term, so its commit index includes all writes from before the read.
 //
 // Only the leader's latest configuration decides who counts. A question proves nothing about reads that started after it was sent, so it
 // confirms no other read. A repeated one only repeats its own answer.

@@ -1,4 +1,4 @@
-// Every error that reports a limit must name it, or have a code of its own. Otherwise, it is neither explained, counted nor documented.
+// Every error that reports a limit must name it, or have a distinct code. Otherwise, it is neither explained, counted nor documented.
 import { ERRORS } from '../../src/contract/errors.ts'
 import { UNLIMITED } from '../../src/contract/limits.ts'
 import { limitOf } from '../../src/services/observe/limit-list.ts'

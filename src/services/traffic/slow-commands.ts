@@ -56,7 +56,7 @@ export class SlowCommands {
     (_, one) => one.commands.length + one.groups.length,
   )
 
-  /** `count` is the number of similar commands that it stands for. */
+  /** `count` includes the similar commands that ran with it. */
   add(entityId: EntityId, command: Omit<NotedCommand, 'id'>, count = 1): void {
     const { commands, groups } = this.#notedOf(entityId)
     const noted = { ...command, clientName: shortText(command.clientName), id: (commands[0]?.id ?? -1) + 1 }
