@@ -77,7 +77,7 @@ export class Replacer implements Retirement {
   }
 
   get tenants(): Retirement['tenants'] {
-    return this.#retired?.held?.tenants ?? []
+    return this.#retired?.held?.tenants
   }
 
   /** The marker as this node must read it. It only lets a retired node create a cluster, or confirm that none exists, on order. */

@@ -17,6 +17,13 @@ export function ownerOf(release: string, tenant?: Tenant): string {
   return [release, first, ...others.filter((one) => one !== own && one !== first)].join()
 }
 
+/** The owners that the tenant can have in a backup, because the values allow it to take their data. */
+export function possibleOwnersOf(release: string, tenant: Tenant): string[] {
+  return [release, tenant.secret?.takeFrom ?? []]
+    .flat()
+    .flatMap((one) => [ownerOf(one, tenant), ...(tenant.movedFrom ? [`${one},${tenant.movedFrom}`] : [])])
+}
+
 /** Whether a tenant's Secret has an API key from this release. */
 export function isFilledBy(release: string, { password = '', url = '' }: Readonly<Record<string, string>>): boolean {
   return password !== '' && RELEASE_IN_URL.exec(url)?.[1] === release

@@ -10,7 +10,7 @@ import type { PodView } from './snapshot.ts'
 import { LAST_CLUSTER_KEY } from './status.ts'
 import { TENANT_LIST_KEY, tenantReport } from './tenant-list.ts'
 import type { Tenant, TenantList } from './tenant-list.ts'
-import { isFilledBy, ownerOf } from './tenant-owner.ts'
+import { isFilledBy, possibleOwnersOf } from './tenant-owner.ts'
 
 /** The node forgets a report when it restarts. */
 const REPEAT_MS = 1_000
@@ -50,7 +50,8 @@ export class Witness extends SideLoop<Observation> {
         filled.push(tenant.name)
         // A team can write anything into its Secret, which must not hold up the restore.
         const isPlausible = tenant.keyFrom ? key.length <= KEY_CHARS_MAX : GENERATED_KEY.test(key)
-        if (isPlausible) tenantKeys.push(`${tenant.name}=${ownerOf(this.#release, tenant)}=${key}`)
+        if (isPlausible)
+          tenantKeys.push(...possibleOwnersOf(this.#release, tenant).map((owner) => `${tenant.name}=${owner}=${key}`))
       }
     }
     // Without the ConfigMap, nothing was ever marked, or the namespace is being deleted.

@@ -49,8 +49,8 @@ export interface Retirement {
   readonly reason: string | null
   /** Null unless the node may create the new cluster. */
   readonly replacing: Replacing | null
-  /** The tenants and keys of the old cluster. */
-  readonly tenants: readonly TenantKeys[]
+  /** The tenants and keys of the old cluster, if this node has had its data. */
+  readonly tenants: readonly TenantKeys[] | undefined
   /** Uploads the old data again, if this node has stored it. Never rejects. */
   storeAgain(): Promise<void>
   noteJoined(clusterId: string): Promise<void>

@@ -1,5 +1,6 @@
 // Reapplies known revocations to the restored state, before the node starts. They come from the chart's list of tenants,
 // from their Secrets, and from the cluster that is being replaced.
+import { randomUUID } from 'node:crypto'
 import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
@@ -7,6 +8,7 @@ import type { Log } from '../base/log.ts'
 import type { TenantReport } from '../contract/cluster-view.ts'
 import { openCodec } from '../services/authorization/token-secret.ts'
 import { keyIdOf, parseToken, tokenDigest } from '../services/authorization/tokens.ts'
+import type { TokenCodec } from '../services/authorization/tokens.ts'
 import { encodeAuditNote } from '../services/core/audit-note.ts'
 import type { AuditChange } from '../services/core/audit-note.ts'
 import { noteOf, notingCommand } from '../services/core/entity-notes.ts'
@@ -33,8 +35,8 @@ export interface TenantKeys extends Keys, Pick<EntityRecord, 'createdAtMs' | 'en
 
 /** What is known about API keys after the recovery target. */
 export interface LaterKeys {
-  /** The tenants of the cluster that is being replaced. See keyChanges() for `forkMs` and `isToTime`. */
-  readonly tenants: readonly TenantKeys[]
+  /** The tenants of the cluster that is being replaced, if known. See keyChanges() for `forkMs` and `isToTime`. */
+  readonly tenants?: readonly TenantKeys[] | undefined
   readonly forkMs: number
   readonly isToTime?: boolean
   /** `NAME=OWNER=KEY` from the Secrets, if they can be newer than the restored data. */
@@ -116,7 +118,8 @@ async function revokeKeys(
   nodeId: string,
 ): Promise<void> {
   const { reader } = state
-  const byCreation = Map.groupBy(later.tenants, ({ createdAtMs }) => createdAtMs)
+  const byCreation = Map.groupBy(later.tenants ?? [], ({ createdAtMs }) => createdAtMs)
+  const codec = openCodec(reader.keySecret, later.instanceSecrets)
   const endedIds = new Set<unknown>()
   if (later.inSecrets.length > 0)
     for (const { details } of await auditRecordsOf(reader, ['key.rotate', 'entity.delete']))
@@ -124,33 +127,42 @@ async function revokeKeys(
   const tenants = tenantKeysOf(reader).map((tenant) => {
     const entity = must(reader.entity(tenant.entityId), 'it was just listed')
     const listedName = listedNames.get(tenant.entityId)
-    return {
-      tenant,
-      entity,
-      listedName,
-      bySecret: changesBySecret(reader, entity, listedName ?? entity.name, later, endedIds),
-    }
+    const start = `${listedName ?? entity.name}=${noteOf({ clock: systemClock, reader }, entity).owner}=`
+    const token = later.inSecrets.find((one) => one.startsWith(start))?.slice(start.length)
+    return { tenant, entity, listedName, token, bySecret: changesBySecret(reader, entity, token, codec, endedIds) }
   })
   const holders = Map.groupBy(later.inSecrets, (one) => parseToken(one.slice(one.lastIndexOf('=') + 1))?.keyUuid)
-  for (const { bySecret, entity, listedName, tenant } of tenants) {
+  const isAmbiguous = (keyUuid: string): boolean =>
+    reader.key(keyUuid) === undefined && new Set(holders.get(keyUuid)?.map((one) => one.split('=')[0])).size > 1
+  const withNewKey = (tenant: string, reason: string): NonNullable<KeyChanges['rotation']> => {
+    later.log?.warn({ tenant }, `the tenant has a new API key, because ${reason}`)
+    const keyUuid = randomUUID()
+    const token = codec?.make({ kind: 'entity', keyUuid })
+    return { keyUuid, digest: base64(token === undefined ? NO_DIGEST : tokenDigest(token)), overlapMs: 0 }
+  }
+  for (const { bySecret, entity, listedName, tenant, token } of tenants) {
     // Restoring a single tenant changes its ID, and renaming it changes its name.
     const same = byCreation
       .get(tenant.createdAtMs)
-      ?.find(({ entityId, name }) => entityId === tenant.entityId || name === tenant.name)
+      ?.find(
+        ({ entityId, name, own }) =>
+          entityId === tenant.entityId || name === tenant.name || own.keyUuid === tenant.own.keyUuid,
+      )
     if (same?.isRevoked) await revoke(state, entity, nodeId)
     const timeMs = Math.max(systemClock.nowMs(), state.timeMs)
-    const changes = same ? keyChanges(tenant, same, later.forkMs, timeMs, later.isToTime) : bySecret
-    if (changes.rotation !== undefined && reader.key(changes.rotation.keyUuid) === undefined) {
-      // A key does not say which tenant it belongs to.
-      if (!same && holders.get(changes.rotation.keyUuid)?.length !== 1) {
-        later.log?.warn(
-          { tenant: entity.name },
-          'the Secrets of several tenants have the same key, so this tenant keeps its restored key. Rotate it',
-        )
-        continue
-      }
-      if (listedName !== undefined) await declare(state, entity, listedName, nodeId)
+    let changes = same ? keyChanges(tenant, same, later.forkMs, timeMs, later.isToTime) : bySecret
+    // A key does not say which tenant it belongs to.
+    if (!same && changes.rotation !== undefined && isAmbiguous(changes.rotation.keyUuid))
+      changes = { ...changes, rotation: withNewKey(entity.name, 'the Secret of another tenant has the same key') }
+    const isDeleted = !same && later.tenants !== undefined && tenant.createdAtMs <= later.forkMs
+    if (isDeleted) {
+      const isInSecret = ({ digest }: KnownKey): boolean => token !== undefined && digest === base64(tokenDigest(token))
+      const deleted = tenant.others.filter((key) => !isInSecret(key)).map(({ keyUuid }) => keyUuid)
+      const hasKey = isInSecret(tenant.own) || (changes.rotation && !reader.key(changes.rotation.keyUuid))
+      changes = { ...changes, deleted, ...(!hasKey && { rotation: withNewKey(entity.name, 'it had been deleted') }) }
     }
+    if (listedName !== undefined && changes.rotation && reader.key(changes.rotation.keyUuid) === undefined)
+      await declare(state, entity, listedName, nodeId)
     await changeKeys(state, entity, changes, timeMs, nodeId)
   }
 }
@@ -175,12 +187,10 @@ async function declare(state: StateMachine, entity: EntityRecord, name: string, 
 function changesBySecret(
   reader: StateReader,
   entity: EntityRecord,
-  name: string,
-  { inSecrets, instanceSecrets }: LaterKeys,
+  token: string | undefined,
+  codec: TokenCodec | undefined,
   endedIds: ReadonlySet<unknown>,
 ): KeyChanges {
-  const start = `${name}=${noteOf({ clock: systemClock, reader }, entity).owner}=`
-  const token = inSecrets.find((one) => one.startsWith(start))?.slice(start.length)
   if (token === undefined || reader.chosenKey(tokenDigest(token)) !== undefined) return { deleted: [] }
   const key = parseToken(token)
   // The reconciler declares the chosen key again.
@@ -188,7 +198,7 @@ function changesBySecret(
     return {
       deleted: entity.otherKeyUuids.filter((keyUuid) => isChosen(must(reader.key(keyUuid), 'a listed key exists'))),
     }
-  const isForged = openCodec(reader.keySecret, instanceSecrets)?.isAuthentic(token) === false
+  const isForged = codec?.isAuthentic(token) === false
   if (isForged || key.kind !== 'entity' || endedIds.has(keyIdOf(key))) return { deleted: [] }
   return { deleted: [], rotation: { keyUuid: key.keyUuid, digest: base64(tokenDigest(token)), overlapMs: 0 } }
 }

@@ -109,7 +109,7 @@ test.each([
     const directory = path.join(original.layout.home, inSecret + namespace)
     const { instanceSecret } = parse(await readFile(original.configPath, 'utf8')) as { instanceSecret: string }
     const inSecrets = [`listed=insi.insi,${namespace}=${keys[inSecret]}`]
-    const laterKeys = { tenants: [], forkMs: 0, inSecrets, instanceSecrets: [instanceSecret] }
+    const laterKeys = { forkMs: 0, inSecrets, instanceSecrets: [instanceSecret] }
     const incoming = await IncomingBackup.begin(decompressed(createReadStream(backup)))
     await restoreNode({ nodeId: 'node0', directory, raftAddress: '127.0.0.1:7000' }, incoming, { laterKeys })
     const state = await openState(directory)
@@ -125,7 +125,7 @@ async function keysAfter(later: Partial<LaterKeys>, tenantIds: string[] = []) {
   const incoming = await IncomingBackup.begin(decompressed(createReadStream(backup)))
   await restoreNode({ nodeId: 'node0', directory, raftAddress: '127.0.0.1:7000' }, incoming, {
     tenants: { filledTenants: [], revokedTenants: [], tenantIds },
-    laterKeys: { tenants: [], forkMs: Infinity, inSecrets: [], instanceSecrets: ['another'], ...later },
+    laterKeys: { forkMs: Infinity, inSecrets: [], instanceSecrets: ['another'], ...later },
   })
   const state = await openState(directory)
   const found = tenantKeysOf(state.reader).map((tenant) => {
@@ -133,12 +133,25 @@ async function keysAfter(later: Partial<LaterKeys>, tenantIds: string[] = []) {
     return { ...tenant, owner: entity && noteOf({ clock: systemClock, reader: state.reader }, entity).owner }
   })
   await state.close()
-  return found
+  return found.sort((a, b) => a.entityId - b.entityId)
 }
 
 test('a key in two Secrets goes to neither tenant', async () => {
   const inSecrets = ['listed', 'former'].map((name) => `${name}=insi.insi,insi=${keys.after}`)
-  expect(await keysAfter({ inSecrets })).toEqual(await keysAfter({}))
+  const digests = (await keysAfter({ inSecrets })).map(({ own }) => own.digest)
+  for (const key of [keys.after, keys.backedUp]) expect(digests).not.toContain(tokenDigest(key).toString('base64'))
+})
+
+test('a deleted tenant comes back without its keys, except the one in its Secret', async () => {
+  const before = await keysAfter({})
+  const after = await keysAfter({ tenants: [], inSecrets: [`listed=insi.insi,insi=${keys.backedUp}`] })
+  expect(after.map(({ name }) => name)).toEqual(before.map(({ name }) => name))
+  expect(after.flatMap(({ others }) => others)).toEqual([])
+  expect(after.filter(({ own }, at) => own.keyUuid === before[at]?.own.keyUuid)).toMatchObject([{ name: 'listed' }])
+})
+
+test('a tenant that the replaced cluster has never had keeps its keys', async () => {
+  expect(await keysAfter({ tenants: [], forkMs: 0 })).toEqual(await keysAfter({}))
 })
 
 test('a tenant that is listed by its ID gets its new name and the key in its Secret', async () => {

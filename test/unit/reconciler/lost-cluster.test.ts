@@ -83,6 +83,13 @@ test('only a Secret that this release has filled is evidence', async () => {
   })
 })
 
+test('the key of a tenant that has moved also counts for a backup from before the move', async () => {
+  loseCluster()
+  putMap('insi', { 'tenants.json': JSON.stringify({ tenants: [tenant('shop', { movedFrom: 'old' })] }) })
+  putSecret('shop', FILLED)
+  expect((await witnessReport())?.tenantKeys).toContain(`shop=insi.shop,old=${FILLED.password}`)
+})
+
 test('nothing is reported while the list or a Secret cannot be read', async () => {
   loseCluster()
   putMap('insi', { 'tenants.json': JSON.stringify({ tenants: [tenant('shop')] }) })
