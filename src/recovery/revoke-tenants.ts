@@ -1,10 +1,10 @@
 // Reapplies known revocations to the restored state, before the node starts. They come from the chart's list of tenants,
 // from their Secrets, and from the cluster that is being replaced.
-import { randomUUID } from 'node:crypto'
 import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
+import { systemRandom } from '../base/random.ts'
 import type { TenantReport } from '../contract/cluster-view.ts'
 import { openCodec } from '../services/authorization/token-secret.ts'
 import { keyIdOf, parseToken, tokenDigest } from '../services/authorization/tokens.ts'
@@ -136,7 +136,7 @@ async function revokeKeys(
     reader.key(keyUuid) === undefined && new Set(holders.get(keyUuid)?.map((one) => one.split('=')[0])).size > 1
   const withNewKey = (tenant: string, reason: string): NonNullable<KeyChanges['rotation']> => {
     later.log?.warn({ tenant }, `the tenant has a new API key, because ${reason}`)
-    const keyUuid = randomUUID()
+    const keyUuid = systemRandom.uuid()
     const token = codec?.make({ kind: 'entity', keyUuid })
     return { keyUuid, digest: base64(token === undefined ? NO_DIGEST : tokenDigest(token)), overlapMs: 0 }
   }
