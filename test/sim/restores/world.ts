@@ -107,6 +107,8 @@ export class World {
   /** For each cluster: since when it has kept storing something, and when it last did. */
   readonly #signs = new Map<string, { sinceMs: number; lastMs: number }>()
   readonly #replaced = new Set<Cluster>()
+  /** They were lost before they had stored anything, so the next cluster began empty. */
+  readonly #overlooked = new Set<Cluster>()
 
   constructor(seed: number, release: Release) {
     this.random = new SeededRandom(seed)
@@ -138,6 +140,10 @@ export class World {
     if (cluster === undefined) return
     if (this.#replaced.has(cluster)) this.isTroubled = true
     const { location, owner } = cluster.values
+    // A late upload of a lost cluster can follow an empty start. Both then have writes that the other lacks, so a person must choose.
+    const isUnguarded = owner === null || !this.storage.hasConditionalWrites
+    if (isUnguarded && this.#overlooked.has(cluster) && cluster.writesThrough(cluster.index).length > 0)
+      this.isTroubled = true
     const other = [...this.clusters.values()].find(
       (one) => one.values.owner !== owner && this.ledger.hasData(location, one),
     )
@@ -399,6 +405,9 @@ export class World {
     if (all.length > 0 && !isChosen) throw new Violation('lost write', `${cluster.id} lacks ${all.join()}`)
     this.ledger.giveUp(location, lackingOwn)
     if (parent !== undefined && this.release === CURRENT) this.#judgeRestore(cluster, parent, replacing)
+    for (const old of restored === undefined ? this.clusters.values() : [])
+      if (!old.isRunning && old.values.location === location && !this.ledger.hasData(location, old))
+        this.#overlooked.add(old)
     if (lineOwner !== owner || restored === undefined) return
     for (const old of this.clusters.values()) {
       if (old.values.location !== location || old.values.owner !== owner) continue
