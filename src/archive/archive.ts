@@ -44,6 +44,8 @@ export interface Archive {
   scan(start: string): AsyncIterable<{ readonly names: readonly string[]; readonly isLast: boolean }>
   /** A faster scan() for a caller that reads every batch. Names can repeat. */
   scanAll?(start: string): AsyncIterable<{ readonly names: readonly string[] }>
+  /** For storage that reads all names for each scan. The result reads them once, at its first scan, so only use it for one search. */
+  snapshot?(): Listing
   /** The names of the folders directly inside, at most FOLDERS_MAX. */
   folders(): Promise<readonly string[]>
   /**
@@ -56,6 +58,8 @@ export interface Archive {
   /** Succeeds even if the backup does not exist. */
   remove(name: string): Promise<void>
 }
+
+export type Listing = Pick<Archive, 'scan' | 'snapshot'>
 
 /** A problem with a backup location, worded for the person who specified it. */
 export class ArchiveError extends Error {

@@ -4,12 +4,13 @@ import { constants, createWriteStream, promises as fs } from 'node:fs'
 import { access, mkdir, open, opendir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { Readable, Writable } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import { systemClock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
 import { missingAsUndefined, syncDirectory } from '../base/files.ts'
 import { systemRandom } from '../base/random.ts'
 import { ArchiveError, BATCH_NAMES_MAX, FOLDERS_MAX, byAge, parseBackupName } from './archive.ts'
-import type { Archive, StoredBackup } from './archive.ts'
+import type { Archive, Listing, StoredBackup } from './archive.ts'
 
 /** Private, because a backup contains all data. */
 const FILE_MODE = 0o600
@@ -18,6 +19,8 @@ const DIRECTORY_MODE = 0o700
 /** A backup that stalls fails, so a file that has not changed for this long was left behind by a process that died. */
 const PARTIAL_AGE_MAX_MS = 86_400_000
 const PARTIAL = /^\.insi-.*\.partial$/
+/** Other work gets a turn after so many batches were searched in memory. */
+const BATCHES_A_TURN = 50
 
 export class DirectoryArchive implements Archive {
   readonly #directory: string
@@ -123,6 +126,29 @@ export class DirectoryArchive implements Archive {
       throw new ArchiveError(`${this.#directory} cannot be read: ${messageOf(cause)}`, { cause })
     }
     yield { names, isLast: true }
+  }
+
+  snapshot(): Listing {
+    // Buffers keep the names out of the heap. No name contains a slash.
+    const read = async (): Promise<Buffer[]> => {
+      const all: Buffer[] = []
+      for await (const { names } of this.scan('')) all.push(Buffer.from(`/${names.join('/')}`))
+      return all
+    }
+    let batches: Promise<Buffer[]> | undefined
+    return {
+      async *scan(start) {
+        const found: string[] = []
+        for (const [at, batch] of (await (batches ??= read())).entries()) {
+          if (at % BATCHES_A_TURN === 0) await setImmediate()
+          if (!batch.includes(`/${start}`)) continue
+          const names = batch.toString().split('/')
+          found.push(...names.filter((name) => name !== '' && name.startsWith(start)))
+          if (found.length > BATCH_NAMES_MAX) yield { names: found.splice(0, BATCH_NAMES_MAX), isLast: false }
+        }
+        yield { names: found, isLast: true }
+      },
+    }
   }
 
   folders(): Promise<readonly string[]> {

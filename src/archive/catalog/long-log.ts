@@ -1,11 +1,16 @@
 // Reads an archived log without holding all its names. A month has half a million, which would stall a node and delay new writes.
 import { must } from '../../base/assert.ts'
-import type { Archive } from '../archive.ts'
+import type { Archive, Listing } from '../archive.ts'
 import { inOrder, parseObjects } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
 
 /** The end of a log is usually a minute after its checkpoint, which takes a few listings. */
+const STEPS_MAX = 20
+/** One leap usually gets close to the end, unless the segments differ much in size. */
+const LEAPS_MAX = 8
 const TAIL_LISTINGS_MAX = 60
+/** A segment of the archiver can overlap those of several nodes that have stopped meanwhile. */
+const NEIGHBORS_MIN = 20
 /** A range can have many files between its segments. */
 const RANGE_BATCHES_MAX = 20
 /** A range with fewer segments can be ten times as wide. */
@@ -13,7 +18,7 @@ const FEW_SEGMENTS = 50
 
 /** The first batches of the objects whose names begin with `start`. If `isAll` is false, other objects may exist. */
 export async function sampleLog(
-  folder: Archive,
+  folder: Listing,
   start: string,
   batchCount = 1,
 ): Promise<{ readonly objects: LogObject[]; readonly isAll: boolean }> {
@@ -38,7 +43,8 @@ export async function hasBaseAt(folder: Archive, cluster: string, index: number)
  *
  * Names do not sort by their numbers, but a prefix selects a range: `CLUSTER-123` has the segments after the entries 12300 to 12399.
  */
-export async function tailOfLog(folder: Archive, cluster: string, checkpoint: number): Promise<LogObject[]> {
+export async function tailOfLog(listing: Listing, cluster: string, checkpoint: number): Promise<LogObject[]> {
+  const folder = listing.snapshot?.() ?? listing
   const tail = await tailNear(folder, cluster, checkpoint)
   if (tail.length > 0 || checkpoint === 0) return tail
   // A backup can move the checkpoint far beyond the end of the log.
@@ -46,8 +52,24 @@ export async function tailOfLog(folder: Archive, cluster: string, checkpoint: nu
   return last === undefined || last.through >= checkpoint ? [] : tailNear(folder, cluster, last.after)
 }
 
+/** The objects of all kinds on both sides of an entry. If `isAll` is false, there were too many. */
+export async function objectsAround(folder: Listing, cluster: string, index: number): ReturnType<typeof sampleLog> {
+  for (let width = 10; ; width *= 10) {
+    const range = Math.floor(index / width)
+    // No prefix selects the range 0.
+    const starts = range > 1 ? [range - 1, range, range + 1] : ['']
+    const samples = await Promise.all(
+      starts.map((start) => sampleLog(folder, `${cluster}-${start}`, RANGE_BATCHES_MAX)),
+    )
+    const objects = samples.flatMap((sample) => sample.objects)
+    const isAll = samples.every((sample) => sample.isAll)
+    const before = objects.filter(({ after, kind }) => kind === 'log' && after >= (range - 1) * width && after < index)
+    if (!isAll || range <= 1 || before.length >= NEIGHBORS_MIN) return { objects, isAll }
+  }
+}
+
 /** Finds its index digit by digit. Undefined if that takes too many listings. */
-async function lastSegmentBefore(folder: Archive, cluster: string, index: number): Promise<LogObject | undefined> {
+async function lastSegmentBefore(folder: Listing, cluster: string, index: number): Promise<LogObject | undefined> {
   let listingCount = 0
   const search = async (first: number, width: number): Promise<LogObject | undefined> => {
     if (first > index || width < 1 || listingCount >= TAIL_LISTINGS_MAX) return undefined
@@ -65,27 +87,52 @@ async function lastSegmentBefore(folder: Archive, cluster: string, index: number
   return search(0, 10 ** String(index).length)
 }
 
-async function tailNear(folder: Archive, cluster: string, checkpoint: number): Promise<LogObject[]> {
+/** A binary search for a segment that is much later than these. Resolves with its last entry. */
+async function leap(folder: Listing, cluster: string, segments: readonly LogObject[]): Promise<number> {
+  // A range of this width contains the beginning of a segment.
+  const width = 10 ** String(segments.reduce((max, { after, through }) => Math.max(max, through - after), 0)).length
+  let reached = segments.reduce((max, { through }) => Math.max(max, through), 0)
+  const advance = async (step: number): Promise<boolean> => {
+    const { objects } = await sampleLog(folder, `${cluster}-${Math.floor((reached + step) / width)}`)
+    const later = objects.findLast(({ kind, through }) => kind === 'log' && through > reached)
+    reached = later?.through ?? reached
+    return later !== undefined
+  }
+  let step = width
+  while (await advance(step)) step *= 4
+  while ((step /= 2) >= width) await advance(step)
+  return reached
+}
+
+async function tailNear(folder: Listing, cluster: string, checkpoint: number, leapCount = 0): Promise<LogObject[]> {
   let listingCount = 0
   let isSure = true
+  let seen: LogObject[] = []
   let width = 1
   const rangeOf = (index: number): number => Math.floor(index / width)
   const segmentsIn = async (range: number): Promise<LogObject[]> => {
     if (range === 0) return []
     const { isAll, objects } = await sampleLog(folder, `${cluster}-${range}`, RANGE_BATCHES_MAX)
-    isSure &&= isAll && ++listingCount < TAIL_LISTINGS_MAX
-    return objects.filter(({ after, kind }) => kind === 'log' && rangeOf(after) === range)
+    const segments = objects.filter(({ kind }) => kind === 'log')
+    seen = seen.concat(segments)
+    // The prefix also finds indexes with more digits, which show that the end is far away.
+    isSure &&= isAll && ++listingCount < STEPS_MAX && segments.every(({ after }) => rangeOf(after) <= range)
+    return segments.filter(({ after }) => rangeOf(after) === range)
   }
+  const searchFurther = async (): Promise<LogObject[]> =>
+    leapCount < LEAPS_MAX && seen.some(({ through }) => through > checkpoint)
+      ? tailNear(folder, cluster, await leap(folder, cluster, seen), leapCount + 1)
+      : []
   let found: LogObject[] = []
   // Widen the range until a segment begins in it, or in the one before.
   while (found.length === 0) {
     width *= 10
-    if (!isSure || width > checkpoint) return []
+    if (!isSure || width > checkpoint) return searchFurther()
     found = (await Promise.all([rangeOf(checkpoint) - 1, rangeOf(checkpoint)].map(segmentsIn))).flat()
   }
   let tail: LogObject[] = []
   for (let listed = rangeOf(checkpoint); ; found = await segmentsIn(listed)) {
-    if (!isSure) return []
+    if (!isSure) return searchFurther()
     for (const segment of found) {
       const end = tail.at(-1)?.through ?? 0
       if (segment.after > end) tail = [segment]

@@ -3,14 +3,14 @@ import type { Readable } from 'node:stream'
 import { InsiError } from '../../base/errors.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { isDenied, isMissingDirectory, matches, parseBackupName, shortClusterId } from '../archive.ts'
-import type { Archive, StoredBackup } from '../archive.ts'
+import type { Archive, Listing, StoredBackup } from '../archive.ts'
 import { decompressed } from '../formats/compression.ts'
 import { IncomingBackup } from '../formats/incoming-backup.ts'
-import { HISTORY_FOLDER, readHistory } from './history.ts'
+import { HISTORY_FOLDER, checkpointOf, readHistory } from './history.ts'
 import type { History } from './history.ts'
 import { LOG_FOLDER, inOrder, listLog, severalAtOnce } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
-import { outlineLog, sampleLog, tailOfLog } from './long-log.ts'
+import { objectsAround, outlineLog, sampleLog, tailOfLog } from './long-log.ts'
 import { furthest, storedCluster } from './timelines.ts'
 import type { StoredCluster } from './timelines.ts'
 
@@ -32,8 +32,11 @@ export interface SurveyOptions {
   readonly only?: string | null
   /** Finds the last entry of a backup, which only a restore needs. */
   readonly indexOf?: ((archive: Archive, name: string) => Promise<number | undefined>) | undefined
-  /** How much of a long log is read. See long-log.ts. Only `all`, the default, is enough to restore or remove objects. */
-  readonly depth?: 'sample' | 'outline' | 'all'
+  /**
+   * How much of a long log is read. See long-log.ts. `ends` is a sample with the last objects of each cluster. Only `all`, the default, has
+   * the name of every segment.
+   */
+  readonly depth?: 'sample' | 'ends' | 'outline' | 'all'
   /** For a writer, whose first write creates the directory. */
   readonly mayBeMissing?: boolean
 }
@@ -73,21 +76,43 @@ async function readLog(
   const writer = history.records.find(({ cluster }) => cluster === history.claims.at(-1)?.cluster)
   const objects: LogObject[] = []
   const sampled: string[] = []
-  for (const cluster of new Set(
+  const clusters = new Set(
     [...history.records, ...history.marks, ...backups, ...first.objects].map((one) => one.cluster),
-  )) {
-    const own = await sampleLog(folder, `${cluster}-`)
+  )
+  const listing = clusters.size > 1 || depth === 'ends' ? (folder.snapshot?.() ?? folder) : folder
+  for (const cluster of clusters) {
+    const own = await sampleLog(listing, `${cluster}-`)
     objects.push(...own.objects)
     if (own.isAll) continue
     sampled.push(cluster)
+    if (depth === 'ends') {
+      const last = await lastObjects(listing, cluster, history)
+      if (last === null) return outlineLog(folder)
+      objects.push(...last)
+    }
     // A replaced cluster that has kept running continues its log here.
     const through = writer?.replacedThrough?.[cluster]
     if (through === undefined) continue
-    objects.push(...(await sampleLog(folder, `${cluster}-${through}-`)).objects)
-    // An idle segment is replaced by a longer one, which begins before that entry.
-    objects.push(...(await tailOfLog(folder, cluster, through)).slice(-1))
+    objects.push(...(await sampleLog(listing, `${cluster}-${through}-`)).objects)
+    // Its next segment can also begin before that entry.
+    objects.push(...(await objectsAround(listing, cluster, through)).objects)
+    objects.push(...(await tailOfLog(listing, cluster, through)).slice(-1))
   }
   return { objects: objects.sort(inOrder), sampled }
+}
+
+/** Null unless the cluster has marked its progress until the end. Otherwise, it may have stored more after a gap. */
+async function lastObjects(folder: Listing, cluster: string, history: History): Promise<LogObject[] | null> {
+  const marks = history.marks.filter((mark) => mark.cluster === cluster)
+  if (checkpointOf(marks) === 0) return null
+  const marked = furthest(marks).through
+  const tail = await tailOfLog(folder, cluster, marked)
+  if (!tail.some(({ after }) => after <= marked)) return null
+  const end = furthest(tail).through
+  // A stopping node stores its base backup at its mark.
+  const indexes = marked > end ? [end, marked] : [end]
+  const samples = await Promise.all(indexes.map((index) => objectsAround(folder, cluster, index)))
+  return samples.every(({ isAll }) => isAll) ? [...tail, ...samples.flatMap(({ objects }) => objects)] : null
 }
 
 /** The highest index that any cluster of a location is known to have used. */

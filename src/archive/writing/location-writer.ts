@@ -91,10 +91,12 @@ export class LocationWriter {
       const origins = isRecorded ? [] : (this.#origins ??= await this.#deps.origins())
       const applicant = { cluster, owner, settings, origins }
       const admission = decideAdmission(view, applicant, clock.nowMs())
-      // A sample is enough to confirm a known writer. Records, and the refusal of a writer, need the whole log.
-      const needsAll = admission.type === 'known' ? admission.record !== null : mayClaim
-      if (needsAll && view.sampled.length > 0) {
-        depth = 'outline'
+      // A sample is enough to confirm a known writer. The record of a restored cluster only says how far the others have got. Any other
+      // new record, and the refusal of a writer, need the whole log.
+      const needsMore = admission.type === 'known' ? admission.record !== null : mayClaim
+      const needed = admission.type !== 'refused' && admission.record?.parent ? 'ends' : 'outline'
+      if (needsMore && view.sampled.length > 0 && depth !== needed) {
+        depth = needed
         continue
       }
       if (admission.type !== 'known') this.#admittedWith = undefined
@@ -102,7 +104,7 @@ export class LocationWriter {
       if (admission.type === 'claim') {
         this.#requireSilence(admission.rivals, surveyedAtMs, startedMs)
         if (!mayClaim) return { ...view, self: undefined, doubt: null }
-        assert(view.sampled.length === 0, 'a claim is decided on the whole log')
+        assert(view.sampled.length === 0 || depth === 'ends', 'a claim knows the end of every log')
         await claim(archive, view.history, admission.record)
       } else if (admission.record !== null) await writeRecord(archive, admission.record)
       else return this.#stand(view, applicant)

@@ -236,3 +236,12 @@ test('a replacement does not list the log while it waits for the old data', asyn
   put(1_200, 1_200, 'base')
   await expect(step()).rejects.toThrow('restoring')
 })
+
+test('a sample shows a late segment of a replaced cluster that overlaps several others', async () => {
+  const { archive, put } = await longLog()
+  const replaces = { replaced: { [cluster]: 1_200 }, replacedThrough: { [cluster]: 1_200 } }
+  const record = { cluster: other, owner: null, parent: cluster, askedMs: null, ...replaces }
+  await claim(archive, await readHistory(archive), record)
+  put(1_188, 1_205)
+  expect((await survey(archive, { depth: 'sample', only: cluster })).clusters[0]?.last.through).toBe(1_205)
+})
