@@ -1,7 +1,8 @@
 // Reads an archived log without holding all its names. A month has half a million, which would stall a node and delay new writes.
 import { must } from '../../base/assert.ts'
+import { ArchiveError } from '../archive.ts'
 import type { Archive, Listing } from '../archive.ts'
-import { inOrder, parseObjects } from './log-catalog.ts'
+import { inOrder, objectName, parseObjects } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
 
 /** The end of a log is usually a minute after its checkpoint, which takes a few listings. */
@@ -150,21 +151,24 @@ async function tailNear(folder: Listing, cluster: string, checkpoint: number, le
 }
 
 /**
- * Reads all names, but joins adjacent segments, and keeps only the last file of each cluster. The result has the same periods as the log,
- * so it shows what can be restored. Its segments cannot be read.
+ * Reads all names, but joins adjacent segments. Without `keepsFiles`, it keeps only the last file of each cluster. The result has the same
+ * periods as the log, so it shows what can be restored. Its segments cannot be read: see segmentsBetween().
  */
 export async function outlineLog(
   folder: Archive,
   start = '',
+  keepsFiles = false,
 ): Promise<{ readonly objects: LogObject[]; readonly objectCount: number }> {
   const kept = new Set<LogObject>()
-  const clusters = new Map<string, { starts: Map<number, LogObject>; ends: Map<number, LogObject>; file?: LogObject }>()
+  const clusters = new Map<string, { starts: Map<number, LogObject>; ends: Map<number, LogObject> }>()
+  const files = new Map<string, LogObject>()
   let objectCount = 0
   const add = (object: LogObject): void => {
     if (!clusters.has(object.cluster)) clusters.set(object.cluster, { starts: new Map(), ends: new Map() })
     const own = must(clusters.get(object.cluster), 'it was just added')
     if (!['base', 'early', 'log'].includes(object.kind)) {
-      if (object.through > (own.file?.through ?? 0)) own.file = object
+      const key = keepsFiles ? objectName(object) : object.cluster
+      if (object.through > (files.get(key)?.through ?? 0)) files.set(key, object)
       return
     }
     if (object.kind !== 'log' || object.after === object.through) return void kept.add(object)
@@ -183,6 +187,28 @@ export async function outlineLog(
     objectCount += names.length
     for (const object of parseObjects(names)) add(object)
   }
-  const files = [...clusters.values()].flatMap(({ file }) => file ?? [])
-  return { objects: [...kept, ...files].sort(inOrder), objectCount }
+  return { objects: [...kept, ...files.values()].sort(inOrder), objectCount }
+}
+
+/** The segments from a base backup to the entry `end`, which an outline has shown to have no gap. Throws ArchiveError if they have one now. */
+export async function segmentsBetween(folder: Archive, base: LogObject, end: number): Promise<LogObject[]> {
+  const { cluster } = base
+  const found: LogObject[] = []
+  for await (const { names } of folder.scanAll?.(`${cluster}-`) ?? folder.scan(`${cluster}-`)) {
+    for (const { after, kind, through, timeMs } of parseObjects(names)) {
+      // The objects share their strings, which saves memory.
+      if (kind === 'log' && after < end && through > Math.max(after, base.through))
+        found.push({ cluster, after, through, timeMs, kind: 'log' })
+    }
+  }
+  found.sort(inOrder)
+  // A longer segment is only used if an idle archiver has replaced the last one with it.
+  for (const segments of [found.filter(({ through }) => through <= end), found]) {
+    const reached = segments.reduce(
+      (at, { after, through }) => (after <= at ? Math.max(at, through) : at),
+      base.through,
+    )
+    if (reached >= end) return segments
+  }
+  throw new ArchiveError(`a segment of the cluster ${cluster} has disappeared while the archived log was being read`)
 }

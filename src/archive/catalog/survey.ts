@@ -37,6 +37,8 @@ export interface SurveyOptions {
    * the name of every segment.
    */
   readonly depth?: 'sample' | 'ends' | 'outline' | 'all'
+  /** An outline then has all uploaded files. */
+  readonly keepsFiles?: boolean
   /** For a writer, whose first write creates the directory. */
   readonly mayBeMissing?: boolean
 }
@@ -67,10 +69,10 @@ async function readLog(
   folder: Archive,
   history: History,
   backups: readonly StoredBackup[],
-  { depth = 'all', only }: SurveyOptions,
+  { depth = 'all', keepsFiles, only }: SurveyOptions,
 ): Promise<Partial<View> & { readonly objects: readonly LogObject[] }> {
   if (depth === 'all') return { objects: await listLog(folder, shortClusterId(only ?? '')) }
-  if (depth === 'outline') return outlineLog(folder)
+  if (depth === 'outline') return outlineLog(folder, '', keepsFiles)
   const first = await sampleLog(folder, '')
   if (first.isAll) return first
   const writer = history.records.find(({ cluster }) => cluster === history.claims.at(-1)?.cluster)

@@ -4,12 +4,12 @@ import { isDenied } from '../archive.ts'
 import type { Archive } from '../archive.ts'
 import { claim, withdraw, writeUnused } from '../catalog/history.ts'
 import { LOG_FOLDER } from '../catalog/log-catalog.ts'
-import { hasBaseAt } from '../catalog/long-log.ts'
+import { hasBaseAt, segmentsBetween } from '../catalog/long-log.ts'
 import type { Origin } from '../catalog/origins.ts'
 import { SilenceTimer } from '../catalog/silence-timer.ts'
 import { findTraces, survey } from '../catalog/survey.ts'
 import type { SurveyOptions } from '../catalog/survey.ts'
-import { hasData } from '../catalog/timelines.ts'
+import { furthest, hasData } from '../catalog/timelines.ts'
 import { recordOf } from '../writing/admission.ts'
 import { withdrawAttempts } from '../writing/location-writer.ts'
 import { futureTime, undoPlanOf } from './replacement.ts'
@@ -60,9 +60,9 @@ export async function surveyPlace(
   archive: Archive,
   location: string,
   indexOf?: SurveyOptions['indexOf'],
-  depth: 'outline' | 'all' = 'all',
+  extent: Pick<SurveyOptions, 'depth' | 'keepsFiles'> = {},
 ): Promise<Place> {
-  const view = await survey(archive, { depth, indexOf })
+  const view = await survey(archive, { ...extent, indexOf })
   return { ...view, location, traces: view.clusters.length === 0 ? await findTraces(archive) : null }
 }
 
@@ -113,8 +113,9 @@ export class Bootstrap {
         this.#staged = null
         this.#verified = undefined
         const archive = await open(decision.location)
+        const plan = await withSegments(archive, decision.plan)
         signal?.throwIfAborted()
-        const staged = await stage(archive, decision)
+        const staged = await stage(archive, { ...decision, plan })
         this.#staged = { ...staged, restore: decision, evidence: gistOf(situation.evidence) }
         return { type: 'continue' }
       }
@@ -168,9 +169,8 @@ export class Bootstrap {
   ): Promise<Place | null> {
     if (location === null) return null
     const { indexOf, open } = this.#deps
-    // During a trial, the node still serves requests.
-    const depth = replacing?.isTrial ? 'outline' : 'all'
-    return surveyPlace(await open(location), location, restore === null ? undefined : indexOf, depth)
+    const extent = { depth: 'outline', keepsFiles: !replacing?.isTrial } as const
+    return surveyPlace(await open(location), location, restore === null ? undefined : indexOf, extent)
   }
 
   /** Claims the location, and then makes sure that nothing was stored before the previous writer could learn of that. */
@@ -193,7 +193,7 @@ export class Bootstrap {
       if (!isDenied(error)) throw error
       return adopt('this node may not write to the location, so only the first backup or segment will claim it')
     }
-    const after = await survey(archive, { indexOf })
+    const after = await survey(archive, { depth: 'outline', indexOf })
     const isUnchanged = own.clusters.every((before) => {
       const now = after.clusters.find((one) => one.cluster === before.cluster)
       return !rivals.some((one) => one.cluster === before.cluster) || (now?.last.through ?? 0) <= before.last.through
@@ -202,6 +202,15 @@ export class Bootstrap {
     await withdraw(archive, after.history, cluster)
     return { type: 'continue' }
   }
+}
+
+/** Replaces the joined segments of an outline with those that can be read. */
+async function withSegments(archive: Archive, plan: Plan): Promise<Plan> {
+  if ('name' in plan) return plan
+  const { early = [], log } = Object.groupBy(plan.segments, ({ kind }) => kind)
+  if (log === undefined) return plan
+  const segments = await segmentsBetween(archive.folder(LOG_FOLDER), plan.base, furthest(log).through)
+  return { ...plan, segments: segments.concat(early) }
 }
 
 /** Leaves out the keys, because a team that edits its Secret must not restart the restore. */

@@ -2,7 +2,7 @@
 // and the archiver may be gone already.
 import { checkpointOf, readMarks, removeMarks, writeMark } from '../catalog/history.ts'
 import type { Mark, Position } from '../catalog/history.ts'
-import { LOG_FOLDER, listLog, periodsOf } from '../catalog/log-catalog.ts'
+import { LOG_FOLDER, periodsOf } from '../catalog/log-catalog.ts'
 import type { LogObject } from '../catalog/log-catalog.ts'
 import { outlineLog, tailOfLog } from '../catalog/long-log.ts'
 import { areAllStopped } from '../catalog/timelines.ts'
@@ -103,14 +103,15 @@ async function continueLongLog<Of extends Page>(
   if (end !== undefined) {
     const isStored = await storeSegments(end, [], deps)
     if (deps.isReplaced) return isStored
-    // An ordinary restart only needs all names if there is a gap.
+    // An ordinary restart only needs the names of files if there is a gap.
     if (isStored && deps.isHandedOver) {
       const outline = await outlineLog(folder, `${cluster}-`)
       if ((periodsOf(outline.objects, cluster).at(-1)?.end.through ?? 0) >= deps.log.through) return true
     }
   }
   // This also finds a newer base backup after a gap, from which the node's log may continue.
-  const objects = await listLog(folder, `${cluster}-`)
+  const keepsFiles = true
+  const { objects } = await outlineLog(folder, `${cluster}-`, keepsFiles)
   return storeSegments(periodsOf(objects, cluster).at(-1)?.end, objects, deps)
 }
 

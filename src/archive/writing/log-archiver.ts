@@ -261,6 +261,8 @@ export class LogArchiver {
       const gap = { after: String(run.through), through: String(page.after) }
       tell('WARN', 'The archive has a gap, because the node no longer has these entries', gap)
       run = this.#run = fresh
+      // Other programs only find the segments after a gap by a mark.
+      this.#dueMs.mark = 0
     }
     this.#accept(run, page)
     return page.stateHash === null
