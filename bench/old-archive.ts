@@ -1,11 +1,17 @@
 // `npm run bench -- --old-archive`: what each program reads of an archive with a day and with a month of segments. The storage is an
-// imitation of S3 in this process.
+// imitation of S3 in this process, and for one step a directory.
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { linkSync, mkdirSync, writeFileSync } from 'node:fs'
+import { mkdtemp, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
 import { buffer } from 'node:stream/consumers'
 import { survey } from '../src/archive/catalog/survey.ts'
 import { openDirectory } from '../src/archive/location.ts'
+import { Bootstrap } from '../src/archive/restoring/bootstrap.ts'
+import { NO_EVIDENCE } from '../src/archive/restoring/start-decision.ts'
 import { storeLastWrites } from '../src/archive/writing/last-writes.ts'
 import { LocationWatch } from '../src/archive/writing/location-watch.ts'
 import { LocationWriter } from '../src/archive/writing/location-writer.ts'
@@ -16,6 +22,7 @@ import { systemClock as clock } from '../src/base/clock.ts'
 const SEGMENTS_A_DAY = 17_280
 const ENTRIES_A_SEGMENT = 40
 const CLUSTER = 'aaaaaaaa'
+const SUCCESSOR = 'bbbbbbbb'
 const settings = { restore: null, restoreCluster: null }
 const stored = new Map<string, Buffer>()
 /** Sorted. */
@@ -74,11 +81,16 @@ async function measureDays(dayCount: number): Promise<void> {
   const end = dayCount * SEGMENTS_A_DAY * ENTRIES_A_SEGMENT
   for (let after = 0; after < end; after += ENTRIES_A_SEGMENT)
     logKeys.push(`log/${CLUSTER}-${after}-${after + ENTRIES_A_SEGMENT}-${after + 1}.log`)
-  logKeys.push(`log/${CLUSTER}-0-0-1.base`)
+  // Each day begins with a base backup.
+  for (let at = 0; at < end; at += end / dayCount) logKeys.push(`log/${CLUSTER}-${at}-${at}-${at + 1}.base`)
   logKeys.sort()
+  const startArchiver = (place = archive) =>
+    findLogEnd(place, CLUSTER).then(() => new WriterLease({ ...deps, archive: place }, () => {}).renew(settings))
+  await new LocationWriter(deps).noteStored({ through: 12 * ENTRIES_A_SEGMENT, timeMs: 1 })
+  await measure(`${dayCount} | an archiver with a mark from the first minute`, startArchiver)
   // The checkpoint is a minute old.
   await new LocationWriter(deps).noteStored({ through: end - 12 * ENTRIES_A_SEGMENT, timeMs: 1 })
-  const stop = (onSegment: (value: null) => void) =>
+  const stop = (storeSegment: () => Promise<void>) =>
     storeLastWrites({
       ...deps,
       settings,
@@ -91,20 +103,62 @@ async function measureDays(dayCount: number): Promise<void> {
         timeMs: end,
         page: async (after) => ({ after, through: end + 1, files: [] }),
         copyFiles: async () => true,
-        // The measurement ends here.
-        storeSegment: () => new Promise(() => onSegment(null)),
+        storeSegment,
         storeBase: async () => {},
       },
     })
   await measure(`${dayCount} | a node looks at the location`, () => new LocationWatch(deps, settings).look())
-  await measure(`${dayCount} | an archiver, until its first segment`, () =>
-    findLogEnd(archive, CLUSTER).then(() => new WriterLease(deps, () => {}).renew(settings)),
-  )
+  await measure(`${dayCount} | an archiver, until its first segment`, startArchiver)
   await measure(
     `${dayCount} | a stopping node, until its first segment`,
-    () => new Promise((resolve, reject) => void stop(resolve).catch(reject)),
+    () => new Promise((resolve, reject) => void stop(() => new Promise(() => resolve(null))).catch(reject)),
   )
   await measure(`${dayCount} | a node checks a replacement`, () => survey(archive, { depth: 'outline' }))
+  await measure(`${dayCount} | a stopping node, with its search for gaps`, () => stop(async () => {}))
+
+  const origin = { fromClusterId: CLUSTER, timeMs: end, askedMs: null, began: null, chosen: null, seen: {} }
+  for (const key of stored.keys()) if (/\.(alive|stop)$/.test(key)) stored.delete(key)
+  stored.set(`history/${CLUSTER}-${end - ENTRIES_A_SEGMENT + 1}.end`, Buffer.alloc(0))
+  await inDirectory(async (directory) => {
+    const place = await openDirectory(directory)
+    await measure(`${dayCount} | an archiver in a directory, until its first segment`, () => startArchiver(place))
+  })
+  for (const [name, restore] of [
+    ['the end', 'latest'],
+    ['the first day', 1_000],
+  ] as const) {
+    const bootstrap = new Bootstrap({
+      settings: { ...settings, restore, location: 'bench', restoreFrom: null, owner: deps.owner },
+      clock,
+      open: async () => archive,
+      indexOf: async () => undefined,
+      verify: async () => {},
+      reports: () => ({ evidence: NO_EVIDENCE, objection: null }),
+      stage: async () => ({ cluster: SUCCESSOR, origin, loss: null }),
+    })
+    await measure(`${dayCount} | a node plans a restore of ${name}`, () => bootstrap.step())
+  }
+  await measure(`${dayCount} | a recovered cluster, until its first segment`, async () => {
+    await findLogEnd(archive, SUCCESSOR)
+    await new WriterLease({ ...deps, cluster: SUCCESSOR, origins: async () => [origin] }, () => {}).renew(settings)
+  })
+}
+
+/** Calls `use` with a copy of the bucket. Most segments are hard links, which need no inode. */
+async function inDirectory(use: (directory: string) => Promise<void>): Promise<void> {
+  const directory = await mkdtemp(`${tmpdir()}/insi-bench-`)
+  for (const name of ['history', 'log']) mkdirSync(`${directory}/${name}`)
+  try {
+    for (const [key, content] of stored) writeFileSync(`${directory}/${key}`, content)
+    for (const [at, key] of logKeys.entries()) {
+      if (at % 1_000 === 0) await writeFile(`${directory}/${key}`, 'segment')
+      else linkSync(`${directory}/${logKeys[at - (at % 1_000)]}`, `${directory}/${key}`)
+    }
+    await use(directory)
+  } finally {
+    // Removing them in this process would leave garbage for the next measurement.
+    await once(spawn('rm', ['-r', directory]), 'exit')
+  }
 }
 
 export async function measureOldArchive(): Promise<void> {
