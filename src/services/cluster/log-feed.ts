@@ -46,6 +46,8 @@ export class LogFeed {
   gapMs = 0
   /** The archiver's last report: the last entry that is stored, why it gets no further, and the monotonic time. */
   archiver: { readonly through: number; readonly problem: string | null; readonly atMs: number } | null = null
+  /** The archiver has not seen a base backup that leads to its segments. */
+  isBaseUnknown = false
   readonly #deps: LogFeedDeps
   #isStopping = false
   #hasToldStop = false
@@ -99,6 +101,7 @@ export class LogFeed {
     // A time in the future would hide that the archiver has stopped.
     this.archivedMs = Math.min(archivedMs, replicator.wallTimeMs ?? Infinity)
     const through = Math.max(archivedIndex ?? 0, this.archiver?.through ?? 0)
+    this.isBaseUnknown = archivedIndex === 0
     this.archiver = { through, problem, atMs: clock.monotonicMs() }
     if (problem === null)
       for (const keeper of [this.#deps.blobs, replicator]) keeper.awaitArchiver?.(through, SUCCESSOR_WAIT_MS)

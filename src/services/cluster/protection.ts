@@ -17,7 +17,7 @@ const LAG_MS_MAX = 60_000
 
 export interface ProtectionDeps extends Parts<'clock' | 'log' | 'replicator'> {
   readonly backup: Config['backup']
-  readonly logFeed: Pick<LogFeed, 'archivedMs' | 'archiver'>
+  readonly logFeed: Pick<LogFeed, 'archivedMs' | 'archiver' | 'isBaseUnknown'>
 }
 
 export class ProtectionService {
@@ -65,7 +65,8 @@ export class ProtectionService {
     if (archiver !== null && this.#silenceMs < ABSENT_MS) {
       if (archiver.problem !== null) return archiver.problem
       if (logFeed.archivedMs <= 1) return 'the archiver has not stored a full copy of the data yet'
-      return this.#lagMs < LAG_MS_MAX ? null : `the archive is more than ${durationText(LAG_MS_MAX)} behind`
+      if (this.#lagMs < LAG_MS_MAX) return logFeed.isBaseUnknown ? undefined : null
+      return `the archive is more than ${durationText(LAG_MS_MAX)} behind`
     }
     if (this.finding?.isRefused === true) return this.finding.problem
     if (archiver === null && !backup.archiveLog) return this.finding?.problem
