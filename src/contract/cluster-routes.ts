@@ -175,7 +175,7 @@ export const CLUSTER = {
     output: object({ hasCluster: boolean() }),
     meaning: 'Tells a node without a cluster what its backup location has, for `insic cluster check-location`.',
   }),
-  testify: route('write', ROOT, {
+  witnessReport: route('write', ROOT, {
     name: 'cluster.testify',
     countedAs: 'cluster.backup',
     path: '/cluster/testify',

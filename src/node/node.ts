@@ -162,7 +162,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   const renewal = Promise.withResolvers<null>()
   const restart = (): void => renewal.resolve(null)
   const replacer: Replacer = new Replacer(
-    { ...context, directory, status: () => replica.status(), founder: () => founding, restart },
+    { ...context, directory, status: () => replica.status(), founder: () => firstStart, restart },
     record,
   )
   let duties: LocationDuties | undefined
@@ -183,7 +183,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     ...observerOf(metrics, history, replacer),
     onJoin: (change) => services.audit.onJoin(change),
   }
-  const { founding, replica, state, transport } = await openReplica(
+  const { firstStart, replica, state, transport } = await openReplica(
     context,
     { directory, disk, replacer, reserve },
     observer,
@@ -240,8 +240,8 @@ async function start(context: StartContext): Promise<RunningNode> {
   const http = createHttp({
     ...shared,
     ...HEAD_READERS,
-    onLocationChecked: (problem) => founding.report(problem),
-    onWitnessReport: (witnessReport) => founding.hear(witnessReport),
+    onLocationChecked: (problem) => firstStart.report(problem),
+    onWitnessReport: (witnessReport) => firstStart.hear(witnessReport),
     onReplacement: (order) => replacer.obey(order),
     isRedisCommand: worksOverHttp,
     activityOf: (caller) => activityOf(redisDeps, caller),
@@ -345,7 +345,7 @@ async function openReplica(
   { directory, disk, replacer, reserve }: { directory: string; disk: Disk; replacer: Replacer; reserve: DiskReserve },
   observer: ReplicaObserver,
   { onFatal, restart }: { onFatal: (error: Error) => void; restart: () => void },
-): Promise<{ founding: Founder; replica: Replica; state: StateMachine; transport: TlsPeerTransport }> {
+): Promise<{ firstStart: Founder; replica: Replica; state: StateMachine; transport: TlsPeerTransport }> {
   const space = await diskSpaceOf(directory)
   const {
     identity,
@@ -391,7 +391,7 @@ async function openReplica(
     log: log.child({ part: 'peers' }),
     onError: (error) => onFatal(asError(error)),
   })
-  const founding = new Founder({
+  const firstStart = new Founder({
     backup: config.backup,
     instanceSecrets: secrets,
     node: restoredNode(config, nodeId),
@@ -400,7 +400,7 @@ async function openReplica(
     retirement: replacer,
     onFinished: restart,
   })
-  parts.add('restore', () => founding.stop())
+  parts.add('restore', () => firstStart.stop())
   const replica = new Replica(
     {
       identity,
@@ -417,11 +417,11 @@ async function openReplica(
       onFatal,
       onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, systemClock.nowMs()),
       marker: replacer.markerFor(markerOf(config, nodeId)),
-      founding,
+      firstStart,
     },
     { ...replicaOptions(config, nodeId, node, space), commandVersion: COMMAND_VERSION },
   )
-  return { founding, replica, state, transport }
+  return { firstStart, replica, state, transport }
 }
 
 /** Forwards the replica's reports to the metrics and the history. The caller adds onJoin(), which needs the services. */

@@ -26,12 +26,12 @@ export class Witness extends SideLoop<Observation> {
   #hasWarned = false
 
   protected async round(): Promise<number> {
-    const secretCount = (await this.#failing.note(this.testify())) ?? 0
+    const secretCount = (await this.#failing.note(this.sendReport())) ?? 0
     return Math.max(REPEAT_MS, secretCount * MS_PER_SECRET)
   }
 
   /** Resolves with the number of Secrets that it has read. Rejects instead of sending an incomplete report. */
-  async testify(): Promise<number> {
+  async sendReport(): Promise<number> {
     const observed = this.seen
     const founder = observed === null ? undefined : founderOf(observed)
     if (observed === null || founder === undefined) return 0
@@ -59,7 +59,7 @@ export class Witness extends SideLoop<Observation> {
     const witnessReport = { ...tenantReport(list, filled), releasedCluster }
     const send = (more: { readonly tenantKeys?: string[] }) =>
       this.deps.raft.aside([founder], (http, options) =>
-        http.ask(CLUSTER.testify, { ...witnessReport, ...more }, options),
+        http.ask(CLUSTER.witnessReport, { ...witnessReport, ...more }, options),
       )
     await send({ tenantKeys })
       // Version 0.4.0 does not know the field, and the keys of very many tenants may not fit.

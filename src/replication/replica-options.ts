@@ -88,7 +88,7 @@ export interface ReplicaDeps {
    */
   readonly onRepaired?: (mayBeOnlyCopy: boolean) => Promise<string | null>
   readonly marker: IdentityMarker
-  readonly founding?: FirstStart
+  readonly firstStart?: FirstStart
 }
 
 /** Has the last word before a node creates an empty cluster. */

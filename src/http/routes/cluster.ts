@@ -43,7 +43,7 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
       deps.onLocationChecked(empty ? null : (problem ?? 'the backup location is not empty'))
       return { hasCluster: hasCluster() }
     }),
-    ...routeHandler(CLUSTER.testify, ({ deletedTenants, tenantIds, ...others }) => {
+    ...routeHandler(CLUSTER.witnessReport, ({ deletedTenants, tenantIds, ...others }) => {
       if (!hasCluster())
         deps.onWitnessReport({ ...others, deletedTenants: deletedTenants ?? [], tenantIds: tenantIds ?? [] })
       return { hasCluster: hasCluster() }

@@ -20,7 +20,7 @@ const REMINDER_INTERVAL_MS = 10_000
 
 export interface JoiningDeps extends Pick<
   ReplicaDeps,
-  'clock' | 'founding' | 'identity' | 'log' | 'logger' | 'random' | 'marker' | 'options' | 'transport'
+  'clock' | 'firstStart' | 'identity' | 'log' | 'logger' | 'random' | 'marker' | 'options' | 'transport'
 > {
   readonly requests: PeerRequests
   readonly signal: AbortSignal
@@ -95,7 +95,7 @@ export class Joining {
   async run(): Promise<string> {
     const { identity, log, logger, options, random } = this.#deps
     const joined = await this.#findCluster()
-    await this.#deps.founding?.discard(joined)
+    await this.#deps.firstStart?.discard(joined)
     const clusterId = joined ?? random.uuid()
     if (joined === null) await writeFirstEntry(log, identity, options.raftAddress)
     else await clearFirstEntry(log)
@@ -116,7 +116,7 @@ export class Joining {
       const decision = await this.#look()
       signal.throwIfAborted()
       if (decision.type === 'bootstrap') {
-        const obstacle = (await this.#deps.founding?.obstacle(signal)) ?? null
+        const obstacle = (await this.#deps.firstStart?.obstacle(signal)) ?? null
         if (obstacle === null) return null
         this.#remind(obstacle)
       } else if (decision.type === 'wait') {
@@ -134,7 +134,7 @@ export class Joining {
   }
 
   async #look(): Promise<StartDecision> {
-    const retired = this.#deps.founding?.retired ?? null
+    const retired = this.#deps.firstStart?.retired ?? null
     const waiting = retired && ({ type: 'wait', reason: retired.reason } as const)
     if (waiting !== null && !(retired?.mayBootstrap && this.#mayBootstrap)) return waiting
     const answers = await this.#probePeers()

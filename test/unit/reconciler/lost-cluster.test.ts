@@ -59,7 +59,7 @@ function loseCluster(): void {
 async function witnessReport() {
   const witness = new Witness(instance.deps)
   witness.follow((await instance.reconciler.pass()).observed)
-  await witness.testify()
+  await witness.sendReport()
   return node.witnessReports.pop()
 }
 
