@@ -307,7 +307,7 @@ export const CHART_VALUES: ValueTree = {
     preStopSleepSeconds: integer(
       5,
       0,
-      'Minimum number of seconds to wait before stopping a node, so that services and load balancers stop sending requests to it first.',
+      'Minimum number of seconds to wait before stopping a node, so that services and load balancers stop sending requests to it first. Skipped if all nodes stop.',
     ),
     terminationGracePeriodSeconds: integer(
       90,

@@ -161,7 +161,7 @@ pod:
       cpu: '1'
       memory: 256Mi
   # Minimum number of seconds to wait before stopping a node, so that services and load balancers stop sending
-  # requests to it first.
+  # requests to it first. Skipped if all nodes stop.
   preStopSleepSeconds: 5
   # How many seconds a node gets to shut down. It waits until the cluster can do without it, at most until 15 s before
   # this time is up.

@@ -313,6 +313,29 @@ export class Kube {
     this.#hooks.onWrite('event')
   }
 
+  /**
+   * False if that is not certain. The Role cannot read the namespace, but Kubernetes says so when it refuses to create something. This is a
+   * dry run, which stores nothing.
+   */
+  async isNamespaceDeleted(): Promise<boolean> {
+    const { namespace } = this
+    const body = {
+      metadata: { name: FIELD_MANAGER, namespace },
+      eventTime: new V1MicroTime(0),
+      reportingController: FIELD_MANAGER,
+      reportingInstance: FIELD_MANAGER,
+      action: 'Check',
+      reason: 'Check',
+      type: 'Normal',
+      regarding: { namespace },
+    }
+    return this.#events.createNamespacedEvent({ namespace, body, dryRun: 'All' }).then(
+      () => false,
+      (error: unknown) =>
+        error instanceof ApiException && /"reason":\s*"NamespaceTerminating"/.test(String(error.body)),
+    )
+  }
+
   async #found<T>(asked: string, request: () => Promise<T>): Promise<T | null> {
     try {
       return await this.#call(asked, request)

@@ -31,6 +31,8 @@ const BUSY_MS = 1_000
 const FAILED_MIN_MS = 1_000
 /** The reconciler is not ready if no pass had complete information within this time. */
 const STALL_MS = 90_000
+/** Less than the grace period of the reconciler's pod. */
+const OUTLAST_MS = 25_000
 const MS_PER_SECOND = 1_000
 
 export interface Pass {
@@ -114,12 +116,31 @@ export class Reconciler {
    * and no longer needs the pod, but not if it is hibernating or being deleted. Rejects with KubeFailure.
    */
   async verdict(podName: string): Promise<PodVerdict> {
-    const { kube, names } = this.#deps
-    const set = await kube.readSet(names.set)
-    const pods = set === null ? [] : await kube.listPods(names.set, set.selector)
+    const { pods, set } = await this.#readPods()
+    // Kubernetes deletes the pods of a namespace before the StatefulSet, so they seem to restart.
+    if (pods.every((pod) => pod.isTerminating) && (await this.#deps.kube.isNamespaceDeleted()))
+      return { verdict: 'asleep', reason: 'the namespace is being deleted', mayWait: false }
     const answer = verdictOf({ pods, set }, podName)
     if (answer.verdict === 'condemned') this.poke()
     return answer
+  }
+
+  /** If the namespace is being deleted, waits for the nodes to stop, because no other reconciler will answer them. Never rejects. */
+  async outlastNodes(): Promise<void> {
+    const { clock, kube } = this.#deps
+    const untilMs = clock.monotonicMs() + OUTLAST_MS
+    if (!(await kube.isNamespaceDeleted())) return
+    while (clock.monotonicMs() < untilMs) {
+      const seen = await this.#readPods().catch(() => null)
+      if (seen?.pods.length === 0) return
+      await delay(clock, BUSY_MS)
+    }
+  }
+
+  async #readPods() {
+    const { kube, names } = this.#deps
+    const set = await kube.readSet(names.set)
+    return { set, pods: set === null ? [] : await kube.listPods(names.set, set.selector) }
   }
 
   /** Null if everything works. The lease holder needs complete information, and the others only a connection to Kubernetes. */

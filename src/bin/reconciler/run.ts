@@ -121,6 +121,7 @@ async function serve(
     stopping.abort()
   })
   await reconciler.run(stopping.signal)
+  await reconciler.outlastNodes()
   await ops.close()
 }
 

@@ -38,8 +38,10 @@ export async function leaveGate(context: CommandContext): Promise<void> {
   const waitMs = Number(timeoutMs)
   const http = await context.nodeClient(nodeId)
   const gate = new Gate(context, nodeId, http, reconciler)
-  const { leader, reason, safe } = await gate.pass(startedAtMs + waitMs, startedAtMs + Number(removalMs))
-  await sleep(startedAtMs + Number(lingerMs) - performance.now())
+  const outcome = await gate.pass(startedAtMs + waitMs, startedAtMs + Number(removalMs))
+  const { leader, reason, safe } = outcome
+  // If all nodes stop, load balancers have no other node to turn to.
+  if (outcome !== STOPPING) await sleep(startedAtMs + Number(lingerMs) - performance.now())
   const line: Line = safe
     ? { text: `${nodeId} may stop: ${reason}`, color: 'bright-green' }
     : { text: `${nodeId} is still needed: ${reason}`, color: 'yellow' }
@@ -72,8 +74,8 @@ export function isNeeded(
 }
 
 /**
- * Whether everything is being deleted, so that the node should stop taking writes and use its time to store the last ones. While the
- * reconciler answers, the pods only restart.
+ * Whether everything is being deleted, so that the node should stop taking writes and use its time to store the last ones. This is the
+ * fallback for a reconciler that is gone, and cannot answer `asleep`.
  */
 export const isShutdown = ({ verdict }: Answer, allLeave: boolean): boolean =>
   allLeave && (verdict === 'unknown' || verdict === 'uninstalled')

@@ -183,10 +183,14 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
       flag('--removal-timeout-ms <n>', 'How long to wait if the node is being removed. Default: --timeout-ms.', {
         type: 'integer',
       }),
-      flag('--linger-ms <n>', 'Wait at least this long, so that load balancers stop using the node.', {
-        type: 'integer',
-        defaultText: '0',
-      }),
+      flag(
+        '--linger-ms <n>',
+        'Wait at least this long, so that load balancers stop using the node, unless all nodes stop.',
+        {
+          type: 'integer',
+          defaultText: '0',
+        },
+      ),
       flag(
         '--reconciler <url>',
         'URL of insi-reconciler. If the node is being removed by scaling down, wait until it has left the cluster.',

@@ -290,6 +290,11 @@ describe('leave-gate', () => {
       expect((await gate('--timeout-ms', '1')).code).toBe(0)
     })
 
+    test('a node does not linger if the whole cluster stops', async () => {
+      script('asleep', [])
+      expect((await gate('--linger-ms', '600000')).stdout).toBe('node2 may stop: the whole cluster is stopping\n')
+    })
+
     test('its removal can have a separate timeout', async () => {
       script('condemned', [status('node0', 'node2'), status('node0', 'node2'), status('node0')])
       const ran = await gate('--timeout-ms', '1', '--removal-timeout-ms', '10000')

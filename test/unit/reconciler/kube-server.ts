@@ -25,6 +25,8 @@ export class KubeServer {
   readonly denied = new Set<string>()
   /** All successful writes except renewals of the lease. */
   readonly writes: string[] = []
+  /** Whether the namespace is being deleted. */
+  isTerminating = false
   /** The current pods. */
   pods: () => readonly KubeObject[] = () => []
   /** Called before and after each write. If it returns false, the connection is closed. */
@@ -84,7 +86,10 @@ export class KubeServer {
       void response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(answer))
     if (this.denied.has(asked)) {
       send(403, { kind: 'Status', code: 403, reason: 'Forbidden', message: `cannot ${asked}` })
-    } else if (isWatch) {
+    } else if (verb === 'create' && this.isTerminating) {
+      send(403, { kind: 'Status', code: 403, details: { causes: [{ reason: 'NamespaceTerminating' }] } })
+    } else if (url.searchParams.has('dryRun')) send(201, JSON.parse(body))
+    else if (isWatch) {
       this.#watches.add(response.writeHead(200, { 'content-type': 'application/json' }))
       response.flushHeaders()
     } else if (verb === 'list') send(200, { items: this.pods() })

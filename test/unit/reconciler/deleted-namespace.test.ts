@@ -1,0 +1,32 @@
+// The reconciler tells a deleted namespace from pods that only restart together.
+import { ReconciledRelease } from './reconciled-release.ts'
+
+let release: ReconciledRelease
+let instance: ReturnType<ReconciledRelease['begin']>
+beforeEach(async () => {
+  release = await ReconciledRelease.start()
+  instance = release.begin()
+  const pods = release.kube.pods()
+  for (const { metadata } of pods) Object.assign(metadata, { deletionTimestamp: '2026-01-01T00:00:00Z' })
+  release.kube.pods = () => pods
+})
+afterEach(async () => {
+  instance.close()
+  await release.stop()
+})
+
+test('in a deleted namespace, nodes stop at once, and the reconciler stays until they are gone', async () => {
+  release.kube.isTerminating = true
+  expect(await instance.reconciler.verdict('insi-0')).toMatchObject({ verdict: 'asleep', mayWait: false })
+  const lists = [release.kube.pods(), []]
+  release.kube.pods = () => lists.shift() ?? []
+  await instance.reconciler.outlastNodes()
+  expect(lists).toEqual([])
+})
+
+test.each([false, true])('pods that restart together keep their quorum (Events denied: %s)', async (isDenied) => {
+  if (isDenied) release.kube.denied.add('create events')
+  expect(await instance.reconciler.verdict('insi-0')).toMatchObject({ verdict: 'wanted' })
+  await instance.reconciler.outlastNodes()
+  expect(release.kube.writes).toEqual([])
+})
