@@ -169,7 +169,11 @@ export class Reconciler {
   }
 
   #reportsOn({ snapshot }: Observation): Reports {
-    return { protection: this.#protection.finding(snapshot), replacement: this.#replacement.text }
+    return {
+      protection: this.#protection.finding(snapshot),
+      replacement: this.#replacement.text,
+      isReplacing: this.#replacement.isActive,
+    }
   }
 
   #standDown(): void {

@@ -32,6 +32,7 @@ export class Replacement extends SideLoop<Observation> {
   readonly #failing = new RepeatedFailure(this.deps, 'cannot carry out backup.replaceCluster')
   /** For the status. */
   text = ''
+  isActive = false
 
   constructor(deps: ReconcilerDeps, listener: Listener) {
     super(deps)
@@ -47,6 +48,7 @@ export class Replacement extends SideLoop<Observation> {
     const observed = this.seen
     if (observed === null || observed.nodes === null) return
     const { markedClusterId: clusterId, pods, raft, set } = observed.snapshot
+    this.isActive = isReplacing(observed)
     if (clusterId === null) return this.#show('')
     const value = observed.nodes[REPLACE_KEY] ?? ''
     const requests = await this.#remember(observed, value, clusterId)

@@ -43,6 +43,7 @@ export interface Reports {
   readonly protection?: Finding | undefined
   /** What backup.replaceCluster is doing. */
   readonly replacement?: string
+  readonly isReplacing?: boolean
 }
 
 /** Additional input for the status. */
@@ -59,8 +60,10 @@ export interface StatusContext extends Reports {
 export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: StatusContext): Record<string, string> {
   const { raft, set } = snapshot
   const shared = sharedMachineOf(snapshot)
+  const replacing: Finding = { status: 'True', reason: 'Replacing', message: context.replacement ?? '' }
   const findings = {
     ...findingsOf(snapshot, plan),
+    ...(context.isReplacing === true && { Progressing: replacing }),
     RBACDenied: denialOf(context.denied),
     Protected: context.protection ?? UNREPORTED,
     SharedMachine: sharingOf(raft, shared),

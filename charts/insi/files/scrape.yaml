@@ -11,7 +11,7 @@ scrape_configs:
       - { source_labels: [__meta_kubernetes_pod_container_port_name], regex: ops, action: keep }
       - { source_labels: [__meta_kubernetes_namespace], target_label: namespace }
       - { source_labels: [__meta_kubernetes_pod_name], target_label: pod }
-  # For the tenant dashboard. Needs config.metrics.entities=true.
+  # For the tenant dashboard. Needs config.metrics.entities=true. Otherwise, remove this job, or its targets will be down.
   - job_name: insi-entities
     scrape_interval: 60s
     metrics_path: /metrics/entities

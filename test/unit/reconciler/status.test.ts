@@ -15,6 +15,7 @@ function statusOf(
   previous = {},
   now = MORNING,
   denied: string[] = [],
+  reports = {},
 ) {
   const snapshot: Snapshot = {
     takenAtMs: 0,
@@ -23,8 +24,14 @@ function statusOf(
     raft: members === null ? null : { clusterId: 'c', leader: 'insi-0', isSettled: true, members },
     markedClusterId: 'c',
   }
-  return statusData(snapshot, plan(snapshot, Evidence.none, OPTIONS), { denied, previous, now })
+  return statusData(snapshot, plan(snapshot, Evidence.none, OPTIONS), { denied, previous, now, ...reports })
 }
+
+test('a replacement that waits is Progressing, with its reason', () => {
+  const reports = { isReplacing: true, replacement: 'waiting for insi-1' }
+  const status = statusOf([member(0), member(1), member(2)], 3, {}, MORNING, [], reports)
+  expect(status).toMatchObject({ Progressing: 'True', 'conditions.json': expect.stringContaining(reports.replacement) })
+})
 
 test('a healthy cluster is only Available', () => {
   const status = statusOf([member(2), member(0), member(1)])
