@@ -125,15 +125,19 @@ export class Reconciler {
     return answer
   }
 
-  /** If the namespace is being deleted, waits for the nodes to stop, because no other reconciler will answer them. Never rejects. */
+  /**
+   * Waits while all nodes are stopping, so that they can still ask whether they will come back. The next reconciler may start late, or
+   * never. Never rejects.
+   */
   async outlastNodes(): Promise<void> {
     const { clock, kube } = this.#deps
     const untilMs = clock.monotonicMs() + OUTLAST_MS
-    if (!(await kube.isNamespaceDeleted())) return
-    while (clock.monotonicMs() < untilMs) {
-      const seen = await this.#readPods().catch(() => null)
-      if (seen?.pods.length === 0) return
+    const read = async () => (await this.#readPods().catch(() => null))?.pods ?? []
+    let pods = await read()
+    if (pods.some((pod) => !pod.isTerminating) && !(await kube.isNamespaceDeleted())) return
+    while (pods.length > 0 && clock.monotonicMs() < untilMs) {
       await delay(clock, BUSY_MS)
+      pods = await read()
     }
   }
 
