@@ -15,7 +15,7 @@ groups:
           description: A majority of the nodes must be running and able to reach each other on the raft port. Bring nodes back, and do not delete any disks.
           runbook: docs/runbooks/InsiNoLeader.md
       - alert: InsiNotFounded
-        expr: max(insi_raft_term{namespace="insi",pod!=""}) == 0
+        expr: max(insi_raft_term{namespace="insi",pod!=""}) == 0 unless max(insi_raft_restoring{namespace="insi",pod!=""}) == 1
         for: 15m
         labels:
           severity: warning

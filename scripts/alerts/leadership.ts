@@ -179,7 +179,7 @@ export const LEADERSHIP_ALERTS: readonly AlertRule[] = [
     name: 'InsiNotFounded',
     severity: 'warning',
     for: '15m',
-    expression: `max(${ours('insi_raft_term')}) == 0`,
+    expression: `max(${ours('insi_raft_term')}) == 0 unless max(${ours('insi_raft_restoring')}) == 1`,
     summary: 'Nodes are running, but no cluster was created within 15 minutes.',
     advice:
       'All nodes must be running and able to reach each other on the raft port before the default leader can bootstrap the cluster.',
@@ -196,6 +196,12 @@ export const LEADERSHIP_ALERTS: readonly AlertRule[] = [
             summary: 'Nodes are running, but no cluster was created within 15 minutes.',
           },
         ],
+      },
+      {
+        when: 'a restore takes long',
+        series: [...onNodes('insi_raft_term', [ALWAYS_0]), ...onNodes('insi_raft_restoring', ['1x40'])],
+        atMinute: 20,
+        fires: [],
       },
       {
         when: 'images are pulled for ten minutes',

@@ -147,3 +147,6 @@ export interface WitnessReport extends TenantReport {
   /** `NAME=OWNER=KEY` for the API key in the Secret of each filled tenant. */
   readonly tenantKeys?: readonly string[] | null
 }
+
+/** The problem that every new cluster has for a moment. */
+export const NO_BASE_YET = 'the archiver has not stored a full copy of the data yet'

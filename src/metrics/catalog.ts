@@ -101,6 +101,10 @@ export const RAFT_SERIES = seriesTable({
     unit: 'none',
     help: '1 while the default leader has an empty data directory but does not bootstrap a new cluster, because one may already exist.',
   },
+  insi_raft_restoring: {
+    unit: 'none',
+    help: '1 while the default leader restores the cluster and makes progress. That does not count as a refusal to bootstrap.',
+  },
   insi_raft_members: {
     unit: 'count',
     labels: ['role'],

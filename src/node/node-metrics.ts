@@ -132,6 +132,7 @@ export function replicaReadings({ clock, replica }: Pick<NodeParts, 'clock' | 'r
     insi_raft_membership_index: view?.membershipIndex ?? 0,
     insi_raft_quarantined: status.quarantined !== null,
     insi_raft_bootstrap_refused: status.isBootstrapRefused,
+    insi_raft_restoring: status.isRestoring,
     insi_raft_members: by('role', { voter: voterCount, learner: members.length - voterCount }),
     insi_raft_quorum_margin: view?.quorum.margin ?? null,
     insi_raft_peer_lag_entries: peers.map(([peer, { matchIndex }]) => [peer, status.lastIndex - matchIndex]),

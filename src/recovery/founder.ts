@@ -33,6 +33,7 @@ import { moveContent } from '../storage/set-aside.ts'
 import { openPlan } from './replay-plan.ts'
 import { lossIn, restorePlan } from './restore-from-log.ts'
 import type { Restored, RestoredNode } from './restore-node.ts'
+import { RestoreProgress } from './restore-progress.ts'
 import type { TenantKeys } from './revoke-tenants.ts'
 
 const UNFINISHED = 'restore'
@@ -74,6 +75,7 @@ type Ending = Extract<Outcome, { readonly type: 'adopt' | 'empty' }>
 export class Founder implements FirstStart {
   readonly #deps: FounderDeps
   readonly #bootstrap: Bootstrap
+  readonly #progress: RestoreProgress
   readonly #ended = new AbortController()
   /** The step in progress. It never rejects. */
   #step: Promise<void> | undefined
@@ -94,6 +96,7 @@ export class Founder implements FirstStart {
 
   constructor(deps: FounderDeps) {
     this.#deps = deps
+    this.#progress = new RestoreProgress(deps.clock)
     this.#bootstrap = new Bootstrap({
       settings: deps.backup,
       clock: deps.clock,
@@ -117,6 +120,10 @@ export class Founder implements FirstStart {
   get retired() {
     const { reason, replacing } = this.#deps.retirement
     return reason === null ? null : { reason, mayBootstrap: replacing !== null }
+  }
+
+  get isRestoring(): boolean {
+    return !this.isStopped && this.#progress.isMoving
   }
 
   get isStopped(): boolean {
@@ -200,7 +207,10 @@ export class Founder implements FirstStart {
     this.#status = 'it is reading back the archived copy of the old cluster'
     try {
       const backup = await IncomingBackup.begin(decompressed(await openFirstObject(archive, plan)))
-      for await (const _ of backup.bytes()) this.#ended.signal.throwIfAborted()
+      for await (const _ of backup.bytes()) {
+        this.#ended.signal.throwIfAborted()
+        this.#progress.noteData()
+      }
     } catch (cause) {
       // The step waits for this, so that the upload cannot overwrite a copy that was verified.
       if (!this.isStopped) await this.#deps.retirement.storeAgain()
@@ -216,6 +226,7 @@ export class Founder implements FirstStart {
     const { backup, clock, retirement } = this.#deps
     const { replacing } = retirement
     this.#target = replacing?.target
+    this.#progress.noteStep()
     const outcome = await this.#bootstrap.step(replacing).catch((error: unknown): Outcome => {
       const advice = isMissingDirectory(error) ? '. Mount or create the directory' : ''
       // Someone who wants a restore is not advised to start empty because of an error.
@@ -225,6 +236,7 @@ export class Founder implements FirstStart {
     })
     if (outcome.type === 'wait') {
       const { isRoutine = false, reason } = outcome
+      if (!isRoutine) this.#progress.noteRefusal()
       const refusal = replacing === null ? 'does not start an empty cluster' : 'cannot restore'
       this.#status = isRoutine ? reason : `${refusal}: ${reason}`
       this.#pauseMs = isRoutine ? RETRY_MS_MIN : this.#pauseMs
@@ -254,7 +266,10 @@ export class Founder implements FirstStart {
       laterKeys: { tenants: retirement.tenants, forkMs, isToTime: askedMs !== null, inSecrets, instanceSecrets, log },
       signal: this.#ended.signal,
       isReplaceable: true,
-      onProgress: (text) => (this.#status = `it is restoring ${location} as of ${timeText(plan.reachedMs)}: ${text}`),
+      onProgress: (text) => {
+        this.#progress.noteData()
+        this.#status = `it is restoring ${location} as of ${timeText(plan.reachedMs)}: ${text}`
+      },
     })
     this.#restored = { ...restored, location, mayLackWrites }
     const cluster = shortClusterId(restored.clusterId)

@@ -95,6 +95,8 @@ export interface ReplicaDeps {
 export interface FirstStart {
   /** Why the node must wait, or null. Asked again and again for as long as nothing else speaks against a new cluster. */
   obstacle(signal: AbortSignal): Promise<string | null>
+  /** The wait is for a restore that makes progress. */
+  readonly isRestoring?: boolean
   /** Set while the node has left its cluster, which is being replaced. It must not join any. */
   readonly retired?: { readonly reason: string; readonly mayBootstrap: boolean } | null
   /** The node has a cluster now. `joinedId` is null if it creates one. */

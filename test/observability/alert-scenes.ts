@@ -44,6 +44,7 @@ function nodeSeries({ before = 0, leads, voters }: NodeLife, ordinal: number): I
     one('insi_raft_applied_index', counting(6_000)),
     one('insi_raft_quarantined', steady(0)),
     one('insi_raft_bootstrap_refused', steady(0)),
+    one('insi_raft_restoring', steady(0)),
     one('insi_disk_size_bytes', steady(10 * GIB)),
     one('insi_disk_free_bytes', steady(8 * GIB)),
     one('insi_disk_stalled_seconds', steady(0)),

@@ -117,6 +117,9 @@ metrics:
   insi_raft_bootstrap_refused:
     type: gauge
     unit: none
+  insi_raft_restoring:
+    type: gauge
+    unit: none
   insi_raft_members:
     type: gauge
     unit: count

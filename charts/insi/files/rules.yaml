@@ -26,7 +26,7 @@ groups:
           description: The StatefulSet was scaled down, but the removed pods are still voters. Writes fail until these pods are back.
           runbook: docs/runbooks/InsiScaledBelowQuorum.md
       - alert: InsiNotFounded
-        expr: max(insi_raft_term{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 0
+        expr: max(insi_raft_term{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 0 unless max(insi_raft_restoring{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 1
         for: 15m
         labels:
           severity: warning

@@ -3,6 +3,7 @@ import { setMaxListeners } from 'node:events'
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import { NO_BASE_YET } from '../../contract/cluster-view.ts'
 import { backupKeys } from '../../config/backup-keys.ts'
 import { isDenied, isMissingObject, shortClusterId } from '../archive.ts'
 import type { Archive } from '../archive.ts'
@@ -216,7 +217,7 @@ export class LogArchiver {
     if (stored) this.#archivedMs = isGranted && areChangesStored(run) ? run.timeMs : stored.timeMs
     const isFailing = this.#deps.clock.monotonicMs() >= (this.#failure?.sinceMs ?? Infinity) + FAILING_MS
     const failure = isFailing ? this.#failure?.problem : undefined
-    const lack = isGranted && !run.base ? 'the archiver has not stored a full copy of the data yet' : undefined
+    const lack = isGranted && !run.base ? NO_BASE_YET : undefined
     return {
       after: run?.through,
       archivedMs: this.#archivedMs,

@@ -69,7 +69,11 @@ export class Joining {
 
   /** True if the node would bootstrap a new cluster, but cannot rule out that one already exists. */
   get isBootstrapRefused(): boolean {
-    return this.#deps.options.mayBootstrap && this.#obstacle !== null
+    return this.#deps.options.mayBootstrap && this.#obstacle !== null && !this.isRestoring
+  }
+
+  get isRestoring(): boolean {
+    return this.#deps.firstStart?.isRestoring === true
   }
 
   /**
@@ -173,7 +177,7 @@ export class Joining {
     const kind = reason.replace(/: \d.*/, '')
     if (kind === this.#reminder.reason && nowMs < this.#reminder.nextMs) return
     this.#reminder = { reason: kind, nextMs: nowMs + REMINDER_INTERVAL_MS }
-    logger.warn({ reason }, 'waiting for a cluster')
+    logger[this.isRestoring ? 'info' : 'warn']({ reason }, 'waiting for a cluster')
   }
 
   async #probePeers(): Promise<PeerAnswer[]> {

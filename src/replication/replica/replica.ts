@@ -30,6 +30,7 @@ import { ServiceChannel } from './service-channel.ts'
 export interface ReplicaState extends ReplicaStatus {
   /** The node would bootstrap a new cluster, but cannot rule out that one already exists. */
   readonly isBootstrapRefused: boolean
+  readonly isRestoring: boolean
 }
 
 /** On shutdown: how long to wait for a change of leader and for proposals in progress. */
@@ -200,6 +201,7 @@ export class Replica {
       obstacle: this.#joining.obstacle,
       otherSecretNodes: (raft?.leader ?? null) === null ? this.#joining.otherSecretNodes : undefined,
       isBootstrapRefused: this.#joining.isBootstrapRefused,
+      isRestoring: this.#joining.isRestoring,
       diskBusySinceMs: this.#member?.diskBusySinceMs ?? null,
       clockSkewMs: this.#member?.time.skewMs ?? null,
       diskRoom: this.#deps.diskRoom.room,

@@ -2,6 +2,7 @@
 import type { Finding } from '../../archive/writing/location-watch.ts'
 import { durationText, timeText } from '../../base/time-text.ts'
 import type { Config } from '../../config/config.ts'
+import { NO_BASE_YET } from '../../contract/cluster-view.ts'
 import type { Protection } from '../../contract/node-routes.ts'
 import type { Parts } from '../core/parts.ts'
 import { regularWork } from '../core/regular-work.ts'
@@ -14,6 +15,8 @@ const ABSENT_MS = 15_000
 /** After so long without a sign of the archiver, or with such a lag, the node gives signs of life itself. */
 const STORING_MS = { silence: 5_000, lag: 15_000 }
 const LAG_MS_MAX = 60_000
+/** A new cluster needs a moment for its first base backup. Only the status shows that. */
+const NEW_CLUSTER_MS = 60_000
 
 export interface ProtectionDeps extends Parts<'clock' | 'log' | 'replicator'> {
   readonly backup: Config['backup']
@@ -64,7 +67,7 @@ export class ProtectionService {
     const { archiver } = logFeed
     if (archiver !== null && this.#silenceMs < ABSENT_MS) {
       if (archiver.problem !== null) return archiver.problem
-      if (logFeed.archivedMs <= 1) return 'the archiver has not stored a full copy of the data yet'
+      if (logFeed.archivedMs <= 1) return NO_BASE_YET
       if (this.#lagMs < LAG_MS_MAX) return logFeed.isBaseUnknown ? undefined : null
       return `the archive is more than ${durationText(LAG_MS_MAX)} behind`
     }
@@ -84,10 +87,14 @@ export class ProtectionService {
   }
 
   #logChange(): void {
-    const { clock, log, replicator } = this.#deps
+    const { backup, clock, log, logFeed, replicator } = this.#deps
     if (replicator.status().role === 'joining') this.#joinedAtMs = clock.monotonicMs()
     const { problem, restorableUntil, warning } = this.current ?? { ...this.#logged, restorableUntil: null }
     if (warning !== null && warning !== this.#logged.warning) log.warn({}, warning)
+    const isNew = clock.monotonicMs() - this.#joinedAtMs < NEW_CLUSTER_MS
+    this.#logged = { ...this.#logged, warning }
+    const awaitsArchiver = backup.archiveLog && logFeed.archiver === null && this.finding?.isRefused !== true
+    if (isNew && (problem === NO_BASE_YET || awaitsArchiver)) return
     // A text can contain a time that keeps changing.
     if (kindOf(problem) !== kindOf(this.#logged.problem)) {
       if (problem === null) log.info({ restorableUntil }, 'the cluster is protected')

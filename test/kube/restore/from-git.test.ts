@@ -71,6 +71,8 @@ test.each(ROUNDS)(
     })
     await git.working()
     expect((await reported(git.release, 'restoredTo', /^20/))['clusterId']).not.toBe(clusterId)
+    const log = (await git.release.kubectl('logs', 'insi-0')).split('\n')
+    expect(log.filter((line) => /warn/i.test(line) && /is not protected|it is restoring/.test(line))).toEqual([])
     expect(await git.secretOf('shop')).toBe(secret)
     expect(await git.missingJobs()).toEqual([])
   },

@@ -40,7 +40,13 @@ const RAFT: RaftStatus = {
 
 export function metricsSourcesOf({ replicator, services, state }: HttpNode): MetricsSources {
   const replica = {
-    status: () => ({ ...replicator.status(), ...RAFT, leader: replicator.status().leader, isBootstrapRefused: false }),
+    status: () => ({
+      ...replicator.status(),
+      ...RAFT,
+      leader: replicator.status().leader,
+      isBootstrapRefused: false,
+      isRestoring: false,
+    }),
     load: () => LOAD,
     raftStatus: () => RAFT,
   }
