@@ -329,11 +329,7 @@ export class Kube {
       type: 'Normal',
       regarding: { namespace },
     }
-    return this.#events.createNamespacedEvent({ namespace, body, dryRun: 'All' }).then(
-      () => false,
-      (error: unknown) =>
-        error instanceof ApiException && /"reason":\s*"NamespaceTerminating"/.test(String(error.body)),
-    )
+    return this.#events.createNamespacedEvent({ namespace, body, dryRun: 'All' }).then(() => false, isTerminating)
   }
 
   async #found<T>(asked: string, request: () => Promise<T>): Promise<T | null> {
@@ -365,6 +361,16 @@ function bounded(context: RequestContext): RequestContext {
   if (context.getHttpMethod() === HttpMethod.PATCH)
     context.setHeaderParam('Content-Type', PatchStrategy.ServerSideApply)
   return context
+}
+
+function isTerminating(error: unknown): boolean {
+  if (!(error instanceof ApiException)) return false
+  try {
+    const { details } = JSON.parse(error.body as string) as { details?: { causes?: { reason?: string }[] } }
+    return details?.causes?.some(({ reason }) => reason === 'NamespaceTerminating') === true
+  } catch {
+    return false
+  }
 }
 
 function failureOf(asked: string, error: unknown): KubeFailure {

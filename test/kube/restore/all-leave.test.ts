@@ -1,7 +1,7 @@
 // All pods are deleted at once. The nodes keep their quorum if they will come back, and stop together otherwise.
-import { eventually } from '../support/eventually.ts'
-import { deleteNamespace, kubectl, requireCluster } from './support/cluster-tools.ts'
-import { Release, pods, report } from './support/release.ts'
+import { eventually } from '../../support/eventually.ts'
+import { deleteNamespace, kubectl, requireCluster } from '../support/cluster-tools.ts'
+import { Release, pods, report } from '../support/release.ts'
 
 requireCluster()
 
