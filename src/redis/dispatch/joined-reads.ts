@@ -16,6 +16,8 @@ const FREE_ARGUMENTS_MAX = 512
 /** The reply of a job enters the log with its receipt. It can be this much larger than the command. */
 const REPLY_BYTES_MAX = 1024
 const TRIALS_PER_TURN = 32
+/** These can fill a key with far more than their arguments, so a trial says nothing about a later read. */
+const FILLING = /^(RENAME(NX)?|COPY|BITOP|SETRANGE|SORT|GEORADIUS(BYMEMBER)?|\w+STORE)$/
 
 /** The size is infinite for a long read. */
 const replySizes = new WeakMap<Request, number>()
@@ -25,10 +27,11 @@ export async function untilCostlyRead(
   connection: RedisConnection,
   group: readonly Request[],
 ): Promise<readonly Request[]> {
-  let [end, hasTried, hasJob, hasLargeReply] = [0, false, false, false]
+  let [end, hasTried, hasJob, hasLargeReply, hasFilled] = [0, false, false, false, false]
   for (const [at, request] of group.entries()) {
     const isRead = onlyReads(request)
     if (isRead) {
+      if (hasFilled) break
       if (!replySizes.has(request)) {
         if (hasTried) await connection.nextTurn()
         await tryOut(
@@ -41,6 +44,7 @@ export async function untilCostlyRead(
       if (replyBytes === Infinity) break
       hasLargeReply ||= replyBytes > request.args.reduce((sum, { length }) => sum + length, REPLY_BYTES_MAX)
     }
+    hasFilled ||= FILLING.test(request.command.name)
     hasJob ||= !isDirect(request)
     if (hasJob && hasLargeReply) break
     if (!isRead) end = at + 1

@@ -138,6 +138,12 @@ test.each([
   expect(cold.records).toBeLessThan(4 * warm.records)
 })
 
+test.each(['RENAME from to', 'COPY from to', 'BITOP OR to from'])('%s does not hide a large reply', async (write) => {
+  await run([`SET from ${PAGE}`, 'DEL to'])
+  const { barriers, replies } = await costOf([write, 'GET to', 'LPUSH jobs x'])
+  expect([replies[1], barriers]).toEqual([PAGE, 1])
+})
+
 test('a cold random choice does not change while its pages are fetched', async () => {
   expect((await costOf(['HRANDFIELD hash 3'], true)).fetches).toBeLessThan(10)
 })
