@@ -1,12 +1,15 @@
 // The newest results of mixed writes with the records that kv.update has found, because remembered results leave those out. They are not
 // part of the state. Each node only has those of the commands that it has applied since it started.
-import { RecentMap } from '../../base/recent-map.ts'
-import { resultKey } from '../../storage/keyspace.ts'
+import { createdAtMsOfResult, resultKey } from '../../storage/keyspace.ts'
 import { directOf, operationsIn } from '../commands/commands.ts'
 import type { Command, CommandResult, EntityId, OnceCommand } from '../commands/commands.ts'
 
 const SIZE_BYTES_MAX = 16 * 1024 * 1024
 const OVERHEAD_BYTES = 512
+/** Of a tenant's bytes. Forgetting several results at once saves the search for that tenant. */
+const KEPT_SHARE = 0.9
+/** A node only repeats a write until limits.proposalTimeout, which is usually far shorter. */
+const NEEDED_MS = 60_000
 
 /** Whether the remembered result of a command may lack something. */
 export function findsRecords(command: Command): boolean {
@@ -14,20 +17,57 @@ export function findsRecords(command: Command): boolean {
 }
 
 export class WholeResults {
-  readonly #results = new RecentMap<string, CommandResult>(SIZE_BYTES_MAX, (_key, result) => sizeOf(result))
+  readonly #tenants = new Map<
+    EntityId,
+    { readonly results: Map<string, CommandResult>; sizeBytes: number; oldestMs: number }
+  >()
+  #sizeBytes = 0
 
   /** Only keeps the results of mixed writes, whose fingerprint is all zeros. */
   note(once: OnceCommand, result: CommandResult | Promise<CommandResult>): CommandResult | Promise<CommandResult> {
     if (once.fingerprint.some((byte) => byte !== 0) || !findsRecords(once)) return result
     const keep = (whole: CommandResult): CommandResult => {
-      this.#results.set(nameOf(once.entityId, once.idempotencyKey), whole)
+      this.#add(once, whole)
       return whole
     }
     return result instanceof Promise ? result.then(keep) : keep(result)
   }
 
   get(entityId: EntityId, idempotencyKey: Uint8Array): CommandResult | undefined {
-    return this.#results.get(nameOf(entityId, idempotencyKey))
+    return this.#tenants.get(entityId)?.results.get(nameOf(entityId, idempotencyKey))
+  }
+
+  #add({ entityId, idempotencyKey }: OnceCommand, result: CommandResult): void {
+    const nowMs = createdAtMsOfResult(resultKey(entityId, idempotencyKey))
+    while (this.#sizeBytes >= SIZE_BYTES_MAX) this.#forgetSome(nowMs)
+    const own = this.#tenants.get(entityId) ?? {
+      results: new Map<string, CommandResult>(),
+      sizeBytes: 0,
+      oldestMs: nowMs,
+    }
+    const name = nameOf(entityId, idempotencyKey)
+    const earlier = own.results.get(name)
+    const addedBytes = sizeOf(result) - (earlier === undefined ? 0 : sizeOf(earlier))
+    this.#tenants.set(entityId, own)
+    own.results.set(name, result)
+    own.sizeBytes += addedBytes
+    this.#sizeBytes += addedBytes
+  }
+
+  /** Forgets results that are no longer needed, or else the oldest of the tenant with the most bytes. */
+  #forgetSome(nowMs: number): void {
+    const stale = this.#tenants.entries().find(([, { oldestMs }]) => oldestMs < nowMs - NEEDED_MS)
+    const [entityId, own] =
+      stale ?? this.#tenants.entries().reduce((most, one) => (one[1].sizeBytes > most[1].sizeBytes ? one : most))
+    const keptBytes = KEPT_SHARE * own.sizeBytes
+    for (const [name, result] of own.results) {
+      own.oldestMs = createdAtMsOfResult(Buffer.from(name, 'latin1'))
+      if (stale === undefined ? own.sizeBytes <= keptBytes : own.oldestMs >= nowMs - NEEDED_MS) return
+      own.results.delete(name)
+      own.sizeBytes -= sizeOf(result)
+      this.#sizeBytes -= sizeOf(result)
+    }
+    this.#tenants.delete(entityId)
   }
 }
 
