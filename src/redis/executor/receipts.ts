@@ -19,6 +19,7 @@ export const LANE_TIME_BYTES = 6
 const RECEIPTS_BYTES_MAX = 3 * 1024 * 1024
 /** The latest answers take up at most 16 MiB. */
 const ANSWER_PAGES_MAX = 4_096
+const REPEATED_LANES_MAX = 10_000
 const PAGE_BYTES = 4_096
 /** Longer than a sender takes to repeat its request. */
 const PARCEL_IDLE_MS_MAX = 5_000
@@ -57,6 +58,8 @@ export class Receipts {
     ANSWER_PAGES_MAX,
     (_, { sizeBytes }) => 1 + sizeBytes / PAGE_BYTES,
   )
+  /** The last sequence that each lane has sent again. Its first attempt can arrive after large replies have pushed out the answer. */
+  readonly #repeated = new RecentMap<string, number>(REPEATED_LANES_MAX)
 
   constructor(deps: ReceiptsDeps) {
     this.#deps = deps
@@ -64,11 +67,14 @@ export class Receipts {
 
   /** Calls `run`, unless this leader has already done so for the request. */
   async once(request: JobsRequest, run: () => Promise<Result>): Promise<Result> {
-    const { laneId, sequence, term } = request
+    const { isRepeated, laneId, sequence, term } = request
     const id = latin1Of(laneId)
     const latest = this.#answers.get(id)
     if (latest !== undefined && latest.sequence > sequence) return 'forgotten'
     if (latest?.sequence === sequence && latest.term === term && latest.answer !== null) return latest.answer
+    const repeated = latest === undefined ? (this.#repeated.get(id) ?? -1) : -1
+    if (repeated > sequence || (repeated === sequence && !isRepeated)) return 'forgotten'
+    if (isRepeated) this.#repeated.set(id, sequence)
     const answer = run().then((result) => this.#withStagedReply(request, result))
     this.#answers.set(id, { sequence, term, answer, sizeBytes: 0 })
     const note = (settled: Pick<LatestAnswer, 'answer' | 'sizeBytes'>): void => {
