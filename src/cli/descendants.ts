@@ -20,15 +20,25 @@ export function statusOf(pid: number) {
   }
 }
 
-/** Remembers descendants, because nothing links them to the command once their parent has ended. */
+function hasVariable(pid: number, name: string): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/environ`).includes(`${name}=`)
+  } catch {
+    return false
+  }
+}
+
+/** Remembers descendants. Once their parent has ended, only the environment variable `mark` links them to the command, if they keep it. */
 export class Descendants {
   readonly #root: number
+  readonly #mark: string
   readonly #session = statusOf(process.pid)?.session
   /** They tell a process from a later one with the same ID. */
   readonly #startTimes = new Map<number, string | undefined>()
   #seen = new Set<number>()
 
-  constructor(root: number) {
+  constructor(root: number, mark: string) {
+    this.#mark = mark
     this.#root = root
     this.#startTimes.set(root, statusOf(root)?.startTime)
   }
@@ -39,6 +49,12 @@ export class Descendants {
     const pids = processIds()
     const added = pids.filter((pid) => !this.#seen.has(pid)).map((pid) => ({ pid, ...statusOf(pid) }))
     this.#seen = new Set(pids)
+    for (const { pid, session, startTime } of added) {
+      if (session !== this.#session) continue
+      if (hasVariable(pid, this.#mark)) known.set(pid, startTime)
+      // The environment is empty for a moment while a program starts, so look again next time.
+      else this.#seen.delete(pid)
+    }
     // This also visits the entries that it adds.
     for (const [pid, startTime] of known) {
       const now = statusOf(pid)

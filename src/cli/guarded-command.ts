@@ -1,5 +1,6 @@
 // Runs a command so that neither it nor its workers outlive this process.
 import { spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import type { Readable } from 'node:stream'
@@ -13,7 +14,13 @@ const POLL_MS = 200
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as npx or timeout. */
 const DUPLICATE_MS_MAX = 500
 /** Its input ends when this process does, even by SIGKILL. The last line says what is left to kill. */
-const WATCHDOG = 'while read line; do targets=$line; done; for one in $targets; do kill -KILL "$one"; done'
+const WATCHDOG = `end() { for one in $targets; do kill -KILL "$one"; done; exit; }
+trap end ALRM; while read line; do targets=$line; done; end`
+/** Signals the watchdog $2 after $1 seconds, unless its input ends first. Unlike our timers, it runs while this process is stopped. */
+const ALARM =
+  'exec 3<&0; sleep $1 & timer=$!; (read line <&3; kill $timer) & wait $timer && kill -ALRM $2; kill $!; wait'
+/** A renewal at the last moment needs time to cancel the alarm. Even the shortest lock lasts twice as long after its deadline. */
+const ALARM_DELAY_MS = 50
 /** Scripts use the descriptors up to 9, and shells those just above. */
 const PIPE_DESCRIPTOR = 63
 
@@ -23,6 +30,8 @@ interface Guarding {
   /** Asks the command to end. */
   readonly interruption: AbortSignal
   readonly kill: AbortSignal
+  /** Reports each new monotonic time at which `kill` is due. */
+  readonly watchDeadline?: (listener: (atMs: number) => void) => void
   /** Called once if workers outlast the command. */
   readonly onWaiting: () => void
 }
@@ -31,15 +40,20 @@ interface Guarding {
 export async function runGuarded(
   command: string,
   args: readonly string[],
-  { env, interruption, isTerminal, kill, onWaiting }: Guarding,
+  { env, interruption, isTerminal, kill, onWaiting, watchDeadline }: Guarding,
 ): Promise<number> {
   // A process group has everything that a script starts. But it could not ask for passwords, so in a terminal, we look for
   // descendants instead. A pipe that they inherit shows whether we have missed one.
   const hasGroup = !isTerminal && process.platform !== 'win32'
-  const watchdog = spawn('/bin/sh', ['-c', WATCHDOG], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
-  for (const emitter of [watchdog, watchdog.stdin]) emitter.on('error', ignore)
+  const watchdog = startShell(WATCHDOG)
+  let alarm: ChildProcess | undefined
+  watchDeadline?.((atMs) => {
+    alarm?.stdin?.destroy()
+    const seconds = (Math.max(0, atMs - systemClock.monotonicMs()) + ALARM_DELAY_MS) / 1000
+    if (watchdog.stdin.writable) alarm = startShell(ALARM, seconds.toFixed(3), String(watchdog.pid))
+  })
   let findTargets = (): number[] => []
-  let [isAsked, isKilled] = [false, false]
+  let [isAsked, isKilled, hasExited] = [false, false, false]
   let sigintAtMs: number | undefined
   const guard = (): number[] => {
     const targets = findTargets()
@@ -48,7 +62,7 @@ export async function runGuarded(
   }
   const ask = (): void => {
     // In a terminal, the command can first end its workers in its own way.
-    if (!isAsked) send(guard()[0], 'SIGTERM')
+    if (!isAsked) for (const target of guard().slice(0, hasExited ? undefined : 1)) send(target, 'SIGTERM')
     isAsked = true
   }
   const killAll = (): void => {
@@ -63,33 +77,46 @@ export async function runGuarded(
     else ask()
     if (signal === 'SIGINT') sigintAtMs ??= systemClock.monotonicMs()
   }
+  const suspend = (): void => {
+    // Ctrl-Z would stop this process, but not the group.
+    if (hasGroup) return
+    // The watchdog must know the newest workers before we stop.
+    guard()
+    process.off('SIGTSTP', suspend)
+    send(process.pid, 'SIGTSTP')
+    process.on('SIGTSTP', suspend)
+  }
   kill.addEventListener('abort', killAll)
   interruption.addEventListener('abort', ask)
   for (const signal of ENDING_SIGNALS) process.on(signal, onSignal)
-  // Ctrl-Z would stop this process, but not the group.
-  if (hasGroup) process.on('SIGTSTP', ignore)
+  process.on('SIGTSTP', suspend)
   const polling = hasGroup ? undefined : setInterval(guard, POLL_MS)
   try {
     const unused = Array.from({ length: PIPE_DESCRIPTOR - 3 }, () => 'ignore' as const)
+    // Each lock has its own name, because the command can take another lock.
+    const mark = `_INSIC_LOCK_${process.pid}_${Math.floor(systemClock.nowMs())}`
     const child = spawn(command, args, {
       stdio: hasGroup ? 'inherit' : [0, 1, 2, ...unused, 'pipe'],
-      env,
+      env: hasGroup ? env : { ...env, [mark]: '1' },
       detached: hasGroup,
     })
     const pipe = (child.stdio.at(PIPE_DESCRIPTOR) as Readable | undefined)?.on('error', ignore).resume()
     const { pid } = child
     if (pid === undefined) throw ((await once(child, 'error')) as [Error])[0]
-    const descendants = new Descendants(pid)
+    const descendants = new Descendants(pid, mark)
     findTargets = () => (hasGroup ? [-pid] : [pid, ...descendants.find()])
     guard()
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals]
+    hasExited = true
     if (!hasGroup) {
       // Another process can get the command's ID now.
       findTargets = () => descendants.find()
       if (isAsked) for (const target of guard()) send(target, 'SIGTERM')
     }
+    // The second search finds a process whose parent has ended during the first.
+    const hasDescendants = (): boolean => [1, 2].some(() => guard().length > 0)
     const hasWorkers = (): boolean =>
-      !isKilled && (hasGroup ? isGroupRunning(pid) : isAsked && (guard().length > 0 || pipe?.closed === false))
+      !isKilled && (hasGroup ? isGroupRunning(pid) : hasDescendants() || (isAsked && pipe?.closed === false))
     for (let round = 0; hasWorkers(); round += 1) {
       if (round === 1) {
         // The next Ctrl-C is a response to this message.
@@ -99,15 +126,25 @@ export async function runGuarded(
       await delay(systemClock, POLL_MS)
     }
     pipe?.destroy()
+    // If the alarm has killed the command, let the overdue timer abort `kill` first.
+    await delay(systemClock, 1)
     return code ?? SIGNAL_EXIT_CODE + constants.signals[signal]
   } finally {
     clearInterval(polling)
+    alarm?.stdin?.destroy()
     watchdog.stdin.end('\n')
     kill.removeEventListener('abort', killAll)
     interruption.removeEventListener('abort', ask)
     for (const signal of ENDING_SIGNALS) process.off(signal, onSignal)
-    process.off('SIGTSTP', ignore)
+    process.off('SIGTSTP', suspend)
   }
+}
+
+/** The terminal's signals do not reach it. */
+function startShell(script: string, ...args: string[]) {
+  const shell = spawn('/bin/sh', ['-c', script, 'sh', ...args], { stdio: ['pipe', 'ignore', 'ignore'], detached: true })
+  for (const emitter of [shell, shell.stdin]) emitter.on('error', ignore)
+  return shell
 }
 
 function ignore(): void {}

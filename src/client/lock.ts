@@ -65,6 +65,14 @@ export class Lock {
   readonly #timers: Timer[] = []
   /** Cancels the requests of the current renewal. */
   #renewal: AbortController | undefined
+  #lostAtMs = 0
+  #onDeadline: ((atMs: number) => void) | undefined
+
+  /** Reports the monotonic time at which the lock will be lost, now and after each renewal. Only for insic: applications get just the type. */
+  static watchDeadline(lock: Lock, listener: (atMs: number) => void): void {
+    lock.#onDeadline = listener
+    listener(lock.#lostAtMs)
+  }
 
   /** `sinceMs` is the monotonic time before the request that acquired the lock. Its TTL on the server starts later. */
   constructor(deps: LockDeps, held: Held, { sinceMs, token }: { readonly sinceMs: number; readonly token: number }) {
@@ -102,6 +110,8 @@ export class Lock {
     const { ttlMs } = this.#held
     const after = (part: number, act: () => void): void =>
       this.#after(sinceMs + part * ttlMs - this.#deps.clock.monotonicMs(), act)
+    this.#lostAtMs = sinceMs + LOST_AFTER * ttlMs
+    this.#onDeadline?.(this.#lostAtMs)
     after(LOST_AFTER, () => this.#lose())
     after(RENEWED_AFTER, () => void this.#renew({ signal }))
     // The node may only be slow, so keep the first request open while a second one tries each node in turn.

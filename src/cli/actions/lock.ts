@@ -2,6 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { InsiClient } from '../../client/client.ts'
+import { Lock } from '../../client/lock.ts'
 import { durationFlag, textFlag } from '../arguments.ts'
 import { CommandFailure, UsageFailure, argument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
@@ -42,6 +43,7 @@ export async function lock(context: CommandContext): Promise<void> {
       interruption,
       // Another client may already have the lock.
       kill: held.signal,
+      watchDeadline: (listener) => Lock.watchDeadline(held, listener),
       onWaiting: () => output.complain('Waiting for background processes. Press Ctrl-C twice to kill them.'),
     }).catch((error: NodeJS.ErrnoException) => {
       throw new CommandFailure([`Error: ${startError(command, error)}`], { cause: error })

@@ -388,7 +388,7 @@ export const LOCK_COMMANDS = commandsOf('key', {
   lock: {
     summary: 'Run a command while holding a lock, which only one client of the cluster can have at a time.',
     details:
-      'Waits until the lock is free, and releases it when the command and its child processes have ended. Exits with the exit code of the command. SIGINT, SIGTERM and SIGHUP reach these processes as SIGTERM. SIGQUIT, or another SIGINT after half a second, kills them. So does killing insic, if /bin/sh exists. If the lock is lost, for example because no node can be reached, kills them and exits with 1. In a terminal, insic waits for child processes only after an interruption, and signals them only on Linux. It can miss one whose parent ends at once, and Ctrl-Z lets the lock expire. INSI_LOCK_TOKEN contains a number that is higher for each holder.',
+      'Waits until the lock is free, and releases it when the command and its child processes have ended. Exits with the exit code of the command. SIGINT, SIGTERM and SIGHUP reach these processes as SIGTERM. SIGQUIT, or another SIGINT after half a second, kills them. So does killing insic, if /bin/sh exists. If the lock is lost, for example because no node can be reached, kills them and exits with 1. After Ctrl-Z, the lock is not renewed, so they are killed shortly before it expires. In a terminal, insic finds child processes only on Linux, and can miss one that clears its environment. INSI_LOCK_TOKEN contains a number that is higher for each holder.',
     args: [
       parameter('<name>', 'The name of the lock. It is a value with this key.', { content: 'key' }),
       parameter('<command>', 'The command to run.', { content: 'path' }),
