@@ -8,8 +8,9 @@ import { hasFlag } from '../commands/command.ts'
 import type { PlanContext } from '../commands/plan.ts'
 import { foundAt } from '../executor/attempt.ts'
 import { CollectionCall } from '../executor/collection-call.ts'
-import type { Answer, Question } from '../executor/formats.ts'
+import type { Answer, Question, Seen } from '../executor/formats.ts'
 import { BriefWork } from '../executor/main-thread.ts'
+import { runOperations } from '../executor/operations.ts'
 import { Overlay } from '../executor/overlay.ts'
 import { ENTRY_CEILING } from '../executor/ceiling.ts'
 import { textsOf } from '../protocol/arguments.ts'
@@ -23,6 +24,8 @@ const REPEATED_RECORDS_MAX = 32
 
 /** Gives commands the state of this node, as long as they are brief. Then it throws NoRoom. */
 export class BriefReads {
+  /** If it is set, the keys that are read are added to it. */
+  seen: Seen[] | undefined
   readonly #connection: RedisConnection
   readonly #entries: Entries
   readonly #work: BriefWork
@@ -69,7 +72,7 @@ export class BriefReads {
   }
 
   /** Null if there is no time left for the command. */
-  run({ args, command, context }: Request, seed: number, isTrial = false): Buffer | Error | null {
+  run({ args, command, context, plan }: Request, seed: number, isTrial = false): Buffer | Error | null {
     // A lease of the cache only covers the keys that are named.
     if (hasFlag(command, 'finds-keys') && !(isTrial && this.#entries === this.#connection.deps.reader)) return null
     const out = new ReplyWriter()
@@ -79,7 +82,8 @@ export class BriefReads {
     try {
       this.#work.onArguments(args.length)
       const overlay = this.#newOverlay()
-      this.callTo(context, out, seed, overlay).run('get', must(command.run, 'it has no plan'), textsOf(args))
+      if (plan !== null) plan.reply(out, runOperations(overlay, plan.operations))
+      else this.callTo(context, out, seed, overlay).run('get', must(command.run, 'it has no plan'), textsOf(args))
       this.#work.leftBytes -= out.sizeBytes
       if (isTrial) return out.take()
       const { deps, tenant } = this.#connection
@@ -117,6 +121,8 @@ export class BriefReads {
     if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
     try {
       const found = foundAt(this.#entries, entityId, place, nowMs)
+      if (this.seen && !isPageKey(place.key))
+        this.seen.push({ space: place.space, key: place.key, revision: found.revision })
       this.#recordCount += 1
       this.#work.onRecord(found)
       return { type: 'records', records: [found] }

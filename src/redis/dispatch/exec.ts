@@ -6,7 +6,7 @@ import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../../contract/limits.ts'
 import { authorize } from '../commands/access.ts'
 import { keyNamesOf } from '../commands/command.ts'
 import { compareOf, isRead } from '../commands/plan.ts'
-import type { JobCommand, JobPart } from '../executor/formats.ts'
+import type { Job, JobCommand, JobPart, Outcome } from '../executor/formats.ts'
 import { databaseNumberOf, placesOf, word } from '../protocol/arguments.ts'
 import { RedisError, isRefusal } from '../protocol/errors.ts'
 import { channelOf } from '../protocol/messages.ts'
@@ -16,6 +16,7 @@ import { writeMessage } from '../session/subscriptions.ts'
 import { argsOf } from '../session/transaction.ts'
 import type { Queued } from '../session/transaction.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
+import { readEarly } from './early-reads.ts'
 import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
 import { admit } from './rate-limits.ts'
@@ -128,20 +129,40 @@ export async function runTransaction(
 }
 
 async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<typeof runTransaction>): Promise<void> {
-  const { out, transaction } = errand.connection
+  const { deps, out, transaction } = errand.connection
   const parts = await partsOf(errand, requests)
   const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
   // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
   const isUpgrading = requests.some((one) => one.command.name === 'HELLO' && word(one.args[1]) === '3')
   const version = isUpgrading ? 3 : out.version
-  const job = jobOf(errand, sent, { version, watched: transaction.watched })
   const isLocal =
     transaction.watched.length === 0 &&
     requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
-  const outcome = await (isLocal ? readInThread(errand, job) : errand.jobs.run(job)).catch((error: unknown) => {
-    onFailed(sent.reduce((sumMs, part) => sumMs + (reportOf(part)?.runningMs ?? 0), 0))
-    throw error
-  })
+  const send = (some: readonly JobPart[], watched: Job['watched']): Promise<Outcome> => {
+    const job = jobOf(errand, some, { version, watched })
+    return (isLocal ? readInThread(errand, job) : errand.jobs.run(job)).catch((error: unknown) => {
+      onFailed(sent.reduce((sumMs, part) => sumMs + (reportOf(part)?.runningMs ?? 0), 0))
+      throw error
+    })
+  }
+  const withoutLargeReplies = async (): Promise<Outcome | null> => {
+    const early = await readEarly(errand.connection, requests)
+    if (early.replies.size === 0) return null
+    const known = requests.map((request) => early.replies.get(request))
+    const rest = await send(
+      sent.filter((_, at) => known[at] === undefined),
+      early.watched,
+    )
+    const left = rest.replies?.values()
+    return left ? { ...rest, replies: known.map((one) => one ?? must(left.next().value, 'it has a reply')) } : null
+  }
+  // A single node stores no replies.
+  const mayReadEarly =
+    !isLocal &&
+    transaction.watched.length === 0 &&
+    sent.length === requests.length &&
+    deps.replicator.channel.memberCount > 1
+  const outcome = (mayReadEarly && (await withoutLargeReplies())) || (await send(sent, transaction.watched))
   const { replies } = outcome
   if (replies === null) return out.nullArray()
   errand.report(outcome)

@@ -14,10 +14,10 @@ const WORK_BYTES_MAX = 512 * 1024
 /** These do not count as work, because a write can have as many. */
 const FREE_ARGUMENTS_MAX = 512
 /** The reply of a job enters the log with its receipt. It can be this much larger than the command. */
-const REPLY_BYTES_MAX = 1024
+export const REPLY_BYTES_MAX = 1024
 const TRIALS_PER_TURN = 32
 /** These can fill a key with far more than their arguments, so a trial says nothing about a later read. */
-const FILLING = /^(RENAME(NX)?|COPY|BITOP|SETRANGE|SORT|GEORADIUS(BYMEMBER)?|\w+STORE)$/
+export const FILLING = /^(RENAME(NX)?|COPY|BITOP|SETRANGE|SORT|GEORADIUS(BYMEMBER)?|\w+STORE)$/
 
 /** The size is infinite for a long read. */
 const replySizes = new WeakMap<Request, number>()

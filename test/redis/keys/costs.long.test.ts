@@ -109,6 +109,19 @@ describe.each([false, true])('cold: %s', (isCold) => {
     expect(logBytes).toBeLessThan(300)
   })
 
+  test.each(['GET page', 'MGET page missing', 'HGETALL user0'])(
+    '%s in a transaction stays out of the log',
+    async (read) => {
+      const { logBytes, replies, ...rounds } = await costOf(
+        ['MULTI', 'HINCRBY stats views 1', read, 'INCR count', 'EXEC'],
+        isCold,
+      )
+      expect(replies.at(-1)).toEqual([expect.any(Number), await client.line(read), expect.any(Number)])
+      expect(logBytes).toBeLessThan(500)
+      expect(rounds).toMatchObject({ commits: 1, barriers: 0 })
+    },
+  )
+
   test.each([
     `MGET${' a'.repeat(5_000)}`,
     'GET huge',
@@ -264,4 +277,23 @@ test('if only the receipt is left, every read has its reply', async () => {
     Object.defineProperties(Receipts.prototype, original),
   )
   expect(replies).toEqual([1, PAGE.slice(0, 500), 2, PAGE, 2, PAGE, PAGE, PAGE, 2])
+})
+
+test.each(['SET doc new', 'COPY fresh doc REPLACE', 'EVAL redis.call("SET","doc","new") 0'])(
+  'a large read in a transaction sees %s',
+  async (write) => {
+    const replies = await run([`MSET doc ${PAGE} fresh new`, 'MULTI', write, 'GET doc', 'LPUSH jobs x', 'EXEC'])
+    expect(replies.at(-1)).toContain('new')
+  },
+)
+
+test('a transaction runs once, with the new value, if a large one changes on its way to the leader', async () => {
+  await run([`SET doc ${PAGE}`, 'DEL jobs'])
+  const other = await node.connect(ROOT_KEY)
+  const original = Object.getOwnPropertyDescriptors(Receipts.prototype)
+  Receipts.prototype.once = (_, work) => other.line('SET doc new').then(work)
+  const replies = await run(['MULTI', 'GET doc', 'LPUSH jobs x', 'EXEC']).finally(() =>
+    Object.defineProperties(Receipts.prototype, original),
+  )
+  expect(replies.at(-1)).toEqual(['new', 1])
 })

@@ -1,0 +1,61 @@
+// Keeps the large replies of a transaction out of its receipt, and so out of the log. The client's node reads them first, and the job watches
+// their keys instead. If one has changed, or this node was behind, the job does nothing, and the whole transaction is sent.
+import { placeId } from '../../cache/claims.ts'
+import { readFetched } from '../../state/fetching.ts'
+import { SEED_COUNT } from '../executor/formats.ts'
+import type { Seen } from '../executor/formats.ts'
+import type { RedisConnection } from '../session/connection.ts'
+import { BriefReads } from './brief-reads.ts'
+import { FILLING, REPLY_BYTES_MAX } from './joined-reads.ts'
+import { onlyReads, placesOfReads } from './request.ts'
+import type { Request } from './request.ts'
+
+const WATCHED_COUNT_MAX = 256
+
+export interface EarlyReads {
+  readonly replies: ReadonlyMap<Request, Buffer>
+  readonly watched: readonly Seen[]
+}
+
+/** Whether it can only change the keys that it names. */
+const isPlain = ({ command, context, error, places, plan }: Request): boolean =>
+  error === null && context.space === 'value' && (plan !== null || places.length > 0) && !FILLING.test(command.name)
+
+const idsOf = (request: Request): string[] =>
+  request.command.access === 'publish' ? [] : placesOfReads([request]).map(({ key, space }) => placeId(space, key))
+
+/** Leaves out the reads of keys that the transaction changes, because others often change those too. */
+export async function readEarly(connection: RedisConnection, requests: readonly Request[]): Promise<EarlyReads> {
+  const early = { replies: new Map<Request, Buffer>(), watched: [] as Seen[] }
+  if (!requests.some(onlyReads) || !requests.every(isPlain)) return early
+  const { random, reader, services } = connection.deps
+  const { entityId } = connection.caller
+  const written = new Set(requests.filter((one) => !onlyReads(one)).flatMap(idsOf))
+  const reads = requests.filter((one) => onlyReads(one) && !idsOf(one).some((id) => written.has(id)))
+  const brief = new BriefReads(connection, reader)
+  const read = (request: Request, seed: number): void => {
+    if (services.locks.isLocked(entityId, ['value'])) return
+    const seen: Seen[] = (brief.seen = [])
+    const trial = brief.tryOut(request, seed)
+    if (
+      !Buffer.isBuffer(trial) ||
+      trial.length <= REPLY_BYTES_MAX ||
+      early.watched.length + seen.length > WATCHED_COUNT_MAX
+    )
+      return
+    // Unlike the trial, this counts as a hit, and creates cursors.
+    seen.length = 0
+    const reply = brief.run(request, seed)
+    if (!Buffer.isBuffer(reply)) return
+    early.replies.set(request, reply)
+    early.watched.push(...seen)
+  }
+  await Promise.all(
+    reads.slice(0, WATCHED_COUNT_MAX).map((request) => {
+      const seed = random.int(SEED_COUNT)
+      // The job reports what is wrong with a record.
+      return readFetched(reader, entityId, () => read(request, seed), placesOfReads([request])).catch(() => {})
+    }),
+  )
+  return early
+}
