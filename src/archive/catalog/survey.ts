@@ -114,7 +114,12 @@ async function lastObjects(folder: Listing, cluster: string, history: History): 
   // A stopping node stores its base backup at its mark.
   const indexes = marked > end ? [end, marked] : [end]
   const samples = await Promise.all(indexes.map((index) => objectsAround(folder, cluster, index)))
-  return samples.every(({ isAll }) => isAll) ? [...tail, ...samples.flatMap(({ objects }) => objects)] : null
+  const around = samples.flatMap(({ objects }) => objects)
+  if (!samples.every(({ isAll }) => isAll)) return null
+  const { through } = furthest(around)
+  // Early segments, or those after a gap, can continue beyond these samples.
+  const beyond = through > Math.max(end, marked) ? await objectsAround(folder, cluster, through) : null
+  return beyond === null || (beyond.isAll && furthest(beyond.objects).through <= through) ? [...tail, ...around] : null
 }
 
 /** The highest index that any cluster of a location is known to have used. */

@@ -156,3 +156,10 @@ test('each search for the end of a log reads a directory once', async () => {
     await rm(directory, { recursive: true })
   }
 })
+
+test('a recovered cluster also replaces the early segments far beyond the end of the log', async () => {
+  const { archive, end, put, recover } = await oldArchive()
+  for (let after = end; after < end + 20_000; after += 40) put(after, after + 40, 'early')
+  await recover(end + 20_000)
+  expect(headsOf((await survey(archive, { depth: 'outline' })).clusters)).toMatchObject([{ cluster: other }])
+})
