@@ -12,6 +12,7 @@ import { watchFor } from './kube-watch.ts'
 import { sharedMachineOf } from './machines/diagnosis.ts'
 import { verdictOf } from './machines/verdict.ts'
 import type { PodVerdict } from './machines/verdict.ts'
+import { KubeFailure } from './kube.ts'
 import { observe } from './observe.ts'
 import type { Observation } from './observe.ts'
 import type { MembershipPlan, PlanOptions } from './plan.ts'
@@ -33,6 +34,7 @@ const FAILED_MIN_MS = 1_000
 const STALL_MS = 90_000
 /** Less than the grace period of the reconciler's pod. */
 const OUTLAST_MS = 25_000
+const NAMESPACE_WAIT_MS = 1_000
 const MS_PER_SECOND = 1_000
 
 export interface Pass {
@@ -59,6 +61,7 @@ export class Reconciler {
   readonly #leaderless: RepeatedFailure
   /** Aborted when there is a reason for another pass. */
   #woken = new AbortController()
+  #isNamespaceDeleted = false
 
   constructor(deps: ReconcilerDeps, options: PlanOptions) {
     this.#deps = deps
@@ -118,7 +121,7 @@ export class Reconciler {
   async verdict(podName: string): Promise<PodVerdict> {
     const { pods, set } = await this.#readPods()
     // Kubernetes deletes the pods of a namespace before the StatefulSet, so they seem to restart.
-    if (pods.every((pod) => pod.isTerminating) && (await this.#deps.kube.isNamespaceDeleted()))
+    if (pods.every((pod) => pod.isTerminating) && (await this.#isNamespaceKnownDeleted()))
       return { verdict: 'asleep', reason: 'the namespace is being deleted', mayWait: false }
     const answer = verdictOf({ pods, set }, podName)
     if (answer.verdict === 'condemned') this.poke()
@@ -132,13 +135,27 @@ export class Reconciler {
   async outlastNodes(): Promise<void> {
     const { clock, kube } = this.#deps
     const untilMs = clock.monotonicMs() + OUTLAST_MS
-    const read = async () => (await this.#readPods().catch(() => null))?.pods ?? []
-    let pods = await read()
+    // Its Role is deleted after the pods.
+    const read = () =>
+      this.#readPods().then(
+        ({ pods }) => pods,
+        (error: unknown) => (error instanceof KubeFailure && error.isDenied ? [] : null),
+      )
+    let pods = (await read()) ?? []
     if (pods.some((pod) => !pod.isTerminating) && !(await kube.isNamespaceDeleted())) return
     while (pods.length > 0 && clock.monotonicMs() < untilMs) {
       await delay(clock, BUSY_MS)
-      pods = await read()
+      pods = (await read()) ?? pods
     }
+  }
+
+  /** A node that gets no quick answer takes the reconciler for dead, so a slow one only counts for the next question. */
+  async #isNamespaceKnownDeleted(): Promise<boolean> {
+    const { clock, kube } = this.#deps
+    const answered = new AbortController()
+    const asking = kube.isNamespaceDeleted().then((isDeleted) => (this.#isNamespaceDeleted ||= isDeleted))
+    await Promise.race([asking, delay(clock, NAMESPACE_WAIT_MS, answered.signal)]).finally(() => answered.abort())
+    return this.#isNamespaceDeleted
   }
 
   async #readPods() {

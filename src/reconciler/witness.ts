@@ -43,11 +43,12 @@ export class Witness extends SideLoop<Observation> {
     const tenantKeys: string[] = []
     for (let at = 0; at < wanted.length; at += SECRETS_AT_ONCE) {
       const some = wanted.slice(at, at + SECRETS_AT_ONCE)
-      const answers = await Promise.all(some.map((tenant) => this.#keyOf(tenant)))
+      const answers = await Promise.all(some.map((tenant) => this.#secretOf(tenant)))
       for (const [index, tenant] of some.entries()) {
-        const key = answers[index]
-        if (key === undefined) continue
-        filled.push(tenant.name)
+        const found = answers[index] ?? {}
+        const { password: key = '' } = found
+        if (isFilledBy(this.#release, found)) filled.push(tenant.name)
+        else if (!isFilledBy(tenant.secret?.takeFrom ?? '', found)) continue
         // A team can write anything into its Secret, which must not hold up the restore.
         const isPlausible = tenant.keyFrom ? key.length <= KEY_CHARS_MAX : GENERATED_KEY.test(key)
         if (isPlausible)
@@ -80,16 +81,14 @@ export class Witness extends SideLoop<Observation> {
     return wanted.length
   }
 
-  /** Undefined unless this release has filled the Secret. */
-  async #keyOf({ secret }: Tenant): Promise<string | undefined> {
+  async #secretOf({ secret }: Tenant): Promise<Readonly<Record<string, string>> | null> {
     const { kube } = this.deps
-    if (secret === undefined) return undefined
-    const found = await kube.readSecret(secret).catch((error: unknown) => {
+    if (secret === undefined) return null
+    return kube.readSecret(secret).catch((error: unknown) => {
       // The namespace or its Role does not exist yet.
       if (error instanceof KubeFailure && error.isDenied) return null
       throw error
     })
-    return found !== null && isFilledBy(this.#release, found) ? found['password'] : undefined
   }
 }
 

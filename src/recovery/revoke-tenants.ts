@@ -159,7 +159,11 @@ async function revokeKeys(
       const isInSecret = ({ digest }: KnownKey): boolean => token !== undefined && digest === base64(tokenDigest(token))
       const deleted = tenant.others.filter((key) => !isInSecret(key)).map(({ keyUuid }) => keyUuid)
       const hasKey = isInSecret(tenant.own) || (changes.rotation && !reader.key(changes.rotation.keyUuid))
-      changes = { ...changes, deleted, ...(!hasKey && { rotation: withNewKey(entity.name, 'it had been deleted') }) }
+      changes = {
+        ...changes,
+        deleted,
+        ...(!hasKey && { rotation: withNewKey(entity.name, 'the replaced cluster no longer had it') }),
+      }
     }
     if (listedName !== undefined && changes.rotation && reader.key(changes.rotation.keyUuid) === undefined)
       await declare(state, entity, listedName, nodeId)

@@ -90,6 +90,17 @@ test('the key of a tenant that has moved also counts for a backup from before th
   expect((await witnessReport())?.tenantKeys).toContain(`shop=insi.shop,old=${FILLED.password}`)
 })
 
+test('so does the key in a Secret that is taken from another release', async () => {
+  loseCluster()
+  const secret = { ...tenant('shop').secret, takeFrom: 'insi.old' }
+  putMap('insi', { 'tenants.json': JSON.stringify({ tenants: [{ name: 'shop', secret }] }) })
+  putSecret('shop', { ...FILLED, url: 'http://insi.old.svc.cluster.local:8080' })
+  expect(await witnessReport()).toMatchObject({
+    filledTenants: [],
+    tenantKeys: expect.arrayContaining([`shop=insi.old,shop=${FILLED.password}`]),
+  })
+})
+
 test('nothing is reported while the list or a Secret cannot be read', async () => {
   loseCluster()
   putMap('insi', { 'tenants.json': JSON.stringify({ tenants: [tenant('shop')] }) })
