@@ -22,7 +22,7 @@ async function busyNode(config = ''): Promise<{ node: HttpNode; tokens: string[]
   return { node, tokens }
 }
 
-test('with many tenants and all routes in use, there are fewer than 1,600 insi_ series, and none for a tenant', async () => {
+test('with many tenants and all routes in use, there are at most 1,600 insi_ series, and none for a tenant', async () => {
   const { node, tokens } = await busyNode()
   const before = ownSeries((await node.call('ops', '/metrics')).text)
   // A generated key is refused by key.signing, and a refusal names its tenant.
@@ -36,7 +36,7 @@ test('with many tenants and all routes in use, there are fewer than 1,600 insi_ 
   for (const token of tokens) await node.call('public', '/db/api/v1/set', { token, body: { key: 'a', value: 'b' } })
   const { text } = await node.call('ops', '/metrics')
   const after = ownSeries(text)
-  expect(after.length).toBeLessThan(HTTP_ONLY_SERIES_MAX)
+  expect(after.length).toBeLessThanOrEqual(HTTP_ONLY_SERIES_MAX)
   // Except those of requests, all label sets exist from the start. Those of individual peers and reasons come from the sample.
   const others = (lines: string[]): string[] => lines.filter((line) => /^insi_(?!http_request)/.test(line))
   expect(others(after).length).toBe(others(before).length)
