@@ -55,6 +55,8 @@ const withLinks = (text: string): string =>
     .replaceAll(/(?<=\]\()#([\w-]+)/g, (_, anchor: string) => linkTo(anchor))
     .replaceAll(/(?<=[Ss]ee )"([^"]+)"/g, (_, title: string) => `[${title}](${linkTo(anchorOf(title))})`)
 
+const OPERATORS = { none: '', viewer: ' or an operator key', admin: " or an admin's key" }
+
 function accessOf({ addressLimiter, auth, keyLimiter, listener }: Route): string[] {
   return [listener === 'ops' ? 'private and ops' : listener, auth, keyLimiter, addressLimiter]
 }
@@ -95,7 +97,7 @@ const titleOf = (route: Route): string => `${route.methods.join(', ')} ${route.p
 function routeSection(route: Route): string {
   return [
     `### ${titleOf(route)}`,
-    route.auth === 'root' ? `${route.meaning} Needs the root key.` : route.meaning,
+    route.auth === 'root' ? `${route.meaning} Needs the root key${OPERATORS[route.role ?? 'none']}.` : route.meaning,
     ...fieldsOf(route),
     `Response: ${answerOf(route)}`,
     ...(route.errors.length === 0 ? [] : [`Errors: ${route.errors.map(errorOf).join(', ')}.`]),

@@ -1,8 +1,9 @@
 // Prints tables, either for people or with fields separated by tabs for tools such as `cut`.
 import { visibleText } from '../base/visible-text.ts'
 import type { EncodedValue } from '../client/bytes.ts'
+import { sizeText } from '../client/monitoring.ts'
 import { cut } from './output.ts'
-import type { Line } from './output.ts'
+import type { Line, Output } from './output.ts'
 
 const ESCAPES: Readonly<Record<string, string>> = { '\t': '\\t', '\n': '\\n', '\r': '\\r', '\\': '\\\\' }
 
@@ -24,6 +25,19 @@ function escaped({ value, encoding }: EncodedValue): string {
   const ascii = text.replaceAll(/[\t\n\r\\]/g, (found) => ESCAPES[found] ?? found)
   if (encoding === undefined) return ascii
   return ascii.replaceAll(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
+}
+
+/** With a unit for people, and exact for scripts. */
+export const bytesText = ({ isTerminal }: Output, sizeBytes: number, suffix = ''): string =>
+  isTerminal ? sizeText(sizeBytes) : sizeBytes + suffix
+
+/** A table with whole fields for people, and fields separated by tabs for scripts. The fields must be escaped. */
+export function listLines(
+  { isTerminal }: Output,
+  headings: readonly string[],
+  rows: readonly (readonly string[])[],
+): Line[] {
+  return isTerminal && rows.length > 0 ? tableLines(headings, rows) : rows.map((fields) => fields.join('\t'))
 }
 
 const SPACE = '  '
@@ -67,11 +81,13 @@ export function tableLines(
     const widest = Math.max(...widths.slice(1))
     widths[widths.lastIndexOf(widest)] = Math.max(COLUMN_CHARS_MIN, widest - (lengthOf(widths) - lineChars))
   }
-  return table.map((fields, at) => {
+  const lines = table.map((fields, at): Line => {
     const text = widths
-      .map((width, column) => cut(fields[column] ?? '', width).padEnd(width))
+      .map((width, column) => cut(fields[column] ?? '', width).padEnd(column === widths.length - 1 ? 0 : width))
       .join(SPACE)
       .trimEnd()
     return at === 0 ? { text, color: 'cyan' } : text
   })
+  const hidden = headings.slice(widths.length)
+  return hidden.length === 0 ? lines : [...lines, cut(`Widen the window to see ${hidden.join(', ')}.`, lineChars)]
 }

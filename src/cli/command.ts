@@ -103,6 +103,7 @@ export interface CommandContext extends Pick<CliProcess, 'input' | 'environment'
   readonly flags: FlagValues
   readonly format: Format
   readonly output: Output
+  /** Whether it has --root or an operator key. */
   readonly isRoot: boolean
   /** Help about a command or a group, or about everything if `words` is empty. Undefined if there is no such command. */
   help(words: readonly string[]): Promise<string | undefined>
@@ -187,6 +188,16 @@ export function invalidArgument(message: string): CommandFailure {
 /** Prints OK for a command without a result. */
 export function succeed(context: CommandContext): void {
   context.result([OK_LINE], { ok: true })
+}
+
+/** Asks the person at the terminal. Throws with `refusal` unless the answer is yes. */
+export async function confirm(
+  { input, output }: CommandContext,
+  effect: string,
+  refusal = 'nothing was deleted',
+): Promise<void> {
+  output.complain(`${effect} Type yes to confirm:`)
+  if ((await input.readLine())?.trim() !== 'yes') throw new CommandFailure([`Error: ${refusal}.`])
 }
 
 /** Throws if --root is missing. `name` is used in the message. */

@@ -2,7 +2,7 @@
 import { underFormerName } from './command.ts'
 import type { CliCommand } from './command.ts'
 import { ACTIVITY_COMMANDS } from './table/activity.ts'
-import { KEY_COMMANDS, REPLACED_COMMANDS, TENANT_COMMANDS } from './table/admin.ts'
+import { KEY_COMMANDS, OPERATOR_COMMANDS, REPLACED_COMMANDS, TENANT_COMMANDS } from './table/admin.ts'
 import { BLOB_COMMANDS } from './table/blobs.ts'
 import { CLUSTER_COMMANDS, OBSERVING_COMMANDS } from './table/cluster.ts'
 import { EVENT_COMMANDS } from './table/events.ts'
@@ -31,6 +31,7 @@ const TABLE: Readonly<Record<string, readonly CliCommand[]>> = {
   'What your application does': ACTIVITY_COMMANDS,
   'Tenants and quotas': TENANT_COMMANDS,
   'API keys': KEY_COMMANDS,
+  Operators: OPERATOR_COMMANDS,
   Cluster: CLUSTER_COMMANDS,
   Monitoring: OBSERVING_COMMANDS,
   Contexts: CONTEXT_COMMANDS,

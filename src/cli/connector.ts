@@ -8,6 +8,7 @@ import type { Transport } from '../client/transport/transport.ts'
 import { CONFIG_PATH_DEFAULT, findConfig, expandHome } from '../config/file-path.ts'
 import type { Environment } from '../config/overrides.ts'
 import { apiKeyIn, secretOf } from '../config/secret-text.ts'
+import { OPERATOR_KEY } from '../contract/key-shapes.ts'
 import type { ConfiguredCluster } from './cluster-file.ts'
 import { CommandFailure, StartFailure } from './command.ts'
 import type { Access } from './command.ts'
@@ -36,11 +37,15 @@ interface ConnectorOptions {
   readonly onServerTiming: ClientOptions['onServerTiming']
 }
 
+const apiKeyOf = ({ INSI_API_KEY: written = '' }: Environment): string => apiKeyIn(written) ?? secretOf(written)
+export const hasOperatorKey = (environment: Environment): boolean => OPERATOR_KEY.test(apiKeyOf(environment))
+
 /** Where to connect, without the API key. */
 export class Connector {
   readonly #globals: GlobalOptions
   readonly #environment: Environment
   readonly #options: ConnectorOptions
+  #isOperator = false
   #file: ConfiguredCluster | undefined
   #transport: Promise<Transport> | undefined
 
@@ -59,6 +64,11 @@ export class Connector {
 
   get hasContext(): boolean {
     return this.#options.hasContext
+  }
+
+  /** Whether the client of the command has an operator key. */
+  get isOperator(): boolean {
+    return this.#isOperator
   }
 
   /** Creates the client for a command with this access. Throws StartFailure. */
@@ -97,7 +107,7 @@ export class Connector {
     })
     const endpoint = file.endpoints.get(nodeId)
     if (endpoint === undefined) throw new CommandFailure([`Error: node ID '${nodeId}' not found in configuration`])
-    const apiKey = await this.rootKey()
+    const apiKey = this.#isOperator ? apiKeyOf(this.#environment) : await this.rootKey()
     await this.#checkRecipients([endpoint], apiKey)
     return new HttpClient({
       endpoints: [endpoint],
@@ -213,8 +223,10 @@ export class Connector {
   }
 
   async #apiKey(access: Access): Promise<string> {
-    const written = this.#environment.INSI_API_KEY ?? ''
-    const apiKey = apiKeyIn(written) ?? secretOf(written)
+    const apiKey = apiKeyOf(this.#environment)
+    this.#isOperator =
+      hasOperatorKey(this.#environment) && !(this.#globals.isRoot && (await this.#instanceSecret()) !== '')
+    if (this.#isOperator) return apiKey
     const isRootInContext = this.hasContext && (await this.#instanceSecret()) === ''
     if (this.#globals.isRoot) return isRootInContext ? apiKey : this.rootKey()
     if (access === 'implied-root' && (apiKey === '' || (await this.#instanceSecret()) !== '')) return this.rootKey()

@@ -4,6 +4,7 @@ import { findConfig } from '../config/file-path.ts'
 import type { Environment } from '../config/overrides.ts'
 import type { Access } from './command.ts'
 import type { GlobalOptions } from './command-line.ts'
+import { hasOperatorKey } from './connector.ts'
 
 const DEFAULT_ADDRESSES = { INSI_PUBLIC_ADDRESS: 'localhost:8080', INSI_PRIVATE_ADDRESS: 'localhost:8081' }
 
@@ -16,7 +17,11 @@ export function applyDefaultAddress(globals: GlobalOptions, environment: Environ
   if (url) return { ...environment, INSI_PUBLIC_ADDRESS: url }
   const isForTenant = access === 'key' && !globals.isRoot
   const hasSecret = Boolean(environment.INSI_INSTANCE_SECRET || environment.INSI_INSTANCE_SECRET_FILE)
-  const canLogIn = isForTenant || hasSecret || (access === 'implied-root' && Boolean(environment.INSI_API_KEY))
+  const canLogIn =
+    isForTenant ||
+    hasSecret ||
+    hasOperatorKey(environment) ||
+    (access === 'implied-root' && Boolean(environment.INSI_API_KEY))
   // Otherwise, the error names the missing file.
   return canLogIn ? { ...environment, ...DEFAULT_ADDRESSES } : environment
 }

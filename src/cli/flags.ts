@@ -1,5 +1,6 @@
 // Parses flags like Go's flag package: `-name value`, `--name value` or `-name=value`. Boolean values need a `=`. Parsing stops at
 // the first word that is not a flag.
+import { parseSizeBytes } from '../config/amounts.ts'
 
 export interface FlagSpec {
   readonly name: string
@@ -15,6 +16,8 @@ export interface FlagSpec {
   readonly choices?: readonly string[]
   /** Whether an integer must not be negative. */
   readonly isCount?: boolean
+  /** Whether an integer is a number of bytes, which can have a unit. */
+  readonly isSize?: boolean
   /** Whether the value is a list, separated by commas. If the flag is repeated, the lists are combined. */
   readonly isList?: boolean
 }
@@ -142,10 +145,16 @@ function parseBoolean(spec: FlagSpec, text: string): boolean {
 }
 
 function parseInteger(spec: FlagSpec, text: string): number {
-  const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
+  const value = /^[+-]?\d+$/.test(text)
+    ? Number(text)
+    : ((spec.isSize ? parseSizeBytes(text) : undefined) ?? Number.NaN)
   const isNegative = spec.isCount === true && value < 0
   if (Number.isSafeInteger(value) && !isNegative) return value
-  const reason = Number.isNaN(value) ? 'parse error' : isNegative ? 'must not be negative' : 'value out of range'
+  const reason = Number.isNaN(value)
+    ? `parse error${spec.isSize && /^[\d.]/.test(text) ? '. Write a size such as 500MB or 2GiB' : ''}`
+    : isNegative
+      ? 'must not be negative'
+      : 'value out of range'
   throw new FlagFailure(`invalid value ${JSON.stringify(text)} for flag -${spec.name}: ${reason}`)
 }
 

@@ -158,7 +158,8 @@ class Call {
     this.#connector = connector
     const isClientNeeded = connector !== undefined && access !== 'configuration'
     const http = isClientNeeded ? this.#keep(await connector.client(access)) : undefined
-    if (access === 'root') requireRoot(this.#globals.isRoot, this.#command.rootName ?? nameOf(this.#command))
+    const isRoot = this.#globals.isRoot || connector?.isOperator === true
+    if (access === 'root') requireRoot(isRoot, this.#command.rootName ?? nameOf(this.#command))
     const connected = (): Connector => must(connector, `${nameOf(this.#command)} has no connection`)
     return {
       command: this.#command,
@@ -176,7 +177,7 @@ class Call {
       inform: (message, fields) => {
         if (this.#format === 'table') this.#output.log('INFO', message, fields)
       },
-      isRoot: this.#globals.isRoot,
+      isRoot,
       http: () => must(http, `${nameOf(this.#command)} has no client`),
       httpWithKey: async (apiKey) => this.#keep(await connected().clientWithKey(apiKey)),
       nodeClient: async (nodeId) => this.#keep(await connected().clientOfNode(nodeId, nameOf(this.#command))),
@@ -241,7 +242,11 @@ class Call {
     const output = this.#output
     if (output.isTerminal && !(error instanceof CommandFailure)) {
       if (error instanceof StartFailure) output.explain(`${error.message}: ${error.detail}`, error.hint)
-      else output.explain(errorText(error), this.#hintFor(error))
+      else
+        output.explain(
+          this.#isTenantUnknown(error) ? 'no tenant has this name or key' : errorText(error),
+          this.#hintFor(error),
+        )
     } else if (error instanceof StartFailure) {
       output.log('ERROR', error.message, { error: error.detail, hint: error.hint })
     } else if (error instanceof CommandFailure) {
@@ -259,9 +264,19 @@ class Call {
     }
   }
 
+  /** The API's messages only speak of keys. */
+  #isTenantUnknown(error: unknown): boolean {
+    if (this.#command.path[0] !== 'tenant' || !(error instanceof ClientError)) return false
+    return (
+      error.code === 'API_KEY_NOT_FOUND' || (error.code === 'INVALID_TARGET_KEY' && this.#command.path[1] !== 'delete')
+    )
+  }
+
   #keyHint(): string | undefined {
     const { access } = this.#command
     if (access === 'configuration') return undefined
+    if (this.#connector?.isOperator === true)
+      return 'the operator key was revoked, has expired, or belongs to another cluster'
     if (this.#connector?.hasContext === true) return CONTEXT_KEY_HINT
     return this.#globals.isRoot || access === 'implied-root'
       ? WRONG_SECRET_HINT
@@ -273,6 +288,15 @@ class Call {
     if (!(error instanceof ClientError)) return undefined
     // The API's hint is about the Authorization header, which insic always sends.
     if (error.code === 'AUTHENTICATION_FAILED') return this.#keyHint()
+    if (error.code === 'PERMISSION_DENIED' && this.#connector?.isOperator === true) return undefined
+    if (
+      ['API_KEY_NOT_FOUND', 'ENTITY_AMBIGUOUS', 'INVALID_TARGET_KEY'].includes(error.code) &&
+      this.#output.isTerminal
+    ) {
+      const [group = '', name] = this.#command.path
+      if (['operator', 'tenant'].includes(group) && name !== 'restore')
+        return `To see all names, run insic --root ${group} list`
+    }
     if (error.facts.status !== undefined) return error.facts.hint?.replace('overwrite=true', '--overwrite')
     return error.facts.url === undefined ? undefined : this.#connector?.addressHint(error.message)
   }

@@ -1,6 +1,7 @@
 // Creates and deletes entities and their aliases, and shows and changes their limits.
 import { KEYS, ALIASES, ENTITY_ENSURE, LIMIT_ROUTES, SETTING_ROUTES } from '../contract/entity-routes.ts'
 import type { Settings, UsageAndLimits } from '../contract/entity-routes.ts'
+import { ENTITY_ROTATE } from '../contract/key-routes.ts'
 import type { OutputOf, InputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
@@ -36,6 +37,16 @@ export class Entities extends Resource {
       { ...declaration, limits, id: declaration.id ?? undefined, keyName: name },
       options,
     )
+  }
+
+  /** Replaces all generated API keys of the entity with this name. The old ones work for `overlapMs`, by default a day. */
+  async rotate(
+    tenant: string,
+    rotation: { readonly overlapMs?: number | undefined } = {},
+    options: CallOptions = {},
+  ): Promise<OutputOf<typeof ENTITY_ROTATE>> {
+    requireKnown(rotation, ['overlapMs'])
+    return this.http.ask(ENTITY_ROTATE, { ...rotation, tenant }, options)
   }
 
   /** Deletes an entity with its aliases and data, or just the alias if `key` is one. API_KEY_NOT_FOUND. */

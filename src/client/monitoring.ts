@@ -76,9 +76,10 @@ function sumOf(loads: NodeRequests['load']): TotalLoad {
   }
 }
 
-/** Who made the change: `root`, an entity's name, or `myapp (deployment)` if the key has a name. */
+/** Who made the change: `root`, `ann [admin]`, an entity's name, or `myapp (deployment)` if the key has a name. */
 export function authorOf({ by }: AuditEntry): string {
   if (by === null) return 'insid'
+  if (by.role !== undefined) return `${by.key} [${by.role}]`
   const key = by.kind === 'alias' ? 'alias' : by.key
   return key === '' ? by.entity : `${by.entity} (${key})`
 }

@@ -1,5 +1,5 @@
 // The routes that root uses to inspect the cluster and change its membership, included in the table in routes.ts.
-import { ROOT } from './entity-routes.ts'
+import { ADMIN, ROOT, VIEWER } from './entity-routes.ts'
 import type { ErrorCode } from './errors.ts'
 import { BINARY_CONTENT_TYPE, optionalField, requiredField, route } from './route.ts'
 import type { InputOf, RequestField } from './route.ts'
@@ -22,7 +22,7 @@ function step<const Action extends string, const Fields extends readonly Request
   errors: readonly ErrorCode[],
   meaning: string,
 ) {
-  return route('write', ROOT, {
+  return route('write', ADMIN, {
     name: `cluster.${action}`,
     path: `/cluster/${action}`,
     isExact: true,
@@ -36,7 +36,7 @@ function step<const Action extends string, const Fields extends readonly Request
 }
 
 export const CLUSTER = {
-  status: route('node', ROOT, {
+  status: route('node', VIEWER, {
     name: 'cluster.status',
     path: '/cluster/status',
     output: CLUSTER_STATUS,
@@ -44,7 +44,7 @@ export const CLUSTER = {
     meaning:
       'The cluster as seen by its leader. Without a leader, `state` is `no_quorum`, the response has only what this node knows, and `leader`, `active`, `storing`, `margin` and `lag_entries` are null. `active` means that the member responds, and `storing` that it also writes entries to its disk. If it does not, `problem` says why. `quorum.active` counts the voters that are `storing`, and `margin` is how many of them can fail before the quorum is lost. `state` is `degraded` while any voter is not `storing`, and while a cluster of several voters tolerates no failure. `disk_room` is `short` when the member is almost out of disk space, and `full` when it can no longer store anything.',
   }),
-  members: route('node', ROOT, {
+  members: route('node', VIEWER, {
     name: 'cluster.members',
     path: '/cluster/members',
     output: object({ members: listOf(MEMBER) }),
@@ -67,7 +67,11 @@ export const CLUSTER = {
     'add',
     [
       NODE,
-      optionalField('member_id', 'member', '<node>/<incarnation>. Default: the node that listens on `raft_address`.'),
+      optionalField(
+        'member_id',
+        'member',
+        'Only for root: <node>/<incarnation>. Default: the node that listens on `raft_address`.',
+      ),
       requiredField('raft_address', 'address', 'The Raft address of the node, as host:port.'),
     ],
     ['MEMBER_UNKNOWN', 'MEMBER_EXISTS', 'MEMBER_NOT_READY'],
@@ -218,7 +222,7 @@ export const CLUSTER = {
     output: REPLACEMENT_REPORT,
     meaning: 'Used by the reconciler to carry out `backup.replaceCluster` on one node.',
   }),
-  join: route('node', ROOT, {
+  join: route('node', ADMIN, {
     name: 'join',
     path: '/join',
     audited: true,

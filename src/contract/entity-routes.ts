@@ -20,6 +20,8 @@ import type { Shape, ValueOf } from './shape.ts'
 
 const TENANT = { listener: 'public', auth: 'any', keyLimiter: 'none', addressLimiter: 'system' } as const
 export const ROOT = { ...TENANT, listener: 'private', auth: 'root' } as const
+export const ADMIN = { ...ROOT, role: 'admin' } as const
+export const VIEWER = { ...ROOT, role: 'viewer' } as const
 
 export const USAGE = object({
   diskBytes: named('bytes_on_disk', count()),
@@ -51,11 +53,13 @@ export const LIMIT_CHANGES = object(allLimits(optional(nullable(integer()))))
 export const USAGE_AND_LIMITS = object({ usage: USAGE, limits: named('max_limits', LIMITS) })
 export type UsageAndLimits = ValueOf<typeof USAGE_AND_LIMITS>
 
+export const TENANT_REFERENCE = 'The name of the tenant, its key UUID, its API key, or the ID of that key.'
 const TOKEN = string('insi_…')
 const DONE = always('status', 'ok')
 
 export const PING = route('node', TENANT, {
   name: 'ping',
+  role: 'viewer',
   needs: [],
   path: '/ping',
   output: object({
@@ -93,7 +97,7 @@ export const ALIASES = {
     path: '/alias/list',
     output: object({ aliases: nullableList(TOKEN) }),
     meaning:
-      "Lists the caller's aliases. When called with an alias, lists all aliases of its parent key. `aliases` is null if there are none.",
+      "Lists the caller's aliases. When called with an alias, lists all aliases of its parent key. A key that was replaced sees none that outlast it. `aliases` is null if there are none.",
   }),
 } as const
 
@@ -105,20 +109,20 @@ export const LIMIT_ROUTES = {
     output: USAGE_AND_LIMITS,
     meaning: "Returns the caller's usage and limits. If a limit is absent, there is no limit.",
   }),
-  get: route('read', ROOT, {
+  get: route('read', VIEWER, {
     name: 'admin.limits.get',
     path: '/admin/limits/get',
-    fields: [requiredField('api_key', 'token', 'The API key, its ID, or the root key.')],
+    fields: [requiredField('api_key', 'token', `${TENANT_REFERENCE} Or the root key.`)],
     output: USAGE_AND_LIMITS,
-    errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND'],
+    errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'ENTITY_AMBIGUOUS'],
     meaning: 'Returns the usage and limits of any key.',
   }),
-  set: route('write', ROOT, {
+  set: route('write', ADMIN, {
     name: 'admin.limits.set',
     path: '/admin/limits/set',
     audited: true,
     fields: [
-      requiredField('api_key', 'token', 'The API key whose limits to change, its ID, or the root key.'),
+      requiredField('api_key', 'token', `${TENANT_REFERENCE} Or the root key.`),
       {
         name: 'limits',
         type: 'limits',
@@ -128,7 +132,7 @@ export const LIMIT_ROUTES = {
       },
     ],
     output: DONE,
-    errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'INVALID_LIMITS'],
+    errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'ENTITY_AMBIGUOUS', 'INVALID_LIMITS'],
     meaning: 'Changes the limits of a tenant. The new limits take effect immediately.',
   }),
 } as const
@@ -186,7 +190,7 @@ const RESTORED = object({
 export type RestoredEntity = ValueOf<typeof RESTORED>
 
 export const KEYS = {
-  create: route('write', ROOT, {
+  create: route('write', ADMIN, {
     name: 'admin.api.create',
     path: '/admin/api/create',
     audited: true,
@@ -199,21 +203,15 @@ export const KEYS = {
     name: 'admin.api.delete',
     path: '/admin/api/delete',
     audited: true,
-    fields: [
-      requiredField(
-        'key',
-        'token',
-        'The API key of the tenant, or an alias to delete only that alias. Its ID is enough.',
-      ),
-    ],
+    fields: [requiredField('key', 'token', `${TENANT_REFERENCE} With an alias, only that alias is deleted.`)],
     output: always('success', 'true'),
-    errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND'],
+    errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'ENTITY_AMBIGUOUS'],
     meaning: 'Deletes a tenant. Its API keys stop working at once, and its data is removed.',
   }),
 } as const
 
 /** Separate from the others, like ENTITY_RESTORE. */
-export const ENTITY_ENSURE = route('write', ROOT, {
+export const ENTITY_ENSURE = route('write', ADMIN, {
   name: 'admin.api.ensure',
   path: '/admin/api/ensure',
   isExact: true,
@@ -279,7 +277,7 @@ export const ENTITY_ENSURE = route('write', ROOT, {
     'ENTITY_AMBIGUOUS',
   ],
   meaning:
-    'Makes sure that the tenant exists with these limits, and returns its API key: `api_key`, or else the generated one. Repeating the request changes nothing. See [Declared tenants](TENANTS.md#declared-tenants).',
+    'Makes sure that the tenant exists with these limits, and returns its API key: `api_key`, or else the generated one. Repeating the request changes nothing. An admin can only set `limits`, and gets only the ID of the key if the tenant exists. See [Declared tenants](TENANTS.md#declared-tenants).',
 })
 
 /** Separate from the others, because applications do not need it. */
@@ -300,7 +298,7 @@ export const ENTITY_RESTORE = route('write', ROOT, {
     optionalField(
       'into',
       'name',
-      'The key UUID of the tenant whose data to replace. By default, the one with the same API key.',
+      'The name or key UUID of the tenant whose data to replace. By default, the one that was backed up.',
     ),
   ],
   output: RESTORED,

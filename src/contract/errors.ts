@@ -133,7 +133,11 @@ export const ERRORS = {
     'The specified API key does not exist or has been deleted.',
     'List the existing keys with admin/insight/entities.',
   ),
-  INVALID_TARGET_KEY: entry(400, 'Invalid target key', 'Send an API key or its ID.'),
+  INVALID_TARGET_KEY: entry(
+    400,
+    'Invalid target key',
+    'Send an API key, its ID or, as an operator, the name of an existing tenant.',
+  ),
   ENTITY_NOT_FOUND: entry(404, 'api key not found for key uuid', 'List the existing keys with admin/insight/entities.'),
   ENTITY_AMBIGUOUS: entry(
     409,

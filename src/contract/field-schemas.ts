@@ -1,6 +1,6 @@
 // The types of the fields in requests: how each looks on the wire, and what it is in a program.
 import { LOG_LEVELS } from '../base/log.ts'
-import { PERMISSIONS, SPACES } from './grant.ts'
+import { PERMISSIONS, ROLES, SPACES } from './grant.ts'
 import {
   DATABASE_COUNT,
   GRANT_PATTERNS_MAX,
@@ -37,6 +37,7 @@ export const FIELD_SCHEMAS = {
   member: TEXT,
   address: TEXT,
   duration: { type: 'integer', minimum: 0 },
+  role: { type: 'string', enum: ROLES },
   level: { type: 'string', enum: LOG_LEVELS },
   limits: { type: 'object', additionalProperties: { type: ['integer', 'null'] } },
   permissions: { type: 'array', items: { type: 'string', enum: PERMISSIONS } },

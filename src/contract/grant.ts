@@ -49,3 +49,7 @@ export interface Grant {
   /** This key's own rate limit. Null if only the entity's limits apply. */
   readonly requestsPerSecond: number | null
 }
+
+/** The roles of operator keys. An admin may do everything that a viewer may do. */
+export const ROLES = ['viewer', 'admin'] as const
+export type Role = (typeof ROLES)[number]

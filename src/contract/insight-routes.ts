@@ -1,6 +1,7 @@
 // The routes that show administrators the entities, the load and the audit log, and tenants their own activity. Included in routes.ts.
 import { QUEUE_TYPES } from './collection-types.ts'
-import { ROOT, STORAGE_LIMITS, USAGE } from './entity-routes.ts'
+import { STORAGE_LIMITS, TENANT_REFERENCE, USAGE, VIEWER } from './entity-routes.ts'
+import { ROLES } from './grant.ts'
 import {
   ACTIVITY_COLLECTIONS_MAX,
   ACTIVITY_GROUPS_MAX,
@@ -62,15 +63,15 @@ export const OPERATION_RATES = object({
 export type OperationRates = ValueOf<typeof OPERATION_RATES>
 
 export const INSIGHT = {
-  entity: route('read', ROOT, {
+  entity: route('read', VIEWER, {
     name: 'admin.insight.entity',
     path: '/admin/insight/entity',
-    fields: [requiredField('root_api_key', 'token', 'The API key of the tenant, or its ID.')],
+    fields: [requiredField('root_api_key', 'token', TENANT_REFERENCE)],
     output: object({ entity: ENTITY }),
-    errors: ['API_KEY_NOT_FOUND', 'KEY_IS_ALIAS'],
-    meaning: 'Looks up a tenant by its API key.',
+    errors: ['API_KEY_NOT_FOUND', 'KEY_IS_ALIAS', 'ENTITY_AMBIGUOUS'],
+    meaning: 'Looks up a tenant. Operator keys get the IDs of its API keys instead of the keys.',
   }),
-  entities: route('read', ROOT, {
+  entities: route('read', VIEWER, {
     name: 'admin.insight.entities',
     path: '/admin/insight/entities',
     fields: [OFFSET, { ...COUNT, meaning: 'Maximum number to return. 0 or absent returns all, at most 10000.' }],
@@ -79,7 +80,7 @@ export const INSIGHT = {
       'Lists all tenants except root, sorted by key UUID. `entities` is null if there are none. `next_offset` is null if there are no more. A ' +
       'deleted tenant stays in the list with the status `deleting` and its remaining usage until all of its data is gone.',
   }),
-  entityByAlias: route('read', ROOT, {
+  entityByAlias: route('read', VIEWER, {
     name: 'admin.insight.entityByAlias',
     path: '/admin/insight/entity_by_alias',
     fields: [requiredField('alias', 'token', 'The alias to look up, or its ID.')],
@@ -87,7 +88,7 @@ export const INSIGHT = {
     errors: ['ALIAS_NOT_FOUND'],
     meaning: 'Looks up the tenant that an alias belongs to.',
   }),
-  operations: route('node', ROOT, {
+  operations: route('node', VIEWER, {
     name: 'admin.metrics.ops',
     path: '/admin/metrics/ops',
     output: OPERATION_RATES,
@@ -114,6 +115,8 @@ const AUDIT_RECORD = object({
       /** Empty for keys without a name: the root key, the entity's own key and aliases. */
       key: string('deployment'),
       keyId: nullable(string('insi_AY7qX3…')),
+      /** Only for an operator key. */
+      role: optional(choice(...ROLES)),
     }),
   ),
   address: nullable(string('192.0.2.1')),
@@ -122,7 +125,7 @@ const AUDIT_RECORD = object({
 })
 export type AuditEntry = ValueOf<typeof AUDIT_RECORD>
 
-export const AUDIT = route('read', ROOT, {
+export const AUDIT = route('read', VIEWER, {
   name: 'admin.audit',
   path: '/admin/audit',
   fields: [

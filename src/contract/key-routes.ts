@@ -1,8 +1,10 @@
-// The routes that an entity uses to manage its API keys, included in routes.ts.
-import { GRANT_RULES_MAX, KEY_OVERLAP_MS_DEFAULT } from './limits.ts'
+// The routes that manage the API keys of entities and operators, included in routes.ts.
+import { ROOT, TENANT_REFERENCE } from './entity-routes.ts'
+import { ROLES } from './grant.ts'
+import { GRANT_RULES_MAX, KEY_OVERLAP_MS_DEFAULT, OPERATOR_KEYS_MAX } from './limits.ts'
 import { optionalField, requiredField, route } from './route.ts'
 import type { Permission, GrantSpace } from './grant.ts'
-import { always, integer, listOf, nullable, object, optional, choice, string, time } from './shape.ts'
+import { always, boolean, integer, listOf, nullable, object, optional, choice, string, time } from './shape.ts'
 import type { Shape } from './shape.ts'
 
 const GROUP = {
@@ -16,6 +18,12 @@ const GROUP = {
 const KEY_ID = string('insi_AY7qX3…')
 const NEW_KEY = object({ id: KEY_ID, key: string('insi_…') })
 const TARGET = requiredField('key', 'token', 'The API key, or its ID.')
+const OVERLAP = optionalField(
+  'overlap_ms',
+  'overlap',
+  `How long the old API key remains valid, in milliseconds. Default ${KEY_OVERLAP_MS_DEFAULT} (a day). With 0, it stops working at once.`,
+)
+const TTL = optionalField('ttl_ms', 'ttl', 'TTL in milliseconds. By default, it never expires.')
 const TEXTS = nullable(listOf(string()))
 const RULE_MEMBERS = {
   permissions: listOf(string('read') as Shape<Permission>),
@@ -92,7 +100,7 @@ export const ENTITY_KEYS = {
         'rate',
         "A rate limit for this API key alone, in addition to the tenant's limits.",
       ),
-      optionalField('ttl_ms', 'ttl', 'TTL in milliseconds. By default, it never expires.'),
+      TTL,
     ],
     exactlyOneOf: ['permissions', 'allow'],
     output: NEW_KEY,
@@ -123,11 +131,14 @@ export const ENTITY_KEYS = {
   }),
   own: route('node', GROUP, {
     name: 'key.own',
+    role: 'viewer',
     needs: [],
     path: '/keys/own',
     output: object({
       kind: choice('root', 'entity', 'alias', 'key'),
       entity: string('myapp'),
+      /** Only for an operator key. `entity` is then its name. */
+      role: optional(choice(...ROLES)),
       ...RIGHTS,
       allow: optional(
         listOf(
@@ -140,7 +151,8 @@ export const ENTITY_KEYS = {
         ),
       ),
     }),
-    meaning: 'Shows what the API key or token in the request may do. `permissions` is null if it is unrestricted.',
+    meaning:
+      'Shows what the API key or token in the request may do. `permissions` is null if it is unrestricted. An operator key has a `role`, and its name in `entity`.',
   }),
   signing: route('node', GROUP, {
     name: 'key.signing',
@@ -156,14 +168,7 @@ export const ENTITY_KEYS = {
     path: '/keys/rotate',
     isExact: true,
     audited: true,
-    fields: [
-      TARGET,
-      optionalField(
-        'overlap_ms',
-        'overlap',
-        `How long the old API key remains valid, in milliseconds. Default ${KEY_OVERLAP_MS_DEFAULT} (a day). With 0, it stops working at once.`,
-      ),
-    ],
+    fields: [TARGET, OVERLAP],
     output: NEW_KEY,
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'KEY_LIMIT_REACHED'],
     meaning:
@@ -177,5 +182,83 @@ export const ENTITY_KEYS = {
     output: always('status', 'ok'),
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND'],
     meaning: 'Deletes an API key. When the response arrives, no node accepts it anymore, and its streams are closed.',
+  }),
+} as const
+
+export const ENTITY_ROTATE = route('write', ROOT, {
+  name: 'admin.api.rotate',
+  countedAs: 'key.rotate',
+  path: '/admin/api/rotate',
+  isExact: true,
+  audited: true,
+  fields: [requiredField('tenant', 'token', TENANT_REFERENCE), OVERLAP],
+  output: object({
+    name: string('myapp'),
+    key: string('insi_…'),
+    otherKeys: listOf(object({ name: string('billing'), key: string('insi_…') })),
+    hasChosenKey: boolean(false),
+  }),
+  errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'ENTITY_AMBIGUOUS', 'KEY_LIMIT_REACHED'],
+  meaning:
+    "Replaces all generated API keys of a tenant. `key` is the tenant's own. Aliases have an empty `name`. A chosen key stays valid until its declaration changes.",
+})
+
+export const KEY_SECRET_RENEW = route('write', ROOT, {
+  name: 'admin.api.renewSecret',
+  countedAs: 'key.rotate',
+  path: '/admin/api/renew-secret',
+  isExact: true,
+  audited: true,
+  unreplicated: true,
+  output: always('status', 'ok'),
+  errors: ['INVALID_PARAMETER', 'KEY_LIMIT_REACHED'],
+  meaning:
+    'Replaces the secret from which new API keys are derived, up to 100 times. Existing keys and tokens keep working. Console sessions end.',
+})
+
+export const OPERATOR_KEYS = {
+  create: route('write', ROOT, {
+    name: 'admin.operator.create',
+    countedAs: 'key.create',
+    path: '/admin/operators/create',
+    isExact: true,
+    audited: true,
+    fields: [
+      requiredField('name', 'name', 'Who uses the key: 1 to 128 characters. The audit log shows it.'),
+      requiredField('role', 'role', '`viewer` or `admin`.'),
+      TTL,
+    ],
+    output: NEW_KEY,
+    errors: ['INVALID_NAME', 'KEY_LIMIT_REACHED'],
+    meaning: `Creates an [operator key](OPERATORS.md). This is the only response that contains it. A cluster can have ${OPERATOR_KEYS_MAX}.`,
+  }),
+  list: route('read', ROOT, {
+    name: 'admin.operator.list',
+    countedAs: 'key.list',
+    path: '/admin/operators/list',
+    output: object({
+      keys: listOf(
+        object({
+          id: KEY_ID,
+          name: string('ann'),
+          role: choice(...ROLES),
+          createdAt: time,
+          expiresAt: nullable(time),
+          lastUsedAt: nullable(time),
+        }),
+      ),
+    }),
+    meaning: 'Lists the operator keys, oldest first. `last_used_at` is accurate to the hour.',
+  }),
+  revoke: route('write', ROOT, {
+    name: 'admin.operator.revoke',
+    countedAs: 'key.delete',
+    path: '/admin/operators/revoke',
+    isExact: true,
+    audited: true,
+    fields: [requiredField('key', 'token', 'The name of the operator key, its ID, or the key.')],
+    output: always('status', 'ok'),
+    errors: ['API_KEY_NOT_FOUND'],
+    meaning: 'Revokes an operator key. When the response arrives, no node accepts the key or its console sessions.',
   }),
 } as const

@@ -2,6 +2,8 @@
 
 /** A key that Insi has generated for an entity, or its ID. Clients show the beginning of such a key, and put it into tokens. */
 export const GENERATED_KEY = /^insi_/
+/** The last character of a key's ID is its kind. */
+export const OPERATOR_KEY = /^insi_[\w-]{23}[EF]/
 /** Hexadecimal digits in base64. */
 export const ROOT_KEY = /^(?:[M-OYZ]\w{3}){21}[M-OYZ]\w==$/
 export const SIGNED_TOKEN = /^[\w-]{40,}\.[\w-]*\.[\w-]*$/

@@ -85,6 +85,8 @@ export const NAME_CHARS_MAX = 128
 
 /** Keys that an entity can have in addition to its own, including aliases. */
 export const KEYS_PER_ENTITY_MAX = 1_000
+/** They are keys of root, which also needs one for each revoked tenant. */
+export const OPERATOR_KEYS_MAX = 500
 /**
  * Key prefixes, topics and media types that a key can be restricted to: the number of each, and their total size. Every node holds them in
  * memory, and checks them for each operation in a request.

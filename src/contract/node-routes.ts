@@ -1,7 +1,7 @@
 // The routes for a single node: its log level, the console, probes and metrics. Included in routes.ts.
 import { LOG_LEVELS } from '../base/log.ts'
 import { CLUSTER_STATUS } from './cluster-view.ts'
-import { ROOT } from './entity-routes.ts'
+import { ROOT, VIEWER } from './entity-routes.ts'
 import { OPERATION_RATES } from './insight-routes.ts'
 import { API_PREFIX, requiredField, route } from './route.ts'
 import type { Route } from './route.ts'
@@ -28,7 +28,7 @@ const OPS = { listener: 'ops', auth: 'none', keyLimiter: 'none', addressLimiter:
 const LOG_LEVEL = object({ nodeId: string('node0'), level: choice(...LOG_LEVELS) })
 
 export const LOGGING = {
-  get: route('node', ROOT, {
+  get: route('node', VIEWER, {
     name: 'admin.log.get',
     path: '/admin/log/get',
     output: LOG_LEVEL,
@@ -82,7 +82,7 @@ const USED = {
   events: count(),
   subscribers: count(),
 } as const
-export const OVERVIEW = route('node', ROOT, {
+export const OVERVIEW = route('node', VIEWER, {
   name: 'admin.overview',
   path: '/admin/overview',
   output: object({
@@ -163,7 +163,7 @@ export const NODE_REQUESTS = object({
   slowest: listOf(SLOW_REQUEST),
 })
 export type NodeRequests = ValueOf<typeof NODE_REQUESTS>
-export const REQUESTS = route('node', ROOT, {
+export const REQUESTS = route('node', VIEWER, {
   name: 'admin.requests',
   path: '/admin/requests',
   output: object({ nodes: listOf(NODE_REQUESTS) }),
@@ -171,7 +171,7 @@ export const REQUESTS = route('node', ROOT, {
     'What each node has served within the last hour, or since it started. `load` has an item for every 10 s, with the number of requests, ' +
     'how many failed with a 5xx, and how long the median and the slowest 1% took. It covers the routes of the public listener except ' +
     'streams. `other` covers routes that neither read nor write data, and the content of files. `slowest` has up to 50 reads and writes that took ' +
-    'at least 100 ms, with their first `key` and their `script`. `running_ms` is the part in which a Redis command has not waited, and counts ' +
+    'at least 100 ms, with their first `key` (only for root) and their `script`. `running_ms` is the part in which a Redis command has not waited, and counts ' +
     `${RUNNING_WEIGHT} times for the order. ` +
     'For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
     '`refused` counts what a quota, a limit or a missing permission has refused. The `route` of a Redis command is its name. ' +
@@ -192,7 +192,7 @@ const CONSOLE_PAGE = {
 export const CONSOLE = {
   signIn: route(
     'node',
-    { ...ROOT, auth: 'any' },
+    { ...VIEWER, auth: 'any' },
     {
       name: 'console.signIn',
       needs: [],

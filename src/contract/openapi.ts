@@ -173,7 +173,7 @@ function codesByStatus(route: Route, hasBody: boolean): Map<number, Set<ErrorCod
     ...route.errors,
     ...route.fields.flatMap(({ type }) => FIELD_ERRORS[type] ?? []),
     ...(route.auth === 'none' ? [] : (['AUTHENTICATION_FAILED'] as const)),
-    ...(route.auth === 'root' ? (['ROOT_REQUIRED'] as const) : []),
+    ...(route.auth === 'root' ? (['ROOT_REQUIRED', 'PERMISSION_DENIED'] as const) : []),
     ...(isKeyed || route.addressLimiter !== 'none' ? (['RATE_LIMITED'] as const) : []),
     ...(hasBody ? BODY_ERRORS : []),
     ...(route.kind === 'read' ? READ_ERRORS : []),

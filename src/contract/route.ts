@@ -1,7 +1,7 @@
 // Defines what a route consists of, and derives the types of its requests and responses for the client and the server.
 import type { ErrorCode } from './errors.ts'
 import type { FieldType, ValueOfType } from './field-schemas.ts'
-import type { Permission, GrantSpace } from './grant.ts'
+import type { Permission, GrantSpace, Role } from './grant.ts'
 import { ITERATE_LIMIT_DEFAULT, ITERATE_LIMIT_MAX } from './limits.ts'
 import type { Shape, ValueOf } from './shape.ts'
 
@@ -71,6 +71,8 @@ export interface Route extends Input {
   readonly methods: readonly Method[]
   readonly listener: Listener
   readonly auth: Auth
+  /** The lowest role of an operator key that may call it. Without this, none may. */
+  readonly role?: Role
   readonly keyLimiter: KeyLimiter
   readonly addressLimiter: AddressLimiter
   /**
@@ -118,7 +120,8 @@ export type RouteInput = Pick<Route, 'name' | 'path' | 'meaning'> & Partial<Rout
 /** Creates a route. Keeps the exact type of `input`, because the types of requests and responses are derived from it. */
 export function route<const Input extends RouteInput>(
   kind: Route['kind'],
-  group: Pick<Route, 'listener' | 'auth' | 'keyLimiter' | 'addressLimiter'> & Partial<Pick<Route, 'needs' | 'space'>>,
+  group: Pick<Route, 'listener' | 'auth' | 'keyLimiter' | 'addressLimiter'> &
+    Partial<Pick<Route, 'needs' | 'role' | 'space'>>,
   input: Input,
 ): Omit<Route, Exclude<keyof Input, 'path'>> & Omit<Input, 'path'> {
   return {
@@ -148,6 +151,9 @@ export function optionalField<const Name extends string, const Type extends Fiel
 ) {
   return { name, type, required: false, meaning } as const
 }
+
+/** Whether an operator key with this role may call the route. */
+export const isOpenTo = (role: Role, one: Pick<Route, 'role'>): boolean => one.role === 'viewer' || one.role === role
 
 /** Whether clients can send the Idempotency-Key header to a route. Other writes reject it. Requests that write nothing ignore it. */
 export function takesIdempotencyKey({ kind, unreplicated }: Route): boolean {

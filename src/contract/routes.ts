@@ -5,7 +5,7 @@ import { CLUSTER } from './cluster-routes.ts'
 import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES } from './entity-routes.ts'
 import { EVENTS } from './event-routes.ts'
 import { INSIGHT, AUDIT, COLLECTIONS, MONITOR, TRAFFIC } from './insight-routes.ts'
-import { ENTITY_KEYS } from './key-routes.ts'
+import { ENTITY_KEYS, ENTITY_ROTATE, KEY_SECRET_RENEW, OPERATOR_KEYS } from './key-routes.ts'
 import { CACHE, VALUES } from './key-value-routes.ts'
 import { NODE_ROUTES } from './node-routes.ts'
 import { REDIS, REDIS_LIVE } from './redis-routes.ts'
@@ -20,6 +20,9 @@ const ENTITY_ROUTES: readonly Route[] = [
   ...Object.values(KEYS),
   ENTITY_ENSURE,
   ENTITY_RESTORE,
+  ENTITY_ROTATE,
+  KEY_SECRET_RENEW,
+  ...Object.values(OPERATOR_KEYS),
   LIMIT_ROUTES.get,
   LIMIT_ROUTES.set,
   ...Object.values(INSIGHT),

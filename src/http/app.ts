@@ -69,7 +69,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(holdMemory(deps))
   app.use(limitKey(deps))
   app.use(readBody(deps, deps.services.memory.arriving))
-  app.use(authorize)
+  app.use(authorize(deps))
   app.use(noteForAudit(deps))
   app.use(handle)
   return app

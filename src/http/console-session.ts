@@ -37,7 +37,7 @@ async function forEntity(
   session: ConsoleSession,
   apiKey: string,
 ): Promise<ConsoleSession> {
-  const owner = await authenticator.authenticate(session.apiKey)
+  const owner = await authenticator.authenticateAnyone(session.apiKey)
   if (owner.kind !== 'root') throw insiError('ROOT_REQUIRED')
   // It is still root's session, and ends when root signs out.
   return { ...session, apiKey, isOver: () => session.isOver(owner) }

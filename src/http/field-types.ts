@@ -383,6 +383,7 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   token: { parse: requiredText },
   secret: { parse: (fields, name) => fields.get(name) !== null && requiredText(fields, name), mayBeEmpty: true },
   name: { parse: nameField, mayBeEmpty: true },
+  role: { parse: choiceField(FIELD_SCHEMAS.role.enum) },
   level: { parse: choiceField(LOG_LEVELS) },
   replacementStep: { parse: choiceField(FIELD_SCHEMAS.replacementStep.enum) },
   permissions: { parse: permissionsField },

@@ -4,7 +4,7 @@ import type { ParsedInputOf } from '../contract/parsed-input.ts'
 import { takesIdempotencyKey } from '../contract/route.ts'
 import type { Consistency, OutputOf, Route } from '../contract/route.ts'
 import type { Caller } from '../services/core/caller.ts'
-import { fingerprintOf } from '../services/core/idempotency.ts'
+import { fingerprintOf, stepOf } from '../services/core/idempotency.ts'
 import { sendEmpty, sendJson } from './answers.ts'
 import type { Handlers, RequestContext } from './context.ts'
 import { consistencyOf } from './field-types.ts'
@@ -98,5 +98,7 @@ export function writerOf(ctx: RequestContext, route: Route): Caller {
   if (uuid === undefined) throw insiError('INVALID_IDEMPOTENCY_KEY')
   if (route.repeatable === true) return caller
   const key = Buffer.from(uuid.replaceAll('-', ''), 'hex')
-  return { ...caller, idempotency: { key, fingerprint: fingerprintOf(route.name, ctx.state.body) } }
+  const writer = { ...caller, idempotency: { key, fingerprint: fingerprintOf(route.name, ctx.state.body) } }
+  // Operators share root's results. Repeating a request of someone else would reveal the API key that it has created.
+  return caller.role === undefined ? writer : stepOf(writer, caller.presentedKeyUuid)
 }

@@ -25,6 +25,8 @@ import { createAliases, createApiKeys } from './entities/api-keys.ts'
 import { createDeclarations } from './entities/declarations.ts'
 import { DeclaredEntities } from './entities/declared-entities.ts'
 import { createEntities, createLimits } from './entities/entities.ts'
+import { createOperatorKeys } from './entities/operator-keys.ts'
+import { rotateAll } from './entities/rotate-all.ts'
 import { EntityRestoreService } from './entities/entity-restore.ts'
 import { PurgeDriver } from './entities/purge-driver.ts'
 import { createSettings } from './entities/settings.ts'
@@ -251,6 +253,8 @@ export function createServices(given: ServicesDeps) {
     declared,
     aliases: createAliases(forApiKeys),
     apiKeys: createApiKeys(forApiKeys),
+    operatorKeys: createOperatorKeys(forApiKeys),
+    rotateAll: rotateAll.bind(null, forApiKeys),
     insight: createInsight(forApiKeys),
     apiKeyKeeper,
     consoleSessions: createConsoleSessions({ ...forApiKeys, clock: localClock }),

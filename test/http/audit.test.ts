@@ -122,6 +122,22 @@ test('each audited route leaves one record that says who changed what', async ()
     entity: 'blog',
     details: { subscribers: 3, chosen_key: 'set' },
   })
+  expect((await recordOf('admin.api.rotate', ROOT_KEY, { tenant: 'blog' }))[0]).toMatchObject({
+    action: 'key.rotate',
+    entity: 'blog',
+  })
+  expect((await recordOf('admin.api.renewSecret', ROOT_KEY, {}))[0].action).toBe('key.renew-secret')
+  const [hired, ann] = await recordOf('admin.operator.create', ROOT_KEY, { name: 'ann', role: 'admin' })
+  expect(hired).toMatchObject({ action: 'operator.create', entity: null, target: 'ann', details: { role: 'admin' } })
+  const [byAnn] = await recordOf('admin.limits.set', (ann.json() as { key: string }).key, {
+    api_key: 'shop',
+    limits: { subscribers: 1 },
+  })
+  expect(byAnn.by).toMatchObject({ key: 'ann', role: 'admin' })
+  expect((await recordOf('admin.operator.revoke', ROOT_KEY, { key: 'ann' }))[0]).toMatchObject({
+    action: 'operator.revoke',
+    target: 'ann',
+  })
   const [ended] = await recordOf('admin.api.delete', ROOT_KEY, { key })
   expect(ended).toMatchObject({ action: 'entity.delete', entity: 'shop' })
   const text = JSON.stringify(await page())

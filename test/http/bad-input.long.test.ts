@@ -97,6 +97,7 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   address: [1, true, {}, null, 'no-port'],
   duration: ['1', 1.5, true, {}, -1],
   replacementStep: ['stop', 1, true, {}, null],
+  role: ['root', 'Admin', 1, true],
   level: [1, true, {}, ['info'], null, 'INFO', 'trace'],
   limits: [1, 'x', [], null, { subscribers: 'x' }, { subscribers: 0.5 }],
   permissions: [1, 'read', {}, [], [1], ['x'], null],

@@ -200,6 +200,7 @@ test('every write accepts the header or says that it cannot', async () => {
     'redis.pipeline',
     'redis.transaction',
     'event.purge',
+    'admin.api.renewSecret',
     'cluster.transfer',
     'cluster.add',
     'cluster.promote',

@@ -263,6 +263,10 @@ export const METHODS: Readonly<Record<string, Method>> = {
     async ({ key, options, root }) => (await root.entities.ensure(key, {}, options)).outcome,
     'created',
   ],
+  'Entities.rotate': [
+    async (scene) => (await scene.root.entities.rotate(await newEntity(scene), {}, scene.options)).otherKeys,
+    [],
+  ],
   'Entities.delete': [async (scene) => scene.root.entities.delete(await newEntity(scene), scene.options), null],
 }
 

@@ -20,6 +20,7 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   address: '127.0.0.1:1',
   duration: 1,
   replacementStep: 'report',
+  role: 'viewer',
   level: 'info',
   limits: { subscribers: 1 },
   permissions: ['read'],

@@ -1955,6 +1955,21 @@ insi-client:
       argument 3: as CallOptions
       returns:
         Promise of: as EnsuredEntity
+    rotate:
+      required arguments: '1'
+      argument 1: string
+      argument 2:
+        overlapMs?: number
+      argument 3: as CallOptions
+      returns:
+        Promise of:
+          name: string
+          key: string
+          otherKeys:
+            ReadonlyArray of:
+              name: string
+              key: string
+          hasChosenKey: boolean
     delete:
       required arguments: '1'
       argument 1: string
@@ -1991,6 +2006,9 @@ insi-client:
             - key
             - root
           entity: string
+          role?:
+            - admin
+            - viewer
           allow?:
             ReadonlyArray of:
               permissions:
@@ -2679,6 +2697,9 @@ insi/client:
                   entity: string
                   key: string
                   keyId: string | null
+                  role?:
+                    - admin
+                    - viewer
               address: string | null
               requestId: string | null
               nodeId: string
@@ -2724,6 +2745,9 @@ insi/client:
             - key
             - root
           entity: string
+          role?:
+            - admin
+            - viewer
           allow?:
             ReadonlyArray of:
               permissions:
@@ -2839,6 +2863,7 @@ insi/client:
   AdminClient:
     insight: Insight
     cluster: Cluster
+    operators: Operators
     values: Values
     cache: KeyValueStore
     blobs: Blobs
@@ -2965,6 +2990,7 @@ insi/client:
     close:
       required arguments: '0'
       returns: void
+    operators: Operators
   ScopedStore:
     get:
       required arguments: '1'
@@ -3271,6 +3297,37 @@ insi/client:
     close:
       required arguments: '0'
       returns: void
+  Operators:
+    create:
+      required arguments: '2'
+      argument 1: string
+      argument 2:
+        role:
+          - admin
+          - viewer
+        ttlMs?: number | null
+      argument 3: as CallOptions
+      returns:
+        Promise of: as NewKey
+    list:
+      required arguments: '0'
+      argument 1: as ReadOptions
+      returns:
+        Promise of:
+          ReadonlyArray of:
+            id: string
+            name: string
+            role:
+              - admin
+              - viewer
+            createdAt: string
+            expiresAt: string | null
+            lastUsedAt: string | null
+    revoke:
+      required arguments: '1'
+      argument 1: string
+      argument 2: as CallOptions
+      returns: Promise<void>
   LimitsClient:
     own:
       required arguments: '0'

@@ -1987,6 +1987,7 @@ routes:
     errors:
       - INVALID_TARGET_KEY
       - API_KEY_NOT_FOUND
+      - ENTITY_AMBIGUOUS
   admin.api.ensure:
     path: /db/api/v1/admin/api/ensure
     methods:
@@ -2067,6 +2068,109 @@ routes:
       - RESTORE_UNDER_WAY
       - RESTORE_FAILED
       - DISK_FULL
+  admin.api.rotate:
+    path: /db/api/v1/admin/api/rotate
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: tenant
+    fields:
+      tenant: string
+      overlap_ms: integer
+    defaults:
+      overlap_ms: '86400000'
+    Idempotency-Key: accepted
+    status: '200'
+    response:
+      name: string
+      key: string
+      other_keys:
+        array of:
+          name: string
+          key: string
+      has_chosen_key: boolean
+    errors:
+      - INVALID_TARGET_KEY
+      - API_KEY_NOT_FOUND
+      - ENTITY_AMBIGUOUS
+      - KEY_LIMIT_REACHED
+  admin.api.renewSecret:
+    path: /db/api/v1/admin/api/renew-secret
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    status: '200'
+    response:
+      status:
+        - ok
+    errors:
+      - INVALID_PARAMETER
+      - KEY_LIMIT_REACHED
+  admin.operator.create:
+    path: /db/api/v1/admin/operators/create
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: name, role
+    fields:
+      name: string
+      role:
+        - viewer
+        - admin
+      ttl_ms: integer
+    Idempotency-Key: accepted
+    status: '200'
+    response:
+      id: string
+      key: string
+    errors:
+      - INVALID_NAME
+      - KEY_LIMIT_REACHED
+  admin.operator.list:
+    path: /db/api/v1/admin/operators/list
+    methods:
+      - GET
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    status: '200'
+    response:
+      keys:
+        array of:
+          id: string
+          name: string
+          role:
+            - viewer
+            - admin
+          created_at: string
+          expires_at: string or null
+          last_used_at: string or null
+  admin.operator.revoke:
+    path: /db/api/v1/admin/operators/revoke
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: key
+    fields:
+      key: string
+    Idempotency-Key: accepted
+    status: '200'
+    response:
+      status:
+        - ok
+    errors:
+      - API_KEY_NOT_FOUND
   admin.limits.get:
     path: /db/api/v1/admin/limits/get
     methods:
@@ -2095,6 +2199,7 @@ routes:
     errors:
       - INVALID_TARGET_KEY
       - API_KEY_NOT_FOUND
+      - ENTITY_AMBIGUOUS
   admin.limits.set:
     path: /db/api/v1/admin/limits/set
     methods:
@@ -2121,6 +2226,7 @@ routes:
       - INVALID_TARGET_KEY
       - API_KEY_NOT_FOUND
       - INVALID_LIMITS
+      - ENTITY_AMBIGUOUS
   admin.insight.entity:
     path: /db/api/v1/admin/insight/entity
     methods:
@@ -2161,6 +2267,7 @@ routes:
     errors:
       - API_KEY_NOT_FOUND
       - KEY_IS_ALIAS
+      - ENTITY_AMBIGUOUS
   admin.insight.entities:
     path: /db/api/v1/admin/insight/entities
     methods:
@@ -2298,6 +2405,9 @@ routes:
               entity: string
               key: string
               key_id: string or null
+              role?:
+                - viewer
+                - admin
           address: string or null
           request_id: string or null
           node_id: string
@@ -2402,6 +2512,9 @@ routes:
         - alias
         - key
       entity: string
+      role?:
+        - viewer
+        - admin
       permissions: array of string or null
       spaces: array of string or null
       key_prefixes: array of string or null

@@ -443,13 +443,15 @@ insic:
         - '[offset]'
         - '[limit]'
     tenant show:
-      requires: --root <key>
+      requires: --root <tenant>
+      flags:
+        --key-only: no value
     tenant limits:
       requires: nothing
       accepts:
-        - '[key]'
+        - '[tenant]'
     tenant set-limits:
-      requires: --root <key>
+      requires: --root <tenant>
       flags:
         --disk:
           type: integer
@@ -469,6 +471,13 @@ insic:
         --rps-event:
           type: integer
           default: '-1'
+    tenant rotate:
+      requires: --root <tenant>
+      flags:
+        --overlap:
+          type: text
+          default: 24h
+        --now: no value
     tenant restore:
       requires: --root <tenant> <backup>
       flags:
@@ -479,7 +488,9 @@ insic:
         --cluster: text
         --yes: no value
     tenant delete:
-      requires: --root <key>
+      requires: --root <tenant>
+      flags:
+        --yes: no value
     settings get:
       requires: nothing
     settings set:
@@ -512,8 +523,24 @@ insic:
         --key-only: no value
     key delete:
       requires: <key>
+    key renew-secret:
+      requires: --root
     key verify:
       requires: <key>
+    operator add:
+      requires: --root <name>
+      flags:
+        --role:
+          type:
+            - viewer
+            - admin
+          default: viewer
+        --ttl: text
+        --key-only: no value
+    operator list:
+      requires: --root
+    operator revoke:
+      requires: --root <name>
     cluster status:
       requires: --root
     cluster members:
@@ -739,13 +766,15 @@ insic:
         - '[offset]'
         - '[limit]'
     admin insight entity:
-      requires: --root <key>
+      requires: --root <tenant>
+      flags:
+        --key-only: no value
     api limits:
       requires: nothing
       accepts:
-        - '[key]'
+        - '[tenant]'
     api set-limits:
-      requires: --root <key>
+      requires: --root <tenant>
       flags:
         --disk:
           type: integer
@@ -775,7 +804,9 @@ insic:
         --cluster: text
         --yes: no value
     api delete:
-      requires: --root <key>
+      requires: --root <tenant>
+      flags:
+        --yes: no value
     api verify:
       requires: <key>
   exit codes:

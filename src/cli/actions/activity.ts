@@ -142,12 +142,18 @@ const keyText = ({ key, keyEncoding }: Pick<SlowCommand, 'key' | 'keyEncoding'>)
 const databaseText = ({ db, space }: Pick<SlowCommand, 'db' | 'space'>): number | string | null =>
   space === 'cache' ? `${db} (cache)` : db
 
-function linesOf({ headings, remark, rows, silentNodes = [], title }: Report, { output }: CommandContext): Line[] {
+function linesOf(
+  { headings, remark, rows, silentNodes = [], title }: Report,
+  { flags, output }: CommandContext,
+): Line[] {
   const texts = rows.map((row) => row.map((field) => singleLine(String(field ?? '')) || '-'))
   const missing = `Nodes that did not answer are missing: ${silentNodes.join(', ')}`
   return [
     title,
     ...(rows.length === 0 ? [remark] : tableLines(headings, texts, output.columns)),
+    ...(output.isTerminal && rows.length > 0 && rows.length === flags['rows']
+      ? ['There may be more. Use --rows to see them.']
+      : []),
     ...(silentNodes.length === 0 ? [] : [{ text: missing, color: 'yellow' } as const]),
   ]
 }

@@ -1,18 +1,21 @@
 // admin ops, admin insight, api limits and api set-limits: shows what entities use, and changes their limits.
 import { LimitsClient } from '../../client/entities.ts'
 import { Insight } from '../../client/insight.ts'
-import { declaredLimitsText } from '../../client/monitoring.ts'
+import { declaredLimitsText, sizeText } from '../../client/monitoring.ts'
 import { USAGE_AND_LIMITS } from '../../contract/entity-routes.ts'
 import type { Limits, UsageAndLimits } from '../../contract/entity-routes.ts'
 import { ENTITY, INSIGHT } from '../../contract/insight-routes.ts'
 import type { EntityInsight } from '../../contract/insight-routes.ts'
+import { GENERATED_KEY } from '../../contract/key-shapes.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
 import { pageOf } from '../arguments.ts'
-import { singleLine } from '../columns.ts'
-import { argument, invalidArgument, requireRoot, succeed } from '../command.ts'
+import { bytesText, singleLine, tableLines } from '../columns.ts'
+import { CommandFailure, argument, invalidArgument, requireRoot, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { orRemark, abbreviateKey } from '../output.ts'
-import type { Line } from '../output.ts'
+import type { Line, Output } from '../output.ts'
+
+export const isKeyId = (key: string): boolean => key.length === KEY_ID_CHARS && GENERATED_KEY.test(key)
 
 const ENTITIES_LIMIT_DEFAULT = 10
 const SEPARATOR: Line = { text: '--------------------', color: 'green' }
@@ -41,7 +44,15 @@ export async function operations(context: CommandContext): Promise<void> {
 }
 
 export async function entity(context: CommandContext): Promise<void> {
-  showEntity(context, await new Insight(context.http()).entity(argument(context, 0)))
+  const found = await new Insight(context.http()).entity(argument(context, 0))
+  if (context.flags['key-only'] === true) context.result([wholeKey(found.token)], { key: found.token })
+  else showEntity(context, found)
+}
+
+/** Operators only get the ID of a key. */
+export function wholeKey(key: string): string {
+  if (!isKeyId(key)) return key
+  throw new CommandFailure(['Error: the tenant exists, and only root can see its API key.'])
 }
 
 export async function entityByAlias(context: CommandContext): Promise<void> {
@@ -49,14 +60,41 @@ export async function entityByAlias(context: CommandContext): Promise<void> {
 }
 
 export async function entities(context: CommandContext): Promise<void> {
-  const { offset = 0, limit = ENTITIES_LIMIT_DEFAULT } = pageOf(context.args)
+  const isTable = context.output.isTerminal && context.format === 'table'
+  const { offset = 0, limit = isTable ? 0 : ENTITIES_LIMIT_DEFAULT } = pageOf(context.args)
   const found = await new Insight(context.http()).entities({ offset, limit })
+  if (isTable) {
+    const more = found.nextOffset === null ? [] : [`There are more. To see them, add the offset ${found.nextOffset}.`]
+    return context.result([...tenantTable(found.entities), ...more], null)
+  }
   const lines = found.entities.flatMap((one, at) => [...(at === 0 ? [] : [SEPARATOR]), ...entityLines(context, one)])
   context.result(orRemark(lines, 'No entities found.'), {
     entities: found.entities.map((one) => ENTITY.toWire(one)),
     next_offset: found.nextOffset,
   })
   if (found.nextOffset !== null) context.inform('There are more tenants', { offset: found.nextOffset })
+}
+
+/** Names and IDs are arguments of other commands, so they are never shortened. */
+function tenantTable(all: readonly EntityInsight[]): Line[] {
+  if (all.length === 0)
+    return [{ text: 'There are no tenants. Create one with insic tenant ensure NAME', color: 'yellow' }]
+  const byName = Map.groupBy(all, ({ name }) => name)
+  const share = (used: number, limit: number | null): string =>
+    sizeText(used) + (limit === null ? '' : ` of ${sizeText(limit)}`)
+  const rows = all
+    .toSorted((one, other) => one.name.localeCompare(other.name))
+    .map(({ name, revoked, status, token, usage: { limits, usage } }) => [
+      singleLine(name),
+      share(usage.diskBytes, limits.diskBytes),
+      share(usage.memoryBytes, limits.memoryBytes),
+      revoked === true ? 'revoked' : status,
+      byName.get(name)?.length === 1 && !GENERATED_KEY.test(name) ? '' : token.slice(0, KEY_ID_CHARS),
+    ])
+  return tableLines(
+    ['TENANT', 'DISK', 'CACHE', 'STATE', ...(rows.some((fields) => fields.at(-1)) ? ['KEY ID'] : [])],
+    rows,
+  )
 }
 
 function showEntity(context: CommandContext, found: EntityInsight): void {
@@ -70,21 +108,21 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
   const aliases: Line[] =
     found.aliases.length === 0
       ? ['  Aliases:         None']
-      : ['  Aliases:', ...found.aliases.map((alias) => `    - ${shown(alias)}`)]
+      : [output.isTerminal ? '  Alias IDs:' : '  Aliases:', ...found.aliases.map((alias) => `    - ${shown(alias)}`)]
   return [
     { text: output.isTerminal ? 'Tenant Details:' : 'Entity Details:', color: 'cyan' },
     `  Name:            ${singleLine(found.name)}`,
     ...(found.revoked === true ? ['  Revoked:         none of its keys work'] : []),
-    `  Root API Key:    ${shown(found.token)}`,
+    `  ${isKeyId(shown(found.token)) ? 'Key ID:      ' : 'Root API Key:'}    ${shown(found.token)}`,
     `  Key UUID:        ${found.keyUuid}`,
     `  Data Scope UUID: ${found.scopeUuid}`,
     ...aliases,
     '',
     '  Maximum Limits:',
-    ...counterLines(usage.max_limits, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    ...counterLines(output, usage.max_limits, COUNTER_LABELS, '    ', COUNTER_COLUMN),
     '',
     '  Current Usage:',
-    ...counterLines(usage.usage, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    ...counterLines(output, usage.usage, COUNTER_LABELS, '    ', COUNTER_COLUMN),
     '',
   ]
 }
@@ -118,7 +156,7 @@ export async function showLimits(context: CommandContext): Promise<void> {
   if (key !== undefined) requireRoot(context.isRoot, 'api limits <key_value>')
   const client = new LimitsClient(context.http())
   const found = key === undefined ? await client.own() : await client.of(key)
-  context.result(limitLines(found, key), USAGE_AND_LIMITS.toWire(found))
+  context.result(limitLines(context.output, found, key), USAGE_AND_LIMITS.toWire(found))
 }
 
 export async function setLimits(context: CommandContext): Promise<void> {
@@ -148,16 +186,18 @@ export function limitFlags(context: CommandContext): Partial<Record<keyof Limits
   return limits
 }
 
-function limitLines(found: UsageAndLimits, key: string | undefined): Line[] {
+function limitLines(output: Output, found: UsageAndLimits, key: string | undefined): Line[] {
   const { max_limits: limits, usage } = USAGE_AND_LIMITS.toWire(found) as Readonly<Record<string, WireCounters>>
   const suffix = key === undefined ? ' (for current key):' : ':'
   return [
-    ...(key === undefined ? [] : [{ text: `Limits for key ${abbreviateKey(key)}`, color: 'cyan' } as const]),
+    ...(key === undefined || output.isTerminal
+      ? []
+      : [{ text: `Limits for key ${abbreviateKey(key)}`, color: 'cyan' } as const]),
     { text: `Maximum Limits${suffix}`, color: 'cyan' },
-    ...counterLines(limits, LABELS, '  ', NUMBER_COLUMN),
+    ...counterLines(output, limits, LABELS, '  ', NUMBER_COLUMN),
     '',
     { text: `Current Usage${suffix}`, color: 'cyan' },
-    ...counterLines(usage, LABELS, '  ', NUMBER_COLUMN),
+    ...counterLines(output, usage, LABELS, '  ', NUMBER_COLUMN),
   ]
 }
 
@@ -165,9 +205,17 @@ type Labels = readonly (readonly [wireName: string, label: string])[]
 type WireCounters = Readonly<Record<string, number>>
 
 /** One line for each counter, with the numbers aligned at `column`. */
-function counterLines(counters: WireCounters = {}, labels: Labels, indent: string, column: number): Line[] {
+function counterLines(
+  output: Output,
+  counters: WireCounters = {},
+  labels: Labels,
+  indent: string,
+  column: number,
+): Line[] {
   return labels.flatMap(([wireName, label]) => {
     const value = counters[wireName]
-    return value === undefined ? [] : [(indent + label).padEnd(column) + String(value)]
+    return value === undefined
+      ? []
+      : [(indent + label).padEnd(column) + (wireName.startsWith('bytes') ? bytesText(output, value) : value)]
   })
 }

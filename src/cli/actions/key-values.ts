@@ -19,8 +19,8 @@ import type { Space } from '../../contract/limits.ts'
 import { programNameOf } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
 import { durationFlag, parseDuration, textFlag, integerFlag, pageOf, scopeFlags } from '../arguments.ts'
-import { row, tableLines } from '../columns.ts'
-import { CommandFailure, argument, succeed, invalidArgument } from '../command.ts'
+import { bytesText, listLines, row, tableLines } from '../columns.ts'
+import { CommandFailure, argument, confirm, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
 import { STDIO, valueArgument } from '../file-input.ts'
 import { OK_LINE, timeText } from '../output.ts'
@@ -284,11 +284,13 @@ async function printEntries(context: CommandContext, store: KeyValueStore): Prom
     const page = { after, limit: Number(limit), ...(reverse === true ? { reverse } : {}) }
     const { entries, next, asOf } = await store.entries(argument(context, 0), page)
     const { keyEncoding } = scopeFlags(context)
-    const lines = entries.map((entry) => `${keyText(context, entry.key)}\t${valueText(entry)}`)
+    const rows = entries.map((entry) => [keyText(context, entry.key), valueText(context, entry)])
+    const lines = listLines(context.output, ['KEY', 'VALUE'], rows)
     context.result(lines, { entries: entries.map((entry) => entryToWire(entry, keyEncoding)), next, as_of: asOf })
     if (next === null) return
     if (all !== true) {
-      context.inform('There are more keys', { after: next })
+      if (context.output.isTerminal) context.output.warn('There are more keys. To see them, add --all.')
+      else context.inform('There are more keys', { after: next })
       return
     }
     after = next
@@ -308,7 +310,7 @@ export async function deleteKeys(
   if (prefix === '*' && isConfirmed === true && isAllConfirmed !== true) {
     throw invalidArgument("to delete all keys, add --all: '*' --yes --all")
   }
-  if (isConfirmed !== true) await confirm(context, await store.count(prefix, { timeoutMs: COUNT_TIMEOUT_MS }))
+  if (isConfirmed !== true) await confirmDeletion(context, await store.count(prefix, { timeoutMs: COUNT_TIMEOUT_MS }))
   let removed = 0
   for (let requests = 1; requests <= RANGE_REQUESTS_MAX; requests++) {
     const step = await store.deleteRange(prefix, prefix === '*' ? { all: true } : {})
@@ -319,15 +321,13 @@ export async function deleteKeys(
   context.result([{ text, color: 'bright-green' }], { removed })
 }
 
-async function confirm(context: CommandContext, count: number): Promise<void> {
+async function confirmDeletion(context: CommandContext, count: number): Promise<void> {
   if (count === 0) return
   const what = `${count} ${count === 1 ? 'key' : 'keys'}`
   if (!context.input.isTerminal) {
     throw new CommandFailure([`Error: this would delete ${what}. To confirm, add --yes after the prefix.`])
   }
-  context.output.complain(`This deletes ${what}. Type yes to confirm:`)
-  const answer = await context.input.readLine()
-  if (answer?.trim() !== 'yes') throw new CommandFailure(['Error: nothing was deleted.'])
+  await confirm(context, `This deletes ${what}.`)
 }
 
 /** An entry or a change with the field names of the API. */
@@ -345,10 +345,13 @@ function entryToWire(entry: KeyChange & { readonly revision?: number }, ofAll?: 
   }
 }
 
-const valueText = (entry: Pick<StoredEntry, 'encoding' | 'sizeBytes' | 'type' | 'value'>): string =>
+const valueText = (
+  { output }: CommandContext,
+  entry: Pick<StoredEntry, 'encoding' | 'sizeBytes' | 'type' | 'value'>,
+): string =>
   entry.type === undefined
     ? row(entry)
-    : `(${entry.type === 'string' ? `string of ${entry.sizeBytes} bytes` : entry.type})`
+    : `(${entry.type === 'string' ? `string of ${bytesText(output, entry.sizeBytes ?? 0, ' bytes')}` : entry.type})`
 
 export async function printGroups(context: CommandContext, store: Pick<KeyValueStore, 'groups'>): Promise<void> {
   let groups: readonly KeyGroup[] = []
@@ -356,8 +359,15 @@ export async function printGroups(context: CommandContext, store: Pick<KeyValueS
     context.output.progress(`${groups.reduce((sum, { keys }) => sum + keys, 0)} keys …`)
   }
   context.output.progress('')
-  const rows = groups.map(({ bytes, group, keys }) => [String(keys), String(bytes), keyText(context, group)])
-  context.result(tableLines(['KEYS', 'BYTES', 'GROUP'], rows, context.output.columns), { groups })
+  const rows = groups.map(({ bytes, group, keys }) => [
+    String(keys),
+    bytesText(context.output, bytes),
+    keyText(context, group),
+  ])
+  context.result(
+    tableLines(['KEYS', context.output.isTerminal ? 'SIZE' : 'BYTES', 'GROUP'], rows, context.output.columns),
+    { groups },
+  )
 }
 
 /** Prints changes until the process is interrupted. The client reconnects automatically. */
@@ -395,11 +405,11 @@ function printChanges(context: CommandContext, { revision, changes }: WatchFrame
         output.print(
           value === null
             ? { text: `${time}  ${name} was deleted`, color: 'yellow' }
-            : `${time}  ${name} = ${valueText({ value, ...more })}`,
+            : `${time}  ${name} = ${valueText(context, { value, ...more })}`,
         )
         continue
       }
-      const what = value === null ? ['delete', name] : ['set', name, valueText({ value, ...more })]
+      const what = value === null ? ['delete', name] : ['set', name, valueText(context, { value, ...more })]
       output.print([revision, ...what].join('\t'))
     }
   }

@@ -9,19 +9,18 @@ import { secretOf } from '../../config/secret-text.ts'
 import { PING, SETTING_ROUTES } from '../../contract/entity-routes.ts'
 import { SPACES } from '../../contract/grant.ts'
 import type { Permission, GrantSpace } from '../../contract/grant.ts'
-import { ENTITY_KEYS } from '../../contract/key-routes.ts'
-import { GENERATED_KEY } from '../../contract/key-shapes.ts'
+import { ENTITY_KEYS, KEY_SECRET_RENEW } from '../../contract/key-routes.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
 import { programNameOf } from '../../contract/route.ts'
 import { durationFlag, integerFlag, textFlag } from '../arguments.ts'
-import { fixedLines, singleLine, tableLines } from '../columns.ts'
+import { bytesText, fixedLines, singleLine, tableLines } from '../columns.ts'
 import { argument, invalidArgument, succeed, CommandFailure } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { readChunks } from '../file-input.ts'
 import { OK_LINE, abbreviateKey, orRemark } from '../output.ts'
-import type { Line } from '../output.ts'
-import { limitFlags } from './insight.ts'
+import type { Line, Output } from '../output.ts'
+import { isKeyId, limitFlags, wholeKey } from './insight.ts'
 import { pingLines } from './session.ts'
 
 /** The columns of the list for scripts. */
@@ -43,14 +42,17 @@ export async function addKey(context: CommandContext): Promise<void> {
     ttlMs: durationFlag(context, 'ttl'),
   }
   const given = Object.fromEntries(Object.entries(rights).filter(([, value]) => value !== undefined)) as KeyOptions
-  print(context, await new Keys(context.http()).create(argument(context, 0), given))
+  printKey(context, await new Keys(context.http()).create(argument(context, 0), given))
   const warning = topicsWarningOf(given)
   if (warning !== undefined) context.output.log('WARN', `This key ${warning}`)
 }
 
+export const overlapOf = (context: CommandContext): number | undefined =>
+  context.flags.now === true ? 0 : durationFlag(context, 'overlap')
+
 export async function rotateKey(context: CommandContext): Promise<void> {
-  const overlapMs = context.flags.now === true ? 0 : durationFlag(context, 'overlap')
-  print(context, await new Keys(context.http()).rotate(argument(context, 0), { overlapMs }))
+  const overlapMs = overlapOf(context)
+  printKey(context, await new Keys(context.http()).rotate(argument(context, 0), { overlapMs }))
 }
 
 export async function deleteKey(context: CommandContext): Promise<void> {
@@ -58,10 +60,15 @@ export async function deleteKey(context: CommandContext): Promise<void> {
   succeed(context)
 }
 
+export async function renewSecret(context: CommandContext): Promise<void> {
+  await context.http().ask(KEY_SECRET_RENEW, {})
+  succeed(context)
+}
+
 export async function listApiKeys(context: CommandContext): Promise<void> {
   const keys = await new Keys(context.http()).list()
   const shown = (time: string | null): string => timeText(time, context.output.isTerminal)
-  const rows = keys.map((key) => [key.id, rightsText(key), shown(key.expiresAt), shown(key.lastUsedAt)])
+  const rows = keys.map((key) => [key.id, rightsText(context.output, key), shown(key.expiresAt), shown(key.lastUsedAt)])
   const headings = ['ID', 'NAME AND RIGHTS', 'EXPIRES', 'LAST USED (HOUR)']
   const forScripts = ([id = '', ...fields]: readonly string[]): string[] => [id, ...fields.toReversed()]
   const lines = context.output.isTerminal
@@ -75,7 +82,7 @@ export async function listApiKeys(context: CommandContext): Promise<void> {
   }
 }
 
-function print(context: CommandContext, made: NewKey): void {
+export function printKey(context: CommandContext, made: NewKey): void {
   const keyOnly = context.flags['key-only'] === true
   const lines = keyOnly
     ? [made.key]
@@ -113,27 +120,35 @@ function rulesFlag(context: CommandContext): KeyRules['allow'] | undefined {
 }
 
 /** Scripts rely on the form without a zone. */
-function timeText(time: string | null, isTerminal: boolean): string {
+export function timeText(time: string | null, isTerminal: boolean): string {
   if (time === null) return 'never'
   const minute = time.slice(0, 'yyyy-mm-ddThh:mm'.length)
   return isTerminal ? `${minute}Z` : minute.replace('T', ' ')
 }
 
-function rightsText({ allow, kind, name, permissions, requestsPerSecond, ...restrictions }: KeyInfo): string {
+function rightsText(
+  output: Output,
+  { allow, kind, name, permissions, requestsPerSecond, ...restrictions }: KeyInfo,
+): string {
   if (permissions === null)
     return kind === 'entity' ? `${name === '' ? '' : `${name}: `}everything` : 'alias: everything except managing keys'
   const rate = requestsPerSecond === null ? '' : `, ${requestsPerSecond} requests/s`
-  return singleLine(`${name}: ${(allow ?? [{ permissions, ...restrictions }]).map(ruleText).join('; ')}${rate}`)
+  return singleLine(
+    `${name}: ${(allow ?? [{ permissions, ...restrictions }]).map((rule) => ruleText(output, rule)).join('; ')}${rate}`,
+  )
 }
 
-function ruleText({ keyPrefixes, maxUploadBytes, permissions, spaces, topics, uploadTypes }: RuleInfo): string {
+function ruleText(
+  output: Output,
+  { keyPrefixes, maxUploadBytes, permissions, spaces, topics, uploadTypes }: RuleInfo,
+): string {
   return [
     permissions.join(' '),
     spaces && spaces.length < SPACES.length && `spaces ${spaces.join(' ') || '(none)'}`,
     keyPrefixes && `keys ${keyPrefixes.join(' ')}`,
     topics && `topics ${topics.join(' ')}`,
     uploadTypes && `uploads ${uploadTypes.join(' ') || '(none)'}`,
-    typeof maxUploadBytes === 'number' && `uploads up to ${maxUploadBytes} bytes`,
+    typeof maxUploadBytes === 'number' && `uploads up to ${bytesText(output, maxUploadBytes, ' bytes')}`,
   ]
     .filter(Boolean)
     .join(', ')
@@ -172,10 +187,10 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
   const lines = [
     `API Key Name: ${name} (${outcome})`,
     `Key UUID:     ${id}`,
-    ...(declaration.apiKey ? [] : [keyLine]),
+    ...(declaration.apiKey || isKeyId(key) ? [] : [keyLine]),
     OK_LINE,
   ]
-  context.result(context.flags['key-only'] === true ? [key] : lines, { ...ensured })
+  context.result(context.flags['key-only'] === true ? [wholeKey(key)] : lines, { ...ensured })
 }
 
 export async function showSettings(context: CommandContext): Promise<void> {
@@ -225,18 +240,11 @@ async function chosenKey(context: CommandContext): Promise<string | null | undef
   return secretOf(String(bytes))
 }
 
-export async function deleteEntity(context: CommandContext): Promise<void> {
-  const key = argument(context, 0)
-  await new Entities(context.http()).delete(key)
-  context.inform('API key deleted successfully', { key: abbreviateKey(key) })
-  succeed(context)
-}
-
 export async function verifyKey(context: CommandContext): Promise<void> {
   const key = argument(context, 0)
   context.inform('Verifying API key', { key: abbreviateKey(key) })
   try {
-    if (key.length === KEY_ID_CHARS && GENERATED_KEY.test(key)) {
+    if (isKeyId(key)) {
       await new LimitsClient(await context.httpWithKey(await context.rootKey())).of(key)
       context.result([VERIFIED], { valid: true })
       return

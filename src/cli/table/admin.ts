@@ -1,5 +1,5 @@
-// The commands for tenants, their quotas and their API keys.
-import { PERMISSIONS, SPACES } from '../../contract/grant.ts'
+// The commands for tenants, their quotas and their API keys, and for operator keys.
+import { PERMISSIONS, ROLES, SPACES } from '../../contract/grant.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
 import { commandsOf, parameter } from '../command.ts'
 import { flag } from '../flags.ts'
@@ -8,17 +8,18 @@ const NAME = parameter('<name>', '1 to 128 characters. Names do not have to be u
 const KEY = parameter('<key>', `The API key or its ID, which is its first ${KEY_ID_CHARS} characters.`, {
   content: 'private',
 })
+const TENANT = parameter('<tenant>', 'Its name, its API key, or the ID of that key.', { content: 'private' })
 const ALIAS = parameter('<alias>', `The alias or its ID, which is its first ${KEY_ID_CHARS} characters.`, {
   content: 'private',
 })
 
 const limitFlag = (usage: string, meaning: string) =>
   // -1 keeps the current limit.
-  flag(usage, meaning, { type: 'integer', defaultText: '-1' })
+  flag(usage, meaning, { type: 'integer', defaultText: '-1', isSize: usage.endsWith('<size>') })
 
 const LIMIT_FLAGS = [
-  limitFlag('--disk <n>', 'Maximum bytes of keys, values and files.'),
-  limitFlag('--mem <n>', 'Maximum bytes of cache keys and values.'),
+  limitFlag('--disk <size>', 'Maximum size of keys, values and files, such as 2GiB.'),
+  limitFlag('--mem <size>', 'Maximum size of cache keys and values.'),
   limitFlag('--events <n>', 'Maximum events per 24 hours.'),
   limitFlag('--subs <n>', 'Maximum open subscriptions across all nodes.'),
   limitFlag('--rps-data <n>', 'Maximum requests per second for values and cache.'),
@@ -34,6 +35,11 @@ const CACHE_DATABASES = flag(
   'The databases in which Redis clients use the cache, separated by commas, or none.',
 )
 
+const YES = flag('--yes', 'Do not ask for confirmation.')
+const OVERLAP_FLAGS = [
+  flag('--overlap <duration>', 'How long the old API key remains valid.', { defaultText: '24h' }),
+  flag('--now', 'Revoke the old API key immediately.'),
+]
 const LIST = { isList: true } as const
 const KEY_ONLY = flag('--key-only', 'Print only the API key, for scripts.')
 
@@ -63,53 +69,65 @@ export const TENANT_COMMANDS = commandsOf('root', {
     flagsAround: true,
     examples: {
       'export INSI_API_KEY=$(insic tenant ensure myapp --key-only)': 'the same API key every time',
-      'insic tenant ensure shop --disk 2147483648 --key-file shop.key': 'with a limit and an API key of your choice',
+      'insic tenant ensure shop --disk 2GiB --key-file shop.key': 'with a limit and an API key of your choice',
     },
     load: async () => (await import('../actions/keys.ts')).ensureEntity,
   },
   'tenant list': {
     formerName: 'admin insight entities',
-    summary: 'List tenants, sorted by key UUID.',
+    summary: 'List tenants with their usage.',
+    details: 'Scripts get all details and API keys, sorted by key UUID.',
     args: [
       parameter('[offset]', 'How many to skip (default 0).'),
-      parameter('[limit]', 'Maximum number to show (default 10).'),
+      parameter('[limit]', 'Maximum number to show. By default, 10000 on a terminal, and 10 in scripts.'),
     ],
     failure: 'Getting entities failed',
-    examples: { 'insic --root tenant list 0 100': 'the first hundred' },
+    examples: { 'insic --root tenant list': 'a table, sorted by name' },
     load: async () => (await import('../actions/insight.ts')).entities,
   },
   'tenant show': {
     formerName: 'admin insight entity',
-    summary: 'Show the tenant that an API key belongs to.',
-    args: [KEY],
+    summary: 'Show a tenant with its limits and usage.',
+    args: [TENANT],
+    flags: [KEY_ONLY],
+    flagsAround: true,
     failure: 'Getting the entity failed',
-    examples: { 'insic --root tenant show insi_...': 'its name, limits and usage' },
+    examples: { 'insic --root tenant show shop': 'its name, limits and usage' },
     load: async () => (await import('../actions/insight.ts')).entity,
   },
   'tenant limits': {
     formerName: 'api limits',
     summary: 'Show the limits and usage of your tenant or, with --root, of any tenant.',
     args: [
-      parameter('[key]', 'The API key of the tenant, or its ID (needs --root). Defaults to your own.', {
+      parameter('[tenant]', 'Its name, its API key, or the ID of that key (needs --root). Defaults to your own.', {
         content: 'private',
       }),
     ],
     access: 'key',
     failure: 'Getting limits failed',
-    examples: { 'insic tenant limits': 'your own', 'insic --root tenant limits insi_...': "another tenant's" },
+    examples: { 'insic tenant limits': 'your own', 'insic --root tenant limits shop': "another tenant's" },
     load: async () => (await import('../actions/insight.ts')).showLimits,
   },
   'tenant set-limits': {
     formerName: 'api set-limits',
     summary: 'Change the limits of a tenant. They take effect immediately.',
     details: 'Limits that you leave out, or set to -1, do not change.',
-    args: [KEY],
+    args: [TENANT],
     flags: LIMIT_FLAGS,
     failure: 'Setting limits failed',
     examples: {
-      'insic --root tenant set-limits insi_... --disk 1073741824 --rps-data 500': 'other limits stay the same',
+      'insic --root tenant set-limits shop --disk 1GiB --rps-data 500': 'other limits stay the same',
     },
     load: async () => (await import('../actions/insight.ts')).setLimits,
+  },
+  'tenant rotate': {
+    summary: 'Replace all generated API keys of a tenant, and print the new ones.',
+    details: "On Kubernetes, the tenant's Secret follows within 30 seconds.",
+    args: [TENANT],
+    flags: OVERLAP_FLAGS,
+    flagsAround: true,
+    examples: { 'insic --root tenant rotate shop --overlap 1h': 'its applications have an hour to switch' },
+    load: async () => (await import('../actions/tenant-access.ts')).rotateTenant,
   },
   'tenant restore': {
     formerName: 'entity restore',
@@ -128,9 +146,9 @@ export const TENANT_COMMANDS = commandsOf('root', {
       flag('--as <name>', 'Restore it as a new tenant with this name.'),
       flag('--at <time>', 'Restore the end of the archived log (latest), or a time such as 2026-11-23T09:15:00Z.'),
       flag('--before <id>', 'Restore the moment before this record of the audit log, from the archived log.'),
-      flag('--into <uuid>', 'Key UUID of the tenant to replace, if it differs from the one in the backup.'),
+      flag('--into <tenant>', 'Name or key UUID of the tenant to replace, if it differs from the one in the backup.'),
       flag('--cluster <id>', 'Cluster ID, if there are backups of several clusters.'),
-      flag('--yes', 'Do not ask for confirmation.'),
+      YES,
     ],
     flagsAround: true,
     failure: 'Restoring the entity failed',
@@ -145,11 +163,14 @@ export const TENANT_COMMANDS = commandsOf('root', {
   'tenant delete': {
     formerName: 'api delete',
     summary: 'Delete a tenant and all its data.',
-    details: 'With an alias instead of the API key of the tenant, deletes only that alias.',
-    args: [KEY],
+    details:
+      'Asks first on a terminal. Scripts need --yes to delete by name. With an alias instead of the tenant, deletes only that alias.',
+    args: [TENANT],
+    flags: [YES],
+    flagsAround: true,
     failure: 'API key deletion failed',
-    examples: { 'insic --root tenant delete insi_...': 'all its API keys stop working on every node' },
-    load: async () => (await import('../actions/keys.ts')).deleteEntity,
+    examples: { 'insic --root tenant delete shop': 'all its API keys stop working on every node' },
+    load: async () => (await import('../actions/tenant-access.ts')).deleteTenant,
   },
   'settings get': {
     summary: 'Show the settings of your tenant.',
@@ -166,6 +187,40 @@ export const TENANT_COMMANDS = commandsOf('root', {
     failure: 'Changing the settings failed',
     examples: { 'insic settings set --cache-databases 0,2': 'database 1 is durable from now on' },
     load: async () => (await import('../actions/keys.ts')).changeSettings,
+  },
+})
+
+export const OPERATOR_COMMANDS = commandsOf('root', {
+  'operator add': {
+    summary: 'Create a key for someone who looks after the cluster.',
+    details: 'With this key in INSI_API_KEY or in a context, commands need no --root. See docs/OPERATORS.md.',
+    args: [parameter('<name>', 'Who uses the key. The audit log shows it.')],
+    flags: [
+      flag(
+        '--role <role>',
+        'A viewer has read-only access. An admin also creates tenants, changes limits and manages members.',
+        {
+          choices: ROLES,
+          defaultText: 'viewer',
+        },
+      ),
+      flag('--ttl <duration>', 'The key expires after this time, such as 90d. By default, it never expires.'),
+      KEY_ONLY,
+    ],
+    flagsAround: true,
+    examples: { 'insic --root operator add ann --role admin --ttl 90d': 'prints the key, only this once' },
+    load: async () => (await import('../actions/operators.ts')).addOperator,
+  },
+  'operator list': {
+    summary: 'List the operator keys with their roles and last use.',
+    examples: { 'insic --root operator list': 'shows names, never keys' },
+    load: async () => (await import('../actions/operators.ts')).listOperators,
+  },
+  'operator revoke': {
+    summary: 'Revoke an operator key on all nodes.',
+    args: [parameter('<name>', 'Its name, its ID, or the key.', { content: 'private' })],
+    examples: { 'insic --root operator revoke ann': 'also ends its console sessions' },
+    load: async () => (await import('../actions/operators.ts')).revokeOperator,
   },
 })
 
@@ -215,11 +270,7 @@ export const KEY_COMMANDS = commandsOf('key', {
     summary: 'Replace an API key with a new one that has the same permissions.',
     args: [KEY],
     failure: 'Rotating the key failed',
-    flags: [
-      flag('--overlap <duration>', 'How long the old API key remains valid.', { defaultText: '24h' }),
-      flag('--now', 'Revoke the old API key immediately.'),
-      KEY_ONLY,
-    ],
+    flags: [...OVERLAP_FLAGS, KEY_ONLY],
     flagsAround: true,
     examples: {
       'insic key rotate insi_...': 'both work for a day',
@@ -233,6 +284,13 @@ export const KEY_COMMANDS = commandsOf('key', {
     failure: 'Deleting the key failed',
     examples: { 'insic key delete insi_...': 'its open streams are closed, too' },
     load: async () => (await import('../actions/keys.ts')).deleteKey,
+  },
+  'key renew-secret': {
+    summary: 'Replace the secret from which new API keys are derived, after a leak.',
+    details: 'Existing keys keep working. Console sessions end. See docs/FAILURES.md.',
+    access: 'root',
+    examples: { 'insic --root key renew-secret': 'then replace the keys of each tenant' },
+    load: async () => (await import('../actions/keys.ts')).renewSecret,
   },
   'key verify': {
     formerName: 'api verify',
@@ -267,7 +325,9 @@ export const REPLACED_COMMANDS = commandsOf('root', {
     summary: 'Create a tenant, like admin create-key.',
     args: [NAME],
     failure: 'API key creation failed',
-    examples: { 'insic --root api add myapp': 'to see the API key again, run insic --root tenant list' },
+    examples: {
+      'insic --root api add myapp': 'to see the API key again, run insic --root tenant show myapp --key-only',
+    },
     load: async () => (await import('../actions/keys.ts')).addEntity,
   },
   'alias add': {

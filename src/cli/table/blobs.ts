@@ -136,7 +136,7 @@ export const BLOB_COMMANDS = commandsOf('key', {
   },
   'file entries': {
     formerName: 'blob entries',
-    summary: 'List files in byte order, each with its size in bytes.',
+    summary: 'List files in byte order, each with its size.',
     details: 'With -o json, prints one line per page, also with the types and times.',
     args: [parameter('<prefix>', "The prefix of the keys. Use '*' for all keys.")],
     examples: { 'insic file entries photos/': 'all of them' },
@@ -153,7 +153,7 @@ export const BLOB_COMMANDS = commandsOf('key', {
     formerName: 'blob watch',
     summary: 'Print uploads and deletions of files as they happen.',
     details:
-      'Runs until you press Ctrl-C. Each line shows the revision, the operation (set or delete), the key, the size in bytes and the media type. It reconnects and reports missed changes like insic watch.',
+      'Runs until you press Ctrl-C. Each line shows the revision, the operation (set or delete), the key, the size and the media type. It reconnects and reports missed changes like insic watch.',
     args: [parameter('<prefix>', "The prefix of the keys. Use '*' for all keys.")],
     flags: [
       flag('--since <revision>', 'Resume after this revision. By default, only new changes are printed.', {

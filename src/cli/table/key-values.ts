@@ -163,7 +163,7 @@ const VALUES = {
   groups: {
     summary: 'Show what uses the space.',
     details:
-      'Prints a line for each group of keys, largest first: the number of keys, their size in bytes, and the group. A group is the part of a key up to the first : or / after the prefix.',
+      'Prints a line for each group of keys, largest first: the number of keys, their size, and the group. A group is the part of a key up to the first : or / after the prefix.',
     args: [parameter('[prefix]', 'Only keys with this prefix.', { content: 'key' })],
     examples: { groups: 'all keys', 'groups user:': 'the groups within user:' },
   },

@@ -1,5 +1,6 @@
 // Counts what an export or import has not copied, by reason, with a few examples.
 import { escapeBytes } from '../../base/escaped-bytes.ts'
+import { cut } from '../output.ts'
 
 const EXAMPLES_MAX = 3
 /** Keys can be long. */
@@ -7,7 +8,7 @@ const SHOWN_KEY_CHARS_MAX = 100
 
 /** The start of a key, for messages. */
 export const shortKey = (key: string | Buffer): string =>
-  (typeof key === 'string' ? key : escapeBytes(key)).slice(0, SHOWN_KEY_CHARS_MAX)
+  cut(typeof key === 'string' ? key : escapeBytes(key), SHOWN_KEY_CHARS_MAX + 1)
 
 export class LeftOut {
   readonly #reasons = new Map<string, { count: number; readonly examples: string[] }>()

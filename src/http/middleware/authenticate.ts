@@ -3,6 +3,9 @@
 import { isUtf8 } from 'node:buffer'
 import { InsiError, LimitError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
+import type { Role } from '../../contract/grant.ts'
+import { isOpenTo } from '../../contract/route.ts'
+import type { Route } from '../../contract/route.ts'
 import type { Authenticator } from '../../services/authorization/authenticator.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
@@ -60,7 +63,7 @@ export function callerOf(ctx: RequestContext): Caller {
 
 function identify(ctx: RequestContext, authenticator: Authenticator): Caller | Promise<Caller> {
   try {
-    return authenticator.authenticate(presentedToken(ctx))
+    return authenticator.authenticateAnyone(presentedToken(ctx))
   } catch (error) {
     return refuse(ctx, error)
   }
@@ -102,9 +105,17 @@ export function presentedTextOf(ctx: RequestContext): string {
 }
 
 function admit(ctx: RequestContext, caller: Caller): void {
-  if (ctx.state.endpoint?.route.auth === 'root' && caller.kind !== 'root') throw insiError('ROOT_REQUIRED')
+  const route = ctx.state.endpoint?.route
+  if (caller.role !== undefined) requireRole(caller.role, route)
+  else if (route?.auth === 'root' && caller.kind !== 'root') throw insiError('ROOT_REQUIRED')
   ctx.state.caller = caller
   ownersOfSockets.set(ctx.req.socket, caller)
+}
+
+function requireRole(role: Role, route: Route | undefined): void {
+  if (route !== undefined && isOpenTo(role, route)) return
+  const needed = route?.role ? "an admin's key" : route?.auth === 'root' ? 'the root key' : 'the API key of a tenant'
+  throw insiError('PERMISSION_DENIED', `This needs ${needed}. Your operator key has the role ${role}`)
 }
 
 /** Clients expect specific messages for ping and streams, and `Unauthorized` for all other routes. */

@@ -4,18 +4,23 @@ import type { RequestField, Route } from '../../contract/route.ts'
 import { requireAccess, requireKeys, requirePrefix, requireTopic } from '../../services/authorization/grants.ts'
 import type { Access } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
-import type { Middleware, RequestContext } from '../context.ts'
+import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { spaceField, topicField } from '../field-types.ts'
 import { eachVariant, locating } from '../input.ts'
 import { keyScopeOf } from '../key-scope.ts'
 import type { KeyScope } from '../key-scope.ts'
 import { REQUEST_WORDS, bodyFields, eachValue, readFields } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
+import { authenticateAgain } from './authenticate.ts'
 
-export const authorize: Middleware = (ctx, next) => {
-  const { caller, endpoint } = ctx.state
-  if (caller !== null && endpoint !== null) requireRights(ctx, caller, endpoint.route)
-  return next()
+export function authorize({ services }: HttpDeps): Middleware {
+  return (ctx, next) => {
+    const { caller, endpoint } = ctx.state
+    // The role has been checked, but the key may have been revoked while the body was arriving.
+    if (caller?.role !== undefined) return authenticateAgain(ctx, services.authenticator).then(next)
+    if (caller !== null && endpoint !== null) requireRights(ctx, caller, endpoint.route)
+    return next()
+  }
 }
 
 export function requireRights(ctx: RequestContext, caller: Caller, route: Route): void {

@@ -83,7 +83,8 @@ export function checkSite({ config, tls, trustedProxies }: AppDeps, listener: Li
   return (ctx, next) => {
     const { caller, endpoint } = ctx.state
     const isPrivate = listener === 'private' && endpoint?.route.listener !== 'ops'
-    if (isPrivate ? trustedProxies.has(ctx.req.socket.remoteAddress ?? '') : caller?.kind !== 'root') return next()
+    if (isPrivate ? trustedProxies.has(ctx.req.socket.remoteAddress ?? '') : caller?.kind !== 'root' && !caller?.role)
+      return next()
     if (isFromOtherOrigin(ctx, config.allowedOrigins)) throw refused('origin not allowed')
     // On the public listener, other names are common. They only matter if a page could know the root key.
     if (isRebound(ctx) && (isPrivate || (isGuessable ??= secretWeakness(config.instanceSecret) !== null))) {

@@ -153,6 +153,6 @@ function fieldsOf(ctx: RequestContext, durationMs: number) {
     status: ctx.res.statusCode,
     durationMs: Math.round(durationMs * 1000) / 1000,
     client: ctx.req.socket.remoteAddress,
-    entity: caller === null ? undefined : caller.kind === 'root' ? 'root' : caller.keyUuid,
+    entity: caller === null ? undefined : caller.kind === 'root' ? 'root' : (caller.role ?? caller.keyUuid),
   }
 }

@@ -3,6 +3,7 @@ import { pipeline } from 'node:stream/promises'
 import type { Timer } from '../../base/clock.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import type { StepPlan } from '../../contract/cluster-view.ts'
+import { insiError } from '../../contract/errors.ts'
 import type { Backup, BackupKind } from '../../services/cluster/backups.ts'
 import { binaryHeaders } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -22,9 +23,12 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
   const { blobs, cluster, logFeed } = deps.services
   const hasCluster = (): boolean => deps.replicator.status().clusterId !== null
   const step = (type: StepPlan['action']): Handlers =>
-    routeHandler(CLUSTER[type], ({ plan, ...fields }, { caller }) =>
-      cluster.step({ type, ...fields }, plan, caller.audit),
-    )
+    routeHandler(CLUSTER[type], ({ plan, ...fields }, { caller }) => {
+      // Without the ID, the leader asks the node for it, which proves that the node has the instance secret.
+      if (caller.role !== undefined && 'memberId' in fields && fields.memberId !== null)
+        throw insiError('PERMISSION_DENIED', 'Only root can set member_id. Start the node, and leave it out')
+      return cluster.step({ type, ...fields }, plan, caller.audit)
+    })
   return {
     ...routeHandler(CLUSTER.status, () => cluster.status()),
     ...routeHandler(CLUSTER.members, () => cluster.status()),

@@ -11,7 +11,8 @@ import {
 } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
-import { ENTITY_KEYS } from '../../contract/key-routes.ts'
+import { ENTITY_KEYS, ENTITY_ROTATE, KEY_SECRET_RENEW, OPERATOR_KEYS } from '../../contract/key-routes.ts'
+import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { EntityLimits } from '../../state/commands/commands.ts'
 import { sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -33,6 +34,7 @@ const LIMIT_WORDS: FieldWords = {
 
 export function entityHandlers(deps: HttpDeps): Handlers {
   const { aliases, audit, declarations, entities, apiKeys, insight, limits, operations, ping, settings } = deps.services
+  const { operatorKeys, rotateAll } = deps.services
   return {
     ...routeHandler(PING, (_input, { caller }) => ping(caller)),
     ...routeHandler(ALIASES.add, async (_input, { caller }) => ({ alias: await aliases.create(caller) })),
@@ -83,6 +85,15 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(ENTITY_KEYS.list, (_input, { caller, consistency }) => apiKeys.list(caller, consistency)),
     ...routeHandler(ENTITY_KEYS.rotate, ({ key, overlapMs }, { caller }) => apiKeys.rotate(caller, key, overlapMs)),
     ...routeHandler(ENTITY_KEYS.delete, ({ key }, { caller }) => apiKeys.delete(caller, key)),
+    ...routeHandler(ENTITY_ROTATE, ({ overlapMs, tenant }, { caller }) =>
+      rotateAll(caller, tenant, overlapMs ?? KEY_OVERLAP_MS_DEFAULT),
+    ),
+    ...routeHandler(KEY_SECRET_RENEW, (_input, { caller }) => apiKeys.renewSecret(caller)),
+    ...routeHandler(OPERATOR_KEYS.create, ({ name, role, ttlMs }, { caller }) =>
+      operatorKeys.create(caller, name.trim(), role, ttlMs),
+    ),
+    ...routeHandler(OPERATOR_KEYS.list, (_input, { caller, consistency }) => operatorKeys.list(caller, consistency)),
+    ...routeHandler(OPERATOR_KEYS.revoke, ({ key }, { caller }) => operatorKeys.revoke(caller, key.trim())),
     ...routeHandler(LIMIT_ROUTES.own, (_input, { caller, consistency }) => limits.own(caller, consistency)),
     ...routeHandler(LIMIT_ROUTES.get, ({ apiKey }, { caller, consistency }) => limits.get(caller, apiKey, consistency)),
     ...routeHandler(

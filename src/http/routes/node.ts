@@ -1,6 +1,7 @@
 // The routes about the node itself: health checks, metrics, its version and log level, an overview, and the OpenAPI documents.
 import { insiError } from '../../contract/errors.ts'
 import { LOGGING, OVERVIEW, REQUESTS, VERSION } from '../../contract/node-routes.ts'
+import type { NodeRequests } from '../../contract/node-routes.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import type { Readiness } from '../../services/observe/health.ts'
 import { sendJson, sendText } from '../answers.ts'
@@ -62,11 +63,19 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       version,
       ...(await services.overview()),
     })),
-    ...routeHandler(REQUESTS, async () => ({ nodes: await services.requestsOfAll() })),
+    ...routeHandler(REQUESTS, async (_input, { caller }) => {
+      const nodes = await services.requestsOfAll()
+      return { nodes: caller.kind === 'root' ? nodes : nodes.map(withoutKeys) }
+    }),
     welcome: (ctx) => sendText(ctx, 200, WELCOME),
     'openapi.public': openApiHandler('public', version),
     'openapi.all': openApiHandler('all', version),
   }
+}
+
+/** The name of a key can be a secret, such as a session ID. */
+function withoutKeys(node: NodeRequests): NodeRequests {
+  return { ...node, slowest: node.slowest.map(({ key: _key, keyEncoding: _encoding, ...request }) => request) }
 }
 
 function sendHealth(ctx: RequestContext, ok: boolean, lines: string): void {

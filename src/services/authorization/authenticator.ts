@@ -6,7 +6,7 @@ import { RecentMap } from '../../base/recent-map.ts'
 import { SECRET_CHARS_MIN } from '../../config/secret-strength.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
-import { ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
+import { GENERATED_KEY, KEY_UUID, ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
 import { CHOSEN_KEY_BYTES_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
@@ -18,7 +18,7 @@ import type { AuthorizationLease } from './revocations.ts'
 import { expiredToken, isSignedToken, refusedToken, verifySignedToken } from './signed-tokens.ts'
 import type { SignedToken } from './signed-tokens.ts'
 import type { TokenSecret } from './token-secret.ts'
-import { parseKeyId, parseToken, tokenDigest } from './tokens.ts'
+import { keyIdOf, parseKeyId, parseToken, roleOf, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
 const TOKEN_ID_BYTES = 18
@@ -117,6 +117,12 @@ export class Authenticator {
    * of the read barrier.
    */
   authenticate(token: string | undefined): Caller | Promise<Caller> {
+    const caller = this.authenticateAnyone(token)
+    return caller instanceof Promise ? caller.then(unlessOperator) : unlessOperator(caller)
+  }
+
+  /** Also accepts operator keys. Whoever calls this must check their role. */
+  authenticateAnyone(token: string | undefined): Caller | Promise<Caller> {
     if (token === undefined || token === '') throw insiError('AUTHENTICATION_FAILED')
     if (this.isRootKey(token)) return this.#rootCaller
     const checked = this.#remembered(token) ?? this.#check(token)
@@ -144,10 +150,25 @@ export class Authenticator {
     return content
   }
 
+  /** Turns the name or key UUID of a tenant into the ID of its key, and returns any other text as it is. Throws ENTITY_AMBIGUOUS. */
+  tenantKeyOf(text: string): string {
+    const { reader } = this.#deps
+    if (this.isRootKey(text) || GENERATED_KEY.test(text) || this.#chosen(text)) return text
+    const byUuid = KEY_UUID.test(text) ? reader.key(text.toLowerCase()) : undefined
+    if (byUuid !== undefined) return keyIdOf(byUuid)
+    const ids = reader.entitiesNamed(text.trim()).map(({ keyUuid }) => keyIdOf({ kind: 'entity', keyUuid }))
+    if (ids.length > 1)
+      throw insiError(
+        'ENTITY_AMBIGUOUS',
+        `${ids.length} tenants have this name. Use the key ID from the list of tenants`,
+      )
+    return ids[0] ?? text
+  }
+
   /** The key and entity that a request is about. Fails like identify(), and also if they have been deleted. */
   resolve(tokenOrId: string): ResolvedApiKey {
     const resolved = this.#lookUp(this.identify(tokenOrId))
-    if (resolved === undefined) throw insiError('API_KEY_NOT_FOUND')
+    if (resolved === undefined || roleOf(resolved.key) !== undefined) throw insiError('API_KEY_NOT_FOUND')
     return resolved
   }
 
@@ -228,6 +249,8 @@ export class Authenticator {
     const resolved = this.#lookUp(content)
     if (resolved === undefined || this.#deps.reader.isRevoked(resolved.entity.entityId)) return undefined
     const { entity, key } = resolved
+    const role = entity.entityId === ROOT_ENTITY_ID ? roleOf(key) : undefined
+    if (role !== undefined && signed !== null) throw refusedToken('An operator key cannot sign tokens')
     if (this.#isReachable && key.name === GUESSABLE_KEY_NAME && isChosen(key)) {
       const reason = 'It is easy to guess, so it only works while no other machine can connect. Choose another one.'
       throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
@@ -248,6 +271,7 @@ export class Authenticator {
       scope: entity.scopeUuid,
       grants: key.grant === null && signed === null ? NO_GRANTS : [key.grant ?? [], signed?.grants ?? []].flat(),
       endsAtMs: leftMs === null ? null : clock.monotonicMs() + leftMs,
+      ...(role !== undefined && { role }),
       ...(signed !== null && { tokenId: signed.id }),
       ...(signed?.warning !== undefined && { isRefusedNow: () => this.#isStrict(entity.entityId) }),
     }
@@ -292,6 +316,12 @@ export class Authenticator {
     this.#checked.set(token, checked)
     return checked
   }
+}
+
+function unlessOperator(caller: Caller): Caller {
+  if (caller.role === undefined) return caller
+  const reason = 'An operator key has no access to data. Use the API key of a tenant.'
+  throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
 }
 
 /** A part of a string keeps the whole string in memory, such as the URL that a token came with. */

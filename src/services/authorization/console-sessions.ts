@@ -34,7 +34,7 @@ export function createConsoleSessions({
   /** Undefined if the API key is not valid anymore. */
   async function callerOf(apiKey: string): Promise<Caller | undefined> {
     try {
-      return await authenticator.authenticate(apiKey)
+      return await authenticator.authenticateAnyone(apiKey)
     } catch (error) {
       if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') return undefined
       throw error

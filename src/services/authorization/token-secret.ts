@@ -2,6 +2,7 @@
 // with the first key and stores it encrypted:
 //
 //   for each instance secret: nonce 12 | encrypted secret 32 | tag 16          AES-256-GCM, key derived from the instance secret
+//   after renew():            nonce 12 | for each former secret: secret 32, end of its use 6 | tag 16      encrypted with the current one
 //
 // If no instance secret can decrypt it, for example after a restore to another cluster, the next key gets a new secret. Existing tokens
 // remain valid, because their digests are stored. They can be shown and sign tokens again once they have been noted (see keep()).
@@ -21,6 +22,9 @@ const SECRET_BYTES = 32
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const SEAL_BYTES = NONCE_BYTES + SECRET_BYTES + TAG_BYTES
+const TIME_BYTES = 6
+const FORMER_BYTES = SECRET_BYTES + TIME_BYTES
+const FORMER_COUNT_MAX = 100
 const ATTEMPTS_MAX = 10
 const NONE = Buffer.alloc(0)
 
@@ -33,6 +37,8 @@ export class TokenSecret {
   #sealed: Uint8Array | undefined
   #secret: Buffer | undefined
   #codec: TokenCodec | undefined
+  /** The secrets that renew() has replaced. */
+  #former: { readonly bytes: Buffer; readonly codec: TokenCodec; readonly untilMs: number }[] = []
 
   /** `instanceSecrets`: the current one, then the previous one if there is one. */
   constructor(deps: CommonParts, instanceSecrets: readonly string[]) {
@@ -48,6 +54,7 @@ export class TokenSecret {
       this.#sealed = sealed
       this.#secret = openSecret(sealed, this.#sealKeys)
       this.#codec = this.#secret === undefined ? undefined : new TokenCodec(this.#secret)
+      this.#former = this.#codec === undefined ? [] : formerIn(Buffer.from(sealed ?? NONE), this.#codec)
     }
     return this.#codec
   }
@@ -65,6 +72,31 @@ export class TokenSecret {
     throw insiError('OVERLOADED', 'The secret for new keys keeps changing')
   }
 
+  /** Replaces the secret. Existing keys stay as they are, but whoever knows the former secret cannot derive later ones. */
+  async renew(): Promise<void> {
+    const { clock, random, reader, replicator } = this.#deps
+    if (this.#sealKeys.length > 1)
+      throw insiError('INVALID_PARAMETER', 'Remove previousInstanceSecret and restart the nodes first')
+    await replicator.readBarrier()
+    if (this.codec === undefined || this.#secret === undefined) return
+    if (this.#former.length >= FORMER_COUNT_MAX)
+      throw insiError('KEY_LIMIT_REACHED', `The secret can be renewed at most ${FORMER_COUNT_MAX} times`)
+    const ended = Buffer.concat([this.#secret], FORMER_BYTES)
+    ended.writeUIntBE(Math.floor(Math.max(clock.nowMs(), reader.timeMs)), SECRET_BYTES, TIME_BYTES)
+    if (!(await this.#store(Buffer.from(random.bytes(SECRET_BYTES)), ended)))
+      throw insiError('OVERLOADED', 'The secret for new keys keeps changing')
+  }
+
+  /** The current codec, and the former ones that the key is old enough for. */
+  #codecsOf(content: TokenContent): TokenCodec[] {
+    const [current, key] = [this.codec, this.#deps.reader.key(content.keyUuid)]
+    const former = this.#former.filter(
+      ({ codec, untilMs }) =>
+        key && (key.createdAtMs < untilMs || tokenDigest(codec.make(content)).equals(key.tokenDigest)),
+    )
+    return current === undefined ? [] : [current, ...former.map(({ codec }) => codec)]
+  }
+
   /** The token of an existing key, exactly as it was issued if possible. `codec` is the result of needed(). */
   issuedToken(codec: TokenCodec, content: TokenContent): string {
     const digest = this.#deps.reader.key(content.keyUuid)?.tokenDigest ?? NONE
@@ -74,21 +106,22 @@ export class TokenSecret {
   }
 
   /** Whether a token was derived from the cluster's secret, or from an earlier one and its digest is still stored. */
-  isGenuine(token: string, { keyUuid }: TokenContent): boolean {
+  isGenuine(token: string, content: TokenContent): boolean {
+    const { keyUuid } = content
     const [digest, stored] = [tokenDigest(token), this.#deps.reader.key(keyUuid)?.tokenDigest]
     if (stored?.length === digest.length && timingSafeEqual(digest, stored)) return true
-    if (this.codec?.isAuthentic(token) === true) return true
+    if (this.#codecsOf(content).some((codec) => codec.isAuthentic(token))) return true
     return this.#noted(keyUuid).some((one) => one.digest === digest.toString('base64'))
   }
 
   /** All tokens of a key that this node can recreate. */
   *tokensOf(content: TokenContent): Generator<string, void> {
-    const { codec } = this
-    if (codec === undefined) return
-    yield codec.make(content)
-    for (const { sealed } of this.#noted(content.keyUuid)) {
-      const token = opened(Buffer.from(sealed, 'base64'), codec.sealKey)
-      if (token !== undefined) yield token.toString()
+    for (const codec of this.#codecsOf(content)) {
+      yield codec.make(content)
+      for (const { sealed } of this.#noted(content.keyUuid)) {
+        const token = opened(Buffer.from(sealed, 'base64'), codec.sealKey)
+        if (token !== undefined) yield token.toString()
+      }
     }
   }
 
@@ -126,17 +159,21 @@ export class TokenSecret {
       return this.#sealed === undefined
     }
     const seals = sealsIn(Buffer.from(this.#sealed))
+    const formerBytes = this.#former.length && NONCE_BYTES + this.#former.length * FORMER_BYTES + TAG_BYTES
     const isCurrent =
-      seals.length === this.#sealKeys.length &&
+      this.#sealed.length === this.#sealKeys.length * SEAL_BYTES + formerBytes &&
       this.#sealKeys.every((key, at) => opened(seals[at] ?? NONE, key) !== undefined)
     if (!isCurrent) await this.#store(this.#secret)
     return true
   }
 
   /** Returns false if the stored secret has changed in the meantime. */
-  async #store(secret: Buffer): Promise<boolean> {
+  async #store(secret: Buffer, ended: Buffer = NONE): Promise<boolean> {
     const { clock, proposer, random, reader } = this.#deps
-    const sealed = Buffer.concat(this.#sealKeys.map((key) => seal(secret, key, random.bytes(NONCE_BYTES))))
+    const seals = this.#sealKeys.map((key) => seal(secret, key, random.bytes(NONCE_BYTES)))
+    const former = Buffer.concat([ended, ...this.#former.map(({ bytes }) => bytes)])
+    if (former.length > 0) seals.push(seal(former, new TokenCodec(secret).sealKey, random.bytes(NONCE_BYTES)))
+    const sealed = Buffer.concat(seals)
     const replaces = reader.keySecret ?? NONE
     return (await proposer.submit({ type: 'key-secret.set', timeMs: clock.nowMs(), replaces, sealed })).ok
   }
@@ -152,6 +189,19 @@ const openSecret = (sealed: Uint8Array | undefined, keys: readonly Buffer[]): Bu
 export function openCodec(sealed: Uint8Array | undefined, instanceSecrets: readonly string[]): TokenCodec | undefined {
   const secret = openSecret(sealed, instanceSecrets.map(sealKeyOf))
   return secret && new TokenCodec(secret)
+}
+
+/** They follow the seals for one or two instance secrets. */
+function formerIn(sealed: Buffer, { sealKey }: TokenCodec) {
+  const [all = NONE] = [1, 2].flatMap((count) => opened(sealed.subarray(count * SEAL_BYTES), sealKey) ?? [])
+  return Array.from({ length: all.length / FORMER_BYTES }, (_, at) => {
+    const bytes = all.subarray(at * FORMER_BYTES, (at + 1) * FORMER_BYTES)
+    return {
+      bytes,
+      codec: new TokenCodec(bytes.subarray(0, SECRET_BYTES)),
+      untilMs: bytes.readUIntBE(SECRET_BYTES, TIME_BYTES),
+    }
+  })
 }
 
 function sealsIn(sealed: Buffer): Buffer[] {

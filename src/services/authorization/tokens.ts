@@ -6,9 +6,13 @@
 // The MAC is HMAC-SHA-256 over everything before it, truncated to 16 bytes. Its key is derived from a random secret of the cluster
 // (token-secret.ts). A token can be recreated from its key UUID, so lists can show it again. The part before the MAC is not secret. It is the
 // key's ID.
+//
+// An operator key has its role in place of the kind, and is stored as `ROLE UUID`. Releases before 0.5.0 accept no token for that record.
 import { createHash, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import { bytesToUuid } from '../../base/random.ts'
+import { ROLES } from '../../contract/grant.ts'
+import type { Role } from '../../contract/grant.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
 
 /** Longest possible token. Anything longer is rejected without parsing. */
@@ -25,12 +29,18 @@ const MAC_KEY_INFO = 'insi token mac 2'
 const SESSION_KEY_INFO = 'insi console session 1'
 const SEAL_KEY_INFO = 'insi noted key 1'
 const DERIVED_KEY_BYTES = 32
-const KIND_CODES: Readonly<Record<KeyKind, number>> = { entity: 1, alias: 2, key: 3 }
+const KIND_CODES: Readonly<Record<KeyKind | Role, number>> = { entity: 1, alias: 2, key: 3, viewer: 4, admin: 5 }
 
 export interface TokenContent {
   readonly kind: KeyKind
   readonly keyUuid: string
 }
+
+export const operatorKeyOf = (role: Role, uuid: string): TokenContent => ({ kind: 'key', keyUuid: `${role} ${uuid}` })
+
+/** Undefined unless it is an operator key. */
+export const roleOf = ({ keyUuid }: Pick<TokenContent, 'keyUuid'>): Role | undefined =>
+  ROLES.find((role) => keyUuid.startsWith(role))
 
 export class TokenCodec {
   /** Encrypts console sessions. */
@@ -92,13 +102,15 @@ function parse(text: string, sizeBytes: number): TokenContent | undefined {
   const bytes = Buffer.from(encoded, 'base64url')
   // Base64 decoding ignores invalid characters. Compare with the encoded bytes, so that there is only one valid text for each token.
   if (bytes.length !== sizeBytes || bytes.toString('base64url') !== encoded) return undefined
-  const kind = (Object.keys(KIND_CODES) as KeyKind[]).find((one) => KIND_CODES[one] === bytes[KIND_OFFSET])
+  const kind = (Object.keys(KIND_CODES) as (KeyKind | Role)[]).find((one) => KIND_CODES[one] === bytes[KIND_OFFSET])
   if (bytes[0] !== TOKEN_VERSION || kind === undefined) return undefined
-  return { kind, keyUuid: bytesToUuid(bytes.subarray(1, KIND_OFFSET)) }
+  const keyUuid = bytesToUuid(bytes.subarray(1, KIND_OFFSET))
+  return kind === 'viewer' || kind === 'admin' ? operatorKeyOf(kind, keyUuid) : { kind, keyUuid }
 }
 
 function idBytes({ keyUuid, kind }: TokenContent): Buffer {
-  const uuid = Buffer.from(keyUuid.replaceAll('-', ''), 'hex')
+  const role = roleOf({ keyUuid })
+  const uuid = Buffer.from(keyUuid.slice(role ? role.length + 1 : 0).replaceAll('-', ''), 'hex')
   assert(uuid.length === UUID_BYTES, 'a key UUID has 16 bytes')
-  return Buffer.concat([Buffer.of(TOKEN_VERSION), uuid, Buffer.of(KIND_CODES[kind])])
+  return Buffer.concat([Buffer.of(TOKEN_VERSION), uuid, Buffer.of(KIND_CODES[role ?? kind])])
 }

@@ -13,7 +13,7 @@ export function createPing({ clock, reader, replicator }: Parts<'clock' | 'reade
     return {
       entity: entityName(caller, reader),
       // Web pages do not need to know the cluster's addresses.
-      leader: caller.grants.length === 0 ? (leader?.raftAddress ?? '') : '',
+      leader: caller.grants.length === 0 || caller.role ? (leader?.raftAddress ?? '') : '',
       // A member ID consists of the node name, a slash and the ID of the data directory.
       badgeId: memberId.slice(memberId.lastIndexOf('/') + 1),
       status: 'ok',
@@ -22,8 +22,9 @@ export function createPing({ clock, reader, replicator }: Parts<'clock' | 'reade
   }
 }
 
-function entityName({ entityId, kind }: Caller, reader: StateReader): string {
+function entityName({ entityId, kind, presentedKeyUuid, role }: Caller, reader: StateReader): string {
   if (kind === 'root') return 'root'
+  if (role !== undefined) return `${role}_${normalizedName(reader.key(presentedKeyUuid)?.name ?? '')}`
   const name = normalizedName(reader.entity(entityId)?.name ?? '')
   return kind === 'alias' ? `alias_for_${name}` : name
 }

@@ -1,5 +1,5 @@
 // The authenticated caller of a request.
-import type { Grant } from '../../contract/grant.ts'
+import type { Grant, Role } from '../../contract/grant.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
 import type { Requester } from './idempotency.ts'
@@ -18,6 +18,8 @@ export interface Caller extends Requester {
   readonly grants: readonly Grant[]
   /** Monotonic time at which the request's signed token expires. Null for a key. */
   readonly endsAtMs: number | null
+  /** Only for an operator key. That is a key of root whose grant allows nothing. */
+  readonly role?: Role
   /** Identifies a signed token without revealing it. */
   readonly tokenId?: string
   /** Only for a token that causes a warning. Whether the tenant has turned on strict tokens since it was accepted. */

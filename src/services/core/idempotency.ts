@@ -51,7 +51,7 @@ export function isRepeated({ entityId, idempotency }: Requester, reader: StateRe
 }
 
 /** The requester for one step of a request with several commands. Each is applied only once. The first uses the request's own key. */
-export function stepOf<Of extends Requester>(requester: Of, step: number): Of {
+export function stepOf<Of extends Requester>(requester: Of, step: number | string): Of {
   const { idempotency } = requester
   if (idempotency === undefined || step === 0) return requester
   const rest = digestOf(idempotency.key, `step ${step}`).subarray(CREATION_TIME_BYTES, IDEMPOTENCY_KEY_BYTES)

@@ -2,7 +2,7 @@
 import { expiryOf } from '../../base/expiry.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SPACES, isSimple } from '../../contract/grant.ts'
-import type { Grant, Permission, Rule } from '../../contract/grant.ts'
+import type { Grant, Permission, Role, Rule } from '../../contract/grant.ts'
 import type { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
@@ -12,7 +12,7 @@ import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
 import { tokenWarningOf } from '../authorization/token-warnings.ts'
-import { keyIdOf, tokenDigest } from '../authorization/tokens.ts'
+import { keyIdOf, operatorKeyOf, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { isRepeated, newUuid } from '../core/idempotency.ts'
@@ -20,7 +20,6 @@ import { isRepeated, newUuid } from '../core/idempotency.ts'
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
 
-/** What the services for entities and their keys depend on. */
 type NewKey = OutputOf<typeof ENTITY_KEYS.create>
 
 /** Requires the entity's own API key, or one with permission to manage them. */
@@ -40,8 +39,17 @@ export function createApiKeys(deps: ApiKeyParts) {
       return createKey(deps, caller, { name, grant, ttlMs: ttlMs ?? 0 })
     },
 
+    /** Only for root. Resolves once every node has the new secret. */
+    async renewSecret({ audit }: Caller): Promise<void> {
+      await secret.renew()
+      await audit?.note({ action: 'key.renew-secret', entity: null, target: null, details: {} })
+      await revocations.settle()
+    },
+
     /** What the caller may do. */
-    own({ entityId, grants, kind }: Caller): OutputOf<typeof ENTITY_KEYS.own> {
+    own({ entityId, grants, kind, presentedKeyUuid, role }: Caller): OutputOf<typeof ENTITY_KEYS.own> {
+      if (role !== undefined)
+        return { kind, role, entity: reader.key(presentedKeyUuid)?.name ?? '', ...rightsOf(grants) }
       const entity = kind === 'root' ? 'root' : (reader.entity(entityId)?.name ?? '')
       return { kind, entity, ...rightsOf(grants) }
     },
@@ -145,7 +153,11 @@ export function createAliases(deps: ApiKeyParts) {
       await readGate.enter(caller, consistency)
       if (caller.kind === 'root') return []
       const entity = reader.entity(caller.entityId)
-      return entity === undefined ? [] : aliasTokens(secret, await secret.needed(), entity, reader)
+      if (entity === undefined) return []
+      // A key that has been replaced must not learn an alias that outlasts it.
+      const endOf = (keyUuid: string): number => reader.key(keyUuid)?.expiresAtMs || Infinity
+      const otherKeyUuids = entity.otherKeyUuids.filter((one) => endOf(one) <= endOf(caller.presentedKeyUuid))
+      return aliasTokens(secret, await secret.needed(), { ...entity, otherKeyUuids }, reader)
     },
   }
 }
@@ -180,16 +192,18 @@ function mayChange(caller: Caller, { grant }: KeyRecord): boolean {
 }
 
 /** Creates another key of the caller's entity. Without a grant, it is an alias. With TTL 0, it never expires. */
-async function createKey(
+export async function createKey(
   { clock, authenticator, proposer, random, reader, replicator, secret }: ApiKeyParts,
   caller: Caller,
   { grant, name, ttlMs }: Pick<KeyRecord, 'grant' | 'name' | 'ttlMs'>,
+  role?: Role,
 ): Promise<NewKey> {
   await replicator.readBarrier()
-  const keyUuid = newUuid(caller, 'key', random)
+  const uuid = newUuid(caller, 'key', random)
+  const content: TokenContent = role ? operatorKeyOf(role, uuid) : { kind: grant ? 'key' : 'alias', keyUuid: uuid }
+  const { keyUuid } = content
   // If the request is repeated, the key already exists.
   authenticator.requireLifetime(caller, reader.key(keyUuid)?.expiresAtMs ?? expiryOf(ttlMs, clock.nowMs()))
-  const content = { kind: grant === null ? 'alias' : 'key', keyUuid } as const
   const key = (await secret.needed()).make(content)
   await proposer.applyFor(caller, {
     type: 'key.create',
@@ -204,7 +218,7 @@ async function createKey(
   return { id: keyIdOf(content), key }
 }
 
-async function deleteKey(
+export async function deleteKey(
   { clock, proposer, revocations }: ApiKeyParts,
   caller: Caller,
   keyUuid: string,
@@ -238,10 +252,7 @@ function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof EN
   }
 }
 
-function described(
-  record: KeyRecord,
-  tokenWarning: string | undefined,
-): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
+export function described(record: KeyRecord, tokenWarning?: string): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
   const { createdAtMs, expiresAtMs, grant, kind, lastUsedAtMs, name } = record
   return {
     id: keyIdOf(record),

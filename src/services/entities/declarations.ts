@@ -17,8 +17,9 @@ import type { EntityRecord } from '../../state/state-reader.ts'
 import { GUESSABLE_KEY_NAME, revocationOf } from '../../state/tables/entity-table.ts'
 import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
-import { parseToken, tokenDigest } from '../authorization/tokens.ts'
+import { keyIdOf, parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
+import type { Caller } from '../core/caller.ts'
 import { changeNote, noteOf } from '../core/entity-notes.ts'
 import { isRepeated, newUuid, once, stepOf } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
@@ -151,7 +152,11 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     }
     const entity = reader.entity(must(result.entityId, 'a declared entity has an ID'))
     if (entity?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
-    return { entity, outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const) }
+    return {
+      entity,
+      hasCreatedKey: entity.keyUuid === keyUuid,
+      outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const),
+    }
   }
 
   /** A separate command that comes last, so that the rest of a declaration takes effect even while an upgrade holds this back. */
@@ -187,13 +192,28 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     return key
   }
 
+  async function ensureAsAdmin(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+    const { id, limits: _limits, name, ...others } = wanted
+    if (id !== null || Object.values(others).some((one) => one !== undefined))
+      throw insiError('PERMISSION_DENIED', 'An admin can only set the name and the limits. The rest needs the root key')
+    requireNotConfigured(wanted)
+    const { entity, hasCreatedKey, outcome } = await apply(wanted, requester)
+    const content = { kind: 'entity', keyUuid: entity.keyUuid } as const
+    const key = hasCreatedKey ? (await secret.needed()).make(content) : keyIdOf(content)
+    return { name, key, id: entity.keyUuid, outcome }
+  }
+
   return {
     apply,
     applyStrictTokens,
     requireNotConfigured,
 
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
-    async ensure(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+    async ensure(
+      wanted: EnsureRequest,
+      requester: Requester & Pick<Caller, 'role'>,
+    ): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+      if (requester.role !== undefined) return ensureAsAdmin(wanted, requester)
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
         throw insiError('INVALID_FIELD', 'The ID must be the key UUID of a tenant. admin/insight/entities lists them')
       }

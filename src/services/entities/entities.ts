@@ -9,7 +9,7 @@ import type { Consistency } from '../../contract/route.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId, EntityLimits } from '../../state/commands/commands.ts'
 import { isCurrentChosen } from '../../state/tables/entity-table.ts'
-import { parseToken, tokenDigest } from '../authorization/tokens.ts'
+import { parseKeyId, parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../core/idempotency.ts'
@@ -44,7 +44,12 @@ export function createEntities(
 
   return {
     /** Creates an entity and returns its token. Names do not have to be unique. */
-    async create(name: string, requester: Requester = ROOT_REQUESTER): Promise<string> {
+    async create(name: string, requester: Requester & Pick<Caller, 'role'> = ROOT_REQUESTER): Promise<string> {
+      if (requester.role !== undefined) {
+        await replicator.readBarrier()
+        if (reader.entitiesNamed(name).length > 0 && !isRepeated(requester, reader))
+          throw insiError('PERMISSION_DENIED', 'A tenant has this name. Only root can create a second one')
+      }
       const { token, ...entity } = await newEntity(name, requester)
       const command = { type: 'entity.create', ...entity, limits: defaultLimits } as const
       const { entityId } = await proposer.apply(once(requester, command))
@@ -83,16 +88,17 @@ export function createEntities(
     },
 
     /**
-     * Deletes a token's entity, or only the key if it is not the entity's own. Resolves once no node accepts the keys anymore. Calling it
+     * Deletes an entity, or only a key that is not the entity's own. Resolves once no node accepts the keys anymore. Calling it
      * again while the data is still being removed succeeds. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND.
      */
-    async delete(token: string, requester: Requester = ROOT_REQUESTER): Promise<void> {
-      if (authenticator.isRootKey(token))
+    async delete(tenant: string, requester: Requester = ROOT_REQUESTER): Promise<void> {
+      if (authenticator.isRootKey(tenant))
         throw insiError('INVALID_TARGET_KEY', 'Invalid target key: the root key cannot be deleted')
       await replicator.readBarrier()
       const timeMs = clock.nowMs()
-      // A retry cannot identify a chosen key, because its entity is gone. Any key gets the remembered result.
-      const isGone = isRepeated(requester, reader) && !isIssued(token)
+      // A retry cannot identify a name or a chosen key, because the entity is gone. Any key gets the remembered result.
+      const isGone = isRepeated(requester, reader) && (parseToken(tenant) ?? parseKeyId(tenant)) === undefined
+      const token = isGone ? tenant : authenticator.tenantKeyOf(tenant)
       const { kind, keyUuid } = isGone ? ({ kind: 'entity', keyUuid: '' } as const) : ownKeyFor(token)
       const entityIdOf = (): EntityId =>
         isRepeated(requester, reader) ? requester.entityId : authenticator.resolve(token).entity.entityId
@@ -111,7 +117,9 @@ export function createEntities(
 /** Limits and usage of the caller or, for root, of any key. */
 export function createLimits({ clock, authenticator, proposer, reader, readGate, replicator }: ApiKeyParts) {
   function entityIdOf(token: string): EntityId {
-    return authenticator.isRootKey(token) ? ROOT_ENTITY_ID : authenticator.resolve(token).entity.entityId
+    return authenticator.isRootKey(token)
+      ? ROOT_ENTITY_ID
+      : authenticator.resolve(authenticator.tenantKeyOf(token)).entity.entityId
   }
 
   function of(entityId: EntityId): UsageAndLimits {

@@ -131,20 +131,26 @@ export class EntityRestoreService {
   }
 
   /** The live entity that was backed up. Its name is not enough to find it, because several tenants can have the same one. */
-  #liveEntity({ keyUuid, name }: EntityRecord, wantedUuid: string | null): EntityRecord {
+  #liveEntity({ keyUuid, name, scopeUuid }: EntityRecord, wanted: string | null): EntityRecord {
     const active = this.#deps.reader
       .listEntities(0, Number.POSITIVE_INFINITY)
       .filter(({ status }) => status === 'active')
-    const live = active.find((entity) => entity.keyUuid === (wantedUuid ?? keyUuid))
+    // A rotation changes only the key, and an earlier restore only the scope.
+    const others = active.filter((entity) =>
+      wanted === null ? entity.scopeUuid === scopeUuid : entity.name === wanted,
+    )
+    const byKey = active.find((entity) => entity.keyUuid === (wanted ?? keyUuid))
+    if (byKey === undefined && others.length > 1) throw insiError('ENTITY_AMBIGUOUS')
+    const live = byKey ?? others[0]
     if (live !== undefined) return live
     const similar = active.filter((entity) => entity.name === name).map((entity) => entity.keyUuid)
     const advice =
-      similar.length === 0 || wantedUuid !== null
+      similar.length === 0 || wanted !== null
         ? ''
         : `, or specify the key UUID of the tenant that now has this name: ${similar.slice(0, 3).join(' or ')}`
     throw insiError(
       'ENTITY_NOT_FOUND',
-      `The tenant '${wantedUuid ?? name}' no longer exists in this cluster. Restore it as a new tenant${advice}`,
+      `The tenant '${wanted ?? name}' no longer exists in this cluster. Restore it as a new tenant${advice}`,
     )
   }
 }

@@ -1,7 +1,7 @@
-// Shows root the keys, aliases, usage and limits of entities.
+// Shows root the keys, aliases, usage and limits of entities. Operators only get the IDs of the keys.
 import { insiError } from '../../contract/errors.ts'
 import type { EntityInsight, INSIGHT } from '../../contract/insight-routes.ts'
-import { ENTITIES_PER_PAGE_MAX } from '../../contract/limits.ts'
+import { ENTITIES_PER_PAGE_MAX, KEY_ID_CHARS } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
@@ -12,11 +12,12 @@ import { aliasTokens } from './api-keys.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 
 export function createInsight({ clock, authenticator, reader, readGate, secret }: ApiKeyParts) {
-  function insightOf(entity: EntityRecord, codec: TokenCodec): EntityInsight {
+  function insightOf(caller: Caller, entity: EntityRecord, codec: TokenCodec): EntityInsight {
     const { entityId, keyUuid, name, scopeUuid, status, limits } = entity
+    const shown = (token: string): string => (caller.kind === 'root' ? token : token.slice(0, KEY_ID_CHARS))
     return {
-      token: secret.issuedToken(codec, { kind: 'entity', keyUuid }),
-      aliases: aliasTokens(secret, codec, entity, reader),
+      token: shown(secret.issuedToken(codec, { kind: 'entity', keyUuid })),
+      aliases: aliasTokens(secret, codec, entity, reader).map(shown),
       name,
       scopeUuid,
       keyUuid,
@@ -34,10 +35,10 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
     /** Rejects with API_KEY_NOT_FOUND or KEY_IS_ALIAS. */
     async entity(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
       await readGate.enter(caller, consistency)
-      const found = authenticator.resolveIfKnown(token)
+      const found = authenticator.resolveIfKnown(authenticator.tenantKeyOf(token))
       if (found === undefined) throw insiError('API_KEY_NOT_FOUND')
       if (found.key.kind !== 'entity') throw insiError('KEY_IS_ALIAS')
-      return insightOf(found.entity, await secret.needed())
+      return insightOf(caller, found.entity, await secret.needed())
     },
 
     /** Rejects with ALIAS_NOT_FOUND, including for keys that are not aliases. */
@@ -45,7 +46,7 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
       await readGate.enter(caller, consistency)
       const found = authenticator.resolveIfKnown(token)
       if (found?.key.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND', 'alias not found')
-      return insightOf(found.entity, await secret.needed())
+      return insightOf(caller, found.entity, await secret.needed())
     },
 
     /** Entities by key UUID. If `limit` is null, the page has the maximum size. `nextOffset` is null on the last page. */
@@ -61,7 +62,7 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
       if (found.length === 0) return { entities: [], nextOffset: null }
       const codec = await secret.needed()
       return {
-        entities: found.slice(0, countMax).map((entity) => insightOf(entity, codec)),
+        entities: found.slice(0, countMax).map((entity) => insightOf(caller, entity, codec)),
         nextOffset: found.length > countMax ? from + countMax : null,
       }
     },

@@ -3,14 +3,11 @@ import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { CommandOf } from '../../state/commands/commands.ts'
 import type { EntityRecord, StateReader } from '../../state/state-reader.ts'
 import { revocationOf } from '../../state/tables/entity-table.ts'
+import { roleOf } from '../authorization/tokens.ts'
 
-const NO_RIGHTS = {
-  permissions: [],
-  spaces: [],
-  keyPrefixes: null,
-  topics: null,
-  maxUploadBytes: null,
-  uploadTypes: null,
+export const NO_RIGHTS = {
+  rules: [{ permissions: [], spaces: [], keyPrefixes: null, topics: null, maxUploadBytes: null, uploadTypes: null }],
+  requestsPerSecond: null,
 }
 
 /** Root can only have so many keys, so `deletions` remove those of deleted entities to make room. */
@@ -22,7 +19,11 @@ export function revokingCommands(
   const root = { timeMs, entityId: ROOT_ENTITY_ID }
   const unneeded = (reader.entity(ROOT_ENTITY_ID)?.otherKeyUuids ?? []).filter((keyUuid) => {
     const key = reader.key(keyUuid)
-    return key?.kind === 'key' && !reader.entitiesNamed(key.name).some((one) => revocationOf(one) === keyUuid)
+    return (
+      key?.kind === 'key' &&
+      roleOf(key) === undefined &&
+      !reader.entitiesNamed(key.name).some((one) => revocationOf(one) === keyUuid)
+    )
   })
   return {
     deletions: unneeded.map((keyUuid) => ({ type: 'key.delete', ...root, keyUuid })),
@@ -31,7 +32,7 @@ export function revokingCommands(
       ...root,
       keyUuid: revocationOf(entity),
       name: entity.name,
-      grant: { rules: [NO_RIGHTS], requestsPerSecond: null },
+      grant: NO_RIGHTS,
       tokenDigest: Buffer.alloc(0),
       ttlMs: 0,
     },

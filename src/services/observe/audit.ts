@@ -17,7 +17,7 @@ import { databaseOfKey, databasesInBits, isMarked } from '../../state/database-k
 import type { StateReader } from '../../state/state-reader.ts'
 import type { AuditRecord } from '../../state/tables/audit-table.ts'
 import { permissionsOf } from '../authorization/grants.ts'
-import { keyIdOf } from '../authorization/tokens.ts'
+import { keyIdOf, roleOf } from '../authorization/tokens.ts'
 import { VALUES_DELETED, encodeAuditNote } from '../core/audit-note.ts'
 import type { AuditChange, AuditNote, AuditOrigin, AuditTrail } from '../core/audit-note.ts'
 import type { Caller } from '../core/caller.ts'
@@ -86,7 +86,7 @@ export class AuditService implements ChangeListener {
     void this.ownTrail(raftAddress).note({ action: `cluster.${type}`, entity: null, target: memberId, details: {} })
   }
 
-  /** One page, newest first. */
+  /** One page, newest first. Only root sees the prefixes of deleted values. */
   async list(
     caller: Caller,
     { action, after, entity, limit, maxAgeMs }: ParsedInputOf<typeof AUDIT>,
@@ -104,7 +104,7 @@ export class AuditService implements ChangeListener {
       if (entity !== null && entry.entity !== entity) return true
       if (action !== null && !`${entry.action}.`.startsWith(`${action}.`)) return true
       if (records.length === countMax) next = records.at(-1)?.id ?? null
-      else records.push(entry)
+      else records.push(caller.role && entry.action === VALUES_DELETED ? { ...entry, target: null } : entry)
       return next === null
     })
     return { records, next }
@@ -122,7 +122,7 @@ export class AuditService implements ChangeListener {
     const { clock, log, replicator } = this.#deps
     const { by, details, nodeId, target, time: _time, ...rest } = entryOf(record)
     if (nodeId !== replicator.status().nodeId) return
-    const skipped = by === null || by.kind === 'root' ? 0 : this.#tenantLines.take(clock.monotonicMs())
+    const skipped = by === null || by.kind === 'root' || by.role ? 0 : this.#tenantLines.take(clock.monotonicMs())
     if (skipped === null) return
     const { removed, ...others } = details
     const isPrivate = rest.action === VALUES_DELETED || target === details['key_id']
@@ -192,15 +192,26 @@ function requestTrail(deps: CommonParts, entityId: EntityId, origin: AuditTrail[
 }
 
 /** Who sent a request. */
-function senderOf({ entityId, kind, presentedKeyUuid }: Caller, reader: StateReader): AuditNote['by'] {
+function senderOf({ entityId, kind, presentedKeyUuid, role }: Caller, reader: StateReader): AuditNote['by'] {
   if (kind === 'root') return { kind, entity: 'root', key: '', keyId: null }
   const keyId = keyIdOf({ kind, keyUuid: presentedKeyUuid })
-  return { kind, entity: nameOf(entityId, reader), key: reader.key(presentedKeyUuid)?.name ?? '', keyId }
+  return { kind, entity: nameOf(entityId, reader), key: reader.key(presentedKeyUuid)?.name ?? '', keyId, role }
 }
 
 function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
   const entity = 'entityId' in command ? nameOf(command.entityId, reader) : null
   const change = { action: command.type, entity, target: null, details: {} }
+  if ((command.type === 'key.create' || command.type === 'key.delete') && roleOf(command) !== undefined) {
+    const details = { key_id: keyIdOf({ ...command, kind: 'key' }), role: roleOf(command) }
+    return command.type === 'key.create'
+      ? {
+          action: 'operator.create',
+          entity: null,
+          target: command.name,
+          details: { ...details, ttl_ms: command.ttlMs || null },
+        }
+      : { action: 'operator.revoke', entity: null, ...keyOf(command.keyUuid, reader, details) }
+  }
   switch (command.type) {
     case 'entity.create':
       return { ...change, entity: command.name, details: { key_id: keyIdOf({ ...command, kind: 'entity' }) } }

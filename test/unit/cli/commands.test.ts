@@ -89,6 +89,11 @@ test('every command that needs a client has an example here', () => {
     'blob download',
     'entity restore',
     'lock',
+    'tenant rotate',
+    'key renew-secret',
+    'operator add',
+    'operator list',
+    'operator revoke',
   ]
   const elsewhere = [
     'subscribe',
@@ -176,7 +181,7 @@ test('a terminal gets no control characters from keys, values and file names, an
     ['get k', { data: text }, shown],
     ['iterate prefix *', { data: [text] }, escaped],
     ['blob iterate *', { data: [text] }, escaped],
-    ['iterate entries *', page, `k\t${escaped}`],
+    ['iterate entries *', page, `KEY  VALUE\nk    ${escaped}`],
   ] as const
   for (const [words, answer, expected] of outputs) {
     server.script = () => json(answer)

@@ -88,7 +88,7 @@ test('people see the name of an entity, and only the ID of its key', async () =>
   server.script = () => json({ entity: { ...ENTITY, root_api_key: `insi_${'a'.repeat(60)}` } })
   const words = ['--root', 'admin', 'insight', 'entity', 'insi_a']
   const { stdout } = await insic(words, { INSI_INSTANCE_SECRET: 'secret' }, { isTerminal: true })
-  expect(stdout).toContain(`  Name:            app\n  Root API Key:    insi_${'a'.repeat(24)}\n`)
+  expect(stdout).toContain(`  Name:            app\n  Key ID:          insi_${'a'.repeat(24)}\n`)
 })
 
 test.each([

@@ -39,7 +39,7 @@ test('tables fit the terminal', () => {
       typeof line === 'string' ? line : line.text,
     )
   expect(texts(30)).toEqual(['NODE   ROLE   INCARNATION', 'node0  voter  0ea36cf1-5b1c-4…'])
-  expect(texts(20)).toEqual(['NODE   ROLE', 'node0  voter'])
+  expect(texts(20)).toEqual(['NODE   ROLE', 'node0  voter', 'Widen the window to…'])
   expect(texts()[1]).toBe(`node0  voter  ${rows[0]?.[2] ?? ''}`)
 })
 
@@ -91,7 +91,7 @@ test.each([
   ['a group', ['admin', 'insight'], 'admin insight is not a complete command.'],
   ['an unknown flag', ['-x', 'get', 'k'], 'flag provided but not defined: -x'],
   ['an unknown flag of a command', ['--root', 'api', 'set-limits', '--x'], 'flag provided but not defined: -x'],
-  ['a missing argument', ['--root', 'api', 'set-limits'], 'api set-limits: requires <key>'],
+  ['a missing argument', ['--root', 'api', 'set-limits'], 'api set-limits: requires <tenant>'],
   ['a missing key', ['get', 'k'], 'Failed to initialize API client'],
 ])('on a terminal, the error for %s is short', async (_name, words, message) => {
   const { stderr } = await run(words, { INSI_PUBLIC_ADDRESS: '127.0.0.1:1' }, { isTerminal: true })
@@ -169,7 +169,7 @@ test.each([
 ])('set-limits with %s prints a diagnostic and its flags, and exits with 1', async (_name, words) => {
   const ran = await run(['--root', 'api', 'set-limits', ...words])
   expect(ran.code).toBe(1)
-  expect(ran.stderr).toContain('Usage of api set-limits:\n  --disk n\n')
+  expect(ran.stderr).toContain('Usage of api set-limits:\n  --disk size\n')
 })
 
 test.each(ALL_COMMANDS.map((command) => [nameOf(command), command] as const))(
@@ -201,6 +201,7 @@ test('help lists one way to create a tenant, and one to add an API key', async (
   expect(stdout.match(/(?<=^ {2})\w+ (add|ensure|[a-z]+-key)\b/gm)).toEqual([
     'tenant ensure',
     'key add',
+    'operator add',
     'cluster add',
     'context add',
   ])

@@ -51,6 +51,12 @@ test('every route of the API that needs a key has a method that is tested here',
   elsewhere.push(`${API}/redis/live`)
   // Tested in test/http/entity-restore.long.test.ts.
   elsewhere.push(`${API}/admin/entity/restore`)
+  // Tested in test/cluster/keys/operators.test.ts.
+  elsewhere.push(
+    `${API}/admin/api/rotate`,
+    `${API}/admin/api/renew-secret`,
+    ...['create', 'list', 'revoke'].map((name) => `${API}/admin/operators/${name}`),
+  )
   // Only the console signs in. See test/browser/console.test.ts.
   elsewhere.push(`${API}/console/session`)
   // Watches can be read with any client for server-sent events.

@@ -6,6 +6,7 @@ import { configOf } from '../../support/nodes/config-of.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RecordingLog } from '../../support/memory/recording-log.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
+import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
 
@@ -84,13 +85,8 @@ test('after a rotation of the instance secret, the previous one can be forgotten
   await during.services.apiKeyKeeper.stop()
   for (const config of [configOf('', NEW_SECRET), configOf('', OLD_SECRET)]) {
     const { services } = await serviceNode({ config, state: before.state })
-    const { entity } = services.insight
-    const found = await entity.call(
-      services.insight,
-      await services.authenticator.authenticate(token),
-      token,
-      'linearizable',
-    )
+    await services.authenticator.authenticate(token)
+    const found = await services.insight.entity(ROOT_CALLER, token, 'linearizable')
     expect(found.token).toBe(token)
   }
 })

@@ -1,0 +1,72 @@
+// Ends the access to a tenant: replaces its API keys, or deletes it.
+import { Entities } from '../../client/entities.ts'
+import { ClientError } from '../../client/errors.ts'
+import { Insight } from '../../client/insight.ts'
+import { sizeText } from '../../client/monitoring.ts'
+import { ENTITY_ROTATE } from '../../contract/key-routes.ts'
+import { GENERATED_KEY, KEY_UUID } from '../../contract/key-shapes.ts'
+import { KEY_ID_CHARS } from '../../contract/limits.ts'
+import { textFlag } from '../arguments.ts'
+import { listLines, row, singleLine } from '../columns.ts'
+import { CommandFailure, argument, confirm, succeed } from '../command.ts'
+import type { CommandContext } from '../command.ts'
+import { abbreviateKey } from '../output.ts'
+import { isKeyId } from './insight.ts'
+import { overlapOf } from './keys.ts'
+
+export async function rotateTenant(context: CommandContext): Promise<void> {
+  const { output } = context
+  const overlapMs = overlapOf(context)
+  const rotated = await new Entities(context.http()).rotate(argument(context, 0), { overlapMs })
+  const { hasChosenKey, key, name, otherKeys } = rotated
+  const rows = [[row(name), key], ...otherKeys.map((one) => [row(`${name} (${one.name || 'alias'})`), one.key])]
+  const end = overlapMs === 0 ? 'no longer work' : `work for another ${textFlag(context, 'overlap')}`
+  const lines = [
+    ...listLines(output, ['FOR', 'NEW API KEY'], rows),
+    ...(output.isTerminal ? [`The old keys ${end}.`] : []),
+  ]
+  context.result(lines, ENTITY_ROTATE.output.toWire(rotated))
+  if (hasChosenKey)
+    output.warn(
+      'Its chosen API key still works. Change it in its declaration, or with --key-file or --revoke-key of insic tenant ensure',
+    )
+}
+
+export async function deleteTenant(context: CommandContext): Promise<void> {
+  const { flags, output } = context
+  const key = argument(context, 0)
+  if (flags.yes !== true) await confirmDeletion(context, key)
+  await new Entities(context.http()).delete(key)
+  if (!output.isTerminal) context.inform('API key deleted successfully', { key: abbreviateKey(key) })
+  succeed(context)
+}
+
+/** Existing scripts pass a key, and are never asked. Those that use the command's former name often run on a terminal. */
+async function confirmDeletion(context: CommandContext, tenant: string): Promise<void> {
+  const { command, input, output } = context
+  const isPerson = input.isTerminal && output.isTerminal && command.path[0] === 'tenant'
+  const isKey = GENERATED_KEY.test(tenant)
+  if (!isPerson && isKey) return
+  const lookUp = () =>
+    new Insight(context.http()).entity(tenant).catch((error: unknown) => {
+      const code = error instanceof ClientError ? error.code : ''
+      if (code === 'KEY_IS_ALIAS' || (code === 'API_KEY_NOT_FOUND' && !isPerson)) return null
+      throw error
+    })
+  const found = await lookUp()
+  if (found === null) return
+  if (isKeyId(found.token)) throw new CommandFailure(['Error: only root can delete a tenant.'])
+  const isName = tenant.trim() === found.name
+  if (!isPerson && !isName) return
+  const name = singleLine(found.name)
+  const isOtherKey = isKey
+    ? !tenant.startsWith(found.token.slice(0, KEY_ID_CHARS))
+    : KEY_UUID.test(tenant) && tenant.toLowerCase() !== found.keyUuid
+  if (isOtherKey && !isName) return confirm(context, `This deletes only a former API key of ${name}.`)
+  const { diskBytes, memoryBytes } = found.usage.usage
+  const what = `the tenant ${name} with ${sizeText(diskBytes)} of values and files, ${sizeText(memoryBytes)} of cache, and all its API keys`
+  if (!input.isTerminal) throw new CommandFailure([`Error: this would delete ${what}. To confirm, add --yes.`])
+  await confirm(context, `This deletes ${what}.`)
+  if ((await lookUp())?.keyUuid !== found.keyUuid)
+    throw new CommandFailure(['Error: the tenant has changed meanwhile. Nothing was deleted.'])
+}
