@@ -29,7 +29,7 @@ import {
   openData,
   restoredNode,
   settleReplacement,
-  tenantKeysOf,
+  knownKeysOf,
 } from '../recovery/recovery.ts'
 import type { ReplacementRecord } from '../recovery/recovery.ts'
 import { HEAD_READERS, runRequest, worksOverHttp } from '../redis/http-requests.ts'
@@ -170,7 +170,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   parts.add('replacement', () =>
     replacer.noteStopped(() => {
       const held = heldBy(replica, state, duties?.voter)
-      return held && { ...held, lostFileCount: services.blobs.lostCount, tenants: tenantKeysOf(state.reader) }
+      return held && { ...held, lostFileCount: services.blobs.lostCount, ...knownKeysOf(state.reader) }
     }),
   )
   parts.add('last writes', async () => duties?.storeLastWrites({ isHandedOver, keepsData: replacer.isLeaving }))

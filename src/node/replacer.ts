@@ -76,8 +76,9 @@ export class Replacer implements Retirement {
     return this.#wanted
   }
 
-  get tenants(): Retirement['tenants'] {
-    return this.#retired?.held?.tenants
+  get keys(): Retirement['keys'] {
+    const { operatorKeyUuids, tenants } = this.#retired?.held ?? {}
+    return { operatorKeyUuids, tenants }
   }
 
   /** The marker as this node must read it. It only lets a retired node create a cluster, or confirm that none exists, on order. */

@@ -34,7 +34,7 @@ import { openPlan } from './replay-plan.ts'
 import { lossIn, restorePlan } from './restore-from-log.ts'
 import type { Restored, RestoredNode } from './restore-node.ts'
 import { RestoreProgress } from './restore-progress.ts'
-import type { TenantKeys } from './revoke-tenants.ts'
+import type { KnownKeys } from './revoke-tenants.ts'
 
 const UNFINISHED = 'restore'
 const FINISHED = 'restored'
@@ -51,7 +51,7 @@ export interface Retirement {
   /** Null unless the node may create the new cluster. */
   readonly replacing: Replacing | null
   /** The tenants and keys of the old cluster, if this node has had its data. */
-  readonly tenants: readonly TenantKeys[] | undefined
+  readonly keys: KnownKeys
   /** Uploads the old data again, if this node has stored it. Never rejects. */
   storeAgain(): Promise<void>
   noteJoined(clusterId: string): Promise<void>
@@ -263,7 +263,7 @@ export class Founder implements FirstStart {
     const restored = await restorePlan(target, openPlan(archive, plan), {
       intent,
       tenants: this.#witnessReport,
-      laterKeys: { tenants: retirement.tenants, forkMs, isToTime: askedMs !== null, inSecrets, instanceSecrets, log },
+      laterKeys: { ...retirement.keys, forkMs, isToTime: askedMs !== null, inSecrets, instanceSecrets, log },
       signal: this.#ended.signal,
       isReplaceable: true,
       onProgress: (text) => {

@@ -13,7 +13,7 @@ import { BALLAST_FILE } from '../storage/disk-reserve.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
 import { KEPT_PREFIX, moveContent } from '../storage/set-aside.ts'
 import { RETIRED_DIRECTORY } from './node-files.ts'
-import type { TenantKeys } from './revoke-tenants.ts'
+import type { KnownKeys } from './revoke-tenants.ts'
 import type { StoppedData } from './stopped-log.ts'
 
 const RECORD_FILE = 'replacement.json'
@@ -24,7 +24,8 @@ const STAYING = [RECORD_FILE, RETIRED_DIRECTORY, LOCK_DIRECTORY, BALLAST_FILE, K
 export interface Held extends Pick<StoppedData, 'lostFileCount' | 'stateHash' | 'through' | 'timeMs'> {
   readonly voter: Mark['voter']
   /** So that the new cluster does not bring revoked API keys back. */
-  readonly tenants?: readonly TenantKeys[]
+  readonly tenants?: KnownKeys['tenants']
+  readonly operatorKeyUuids?: KnownKeys['operatorKeyUuids']
 }
 
 export interface ReplacementRecord {

@@ -12,6 +12,7 @@ import type { TokenCodec } from '../services/authorization/tokens.ts'
 import { encodeAuditNote } from '../services/core/audit-note.ts'
 import type { AuditChange } from '../services/core/audit-note.ts'
 import { noteOf, notingCommand } from '../services/core/entity-notes.ts'
+import { operatorKeysOf } from '../services/entities/operator-keys.ts'
 import { revokingCommands } from '../services/entities/revoking-commands.ts'
 import { auditRecordsOf } from '../services/observe/audit.ts'
 import { planOf } from '../state/apply/declarations.ts'
@@ -37,6 +38,8 @@ export interface TenantKeys extends Keys, Pick<EntityRecord, 'createdAtMs' | 'en
 export interface LaterKeys {
   /** The tenants of the cluster that is being replaced, if known. See keyChanges() for `forkMs` and `isToTime`. */
   readonly tenants?: readonly TenantKeys[] | undefined
+  /** The operator keys of that cluster. */
+  readonly operatorKeyUuids?: readonly string[] | undefined
   readonly forkMs: number
   readonly isToTime?: boolean
   /** `NAME=OWNER=KEY` from the Secrets, if they can be newer than the restored data. */
@@ -44,6 +47,13 @@ export interface LaterKeys {
   readonly instanceSecrets: readonly string[]
   readonly log?: Log
 }
+
+export type KnownKeys = Pick<LaterKeys, 'operatorKeyUuids' | 'tenants'>
+
+export const knownKeysOf = (reader: StateReader): KnownKeys => ({
+  tenants: tenantKeysOf(reader),
+  operatorKeyUuids: operatorKeysOf(reader).map(({ keyUuid }) => keyUuid),
+})
 
 export function tenantKeysOf(reader: StateReader): TenantKeys[] {
   const keyOf = (keyUuid: string): KnownKey[] => {
@@ -80,6 +90,7 @@ export async function revokeTenants(
     const { listedNames, revoked, unknownTenants } = compare(state.reader, witnessReport)
     for (const entity of revoked) await revoke(state, entity, nodeId)
     if (later !== undefined) await revokeKeys(state, later, listedNames, nodeId)
+    if (later?.tenants !== undefined) await revokeOperators(state, later, nodeId)
     return { index: state.appliedIndex, unknownTenants }
   } finally {
     await state.close()
@@ -168,6 +179,19 @@ async function revokeKeys(
     if (listedName !== undefined && changes.rotation && reader.key(changes.rotation.keyUuid) === undefined)
       await declare(state, entity, listedName, nodeId)
     await changeKeys(state, entity, changes, timeMs, nodeId)
+  }
+}
+
+/** Only those remain that the replaced cluster still has. */
+async function revokeOperators(
+  state: StateMachine,
+  { operatorKeyUuids = [] }: LaterKeys,
+  nodeId: string,
+): Promise<void> {
+  for (const key of operatorKeysOf(state.reader).filter(({ keyUuid }) => !operatorKeyUuids.includes(keyUuid))) {
+    const { entityId, keyUuid, name, role } = key
+    const change = { action: 'operator.revoke', entity: null, target: name, details: { key_id: keyIdOf(key), role } }
+    await apply(state, [{ type: 'key.delete', timeMs: systemClock.nowMs(), entityId, keyUuid }], change, nodeId)
   }
 }
 

@@ -10,7 +10,7 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { ENTITY_KEYS } from '../../../src/contract/key-routes.ts'
 import { openState } from '../../../src/recovery/node-files.ts'
 import { restoreNode } from '../../../src/recovery/restore-node.ts'
-import { tenantKeysOf } from '../../../src/recovery/revoke-tenants.ts'
+import { knownKeysOf, tenantKeysOf } from '../../../src/recovery/revoke-tenants.ts'
 import type { LaterKeys } from '../../../src/recovery/revoke-tenants.ts'
 import { TokenCodec, tokenDigest } from '../../../src/services/authorization/tokens.ts'
 import { noteOf } from '../../../src/services/core/entity-notes.ts'
@@ -45,6 +45,7 @@ beforeAll(async () => {
   keys.backedUp = await rotate(keys.before)
   tenants.set('listed', { id: '', key: keys.backedUp })
   await original.call('node0', '/db/api/v1/alias/set', { token: tenants.get('by-hand')?.key ?? '', body: {} })
+  for (const name of ['ann', 'bob']) await original.insic('--root', 'operator', 'add', name)
   backup = path.join(original.layout.home, 'backup')
   await original.insic('--root', 'cluster', 'backup', backup)
   keys.after = await rotate(keys.backedUp)
@@ -120,14 +121,18 @@ test.each([
 )
 
 /** Restores without the instance secret, so that any well-formed key counts. */
-async function keysAfter(later: Partial<LaterKeys>, tenantIds: string[] = []) {
+async function stateAfter(later: Partial<LaterKeys>, tenantIds: string[] = []) {
   const directory = path.join(original.layout.home, randomUUID())
   const incoming = await IncomingBackup.begin(decompressed(createReadStream(backup)))
   await restoreNode({ nodeId: 'node0', directory, raftAddress: '127.0.0.1:7000' }, incoming, {
     tenants: { filledTenants: [], revokedTenants: [], tenantIds },
     laterKeys: { forkMs: Infinity, inSecrets: [], instanceSecrets: ['another'], ...later },
   })
-  const state = await openState(directory)
+  return openState(directory)
+}
+
+async function keysAfter(...restore: Parameters<typeof stateAfter>) {
+  const state = await stateAfter(...restore)
   const found = tenantKeysOf(state.reader).map((tenant) => {
     const entity = state.reader.entity(tenant.entityId)
     return { ...tenant, owner: entity && noteOf({ clock: systemClock, reader: state.reader }, entity).owner }
@@ -177,4 +182,12 @@ test('a tenant that a restore renames stays revoked, and keeps its owner', async
     .map((one) => ({ ...one, isRevoked: true, own: { ...one.own, keyUuid: randomUUID() } }))
   const found = await keysAfter({ tenants: later }, [`renamed=${tenants.get('former')?.id}`])
   expect(found.find(({ name }) => name === 'renamed')).toMatchObject({ isRevoked: true, owner: 'insi.insi,insi' })
+})
+
+test('an operator key that the replaced cluster has revoked does not come back', async () => {
+  const before = await stateAfter({})
+  const { operatorKeyUuids: [, ...kept] = [], tenants: all } = knownKeysOf(before.reader)
+  const after = await stateAfter({ tenants: all, operatorKeyUuids: kept })
+  expect([kept.length, knownKeysOf(after.reader).operatorKeyUuids]).toEqual([1, kept])
+  await Promise.all([before.close(), after.close()])
 })
