@@ -10,17 +10,18 @@ import { ClientError } from '../client/errors.ts'
 import { isIssued } from '../contract/key-shapes.ts'
 import { ActivityPage } from './activity/activity-page.tsx'
 import { linkTo, useView } from './address.ts'
-import { AuditLogPage } from './audit-page.tsx'
-import { ClusterPage } from './cluster-page.tsx'
+import { AuditLogPage } from './admin/audit-page.tsx'
+import { ClusterPage } from './admin/cluster-page.tsx'
 import { EventsPage } from './events-page.tsx'
 import { FilesPage } from './files-page.tsx'
 import { nameText } from './format.ts'
 import { CachePage, ValuesPage } from './key-values-page.tsx'
 import { ApiKeysPage } from './keys-page.tsx'
+import { OperatorsPage } from './admin/operators-page.tsx'
 import { ActionForm, Button, Problem, SIGNED_OUT, useInterval, useListener, useLoaded } from './parts.tsx'
 import { insi, lookAt, may, mayList, otherTabs, impatient, signIn, signOut } from './session.ts'
 import type { Identity } from './session.ts'
-import { TenantsPage } from './tenants-page.tsx'
+import { TenantsPage } from './admin/tenants-page.tsx'
 import { showOffersOf } from './undo.tsx'
 import { UsagePage } from './usage-page.tsx'
 
@@ -34,6 +35,7 @@ interface Tab {
 const CHECK_INTERVAL_MS = 5_000
 
 const isRoot = ({ kind }: Identity): boolean => kind === 'root'
+const isOperator = (identity: Identity): boolean => isRoot(identity) || identity.role !== undefined
 const TABS: readonly Tab[] = [
   { page: 'values', title: 'Values', isFor: (identity) => mayList(identity, 'value'), Page: ValuesPage },
   { page: 'cache', title: 'Cache', isFor: (identity) => mayList(identity, 'cache'), Page: CachePage },
@@ -44,17 +46,18 @@ const TABS: readonly Tab[] = [
     isFor: (identity) => may(identity, 'subscribe') || may(identity, 'publish'),
     Page: EventsPage,
   },
-  { page: 'activity', title: 'Activity', isFor: () => true, Page: ActivityPage },
+  { page: 'activity', title: 'Activity', isFor: ({ role }) => role === undefined, Page: ActivityPage },
   {
     page: 'keys',
     title: 'API keys',
     isFor: (identity) => may(identity, 'manage') && !isRoot(identity),
     Page: ApiKeysPage,
   },
-  { page: 'usage', title: 'Usage', isFor: (identity) => !isRoot(identity), Page: UsagePage },
-  { page: 'tenants', title: 'Tenants', isFor: isRoot, Page: TenantsPage },
-  { page: 'audit', title: 'Audit log', isFor: isRoot, Page: AuditLogPage },
-  { page: 'cluster', title: 'Cluster', isFor: isRoot, Page: ClusterPage },
+  { page: 'usage', title: 'Usage', isFor: (identity) => !isOperator(identity), Page: UsagePage },
+  { page: 'tenants', title: 'Tenants', isFor: isOperator, Page: TenantsPage },
+  { page: 'operators', title: 'Operators', isFor: isRoot, Page: OperatorsPage },
+  { page: 'audit', title: 'Audit log', isFor: isOperator, Page: AuditLogPage },
+  { page: 'cluster', title: 'Cluster', isFor: isOperator, Page: ClusterPage },
 ]
 
 function App() {
@@ -101,6 +104,7 @@ function Frame({ identity, onChange, onSignOut }: FrameProps) {
         <h1 class="brand">Insi</h1>
         <span class="identity" title={`Signed in as ${identity.entity}`}>
           {nameText(identity.entity)}
+          {identity.role && ` (${identity.role})`}
         </span>
         <Button
           label="Sign out"
@@ -144,7 +148,7 @@ function Pages({ identity }: { readonly identity: Identity }) {
   useLayoutEffect(() => showOffersOf(identity.entity), [identity.entity])
   const view = useView()
   const tabs = TABS.filter((tab) => tab.isFor(identity))
-  const tab = tabs.find(({ page }) => page === view['page']) ?? tabs[isRoot(identity) ? tabs.length - 1 : 0]
+  const tab = tabs.find(({ page }) => page === view['page']) ?? tabs[isOperator(identity) ? tabs.length - 1 : 0]
   document.title = tab === undefined ? 'Insi' : `${tab.title} – Insi`
   const nav = useRef<HTMLElement>(null)
   // On phones, not all tabs fit.
@@ -210,7 +214,8 @@ function SignIn({ error, onDone }: { readonly error: unknown; readonly onDone: (
           API key
           <input name="key" type="password" autocomplete="current-password" spellcheck={false} required autofocus />
           <small>
-            The API key of a tenant shows its data. The root key (<code>insic root-key</code>) also shows the cluster.
+            The API key of a tenant shows its data. An operator key or the root key (<code>insic root-key</code>) shows
+            the cluster.
           </small>
         </label>
       </ActionForm>

@@ -127,9 +127,15 @@ function StrictTokens({ keys }: { readonly keys: readonly KeyInfo[] }) {
 }
 
 /** The cluster only records the hour in which an API key was used. */
-function periodText(start: string): string {
+export function periodText(start: string): string {
   const format = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' })
   return format.formatRange(Date.parse(start), Date.parse(start) + KEY_USE_RESOLUTION_MS)
+}
+
+export function typedTtlMs(text: string): number | null {
+  const ttlMs = typedDurationMs(text)
+  if (ttlMs === undefined) throw new Error('Enter the time as a number and a unit, such as 12h or 30d.')
+  return ttlMs
 }
 
 type ListedRule = Omit<RuleInfo, 'permissions'>
@@ -152,8 +158,7 @@ function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
     return parts.length === 0 ? undefined : parts
   }
   const create = async (field: (name: string) => string): Promise<void> => {
-    const ttlMs = typedDurationMs(field('ttl'))
-    if (ttlMs === undefined) throw new Error('Enter the time as a number and a unit, such as 12h or 30d.')
+    const ttlMs = typedTtlMs(field('ttl'))
     const permissions = PERMISSIONS.filter((one) => field(one) !== '')
     const [keyPrefixes, topics] = [listOf(field('prefixes')), listOf(field('topics'))]
     const spaces = SPACES.filter((one) => field(one) !== '')

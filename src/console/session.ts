@@ -4,7 +4,8 @@ import { ClientError } from '../client/errors.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import type { GrantSpace, Permission } from '../contract/grant.ts'
 import { CONSOLE } from '../contract/node-routes.ts'
-import { CONSOLE_API_KEY } from '../contract/route.ts'
+import { CONSOLE_API_KEY, isOpenTo } from '../contract/route.ts'
+import type { Route } from '../contract/route.ts'
 
 const SIGN_OUT_TIMEOUT_MS = 6_000
 
@@ -67,6 +68,15 @@ export async function signOut(): Promise<void> {
   } finally {
     otherTabs.postMessage(null)
   }
+}
+
+/** Whether root or an operator is signed in, and may use this route. */
+export function mayCall({ kind, role }: Identity, route: Pick<Route, 'name' | 'role'>): boolean {
+  return kind === 'root' || (role !== undefined && isOpenTo(role, route))
+}
+
+export interface PageProps {
+  readonly identity: Identity
 }
 
 /** Whether the key may list this kind of data. */

@@ -1,13 +1,14 @@
-// Lists tenants with their usage. Root can create, limit, restore and delete them here.
+// Lists tenants with their usage. Root and admins also manage them here.
 import { useState } from 'preact/hooks'
-import type { CreatedEntity } from '../client/entities.ts'
-import type { EntityInsight } from '../contract/insight-routes.ts'
-import { sizeText, declaredLimitsText } from '../client/monitoring.ts'
-import { KEY_ID_CHARS } from '../contract/limits.ts'
-import type { RestoredEntity } from '../contract/entity-routes.ts'
-import { ClientError } from '../client/errors.ts'
-import { linkTo, open, replace, useView } from './address.ts'
-import { nameText, number, time } from './format.ts'
+import type { CreatedEntity } from '../../client/entities.ts'
+import type { EntityInsight } from '../../contract/insight-routes.ts'
+import { sizeText, declaredLimitsText } from '../../client/monitoring.ts'
+import { KEY_ID_CHARS } from '../../contract/limits.ts'
+import { KEYS, LIMIT_ROUTES } from '../../contract/entity-routes.ts'
+import type { RestoredEntity } from '../../contract/entity-routes.ts'
+import { ClientError } from '../../client/errors.ts'
+import { linkTo, open, replace, useView } from '../address.ts'
+import { nameText, number, time } from '../format.ts'
 import {
   Button,
   CopyButton,
@@ -22,8 +23,9 @@ import {
   FactList,
   UsageMeter,
   useInterval,
-} from './parts.tsx'
-import { insi } from './session.ts'
+} from '../parts.tsx'
+import { insi, mayCall } from '../session.ts'
+import type { PageProps } from '../session.ts'
 
 const PAGE_TENANTS = 50
 const RESOURCES = [
@@ -40,7 +42,7 @@ const LIMIT_FIELDS = [
   ['subscribers', 'Subscribers', 1],
 ] as const
 
-export function TenantsPage() {
+export function TenantsPage({ identity }: PageProps) {
   const { sort = 'diskBytes', find = '' } = useView()
   const { error, reload, value: page } = useLoaded((signal) => insi.insight.entities({ limit: 0, signal }), [])
   const [shownCount, setShownCount] = useState(PAGE_TENANTS)
@@ -74,9 +76,11 @@ export function TenantsPage() {
             <option value="name">Name</option>
           </select>
         </label>
-        <FormButton label="New tenant" submit="Create" action={create}>
-          <LabeledInput label="Name of the app or customer" name="name" required autofocus />
-        </FormButton>
+        {mayCall(identity, KEYS.create) && (
+          <FormButton label="New tenant" submit="Create" action={create}>
+            <LabeledInput label="Name of the app or customer" name="name" required autofocus />
+          </FormButton>
+        )}
       </div>
       {created === null ? null : (
         <p role="status" class="notice">
@@ -88,7 +92,7 @@ export function TenantsPage() {
       {entities.length > 0 ? (
         <Table label="Tenants" columns={['Name', ...RESOURCES.map(([, title]) => title)]} hasActions>
           {entities.slice(0, shownCount).map((entity) => (
-            <EntityRow key={entity.keyUuid} entity={entity} onChange={reload} />
+            <EntityRow identity={identity} key={entity.keyUuid} entity={entity} onChange={reload} />
           ))}
         </Table>
       ) : page === undefined ? null : find !== '' ? (
@@ -117,12 +121,13 @@ interface EntityProps {
   readonly onChange: () => void
 }
 
-function EntityRow({ entity, onChange }: EntityProps) {
+function EntityRow({ entity, identity, onChange }: EntityProps & PageProps) {
+  const isRoot = identity.kind === 'root'
   const { name, status, token, usage } = entity
   return (
     <tr>
       <td>
-        {status === 'active' ? (
+        {status === 'active' && isRoot ? (
           <a href={linkTo({ page: 'usage', tenant: token.slice(0, KEY_ID_CHARS) })}>{nameText(name)}</a>
         ) : (
           nameText(name)
@@ -136,6 +141,8 @@ function EntityRow({ entity, onChange }: EntityProps) {
       <td class="buttons">
         {status !== 'active' ? (
           <span class="dim">{status === 'deleting' ? 'being deleted' : 'being restored'}</span>
+        ) : !isRoot ? (
+          mayCall(identity, LIMIT_ROUTES.set) && <Limits entity={entity} onChange={onChange} />
         ) : (
           <>
             <Button

@@ -1,10 +1,10 @@
-// Shows administrative changes, and who made them. Requires the root key.
+// Shows administrative changes, and who made them.
 import { useState } from 'preact/hooks'
-import { authorOf, detailsOf } from '../client/monitoring.ts'
-import { open, useView } from './address.ts'
-import { exactTime, nameText } from './format.ts'
-import { Button, Empty, Filter, Problem, Table, useLoaded } from './parts.tsx'
-import { insi } from './session.ts'
+import { authorOf, detailsOf } from '../../client/monitoring.ts'
+import { open, useView } from '../address.ts'
+import { exactTime, nameText } from '../format.ts'
+import { Button, Empty, Filter, Problem, Table, useLoaded } from '../parts.tsx'
+import { insi } from '../session.ts'
 
 const COLUMNS = ['Time', 'Action', 'Tenant', 'What', 'By', 'Address', 'Details']
 const PAGE_RECORDS = 50

@@ -1,12 +1,13 @@
-// Shows the cluster as a whole: its nodes, its load, and what has changed recently. Operators also change it here. Requires the root key.
+// Shows the cluster as a whole: its nodes, its load, and what has changed recently. Operators also change it here.
 import { useState } from 'preact/hooks'
-import { AWAY } from '../contract/cluster-view.ts'
-import type { ClusterStatus, ClusterMember } from '../contract/cluster-view.ts'
-import { OVERVIEW } from '../contract/node-routes.ts'
-import type { Overview } from '../contract/node-routes.ts'
-import { sizeText } from '../client/monitoring.ts'
-import type { ClusterStep } from '../client/cluster.ts'
-import { nameText, number, time } from './format.ts'
+import { CLUSTER } from '../../contract/cluster-routes.ts'
+import { AWAY } from '../../contract/cluster-view.ts'
+import type { ClusterStatus, ClusterMember } from '../../contract/cluster-view.ts'
+import { OVERVIEW } from '../../contract/node-routes.ts'
+import type { Overview } from '../../contract/node-routes.ts'
+import { sizeText } from '../../client/monitoring.ts'
+import type { ClusterStep } from '../../client/cluster.ts'
+import { nameText, number, time } from '../format.ts'
 import {
   FactList,
   Problem,
@@ -19,12 +20,13 @@ import {
   Dialog,
   Table,
   saveFile,
-} from './parts.tsx'
-import type { Facts } from './parts.tsx'
+} from '../parts.tsx'
+import type { Facts } from '../parts.tsx'
 import { Requests } from './requests.tsx'
-import { RunbookLink, inline } from './runbooks.tsx'
-import { impatient, insi } from './session.ts'
-import { linkTo } from './address.ts'
+import { RunbookLink, inline } from '../runbooks.tsx'
+import { impatient, insi, mayCall } from '../session.ts'
+import type { PageProps } from '../session.ts'
+import { linkTo } from '../address.ts'
 
 const POLL_INTERVAL_MS = 2_000
 
@@ -38,7 +40,7 @@ const STATES = {
   no_quorum: ['bad', 'There is no leader, so nothing can be written. After a failure, this takes a few seconds.'],
 } as const
 
-export function ClusterPage() {
+export function ClusterPage({ identity }: PageProps) {
   const { error, reload, value } = useLoaded(() => impatient.ask(OVERVIEW, {}), [])
   useInterval(reload, POLL_INTERVAL_MS)
   if (value === undefined) return <Problem error={error} />
@@ -55,9 +57,11 @@ export function ClusterPage() {
       <Problem error={error} />
       <Problems problems={problems} />
       <FactList facts={factsOf(value)} />
-      <Operations onChange={reload} />
+      {mayCall(identity, CLUSTER.add) && <Operations identity={identity} onChange={reload} />}
       <h2>Nodes</h2>
-      {cluster === null ? null : <MemberTable cluster={cluster} onChange={reload} />}
+      {cluster === null ? null : (
+        <MemberTable mayChange={mayCall(identity, CLUSTER.remove)} cluster={cluster} onChange={reload} />
+      )}
       <Requests />
       <h2>Recent changes</h2>
       <ol class="events">
@@ -111,7 +115,7 @@ function factsOf({ cluster, entities, hasBackupLocation, nodeId, protection, ver
 }
 
 /** What operators do with the whole cluster: back it up and add a node. */
-function Operations({ onChange }: { readonly onChange: () => void }) {
+function Operations({ identity, onChange }: PageProps & { readonly onChange: () => void }) {
   const [received, setReceived] = useState<number | null>(null)
   const [failure, setFailure] = useState<unknown>()
   const backUp = async (): Promise<void> => {
@@ -139,19 +143,24 @@ function Operations({ onChange }: { readonly onChange: () => void }) {
     <>
       <Problem error={failure} />
       <div class="bar">
-        <Button
-          label={received === null ? 'Back up now' : `Backing up: ${sizeText(received)}`}
-          disabled={received !== null}
-          onClick={() => void backUp()}
-        />
-        <FormButton label="Restore" class="secondary" submit="Choose a tenant" action={chooseTenant}>
-          <p>
-            You can restore a single tenant from a backup while the cluster keeps running. All others stay as they are.
-          </p>
-          <p>
-            To restore everything, start a new cluster from the backup: <code>insid restore --help</code>
-          </p>
-        </FormButton>
+        {mayCall(identity, CLUSTER.backup) && (
+          <>
+            <Button
+              label={received === null ? 'Back up now' : `Backing up: ${sizeText(received)}`}
+              disabled={received !== null}
+              onClick={() => void backUp()}
+            />
+            <FormButton label="Restore" class="secondary" submit="Choose a tenant" action={chooseTenant}>
+              <p>
+                You can restore a single tenant from a backup while the cluster keeps running. All others stay as they
+                are.
+              </p>
+              <p>
+                To restore everything, start a new cluster from the backup: <code>insid restore --help</code>
+              </p>
+            </FormButton>
+          </>
+        )}
         <FormButton label="Add a node" class="secondary" submit="Add" action={add}>
           <p>
             Add the node to <code>cluster.yaml</code> and start it first. It copies all data, and then gets a vote. On
@@ -180,14 +189,15 @@ const TITLES: Readonly<Record<Action, string>> = {
 
 interface MemberTableProps {
   readonly cluster: ClusterStatus
+  readonly mayChange: boolean
   readonly onChange: () => void
 }
 
-function MemberTable({ cluster, onChange }: MemberTableProps) {
+function MemberTable({ cluster, mayChange, onChange }: MemberTableProps) {
   const [step, setStep] = useState<ClusterStep | null>(null)
   return (
     <>
-      <Table label="Nodes" columns={['Node', 'Role', 'State', 'Entries behind', 'Address']} hasActions>
+      <Table label="Nodes" columns={['Node', 'Role', 'State', 'Entries behind', 'Address']} hasActions={mayChange}>
         {cluster.members.map((member) => (
           <tr key={member.memberId}>
             <td>{member.nodeId}</td>
@@ -197,24 +207,27 @@ function MemberTable({ cluster, onChange }: MemberTableProps) {
             </td>
             <td>{number(member.lagEntries)}</td>
             <td>{member.raftAddress}</td>
-            <td>
-              <select
-                aria-label={`Change ${member.nodeId}`}
-                value=""
-                onChange={({ currentTarget }) => {
-                  const { incarnation, nodeId } = member
-                  setStep({ action: currentTarget.value as Action, nodeId, incarnation })
-                  currentTarget.value = ''
-                }}
-              >
-                <option value="">Change …</option>
-                {actionsFor(member).map((action) => (
-                  <option key={action} value={action}>
-                    {TITLES[action]}
-                  </option>
-                ))}
-              </select>
-            </td>
+            {mayChange && (
+              <td>
+                <select
+                  aria-label={`Change ${member.nodeId}`}
+                  value=""
+                  onChange={({ currentTarget }) => {
+                    const { incarnation, nodeId } = member
+                    const action = currentTarget.value as Action
+                    setStep(action === 'transfer' ? { action, target: nodeId } : { action, nodeId, incarnation })
+                    currentTarget.value = ''
+                  }}
+                >
+                  <option value="">Change …</option>
+                  {actionsFor(member).map((action) => (
+                    <option key={action} value={action}>
+                      {TITLES[action]}
+                    </option>
+                  ))}
+                </select>
+              </td>
+            )}
           </tr>
         ))}
       </Table>
@@ -253,7 +266,10 @@ function Step(props: { readonly step: ClusterStep; readonly onClose: () => void;
     onDone()
   }
   return (
-    <Dialog title={`${TITLES[step.action as Action]}: ${'nodeId' in step ? step.nodeId : ''}`} onClose={onClose}>
+    <Dialog
+      title={`${TITLES[step.action as Action]}: ${'nodeId' in step ? step.nodeId : step.target}`}
+      onClose={onClose}
+    >
       <Problem error={error} />
       {plan === undefined ? null : (
         <>

@@ -1,13 +1,13 @@
 // What the nodes have served within the last hour.
 import { useMemo, useState, useEffect, useRef } from 'preact/hooks'
 import UPlot from 'uplot'
-import { longestPhases, slowestOf, subjectText, totalLoad } from '../client/monitoring.ts'
-import type { NodeSlowRequest, TotalLoad } from '../client/monitoring.ts'
-import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../contract/limits.ts'
-import { REQUESTS } from '../contract/node-routes.ts'
-import { nameText, number } from './format.ts'
-import { Problem, Table, useInterval, useLoaded } from './parts.tsx'
-import { http } from './session.ts'
+import { longestPhases, slowestOf, subjectText, totalLoad } from '../../client/monitoring.ts'
+import type { NodeSlowRequest, TotalLoad } from '../../client/monitoring.ts'
+import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
+import { REQUESTS } from '../../contract/node-routes.ts'
+import { nameText, number } from '../format.ts'
+import { Problem, Table, useInterval, useLoaded } from '../parts.tsx'
+import { http } from '../session.ts'
 
 const RATES: readonly ChartLine<TotalLoad>[] = [
   // Below the others, because it is usually 0.

@@ -1,0 +1,71 @@
+// The console with operator keys.
+import { eventually } from '../support/eventually.ts'
+import { ProcessCluster } from '../support/nodes/process-cluster.ts'
+import { Chromium } from './chromium.ts'
+import type { Page } from './chromium.ts'
+import { press, shows, submit } from './console-page.ts'
+
+let cluster: ProcessCluster
+let chromium: Chromium
+beforeAll(async () => {
+  cluster = await ProcessCluster.running(3)
+  await cluster.createKey('shop')
+  chromium = await Chromium.start()
+})
+afterAll(async () => {
+  await chromium?.stop()
+  await cluster?.destroy()
+})
+
+async function signedIn(key: string, nodeId: string): Promise<Page> {
+  const page = await chromium.open(`http://127.0.0.1:${cluster.node(nodeId).privatePort}/`)
+  await shows(page, 'Sign in')
+  await submit(page, { key })
+  await shows(page, 'Failures tolerated')
+  return page
+}
+const textsOf = (page: Page, selector: string): Promise<unknown> =>
+  page.run(`return [...document.querySelectorAll('${selector}')].map((one) => one.textContent)`)
+async function visit(page: Page, title: string, text: string): Promise<void> {
+  await page.run(`[...document.querySelectorAll('nav a')].find((one) => one.textContent === '${title}').click()`)
+  await shows(page, text)
+}
+
+test('an admin moves the leadership, and can only create and limit tenants', async () => {
+  const { stdout } = await cluster.insic('--root', 'operator', 'add', 'bob', '--role', 'admin', '--key-only')
+  const page = await signedIn(stdout.trim(), 'node2')
+  expect(await textsOf(page, 'main .bar button')).toEqual(['Add a node'])
+  const target = (await cluster.leader()) === 'node1' ? 'node0' : 'node1'
+  await page.run(`
+    const select = document.querySelector('[aria-label="Change ${target}"]')
+    select.value = 'transfer'
+    select.dispatchEvent(new Event('change'))`)
+  await eventually('the leader has changed', async () => {
+    await page.run(`document.querySelector('dialog [type=submit]')?.click()`)
+    return (await cluster.leader()) === target || undefined
+  })
+  await visit(page, 'Tenants', 'shop')
+  expect(await textsOf(page, 'main button, main a')).toEqual(['New tenant', 'Limits'])
+  await cluster.insic('--root', 'operator', 'revoke', 'bob')
+})
+
+test('a viewer finds a stopped node, can change nothing, and is signed out when root revokes the key', async () => {
+  const root = await signedIn(cluster.rootKey, 'node0')
+  await visit(root, 'Operators', 'no operator keys')
+  await press(root, 'New operator key')
+  await shows(root, 'Expires in')
+  await submit(root, { name: 'ann', ttl: '30d' })
+  await shows(root, 'Last used')
+  await cluster.kill('node2')
+  const page = await signedIn(String(await textsOf(root, '.notice code')), 'node1')
+  await shows(page, 'A node is unavailable')
+  expect(await textsOf(page, 'nav a')).toEqual(['Tenants', 'Audit log', 'Cluster'])
+  expect(await textsOf(page, 'main .bar button, table select')).toEqual([])
+  await visit(page, 'Tenants', 'shop')
+  expect(await textsOf(page, 'main button, main a')).toEqual([])
+  await visit(page, 'Audit log', 'operator.create')
+  await press(root, 'Revoke')
+  await shows(root, 'is signed out')
+  await root.run(`document.querySelector('dialog [type=submit]').click()`)
+  await shows(page, 'Sign in')
+})
