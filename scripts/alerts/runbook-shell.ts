@@ -64,12 +64,12 @@ This one is for machines that are set up as in [MACHINES.md](MACHINES.md) and na
 
 ${definitionsOf(names, 'machines')}
 
-${names.includes('tenant') ? 'Before you use `tenant`, set the variable `KEY` to the API key of a tenant.\n\n' : ''}`
+${names.includes('tenant') ? 'Before you use `tenant`, run `KEY=$(insic tenant show NAME --key-only)`.\n\n' : ''}`
 
 const ERASE_NOTE =
   '`erase` gives a node an empty disk, to which it copies all data from the others. It deletes nothing until the cluster has confirmed that it can do without the node.\n\n'
-const KEY_NOTE = 'Replace `KEY` with the API key of a tenant, which `insic tenant list 0 10000` shows.\n\n'
+const TENANT_NOTE = 'Replace `TENANT` with the name of a tenant.\n\n'
 
 /** What the reader must know about the commands of a runbook. */
 export const notesOf = (page: string): string =>
-  (/\berase insi-/.test(page) ? ERASE_NOTE : '') + (/ KEY\b/.test(page) ? KEY_NOTE : '')
+  (/\berase insi-/.test(page) ? ERASE_NOTE : '') + (/ TENANT\b/.test(page) ? TENANT_NOTE : '')
