@@ -1,4 +1,6 @@
-// Changes the instance secret with the commands from docs/KUBERNETES-OPERATIONS.md, and then scales down with the same reconciler.
+// Changes the instance secret with the commands from docs/KUBERNETES-OPERATIONS.md, replaces a tenant's keys as after a leak, and then
+// scales down with the same reconciler.
+import { eventually } from '../support/eventually.ts'
 import { requireCluster, run } from './support/cluster-tools.ts'
 import { documentedCommands } from './support/documented-commands.ts'
 import { Release, pods } from './support/release.ts'
@@ -9,7 +11,7 @@ const TEST_TIMEOUT_MS = 400_000
 const RECONCILER = 'app.kubernetes.io/component=reconciler'
 const release = new Release()
 
-beforeAll(() => release.create(), TEST_TIMEOUT_MS)
+beforeAll(() => release.create('tenants.shop.limits.disk=1GiB'), TEST_TIMEOUT_MS)
 afterAll(() => release.remove(), TEST_TIMEOUT_MS)
 
 const bash = (block: string): Promise<string> => run('bash', ['-euc', block])
@@ -33,6 +35,20 @@ test(
     await release.underLoad('previous instance secret removed', { through: pods(3) }, () =>
       bash(forget).then(() => undefined),
     )
+    await release.underLoad('keys of a tenant replaced', { through: pods(3) }, async () => {
+      const inSecret = async (): Promise<string> => atob(await release.field('secret/insi-shop', '.data.password'))
+      const leaked = await inSecret()
+      const steps = documentedCommands('When the instance secret has leaked', release.namespace, [], 'FAILURES.md')
+      const printed = await bash(
+        steps.join('').replaceAll('insic ', `kubectl -n ${release.namespace} exec insi-0 -- insic `),
+      )
+      const key = printed.trim().split('\t').at(-1) ?? ''
+      expect(key).not.toBe(leaked)
+      await eventually('the Secret has the new key', async () => (await inSecret()) === key || undefined, {
+        timeoutMs: 150_000,
+      })
+      for (const one of [leaked, key]) expect(await release.insic('insi-1', 'key', 'verify', one)).toContain('Verified')
+    })
     await release.underLoad('scaled from 3 to 1 after that', { through: ['insi-0'] }, async () => {
       await release.scale(1)
       await release.settled(1)

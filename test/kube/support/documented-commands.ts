@@ -17,7 +17,7 @@ export function documentedCommands(
   const sections = pages.flatMap((name) => readFileSync(path.join(DOCS, name), 'utf8').split(/^#{2,3} /m))
   const section = sections.find((text) => text.startsWith(`${heading}\n`))
   if (section === undefined) throw new Error(`there is no section ${heading} in ${pages.join(', ')}`)
-  return [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) =>
+  return [...section.matchAll(/^ *```sh\n(.*?)^ *```$/gms)].map(([, block = '']) =>
     block
       .replaceAll('kubectl -n insi ', `kubectl -n ${namespace} `)
       .replaceAll(/namespace insi\b/g, `namespace ${namespace}`)
