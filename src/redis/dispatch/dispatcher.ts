@@ -22,6 +22,7 @@ import { untilCostlyRead } from './joined-reads.ts'
 import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
 import { admit, charge, hasZeroRate, ratePerSecondOf } from './rate-limits.ts'
+import { Regrouping } from './regrouping.ts'
 import { REPLY_BYTES_AT_ONCE, contextOf, onlyReads, prepare, requireDatabase } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 import { storedListsOf } from './stored-lists.ts'
@@ -39,6 +40,7 @@ export class Dispatcher implements Dispatching {
   readonly #connection: RedisConnection
   readonly #jobs: JobSender
   readonly #meter: Meter
+  #regrouping: Regrouping | undefined
   #answerCount = 0
   /** A command gets no reply, so the following ones must not get any either. */
   #isSilent = false
@@ -68,7 +70,18 @@ export class Dispatcher implements Dispatching {
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
     if (received instanceof Error || !mayGroup || !isOrdinary || !isGroupable(received))
       return this.#answerOne(received)
-    return this.#run([received, ...connection.following(isGroupable)], true)
+    const group = [received, ...connection.following(isGroupable)]
+    const wanted = this.#regrouping?.next(group.length)
+    // A read at the start needs no commit.
+    if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#run(group, true)
+    return this.#fill(group, wanted.count, wanted.untilMs).then(() => this.#run(group, true))
+  }
+
+  async #fill(group: Args[], count: number, untilMs: number): Promise<void> {
+    const connection = this.#connection
+    while (group.length < count && (await connection.moreData(untilMs)))
+      group.push(...connection.following(isGroupable))
+    this.#regrouping?.onWaited(group.length >= count)
   }
 
   async exec(): Promise<void> {
@@ -225,10 +238,18 @@ export class Dispatcher implements Dispatching {
     // The time that a client has blocked is not latency.
     if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.restart())
     if (group.every(onlyReads)) return this.#meter.traced(() => readLocally(errand, group))
-    if (!group.every(isDirect)) return runJobs(errand, group)
+    if (!group.every(isDirect)) return this.#runJobs(errand, group)
     return this.#meter
       .traced(() => writeDirectly(errand, group))
       .then((isDone) => (isDone ? undefined : runJobs(errand, group)))
+  }
+
+  async #runJobs(errand: Errand, group: readonly Request[]): Promise<void> {
+    const { startedMs: startMs } = this.#meter
+    await runJobs(errand, group)
+    const { activeMs, deps } = this.#connection
+    this.#regrouping ??= new Regrouping()
+    this.#regrouping.onAnswered({ count: group.length, startMs, activeMs, endMs: deps.clock.monotonicMs() })
   }
 
   /** For commands that write their own reply. */

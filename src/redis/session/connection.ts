@@ -147,6 +147,8 @@ export class RedisConnection {
   /** How much of the socket's traffic is in the figures of a tenant. */
   #countedInputBytes = 0
   #countedOutputBytes = 0
+  /** Set while a group waits for more commands. */
+  #onMoreData: ((hasArrived: true) => void) | undefined
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -471,10 +473,26 @@ export class RedisConnection {
     return found
   }
 
+  /** Resolves with false if nothing that could follow arrives in time. */
+  async moreData(untilMs: number): Promise<boolean> {
+    const { clock } = this.deps
+    const waitMs = untilMs - clock.monotonicMs()
+    if (waitMs <= 0 || this.#next !== undefined || this.#socket.isPaused()) return false
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    // Timers run before sockets are read.
+    const timer = clock.after(Math.ceil(waitMs), () => void this.nextTurn().then(() => resolve(false)))
+    this.#onMoreData = resolve
+    const hasArrived = await promise
+    timer.cancel()
+    this.#onMoreData = undefined
+    return hasArrived
+  }
+
   #onData(chunk: Buffer): void {
     this.activeMs = this.deps.clock.monotonicMs()
     if (this.#isEnding || this.activeMs > this.#acceptsUntilMs) return
     this.#parser.push(chunk)
+    this.#onMoreData?.(true)
     if (!this.#isBusy) void this.#process()
     else if (this.#parser.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !this.memory.addBacklog(chunk.length))
       this.#socket.pause()
