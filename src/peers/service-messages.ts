@@ -223,6 +223,8 @@ export const SERVICE_RESPONSES = {
     errorCode: string,
     /** Only for a sender that has asked for them. */
     reports: added(nullable(bytes), null),
+    /** The leader has kept the texts of the scripts. Only for a sender that has listed `textHashes`. */
+    keepsTexts: added(boolean, false),
   }),
   /** Null if the node no longer has the parcel. */
   parcel: struct({ piece: nullable(bytes), sizeBytes: uint }),

@@ -41,6 +41,7 @@ const WORK = {
   wantsChanged: false,
   wantsReports: false,
   wantsCalls: false,
+  textHashes: null,
 } as const
 const OUTCOMES = [
   { failure: null, replies: buffers(':1\r\n', '+OK\r\n'), operationCount: 2 },

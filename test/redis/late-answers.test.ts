@@ -1,4 +1,4 @@
-// A job that has only read leaves no receipt, so a later attempt may write. The answer of the earlier one must not count then.
+// The attempts of a follower's request to the executor: late answers, withdrawn jobs, and scripts that the leader lacks.
 import { systemRandom } from '../../src/base/random.ts'
 import type { ServiceResponseTo } from '../../src/peers/service-messages.ts'
 import { Executor } from '../../src/redis/executor/executor.ts'
@@ -49,7 +49,15 @@ function depsWith(changes: object) {
     ...changes,
   }
   const replicator = { term: 1, channel }
-  const deps = { ...parts, random: systemRandom, services, engine, questions: {}, replicator, thresholds: THRESHOLDS }
+  const deps = {
+    ...parts,
+    random: systemRandom,
+    services,
+    engine,
+    questions: { announceThreads() {} },
+    replicator,
+    thresholds: THRESHOLDS,
+  }
   return { deps: deps as unknown as ExecutorDeps, replicator }
 }
 
@@ -89,7 +97,7 @@ const jobOf = (...lines: string[]): Submitted => ({
 async function runOnLeader(request: JobsRequest): Promise<ServiceResponseTo<'jobs'>> {
   const answer = await new Executor(depsWith({}).deps).run(request)
   if (answer === 'forgotten') throw new Error(answer)
-  return { type: 'jobs', ...answer, errorCode: '' }
+  return { type: 'jobs', ...answer, errorCode: '', keepsTexts: false }
 }
 
 test('a late answer of an earlier attempt does not count after a later one was sent', async () => {
@@ -98,9 +106,16 @@ test('a late answer of an earlier attempt does not count after a later one was s
   replicator.channel.leadershipEpoch += 1
   const second = await attempt(1)
   const outcomes = [outcomeFormat.encode({ ...EMPTY_OUTCOME, replies: [Buffer.from('$-1\r\n')] })]
-  first.answer({ type: 'jobs', outcomes, isAlone: false, errorCode: '', reports: null })
+  first.answer({ type: 'jobs', outcomes, isAlone: false, errorCode: '', reports: null, keepsTexts: false })
   // The second attempt may have taken the lock.
-  second.answer({ type: 'jobs', outcomes: [], isAlone: false, errorCode: 'forgotten', reports: null })
+  second.answer({
+    type: 'jobs',
+    outcomes: [],
+    isAlone: false,
+    errorCode: 'forgotten',
+    reports: null,
+    keepsTexts: false,
+  })
   await expect(outcome).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
 })
 
@@ -161,4 +176,41 @@ test('a leader repeats its answer only in the same term', async () => {
   leader.replicator.term = 3
   await expect(replyOf(executor, 1, true)).rejects.toMatchObject({ code: 'NO_LEADER' })
   expect(await replyOf(executor, 3, true)).toBe('+OK\r\n')
+})
+
+test('a script is sent once to each leader that keeps it, and its transaction always runs whole', async () => {
+  const text = Buffer.from(`return redis.call('INCR', 'runs') --${'x'.repeat(5_000)}`)
+  const { job } = jobOf('INCR runs', 'EVALSHA  0')
+  const submitted = {
+    ...LOCK,
+    job: { ...job, commands: job.commands.map((one, at) => (at === 0 ? one : { ...one, text })) },
+  }
+  let respond = runOnLeader
+  const newLeader = (term: number): Executor => {
+    const leader = depsWith({ respond: (_: string, handler: typeof respond) => (respond = handler) })
+    leader.replicator.term = replicator.term = term
+    return new Executor(leader.deps)
+  }
+  const sent: string[] = []
+  const ask = (_: string, request: JobsRequest) => (
+    sent.push(request.work.length > text.length ? 'text' : 'hash'),
+    respond(request)
+  )
+  const { deps, replicator } = depsWith({ leadsSinceMs: null, leaderAddress: 'leader', ask })
+  const sender = new JobSender(deps)
+  let count = 0
+  const runTwice = async (): Promise<string> => {
+    for (const _ of [1, 2])
+      expect(String((await sender.run(submitted)).replies)).toBe(`:${++count}\r\n,:${++count}\r\n`)
+    return sent.splice(0).join(' ')
+  }
+  // This one answers like an earlier release.
+  expect(await runTwice()).toBe('text text')
+  newLeader(2)
+  expect(await runTwice()).toBe('text hash')
+  // As if it had evicted the text.
+  newLeader(2)
+  expect(await runTwice()).toBe('hash text hash')
+  newLeader(3)
+  expect(await runTwice()).toBe('text hash')
 })

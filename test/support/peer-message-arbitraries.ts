@@ -274,6 +274,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
     isAlone: fc.boolean(),
     errorCode: text,
     reports: fc.option(fewBytes),
+    keepsTexts: fc.boolean(),
   }),
   fc.record({ type: type('parcel'), piece: fc.option(fewBytes), sizeBytes: uint }),
   fc.record({ type: type('backup-waits') }),

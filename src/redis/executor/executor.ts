@@ -8,11 +8,14 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { insiError } from '../../contract/errors.ts'
 import { codeOf } from '../../peers/leader-requests.ts'
+import { LoadedScripts } from '../cluster/loaded-scripts.ts'
+import { MISSING_TEXT, withAllTexts } from '../cluster/script-texts.ts'
 import { Shortage } from '../protocol/errors.ts'
 import { BatchRunner } from './batch-runner.ts'
 import type { RunnerDeps } from './batch-runner.ts'
 import { reportOfStopped, reportsFormat } from './command-reports.ts'
 import { SEED_COUNT, workFormat } from './formats.ts'
+import type { Work } from './formats.ts'
 import { LargeTurns } from './large-turns.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsAnswer, JobsRequest, Pending } from './pending-request.ts'
@@ -48,11 +51,15 @@ export class Executor {
     this.#receipts = new Receipts(deps)
     this.#runner = new BatchRunner(deps, this.#receipts, (one) => !this.#turns.isFree(one) || this.#isHeldBack(one))
     this.#pace = new TokenPace(deps.clock)
+    const texts = new LoadedScripts()
     deps.replicator.channel.respond('jobs', async (request, address) => {
-      const failed = { type: 'jobs', outcomes: [], isAlone: false, reports: null } as const
+      const failed = { type: 'jobs', outcomes: [], isAlone: false, reports: null, keepsTexts: false } as const
       try {
-        const answer = await this.run(request, address)
-        return answer === 'forgotten' ? { ...failed, errorCode: answer } : { type: 'jobs', ...answer, errorCode: '' }
+        const work = withAllTexts(workOf(request), request.entityId, texts)
+        if (work === null) return { ...failed, errorCode: MISSING_TEXT }
+        const answer = await this.run(request, address, work)
+        if (answer === 'forgotten') return { ...failed, errorCode: answer }
+        return { type: 'jobs', ...answer, errorCode: '', keepsTexts: work.textHashes !== null }
       } catch (error) {
         return { ...failed, errorCode: codeOf(error) }
       }
@@ -60,18 +67,26 @@ export class Executor {
   }
 
   /** Runs a request on the leader, unless an earlier attempt has. `forgotten` if that is no longer known. */
-  async run(request: JobsRequest, address: string | null = null): Promise<JobsAnswer | 'forgotten'> {
+  async run(
+    request: JobsRequest,
+    address: string | null = null,
+    work = workOf(request),
+  ): Promise<JobsAnswer | 'forgotten'> {
     if (request.term !== this.#deps.replicator.term) throw insiError('NO_LEADER')
-    return this.#receipts.once(request, () => this.#accept(request, false, address))
+    return this.#receipts.once(request, () => this.#accept(request, work, false, address))
   }
 
   /** Runs a request that only reads on this node, whether it leads or not. */
   async runHere(request: JobsRequest): Promise<JobsAnswer> {
-    return (await this.#accept(request, true, null)) as JobsAnswer
+    return (await this.#accept(request, workOf(request), true, null)) as JobsAnswer
   }
 
-  #accept(request: JobsRequest, isLocal: boolean, address: string | null): Promise<JobsAnswer | 'forgotten'> {
-    const work = workFormat.decode(Buffer.from(request.work.buffer, request.work.byteOffset, request.work.length))
+  #accept(
+    request: JobsRequest,
+    work: Work,
+    isLocal: boolean,
+    address: string | null,
+  ): Promise<JobsAnswer | 'forgotten'> {
     const one: Pending = {
       ...work,
       request,
@@ -160,6 +175,9 @@ export class Executor {
     if (delivered !== undefined) await delivered
   }
 }
+
+const workOf = ({ work }: JobsRequest): Work =>
+  workFormat.decode(Buffer.from(work.buffer, work.byteOffset, work.length))
 
 function advance(one: Pending, ending: Ending): void {
   const state = must(one.state, 'a request gets one answer')

@@ -14,7 +14,7 @@ import {
   uint,
 } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
-import { ByteWriter } from '../../base/byte-codec.ts'
+import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { InsiError, LimitError, limitNameOf, messageOf } from '../../base/errors.ts'
 import type { LimitName } from '../../base/errors.ts'
 import { isErrorCode } from '../../contract/errors.ts'
@@ -187,6 +187,8 @@ export const workFormat = payloadOf(
     wantsReports: added(boolean, false),
     /** The reports also have the calls of scripts, because the tenant is monitored. */
     wantsCalls: added(boolean, false),
+    /** For each text of `jobs`: its hash if it was left out, or else empty. Releases before 0.5.0 ignore this. See script-texts.ts. */
+    textHashes: added(nullable(list(string)), null),
   }),
 )
 export type Work = ReturnType<typeof workFormat.decode>
@@ -232,6 +234,14 @@ export async function encodeJobs(all: readonly Job[], pause: () => Promise<void>
     }
   }
   return [textList.encode([...texts.keys()]), ...pieces, writer.finish()]
+}
+
+/** The texts of encoded jobs, and a function that encodes the same jobs with other texts. */
+export function textsIn(jobs: Buffer) {
+  const reader = new ByteReader(jobs.subarray(1))
+  const texts = list(buffer).read(reader)
+  const rest = jobs.subarray(jobs.length - reader.remaining)
+  return { texts, withTexts: (others: readonly Buffer[]) => Buffer.concat([textList.encode(others), rest]) }
 }
 
 /** The number of texts follows the version. */

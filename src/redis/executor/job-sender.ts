@@ -14,6 +14,7 @@ import { Turns } from '../../services/fairness/turns.ts'
 import { FIELD_TTLS_VERSION, IDEMPOTENCY_KEY_BYTES, LARGE_COMMITS_VERSION } from '../../state/commands/command-codec.ts'
 import type { Space } from '../../state/commands/commands.ts'
 import { ABOUT_NO_TENANT } from '../cluster/questions.ts'
+import { MISSING_TEXT, SentTexts } from '../cluster/script-texts.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
 import { hasFlag } from '../commands/command.ts'
 import { COMMANDS } from '../commands/table.ts'
@@ -23,7 +24,7 @@ import { reportsFormat } from './command-reports.ts'
 import { Executor } from './executor.ts'
 import type { ExecutorDeps } from './executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from './formats.ts'
-import type { Outcome, Place, Submitted, Work } from './formats.ts'
+import type { Job, Outcome, Place, Submitted, Work } from './formats.ts'
 import type { JobsAnswer, JobsRequest } from './pending-request.ts'
 import { LANE_TIME_BYTES } from './receipts.ts'
 
@@ -69,6 +70,7 @@ export class JobSender {
   readonly #lanes = new Map<string, Waiting[]>()
   readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
   readonly #slowTurns = new Turns<string>({ runningMax: 1, waitingMax: Infinity })
+  readonly #texts = new SentTexts()
   /** The leadership epoch whose leader has said that it is of this release. */
   #upgradedEpoch: number | null = null
   #sequence = 0
@@ -244,7 +246,10 @@ export class JobSender {
       if (this.#mayLeaderBeOld && one.address !== null) await this.#withdrawUnknown(one.address, taken)
       for (const job of taken) if (job.hasMoved?.() === true) job.withdrawal = UNWANTED
       const isWhole = taken.every(({ withdrawal }) => withdrawal === undefined)
-      const answer = await this.#attempt(isWhole ? first : await withoutWithdrawn(first, taken), one)
+      const jobs = taken.map(({ job, withdrawal }) =>
+        withdrawal === undefined ? job : { ...job, watched: [], commands: [] },
+      )
+      const answer = await this.#attempt(isWhole ? first : await withoutWithdrawn(first, jobs), jobs, one)
       // If it has only read, a later attempt may have written since.
       return count === attemptCount && answer !== 'forgotten' ? { ...answer, address: one.address } : 'forgotten'
     }
@@ -269,15 +274,19 @@ export class JobSender {
     else for (const one of transactions) one.withdrawal = new Refusal(UNKNOWN_TO_LEADER)
   }
 
-  async #attempt(first: JobsRequest, { address, isRepeated, timeoutMs }: Attempt): Promise<JobsAnswer | 'forgotten'> {
+  async #attempt(
+    first: JobsRequest,
+    jobs: readonly Job[],
+    { address, isRepeated, timeoutMs }: Attempt,
+  ): Promise<JobsAnswer | 'forgotten'> {
     const { replicator } = this.#deps
     const request = { ...first, term: replicator.term, isRepeated: isRepeated || first.isRepeated }
     if (address === null) return this.#executor.run(request)
-    const answer = await replicator.channel.ask(
-      address,
-      { type: 'jobs', ...request },
-      Math.min(timeoutMs, ANSWER_MS_MAX),
+    const answer = await this.#texts.send({ type: 'jobs', ...request }, jobs, (sent) =>
+      replicator.channel.ask(address, sent, Math.min(timeoutMs, ANSWER_MS_MAX)),
     )
+    // Nothing has run, and the next attempt has all texts.
+    if (answer?.errorCode === MISSING_TEXT) throw insiError('NO_LEADER')
     if (answer?.errorCode === 'forgotten') return 'forgotten'
     if (answer?.errorCode === '') return answer
     throw errorOf(LEADER_ENDS.has(answer?.errorCode) ? 'NO_LEADER' : answer?.errorCode)
@@ -332,6 +341,7 @@ export class JobSender {
       wantsChanged: all.some(({ onSent }) => onSent !== undefined),
       wantsReports: true,
       wantsCalls: services.traffic.feeds.isWanted(entityId),
+      textHashes: null,
       ...content,
     })
     this.#sequence += 1
@@ -354,10 +364,7 @@ const uses = ({ job }: Submitted, flag: 'sets-field-ttls' | 'since-0.3.0'): bool
   job.commands.some(({ args }) => hasFlag(COMMANDS.get(word(args[0])), flag))
 
 /** Empty jobs take their places, so that the receipt of an earlier attempt still fits the request. */
-async function withoutWithdrawn(request: JobsRequest, taken: readonly Waiting[]): Promise<JobsRequest> {
-  const all = taken.map(({ job, withdrawal }) =>
-    withdrawal === undefined ? job : { ...job, watched: [], commands: [] },
-  )
+async function withoutWithdrawn(request: JobsRequest, all: readonly Job[]): Promise<JobsRequest> {
   const jobs = Buffer.concat(await encodeJobs(all, () => Promise.resolve()))
   // A flush and a job in a parcel have their own request.
   const work = { ...workFormat.decode(Buffer.from(request.work)), jobs, auditOrigin: '', parcelId: 0, parcelBytes: 0 }
