@@ -4,10 +4,10 @@ import { Redis } from 'ioredis'
 import { asTenant, startInsi } from './targets.ts'
 import type { Target } from './targets.ts'
 
-const AT_ONCE = 50
+export const AT_ONCE = 50
 const BULK_COUNT = 1_000
 const BACKLOG_COUNT = 20_000
-const DATA = { to: 'alice@example.com', text: 'v'.repeat(100) }
+export const DATA = { to: 'alice@example.com', text: 'v'.repeat(100) }
 const MEMBER_PADDING = 'm'.repeat(24)
 /** Of a member in all four collections together. */
 const MEMBER_BYTES_MAX = 1_000

@@ -1,10 +1,21 @@
 // `npm run bench -- --distance`: Insi, etcd and Valkey with simulated distance between their servers, in alternating rounds.
-import { spawnSync } from 'node:child_process'
+import { fork, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { checkOut, quantile } from '../compare.ts'
-import { LOOPBACK, ROOT, asTenant, findEtcd, startEtcd, startInsi, startValkey, type Target } from '../targets.ts'
+import {
+  LOOPBACK,
+  ROOT,
+  asTenant,
+  findEtcd,
+  freePorts,
+  startEtcd,
+  startInsi,
+  startValkey,
+  type Target,
+} from '../targets.ts'
 import { ROWS, warmUp, type Row } from './rows.ts'
 import { SYNC_DELAY_MS, roundTripTimesMs, simulate, syncTimesMs, type Simulation } from './simulation.ts'
 
@@ -35,7 +46,10 @@ export async function measureDistance(settings: Settings): Promise<void> {
   const isChosen = (name: string): boolean => settings.only.split('|').some((text) => name.includes(text))
   const plans = DISTANCES.map((distance) => ({
     distance,
-    rows: ROWS.filter(({ name }) => isChosen(`${distance.name}: ${name}`)),
+    // The distance hardly changes the bytes.
+    rows: ROWS.filter(
+      ({ name }) => isChosen(`${distance.name}: ${name}`) && !(distance.countsRoundTrips && name.startsWith('bytes')),
+    ),
   })).filter(({ rows }) => rows.length > 0)
   if (plans.length === 0) {
     const names = DISTANCES.flatMap((distance) => ROWS.map(({ name }) => `  ${distance.name}: ${name}`))
@@ -92,14 +106,16 @@ async function measureAt(
         : { title: commit, target: onFollower(await insiOf(folder)) }
     const members = kept(await startEtcd(etcd, simulation))
     const valkey = kept(await startValkey(true, 2, simulation))
-    const columns: Column[] = [
+    const all: Column[] = [
       { title: 'Insi', target: onFollower(insi) },
       second,
       { title: 'etcd', target: { ...members, url: members.followerUrl ?? '' } },
       { title: 'Valkey', target: { ...valkey, redisPort: await simulation.routeTo(valkey.redisPort ?? 0) } },
     ]
-    await Promise.all(columns.map(({ target }) => warmUp(target, warmUpSeconds)))
+    await Promise.all(all.map(({ target }) => warmUp(target, warmUpSeconds)))
+    all.push({ title: 'Valkey with WAIT', target: kept(await withWait(valkey, simulation)) })
     for (const [unit, own] of Map.groupBy(rows, (row) => row.unit)) {
+      const columns = all.filter((column) => own.some((row) => isIn(row, column)))
       const hasTrips = countsRoundTrips && unit === 'ms'
       const format = (figure: number): string =>
         `${figure.toFixed(unit === 'ms' ? 2 : 0)}${hasTrips ? ` (${(figure / measuredMs).toFixed(1)})` : ''}`
@@ -107,15 +123,14 @@ async function measureAt(
       const head = [
         `${name}, median ${unit}${hasTrips ? ' (round trips)' : ''}`,
         ...titles,
-        'Insi ÷ etcd',
-        'Insi ÷ Valkey',
+        ...titles.slice(1).map((title) => `Insi ÷ ${title}`),
       ]
       console.log()
       printCells(head)
       printCells(head.map(() => '---'))
       for (const row of own) {
         const figures = await measureRow(row, columns, runCount)
-        const [ours = 0, , ...peers] = figures
+        const [ours = 0, ...peers] = figures
         printCells([
           row.name,
           ...figures.map((figure) => (figure === undefined ? '' : format(figure))),
@@ -130,6 +145,15 @@ async function measureAt(
     await Promise.all(running.map((target) => target.stop()))
     simulation.stop()
   }
+}
+
+const isIn = ({ peers }: Row, { target, title }: Column): boolean => target.nodes !== undefined || peers.includes(title)
+
+async function withWait(valkey: Target, simulation: Simulation): Promise<Target> {
+  const [port = 0] = await freePorts(1)
+  const proxy = fork(path.join(import.meta.dirname, 'waiting-proxy.ts'), [port, valkey.redisPort].map(String))
+  await once(proxy, 'message')
+  return { ...valkey, redisPort: await simulation.routeTo(port), stop: async () => void proxy.kill() }
 }
 
 /** Resolves with the measured round trip. */
@@ -148,8 +172,8 @@ async function printSimulation(simulation: Simulation, folder: string): Promise<
 /** Resolves with the median for each column that supports the row. */
 async function measureRow(row: Row, columns: readonly Column[], runCount: number): Promise<(number | undefined)[]> {
   const sides = await Promise.all(
-    columns.map(async ({ target, title }) => ({
-      meter: title === row.without ? undefined : await row.open(target),
+    columns.map(async (column) => ({
+      meter: isIn(row, column) ? await row.open(column.target) : undefined,
       samples: [] as number[],
     })),
   )

@@ -4,6 +4,7 @@ import { addedPerSecond, processedPerSecond } from '../queue.ts'
 import { LIMITER } from '../ratios.ts'
 import type { Target } from '../targets.ts'
 import { httpSession, openSession, type Command, type Session } from './sessions.ts'
+import { BOTH_WAYS, TO_LEADER, bytesPerJob, bytesPerWrite, idleBytes, jobsPerCommit } from './traffic.ts'
 
 const [DURABLE_DB, CACHE_DB] = [0, 1]
 const KEY_COUNT = 100
@@ -34,9 +35,9 @@ interface Meter {
 
 export interface Row {
   readonly name: string
-  readonly unit: 'ms' | 'jobs/s'
-  /** The peer that cannot run it. */
-  readonly without: 'etcd' | 'Valkey' | null
+  readonly unit: 'ms' | 'jobs/s' | 'count'
+  /** The peers that run it too. */
+  readonly peers: readonly string[]
   readonly roundsPerRun: number
   open(target: Target): Promise<Meter>
 }
@@ -79,7 +80,7 @@ function latency(name: string, db: number, commands: Commands, countPerSecond?: 
   return {
     name,
     unit: 'ms',
-    without: db === DURABLE_DB && [get, set, mostlyGet].includes(commands) ? null : 'etcd',
+    peers: db === DURABLE_DB && [get, set, mostlyGet].includes(commands) ? ['etcd', 'Valkey'] : ['Valkey'],
     roundsPerRun: isSteady ? 1 : 3,
     async open(target) {
       const session = openSession(target, db)
@@ -92,7 +93,7 @@ function latency(name: string, db: number, commands: Commands, countPerSecond?: 
 function overHttp(name: string, commands: Commands): Row {
   return {
     ...latency(name, DURABLE_DB, commands),
-    without: 'Valkey',
+    peers: ['etcd'],
     async open(target) {
       const session = httpSession(target)
       const warming = meterOf(session, commands, oneAtATime(HTTP_WARM_UP_MS))
@@ -106,7 +107,7 @@ function jobs(name: string, measure: (target: Target, seconds: number, backlogCo
   return {
     name,
     unit: 'jobs/s',
-    without: 'etcd',
+    peers: ['Valkey with WAIT', 'Valkey'],
     roundsPerRun: 1,
     open: async (target) => ({
       round: async () => [await measure(target, LONG_ROUND_MS / 1_000, BACKLOG_COUNT)],
@@ -114,6 +115,12 @@ function jobs(name: string, measure: (target: Target, seconds: number, backlogCo
     }),
   }
 }
+
+const counted = (name: string, measure: (target: Target) => Promise<number>): Row => ({
+  ...jobs(name, measure),
+  unit: 'count',
+  peers: [],
+})
 
 export const ROWS: readonly Row[] = [
   latency('GET', DURABLE_DB, get),
@@ -125,8 +132,14 @@ export const ROWS: readonly Row[] = [
   latency('cache MGET', CACHE_DB, getTen),
   latency('cache GET, three a second', CACHE_DB, get, 3),
   latency('one shared connection, 90% GET, 500 a second', DURABLE_DB, mostlyGet, 500),
+  { ...latency('independent scripts, 600 a second', DURABLE_DB, script, 600), peers: [] },
   jobs('BullMQ, adding jobs', addedPerSecond),
   jobs('BullMQ, processing jobs', processedPerSecond),
+  counted('BullMQ, jobs that share a commit, of 50', jobsPerCommit),
+  counted('bytes to the leader for one job at a time', (target) => bytesPerJob(target, TO_LEADER)),
+  counted('bytes to and from the leader for that job', (target) => bytesPerJob(target, BOTH_WAYS)),
+  counted('bytes to and from the leader for one SET', bytesPerWrite),
+  counted('bytes to and from the leader in an idle second', idleBytes),
 ]
 
 /** Writes the keys that the rows read, and then sends their commands until V8 has optimized the servers and the client. */
