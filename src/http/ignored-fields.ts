@@ -148,7 +148,11 @@ export function checkQueryBesideBody(ctx: RequestContext, route: Route, body?: F
 
 /** Also for the fields of a form. */
 export function checkNames(ctx: RequestContext, fields: Fields, route: Route): void {
-  const [names, sent, isBody] = [namesOf(route), fields.names(), fields.source === 'body']
+  const names = namesOf(route)
+  const sent = fields.names()
+  // Most requests have the first fields of their route, in order.
+  if (sent.every((name, at) => name === names[at] && name !== 'limit')) return
+  const isBody = fields.source === 'body'
   const source = sent.length > names.length ? memoized(fields) : fields
   for (const [at, name] of sent.entries()) {
     if (names.includes(name)) {
@@ -230,7 +234,13 @@ function memoized(fields: Fields): Fields {
   return { ...fields, get: (name) => (known.has(name) ? known : known.set(name, fields.get(name))).get(name) }
 }
 
-const namesOf = ({ fields }: Route): string[] => fields.map(({ name }) => name)
+const namesByRoute = new WeakMap<Route, string[]>()
+function namesOf(route: Route): string[] {
+  let names = namesByRoute.get(route)
+  if (names === undefined) namesByRoute.set(route, (names = route.fields.map(({ name }) => name)))
+  return names
+}
+
 const isRedis = (route: Route): boolean => Object.values<Route>(REDIS).includes(route)
 /** People disable a field with an underscore. */
 const isDisabled = (name: string): boolean => name.startsWith('_')
