@@ -63,6 +63,7 @@ export async function measureDistance(settings: Settings): Promise<void> {
   if (missing.length > 0) return refuse(`--distance needs ${missing.join(', ')} in the PATH.`)
   console.log(`${versionOf(etcd)}\n${versionOf('valkey-server')}`)
   console.log("Insi's tenant has the default limits. Clients use a follower, or Valkey's primary across the distance.")
+  console.log('Valkey gets WAIT after each write, except from BullMQ. For that, a proxy in Node.js adds it.')
 
   const folder = mkdtempSync(path.join(tmpdir(), 'insi-distance-'))
   try {

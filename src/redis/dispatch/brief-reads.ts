@@ -1,7 +1,7 @@
 // Runs short reads of collections in the main thread.
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
-import { isPageKey } from '../../state/collection-records.ts'
+import { isPageKey, isTimed } from '../../state/collection-records.ts'
 import type { Entries } from '../../state/state-reader.ts'
 import { NotFetched, storeKeysAt } from '../../state/fetching.ts'
 import { hasFlag } from '../commands/command.ts'
@@ -121,6 +121,8 @@ export class BriefReads {
     if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
     try {
       const found = foundAt(this.#entries, entityId, place, nowMs)
+      // A field expires without a new revision.
+      if (this.seen && found.isCollection && found.value && isTimed(found.value)) throw new NoRoom()
       if (this.seen && !isPageKey(place.key))
         this.seen.push({ space: place.space, key: place.key, revision: found.revision })
       this.#recordCount += 1

@@ -11,6 +11,13 @@ import { onlyReads, placesOfReads } from './request.ts'
 import type { Request } from './request.ts'
 
 const WATCHED_COUNT_MAX = 256
+/** These depend on the time. */
+const TIMED = /^x(pending|info)/
+/** A key that has changed is probably busy, and each miss costs a trip to the leader. */
+const SKIPPED_COUNT = 64
+const leftToSkip = new WeakMap<RedisConnection, number>()
+
+export const noteMiss = (connection: RedisConnection): void => void leftToSkip.set(connection, SKIPPED_COUNT)
 
 export interface EarlyReads {
   readonly replies: ReadonlyMap<Request, Buffer>
@@ -28,34 +35,34 @@ const idsOf = (request: Request): string[] =>
 export async function readEarly(connection: RedisConnection, requests: readonly Request[]): Promise<EarlyReads> {
   const early = { replies: new Map<Request, Buffer>(), watched: [] as Seen[] }
   if (!requests.some(onlyReads) || !requests.every(isPlain)) return early
+  const skipped = leftToSkip.get(connection) ?? 0
+  if (skipped > 0) {
+    leftToSkip.set(connection, skipped - 1)
+    return early
+  }
   const { random, reader, services } = connection.deps
   const { entityId } = connection.caller
   const written = new Set(requests.filter((one) => !onlyReads(one)).flatMap(idsOf))
-  const reads = requests.filter((one) => onlyReads(one) && !idsOf(one).some((id) => written.has(id)))
-  const brief = new BriefReads(connection, reader)
-  const read = (request: Request, seed: number): void => {
-    if (services.locks.isLocked(entityId, ['value'])) return
-    const seen: Seen[] = (brief.seen = [])
-    const trial = brief.tryOut(request, seed)
-    if (
-      !Buffer.isBuffer(trial) ||
-      trial.length <= REPLY_BYTES_MAX ||
-      early.watched.length + seen.length > WATCHED_COUNT_MAX
-    )
-      return
-    // Unlike the trial, this counts as a hit, and creates cursors.
-    seen.length = 0
-    const reply = brief.run(request, seed)
-    if (!Buffer.isBuffer(reply)) return
-    early.replies.set(request, reply)
-    early.watched.push(...seen)
-  }
-  await Promise.all(
-    reads.slice(0, WATCHED_COUNT_MAX).map((request) => {
-      const seed = random.int(SEED_COUNT)
-      // The job reports what is wrong with a record.
-      return readFetched(reader, entityId, () => read(request, seed), placesOfReads([request])).catch(() => {})
-    }),
+  const reads = requests.filter(
+    (one) => onlyReads(one) && !TIMED.test(one.command.fullName) && !idsOf(one).some((id) => written.has(id)),
   )
+  const [trials, brief] = [new BriefReads(connection, reader), new BriefReads(connection, reader)]
+  const read = async (request: Request): Promise<void> => {
+    const [seed, places] = [random.int(SEED_COUNT), placesOfReads([request])]
+    const trial = await readFetched(reader, entityId, () => trials.tryOut(request, seed), places)
+    if (!Buffer.isBuffer(trial) || trial.length <= REPLY_BYTES_MAX) return
+    // Unlike the trial, this counts as a hit, and creates cursors.
+    const keep = (): void => {
+      if (services.locks.isLocked(entityId, ['value'])) return
+      const seen: Seen[] = (brief.seen = [])
+      const reply = brief.run(request, seed)
+      if (!Buffer.isBuffer(reply) || early.watched.length + seen.length > WATCHED_COUNT_MAX) return
+      early.replies.set(request, reply)
+      early.watched.push(...seen)
+    }
+    await readFetched(reader, entityId, keep, places)
+  }
+  // The job reports what is wrong with a record.
+  await Promise.allSettled(reads.slice(0, WATCHED_COUNT_MAX).map(read))
   return early
 }

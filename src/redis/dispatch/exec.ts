@@ -16,7 +16,7 @@ import { writeMessage } from '../session/subscriptions.ts'
 import { argsOf } from '../session/transaction.ts'
 import type { Queued } from '../session/transaction.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
-import { readEarly } from './early-reads.ts'
+import { noteMiss, readEarly } from './early-reads.ts'
 import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
 import { admit } from './rate-limits.ts'
@@ -154,6 +154,7 @@ async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<type
       early.watched,
     )
     const left = rest.replies?.values()
+    if (left === undefined) noteMiss(errand.connection)
     return left ? { ...rest, replies: known.map((one) => one ?? must(left.next().value, 'it has a reply')) } : null
   }
   // A single node stores no replies.

@@ -37,11 +37,13 @@ export class Regrouping {
     const hasPaidOff = this.#hasPaidOff
     this.#answered = null
     this.#hasPaidOff = false
-    // Never true for a client that waits for each reply, or for each pipeline.
+    // Never true for a client that waits for each reply.
     const hasOverlapped = activeMs > startMs
     const isDependent = hasPaidOff || (hasOverlapped && endMs - activeMs >= SILENT_SHARE * (endMs - startMs))
     const count = Math.min(COUNT_MAX, answeredCount + (hasOverlapped ? arrivedCount : 0))
-    if (!isDependent || count < COUNT_MIN || (this.#leftToSkip -= 1) >= 0) return null
+    // A long pipeline also arrives in parts, so only a wait shows what the client does.
+    if (arrivedCount >= count) this.#hasPaidOff = hasPaidOff
+    if (!isDependent || arrivedCount >= count || count < COUNT_MIN || (this.#leftToSkip -= 1) >= 0) return null
     return { count, untilMs: endMs + Math.min(WAIT_MS_MAX, WAIT_SHARE * (endMs - startMs)) }
   }
 

@@ -109,7 +109,7 @@ describe.each([false, true])('cold: %s', (isCold) => {
     expect(logBytes).toBeLessThan(300)
   })
 
-  test.each(['GET page', 'MGET page missing', 'HGETALL user0'])(
+  test.each(['GET page', 'GET huge', 'MGET page missing', 'HGETALL user0'])(
     '%s in a transaction stays out of the log',
     async (read) => {
       const { logBytes, replies, ...rounds } = await costOf(
@@ -286,6 +286,12 @@ test.each(['SET doc new', 'COPY fresh doc REPLACE', 'EVAL redis.call("SET","doc"
     expect(replies.at(-1)).toContain('new')
   },
 )
+
+test('a transaction reads fields with a TTL at one time, on the leader', async () => {
+  await run([`HSET timed f ${PAGE}`, 'HEXPIRE timed 1000 FIELDS 1 f'])
+  const { logBytes } = await costOf(['MULTI', 'HGETALL timed', 'HEXISTS timed f', 'LPUSH jobs x', 'EXEC'])
+  expect(logBytes).toBeGreaterThan(PAGE.length)
+})
 
 test('a transaction runs once, with the new value, if a large one changes on its way to the leader', async () => {
   await run([`SET doc ${PAGE}`, 'DEL jobs'])

@@ -41,3 +41,9 @@ test.each([30, 150, 600, 3_000])('%i independent arrivals a second hardly wait',
   const arrivalsMs = Array.from({ length: 100 * perSecond }, () => random.int(10_000_000) / 100).sort((a, b) => a - b)
   expect(simulate(arrivalsMs).waitedShare).toBeLessThan(0.005)
 })
+
+test('a single command does not wait after a pipeline that has arrived in two parts', () => {
+  const onReplies = (count: number, nowMs: number): number[] =>
+    count === 1 ? [...spaced(300, nowMs, 0), ...spaced(200, nowMs + 1, 0)] : spaced(count === 200 ? 1 : 0, nowMs, 0)
+  expect(simulate([0], onReplies).waitedShare).toBe(0)
+})
