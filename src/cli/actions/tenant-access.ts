@@ -4,7 +4,7 @@ import { ClientError } from '../../client/errors.ts'
 import { Insight } from '../../client/insight.ts'
 import { sizeText } from '../../client/monitoring.ts'
 import { ENTITY_ROTATE } from '../../contract/key-routes.ts'
-import { GENERATED_KEY, KEY_UUID } from '../../contract/key-shapes.ts'
+import { GENERATED_KEY } from '../../contract/key-shapes.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
 import { textFlag } from '../arguments.ts'
 import { listLines, row, singleLine } from '../columns.ts'
@@ -56,13 +56,11 @@ async function confirmDeletion(context: CommandContext, tenant: string): Promise
   const found = await lookUp()
   if (found === null) return
   if (isKeyId(found.token)) throw new CommandFailure(['Error: only root can delete a tenant.'])
-  const isName = tenant.trim() === found.name
+  const isName = tenant.trim() === found.name || tenant.toLowerCase() === found.keyUuid
   if (!isPerson && !isName) return
   const name = singleLine(found.name)
-  const isOtherKey = isKey
-    ? !tenant.startsWith(found.token.slice(0, KEY_ID_CHARS))
-    : KEY_UUID.test(tenant) && tenant.toLowerCase() !== found.keyUuid
-  if (isOtherKey && !isName) return confirm(context, `This deletes only a former API key of ${name}.`)
+  if (isKey && !tenant.startsWith(found.token.slice(0, KEY_ID_CHARS)))
+    return confirm(context, `This deletes only a former API key of ${name}.`)
   const { diskBytes, memoryBytes } = found.usage.usage
   const what = `the tenant ${name} with ${sizeText(diskBytes)} of values and files, ${sizeText(memoryBytes)} of cache, and all its API keys`
   if (!input.isTerminal) throw new CommandFailure([`Error: this would delete ${what}. To confirm, add --yes.`])

@@ -155,7 +155,7 @@ export class Authenticator {
     const { reader } = this.#deps
     if (this.isRootKey(text) || GENERATED_KEY.test(text) || this.#chosen(text)) return text
     const byUuid = KEY_UUID.test(text) ? reader.key(text.toLowerCase()) : undefined
-    if (byUuid !== undefined) return keyIdOf(byUuid)
+    if (byUuid !== undefined && reader.entity(byUuid.entityId)?.keyUuid === byUuid.keyUuid) return keyIdOf(byUuid)
     const ids = reader.entitiesNamed(text.trim()).map(({ keyUuid }) => keyIdOf({ kind: 'entity', keyUuid }))
     if (ids.length > 1)
       throw insiError(
