@@ -28,6 +28,7 @@ const LATEST = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).t
 const FIRST_NUMBERED = '8a2dc695743cc2bfea1770a70f94f56e2f079dd0'
 const BEFORE_FIELD_TTLS = '714c6656276ab66409d6b817925a9969f88ace8e'
 const BEFORE_STRICT_TOKENS = '1cd43642a2617bee3c402f6b896a2ceb3dafb51a'
+const BEFORE_OPERATORS = '2eec9a340e75bdf6bbaddbdf3131f4f3b5d4685c'
 const BEFORE_PIECES = 'bcfea4959110247afb781d881296702f7e5bc1bd'
 const BEFORE_NUMBERS = 'c5b82d34e2a707134caa5104d75a65f6f1ae4035'
 
@@ -387,3 +388,32 @@ describe('keepFormatsOf', () => {
     TEST_TIMEOUT_MS,
   )
 })
+
+test(
+  '0.4.0 refuses operator keys, and keeps them and a renewed secret for the next upgrade',
+  async () => {
+    await build(BEFORE_OPERATORS)
+    const cluster = await ProcessCluster.running(1)
+    const insi = connect(cluster.publicUrl('node0'), await cluster.createKey())
+    try {
+      const token = await insi.keys.createToken({ permissions: ['read'] })
+      const { stdout } = await cluster.insic('--root', 'operator', 'add', 'ann', '--role', 'admin', '--key-only')
+      expect(await cluster.insic('--root', 'key', 'renew-secret')).toMatchObject({ code: 0 })
+      const later = await cluster.createKey()
+      const statusesWith = async (program: string): Promise<number[]> => {
+        await cluster.end('node0', 'SIGTERM')
+        cluster.nodeProgram = program
+        cluster.start('node0')
+        await cluster.ready()
+        const ping = (key: string) => cluster.call('node0', '/db/api/v1/ping', { token: key })
+        return (await Promise.all([stdout.trim(), token, later].map(ping))).map(({ status }) => status)
+      }
+      expect(await statusesWith(path.join(checkout, 'programs/insid.js'))).toEqual([401, 401, 200])
+      expect(await statusesWith(INSID)).toEqual([200, 200, 200])
+    } finally {
+      insi.close()
+      await cluster.destroy()
+    }
+  },
+  TEST_TIMEOUT_MS,
+)

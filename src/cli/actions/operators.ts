@@ -12,6 +12,9 @@ import { printKey, timeText } from './keys.ts'
 export async function addOperator(context: CommandContext): Promise<void> {
   const rights = { role: context.flags['role'] as Role, ttlMs: durationFlag(context, 'ttl') }
   printKey(context, await new Operators(context.http()).create(argument(context, 0), rights))
+  const { flags, format, output } = context
+  if (format === 'table' && flags['key-only'] !== true)
+    output.print(`Role:    ${rights.role}, ${flags['ttl'] ? `for ${flags['ttl']}` : 'until it is revoked'}`)
 }
 
 export async function listOperators(context: CommandContext): Promise<void> {

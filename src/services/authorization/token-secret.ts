@@ -2,14 +2,18 @@
 // with the first key and stores it encrypted:
 //
 //   for each instance secret: nonce 12 | encrypted secret 32 | tag 16          AES-256-GCM, key derived from the instance secret
-//   after renew():            nonce 12 | for each former secret: secret 32, end of its use 6 | tag 16      encrypted with the current one
+//
+// The secrets that renew() has replaced are a value of root, which earlier releases leave alone. It is encrypted with the current secret:
+//
+//   nonce 12 | for each former secret: secret 32, end of its use 6 | tag 16
 //
 // If no instance secret can decrypt it, for example after a restore to another cluster, the next key gets a new secret. Existing tokens
 // remain valid, because their digests are stored. They can be shown and sign tokens again once they have been noted (see keep()).
-import { createCipheriv, createDecipheriv, hkdfSync, timingSafeEqual } from 'node:crypto'
+import { createCipheriv, createDecipheriv, hash, hkdfSync, timingSafeEqual } from 'node:crypto'
 import { insiError } from '../../contract/errors.ts'
+import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
-import { changeNote, noteOf } from '../core/entity-notes.ts'
+import { NOTE_MARK, changeNote, noteAt, noteOf } from '../core/entity-notes.ts'
 import type { NotedKey } from '../core/entity-notes.ts'
 import type { CommonParts } from '../core/parts.ts'
 import { TokenCodec, tokenDigest } from './tokens.ts'
@@ -51,10 +55,10 @@ export class TokenSecret {
   get codec(): TokenCodec | undefined {
     const sealed = this.#deps.reader.keySecret
     if (sealed !== this.#sealed) {
-      this.#sealed = sealed
       this.#secret = openSecret(sealed, this.#sealKeys)
       this.#codec = this.#secret === undefined ? undefined : new TokenCodec(this.#secret)
-      this.#former = this.#codec === undefined ? [] : formerIn(Buffer.from(sealed ?? NONE), this.#codec)
+      this.#former = this.#codec === undefined ? [] : formerOf(this.#deps, this.#codec)
+      this.#sealed = sealed
     }
     return this.#codec
   }
@@ -74,7 +78,7 @@ export class TokenSecret {
 
   /** Replaces the secret. Existing keys stay as they are, but whoever knows the former secret cannot derive later ones. */
   async renew(): Promise<void> {
-    const { clock, random, reader, replicator } = this.#deps
+    const { clock, proposer, random, reader, replicator } = this.#deps
     if (this.#sealKeys.length > 1)
       throw insiError('INVALID_PARAMETER', 'Remove previousInstanceSecret and restart the nodes first')
     await replicator.readBarrier()
@@ -83,8 +87,16 @@ export class TokenSecret {
       throw insiError('KEY_LIMIT_REACHED', `The secret can be renewed at most ${FORMER_COUNT_MAX} times`)
     const ended = Buffer.concat([this.#secret], FORMER_BYTES)
     ended.writeUIntBE(Math.floor(Math.max(clock.nowMs(), reader.timeMs)), SECRET_BYTES, TIME_BYTES)
-    if (!(await this.#store(Buffer.from(random.bytes(SECRET_BYTES)), ended)))
-      throw insiError('OVERLOADED', 'The secret for new keys keeps changing')
+    const [secret, replaces] = [Buffer.from(random.bytes(SECRET_BYTES)), this.#sealed]
+    const codec = new TokenCodec(secret)
+    const value = seal(
+      Buffer.concat([ended, ...this.#former.map(({ bytes }) => bytes)]),
+      codec.sealKey,
+      random.bytes(NONCE_BYTES),
+    )
+    const target = { space: 'value', entityId: ROOT_ENTITY_ID, key: formerKeyOf(codec) } as const
+    await proposer.apply({ type: 'kv.set', timeMs: clock.nowMs(), ...target, value, ttlMs: 0 })
+    if (!(await this.#store(secret, replaces))) throw insiError('OVERLOADED', 'The secret for new keys keeps changing')
   }
 
   /** The current codec, and the former ones that the key is old enough for. */
@@ -159,22 +171,17 @@ export class TokenSecret {
       return this.#sealed === undefined
     }
     const seals = sealsIn(Buffer.from(this.#sealed))
-    const formerBytes = this.#former.length && NONCE_BYTES + this.#former.length * FORMER_BYTES + TAG_BYTES
     const isCurrent =
-      this.#sealed.length === this.#sealKeys.length * SEAL_BYTES + formerBytes &&
+      seals.length === this.#sealKeys.length &&
       this.#sealKeys.every((key, at) => opened(seals[at] ?? NONE, key) !== undefined)
     if (!isCurrent) await this.#store(this.#secret)
     return true
   }
 
   /** Returns false if the stored secret has changed in the meantime. */
-  async #store(secret: Buffer, ended: Buffer = NONE): Promise<boolean> {
-    const { clock, proposer, random, reader } = this.#deps
-    const seals = this.#sealKeys.map((key) => seal(secret, key, random.bytes(NONCE_BYTES)))
-    const former = Buffer.concat([ended, ...this.#former.map(({ bytes }) => bytes)])
-    if (former.length > 0) seals.push(seal(former, new TokenCodec(secret).sealKey, random.bytes(NONCE_BYTES)))
-    const sealed = Buffer.concat(seals)
-    const replaces = reader.keySecret ?? NONE
+  async #store(secret: Buffer, replaces: Uint8Array = this.#deps.reader.keySecret ?? NONE): Promise<boolean> {
+    const { clock, proposer, random } = this.#deps
+    const sealed = Buffer.concat(this.#sealKeys.map((key) => seal(secret, key, random.bytes(NONCE_BYTES))))
     return (await proposer.submit({ type: 'key-secret.set', timeMs: clock.nowMs(), replaces, sealed })).ok
   }
 }
@@ -191,9 +198,12 @@ export function openCodec(sealed: Uint8Array | undefined, instanceSecrets: reado
   return secret && new TokenCodec(secret)
 }
 
-/** They follow the seals for one or two instance secrets. */
-function formerIn(sealed: Buffer, { sealKey }: TokenCodec) {
-  const [all = NONE] = [1, 2].flatMap((count) => opened(sealed.subarray(count * SEAL_BYTES), sealKey) ?? [])
+/** No tenant's name begins with a space. Each secret has its own key, so that the value can be stored first. */
+const formerKeyOf = ({ sealKey }: TokenCodec): Buffer =>
+  Buffer.concat([Buffer.of(NOTE_MARK), Buffer.from(` former ${hash('sha256', sealKey)}`)])
+
+function formerOf(deps: CommonParts, codec: TokenCodec) {
+  const all = opened(noteAt(deps, formerKeyOf(codec)) ?? NONE, codec.sealKey) ?? NONE
   return Array.from({ length: all.length / FORMER_BYTES }, (_, at) => {
     const bytes = all.subarray(at * FORMER_BYTES, (at + 1) * FORMER_BYTES)
     return {

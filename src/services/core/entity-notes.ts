@@ -25,17 +25,22 @@ export interface EntityNote {
 const NO_NOTE: EntityNote = { owner: '', keys: [] }
 const keyOf = ({ name }: EntityRecord): Buffer => Buffer.concat([Buffer.of(NOTE_MARK), Buffer.from(name)])
 
-export function noteOf({ clock, reader }: Pick<CommonParts, 'clock' | 'reader'>, entity: EntityRecord): EntityNote {
+export function noteAt({ clock, reader }: Pick<CommonParts, 'clock' | 'reader'>, key: Buffer): Buffer | undefined {
   try {
-    const found = reader.get('value', ROOT_ENTITY_ID, keyOf(entity), clock.nowMs())
-    const note = found && (JSON.parse(Buffer.from(found.value).toString()) as EntityNote & { createdAtMs: number })
-    // Otherwise, it is about another entity with the same name.
-    return note?.createdAtMs === entity.createdAtMs ? note : NO_NOTE
+    const found = reader.get('value', ROOT_ENTITY_ID, key, clock.nowMs())
+    return found && Buffer.from(found.value)
   } catch (error) {
     // No client could write a damaged note again.
-    if (error instanceof InsiError && error.code === 'VALUE_LOST') return NO_NOTE
+    if (error instanceof InsiError && error.code === 'VALUE_LOST') return undefined
     throw error
   }
+}
+
+export function noteOf(deps: Pick<CommonParts, 'clock' | 'reader'>, entity: EntityRecord): EntityNote {
+  const found = noteAt(deps, keyOf(entity))
+  const note = found && (JSON.parse(found.toString()) as EntityNote & { createdAtMs: number })
+  // Otherwise, it is about another entity with the same name.
+  return note?.createdAtMs === entity.createdAtMs ? note : NO_NOTE
 }
 
 /** Writes nothing if the note already has these members. */
