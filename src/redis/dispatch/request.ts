@@ -12,7 +12,7 @@ import type { CommandPlan, PlanContext, PlannedOperation, UpdateOperation } from
 import { COMMANDS, lookUp } from '../commands/table.ts'
 import type { CommandReport } from '../executor/command-reports.ts'
 import type { Outcome, Place } from '../executor/formats.ts'
-import type { JobSender } from '../executor/job-sender.ts'
+import type { JobSender } from '../executor/sending/job-sender.ts'
 import { isArityMet, placesOf, word } from '../protocol/arguments.ts'
 import { NO_DATABASE, RedisError, Refusal } from '../protocol/errors.ts'
 import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'

@@ -12,7 +12,7 @@ import type { DueHash, StateReader } from '../../state/state-reader.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import { isUnavailable } from '../protocol/errors.ts'
 import { UNWANTED } from './formats.ts'
-import type { JobSender } from './job-sender.ts'
+import type { JobSender } from './sending/job-sender.ts'
 
 const HASHES_AT_ONCE_MAX = 128
 /** A hash whose job has failed, for example because it has lost a page, waits twice as long each time. */

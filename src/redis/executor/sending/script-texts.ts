@@ -1,10 +1,10 @@
 // Sends the text of a script to a leader only once, and then its hash. The leader puts all texts back before any job of the request runs.
 // If it lacks one, it runs nothing, and the sender repeats the request with all texts.
 import { hash as digest } from 'node:crypto'
-import type { ServiceRequestOf, ServiceResponseTo } from '../../peers/service-messages.ts'
-import { textsIn, workFormat } from '../executor/formats.ts'
-import type { Job, Work } from '../executor/formats.ts'
-import type { LoadedScripts } from './loaded-scripts.ts'
+import type { ServiceRequestOf, ServiceResponseTo } from '../../../peers/service-messages.ts'
+import { textsIn, workFormat } from '../formats.ts'
+import type { Job, Work } from '../formats.ts'
+import type { LoadedScripts } from '../../cluster/loaded-scripts.ts'
 
 /** An `errorCode`. */
 export const MISSING_TEXT = 'missing text'
