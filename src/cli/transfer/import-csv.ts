@@ -3,7 +3,6 @@ import { isUtf8 } from 'node:buffer'
 import { pipeline } from 'node:stream'
 import { CsvError, parse } from 'csv-parse'
 import { invalidArgument } from '../command.ts'
-import { cut } from '../output.ts'
 
 const DELIMITERS = [',', ';', '\t', '|']
 /** Excel understands this as the first line. */
@@ -120,7 +119,7 @@ function namesOf(header: readonly string[], columns: Columns, line: number): (st
   const [key, value] = [normalized(columns.key ?? 'key'), normalized(columns.value ?? 'value')]
   for (const name of [key, value]) {
     if (all.includes(name)) continue
-    const found = JSON.stringify(cut(header.join(', '), 200))
+    const found = JSON.stringify(header.join(', ').slice(0, 200))
     throw invalidArgument(
       `line ${line}: not a JSON object, and not a CSV header with a column "${name}": ${found}. ${CHOOSE}`,
     )

@@ -1,6 +1,5 @@
 // Counts what an export or import has not copied, by reason, with a few examples.
 import { escapeBytes } from '../../base/escaped-bytes.ts'
-import { cut } from '../output.ts'
 
 const EXAMPLES_MAX = 3
 /** Keys can be long. */
@@ -8,7 +7,7 @@ const SHOWN_KEY_CHARS_MAX = 100
 
 /** The start of a key, for messages. */
 export const shortKey = (key: string | Buffer): string =>
-  cut(typeof key === 'string' ? key : escapeBytes(key), SHOWN_KEY_CHARS_MAX + 1)
+  (typeof key === 'string' ? key : escapeBytes(key)).slice(0, SHOWN_KEY_CHARS_MAX)
 
 export class LeftOut {
   readonly #reasons = new Map<string, { count: number; readonly examples: string[] }>()

@@ -193,7 +193,7 @@ describe('an error from the server names the line and the key', () => {
   const long = { key: 'x'.repeat(40_000), value: '1' }
   test.each([
     [invalid, 'line 702: key "bad \\"key\\"": '],
-    [long, `line 702: key "${'x'.repeat(100)}…": `],
+    [long, `line 702: key "${'x'.repeat(100)}": `],
     [{ key: '', value: '1' }, 'line 702: key "": '],
     [{ key: 'large', value: 'x'.repeat(1_100_000) }, 'line 702: key "large": '],
   ])('%# in a batch and alone', async (entry, place) => {
