@@ -11,7 +11,7 @@ const TEST_TIMEOUT_MS = 400_000
 const RECONCILER = 'app.kubernetes.io/component=reconciler'
 const release = new Release()
 
-beforeAll(() => release.create('tenants.shop.limits.disk=1GiB'), TEST_TIMEOUT_MS)
+beforeAll(() => release.create('tenants.shop.limits.disk=1Gi'), TEST_TIMEOUT_MS)
 afterAll(() => release.remove(), TEST_TIMEOUT_MS)
 
 const bash = (block: string): Promise<string> => run('bash', ['-euc', block])

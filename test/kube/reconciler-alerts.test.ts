@@ -61,7 +61,9 @@ async function discover(): Promise<void> {
 
 async function firing(): Promise<string[]> {
   await discover()
-  return (await prometheus.firing()).map(({ labels }) => labels['alertname'] ?? '')
+  const names = (await prometheus.firing()).map(({ labels }) => labels['alertname'] ?? '')
+  // This Kubernetes has only one machine.
+  return names.filter((name) => name !== 'InsiSharedMachine')
 }
 
 async function suffer({ alerts, cure, inject, name }: Fault): Promise<void> {
