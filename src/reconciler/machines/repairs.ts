@@ -42,9 +42,10 @@ export function planLostDisk(
   })
   if (marginOf(votersOf(raft)) < 0) return refuse('quorum', 'the other nodes have a quorum')
   const joining = wantedNames(set).find((name) => !isVoter(name) && !lost.some((one) => one.name === name))
-  if (joining !== undefined) return refuse('quorum', `${joining} votes`)
-  if (hasAllFiles !== true) return refuse('files', 'the other nodes confirm that they have all files')
   const member = memberOf(pod.name)
+  // A learner has no vote, and keeps the next node from joining.
+  if (joining !== undefined && member?.role !== 'learner') return refuse('quorum', `${joining} votes`)
+  if (hasAllFiles !== true) return refuse('files', 'the other nodes confirm that they have all files')
   if (member !== undefined) return { member }
   const { claimUid, machine } = pod.lostDisk
   return {
