@@ -76,7 +76,7 @@ export class TokenSecret {
     throw insiError('OVERLOADED', 'The secret for new keys keeps changing')
   }
 
-  /** Replaces the secret. Existing keys stay as they are, but whoever knows the former secret cannot derive later ones. */
+  /** Replaces the secret. Existing keys stay as they are, but new ones cannot be derived from the old secret. */
   async renew(): Promise<void> {
     const { clock, proposer, random, reader, replicator } = this.#deps
     if (this.#sealKeys.length > 1)
