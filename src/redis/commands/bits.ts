@@ -220,7 +220,7 @@ export const BIT_COMMANDS: Commands = {
     if (bit !== '0' && bit !== '1') fail('ERR bit is not an integer or out of range')
     runBit(call, key, 'SET', offset, BigInt(bit === '1'))
   }),
-  BITOP: command(-4, 'cas', combine, { keys: [2, -1, 1] }),
+  BITOP: command(-4, 'cas', combine, { keys: [2, -1, 1], flags: ['fills-key'] }),
   BITFIELD: command(-2, 'cas', (call, args) => runFields(call, args, false)),
   BITFIELD_RO: command(-2, 'get', (call, args) => runFields(call, args, true)),
   GETBIT: command(3, 'get', (call, [key = '', offsetText]) => runBit(call, key, 'GET', offsetOf(offsetText))),

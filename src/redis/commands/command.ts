@@ -34,6 +34,10 @@ type Flag =
   | 'for-workers'
   /** It reads keys that it does not name. */
   | 'finds-keys'
+  /** It can fill a key with far more than its arguments. */
+  | 'fills-key'
+  /** Its reply changes with the time, even if its keys do not. */
+  | 'depends-on-time'
   /** Earlier releases do not know it. */
   | 'since-0.3.0'
   /** The same, and they could not read what it stores. */

@@ -16,7 +16,7 @@ import type { CommandPlan, PlanContext, PlannedOperation } from './plan.ts'
 const MS_PER_SECOND = 1_000
 const [EXISTS, TEMPORARY] = [{ type: 'exists' }, { type: 'temporary' }] as const
 const ALL: More = { keys: [1, -1, 1] }
-const TWO: More = { keys: [1, 2, 1] }
+const SOURCE_AND_TARGET: More = { keys: [1, 2, 1], flags: ['fills-key'] }
 
 export const KEY_COMMANDS: Commands = {
   EXISTS: planned(-2, 'get', countOf, ALL),
@@ -58,9 +58,9 @@ export const KEY_COMMANDS: Commands = {
     ],
     reply: replySuccess,
   })),
-  RENAME: planned(3, 'cas', planRename, TWO),
-  RENAMENX: planned(3, 'cas', planRenameNew, TWO),
-  COPY: command(-3, 'cas', copy, TWO),
+  RENAME: planned(3, 'cas', planRename, SOURCE_AND_TARGET),
+  RENAMENX: planned(3, 'cas', planRenameNew, SOURCE_AND_TARGET),
+  COPY: command(-3, 'cas', copy, SOURCE_AND_TARGET),
   MOVE: planned(3, 'cas', ([, name, number], context) => {
     const [key, target] = [keyOf(name, context), keyOf(name, targetOf(databaseNumberOf(number), context))]
     if (key.equals(target)) throw new RedisError(SAME_KEYS)

@@ -53,7 +53,7 @@ const storeCommand = (name: keyof typeof OPERATIONS): Command =>
       for (const member of members) set.set(member, '')
       call.out.integer(call.notify(`s${name}store`, target, set.count))
     },
-    allKeys,
+    { ...allKeys, flags: ['fills-key'] },
   )
 
 function move(call: Call, [source, target, member = '']: readonly string[]): void {

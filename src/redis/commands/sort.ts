@@ -84,6 +84,7 @@ export const SORT_COMMANDS: Commands = {
   SORT: command(-2, 'cas', (call, args) => sort(call, args, true), {
     keys: [1, 1, 1],
     moreKeys: (args) => storeTargetIn(args.slice(1)),
+    flags: ['fills-key'],
   }),
   SORT_RO: command(-2, 'get', (call, args) => sort(call, args, false), {
     keys: [1, 1, 1],

@@ -297,6 +297,7 @@ const combineCommands = (operation: Operation): Commands => ({
   [`Z${operation}STORE`]: command(-4, 'cas', (call, [target, ...args]) => combine(call, operation, args, target), {
     keys: [1, 1, 1],
     moreKeys: (args) => countedKeys(args.slice(1)),
+    flags: ['fills-key'],
   }),
 })
 
@@ -323,6 +324,7 @@ export const SORTED_SET_COMMANDS: Commands = {
   }),
   ZRANGESTORE: command(-5, 'cas', (call, [target, ...args]) => range(call, args, undefined, target), {
     keys: [1, 2, 1],
+    flags: ['fills-key'],
   }),
 
   ZCARD: command(2, 'get', (call, [key]) => call.out.integer(open(call, key).count)),

@@ -63,20 +63,25 @@ export const STRING_COMMANDS: Commands = {
       reply: (out, [found]) => out.integer((foundRecord(found)?.sizeBytes ?? 0) + added.length),
     }
   }),
-  SETRANGE: planned(4, 'set', ([, key, offsetText, value], context) => {
-    const offset = integerOf(offsetText)
-    if (offset < 0) throw new RedisError('ERR offset is out of range')
-    const added = valueOf(value, context)
-    if (added.length > 0) checkValueSize(offset + added.length, context.valueBytesMax)
-    const change = added.length === 0 ? { type: 'none' as const } : { type: 'splice' as const, offset, value: added }
-    return {
-      operations: [updateOf(keyOf(key, context), context, { change })],
-      reply: (out, [found]) => {
-        const sizeBytes = lengthOf(found)
-        out.integer(added.length === 0 ? sizeBytes : Math.max(sizeBytes, offset + added.length))
-      },
-    }
-  }),
+  SETRANGE: planned(
+    4,
+    'set',
+    ([, key, offsetText, value], context) => {
+      const offset = integerOf(offsetText)
+      if (offset < 0) throw new RedisError('ERR offset is out of range')
+      const added = valueOf(value, context)
+      if (added.length > 0) checkValueSize(offset + added.length, context.valueBytesMax)
+      const change = added.length === 0 ? { type: 'none' as const } : { type: 'splice' as const, offset, value: added }
+      return {
+        operations: [updateOf(keyOf(key, context), context, { change })],
+        reply: (out, [found]) => {
+          const sizeBytes = lengthOf(found)
+          out.integer(added.length === 0 ? sizeBytes : Math.max(sizeBytes, offset + added.length))
+        },
+      }
+    },
+    { flags: ['fills-key'] },
+  ),
 
   INCR: planned(2, 'bump', ([, key], context) => planBump(key, 1n, context)),
   DECR: planned(2, 'bump', ([, key], context) => planBump(key, -1n, context)),

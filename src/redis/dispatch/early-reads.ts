@@ -2,17 +2,16 @@
 // their keys instead. If one has changed, or this node was behind, the job does nothing, and the whole transaction is sent.
 import { placeId } from '../../cache/claims.ts'
 import { readFetched } from '../../state/fetching.ts'
+import { hasFlag } from '../commands/command.ts'
 import { SEED_COUNT } from '../executor/formats.ts'
 import type { Seen } from '../executor/formats.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { BriefReads } from './brief-reads.ts'
-import { FILLING, REPLY_BYTES_MAX } from './joined-reads.ts'
+import { REPLY_BYTES_MAX } from './joined-reads.ts'
 import { onlyReads, placesOfReads } from './request.ts'
 import type { Request } from './request.ts'
 
 const WATCHED_COUNT_MAX = 256
-/** These depend on the time. */
-const TIMED = /^x(pending|info)/
 /** A key that has changed is probably busy, and each miss costs a trip to the leader. */
 const SKIPPED_COUNT = 64
 const leftToSkip = new WeakMap<RedisConnection, number>()
@@ -26,7 +25,7 @@ export interface EarlyReads {
 
 /** Whether it can only change the keys that it names. */
 const isPlain = ({ command, context, error, places, plan }: Request): boolean =>
-  error === null && context.space === 'value' && (plan !== null || places.length > 0) && !FILLING.test(command.name)
+  error === null && context.space === 'value' && (plan !== null || places.length > 0) && !hasFlag(command, 'fills-key')
 
 const idsOf = (request: Request): string[] =>
   request.command.access === 'publish' ? [] : placesOfReads([request]).map(({ key, space }) => placeId(space, key))
@@ -44,7 +43,7 @@ export async function readEarly(connection: RedisConnection, requests: readonly 
   const { entityId } = connection.caller
   const written = new Set(requests.filter((one) => !onlyReads(one)).flatMap(idsOf))
   const reads = requests.filter(
-    (one) => onlyReads(one) && !TIMED.test(one.command.fullName) && !idsOf(one).some((id) => written.has(id)),
+    (one) => onlyReads(one) && !hasFlag(one.command, 'depends-on-time') && !idsOf(one).some((id) => written.has(id)),
   )
   const [trials, brief] = [new BriefReads(connection, reader), new BriefReads(connection, reader)]
   const read = async (request: Request): Promise<void> => {

@@ -1,6 +1,7 @@
 // Reads between two writes of a pipeline go with those writes. Otherwise, each change between reading and writing would take a round trip.
 import { must } from '../../base/assert.ts'
 import { readFetched } from '../../state/fetching.ts'
+import { hasFlag } from '../commands/command.ts'
 import type { UpdateOperation } from '../commands/plan.ts'
 import { ARGUMENT_BYTES, BRIEF_BYTES_MAX } from '../executor/main-thread.ts'
 import type { RedisConnection } from '../session/connection.ts'
@@ -16,8 +17,6 @@ const FREE_ARGUMENTS_MAX = 512
 /** The reply of a job enters the log with its receipt. It can be this much larger than the command. */
 export const REPLY_BYTES_MAX = 1024
 const TRIALS_PER_TURN = 32
-/** These can fill a key with far more than their arguments, so a trial says nothing about a later read. */
-export const FILLING = /^(RENAME(NX)?|COPY|BITOP|SETRANGE|SORT|GEORADIUS(BYMEMBER)?|\w+STORE)$/
 
 /** The size is infinite for a long read. */
 const replySizes = new WeakMap<Request, number>()
@@ -44,7 +43,8 @@ export async function untilCostlyRead(
       if (replyBytes === Infinity) break
       hasLargeReply ||= replyBytes > request.args.reduce((sum, { length }) => sum + length, REPLY_BYTES_MAX)
     }
-    hasFilled ||= FILLING.test(request.command.name)
+    // A trial says nothing about a read after that.
+    hasFilled ||= hasFlag(request.command, 'fills-key')
     hasJob ||= !isDirect(request)
     if (hasJob && hasLargeReply) break
     if (!isRead) end = at + 1

@@ -185,6 +185,7 @@ function radiusCommands(name: string, centerCount: number): Commands {
     [name]: command(-4 - centerCount, 'cas', runAs(name), {
       keys: [1, 1, 1],
       moreKeys: (args) => storeTargetIn(args.slice(centerCount + 3)),
+      flags: ['fills-key'],
     }),
     [`${name}_RO`]: command(-4 - centerCount, 'get', runAs(`${name}_RO`)),
   }
@@ -196,7 +197,7 @@ export const GEO_SEARCH_COMMANDS: Commands = {
     -8,
     'cas',
     (call, [target, key, ...options]) => run(call, 'GEOSEARCHSTORE', searchIn(call, key, target), options),
-    { keys: [1, 2, 1] },
+    { keys: [1, 2, 1], flags: ['fills-key'] },
   ),
   ...radiusCommands('GEORADIUS', 2),
   ...radiusCommands('GEORADIUSBYMEMBER', 1),

@@ -32,7 +32,7 @@ const describing = (arity: number, factsOf: (call: Call, stream: Stream, args: r
       const stream = new Stream(call, args[1])
       reply(call, stream.collection.exists ? factsOf(call, stream, args) : fail(NO_SUCH_KEY))
     },
-    SECOND,
+    { ...SECOND, flags: ['depends-on-time'] },
   )
 
 const groupsIn = (stream: Stream): Group[] => Array.from(groupsOf(stream).range(), ([name]) => new Group(stream, name))

@@ -199,5 +199,5 @@ export const STREAM_GROUP_COMMANDS: Commands = {
   XACK: command(-4, 'delete', acknowledge, FOR_WORKERS),
   XCLAIM: command(-6, 'cas', claim, FOR_WORKERS),
   XAUTOCLAIM: command(-6, 'cas', claimIdle, FOR_WORKERS),
-  XPENDING: command(-3, 'get', listPending),
+  XPENDING: command(-3, 'get', listPending, { flags: ['depends-on-time'] }),
 }
