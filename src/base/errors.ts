@@ -16,6 +16,16 @@ export class InsiError extends Error {
   }
 }
 
+/** An error for which the hint of its code would be bad advice. */
+export class HintedError extends InsiError {
+  readonly hint: string
+
+  constructor(code: string, message: string, hint: string) {
+    super(code, message)
+    this.hint = hint
+  }
+}
+
 /** @public services/observe/limit-list.ts adds the names, so that lower layers can use them without importing it. */
 export interface LimitNames {
   /** A rate limit that allows no requests at all. The tenant's quotas say which one. */

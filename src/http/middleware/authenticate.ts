@@ -1,7 +1,7 @@
 // Authenticates the caller by the token in the Authorization header: alone, after `Bearer `, or as the password of `Basic`. For streams, it
 // can also be in the query or a subprotocol. For blob links and Redis commands, it can be in the query.
 import { isUtf8 } from 'node:buffer'
-import { InsiError, LimitError } from '../../base/errors.ts'
+import { HintedError, InsiError, LimitError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Role } from '../../contract/grant.ts'
 import { isOpenTo } from '../../contract/route.ts'
@@ -115,7 +115,11 @@ function admit(ctx: RequestContext, caller: Caller): void {
 function requireRole(role: Role, route: Route | undefined): void {
   if (route !== undefined && isOpenTo(role, route)) return
   const needed = route?.role ? "an admin's key" : route?.auth === 'root' ? 'the root key' : 'the API key of a tenant'
-  throw insiError('PERMISSION_DENIED', `This needs ${needed}. Your operator key has the role ${role}`)
+  throw new HintedError(
+    'PERMISSION_DENIED',
+    `This needs ${needed}. Your operator key has the role ${role}`,
+    'Use that key instead.',
+  )
 }
 
 /** Clients expect specific messages for ping and streams, and `Unauthorized` for all other routes. */

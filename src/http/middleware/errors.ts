@@ -1,5 +1,5 @@
 // Converts every thrown error to a response, and logs the details that a 500 hides.
-import { InsiError, limitNameOf } from '../../base/errors.ts'
+import { HintedError, InsiError, limitNameOf } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
@@ -62,7 +62,7 @@ export function errors({ clock, config, log, nodeId, services }: HttpDeps): Midd
         : endpoint?.route.commands === true
           ? { error: explained(message) }
           : {}
-      const hint = explained(hintOf(code, ctx, config.nodes[nodeId]))
+      const hint = explained(error instanceof HintedError ? error.hint : hintOf(code, ctx, config.nodes[nodeId]))
       sendError(ctx, status, errorBody(code, message, requestId, { hint, ...more }), headers)
     }
   }

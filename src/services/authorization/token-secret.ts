@@ -10,6 +10,7 @@
 // If no instance secret can decrypt it, for example after a restore to another cluster, the next key gets a new secret. Existing tokens
 // remain valid, because their digests are stored. They can be shown and sign tokens again once they have been noted (see keep()).
 import { createCipheriv, createDecipheriv, hash, hkdfSync, timingSafeEqual } from 'node:crypto'
+import { HintedError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
@@ -80,7 +81,11 @@ export class TokenSecret {
   async renew(): Promise<void> {
     const { clock, proposer, random, reader, replicator } = this.#deps
     if (this.#sealKeys.length > 1)
-      throw insiError('INVALID_PARAMETER', 'Remove previousInstanceSecret and restart the nodes first')
+      throw new HintedError(
+        'INVALID_PARAMETER',
+        'previousInstanceSecret is still set',
+        'Remove it, and restart the nodes.',
+      )
     await replicator.readBarrier()
     if (this.codec === undefined || this.#secret === undefined) return
     if (this.#former.length >= FORMER_COUNT_MAX)

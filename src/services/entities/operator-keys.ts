@@ -1,5 +1,6 @@
 // Creates, lists and revokes operator keys. They are API keys of root that have a role, and a grant that allows nothing.
 import { isExpired } from '../../base/expiry.ts'
+import { HintedError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Role } from '../../contract/grant.ts'
 import { isIssued } from '../../contract/key-shapes.ts'
@@ -31,11 +32,11 @@ export function createOperatorKeys(deps: ApiKeyParts) {
   return {
     async create(root: Caller, name: string, role: Role, ttlMs: number | null) {
       if (name === 'root' || isIssued(name))
-        throw insiError('INVALID_NAME', 'The name must not be root, or look like a key')
+        throw new HintedError('INVALID_NAME', 'The name must not be root, or look like a key', 'Choose another name.')
       await replicator.readBarrier()
       const others = isRepeated(root, reader) ? [] : valid()
       if (others.some((key) => key.name === name))
-        throw insiError('INVALID_NAME', 'An operator key has this name. Revoke it, or choose another name')
+        throw new HintedError('INVALID_NAME', 'An operator key has this name', 'Revoke it, or choose another name.')
       if (others.length >= OPERATOR_KEYS_MAX)
         throw insiError('KEY_LIMIT_REACHED', `A cluster can have at most ${OPERATOR_KEYS_MAX} operator keys`)
       return createKey(deps, root, { name, grant: NO_RIGHTS, ttlMs: ttlMs ?? 0 }, role)
@@ -57,7 +58,11 @@ export function createOperatorKeys(deps: ApiKeyParts) {
         await deleteKey(deps, at === found.length - 1 ? root : stepOf(root, keyUuid), keyUuid)
       if (found.length > 0) return
       if (revocations.hasRecentDeletion) await revocations.settle()
-      throw insiError('API_KEY_NOT_FOUND', 'No operator key has this name or ID')
+      throw new HintedError(
+        'API_KEY_NOT_FOUND',
+        'No operator key has this name or ID',
+        'List them with: insic operator list.',
+      )
     },
   }
 }

@@ -80,6 +80,18 @@ test.each(ROLES)('%s may call only its routes, and no reply has a secret', async
   expect(allowed.sort()).toEqual(ALLOWED[role].toSorted())
 })
 
+test('a refusal gives advice that fits operator keys', async () => {
+  await operator('twice')
+  const answers = [
+    await call('admin.operator.create', keys.admin, { name: 'other', role: 'admin' }),
+    await call('admin.operator.create', ROOT_KEY, { name: 'twice', role: 'admin' }),
+  ]
+  expect(answers.map((one) => one.json())).toMatchObject([
+    { message: expect.stringContaining('the root key') as unknown, hint: 'Use that key instead.' },
+    { hint: 'Revoke it, or choose another name.' },
+  ])
+})
+
 test('clients recognize operator keys by their text', () => {
   expect(Object.values(keys).filter((key) => OPERATOR_KEY.test(key))).toEqual([keys.viewer, keys.admin])
 })
