@@ -29,6 +29,10 @@ test('a backup whose name is later than its data is not reported as complete', a
   expect(await runScenario({ releases: [CURRENT], seed: 2_959 })).toBeNull()
 })
 
+test('a late upload beside an empty start causes only a wait', async () => {
+  expect(await runScenario({ releases: [CURRENT], seed: 3_040 })).toBeNull()
+})
+
 test.each([
   ['version 0.3.0', [PREVIOUS]],
   ['upgrades and rollbacks', [PREVIOUS, CURRENT]],

@@ -157,6 +157,7 @@ class Story {
     await this.#backUp(cluster)
     const isShared = cluster.values.owner === null && cluster.values.restoreCluster !== null
     world.isTroubled = cluster.problem !== undefined || world.isForgetful || isShared
+    world.hasRivalLines = false
   }
 
   async #work(): Promise<void> {
@@ -275,8 +276,9 @@ class Story {
   }
 
   #mayWait(previous: Cluster | undefined): boolean {
-    const { isTroubled, ledger } = this.#world
-    if (isTroubled || previous === undefined) return isTroubled
+    const { hasRivalLines, isTroubled, ledger } = this.#world
+    if (isTroubled || hasRivalLines) return true
+    if (previous === undefined) return false
     const { location } = this.#values
     const hasNothing = previous.beginning.origins.length === 0 && !ledger.hasData(location, previous)
     return hasNothing || ledger.isIncomplete(location, previous)

@@ -98,6 +98,8 @@ export class World {
   hasDamage = false
   /** Something has happened that can make a restore wait with good reason. */
   isTroubled = false
+  /** A person must choose between two lines. This excuses nothing but a wait. */
+  hasRivalLines = false
   /** The history may have lost what it knew about old values. */
   isForgetful = false
   #elapsedMs = 0
@@ -143,7 +145,7 @@ export class World {
     // A late upload of a lost cluster can follow an empty start. Both then have writes that the other lacks, so a person must choose.
     const isUnguarded = owner === null || !this.storage.hasConditionalWrites
     if (isUnguarded && this.#overlooked.has(cluster) && cluster.writesThrough(cluster.index).length > 0)
-      this.isTroubled = true
+      this.hasRivalLines = true
     const other = [...this.clusters.values()].find(
       (one) => one.values.owner !== owner && this.ledger.hasData(location, one),
     )
