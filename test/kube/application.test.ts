@@ -147,6 +147,7 @@ test(
   async () => {
     await helm('uninstall', 'shop', '--namespace', namespace)
     await release.serversGone()
+    await release.kubectl('delete', 'secret', 'shop-insi')
     await deploy()
     expect([await starts(1), await password()]).toEqual([4, key])
   },

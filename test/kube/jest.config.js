@@ -3,6 +3,9 @@
 import { globSync } from 'node:fs'
 import base from '../../jest.config.js'
 
+// Most checks start kubectl. Without a pause, that would take a whole core from the pods.
+process.env['POLL_INTERVAL_MS'] ??= '500'
+
 const filesOf = (pattern) => globSync(`${pattern}.test.ts`, { cwd: import.meta.dirname })
 
 /** These render the chart with the help of an API server. */

@@ -6,7 +6,7 @@ import { Release, pods } from './support/release.ts'
 
 requireCluster()
 
-const TEST_TIMEOUT_MS = 300_000
+const TEST_TIMEOUT_MS = 600_000
 const release = new Release()
 
 beforeAll(() => release.create(), TEST_TIMEOUT_MS)

@@ -1,6 +1,6 @@
 // Waits for a condition instead of sleeping for a fixed time.
 
-const POLL_INTERVAL_MS = 25
+const POLL_INTERVAL_MS = Number(process.env['POLL_INTERVAL_MS'] ?? 25)
 export const WAIT_MS_MAX = Number(process.env['WAIT_MS_MAX'] ?? 25_000)
 
 /** `false` would end the wait, so the type rejects it. Write `condition || undefined`. */

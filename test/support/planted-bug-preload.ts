@@ -55,18 +55,18 @@ function answerRedisFromCopy(
   })
   // Only the Redis protocol uses this method.
   replaceMethod(TransactionService.prototype, 'read', (original) => {
-    return function read(this: TransactionService, caller, operations, work) {
+    return function read(this: TransactionService, caller, ...rest) {
       const marked = { ...caller }
       redisCallers.add(marked)
-      return original.bind(this)(marked, operations, work)
+      return original.bind(this)(marked, ...rest)
     }
   })
   replaceMethod(ReadGate.prototype, 'read', (original) => {
-    return async function read(this: ReadGate, caller, consistency, spaces, work, keys) {
+    return async function read(this: ReadGate, caller, consistency, spaces, work, keys, series) {
       const [group] = groups
       const isAffected = redisCallers.has(caller) && !spaces.includes('value') && group?.isLeading === false
       if (isAffected && mayAnswer(group, caller, keys ?? [])) return work(group.reader)
-      return original.bind(this)(caller, consistency, spaces, work, keys)
+      return original.bind(this)(caller, consistency, spaces, work, keys, series)
     }
   })
 }

@@ -185,11 +185,9 @@ export class Release {
       `the voters are ${voters}`,
       async () => {
         const { learners, state, voters: found } = await this.status()
-        const running = await this.podNames()
-        const ready = await this.field('statefulset/insi', '.status.readyReplicas')
-        const arePods = running.length === replicas && ready === String(replicas)
-        const isDone = found === voters && learners === '' && state === 'idle' && arePods
-        if (!isDone) throw new Error(JSON.stringify({ found, learners, state, running, ready }))
+        expect({ found, learners, state }).toEqual({ found: voters, learners: '', state: 'idle' })
+        expect(await this.podNames()).toHaveLength(replicas)
+        expect(await this.field('statefulset/insi', '.status.readyReplicas')).toBe(String(replicas))
         return true
       },
       { timeoutMs: SETTLE_TIMEOUT_MS },
@@ -225,6 +223,7 @@ export class Release {
     const before = await look()
     await eventually('the pods or the voters change', async () => ((await look()) === before ? undefined : true), {
       timeoutMs: 60_000,
+      pollMs: 25,
     })
   }
 

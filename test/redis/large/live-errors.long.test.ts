@@ -51,8 +51,9 @@ test.each([
   const end = begin()
   const views = [insi.live(['HGETALL', 'h']), insi.live(['XREAD', 'STREAMS', 's', 0])]
   const results = Promise.all(views.map(async (view) => (await view.next()).value))
-  await Promise.race([results, eventually('both were read again', () => counts.read >= read + 4 || undefined)])
-  end()
+  await Promise.race([results, eventually('both were read again', () => counts.read >= read + 4 || undefined)]).finally(
+    end,
+  )
   expect(await results).toMatchObject([{ text }, { entries: [{ id: '1-0' }], gap: false }])
   expect(counts.read).toBeGreaterThanOrEqual(read + 4)
   for (const view of views) await view.return()
