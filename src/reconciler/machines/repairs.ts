@@ -34,8 +34,10 @@ export function planLostDisk(
       memberOf(name)?.active !== true &&
       evidence.see('lost', lostDisk.claimUid, confirmMs),
   )
-  // Finish a replacement that has begun.
-  const pod = lost.find(({ name }) => !isVoter(name)) ?? lost[0]
+  // A learner has no vote, and keeps the next node from joining.
+  const learner = lost.find(({ name }) => memberOf(name)?.role === 'learner')
+  // Otherwise, finish a replacement that has begun.
+  const pod = learner ?? lost.find(({ name }) => !isVoter(name)) ?? lost[0]
   if (pod?.lostDisk === undefined || !raft.isSettled) return {}
   const refuse = (guard: 'quorum' | 'files', why: string): LostDiskPlan => ({
     refusal: { guard, reason: `the disk of ${pod.name} is not replaced until ${why}` },
@@ -43,8 +45,7 @@ export function planLostDisk(
   if (marginOf(votersOf(raft)) < 0) return refuse('quorum', 'the other nodes have a quorum')
   const joining = wantedNames(set).find((name) => !isVoter(name) && !lost.some((one) => one.name === name))
   const member = memberOf(pod.name)
-  // A learner has no vote, and keeps the next node from joining.
-  if (joining !== undefined && member?.role !== 'learner') return refuse('quorum', `${joining} votes`)
+  if (joining !== undefined && learner === undefined) return refuse('quorum', `${joining} votes`)
   if (hasAllFiles !== true) return refuse('files', 'the other nodes confirm that they have all files')
   if (member !== undefined) return { member }
   const { claimUid, machine } = pod.lostDisk

@@ -145,3 +145,20 @@ test.each([
     expect([world.status['Available'], world.isConverged()]).toEqual([Available, replicas === 5])
   },
 )
+
+test('a scale-up ends although two learners in a row lose their machines', () => {
+  const world = new World('local')
+  for (let count = 0; count < 6; count++) world.addMachine()
+  // Nodes with old disks are added one at a time.
+  for (const replicas of [7, 3]) Object.assign(world, { replicas }).settle()
+  world.replicas = 7
+  for (const ordinal of [3, 4]) {
+    const isLearner = () =>
+      world.snapshot(0).raft?.members.some(({ nodeId, role }) => nodeId === `insi-${ordinal}` && role === 'learner') ===
+      true
+    world.run(300, isLearner)
+    expect(isLearner()).toBe(true)
+    world.deleteMachine(world.machineOf(ordinal) ?? '')
+  }
+  world.settle()
+})
