@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { rootKeyOf } from '../src/contract/root-key.ts'
-import { freePorts } from './targets.ts'
+import { freePorts } from '../test/support/connections/ports.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '..')
 const RUN_COUNT = 15

@@ -2,9 +2,9 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir, userInfo } from 'node:os'
 import path from 'node:path'
+import { freePorts } from '../test/support/connections/ports.ts'
 
 export interface Target {
   readonly name: string
@@ -54,21 +54,6 @@ export function cpuMs(pid: number): number {
 export const ROOT = path.resolve(import.meta.dirname, '..')
 const START_TIMEOUT_MS = 30_000
 const DEFAULT_DISK_QUOTA_BYTES = 2 ** 30
-
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(
-    Array.from(
-      { length: count },
-      () =>
-        new Promise<ReturnType<typeof createServer>>((resolve) => {
-          const server = createServer().listen(0, '127.0.0.1', () => resolve(server))
-        }),
-    ),
-  )
-  const ports = servers.map((server) => (server.address() as { port: number }).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
-}
 
 async function until(what: string, check: () => Promise<boolean>): Promise<void> {
   const end = performance.now() + START_TIMEOUT_MS

@@ -4,18 +4,9 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { freePorts } from '../../test/support/connections/ports.ts'
 import { checkOut, quantile } from '../compare.ts'
-import {
-  LOOPBACK,
-  ROOT,
-  asTenant,
-  findEtcd,
-  freePorts,
-  startEtcd,
-  startInsi,
-  startValkey,
-  type Target,
-} from '../targets.ts'
+import { LOOPBACK, ROOT, asTenant, findEtcd, startEtcd, startInsi, startValkey, type Target } from '../targets.ts'
 import { ROWS, warmUp, type Row } from './rows.ts'
 import { SYNC_DELAY_MS, roundTripTimesMs, simulate, syncTimesMs, type Simulation } from './simulation.ts'
 

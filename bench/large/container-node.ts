@@ -7,7 +7,8 @@ import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { eventually } from '../../test/support/eventually.ts'
-import { ROOT, SECRET, freePorts } from '../targets.ts'
+import { freePorts } from '../../test/support/connections/ports.ts'
+import { ROOT, SECRET } from '../targets.ts'
 
 export const run = promisify(execFile)
 export const PROGRAMS = path.join(ROOT, 'node_modules/.cache/bench-programs')
