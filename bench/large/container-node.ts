@@ -86,7 +86,8 @@ export class ContainerNode {
     const beganMs = performance.now()
     const flags = ['--detach', `--name=${this.#name}`, `-v=${ROOT}:${ROOT}:ro`, `-v=${this.home}:${this.home}`]
     const insid = [path.join(PROGRAMS, 'insid.js'), '--as', this.id, '--config', this.configPath]
-    await run('docker', ['run', ...flags, ...nodeCommand(container), ...insid])
+    // The image has its own INSI_HOME, which wins over the file.
+    await run('docker', ['run', ...flags, `--env=INSI_HOME=${this.home}`, ...nodeCommand(container), ...insid])
     this.#pid = Number(await this.#inspect('{{.State.Pid}}'))
     await this.until('it listens', START_TIMEOUT_MS, () => this.answers('/livez'))
     return beganMs

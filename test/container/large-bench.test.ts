@@ -16,7 +16,9 @@ test('the benchmark for large data measures its rows, and removes its containers
   ]
   // It exits with 1 if a row fails.
   const running = promisify(execFile)(process.execPath, ['bench/bench.ts', ...words])
-  const { stdout } = await running
+  const { stdout } = await running.catch((error: Error & { stdout: string }) => {
+    throw new Error(error.message + error.stdout)
+  })
   expect(stdout).toContain('| 0.01 GB | load | 10,000 new keys')
   expect(stdout).toContain('| 0.01 GB | DBSIZE |')
   expect(await docker('ps', '--all', '--quiet', `--filter=name=insi-bench-${running.child.pid}-`)).toBe('')
