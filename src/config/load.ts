@@ -14,7 +14,13 @@ import type { Fault } from './faults.ts'
 import { readFileValues } from './file-values.ts'
 import type { RawConfig } from './file-values.ts'
 import { oddCharactersIn } from './odd-characters.ts'
-import { SECRET_VARIABLES, applyEnvironment, applySettings, replaceFormerOptions } from './overrides.ts'
+import {
+  SECRET_VARIABLES,
+  applyEnvironment,
+  applySettings,
+  replaceFormerOptions,
+  warnOfUnusedHome,
+} from './overrides.ts'
 import type { Environment, Setting } from './overrides.ts'
 import type { ClusterFile } from './schema.ts'
 import { secretOf } from './secret-text.ts'
@@ -56,8 +62,10 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
   const faults: Fault[] = [...source.faults]
   const warnings: string[] = []
   const raw = readFileValues(source.root, faults)
+  const homeInFile = raw.values.get('insiHome')?.value
   applyEnvironment(options.environment ?? {}, raw, { nodeId: options.nodeId, warnings })
   applySettings(options.settings ?? [], raw.values, faults)
+  warnOfUnusedHome(homeInFile, raw, warnings)
   replaceFormerOptions(raw, warnings)
   tolerateLevel(raw, warnings)
   const whole = draftOf(raw, faults)

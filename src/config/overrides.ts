@@ -1,4 +1,5 @@
 // Overrides for the file, in order: environment variables, then flags. Values are parsed according to the option's type.
+import path from 'node:path'
 import type { Fault, Location } from './faults.ts'
 import type { RawConfig, RawValue } from './file-values.ts'
 import { CLUSTER_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
@@ -82,6 +83,17 @@ export function applySettings(settings: readonly Setting[], values: Map<string, 
       values.set(option.name, { value: textFor(option, setting.text), location })
     }
   }
+}
+
+/** The image sets INSI_HOME, so a volume at the path in the file would stay empty. */
+export function warnOfUnusedHome(inFile: unknown, { values }: RawConfig, warnings: string[]): void {
+  const used = values.get('insiHome')
+  if (used?.location.type !== 'environment' || typeof inFile !== 'string' || !path.isAbsolute(inFile)) return
+  const home = String(used.value)
+  if (path.relative(inFile, home) === '') return
+  warnings.push(
+    `the data is in ${home}, not in ${inFile}, because INSI_HOME is set. In a container, ${home} must be on a volume`,
+  )
 }
 
 /** Moves the values of former options to those that have replaced them. */

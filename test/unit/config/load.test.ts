@@ -340,3 +340,12 @@ describe('files', () => {
     await expect(loadConfig({ path: directory })).rejects.toBeInstanceOf(ConfigError)
   })
 })
+
+test.each([
+  ['/var/lib/insi', [expect.stringMatching(/in \/data, not in \/var\/lib\/insi/)]],
+  ['/data/', []],
+  ['data/insi', []],
+])("the image's INSI_HOME does not replace the directory of a volume in silence: %s", (home, expected) => {
+  const { warnings } = parse(singleNodeFile(SECRET_LINE, `insiHome: ${home}`), { environment: { INSI_HOME: '/data' } })
+  expect(warnings).toEqual(expected)
+})
