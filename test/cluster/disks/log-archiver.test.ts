@@ -86,6 +86,26 @@ test(
   TIMEOUT_MS,
 )
 
+// Must run before an API key is used, because the nodes write that to the log up to a minute later.
+test('an idle cluster does not add segments, and a restore can still read one that was replaced', async () => {
+  const nextSegment = async () => {
+    const index = fetchedIndex
+    await eventually('the leader appends an entry', () => fetchedIndex > index || undefined)
+    return eventually('it is stored', async () => {
+      elapsedMs += MINUTE_MS
+      return (await stored('log')).find(({ through }) => through > index)
+    })
+  }
+  await nextSegment()
+  const [first, second] = [await nextSegment(), await nextSegment()]
+  expect(second.after).toBe(first.after)
+  await eventually('the first is removed', async () =>
+    (await stored('log')).map(objectName).includes(objectName(first)) ? undefined : true,
+  )
+  const pages = await readSegment(new DirectoryArchive(`${place}/log`), first)
+  expect(pages.at(-1)?.through).toBeGreaterThanOrEqual(second.through)
+})
+
 test(
   'while a large file is being copied, or cannot be, later writes and small files can be restored',
   async () => {
@@ -128,25 +148,6 @@ test(
   },
   TIMEOUT_MS,
 )
-
-test('an idle cluster does not add segments, and a restore can still read one that was replaced', async () => {
-  const nextSegment = async () => {
-    const index = fetchedIndex
-    await eventually('the leader appends an entry', () => fetchedIndex > index || undefined)
-    return eventually('it is stored', async () => {
-      elapsedMs += MINUTE_MS
-      return (await stored('log')).find(({ through }) => through > index)
-    })
-  }
-  await nextSegment()
-  const [first, second] = [await nextSegment(), await nextSegment()]
-  expect(second.after).toBe(first.after)
-  await eventually('the first is removed', async () =>
-    (await stored('log')).map(objectName).includes(objectName(first)) ? undefined : true,
-  )
-  const pages = await readSegment(new DirectoryArchive(`${place}/log`), first)
-  expect(pages.at(-1)?.through).toBeGreaterThanOrEqual(second.through)
-})
 
 test(
   'what was fetched is stored before the archiver stops',
