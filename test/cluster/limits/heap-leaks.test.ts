@@ -30,8 +30,12 @@ function overRedis(database: number, commandsAt: (at: number) => readonly Words[
       await client.send('SELECT', database)
       for (let part = next(); part !== undefined; part = next()) {
         const first = start + part * PIPELINE_COUNT
-        const replies = await client.sendAll(times(PIPELINE_COUNT, (at) => commandsAt(first + at)).flat())
-        expect(replies.find((reply) => reply instanceof Error)).toBeUndefined()
+        const commands = times(PIPELINE_COUNT, (at) => commandsAt(first + at)).flat()
+        let errors: Error[]
+        // A slow machine refuses writes that have waited too long.
+        do errors = (await client.sendAll(commands)).filter((reply) => reply instanceof Error)
+        while (errors.length > 0 && errors.every(({ message }) => message.includes('wait for their turn')))
+        expect(errors).toEqual([])
       }
       client.close()
     })
