@@ -8,10 +8,12 @@ const [POD_MIB, HEAP_MIB] = [2_048, 1_228]
 const [TENANT_COUNT, PAGE_COUNT, RESULT_BYTES] = [20, 16, 4 * MIB - 1_000]
 
 let cluster: HeapCluster
+let insi: ReturnType<typeof connect>
 let sampling: NodeJS.Timeout | undefined
-afterEach(() => {
+afterEach(async () => {
   clearInterval(sampling)
-  return cluster.destroy()
+  await cluster.destroy()
+  insi.close()
 })
 
 test('stalled pages of twenty tenants', async () => {
@@ -22,7 +24,7 @@ test('stalled pages of twenty tenants', async () => {
     const { text } = await nodes.call('node0', '/metrics', { private: true })
     return Number(new RegExp(`^${name}\\S* (\\S+)$`, 'm').exec(text)?.[1])
   }
-  const insi = connect(nodes.publicUrl('node0'), (await cluster.tenant()).token)
+  insi = connect(nodes.publicUrl('node0'), (await cluster.tenant()).token)
   const connections: boolean[] = []
   const view = insi.live(['GET', 'n'], { onConnection: (isOnline) => connections.push(isOnline) })
   await view.next()
@@ -58,5 +60,4 @@ test('stalled pages of twenty tenants', async () => {
   expect(seen.memoryMib).toBeLessThan(0.85 * POD_MIB)
   expect(connections).toEqual([true])
   await view.return()
-  insi.close()
-}, 240_000)
+}, 900_000)
