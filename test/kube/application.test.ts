@@ -143,7 +143,7 @@ test(
 )
 
 test(
-  'after an uninstall, the same command brings back the data and the key',
+  'after an uninstall and the loss of the Secret, the same command brings back the data and the key',
   async () => {
     await helm('uninstall', 'shop', '--namespace', namespace)
     await release.serversGone()
