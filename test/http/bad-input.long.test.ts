@@ -32,6 +32,10 @@ const send = (route: Route, options: CallOptions & { readonly query?: string } =
     ...options,
   })
 
+/** By message. These replace the hints of the catalog. */
+const OWN_HINTS: Readonly<Record<string, { hint: string }>> = {
+  'No operator key has this name or ID': { hint: 'List them with: insic operator list.' },
+}
 const NAMES_LIMIT = /reached the size limit for .* \(.+\)\./
 
 /** The response has one of `codes`, with the status, hint and headers that the catalog and the reference promise. */
@@ -39,7 +43,7 @@ function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void 
   const { headers, status } = answer
   const body = answer.json() as Readonly<Record<string, string>>
   const code = codes.find((one) => one === body['error_type']) ?? codes[0]
-  const entry: ErrorEntry = ERRORS[code as keyof typeof ERRORS]
+  const entry: ErrorEntry = { ...ERRORS[code as keyof typeof ERRORS], ...OWN_HINTS[body['message'] ?? ''] }
   // See hints.test.ts.
   const hint = code === 'AUTHENTICATION_FAILED' ? (expect.stringMatching(/key/i) as string) : entry.hint
   // One comparison, because thousands of responses are checked.
