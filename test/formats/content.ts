@@ -212,7 +212,7 @@ async function writeDeclared(cluster: ProcessCluster, root: Caller): Promise<voi
   }
 }
 
-/** Writes the data of root, and of a tenant with limits, an alias and, if possible, a key with limited permissions. Returns all tokens. */
+/** Writes the data of root, and of a tenant with limits, an alias and, if possible, a key with limited permissions. Returns all tokens, with an operator key first. */
 export async function writeContent(cluster: ProcessCluster): Promise<readonly string[]> {
   const root = new Caller(cluster, cluster.rootKey)
   await writeData(root)
@@ -239,12 +239,17 @@ export async function writeContent(cluster: ProcessCluster): Promise<readonly st
     return entities.length === 1 ? true : undefined
   })
   await writeDeclared(cluster, root)
-  return [cluster.rootKey, token, alias, ...(reader === undefined ? [] : [reader.key])]
+  const operator = (await root.send('/admin/operators/create', { name: 'ann', role: 'admin' }, true)) as { key: string }
+  await root.send('/admin/api/renew-secret', {}, true)
+  const rotation = { tenant: await cluster.createKey('rotated'), overlap_ms: 0 }
+  const rotated = (await root.send('/admin/api/rotate', rotation, true)) as { key: string }
+  await new Caller(cluster, rotated.key).send('/set', { key: 'text', value: 'written with a rotated key' })
+  return [operator.key, cluster.rootKey, token, rotated.key, alias, ...(reader === undefined ? [] : [reader.key])]
 }
 
 /** Everything that can be read with these tokens. */
 export async function readContent(cluster: ProcessCluster, tokens: readonly string[]): Promise<Reading[]> {
-  const [root = '', tenant = '', ...others] = tokens
+  const [operator = '', root = '', tenant = '', ...others] = tokens
   const asked: Omit<Reading, 'response'>[] = []
   const ask = (token: string, ...targets: string[]): void => {
     for (const target of targets) asked.push({ target, token, isPrivate: target.startsWith('/admin') })
@@ -268,7 +273,8 @@ export async function readContent(cluster: ProcessCluster, tokens: readonly stri
     asked.push({ target: '/pipeline', token: CHOSEN_KEY, isPrivate: false, body })
   }
   for (const token of others) ask(token, '/get?key=text&meta=1')
-  ask(root, '/admin/insight/entities', '/admin/audit?entity=sample')
+  ask(root, '/admin/insight/entities', '/admin/audit?entity=sample', '/admin/operators/list')
+  ask(operator, '/admin/insight/entities')
   const readings: Reading[] = []
   for (const one of asked) {
     const response = await read(cluster, one)

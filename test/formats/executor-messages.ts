@@ -8,6 +8,8 @@ export interface ExecutorMessages {
   readonly outcomes: readonly string[]
   /** With the fields that 0.2.0 has added. */
   readonly parcel?: { readonly work: string; readonly outcome: string }
+  /** With the hashes of scripts, which 0.5.0 has added. */
+  readonly hashedWork?: string
 }
 
 const buffers = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text))
@@ -49,6 +51,7 @@ const OUTCOMES = [
   { failure: { code: 'DISK_FULL', text: 'the disk is full' }, replies: null, operationCount: 0 },
 ]
 const PARCEL_WORK = { ...WORK, jobs: Buffer.alloc(0), isReader: true, parcelId: 7, parcelBytes: 5_000_000 }
+const HASHED_WORK = { ...WORK, jobs: Buffer.alloc(0), textHashes: ['', 'a'.repeat(40)] }
 const PARCEL_OUTCOME = { eventCount: 3, flushedBits: 0b101, parcelId: 8, flushedAfter: 400 }
 
 /** `formats` are those of the release. */
@@ -63,6 +66,7 @@ export const executorMessages = async (formats: typeof current): Promise<Executo
     work: formats.workFormat.encode(PARCEL_WORK).toString('hex'),
     outcome: formats.outcomeFormat.encode({ ...current.EMPTY_OUTCOME, ...PARCEL_OUTCOME }).toString('hex'),
   },
+  hashedWork: formats.workFormat.encode(HASHED_WORK).toString('hex'),
 })
 
 export function expectExecutorMessages(sent: ExecutorMessages): void {
@@ -73,4 +77,6 @@ export function expectExecutorMessages(sent: ExecutorMessages): void {
   if (sent.parcel === undefined) return
   expect(current.workFormat.decode(Buffer.from(sent.parcel.work, 'hex'))).toMatchObject(PARCEL_WORK)
   expect(current.outcomeFormat.decode(Buffer.from(sent.parcel.outcome, 'hex'))).toMatchObject(PARCEL_OUTCOME)
+  if (sent.hashedWork === undefined) return
+  expect(current.workFormat.decode(Buffer.from(sent.hashedWork, 'hex'))).toMatchObject(HASHED_WORK)
 }

@@ -12,6 +12,7 @@ const RELEASES = [
   { version: '0.3.0', commit: '1cd43642', corrected: [] as string[] },
   // It left out rows.
   { version: '0.4.0', commit: '2eec9a34', corrected: ['activity slow'] },
+  { version: '0.5.0', commit: '42bd35b5', corrected: [] },
 ]
 
 const SCRIPT =
