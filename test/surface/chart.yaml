@@ -73,6 +73,7 @@ config:
       - auto
       - 0.3.0
       - 0.4.0
+      - 0.5.0
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string

@@ -54,6 +54,7 @@ cluster.yaml:
       - auto
       - 0.3.0
       - 0.4.0
+      - 0.5.0
     default: auto
     spellings:
       - keepFormatsOf
