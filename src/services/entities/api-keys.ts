@@ -16,6 +16,7 @@ import { keyIdOf, operatorKeyOf, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { isRepeated, newUuid } from '../core/idempotency.ts'
+import { overlapFor, requireNotSuccessor } from './replaced-keys.ts'
 
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
@@ -90,6 +91,7 @@ export function createApiKeys(deps: ApiKeyParts) {
       // If the request is repeated, the new key already exists, and the old one may be gone.
       const made = reader.key(keyUuid)
       const old = changeable(caller, made ?? authenticator.resolve(tokenOrId).key, isChosen)
+      if (made === undefined) requireNotSuccessor(reader, caller, old)
       authenticator.requireLifetime(caller, made?.expiresAtMs ?? expiryOf(old.ttlMs, clock.nowMs()))
       const content = { kind: old.kind, keyUuid }
       const key = (await secret.needed()).make(content)
@@ -100,7 +102,7 @@ export function createApiKeys(deps: ApiKeyParts) {
         keyUuid: old.keyUuid,
         newKeyUuid: content.keyUuid,
         tokenDigest: tokenDigest(key),
-        overlapMs: overlapMs ?? KEY_OVERLAP_MS_DEFAULT,
+        overlapMs: overlapFor(old, overlapMs ?? KEY_OVERLAP_MS_DEFAULT, clock.nowMs()),
       })
       if (overlapMs === 0) await revocations.settle()
       return { id: keyIdOf(content), key }
@@ -219,10 +221,12 @@ export async function createKey(
 }
 
 export async function deleteKey(
-  { clock, proposer, revocations }: ApiKeyParts,
+  { clock, proposer, reader, revocations }: ApiKeyParts,
   caller: Caller,
   keyUuid: string,
 ): Promise<void> {
+  const key = reader.key(keyUuid)
+  if (key !== undefined) requireNotSuccessor(reader, caller, key)
   await proposer.applyFor(caller, { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid })
   await revocations.settle()
 }

@@ -1,6 +1,5 @@
 // Replaces all generated API keys of a tenant.
 import { must } from '../../base/assert.ts'
-import { expiryOf } from '../../base/expiry.ts'
 import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { ENTITY_ROTATE } from '../../contract/key-routes.ts'
@@ -12,14 +11,11 @@ import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import { tokenDigest } from '../authorization/tokens.ts'
 import { isRepeated, newUuid, once, stepOf } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
+import { isReplaced, overlapFor } from './replaced-keys.ts'
 
 /** Whoever has an old key can create others until it is replaced. The next round finds those. */
 const ROUNDS_MAX = 5
-const STEPS_MAX = ROUNDS_MAX * (KEYS_PER_ENTITY_MAX + 1)
-
-/** Whether the key already has a successor. */
-const isReplaced = ({ createdAtMs, expiresAtMs, ttlMs }: KeyRecord): boolean =>
-  expiresAtMs !== expiryOf(ttlMs, createdAtMs)
+const STEPS_MAX = ROUNDS_MAX * (2 * KEYS_PER_ENTITY_MAX + 1)
 
 /** Afterward, only a chosen key and the returned ones outlast the overlap. A repeated request completes the first one. */
 export async function rotateAll(
@@ -49,14 +45,42 @@ export async function rotateAll(
       return (key.expiresAtMs || Infinity) > reader.timeMs + (round === 0 && !isReplaced(key) ? 0 : overlapMs)
     })
 
-  async function rotate(old: KeyRecord, step: number): Promise<void> {
-    const purpose = step > 0 && isReplaced(old) ? 'unused' : 'key'
-    const newKeyUuid = uuidOf(purpose, step)
-    created[purpose].add(newKeyUuid)
-    const digest = tokenDigest(codec.make({ kind: old.kind, keyUuid: newKeyUuid }))
-    const fields = { timeMs: clock.nowMs(), entityId, keyUuid: old.keyUuid, newKeyUuid, tokenDigest: digest, overlapMs }
-    const result = await proposer.submit(once(stepOf(root, step), { type: 'key.rotate', ...fields }))
+  const hasRoomFor = (count: number): boolean => allKeys().length - 1 + count <= KEYS_PER_ENTITY_MAX
+  const remove = (keyUuid: string) => proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), entityId, keyUuid })
+
+  function newKey({ kind }: KeyRecord, purpose: 'key' | 'unused', step: number) {
+    const keyUuid = uuidOf(purpose, step)
+    created[purpose].add(keyUuid)
+    return { timeMs: clock.nowMs(), entityId, keyUuid, tokenDigest: tokenDigest(codec.make({ kind, keyUuid })) }
+  }
+
+  /** Resolves with the UUID of the successor, or undefined if the old key is gone. */
+  async function rotate(old: KeyRecord, purpose: 'key' | 'unused', step: number): Promise<string | undefined> {
+    const { keyUuid: newKeyUuid, ...fields } = newKey(old, purpose, step)
+    const rotation = {
+      ...fields,
+      keyUuid: old.keyUuid,
+      newKeyUuid,
+      overlapMs: overlapFor(old, overlapMs, fields.timeMs),
+    }
+    const result = await proposer.submit(once(stepOf(root, step), { type: 'key.rotate', ...rotation }))
     if (!result.ok && (step === 0 || result.code !== 'API_KEY_NOT_FOUND')) throw insiError(result.code)
+    return result.ok ? newKeyUuid : undefined
+  }
+
+  /** A rotation would start the lifetime again, so the successor is created separately: first, if there is room, so that no failure loses it. */
+  async function replaceTemporary(old: KeyRecord, hasRoom: boolean, nextStep: () => number): Promise<void> {
+    const create = async (step: number): Promise<string> => {
+      const fields = { ...newKey(old, 'key', step), name: old.name, grant: old.grant }
+      const ttlMs = Math.max(1, old.expiresAtMs - fields.timeMs)
+      await proposer.apply(once(stepOf(root, step), { type: 'key.create', ...fields, ttlMs }))
+      return fields.keyUuid
+    }
+    const successor = hasRoom ? await create(nextStep()) : undefined
+    const unused = await rotate(old, 'unused', nextStep())
+    const surplus = unused ?? successor
+    if (surplus !== undefined) await remove(surplus)
+    if (unused !== undefined && !hasRoom) await create(nextStep())
   }
 
   async function rotateOthers(): Promise<void> {
@@ -69,19 +93,23 @@ export async function rotateAll(
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       await revocations.settle()
       await replicator.readBarrier()
-      for (const { keyUuid } of allKeys().filter((key) => created.unused.has(key.keyUuid)))
-        await proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), entityId, keyUuid })
+      for (const { keyUuid } of allKeys().filter((key) => created.unused.has(key.keyUuid))) await remove(keyUuid)
       const left = oldKeys(round)
       if (left.length === 0) return
+      const hasRoom = hasRoomFor(2 * left.length)
+      const replace = (key: KeyRecord): Promise<unknown> => {
+        if (isReplaced(key)) return rotate(key, 'unused', nextStep())
+        return key.ttlMs === 0 ? rotate(key, 'key', nextStep()) : replaceTemporary(key, hasRoom, nextStep)
+      }
       // All at once, because an old alias could list the new ones.
-      await Promise.all(left.map((key) => rotate(key, nextStep())))
+      await Promise.all(left.map(replace))
     }
     throw new Error('its keys keep changing')
   }
 
-  if (!isRepeat && overlapMs > 0 && allKeys().length - 1 + oldKeys(0).length > KEYS_PER_ENTITY_MAX)
+  if (!isRepeat && overlapMs > 0 && !hasRoomFor(oldKeys(0).length))
     throw insiError('KEY_LIMIT_REACHED', 'The tenant has too many API keys for an overlap. Delete some, or use none')
-  await rotate(must(first ?? allKeys()[0], 'an active entity has a key'), 0)
+  await rotate(must(first ?? allKeys()[0], 'an active entity has a key'), 'key', 0)
   const last = stepOf(root, 'last')
   try {
     if (!isRepeated(last, reader)) await rotateOthers()
