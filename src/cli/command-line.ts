@@ -55,6 +55,7 @@ export function globalOptionsOf(values: FlagValues) {
 }
 
 export interface CommandWords {
+  readonly givenFlags?: readonly string[]
   readonly args: readonly string[]
   readonly flags: FlagValues
   /** The global flags after the command. */
@@ -124,11 +125,15 @@ function readOption(specs: readonly FlagSpec[], words: readonly string[]): Parse
   return { ...parseFlags([spec], words.slice(0, length)), rest: words.slice(length) }
 }
 
-function splitGlobals({ flags = [] }: CliCommand, values: FlagValues): Pick<CommandWords, 'flags' | 'globals'> {
+function splitGlobals(
+  { flags = [] }: CliCommand,
+  values: FlagValues,
+): Pick<CommandWords, 'flags' | 'givenFlags' | 'globals'> {
   const isOwn = ([name]: readonly [string, unknown]): boolean => flags.some((one) => one.name === name)
   const given = Object.entries(values)
   return {
     flags: { ...defaultsOf(flags), ...Object.fromEntries(given.filter(isOwn)) },
+    givenFlags: Object.keys(values),
     globals: Object.fromEntries(given.filter((one) => !isOwn(one))),
   }
 }

@@ -101,6 +101,8 @@ export interface CommandContext extends Pick<CliProcess, 'input' | 'environment'
   readonly args: readonly string[]
   /** The command's own flags. */
   readonly flags: FlagValues
+  /** The names of those that were typed. The others have their defaults. */
+  readonly givenFlags: readonly string[]
   readonly format: Format
   readonly output: Output
   /** Whether it has --root or an operator key. */

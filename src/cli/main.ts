@@ -140,7 +140,7 @@ class Call {
       requireCount(this.#command, parsed)
       const loading = this.#command.load()
       const { args, flags } = withPaths(this.#command, parsed)
-      const context = await this.#context(args, flags)
+      const context = await this.#context(args, flags, parsed.givenFlags)
       const run = await loading
       await run(context)
       return this.#exitCode
@@ -152,7 +152,11 @@ class Call {
     }
   }
 
-  async #context(args: readonly string[], flags: CommandContext['flags']): Promise<CommandContext> {
+  async #context(
+    args: readonly string[],
+    flags: CommandContext['flags'],
+    givenFlags: readonly string[] = [],
+  ): Promise<CommandContext> {
     const { access } = this.#command
     const connector = access === 'nothing' ? undefined : await this.#connect()
     this.#connector = connector
@@ -165,6 +169,7 @@ class Call {
       command: this.#command,
       args,
       flags,
+      givenFlags,
       format: this.#format,
       output: this.#output,
       input: this.#process.input,

@@ -38,6 +38,7 @@ function step<const Action extends string, const Fields extends readonly Request
 export const CLUSTER = {
   status: route('node', VIEWER, {
     name: 'cluster.status',
+    onCall: true,
     path: '/cluster/status',
     output: CLUSTER_STATUS,
     errors: ['NO_LEADER'],
@@ -46,6 +47,7 @@ export const CLUSTER = {
   }),
   members: route('node', VIEWER, {
     name: 'cluster.members',
+    onCall: true,
     path: '/cluster/members',
     output: object({ members: listOf(MEMBER) }),
     errors: ['NO_LEADER'],

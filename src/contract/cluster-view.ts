@@ -78,7 +78,11 @@ export const CLUSTER_STATUS = object({
       neverUpgraded: optional(boolean()),
     }),
   ),
+  /** True if the node could not confirm the operator key. IDs and addresses are then left out. */
+  limited: optional(boolean()),
 })
+export const LIMITED_TEXT =
+  'Without a quorum, an operator key shows only health and members. The root key shows everything.'
 export type ClusterStatus = ValueOf<typeof CLUSTER_STATUS>
 /** The leader's view. */
 export type ClusterView = Omit<ClusterStatus, 'state' | 'data' | 'rollback'>

@@ -53,6 +53,24 @@ export const LIMIT_CHANGES = object(allLimits(optional(nullable(integer()))))
 export const USAGE_AND_LIMITS = object({ usage: USAGE, limits: named('max_limits', LIMITS) })
 export type UsageAndLimits = ValueOf<typeof USAGE_AND_LIMITS>
 
+const LIMIT_EFFECTS = [
+  ['diskBytes', 'diskBytes', 'bytes on disk', 'Writes that add data are refused'],
+  ['memoryBytes', 'memoryBytes', 'bytes of cache', 'The next write to the cache evicts entries, or is refused'],
+  ['eventsPerDay', 'events', 'events today', 'New events are refused'],
+  ['subscribers', 'subscribers', 'subscribers', 'New subscribers are refused'],
+] as const
+
+/** A warning for each of the limits that is below the usage. */
+export function limitWarnings(
+  limits: ValueOf<typeof LIMIT_CHANGES>,
+  usage: UsageAndLimits['usage'] | undefined,
+): string[] {
+  return LIMIT_EFFECTS.flatMap(([limitName, usageName, what, effect]) => {
+    const [limit, used] = [limits[limitName] ?? Infinity, usage?.[usageName] ?? 0]
+    return used > Math.max(limit, 0) ? `The limit of ${limit} is below the usage of ${used} ${what}. ${effect}.` : []
+  })
+}
+
 export const TENANT_REFERENCE = 'The name of the tenant, its key UUID, its API key, or the ID of that key.'
 const TOKEN = string('insi_…')
 const DONE = always('status', 'ok')
@@ -264,6 +282,8 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
     key: TOKEN,
     id: string('<uuid>'),
     outcome: choice('created', 'updated', 'unchanged'),
+    /** Present if a limit is below the usage, or if an admin may have an API key of the tenant. */
+    warning: optional(string()),
   }),
   errors: [
     'INVALID_NAME',
@@ -277,7 +297,7 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
     'ENTITY_AMBIGUOUS',
   ],
   meaning:
-    'Makes sure that the tenant exists with these limits, and returns its API key: `api_key`, or else the generated one. Repeating the request changes nothing. An admin can only set `limits`, and gets only the ID of the key if the tenant exists. See [Declared tenants](TENANTS.md#declared-tenants).',
+    'Makes sure that the tenant exists with these limits, and returns its API key: `api_key`, or else the generated one. Repeating the request changes nothing. An admin can only set `limits`, creates a tenant that is not declared, and gets only the ID of the key if the tenant exists. See [Declared tenants](TENANTS.md#declared-tenants).',
 })
 
 /** Separate from the others, because applications do not need it. */

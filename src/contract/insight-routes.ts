@@ -40,6 +40,8 @@ export const ENTITY = object({
   keyUuid: string('<uuid>'),
   /** `restoring`: it cannot be used yet. */
   status: choice('active', 'deleting', 'restoring'),
+  /** `root`, or the name of an admin's operator key. Earlier releases leave this out. */
+  createdBy: optional(string('root')),
   /** True if the chart, the configuration or admin/api/ensure has declared it. */
   declared: optional(boolean()),
   /** What admin/api/ensure has stored, or else empty. Only for declared entities. */

@@ -131,6 +131,7 @@ export const ENTITY_KEYS = {
   }),
   own: route('node', GROUP, {
     name: 'key.own',
+    onCall: true,
     role: 'viewer',
     needs: [],
     path: '/keys/own',
@@ -172,7 +173,7 @@ export const ENTITY_KEYS = {
     output: NEW_KEY,
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND', 'KEY_LIMIT_REACHED'],
     meaning:
-      "Replaces an API key with a new one that has the same permissions. This also works for the tenant's own API key.",
+      "Replaces an API key with a new one that has the same permissions. A temporary one gets its whole lifetime again. This also works for the tenant's own API key.",
   }),
   delete: route('write', GROUP, {
     name: 'key.delete',

@@ -84,6 +84,7 @@ const USED = {
 } as const
 export const OVERVIEW = route('node', VIEWER, {
   name: 'admin.overview',
+  onCall: true,
   path: '/admin/overview',
   output: object({
     nodeId: string('node0'),
@@ -195,6 +196,7 @@ export const CONSOLE = {
     { ...VIEWER, auth: 'any' },
     {
       name: 'console.signIn',
+      onCall: true,
       needs: [],
       path: SESSION,
       methods: ['POST'],

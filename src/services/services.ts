@@ -21,6 +21,8 @@ import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './core/caller.ts'
 import { ClusterService } from './cluster/cluster.ts'
 import type { ClusterAdmin } from './cluster/cluster.ts'
+import { createAdminTenants } from './entities/admin-tenants.ts'
+import { Creators } from './entities/creators.ts'
 import { createAliases, createApiKeys } from './entities/api-keys.ts'
 import { createDeclarations } from './entities/declarations.ts'
 import { DeclaredEntities } from './entities/declared-entities.ts'
@@ -143,7 +145,8 @@ export function createServices(given: ServicesDeps) {
   const lease = new AuthorizationLease({ clock: localClock, replicator })
   const revocations = new Revocations(loggingAs('revocations'))
   const audit = new AuditService(loggingAs('audit'))
-  const declarations = createDeclarations({ ...shared, secret, revocations }, config)
+  const creators = new Creators(loggingAs('entities'))
+  const declarations = createDeclarations({ ...shared, creators, secret, revocations }, config)
   const declared = new DeclaredEntities({ ...loggingAs('entities'), audit, declarations }, config.entities)
   const authenticator = new Authenticator(
     {
@@ -255,7 +258,8 @@ export function createServices(given: ServicesDeps) {
     apiKeys: createApiKeys(forApiKeys),
     operatorKeys: createOperatorKeys(forApiKeys),
     rotateAll: rotateAll.bind(null, forApiKeys),
-    insight: createInsight(forApiKeys),
+    insight: createInsight(forApiKeys, creators),
+    adminTenants: createAdminTenants({ ...forApiKeys, creators, declarations, entities }, config.entities),
     apiKeyKeeper,
     consoleSessions: createConsoleSessions({ ...forApiKeys, clock: localClock }),
     limits: createLimits(forApiKeys),
@@ -266,7 +270,18 @@ export function createServices(given: ServicesDeps) {
     logFeed,
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
-    overview: () => overviewOf({ ...reports, backup: config.backup, cluster, operations, usage, history, logFeed }),
+    overview: () =>
+      overviewOf({
+        ...reports,
+        backup: config.backup,
+        cluster,
+        creators,
+        replicator,
+        operations,
+        usage,
+        history,
+        logFeed,
+      }),
     protection,
     ping: createPing(shared),
     health,
@@ -282,6 +297,7 @@ export function createServices(given: ServicesDeps) {
       largeCommits,
       apiKeyKeeper,
       declared,
+      creators.upkeep,
       blobs,
       collections,
       protection.upkeep,

@@ -778,6 +778,7 @@ insi-client:
       - created
       - unchanged
       - updated
+    warning?: string
   EntityDeclaration:
     apiKey?: string | null
     cacheDatabases?: readonly number[] | null
@@ -2373,6 +2374,7 @@ insi/client:
         - possible
       until?: string | null
       neverUpgraded?: boolean
+    limited?: boolean
     members:
       Array of: as ClusterMember
   ClusterStep:
@@ -2417,6 +2419,7 @@ insi/client:
       - active
       - deleting
       - restoring
+    createdBy?: string
     declared?: boolean
     owner?: string
     revoked?: boolean

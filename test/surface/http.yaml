@@ -2024,6 +2024,7 @@ routes:
         - created
         - updated
         - unchanged
+      warning?: string
     errors:
       - INVALID_NAME
       - INVALID_LIMITS
@@ -2250,6 +2251,7 @@ routes:
           - active
           - deleting
           - restoring
+        created_by?: string
         declared?: boolean
         owner?: string
         revoked?: boolean
@@ -2296,6 +2298,7 @@ routes:
               - active
               - deleting
               - restoring
+            created_by?: string
             declared?: boolean
             owner?: string
             revoked?: boolean
@@ -2334,6 +2337,7 @@ routes:
           - active
           - deleting
           - restoring
+        created_by?: string
         declared?: boolean
         owner?: string
         revoked?: boolean
@@ -2645,6 +2649,7 @@ routes:
           - impossible
         until?: string or null
         never_upgraded?: boolean
+      limited?: boolean
     errors:
       - NO_LEADER
   cluster.members:
@@ -3214,6 +3219,7 @@ routes:
               - impossible
             until?: string or null
             never_upgraded?: boolean
+          limited?: boolean
       problems:
         array of:
           node_id: string

@@ -2,12 +2,12 @@
 import { Cluster } from '../../client/cluster.ts'
 import type { ClusterStep } from '../../client/cluster.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
-import { CLUSTER_STATUS, STEP_OUTCOME, rollbackText } from '../../contract/cluster-view.ts'
+import { CLUSTER_STATUS, LIMITED_TEXT, STEP_OUTCOME, rollbackText } from '../../contract/cluster-view.ts'
 import type { ClusterMember, ClusterStatus, Quorum } from '../../contract/cluster-view.ts'
 import { OVERVIEW, PROTECTION } from '../../contract/node-routes.ts'
 import type { Protection } from '../../contract/node-routes.ts'
 import { textFlag } from '../arguments.ts'
-import { tableLines } from '../columns.ts'
+import { singleLine, tableLines } from '../columns.ts'
 import { CommandFailure, UsageFailure, argument, succeed, EXIT } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
 import { OK_LINE, wrapped } from '../output.ts'
@@ -33,7 +33,7 @@ export async function status(context: CommandContext): Promise<void> {
   const protection = overview?.protection
   const lines: Line[] = [
     { text: `State:   ${state}`, color: STATE_COLORS[state] },
-    `Cluster: ${clusterId ?? 'none'}`,
+    found.limited ? `Note:    ${LIMITED_TEXT}` : `Cluster: ${clusterId ?? 'none'}`,
     `Leader:  ${leader ?? 'none'} (term ${term})`,
     `Commit:  ${commitIndex}${settled || leader === null ? '' : ', membership change in progress'}`,
     `Quorum:  ${quorumText(quorum)}`,
@@ -51,6 +51,8 @@ export async function status(context: CommandContext): Promise<void> {
     ...(protection && { protection: PROTECTION.toWire(protection) }),
     has_backup_location: overview?.hasBackupLocation,
   })
+  for (const { check, cure, text } of overview?.problems ?? [])
+    if (check === 'keys') context.output.warn(singleLine(`${text}. ${cure}`))
   context.exitWith(STATE_EXITS[state])
 }
 

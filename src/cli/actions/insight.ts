@@ -2,7 +2,7 @@
 import { LimitsClient } from '../../client/entities.ts'
 import { Insight } from '../../client/insight.ts'
 import { declaredLimitsText, sizeText } from '../../client/monitoring.ts'
-import { USAGE_AND_LIMITS } from '../../contract/entity-routes.ts'
+import { USAGE_AND_LIMITS, limitWarnings } from '../../contract/entity-routes.ts'
 import type { Limits, UsageAndLimits } from '../../contract/entity-routes.ts'
 import { ENTITY, INSIGHT } from '../../contract/insight-routes.ts'
 import type { EntityInsight } from '../../contract/insight-routes.ts'
@@ -79,20 +79,29 @@ export async function entities(context: CommandContext): Promise<void> {
 function tenantTable(all: readonly EntityInsight[]): Line[] {
   if (all.length === 0)
     return [{ text: 'There are no tenants. Create one with insic tenant ensure NAME', color: 'yellow' }]
+  const hasAdmins = all.some(({ createdBy = 'root' }) => createdBy !== 'root')
   const byName = Map.groupBy(all, ({ name }) => name)
   const share = (used: number, limit: number | null): string =>
     sizeText(used) + (limit === null ? '' : ` of ${sizeText(limit)}`)
   const rows = all
     .toSorted((one, other) => one.name.localeCompare(other.name))
-    .map(({ name, revoked, status, token, usage: { limits, usage } }) => [
+    .map(({ createdBy = '-', name, revoked, status, token, usage: { limits, usage } }) => [
       singleLine(name),
       share(usage.diskBytes, limits.diskBytes),
       share(usage.memoryBytes, limits.memoryBytes),
       revoked === true ? 'revoked' : status,
+      ...(hasAdmins ? [singleLine(createdBy)] : []),
       byName.get(name)?.length === 1 && !GENERATED_KEY.test(name) ? '' : token.slice(0, KEY_ID_CHARS),
     ])
   return tableLines(
-    ['TENANT', 'DISK', 'CACHE', 'STATE', ...(rows.some((fields) => fields.at(-1)) ? ['KEY ID'] : [])],
+    [
+      'TENANT',
+      'DISK',
+      'CACHE',
+      'STATE',
+      ...(hasAdmins ? ['CREATED BY'] : []),
+      ...(rows.some((fields) => fields.at(-1)) ? ['KEY ID'] : []),
+    ],
     rows,
   )
 }
@@ -116,6 +125,7 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
     `  ${isKeyId(shown(found.token)) ? 'Key ID:      ' : 'Root API Key:'}    ${shown(found.token)}`,
     `  Key UUID:        ${found.keyUuid}`,
     `  Data Scope UUID: ${found.scopeUuid}`,
+    ...((found.createdBy ?? 'root') === 'root' ? [] : [`  Created By:      ${singleLine(found.createdBy ?? '')}`]),
     ...aliases,
     '',
     '  Maximum Limits:',
@@ -163,6 +173,7 @@ export async function setLimits(context: CommandContext): Promise<void> {
   const limits = limitFlags(context)
   await new LimitsClient(context.http()).set(argument(context, 0), limits)
   const entity = await new Insight(context.http()).entity(argument(context, 0)).catch(() => null)
+  for (const warning of limitWarnings(limits, entity?.usage.usage)) context.output.warn(warning)
   if (entity?.declared)
     context.output.complain({
       text: `Warning: This tenant is declared. ${declaredLimitsText(singleLine(entity.name))}`,

@@ -47,8 +47,13 @@ export async function addKey(context: CommandContext): Promise<void> {
   if (warning !== undefined) context.output.log('WARN', `This key ${warning}`)
 }
 
-export const overlapOf = (context: CommandContext): number | undefined =>
-  context.flags.now === true ? 0 : durationFlag(context, 'overlap')
+export function overlapOf(context: CommandContext): number | undefined {
+  const overlapMs = durationFlag(context, 'overlap')
+  if (context.flags.now !== true) return overlapMs
+  if (overlapMs && context.givenFlags.includes('overlap'))
+    context.output.warn('--now revokes at once, so --overlap is ignored.')
+  return 0
+}
 
 export async function rotateKey(context: CommandContext): Promise<void> {
   const overlapMs = overlapOf(context)
@@ -182,7 +187,9 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
     apiKey: await chosenKey(context),
   }
   const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
-  const { id, key, name, outcome } = ensured
+  const { id, key, name, outcome, warning } = ensured
+  if (warning !== undefined) context.output.warn(singleLine(warning))
+  if (declaration.keyOverlapMs && !declaration.apiKey) context.output.warn('--overlap is ignored without --key-file.')
   const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
   const lines = [
     `API Key Name: ${name} (${outcome})`,

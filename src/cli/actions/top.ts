@@ -2,6 +2,7 @@
 import { delay } from '../../base/clock.ts'
 import { ClientError } from '../../client/errors.ts'
 import { sizeText } from '../../client/monitoring.ts'
+import { LIMITED_TEXT } from '../../contract/cluster-view.ts'
 import { OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
 import type { Load, NodeRequests, Overview } from '../../contract/node-routes.ts'
 import { fixedLines, singleLine, tableLines } from '../columns.ts'
@@ -55,10 +56,9 @@ const SILENT: Line = { text: 'No node is responding. Last response:', color: 're
 async function currentLines(context: CommandContext): Promise<Line[]> {
   const { output, flags } = context
   const http = context.http()
-  const [seen, { nodes }] = await Promise.all([
-    http.ask(OVERVIEW, {}),
-    http.ask(REQUESTS, {}).catch(() => ({ nodes: [] })),
-  ])
+  const seen = await http.ask(OVERVIEW, {})
+  const isLimited = seen.cluster?.limited === true
+  const { nodes } = isLimited ? { nodes: [] } : await http.ask(REQUESTS, {}).catch(() => ({ nodes: [] }))
   return [
     ...headLines(seen, output),
     ...(seen.protection?.restorableUntil ? [`can be restored up to ${seen.protection.restorableUntil}`] : []),
@@ -66,7 +66,7 @@ async function currentLines(context: CommandContext): Promise<Line[]> {
     '',
     ...memberLines(seen, nodes, output),
     '',
-    ...tenantLines(seen, Number(flags.rows), output),
+    ...(isLimited ? wrapped([LIMITED_TEXT], lineCharsOf(output)) : tenantLines(seen, Number(flags.rows), output)),
   ]
 }
 

@@ -1,7 +1,7 @@
 // Shows the cluster as a whole: its nodes, its load, and what has changed recently. Operators also change it here.
 import { useState } from 'preact/hooks'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
-import { AWAY } from '../../contract/cluster-view.ts'
+import { AWAY, LIMITED_TEXT } from '../../contract/cluster-view.ts'
 import type { ClusterStatus, ClusterMember } from '../../contract/cluster-view.ts'
 import { OVERVIEW } from '../../contract/node-routes.ts'
 import type { Overview } from '../../contract/node-routes.ts'
@@ -62,8 +62,14 @@ export function ClusterPage({ identity }: PageProps) {
       {cluster === null ? null : (
         <MemberTable mayChange={mayCall(identity, CLUSTER.remove)} cluster={cluster} onChange={reload} />
       )}
-      <Requests />
-      <h2>Recent changes</h2>
+      {cluster?.limited ? (
+        <p class="notice">{LIMITED_TEXT}</p>
+      ) : (
+        <>
+          <Requests />
+          <h2>Recent changes</h2>
+        </>
+      )}
       <ol class="events">
         {history.map(({ text: change, time: changed }, at) => (
           <li key={`${changed} ${at}`}>
@@ -88,7 +94,7 @@ function Problems({ problems }: Pick<Overview, 'problems'>) {
       <strong>
         {nodeId}, {check}:
       </strong>{' '}
-      {check === 'tenants' ? nameText(text) : text}
+      {check === 'tenants' || check === 'keys' ? nameText(text) : text}
       {since === null ? '' : ` (since ${time(since)})`}
       <small>{inline(cure)}</small>
       {runbook !== '' && <RunbookLink name={runbook} />}

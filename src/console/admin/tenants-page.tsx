@@ -4,7 +4,7 @@ import type { CreatedEntity } from '../../client/entities.ts'
 import type { EntityInsight } from '../../contract/insight-routes.ts'
 import { sizeText, declaredLimitsText } from '../../client/monitoring.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
-import { KEYS, LIMIT_ROUTES } from '../../contract/entity-routes.ts'
+import { KEYS, LIMIT_ROUTES, limitWarnings } from '../../contract/entity-routes.ts'
 import type { RestoredEntity } from '../../contract/entity-routes.ts'
 import { ClientError } from '../../client/errors.ts'
 import { linkTo, open, replace, useView } from '../address.ts'
@@ -123,7 +123,7 @@ interface EntityProps {
 
 function EntityRow({ entity, identity, onChange }: EntityProps & PageProps) {
   const isRoot = identity.kind === 'root'
-  const { name, status, token, usage } = entity
+  const { createdBy = 'root', name, status, token, usage } = entity
   return (
     <tr>
       <td>
@@ -132,6 +132,12 @@ function EntityRow({ entity, identity, onChange }: EntityProps & PageProps) {
         ) : (
           nameText(name)
         )}
+        {createdBy !== 'root' && <small class="dim"> created by {nameText(createdBy)}</small>}
+        {limitWarnings(usage.limits, usage.usage).map((warning) => (
+          <p key={warning} class="problem">
+            {warning}
+          </p>
+        ))}
       </td>
       {RESOURCES.map(([resource, title, format]) => (
         <td key={resource}>

@@ -63,7 +63,10 @@ export function callerOf(ctx: RequestContext): Caller {
 
 function identify(ctx: RequestContext, authenticator: Authenticator): Caller | Promise<Caller> {
   try {
-    return authenticator.authenticateAnyone(presentedToken(ctx))
+    const token = presentedToken(ctx)
+    return ctx.state.endpoint?.route.onCall
+      ? authenticator.authenticateOnCall(token)
+      : authenticator.authenticateAnyone(token)
   } catch (error) {
     return refuse(ctx, error)
   }
@@ -71,7 +74,9 @@ function identify(ctx: RequestContext, authenticator: Authenticator): Caller | P
 
 /** Call this when a body that may have taken long has arrived. Throws if the key or token has become invalid in the meantime. */
 export async function authenticateAgain(ctx: RequestContext, authenticator: Authenticator): Promise<void> {
-  await identify(ctx, authenticator)
+  if (ctx.state.caller?.isUnconfirmed) return
+  const caller = await identify(ctx, authenticator)
+  if (caller.isUnconfirmed) ctx.state.caller = caller
 }
 
 /** The token of a request. It has not been verified. */

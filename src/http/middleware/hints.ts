@@ -2,6 +2,7 @@
 import type { Config } from '../../config/config.ts'
 import { ERRORS } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
+import { OPERATOR_KEY } from '../../contract/key-shapes.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import type { RequestContext } from '../context.ts'
 import { pathOf } from '../query.ts'
@@ -12,6 +13,9 @@ const PLACEHOLDER = /^(?:undefined|null|none|nil|(?:your_|insi_)?(?:api_)?(?:key
 
 export function hintOf(code: ErrorCode, ctx: RequestContext, node: Config['nodes'][string] | undefined): string {
   if (code === 'AUTHENTICATION_FAILED') return keyHint(presentedTextOf(ctx))
+  if (code === 'PERMISSION_DENIED' && ctx.state.caller?.role !== undefined) return 'Ask someone who has the root key.'
+  if (code === 'NO_LEADER' && OPERATOR_KEY.test(presentedTextOf(ctx)))
+    return `${ERRORS[code].hint} Meanwhile, your operator key works for: insic cluster status.`
   // With the console, the private listener also finds public routes. Any other route that was found is turned off.
   const isTurnedOff = (ctx.state.endpoint?.route.listener ?? 'public') !== 'public'
   if (code !== 'ROUTE_NOT_FOUND' || isTurnedOff) return ERRORS[code].hint

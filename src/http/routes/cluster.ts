@@ -5,6 +5,8 @@ import { CLUSTER } from '../../contract/cluster-routes.ts'
 import type { StepPlan } from '../../contract/cluster-view.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Backup, BackupKind } from '../../services/cluster/backups.ts'
+import type { Caller } from '../../services/core/caller.ts'
+import { publicStatusOf } from '../../services/observe/public-views.ts'
 import { binaryHeaders } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { consistencyOf } from '../field-types.ts'
@@ -29,9 +31,11 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
         throw insiError('PERMISSION_DENIED', 'Only root can set member_id. Start the node, and leave it out')
       return cluster.step({ type, ...fields }, plan, caller.audit)
     })
+  const statusFor = ({ isUnconfirmed }: Caller) =>
+    isUnconfirmed ? cluster.status().then(publicStatusOf) : cluster.status()
   return {
-    ...routeHandler(CLUSTER.status, () => cluster.status()),
-    ...routeHandler(CLUSTER.members, () => cluster.status()),
+    ...routeHandler(CLUSTER.status, (_input, { caller }) => statusFor(caller)),
+    ...routeHandler(CLUSTER.members, (_input, { caller }) => statusFor(caller)),
     ...step('transfer'),
     ...step('add'),
     ...step('promote'),

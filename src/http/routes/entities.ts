@@ -8,13 +8,14 @@ import {
   LIMIT_ROUTES,
   PING,
   SETTING_ROUTES,
+  limitWarnings,
 } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITY_KEYS, ENTITY_ROTATE, KEY_SECRET_RENEW, OPERATOR_KEYS } from '../../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { EntityLimits } from '../../state/commands/commands.ts'
-import { sendJson } from '../answers.ts'
+import { sendJson, warn } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { parseInput } from '../input.ts'
 import { whileReceiving } from '../receiving.ts'
@@ -34,7 +35,7 @@ const LIMIT_WORDS: FieldWords = {
 
 export function entityHandlers(deps: HttpDeps): Handlers {
   const { aliases, audit, declarations, entities, apiKeys, insight, limits, operations, ping, settings } = deps.services
-  const { operatorKeys, rotateAll } = deps.services
+  const { adminTenants, operatorKeys, rotateAll } = deps.services
   return {
     ...routeHandler(PING, (_input, { caller }) => ping(caller)),
     ...routeHandler(ALIASES.add, async (_input, { caller }) => ({ alias: await aliases.create(caller) })),
@@ -45,29 +46,35 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(
       KEYS.create,
       async ({ keyName }, { caller }) => {
-        const key = await entities.create(keyName.trim(), caller)
+        const key = await (caller.role ? adminTenants : entities).create(keyName.trim(), caller)
         return { name: keyName, key, sameName: entities.countOthersNamed(keyName.trim(), key) || undefined }
       },
       KEY_WORDS,
     ),
-    ...routeHandler(ENTITY_ENSURE, ({ apiKey, cacheDatabases, id, keyName, limits: changes, ...more }, { caller }) => {
-      const wanted = {
-        name: keyName.trim(),
-        id: id?.trim() ?? null,
-        limits: changes ?? {},
-        cacheDatabases: cacheDatabases ?? undefined,
-        flushProtection: more.flushProtection ?? undefined,
-        strictTokens: more.strictTokens ?? undefined,
-        keyOverlapMs: more.keyOverlapMs ?? undefined,
-        revoked: more.revoked ?? undefined,
-        owner: more.owner ?? undefined,
-        knownKey: more.knownKey || undefined,
-      }
-      return declarations.ensure(
-        { ...wanted, apiKey: apiKey === false ? null : apiKey === null ? undefined : secretOf(apiKey) },
-        caller,
-      )
-    }),
+    ...routeHandler(
+      ENTITY_ENSURE,
+      async ({ apiKey, cacheDatabases, id, keyName, limits: changes, ...more }, { caller, ctx }) => {
+        const wanted = {
+          name: keyName.trim(),
+          id: id?.trim() ?? null,
+          limits: changes ?? {},
+          cacheDatabases: cacheDatabases ?? undefined,
+          flushProtection: more.flushProtection ?? undefined,
+          strictTokens: more.strictTokens ?? undefined,
+          keyOverlapMs: more.keyOverlapMs ?? undefined,
+          revoked: more.revoked ?? undefined,
+          owner: more.owner ?? undefined,
+          knownKey: more.knownKey || undefined,
+        }
+        const { warning, ...ensured } = await (caller.role ? adminTenants : declarations).ensure(
+          { ...wanted, apiKey: apiKey === false ? null : apiKey === null ? undefined : secretOf(apiKey) },
+          caller,
+        )
+        if (warning !== undefined) warn(ctx, warning)
+        for (const one of limitWarnings(wanted.limits, limits.usageOf(ensured.id))) warn(ctx, one)
+        return ensured
+      },
+    ),
     ...routeHandler(KEYS.delete, ({ key }, { caller }) => entities.delete(key, caller), KEY_WORDS),
     ...routeHandler(
       ENTITY_KEYS.create,
@@ -98,7 +105,10 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(LIMIT_ROUTES.get, ({ apiKey }, { caller, consistency }) => limits.get(caller, apiKey, consistency)),
     ...routeHandler(
       LIMIT_ROUTES.set,
-      ({ apiKey, limits: changes }, { caller }) => limits.set(apiKey, changes as Partial<EntityLimits>, caller),
+      async ({ apiKey, limits: changes }, { caller, ctx }) => {
+        await limits.set(apiKey, changes as Partial<EntityLimits>, caller)
+        for (const one of limitWarnings(changes, limits.usageOf(apiKey))) warn(ctx, one)
+      },
       LIMIT_WORDS,
     ),
     ...routeHandler(SETTING_ROUTES.get, (_input, { caller, consistency }) => settings.get(caller, consistency)),

@@ -4,6 +4,7 @@ import { LOGGING, OVERVIEW, REQUESTS, VERSION } from '../../contract/node-routes
 import type { NodeRequests } from '../../contract/node-routes.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import type { Readiness } from '../../services/observe/health.ts'
+import { publicOverviewOf } from '../../services/observe/public-views.ts'
 import { sendJson, sendText } from '../answers.ts'
 import type { Handler, Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { queryText } from '../request-fields.ts'
@@ -58,11 +59,10 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       log.warn({ requestId, from: before, to: level }, 'log level changed')
       return { nodeId, level: logLevel.level }
     }),
-    ...routeHandler(OVERVIEW, async (_input, { nodeId }) => ({
-      nodeId,
-      version,
-      ...(await services.overview()),
-    })),
+    ...routeHandler(OVERVIEW, async (_input, { caller, nodeId }) => {
+      const overview = { nodeId, version, ...(await services.overview()) }
+      return caller.isUnconfirmed ? publicOverviewOf(overview) : overview
+    }),
     ...routeHandler(REQUESTS, async (_input, { caller }) => {
       const nodes = await services.requestsOfAll()
       return { nodes: caller.kind === 'root' ? nodes : nodes.map(withoutKeys) }

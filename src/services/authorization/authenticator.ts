@@ -6,7 +6,7 @@ import { RecentMap } from '../../base/recent-map.ts'
 import { SECRET_CHARS_MIN } from '../../config/secret-strength.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
-import { GENERATED_KEY, KEY_UUID, ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
+import { GENERATED_KEY, KEY_UUID, OPERATOR_KEY, ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
 import { CHOSEN_KEY_BYTES_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
@@ -22,6 +22,8 @@ import { keyIdOf, parseKeyId, parseToken, roleOf, tokenDigest } from './tokens.t
 import type { TokenContent } from './tokens.ts'
 
 const TOKEN_ID_BYTES = 18
+/** Shorter than the console and insic wait for an overview. */
+const CONFIRMATION_WAIT_MS = 2_000
 
 /** Longest possible signed token. */
 const SIGNED_TOKEN_CHARS_MAX = 4 * 1024
@@ -134,6 +136,22 @@ export class Authenticator {
     }
     const caller = this.#deps.lease.isHeld() ? this.#callerOf(checked) : undefined
     return caller ?? (checked.isChosen ? this.#authenticateUnknown(token) : this.#authenticateBehindBarrier(checked))
+  }
+
+  /** Like authenticateAnyone(), but accepts an operator key from this node's own state if no quorum confirms it in time. */
+  authenticateOnCall(token = ''): Caller | Promise<Caller> {
+    const { localClock, replicator } = this.#deps
+    const checked = OPERATOR_KEY.test(token) && !this.hasLease ? this.#check(token) : undefined
+    const known = checked && this.#callerOf(checked)
+    if (checked === undefined || known?.role === undefined) return this.authenticateAnyone(token)
+    const unconfirmed = { ...known, isUnconfirmed: true } as const
+    if (replicator.status().leader === null) return unconfirmed
+    return new Promise((resolve, reject) => {
+      const timer = localClock.after(CONFIRMATION_WAIT_MS, () => resolve(unconfirmed))
+      this.#authenticateBehindBarrier(checked)
+        .finally(() => timer.cancel())
+        .then(resolve, (error: Error) => (this.#callerOf(checked) ? resolve(unconfirmed) : reject(error)))
+    })
   }
 
   /**

@@ -20,6 +20,8 @@ export interface Caller extends Requester {
   readonly endsAtMs: number | null
   /** Only for an operator key. That is a key of root whose grant allows nothing. */
   readonly role?: Role
+  /** The operator key may have been revoked, because the node has no quorum to ask. */
+  readonly isUnconfirmed?: true
   /** Identifies a signed token without revealing it. */
   readonly tokenId?: string
   /** Only for a token that causes a warning. Whether the tenant has turned on strict tokens since it was accepted. */

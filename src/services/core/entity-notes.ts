@@ -52,7 +52,9 @@ export async function changeNote(deps: CommonParts, entity: EntityRecord, change
 }
 
 export function notingCommand(entity: EntityRecord, note: EntityNote, timeMs: number): CommandOf<'kv.set'> {
-  const text = JSON.stringify({ ...note, createdAtMs: entity.createdAtMs })
-  const target = { space: 'value', entityId: ROOT_ENTITY_ID, key: keyOf(entity) } as const
-  return { type: 'kv.set', timeMs, ...target, value: Buffer.from(text), ttlMs: 0 }
+  return noteCommand(keyOf(entity), JSON.stringify({ ...note, createdAtMs: entity.createdAtMs }), timeMs)
+}
+
+export function noteCommand(key: Buffer, text: string, timeMs: number): CommandOf<'kv.set'> {
+  return { type: 'kv.set', timeMs, space: 'value', entityId: ROOT_ENTITY_ID, key, value: Buffer.from(text), ttlMs: 0 }
 }

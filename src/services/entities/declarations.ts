@@ -17,13 +17,13 @@ import type { EntityRecord } from '../../state/state-reader.ts'
 import { GUESSABLE_KEY_NAME, revocationOf } from '../../state/tables/entity-table.ts'
 import type { Revocations } from '../authorization/revocations.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
-import { keyIdOf, parseToken, tokenDigest } from '../authorization/tokens.ts'
+import { parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
-import type { Caller } from '../core/caller.ts'
 import { changeNote, noteOf } from '../core/entity-notes.ts'
 import { isRepeated, newUuid, once, stepOf } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
 import type { CommonParts } from '../core/parts.ts'
+import type { Creators } from './creators.ts'
 import { revokingCommands } from './revoking-commands.ts'
 import { setStrictTokens } from './strict-tokens.ts'
 
@@ -54,6 +54,7 @@ export interface EnsureRequest extends WantedEntity {
 interface DeclarationsDeps extends CommonParts {
   readonly secret: TokenSecret
   readonly revocations: Revocations
+  readonly creators: Creators
 }
 
 export type Declarations = ReturnType<typeof createDeclarations>
@@ -78,7 +79,7 @@ export function declarationOf(wanted: WantedEntity): Declaration {
 }
 
 export function createDeclarations(deps: DeclarationsDeps, config: Config) {
-  const { clock, proposer, random, reader, replicator, revocations, secret } = deps
+  const { clock, creators, proposer, random, reader, replicator, revocations, secret } = deps
 
   function chosenOf(apiKey: WantedEntity['apiKey'], requester: Requester): CommandOf<'entity.declare'>['chosen'] {
     if (apiKey === undefined || apiKey === null) return { type: apiKey === null ? 'none' : 'keep' }
@@ -113,13 +114,25 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     await changeNote(deps, { ...entity, name }, noteOf(deps, entity))
   }
 
+  /** Says that an admin may have an API key of this tenant, if that is so. */
+  async function warningOf(entity: EntityRecord): Promise<string | undefined> {
+    await creators.catchUp()
+    const warning = creators.warningOf(entity)
+    return warning && `${warning.text}. ${warning.cure}`
+  }
+
+  async function refusalOf(plan: DeclarationPlan & { type: 'refused' }, declaration: Declaration): Promise<InsiError> {
+    const [other] = plan.others
+    return errorOf(plan, declaration, other && (await warningOf(other)))
+  }
+
   /** Resolves when this node's state has the change. Rejects with the errors of ENTITY_ENSURE. */
   async function apply(wanted: WantedEntity, requester: Requester) {
     const declaration = declarationOf(wanted)
     await replicator.readBarrier()
     const plan = planOf(reader, declaration)
     if (!isRepeated(requester, reader)) {
-      if (plan.type === 'refused') throw errorOf(plan, declaration)
+      if (plan.type === 'refused') throw await refusalOf(plan, declaration)
       const isUnusable =
         isReachable(config) &&
         declaration.chosenDigest &&
@@ -148,13 +161,14 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     })
     if (!result.ok) {
       const now = planOf(reader, declaration)
-      throw now.type === 'refused' && now.code === result.code ? errorOf(now, declaration) : insiError(result.code)
+      throw now.type === 'refused' && now.code === result.code
+        ? await refusalOf(now, declaration)
+        : insiError(result.code)
     }
     const entity = reader.entity(must(result.entityId, 'a declared entity has an ID'))
     if (entity?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
     return {
       entity,
-      hasCreatedKey: entity.keyUuid === keyUuid,
       outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const),
     }
   }
@@ -192,28 +206,13 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     return key
   }
 
-  async function ensureAsAdmin(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
-    const { id, limits: _limits, name, ...others } = wanted
-    if (id !== null || Object.values(others).some((one) => one !== undefined))
-      throw insiError('PERMISSION_DENIED', 'An admin can only set the name and the limits. The rest needs the root key')
-    requireNotConfigured(wanted)
-    const { entity, hasCreatedKey, outcome } = await apply(wanted, requester)
-    const content = { kind: 'entity', keyUuid: entity.keyUuid } as const
-    const key = hasCreatedKey ? (await secret.needed()).make(content) : keyIdOf(content)
-    return { name, key, id: entity.keyUuid, outcome }
-  }
-
   return {
     apply,
     applyStrictTokens,
     requireNotConfigured,
 
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
-    async ensure(
-      wanted: EnsureRequest,
-      requester: Requester & Pick<Caller, 'role'>,
-    ): Promise<OutputOf<typeof ENTITY_ENSURE>> {
-      if (requester.role !== undefined) return ensureAsAdmin(wanted, requester)
+    async ensure(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
         throw insiError('INVALID_FIELD', 'The ID must be the key UUID of a tenant. admin/insight/entities lists them')
       }
@@ -233,19 +232,24 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       // An earlier request may have made the change a moment ago.
       const isRecent = outcome !== 'unchanged' || revocations.hasRecentDeletion
       if ([apiKey, flushProtection, revoked].some((one) => one !== undefined) && isRecent) await revocations.settle()
-      if (!(await applyStrictTokens(entity, wanted, requester))) return { name, key, id: keyUuid, outcome }
+      const result = { name, key, id: keyUuid, outcome, warning: await warningOf(entity) } as const
+      if (!(await applyStrictTokens(entity, wanted, requester))) return result
       await revocations.settle()
-      return { name, key, id: keyUuid, outcome: outcome === 'created' ? outcome : 'updated' }
+      return { ...result, outcome: outcome === 'created' ? outcome : 'updated' }
     },
   }
 }
 
-function errorOf({ code, others }: DeclarationPlan & { type: 'refused' }, { name }: Declaration): InsiError {
+function errorOf(
+  { code, others }: DeclarationPlan & { type: 'refused' },
+  { name }: Declaration,
+  warning?: string,
+): InsiError {
   const ids = others.map(({ keyUuid }) => keyUuid).toSorted()
   const id = ids.slice(0, SHOWN_IDS_MAX).join(' or ')
   const messages = {
     ENTITY_NOT_FOUND: 'No tenant has this ID. To create a new one, leave out the ID',
-    ENTITY_NOT_DECLARED: `A tenant named ${name} was created in another way. To take it over, set the ID to ${id}`,
+    ENTITY_NOT_DECLARED: `${warning ?? `A tenant named ${name} was created in another way.`} To take it over, set the ID to ${id}`,
     ENTITY_AMBIGUOUS: `The declared tenant ${name} has another ID: ${id}`,
     CHOSEN_KEY_IN_USE: `The API key belongs to the tenant ${others[0]?.name}. Choose another key, or revoke it there first. If you want to rename that tenant, set the ID to ${id}`,
   }

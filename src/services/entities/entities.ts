@@ -1,6 +1,6 @@
 // The administration of entities: creates and deletes them, and sets and shows their limits.
 import { must } from '../../base/assert.ts'
-import { messageOf } from '../../base/errors.ts'
+import { InsiError, messageOf } from '../../base/errors.ts'
 import type { UsageAndLimits } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { isIssued } from '../../contract/key-shapes.ts'
@@ -44,14 +44,9 @@ export function createEntities(
 
   return {
     /** Creates an entity and returns its token. Names do not have to be unique. */
-    async create(name: string, requester: Requester & Pick<Caller, 'role'> = ROOT_REQUESTER): Promise<string> {
-      if (requester.role !== undefined) {
-        await replicator.readBarrier()
-        if (reader.entitiesNamed(name).length > 0 && !isRepeated(requester, reader))
-          throw insiError('PERMISSION_DENIED', 'A tenant has this name. Only root can create a second one')
-      }
+    async create(name: string, requester = ROOT_REQUESTER, limits: Partial<EntityLimits> = {}): Promise<string> {
       const { token, ...entity } = await newEntity(name, requester)
-      const command = { type: 'entity.create', ...entity, limits: defaultLimits } as const
+      const command = { type: 'entity.create', ...entity, limits: { ...defaultLimits, ...limits } } as const
       const { entityId } = await proposer.apply(once(requester, command))
       must(entityId, 'a created entity has an id')
       return token
@@ -138,6 +133,16 @@ export function createLimits({ clock, authenticator, proposer, reader, readGate,
     async get(caller: Caller, token: string, consistency: Consistency): Promise<UsageAndLimits> {
       await readGate.enter(caller, consistency)
       return of(entityIdOf(token))
+    },
+
+    /** What the tenant uses according to this node. Undefined if it is not known. */
+    usageOf(token: string): UsageAndLimits['usage'] | undefined {
+      try {
+        return of(entityIdOf(token)).usage
+      } catch (error) {
+        if (error instanceof InsiError) return undefined
+        throw error
+      }
     },
 
     /** Changes the given limits of the key that `token` refers to. Rejects with INVALID_TARGET_KEY or API_KEY_NOT_FOUND. */

@@ -9,9 +9,15 @@ import type { TokenCodec } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { noteOf } from '../core/entity-notes.ts'
 import { aliasTokens } from './api-keys.ts'
+import type { Creators } from './creators.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 
-export function createInsight({ clock, authenticator, reader, readGate, secret }: ApiKeyParts) {
+export function createInsight({ clock, authenticator, reader, readGate, secret }: ApiKeyParts, creators: Creators) {
+  async function enter(caller: Caller, consistency: Consistency): Promise<void> {
+    await readGate.enter(caller, consistency)
+    await creators.catchUp()
+  }
+
   function insightOf(caller: Caller, entity: EntityRecord, codec: TokenCodec): EntityInsight {
     const { entityId, keyUuid, name, scopeUuid, status, limits } = entity
     const shown = (token: string): string => (caller.kind === 'root' ? token : token.slice(0, KEY_ID_CHARS))
@@ -22,6 +28,7 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
       scopeUuid,
       keyUuid,
       status,
+      createdBy: creators.adminOf(entity) ?? 'root',
       ...(reader.key(keyUuid)?.name === DECLARED_KEY_NAME && {
         declared: true,
         owner: noteOf({ clock, reader }, entity).owner,
@@ -34,7 +41,7 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
   return {
     /** Rejects with API_KEY_NOT_FOUND or KEY_IS_ALIAS. */
     async entity(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
-      await readGate.enter(caller, consistency)
+      await enter(caller, consistency)
       const found = authenticator.resolveIfKnown(authenticator.tenantKeyOf(token))
       if (found === undefined) throw insiError('API_KEY_NOT_FOUND')
       if (found.key.kind !== 'entity') throw insiError('KEY_IS_ALIAS')
@@ -43,7 +50,7 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
 
     /** Rejects with ALIAS_NOT_FOUND, including for keys that are not aliases. */
     async entityByAlias(caller: Caller, token: string, consistency: Consistency): Promise<EntityInsight> {
-      await readGate.enter(caller, consistency)
+      await enter(caller, consistency)
       const found = authenticator.resolveIfKnown(token)
       if (found?.key.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND', 'alias not found')
       return insightOf(caller, found.entity, await secret.needed())
@@ -55,7 +62,7 @@ export function createInsight({ clock, authenticator, reader, readGate, secret }
       { limit, offset }: { readonly offset: number | null; readonly limit: number | null },
       consistency: Consistency,
     ): Promise<OutputOf<typeof INSIGHT.entities>> {
-      await readGate.enter(caller, consistency)
+      await enter(caller, consistency)
       const from = offset ?? 0
       const countMax = Math.min(limit ?? ENTITIES_PER_PAGE_MAX, ENTITIES_PER_PAGE_MAX)
       const found = reader.listEntities(from, countMax + 1)

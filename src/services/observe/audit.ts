@@ -139,9 +139,15 @@ export class AuditService implements ChangeListener {
 /** The records of the restores and recoveries that the data has been through. */
 export const originRecords = (reader: StateReader): Promise<AuditEntry[]> => auditRecordsOf(reader, ORIGIN_ACTIONS)
 
-export async function auditRecordsOf(reader: StateReader, actions: readonly string[]): Promise<AuditEntry[]> {
+/** Newest first. Leaves out the record `afterId` and older ones. */
+export async function auditRecordsOf(
+  reader: StateReader,
+  actions: readonly string[],
+  afterId = 0,
+): Promise<AuditEntry[]> {
   const records: AuditEntry[] = []
   await reader.eachAuditRecord(REVISION_MAX, (record) => {
+    if (record.revision <= afterId) return false
     const entry = entryOf(record)
     if (actions.includes(entry.action)) records.push(entry)
     return true

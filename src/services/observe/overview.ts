@@ -4,6 +4,7 @@ import type { Config } from '../../config/config.ts'
 import type { ClusterStatus } from '../../contract/cluster-view.ts'
 import type { NodeProblems, Overview } from '../../contract/node-routes.ts'
 import type { ClusterService } from '../cluster/cluster.ts'
+import type { Parts } from '../core/parts.ts'
 import type { ClusterHistory } from './cluster-history.ts'
 import { CURES } from './health.ts'
 import type { NodeReports } from './node-reports.ts'
@@ -13,7 +14,8 @@ import type { EntityUse, UsageTotalsService } from './usage-totals.ts'
 /** Less busy entities are listed by size. */
 const BUSY_PER_SECOND_MIN = 0.5
 
-interface OverviewDeps {
+interface OverviewDeps extends Parts<'replicator'> {
+  readonly creators: { problems(): Promise<NodeProblems['problems']> }
   readonly backup: Config['backup']
   readonly cluster: ClusterService
   readonly operations: OperationsService
@@ -27,13 +29,15 @@ interface OverviewDeps {
 export async function overviewOf({
   backup,
   cluster,
+  creators,
+  replicator,
   history,
   logFeed: { archivedMs },
   operations,
   problemsOfAll,
   usage,
 }: OverviewDeps): Promise<Omit<Overview, 'nodeId' | 'version'>> {
-  const [view, load, totals, reports] = await Promise.all([
+  const [view, load, totals, reports, keyProblems] = await Promise.all([
     cluster.status().catch((error: unknown) => {
       if (error instanceof InsiError && error.code === 'NO_LEADER') return null
       throw error
@@ -41,17 +45,20 @@ export async function overviewOf({
     operations.load(),
     usage.totals(),
     problemsOfAll(),
+    // A node whose data is damaged or being replaced still has an overview.
+    creators.problems().catch(() => []),
   ])
   const { activeCount, deletingCount, sums, top } = totals
   const refused = reports.flatMap((report) => report.refused ?? [])
   const knowing = reports.filter(({ protection }) => protection).sort((a, b) => urgencyOf(b) - urgencyOf(a))[0]
+  const ofKeys = { nodeId: replicator.status().nodeId, problems: keyProblems }
   const hasBackupLocation = knowing !== undefined || backup.archiveLog || (backup.location ?? backup.checkedBy) !== null
   return {
     cluster: view,
     ...(knowing?.protection && { protection: knowing.protection }),
     // With `never`, the chart does not tell the nodes about the location.
     ...((hasBackupLocation || backup.restore !== 'never') && { hasBackupLocation }),
-    problems: [...reports, ...silentNodes(view, reports), ...protectionProblems(knowing)].flatMap(
+    problems: [...reports, ...silentNodes(view, reports), ...protectionProblems(knowing), ofKeys].flatMap(
       ({ nodeId, problems }) => problems.map((problem) => ({ nodeId, ...problem })),
     ),
     refused: [...new Map(refused.map((one) => [`${one.reason} ${one.entity}`, one])).values()],

@@ -4,6 +4,7 @@ import path from 'node:path'
 import { connect } from '../../../src/client/client.ts'
 import { documentedCommands } from '../../kube/support/documented-commands.ts'
 import { RedisClient } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 import { INSIC, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 import { openTerminal } from '../../support/terminal.ts'
@@ -35,7 +36,7 @@ test('an admin manages tenants by name, until the key is revoked', async () => {
   const ann = await typed('--root operator add ann --role admin --ttl 90d --key-only')
   await typed('tenant ensure blog --disk 2GiB', ann)
   await typed('--root tenant set-limits blog --mem 64MiB', ann)
-  expect(await typed('tenant list', ann)).toMatch(/^blog +0 B of 2.0 GiB +0 B of 64.0 MiB +active/m)
+  expect(await typed('tenant list', ann)).toMatch(/^blog +0 B of 2.0 GiB +0 B of 64.0 MiB +active +ann/m)
   expect(await typed('tenant show blog', ann)).toContain('Key ID:')
   expect(await typed('tenant ensure blog --key-only', ann, 1)).toContain('only root')
   expect(await typed('tenant limits blgo', ann, 1)).toContain('no tenant has this name')
@@ -106,3 +107,39 @@ test('the steps after a leaked secret work while an application writes', async (
   expect([await statuses(cluster.rootKey), await statuses(viewer)].flat()).toEqual([401, 401, 401, 200, 200, 200])
   first.close()
 }, 180_000)
+
+test('contradicting flags, and a limit below the usage, get a warning', async () => {
+  const key = await typed('tenant ensure full --key-only')
+  await cluster.call('node0', '/db/api/v1/set', { token: key, body: { key: 'k', value: 'v' } })
+  for (const command of ['set-limits', 'ensure'])
+    expect(await typed(`--root tenant ${command} full --disk 1`)).toContain('below the usage')
+  expect(await typed('--root tenant rotate full --now --overlap 24h')).toContain('--overlap is ignored')
+  expect(await typed('--root tenant rotate full --now')).not.toContain('ignored')
+})
+
+test('without a quorum, an operator key shows only health and members', async () => {
+  const viewer = await typed('--root operator add oncall --key-only')
+  const revoked = await typed('--root operator add former --key-only')
+  await typed('tenant ensure canary')
+  await typed('--root operator revoke former')
+  for (const nodeId of ['node0', 'node2']) await cluster.end(nodeId, 'SIGKILL')
+  const ask = (route: string, token: string, method = 'GET') =>
+    fetch(`http://127.0.0.1:${cluster.node('node1').privatePort}/db/api/v1/${route}`, {
+      method,
+      headers: { authorization: token },
+    })
+  const overview = await eventually('the lease has ended', async () => {
+    const text = await (await ask('admin/overview', viewer)).text()
+    return text.includes('"limited":true') ? text : undefined
+  })
+  expect(overview).not.toMatch(/canary|127\.0\.0\.1|[\da-f]{8}-/)
+  expect(await typed('cluster status', viewer, 4)).toMatch(/no_quorum[^]*root key[^]*node2/)
+  expect(await typed('top --once', viewer)).toContain('node2')
+  const answers = await Promise.all([
+    ask('console/session', viewer, 'POST'),
+    ask('cluster/status', revoked),
+    ask('admin/requests', viewer),
+    ask('admin/insight/entities?consistency=local', viewer),
+  ])
+  expect(answers.map(({ status }) => status)).toEqual([204, 503, 503, 503])
+})
