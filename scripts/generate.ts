@@ -11,7 +11,7 @@ import { renderDashboards } from './generate-dashboards.ts'
 import { renderLimitsDocs } from './generate-limits-docs.ts'
 import { renderMetricsDocs } from './generate-metrics-docs.ts'
 import { renderReadmeFigures } from './generate-readme-figures.ts'
-import { renderRedisDocs } from './generate-redis-docs.ts'
+import { renderReadCommands, renderRedisDocs } from './generate-redis-lists.ts'
 import { renderRunbooks } from './generate-runbooks.ts'
 import { renderSurface } from './generate-surface.ts'
 import { ROOT } from './markdown.ts'
@@ -24,6 +24,7 @@ export const generatedFiles = async (): Promise<GeneratedFile[]> => [
   ...(await renderLimitsDocs()),
   await renderMetricsDocs(),
   await renderRedisDocs(),
+  renderReadCommands(),
   await renderReadmeFigures(),
   ...renderRunbooks(),
   ...renderAlertFiles(),

@@ -5,18 +5,10 @@ import { ClientError, isErrorReply, requireFinite } from './errors.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { Authorized, HttpClient } from './transport/http.ts'
+import { READ_COMMANDS } from './transport/read-commands.ts'
 
 /** A longer text may not fit into a request as JSON, in which a character can take six bytes. */
 const TEXT_CHARS_MAX = 256 * 1024
-
-/** @internal These can be sent again if there is no response. */
-export const READ_COMMANDS = `BITCOUNT BITFIELD_RO BITPOS DBSIZE EXISTS EXPIRETIME GEODIST GEOHASH GEOPOS
-  GEORADIUSBYMEMBER_RO GEORADIUS_RO GEOSEARCH GET GETBIT GETRANGE HEXISTS HEXPIRETIME HGET HGETALL HKEYS HLEN HMGET
-  HPEXPIRETIME HPTTL HRANDFIELD HSCAN HSTRLEN HTTL HVALS KEYS LCS LINDEX LLEN LPOS LRANGE MGET PEXPIRETIME PFCOUNT PTTL
-  RANDOMKEY SCAN SCARD SDIFF SINTER SINTERCARD SISMEMBER SMEMBERS SMISMEMBER SORT_RO SRANDMEMBER SSCAN STRLEN SUBSTR
-  SUNION TOUCH TTL TYPE WATCH XLEN XPENDING XRANGE XREAD XREVRANGE ZCARD ZCOUNT ZDIFF ZINTER ZINTERCARD ZLEXCOUNT
-  ZMSCORE ZRANDMEMBER ZRANGE ZRANGEBYLEX ZRANGEBYSCORE ZRANK ZREVRANGE ZREVRANGEBYLEX ZREVRANGEBYSCORE ZREVRANK ZSCAN
-  ZSCORE ZUNION`.split(/\s+/)
 
 /** The name of a command, and its arguments. */
 export type RedisCommand = readonly (string | number | Uint8Array)[]

@@ -36,7 +36,7 @@ type Flag =
   | 'finds-keys'
   /** It can fill a key with far more than its arguments. */
   | 'fills-key'
-  /** Its reply changes with the time, even if its keys do not. */
+  /** Its reply changes with the time, even if its keys do not. Live views read it again regularly. */
   | 'depends-on-time'
   /** Earlier releases do not know it. */
   | 'since-0.3.0'
@@ -101,6 +101,7 @@ export interface TableEntry extends Command {
 }
 
 export const FOR_WORKERS: More = { flags: ['for-workers'] }
+export const DEPENDS_ON_TIME: More = { flags: ['depends-on-time'] }
 export const SINCE_0_3_0: More = { flags: ['since-0.3.0'] }
 
 export const planned = (arity: number, access: AccessName | null, plan: Plan, more?: More): Command => ({

@@ -14,6 +14,7 @@ const MS_PER_SECOND = 1_000
 const [MISSING, PERMANENT, UNMET, DONE, DELETED] = [-2, -1, 0, 1, 2]
 const WRONG_NUMBER = 'ERR numfields should be greater than 0 and match the provided number of fields'
 const SETS_TTLS: More = { flags: ['sets-field-ttls'] }
+const COUNTS_DOWN: More = { flags: ['since-0.3.0', 'depends-on-time'] }
 
 /** Of HSETEX and HGETEX. A command can only have one option of each kind. */
 const KINDS: Readonly<Record<string, Readonly<Record<string, 'key' | 'fields' | 'time'>>>> = {
@@ -35,8 +36,8 @@ export const HASH_TTL_COMMANDS: Commands = {
     },
     SINCE_0_3_0,
   ),
-  HTTL: timeOf((atMs, nowMs) => Math.round((atMs - nowMs) / MS_PER_SECOND)),
-  HPTTL: timeOf((atMs, nowMs) => atMs - nowMs),
+  HTTL: timeOf((atMs, nowMs) => Math.round((atMs - nowMs) / MS_PER_SECOND), COUNTS_DOWN),
+  HPTTL: timeOf((atMs, nowMs) => atMs - nowMs, COUNTS_DOWN),
   HEXPIRETIME: timeOf((atMs) => Math.round(atMs / MS_PER_SECOND)),
   HPEXPIRETIME: timeOf((atMs) => atMs),
   HSETEX: command(-6, 'set', setWithTtl, SETS_TTLS),
@@ -81,7 +82,7 @@ function replyIntegers({ out }: Call, integers: readonly number[]): void {
   for (const one of integers) out.integer(one)
 }
 
-function timeOf(convert: (atMs: number, nowMs: number) => number): Command {
+function timeOf(convert: (atMs: number, nowMs: number) => number, more = SINCE_0_3_0): Command {
   return command(
     -5,
     'get',
@@ -94,7 +95,7 @@ function timeOf(convert: (atMs: number, nowMs: number) => number): Command {
       }
       replyIntegers(call, fields.map(replyFor))
     },
-    SINCE_0_3_0,
+    more,
   )
 }
 

@@ -7,7 +7,7 @@ import type { TimeOption } from '../protocol/arguments.ts'
 import { RedisError, SAME_KEYS, SYNTAX_ERROR } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import type { Call } from './call.ts'
-import { command, family, planned } from './command.ts'
+import { DEPENDS_ON_TIME, command, family, planned } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
 import { NO_SUCH_KEY, fail, oneOf } from './options.ts'
 import { applied, foundRecord, replySuccess, targetOf, typeOf, updateOf } from './plan.ts'
@@ -45,8 +45,8 @@ export const KEY_COMMANDS: Commands = {
       { keys: [2, 2, 1] },
     ),
   }),
-  TTL: timeOf((atMs, nowMs) => Math.round((atMs - nowMs) / MS_PER_SECOND)),
-  PTTL: timeOf((atMs, nowMs) => atMs - nowMs),
+  TTL: timeOf((atMs, nowMs) => Math.round((atMs - nowMs) / MS_PER_SECOND), DEPENDS_ON_TIME),
+  PTTL: timeOf((atMs, nowMs) => atMs - nowMs, DEPENDS_ON_TIME),
   EXPIRETIME: timeOf((atMs) => Math.round(atMs / MS_PER_SECOND)),
   PEXPIRETIME: timeOf((atMs) => atMs),
 
@@ -133,15 +133,20 @@ function replyCount(out: Replies, results: readonly CommandResult[]): void {
 }
 
 /** Replies -2 if the key does not exist, and -1 if it never expires. */
-function timeOf(convert: (atMs: number, nowMs: number) => number): Command {
-  return planned(2, 'get', ([, key], context) => ({
-    operations: [updateOf(keyOf(key, context), context)],
-    reply: (out, [found]) => {
-      const record = foundRecord(found)
-      if (record === undefined) out.integer(-2)
-      else out.integer(record.expiresAtMs === 0 ? -1 : Math.max(0, convert(record.expiresAtMs, context.nowMs())))
-    },
-  }))
+function timeOf(convert: (atMs: number, nowMs: number) => number, more?: More): Command {
+  return planned(
+    2,
+    'get',
+    ([, key], context) => ({
+      operations: [updateOf(keyOf(key, context), context)],
+      reply: (out, [found]) => {
+        const record = foundRecord(found)
+        if (record === undefined) out.integer(-2)
+        else out.integer(record.expiresAtMs === 0 ? -1 : Math.max(0, convert(record.expiresAtMs, context.nowMs())))
+      },
+    }),
+    more,
+  )
 }
 
 const EXPIRE_CONDITIONS: Readonly<Record<string, UpdateCondition>> = {

@@ -30,8 +30,6 @@ import type { StreamFacts } from './stream-position.ts'
 
 type Args = readonly Buffer[]
 
-/** Their results change although no key does. */
-const TIMED: ReadonlySet<string> = new Set(['ttl', 'pttl', 'httl', 'hpttl', 'xpending', 'xinfo|consumers'])
 const ENTRIES_PER_READ_MAX = 512
 /** Room for the entries of a stream, the one before them, and the beginning of the reply to XINFO. */
 const STREAM_REPLY_BYTES_MAX = 2 * LIVE_RESULT_BYTES_MAX + 1024
@@ -90,7 +88,7 @@ function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, si
     number: context.number,
     names: names.map(latin1Of),
     cost: command.name === 'XREAD' ? 2 : names.length,
-    isTimed: TIMED.has(command.fullName),
+    isTimed: hasFlag(command, 'depends-on-time'),
     read: (...request) => read(...request).catch(shortageOf),
   })
   if (command.name !== 'XREAD')

@@ -1,8 +1,5 @@
 // What the client does when a connection stops answering without being closed.
 import { connect } from '../../../src/client/client.ts'
-import { READ_COMMANDS } from '../../../src/client/redis.ts'
-import { onlyReads } from '../../../src/redis/commands/access.ts'
-import { COMMANDS } from '../../../src/redis/commands/table.ts'
 import { ScriptedServer, apiError, inTurn, json } from './scripted-server.ts'
 
 const REPLY = json([{ result: 'v' }])
@@ -28,11 +25,6 @@ test.each([
   server.script = inTurn(answer, REPLY)
   const replies = connect(server.url, 'key').redis(['GET', name].map((one) => [one, 'k']))
   await expect(replies).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-})
-
-test('the client knows which commands only read', () => {
-  const reads = [...COMMANDS].filter(([, { access, accessWith }]) => onlyReads(access) && accessWith === undefined)
-  expect(READ_COMMANDS).toEqual(reads.map(([name]) => name).sort())
 })
 
 test('after a timeout, calls do not wait for the other dead connections in the pool', async () => {

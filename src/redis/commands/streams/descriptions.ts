@@ -1,6 +1,6 @@
 // XINFO, which describes a stream, its groups and their consumers.
 import type { Call } from '../call.ts'
-import { command, family } from '../command.ts'
+import { DEPENDS_ON_TIME, command, family } from '../command.ts'
 import type { More } from '../command.ts'
 import { NO_SUCH_KEY, fail, firstOf, integerOf, shown, upper } from '../options.ts'
 import { Group, UNKNOWN, groupsOf, noGroup } from './group.ts'
@@ -32,7 +32,7 @@ const describing = (arity: number, factsOf: (call: Call, stream: Stream, args: r
       const stream = new Stream(call, args[1])
       reply(call, stream.collection.exists ? factsOf(call, stream, args) : fail(NO_SUCH_KEY))
     },
-    { ...SECOND, flags: ['depends-on-time'] },
+    SECOND,
   )
 
 const groupsIn = (stream: Stream): Group[] => Array.from(groupsOf(stream).range(), ([name]) => new Group(stream, name))
@@ -115,5 +115,5 @@ export const XINFO = family({
       ...positionFacts(group),
     })),
   ),
-  CONSUMERS: describing(4, consumerFacts),
+  CONSUMERS: { ...describing(4, consumerFacts), ...DEPENDS_ON_TIME },
 })

@@ -1,7 +1,7 @@
 // The commands that manage consumer groups and their pending entries.
 import type { Entry } from '../../trees/tree.ts'
 import type { Call } from '../call.ts'
-import { FOR_WORKERS, command, family } from '../command.ts'
+import { DEPENDS_ON_TIME, FOR_WORKERS, command, family } from '../command.ts'
 import type { Commands, More } from '../command.ts'
 import { atLeast, fail, firstOf, integerOf, oneOf, shown, upper } from '../options.ts'
 import { Delivery, Group, UNKNOWN, noGroup } from './group.ts'
@@ -199,5 +199,5 @@ export const STREAM_GROUP_COMMANDS: Commands = {
   XACK: command(-4, 'delete', acknowledge, FOR_WORKERS),
   XCLAIM: command(-6, 'cas', claim, FOR_WORKERS),
   XAUTOCLAIM: command(-6, 'cas', claimIdle, FOR_WORKERS),
-  XPENDING: command(-3, 'get', listPending, { flags: ['depends-on-time'] }),
+  XPENDING: command(-3, 'get', listPending, DEPENDS_ON_TIME),
 }

@@ -1,6 +1,7 @@
-// The list of commands in docs/REDIS-REFERENCE.md.
+// The lists of Redis commands in docs/REDIS-REFERENCE.md and in the client.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
+import { onlyReads } from '../src/redis/commands/access.ts'
 import { COMMANDS } from '../src/redis/commands/table.ts'
 import { ROOT, code, markdownFile, replaceSection } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
@@ -33,4 +34,16 @@ export async function renderRedisDocs(): Promise<GeneratedFile> {
   })
   const document = await readFile(path.join(ROOT, FILE), 'utf8')
   return markdownFile(FILE, replaceSection(document, 'commands', lines.join('\n'), 'src/redis/commands'))
+}
+
+/** The client runs in browsers, so it cannot import the command table. */
+export function renderReadCommands(): GeneratedFile {
+  const reads = [...COMMANDS.values()].filter(({ access, accessWith }) => onlyReads(access) && accessWith === undefined)
+  const names = reads.map(({ name }) => name).sort()
+  const content = `// Generated from src/redis/commands by \`node scripts/generate.ts\`. Do not edit.
+
+/** @internal These Redis commands can be sent again if there is no response. */
+export const READ_COMMANDS = \`${names.join(' ').replaceAll(/(.{80,}?) /g, '$1\n  ')}\`.split(/\\s+/)
+`
+  return { path: 'src/client/transport/read-commands.ts', content }
 }
