@@ -49,7 +49,7 @@ export interface MembershipPlan {
 }
 
 export interface PlanOptions {
-  /** How far apart two observations of a missing pod must be to remove its member. */
+  /** How far apart two observations of a missing pod or a lost disk must be to remove its member. */
   readonly settleMs: number
   /** The same for adding a node that does not join by itself. Can be short, because a learner is harmless. */
   readonly inviteMs: number
@@ -90,7 +90,7 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
   }
   const context = contextOf(snapshot, set, raft, options, earlier.next(snapshot.takenAtMs))
   const { evidence, refusals } = context
-  const lost = planLostDisk({ ...snapshot, set, raft }, evidence, options.inviteMs)
+  const lost = planLostDisk({ ...snapshot, set, raft }, evidence, options.settleMs)
   if (lost.refusal !== undefined) refusals.push(lost.refusal)
   const lostToGo = (): Ruling =>
     lost.member === undefined

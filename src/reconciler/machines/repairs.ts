@@ -19,11 +19,11 @@ interface LostDiskPlan {
   readonly refusal?: { readonly guard: 'quorum' | 'files'; readonly reason: string }
 }
 
-/** The next step toward replacing one disk that was deleted with its machine. `confirmMs` is the time between two observations. */
+/** The next step toward replacing one disk that was deleted with its machine. `settleMs` is the time between two observations. */
 export function planLostDisk(
   { hasAllFiles, pods, raft, set }: SnapshotWithLeader,
   evidence: Evidence,
-  confirmMs: number,
+  settleMs: number,
 ): LostDiskPlan {
   const memberOf = (name: string): RaftMember | undefined => raft.members.find(({ nodeId }) => nodeId === name)
   const isVoter = (name: string): boolean => memberOf(name)?.role === 'voter'
@@ -32,7 +32,7 @@ export function planLostDisk(
       lostDisk !== undefined &&
       isWanted(set, ordinal) &&
       memberOf(name)?.active !== true &&
-      evidence.see('lost', lostDisk.claimUid, confirmMs),
+      evidence.see('lost', lostDisk.claimUid, settleMs),
   )
   // A learner has no vote, and keeps the next node from joining.
   const learner = lost.find(({ name }) => memberOf(name)?.role === 'learner')

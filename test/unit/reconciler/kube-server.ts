@@ -15,7 +15,7 @@ interface KubeObject {
   [member: string]: unknown
 }
 
-const VERBS: Readonly<Record<string, string>> = { POST: 'create', PATCH: 'patch' }
+const VERBS: Readonly<Record<string, string>> = { POST: 'create', PATCH: 'patch', DELETE: 'delete' }
 
 export class KubeServer {
   /** By resource and name, such as `configmaps/insi`. The namespace makes no difference. */
@@ -74,7 +74,7 @@ export class KubeServer {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? '', 'http://localhost')
-    const [resource = '', name] = url.pathname.split(/\/namespaces\/[^/]+\//)[1]?.split('/') ?? []
+    const [resource = '', name] = url.pathname.split(/\/v1\/(?:namespaces\/[^/]+\/)?/)[1]?.split('/') ?? []
     const { method = '' } = request
     const isWatch = url.searchParams.has('watch')
     const verb = isWatch ? 'watch' : (VERBS[method] ?? (name === undefined ? 'list' : 'get'))
@@ -92,8 +92,11 @@ export class KubeServer {
     else if (isWatch) {
       this.#watches.add(response.writeHead(200, { 'content-type': 'application/json' }))
       response.flushHeaders()
-    } else if (verb === 'list') send(200, { items: this.pods() })
-    else if (verb === 'get') {
+    } else if (verb === 'list')
+      send(200, {
+        items: resource === 'nodes' ? this.#nodes(url.searchParams.get('labelSelector'), watched) : this.pods(),
+      })
+    else if (verb === 'get' || (verb === 'delete' && !this.objects.has(object))) {
       const found = this.objects.get(object)
       send(found === undefined ? 404 : 200, found ?? { message: 'not found' })
     } else if (!this.gate(asked, false)) request.socket.destroy()
@@ -104,7 +107,25 @@ export class KubeServer {
     }
   }
 
+  #nodes(label: string | null, name: string | undefined): KubeObject[] {
+    const hasLabel = (labels: unknown): boolean =>
+      label === null || Object.entries(labels ?? {}).some((pair) => pair.join('=') === label)
+    return [...this.objects.values()].filter(
+      ({ kind, metadata }) =>
+        kind === 'Node' && (name ?? metadata.name) === metadata.name && hasLabel(metadata['labels']),
+    )
+  }
+
+  /** Null if there is a conflict. */
   #write(verb: string, object: string, body: Members): unknown {
+    if (verb === 'delete' || body['kind'] === 'Eviction') {
+      const { preconditions } = (body['deleteOptions'] ?? body) as { preconditions?: Members }
+      const target = this.objects.get(object) ?? this.pods().find(({ metadata }) => object === `pods/${metadata.name}`)
+      if (preconditions !== undefined && preconditions['uid'] !== target?.metadata['uid']) return null
+      this.objects.delete(object)
+      this.writes.push(`${verb} ${object}`)
+      return {}
+    }
     if (verb === 'create') {
       this.events.push({ reason: String(body['reason']), note: String(body['note']) })
       this.writes.push(`create event ${String(body['reason'])}`)

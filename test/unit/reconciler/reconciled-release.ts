@@ -25,7 +25,7 @@ import { KubeServer } from './kube-server.ts'
 import { SimulatedSet } from './simulated-set.ts'
 
 const PREFIX = '/db/api/v1/cluster/'
-const OPTIONS = { settleMs: 30_000, inviteMs: 5_000 }
+export const OPTIONS = { settleMs: 30_000, inviteMs: 5_000 }
 const ADDRESSING = {
   headlessService: 'insi-headless',
   namespace: 'shop',
@@ -45,7 +45,7 @@ export interface Instance {
 }
 
 export class ReconciledRelease {
-  readonly world = new SimulatedSet()
+  readonly world: SimulatedSet
   readonly kube: KubeServer
   /** The keys that the reconciler has, and the one that each node accepts. */
   apiKeys = ['root']
@@ -54,6 +54,8 @@ export class ReconciledRelease {
   readonly copying = new Set<string>()
   /** The nodes whose container keeps crashing. Their pods are running all the same. */
   readonly crashing = new Set<string>()
+  /** What a node says about its data, where that differs from a healthy one. */
+  readonly dataStatus = new Map<string, object>()
   /** Answers the requests that are not about the members. */
   admin: (url: string, text: string) => Promise<{ status: number; body: unknown }> = () =>
     Promise.resolve({ status: 404, body: {} })
@@ -64,7 +66,8 @@ export class ReconciledRelease {
   #isDead = false
   readonly #nodes = createServer((request, response) => void this.#answerAsNode(request, response))
 
-  private constructor(kube: KubeServer) {
+  private constructor(kube: KubeServer, world: SimulatedSet) {
+    this.world = world
     this.kube = kube
     kube.gate = (request, isDone) =>
       request.includes('leases/') ? true : isDone ? this.#happened(request) : !this.#isDead
@@ -75,8 +78,8 @@ export class ReconciledRelease {
     this.#showSet()
   }
 
-  static async start(): Promise<ReconciledRelease> {
-    const release = new ReconciledRelease(await KubeServer.start())
+  static async start(volumes?: 'local'): Promise<ReconciledRelease> {
+    const release = new ReconciledRelease(await KubeServer.start(), new SimulatedSet(volumes))
     await new Promise<void>((resolve) => release.#nodes.listen(0, '0.0.0.0', resolve))
     return release
   }
@@ -160,6 +163,7 @@ export class ReconciledRelease {
       kind: 'Pod',
       metadata: {
         name: pod.name,
+        uid: pod.uid,
         ownerReferences: [{ kind: 'StatefulSet', name: 'insi' }],
         ...(pod.isTerminating ? { deletionTimestamp: '2026-01-01T00:00:00Z' } : {}),
       },
@@ -247,7 +251,14 @@ export class ReconciledRelease {
         problem: null,
         diskRoom: 'ample',
       })),
-      data: { nodeId, isChecking: false, checkedAt: null, lostValues: 0 },
+      data: {
+        nodeId,
+        isChecking: false,
+        checkedAt: null,
+        lostValues: 0,
+        hasAllFiles: true,
+        ...this.dataStatus.get(nodeId),
+      },
     }
   }
 }
