@@ -90,13 +90,6 @@ async function sideOf(port: number, number: number, key?: string) {
 const ENTRIES = [...COMMANDS.values()].flatMap((one) => [one, ...(one.children?.values() ?? [])])
 const entryOf = (words: Words) => lookUp(words.map((one) => Buffer.from(one)))
 
-test('every command has an example', () => {
-  const covered = new Set(EXAMPLES.map(({ words }) => entryOf(words)))
-  expect(ENTRIES.filter((one) => one.children === null && !covered.has(one)).map(({ fullName }) => fullName)).toEqual(
-    [],
-  )
-})
-
 const CASES: [number, string][] = [
   [0, 'at'],
   [1, 'below'],

@@ -245,3 +245,17 @@ test('a token with key prefixes that may subscribe to every topic causes one war
   Object.assign(console, { warn })
   expect(warnings).toEqual([expect.stringContaining('every topic')])
 })
+
+test('a key neither sees nor receives the channels to which it may only publish', async () => {
+  const allow = [
+    { permissions: ['subscribe'], topics: ['news'] },
+    { permissions: ['publish'], topics: ['orders'] },
+  ]
+  const made = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body: { name: 'app', allow } })
+  const client = await node.connect((made.json() as { key: string }).key)
+  await (await node.connect(key)).sendAll(['orders', 'news'].map((channel) => ['SUBSCRIBE', channel]))
+  expect(await client.line('PUBSUB CHANNELS')).toEqual(['news'])
+  await client.line('PSUBSCRIBE *')
+  for (const channel of ['orders', 'news']) await owner.send('PUBLISH', channel, 1)
+  expect(await first(client.others)).toEqual(['pmessage', '*', 'news', '1'])
+})
