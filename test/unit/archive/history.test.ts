@@ -240,6 +240,43 @@ test.each([
   expect([await isKept(13), await isKept(14), await isKept(9 * 24)]).toEqual([true, true, goesOn])
 })
 
+test('a replaced cluster is kept if the running one does not descend from it', async () => {
+  await apply(B, 11, { restore: 'never' })
+  await backUp(B, 12)
+  await apply(C, 13, { parent: A })
+  for (const hour of [14, 9 * 24]) await backUp(C, hour)
+  expect((await readHistory(archive)).records.find(({ cluster }) => cluster === C)?.replaced).toHaveProperty(B)
+  expect(await removeSurplus(archive, { cluster: C, keep: 1 })).toEqual([expect.stringContaining(C)])
+})
+
+test.each([
+  [
+    'a restore would use it',
+    [
+      [11, 30],
+      [12, 20],
+    ],
+    40,
+  ],
+  [
+    'it has the last entry',
+    [
+      [11, 30],
+      [12, null],
+    ],
+    30,
+  ],
+] as const)('an older backup is kept if %s', async (_, backups, lastIndex) => {
+  await backUp(A, 5)
+  for (const [hour, through] of backups) {
+    await backUp(A, hour)
+    if (through !== null) await writeMark(archive, { cluster: A, kind: 'stored', through, timeMs: hour * HOUR_MS })
+  }
+  await writeMark(archive, { cluster: A, kind: 'stored', through: lastIndex, timeMs: 13 * HOUR_MS })
+  await removeSurplus(archive, { cluster: A, keep: 1 })
+  expect((await archive.list()).map(({ createdAt }) => Date.parse(createdAt) / HOUR_MS)).toEqual([11, 12])
+})
+
 test('a long log is followed without listing it again', async () => {
   const folder = archive.folder('log')
   const old = Array.from({ length: 1_000 }, () => ({ cluster: A, after: 0, through: 1, timeMs: 1, kind: 'log' }))
