@@ -260,7 +260,7 @@ function writes(noun: Noun) {
       header: REVISION_HEADER,
       fields: [KEY, ...SCOPE],
       meaning:
-        'Deletes a key. Succeeds even if the key does not exist. If the body also has a `value` that is not empty, or a `revision`, it only deletes a key that matches. That needs `read`, too.',
+        'Deletes a key. Succeeds even if the key does not exist. If the body also has a `value` that is not empty, or a `revision` other than 0, it only deletes a key that matches. That needs `read`, too.',
       errors: ['CAS_MISMATCH', 'REVISION_MISMATCH', 'WRONG_TYPE'],
     }),
   } as const

@@ -166,17 +166,22 @@ export function checkNames(ctx: RequestContext, fields: Fields, route: Route): v
     // Programs that copy entries send `"expires_at": null`. Only a body can have other spellings.
     if (isBody && (source.get(name) === null || unknownMember([name], names) === undefined)) continue
     if (isBody && (route === VALUES.delete || route === CACHE.delete) && isDeleteCondition(source, name)) continue
-    if (route.kind === 'write') requireEffect(source, name, route)
+    const isUnsetCondition = isBody && DELETIONS.includes(route) && isUnset(source, name)
+    if (route.kind === 'write' && !isUnsetCondition) requireEffect(source, name, route)
     requirePlace(source, name, route)
     if (!isGeneral(name) && canWarn(ctx)) warn(ctx, ignoredText(name.slice(0, NAME_CHARS_MAX), route))
   }
 }
 
-/** An empty value is not a condition, because Go sends that for a field that is not set. */
+/** Go sends the zero value for a field that is not set. A value is a string, so the number 0 was set on purpose. */
+function isUnset(source: Fields, name: string): boolean {
+  const sent = source.get(name)
+  return /^value$/i.test(name) ? (sent ?? '') === '' : !sent
+}
+
 export function isDeleteCondition(source: Fields, name: string): boolean {
   if (/^encoding$/i.test(name)) return isDeleteCondition(source, 'value')
-  const value = /^(value|revision)$/i.test(name) ? source.get(name) : null
-  return value !== undefined && value !== null && value !== ''
+  return /^(value|revision)$/i.test(name) && !isUnset(source, name)
 }
 
 function ignoredText(name: string, route: Route): string {
@@ -187,11 +192,19 @@ function ignoredText(name: string, route: Route): string {
   return meant === undefined ? text : `${text} Did you mean "${meant}"?`
 }
 
-/** A deletion cannot be undone, so a typo there counts as the field that it resembles. */
+/** Names with a missing letter, or with two swapped ones. Other similar names, such as `valid` and `region`, are real words. */
+const TYPOS = new Map(
+  ['database', 'revision', 'value'].flatMap((name) =>
+    Array.from(name, (letter, at) => [
+      [name.slice(0, at) + name.slice(at + 1), name] as const,
+      [name.slice(0, at) + name.charAt(at + 1) + letter + name.slice(at + 2), name] as const,
+    ]).flat(),
+  ),
+)
+
+/** A deletion cannot be undone, so a typo there counts as the field that was meant. */
 const correctedName = (name: string, route: Route): string =>
-  (DELETIONS.includes(route) && /^[drv][a-z]{3,9}$/i.test(name)
-    ? nearestName(name, ['database', 'revision', 'value'])
-    : undefined) ?? plainName(name)
+  (DELETIONS.includes(route) ? TYPOS.get(plainName(name)) : undefined) ?? plainName(name)
 
 /** Rejects a restriction or a condition that a write does not have. */
 function requireEffect(source: Fields, name: string, route: Route): void {

@@ -172,11 +172,34 @@ test.each(['', 'cache/'])('%sdelete honors a value and a revision', async (store
   expect((await remove({ value: null, revision: revision + 1 })).json()).toMatchObject({
     error_type: 'REVISION_MISMATCH',
   })
-  expect((await remove({ value: null, revision: 0 })).status).toBe(409)
-  expect((await remove({ revision: revision + 1 })).status).toBe(409)
+  for (const fitting of [0, revision])
+    expect((await remove({ value: 'other', revision: fitting })).json()).toMatchObject({ error_type: 'CAS_MISMATCH' })
+  expect((await remove({ revision: revision + 1 })).json()).toMatchObject({ error_type: 'REVISION_MISMATCH' })
   expect(await remove({ revision, value: 'b2xk', encoding: 'base64' })).toMatchObject({ status: 200, text: '' })
   expect((await get(`${store}get?key=guarded&db=3`)).status).toBe(404)
   expect((await remove({ revision })).status).toBe(200)
+})
+
+test('delete compares the revision of a collection', async () => {
+  await send('/pipeline', [['HSET', 'hash', 'a', '1']])
+  const refused = await send('delete', { key: 'hash', revision: 1 })
+  expect(refused.json()).toMatchObject({ error_type: 'REVISION_MISMATCH' })
+  expect((await send('delete', { key: 'hash', revision: Number(refused.headers['x-insi-revision']) })).status).toBe(200)
+  expect((await get('get?key=hash')).status).toBe(404)
+})
+
+describe.each(['delete', 'cache/delete', 'getdel'])('%s', (path) => {
+  test.each([
+    { value: '', revision: 0 },
+    { Value: '', Revision: 0, Version: 0, ETag: '', mod_revision: 0, old_value: '', database: '', overwrite: false },
+    { valid: true, values: [1], volume: 2, region: 'eu', division: 'a', decision: 'b', dataset: 'c' },
+  ])('only warns of the unset or unrelated fields %j', async (fields) => {
+    const store = path.replace(/\w+$/, '')
+    await send(`${store}set`, { key: 'gone', value: 'old' })
+    const { headers, status } = await send(path, { key: 'gone', ...fields })
+    expect([status, headers['x-insi-warning']]).toEqual([200, expect.stringContaining('was ignored')])
+    expect((await get(`${store}get?key=gone`)).status).toBe(404)
+  })
 })
 
 test('a condition of delete needs the permission to read, and cannot be a header', async () => {
@@ -186,6 +209,7 @@ test('a condition of delete needs the permission to read, and cannot be a header
   expect(await remove({ key: 'a', value: 'guess' })).toBe(403)
   expect(await remove({ key: 'a' }, { 'if-match': '"1"' })).toBe(400)
   expect(await remove({ key: 'a' })).toBe(200)
+  expect(await remove({ key: 'a', value: '', revision: 0 })).toBe(200)
 })
 
 test.each([

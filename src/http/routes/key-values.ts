@@ -158,7 +158,7 @@ async function deleteIf(
   place: { readonly key: Buffer; readonly space: 'value' | 'cache' },
   fields: Fields,
 ): Promise<{ readonly revision: number }> {
-  const revision = uint48Field(fields, 'revision') ?? null
+  const revision = isDeleteCondition(fields, 'revision') ? (uint48Field(fields, 'revision') ?? null) : null
   const value = isDeleteCondition(fields, 'value') ? valueField(fields, 'value', config.limits.valueSizeBytesMax) : null
   const compare = [
     ...(revision === null ? [] : [{ op: 'revision', ...place, revision } as const]),
@@ -167,11 +167,14 @@ async function deleteIf(
   const result = await services.transactions.txn(caller, {
     compare,
     then: [{ op: 'delete', ...place }],
-    else: [{ op: 'get', ...place }],
+    else: value === null ? [] : [{ op: 'get', ...place }],
   })
-  const [found] = result.results
-  if (result.succeeded || found?.value === undefined) return result
-  throw insiError(revision === null || revision === found.revision ? 'CAS_MISMATCH' : 'REVISION_MISMATCH')
+  if (result.succeeded || (value !== null && result.results[0]?.value === undefined)) return result
+  if (revision === null) throw insiError('CAS_MISMATCH')
+  // A txn does not return a key's revision. A key never gets an earlier one back, so it is safe to look afterward.
+  const current = await (place.space === 'cache' ? services.cache : services.values).revisionOf(caller, place.key)
+  if (current === undefined) return result
+  throw current === revision ? insiError('CAS_MISMATCH') : insiError('REVISION_MISMATCH', undefined, { current })
 }
 
 /** A prefix can be empty by mistake. */

@@ -160,6 +160,17 @@ export function createKeyValues(
   }
 
   return {
+    /** For a key of any type. Undefined if it does not exist. */
+    revisionOf(caller: Caller, key: Buffer): Promise<number | undefined> {
+      return readGate.read(
+        caller,
+        'linearizable',
+        [space],
+        (entries) => entries.get(space, caller.entityId, key, clock.nowMs())?.revision,
+        [key],
+      )
+    },
+
     /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. A long string needs getLong(). */
     get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
       return readGate.read(
