@@ -96,11 +96,11 @@ export class InsiClient {
     command: RedisCommand,
     options?: RedisOptions,
   ): Promise<RedisReply>
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- See above.
-  redis<_Name extends string, const _Args extends RedisCommand>(
+  // `ReturnType<typeof insi.redis<'LLEN', ['a']>>` uses the last overload.
+  redis<Name extends string, const Args extends RedisCommand>(
     commands: readonly RedisCommand[],
     options?: RedisOptions,
-  ): Promise<(RedisReply | ClientError)[]>
+  ): Promise<string extends Name ? (RedisReply | ClientError)[] : NoInfer<ReplyTo<Name, Args>>>
   async redis(commands: RedisCommand | readonly RedisCommand[], options: RedisOptions = {}): Promise<unknown> {
     requireArgument(typeof commands === 'object', "a command must be an array, such as redis(['HGETALL', 'user:1'])")
     if (commands.every((one) => Array.isArray(one))) return runRedis(this.#http, commands, options)
@@ -116,11 +116,11 @@ export class InsiClient {
     command: readonly [Name & string, ...Args],
     options?: LiveOptions & { readonly raw?: false | undefined },
   ): AsyncGenerator<Result, void>
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- As with `redis`, the type parameters must be the same.
-  live<Result = unknown, const Rest extends RedisCommand = never, _Unused = LiveResult<Result & string, Rest>>(
+  // As with `redis`, the type parameters must be the same. If there are several, the first is the name of the command.
+  live<Result = unknown, const Args extends RedisCommand = never, Named = LiveResult<Result & string, Args>>(
     command: RedisCommand,
     options?: LiveOptions,
-  ): AsyncGenerator<Result, void>
+  ): AsyncGenerator<[Args] extends [never] ? Result : Named, void>
   live(command: RedisCommand, options: LiveOptions = {}): AsyncGenerator<unknown, void> {
     return this.#live.follow(command, options)
   }

@@ -46,13 +46,16 @@ type AfterTwo<Args> = Args extends readonly [unknown, unknown, ...infer Rest] ? 
 type AfterThree<Args> = Args extends readonly [unknown, ...infer Rest] ? AfterTwo<Rest> : Args
 type Ranked<Args, WithScore> = IfHas<AfterTwo<Args>, 'WITHSCORE', WithScore, number> | null
 
-/** With this beside the read-only list, programs can cast a result to either kind of list. */
-type Entries = StreamEntries['entries'][number][]
+/** `reduce` does not compile on a union of lists, unless each of them also has the methods of one common list. */
+type Entries = StreamEntries['entries'] & StreamEntries['entries'][number][]
+type Members<Args> = IfHas<AfterThree<Args>, 'WITHSCORES', { member: Text; score: number }[], Text[]>
+type Reducible<Lists extends unknown[]> = Lists[number][] extends Lists ? Lists : Lists[number][] & Lists
 
+/** A stream's entries are a union, so that programs can cast them to a read-only or a mutable list. */
 interface LiveResults<Args>
   extends
     Shared,
-    Record<Ranging, IfHas<AfterThree<Args>, 'WITHSCORES', { member: Text; score: number }[], Text[]>>,
+    Record<Ranging, Reducible<Members<Args>>>,
     Record<'ZRANK' | 'ZREVRANK', Ranked<Args, { rank: number; score: number }>>,
     Record<'XRANGE' | 'XREVRANGE', StreamEntries['entries'] | Entries> {
   HGETALL: Record<string, Text>
