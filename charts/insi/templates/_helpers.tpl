@@ -157,12 +157,16 @@ tolerations:
 {{- end }}
 {{- end -}}
 
-{{- /* The same for pods that can run anywhere. They leave a dead machine after seconds instead of five minutes. */ -}}
+{{- /* The same for pods that can run anywhere. They leave a dead machine after seconds instead of five minutes, unless pod.tolerations names the taint. */ -}}
 {{- define "insi.movablePod" -}}
 {{- $pod := include "insi.pod" . | fromYaml -}}
 {{- $tolerations := list -}}
-{{- range list "unreachable" "not-ready" -}}
-{{- $tolerations = append $tolerations (dict "key" (print "node.kubernetes.io/" .) "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 5) -}}
+{{- $keys := list "node.kubernetes.io/unreachable" "node.kubernetes.io/not-ready" -}}
+{{- range $pod.tolerations -}}
+{{- if eq (.effect | default "NoExecute") "NoExecute" }}{{ $keys = without $keys .key }}{{ end -}}
+{{- end -}}
+{{- range $keys -}}
+{{- $tolerations = append $tolerations (dict "key" . "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 5) -}}
 {{- end -}}
 {{- set $pod "tolerations" (concat $tolerations ($pod.tolerations | default list)) | toYaml -}}
 {{- end -}}

@@ -30,6 +30,21 @@ test.each<[string[], string, string, unknown]>([
     { type: 'OnDelete' },
   ],
   [['pod.tolerations[0].key=own'], 'Deployment', `${POD}.tolerations.2.key`, 'own'],
+  [
+    ['key=node.kubernetes.io/unreachable', 'tolerationSeconds=600'].map((field) => `pod.tolerations[0].${field}`),
+    'Deployment',
+    `${POD}.tolerations`,
+    [
+      expect.objectContaining({ key: 'node.kubernetes.io/not-ready', tolerationSeconds: 5 }),
+      { key: 'node.kubernetes.io/unreachable', tolerationSeconds: 600 },
+    ],
+  ],
+  [
+    ['pod.tolerations[0].key=node.kubernetes.io/not-ready', 'pod.tolerations[0].effect=NoSchedule'],
+    'Deployment',
+    `${POD}.tolerations.length`,
+    3,
+  ],
   [BACKUP, 'CronJob', `${JOB}.containers.0.resources.requests.ephemeral-storage`, '8Gi'],
   [
     [...BACKUP, 'backup.scratchStorageClass=fast'],
