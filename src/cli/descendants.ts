@@ -14,7 +14,14 @@ export function statusOf(pid: number) {
     const text = readFileSync(`/proc/${pid}/stat`, 'latin1')
     const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
     const [state, parent, group, session] = fields
-    return { isZombie: state === 'Z', parent: Number(parent), group: Number(group), session, startTime: fields[19] }
+    return {
+      isZombie: state === 'Z',
+      parent: Number(parent),
+      group: Number(group),
+      session,
+      startTime: fields[19],
+      flags: Number(fields[6]),
+    }
   } catch {
     return undefined
   }

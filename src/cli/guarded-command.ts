@@ -6,6 +6,7 @@ import { constants } from 'node:os'
 import type { Readable } from 'node:stream'
 import { delay, systemClock } from '../base/clock.ts'
 import { Descendants, processIds, statusOf } from './descendants.ts'
+import { workersAmong } from './lock-workers.ts'
 
 /** As in shells. */
 const SIGNAL_EXIT_CODE = 128
@@ -32,8 +33,8 @@ interface Guarding {
   readonly kill: AbortSignal
   /** Reports each new monotonic time at which `kill` is due. */
   readonly watchDeadline?: (listener: (atMs: number) => void) => void
-  /** Called once if workers outlast the command. */
-  readonly onWaiting: () => void
+  /** Called once if workers outlast the command, with the IDs of those that can be found. */
+  readonly onWaiting: (pids: readonly number[]) => void
 }
 
 /** Resolves with the exit code of the command, once its workers have ended too. Rejects if it cannot be started. */
@@ -113,15 +114,23 @@ export async function runGuarded(
       findTargets = () => descendants.find()
       if (isAsked) for (const target of guard()) send(target, 'SIGTERM')
     }
-    // The second search finds a process whose parent has ended during the first.
-    const hasDescendants = (): boolean => [1, 2].some(() => guard().length > 0)
-    const hasWorkers = (): boolean =>
-      !isKilled && (hasGroup ? isGroupRunning(pid) : hasDescendants() || (isAsked && pipe?.closed === false))
-    for (let round = 0; hasWorkers(); round += 1) {
+    /** Null if there are none. Empty if there are some, but they cannot be found. */
+    const findWorkers = (): number[] | null => {
+      if (isKilled) return null
+      const pids = hasGroup ? membersOf(pid) : guard()
+      if (pids === undefined) return []
+      // Services only stay if nothing was interrupted.
+      const workers = isAsked ? pids : workersAmong(pids)
+      return workers.length > 0 || (isAsked && pipe?.closed === false) ? workers : null
+    }
+    for (let round = 0; ; round += 1) {
+      // The second search finds a process whose parent has ended during the first.
+      const workers = findWorkers() ?? findWorkers()
+      if (workers === null) break
       if (round === 1) {
         // The next Ctrl-C is a response to this message.
         if (sigintAtMs !== undefined) sigintAtMs = -Infinity
-        onWaiting()
+        onWaiting(workers)
       }
       await delay(systemClock, POLL_MS)
     }
@@ -158,21 +167,12 @@ function send(target: number | undefined, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** In a container without an init process, workers that have ended stay in their group as zombies. */
-function isGroupRunning(group: number): boolean {
-  if (!send(-group, 0)) return false
-  const seen = new Set<number>()
-  let hasZombies = false
-  // The second round finds a process whose parent has ended during the first.
-  for (const _ of [1, 2]) {
-    for (const pid of processIds()) {
-      if (seen.has(pid)) continue
-      seen.add(pid)
-      const status = statusOf(pid)
-      if (status?.group !== group) continue
-      if (!status.isZombie) return true
-      hasZombies = true
-    }
-  }
-  return !hasZombies
+/** The running processes of a group. Undefined if it has some, but they cannot be found. */
+function membersOf(group: number): number[] | undefined {
+  if (!send(-group, 0)) return []
+  const members = processIds()
+    .map((pid) => ({ pid, ...statusOf(pid) }))
+    .filter((one) => one.group === group)
+  // In a container without an init process, workers that have ended stay in their group as zombies.
+  return members.length === 0 ? undefined : members.filter(({ isZombie }) => !isZombie).map(({ pid }) => pid)
 }

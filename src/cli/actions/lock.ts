@@ -7,6 +7,7 @@ import { durationFlag, textFlag } from '../arguments.ts'
 import { CommandFailure, UsageFailure, argument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { runGuarded } from '../guarded-command.ts'
+import { processText } from '../lock-workers.ts'
 
 const WAIT_SHOWN_AFTER_MS = 1_000
 
@@ -14,6 +15,11 @@ function startError(command: string, error: NodeJS.ErrnoException): string {
   if (error.code === 'ENOENT') return `The command '${command}' was not found.`
   if (error.code === 'EACCES') return `'${command}' cannot be run. Is it an executable file?`
   return error.message
+}
+
+function waitingText(pids: readonly number[]): string {
+  const names = pids.length === 0 ? '' : `: ${pids.map(processText).join(', ')}`
+  return `Waiting for background processes${names}. Press Ctrl-C twice to kill them. To leave a service running, start it with nohup COMMAND >FILE &`
 }
 
 export async function lock(context: CommandContext): Promise<void> {
@@ -44,7 +50,7 @@ export async function lock(context: CommandContext): Promise<void> {
       // Another client may already have the lock.
       kill: held.signal,
       watchDeadline: (listener) => Lock.watchDeadline(held, listener),
-      onWaiting: () => output.complain('Waiting for background processes. Press Ctrl-C twice to kill them.'),
+      onWaiting: (pids) => output.complain(waitingText(pids)),
     }).catch((error: NodeJS.ErrnoException) => {
       throw new CommandFailure([`Error: ${startError(command, error)}`], { cause: error })
     })

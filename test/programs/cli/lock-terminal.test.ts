@@ -60,9 +60,16 @@ test.each([CTRL_C, CTRL_BACKSLASH])('%j ends an orphan', async (key) => {
 })
 
 test('insic waits for the orphans of a command that has ended, and Ctrl-C ends them all', async () => {
-  const worker = await start('10m', `${ORPHAN} >/dev/null; ${ORPHAN}; exit 7`)
+  const worker = await start('10m', `${ORPHAN.replace(' HUP', '')} >/dev/null; ${ORPHAN}; exit 7`)
   await shown(/Waiting for background/)
   type(CTRL_C)
   await shown(/code=7/)
   await ended(worker)
+})
+
+test('insic does not wait for a service that nohup has started', async () => {
+  const service = await start('10m', 'nohup sleep 120 >/dev/null 2>&1 & echo worker=$!.; exit 7')
+  await shown(/code=7/)
+  expect(statusOf(service)).toMatchObject({ isZombie: false })
+  process.kill(service)
 })

@@ -6,9 +6,11 @@ import type { AddressInfo, Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { mock } from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts'
+import { statusOf } from '../../../src/cli/descendants.ts'
 import { runGuarded } from '../../../src/cli/guarded-command.ts'
 import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
+import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import { INSIC, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 
@@ -77,6 +79,57 @@ describe.each([false, true])('terminal: %s', (isTerminal) => {
     insic.kill(signal)
     expect(await closed).toEqual(signal === 'SIGKILL' ? [null, signal] : [143, null])
   })
+
+  /** The service prints its ID to descriptor 3. Resolves once it runs. */
+  async function deploy(line: string) {
+    const services = {
+      NODE: process.execPath,
+      IN_SHELL: 'echo $$ >&3; exec sleep 600',
+      IN_NODE: 'fs.writeSync(3, `${process.pid}\\n`); setInterval(() => {}, 1000)',
+    }
+    const name = `job${(lockCount += 1)}`
+    const words = [
+      ...(isTerminal ? AS_TERMINAL : []),
+      INSIC,
+      'lock',
+      name,
+      'bash',
+      '--norc',
+      '-c',
+      `exec 3>&1; ${line} & read line; exit 7`,
+    ]
+    const insic = spawn(process.execPath, words, { env: { ...env, ...services } })
+    const [pid] = await once(createInterface(insic.stdout), 'line')
+    insic.stdin.end()
+    return { insic, name, exited: once(insic, 'exit'), pid: Number(pid) }
+  }
+
+  test.each([
+    'nohup sh -c "$IN_SHELL"',
+    'setsid sh -c "$IN_SHELL"',
+    'cd / && nohup sh -c "$IN_SHELL" >/dev/null 2>&1',
+    'nohup "$NODE" -e "$IN_NODE" >/dev/null 2>&1',
+  ])('the service of `%s &` keeps running without the lock', async (line) => {
+    const { insic, name, pid } = await deploy(line)
+    try {
+      expect(await eventually('insic has ended', () => insic.exitCode ?? undefined)).toBe(7)
+      expect([await client.values.get(name), statusOf(pid)?.isZombie]).toEqual([undefined, false])
+    } finally {
+      process.kill(pid, 'SIGKILL')
+    }
+  })
+
+  test.each(['sh -c "$IN_SHELL" >/dev/null 2>&1', '"$NODE" -e "$IN_NODE"'])(
+    'insic names the worker of `%s &`, and waits for it',
+    async (line) => {
+      const { exited, insic, name, pid } = await deploy(line)
+      const [message] = await once(createInterface(insic.stderr), 'line')
+      const held = await client.values.get(name)
+      process.kill(pid, 'SIGKILL')
+      expect(message).toMatch(new RegExp(`: (sh|sleep|node) \\(${pid}\\)`))
+      expect([held, await exited]).toEqual([expect.anything(), [7, null]])
+    },
+  )
 })
 
 test('a Ctrl-C that a parent such as npx also passes on does not kill the command', async () => {
