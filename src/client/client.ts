@@ -117,10 +117,10 @@ export class InsiClient {
     options?: LiveOptions & { readonly raw?: false | undefined },
   ): AsyncGenerator<Result, void>
   // As with `redis`, the type parameters must be the same. If there are several, the first is the name of the command.
-  live<Result = unknown, const Args extends RedisCommand = never, Named = LiveResult<Result & string, Args>>(
+  live<Result = unknown, const Rest extends RedisCommand = never, Named = LiveResult<Result & string, Rest>>(
     command: RedisCommand,
     options?: LiveOptions,
-  ): AsyncGenerator<[Args] extends [never] ? Result : Named, void>
+  ): AsyncGenerator<[Rest] extends [never] ? Result : Named, void>
   live(command: RedisCommand, options: LiveOptions = {}): AsyncGenerator<unknown, void> {
     return this.#live.follow(command, options)
   }

@@ -930,7 +930,7 @@ insi-client:
       required arguments: '1'
       argument 1: RedisCommand
       argument 2: as LiveOptions
-      returns: AsyncGenerator<Result, void, any>
+      returns: 'AsyncGenerator<[Rest] extends [never] ? Result : Named, void, any>'
     refreshToken:
       required arguments: '0'
       argument 1:
@@ -2098,7 +2098,7 @@ insi-client/react:
         required arguments: '1'
         argument 1: RedisCommand
         argument 2: as LiveOptions
-        returns: AsyncGenerator<Result, void, any>
+        returns: 'AsyncGenerator<[Rest] extends [never] ? Result : Named, void, any>'
     argument 2: RedisCommand | null
     argument 3: as UseLiveOptions
     returns: LiveState<Result>
@@ -2903,7 +2903,7 @@ insi/client:
       required arguments: '1'
       argument 1: RedisCommand
       argument 2: as LiveOptions
-      returns: AsyncGenerator<Result, void, any>
+      returns: 'AsyncGenerator<[Rest] extends [never] ? Result : Named, void, any>'
     refreshToken:
       required arguments: '0'
       argument 1:
@@ -2984,7 +2984,7 @@ insi/client:
       required arguments: '1'
       argument 1: RedisCommand
       argument 2: as LiveOptions
-      returns: AsyncGenerator<Result, void, any>
+      returns: 'AsyncGenerator<[Rest] extends [never] ? Result : Named, void, any>'
     refreshToken:
       required arguments: '0'
       argument 1:

@@ -33,7 +33,6 @@ import { ENTITY_RESTORE } from '../../contract/entity-routes.ts'
 import type { RestoredEntity } from '../../contract/entity-routes.ts'
 import { OVERVIEW } from '../../contract/node-routes.ts'
 import { integerFlag, textFlag } from '../arguments.ts'
-import { bytesText, tableLines } from '../columns.ts'
 import { CommandFailure, argument, confirm, invalidArgument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { STDIO } from '../file-input.ts'
@@ -84,7 +83,7 @@ export async function backup(context: CommandContext): Promise<void> {
   })
   const removed = await prune(made.name, location, keep)
   const result = { ...made, isEncrypted, removed, durationMs: Math.round(systemClock.monotonicMs() - startedMs) }
-  const lines = linesOf(context, result)
+  const lines = linesOf(result)
   if (location.type === 'stdio') for (const line of lines) context.output.complain(line)
   else context.result(lines, jsonOf(result))
 }
@@ -218,17 +217,14 @@ function lostText(count: number): string {
     : `${count} values were damaged on a disk. The backup contains only their keys`
 }
 
-function linesOf(
-  { output }: CommandContext,
-  { isEncrypted, name, backup: made, storedSizeBytes, sha256, durationMs, removed }: Made,
-): Line[] {
+function linesOf({ isEncrypted, name, backup: made, storedSizeBytes, sha256, durationMs, removed }: Made): Line[] {
   const { clusterId, createdAt, index, lostValueCount, nodeId } = made.manifest
   return [
     `Backup:   ${name}`,
     `Cluster:  ${clusterId}, from ${nodeId} at ${createdAt}`,
     `Index:    ${index}`,
     `Records:  ${made.recordCount}`,
-    `Size:     ${bytesText(output, storedSizeBytes, ' bytes')}, ${bytesText(output, made.sizeBytes)} before compression${isEncrypted ? ', encrypted' : ''}`,
+    `Size:     ${storedSizeBytes} bytes, ${made.sizeBytes} before compression${isEncrypted ? ', encrypted' : ''}`,
     `SHA-256:  ${sha256}`,
     ...(lostValueCount === 0 ? [] : [{ text: `Lost:     ${lostText(lostValueCount)}`, color: 'yellow' as const }]),
     `Duration: ${durationMs} ms`,
@@ -270,7 +266,7 @@ export async function backups(context: CommandContext): Promise<void> {
     age_seconds: ageSeconds(createdAt, nowMs),
     size_bytes: sizeBytes,
   }))
-  context.result(orRemark(linesOfAll(context, found, nowMs), `${place} has no backups.`), json)
+  context.result(orRemark(linesOfAll(found, nowMs), `${place} has no backups.`), json)
   if (context.format === 'json') return
   const { clusters } = await tellBackupFailure(() => survey(archive), 'the log was not listed')
   for (const { cluster, periods } of clusters.toReversed()) {
@@ -300,21 +296,12 @@ export async function archiveAt(place: string, outcome: string): Promise<Archive
   throw invalidArgument(`${place} is not a directory. Give the directory that contains the backups.`)
 }
 
-function linesOfAll({ output }: CommandContext, found: readonly StoredBackup[], nowMs: number): Line[] {
-  const rows = found.map(
-    ({ name, createdAt, sizeBytes }) =>
-      [
-        name,
-        bytesText(output, sizeBytes),
-        createdAt,
-        durationText(ageSeconds(createdAt, nowMs) * MS_PER_SECOND),
-      ] as const,
-  )
-  if (output.isTerminal && rows.length > 0) return tableLines(['BACKUP', 'SIZE', 'MADE', 'AGE'], rows)
-  const digits = Math.max(...rows.map(([, size]) => size.length))
-  return rows.map(
-    ([name, size, createdAt, age]) => `${name}  ${size.padStart(digits)} bytes  made ${createdAt}, ${age} ago`,
-  )
+function linesOfAll(found: readonly StoredBackup[], nowMs: number): string[] {
+  const digits = Math.max(...found.map(({ sizeBytes }) => String(sizeBytes).length))
+  return found.map(({ name, createdAt, sizeBytes }) => {
+    const age = durationText(ageSeconds(createdAt, nowMs) * MS_PER_SECOND)
+    return `${name}  ${String(sizeBytes).padStart(digits)} bytes  made ${createdAt}, ${age} ago`
+  })
 }
 
 const ageSeconds = (createdAt: string, nowMs: number): number =>
@@ -357,7 +344,7 @@ export async function restoreFrom(context: CommandContext, source: Source): Prom
         { signal, as, into: textFlag(context, 'into') },
       ),
   )
-  context.result(restoredLines(context, restored), ENTITY_RESTORE.output.toWire(restored))
+  context.result(restoredLines(restored), ENTITY_RESTORE.output.toWire(restored))
   return restored.name
 }
 
@@ -377,7 +364,7 @@ export async function confirmRestore(context: CommandContext, replacement: strin
   await confirm(context, `This replaces the data of ${entity} with ${replacement}.`, NOT_RESTORED)
 }
 
-function restoredLines({ output }: CommandContext, restored: RestoredEntity): Line[] {
+function restoredLines(restored: RestoredEntity): Line[] {
   const { cacheEntries, diskBytes, exceedsLimits, files, key, lostFiles, lostValues, memoryBytes, name, values } =
     restored
   const caution = (isNeeded: boolean, text: string): Line[] => (isNeeded ? [{ text, color: 'yellow' }] : [])
@@ -388,7 +375,7 @@ function restoredLines({ output }: CommandContext, restored: RestoredEntity): Li
     `Values:  ${values}`,
     `Cached:  ${cacheEntries}`,
     `Files:   ${files}`,
-    `Size:    ${bytesText(output, diskBytes, ' bytes')} on disk, ${bytesText(output, memoryBytes, ' bytes')} in memory`,
+    `Size:    ${diskBytes} bytes on disk, ${memoryBytes} bytes in memory`,
     ...caution(
       lostValues + lostFiles > 0,
       `Lost:    values: ${lostValues}, files: ${lostFiles} (missing from the backup)`,

@@ -14,7 +14,7 @@ import type { FileBody, StreamBody } from '../../client/transport/transport.ts'
 import { BLOBS, BLOB_WATCH_FRAME } from '../../contract/blob-routes.ts'
 import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { pageOf } from '../arguments.ts'
-import { bytesText, listLines, row } from '../columns.ts'
+import { row } from '../columns.ts'
 import { CommandFailure, argument, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { STDIO, fileName, readChunks } from '../file-input.ts'
@@ -178,11 +178,7 @@ export async function entries(context: CommandContext): Promise<void> {
   do {
     const page = await blobs.entries(argument(context, 0), { after, limit: ITERATE_LIMIT_MAX })
     context.result(
-      listLines(
-        context.output,
-        ['KEY', 'SIZE'],
-        page.blobs.map(({ key, size }) => [row(key), bytesText(context.output, size)]),
-      ),
+      page.blobs.map(({ key, size }) => row(key, String(size))),
       BLOBS.entries.output.toWire(page),
     )
     await context.output.drained()
@@ -195,10 +191,7 @@ export const groups = (context: CommandContext): Promise<void> => printGroups(co
 export function watch(context: CommandContext): Promise<void> {
   return watchKeys(context, new Blobs(context.http()), (_, frame) => {
     const lines = frame.changes.map(({ key, size, type = '' }) =>
-      row(
-        String(frame.revision),
-        ...(size === null ? ['delete', key] : ['set', key, bytesText(context.output, size), type]),
-      ),
+      row(String(frame.revision), ...(size === null ? ['delete', key] : ['set', key, String(size), type])),
     )
     context.result(lines, BLOB_WATCH_FRAME.toWire(frame))
   })
@@ -206,14 +199,9 @@ export function watch(context: CommandContext): Promise<void> {
 
 export async function uploads(context: CommandContext): Promise<void> {
   const found = await context.http().ask(BLOBS.uploads, { prefix: context.args[0] })
-  const { output } = context
-  const rows = found.map((one) => [
-    row(one.key),
-    row(one.upload),
-    bytesText(output, one.receivedBytes),
-    bytesText(output, one.size),
-  ])
-  const lines = listLines(output, ['KEY', 'UPLOAD', 'RECEIVED', 'SIZE'], rows)
+  const lines = found.map(({ key, receivedBytes, size, upload: id }) =>
+    row(key, id, String(receivedBytes), String(size)),
+  )
   context.result(orRemark(lines, 'No unfinished uploads found.'), BLOBS.uploads.output.toWire(found))
 }
 

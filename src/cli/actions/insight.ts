@@ -13,7 +13,7 @@ import { bytesText, singleLine, tableLines } from '../columns.ts'
 import { CommandFailure, argument, invalidArgument, requireRoot, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { orRemark, abbreviateKey } from '../output.ts'
-import type { Line, Output } from '../output.ts'
+import type { Line } from '../output.ts'
 
 export const isKeyId = (key: string): boolean => key.length === KEY_ID_CHARS && GENERATED_KEY.test(key)
 
@@ -114,6 +114,7 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
   // Others may see the screen, and the ID of a key is enough for commands that refer to it. Scripts get the key.
   const shown = (token: string): string => (output.isTerminal ? token.slice(0, KEY_ID_CHARS) : token)
   const { usage } = ENTITY.toWire(found) as { readonly usage: Readonly<Record<'usage' | 'max_limits', WireCounters>> }
+  const sizeOf = (bytes: number): string => bytesText(output, bytes)
   const aliases: Line[] =
     found.aliases.length === 0
       ? ['  Aliases:         None']
@@ -129,10 +130,10 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
     ...aliases,
     '',
     '  Maximum Limits:',
-    ...counterLines(output, usage.max_limits, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    ...counterLines(sizeOf, usage.max_limits, COUNTER_LABELS, '    ', COUNTER_COLUMN),
     '',
     '  Current Usage:',
-    ...counterLines(output, usage.usage, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    ...counterLines(sizeOf, usage.usage, COUNTER_LABELS, '    ', COUNTER_COLUMN),
     '',
   ]
 }
@@ -166,7 +167,7 @@ export async function showLimits(context: CommandContext): Promise<void> {
   if (key !== undefined) requireRoot(context.isRoot, 'api limits <key_value>')
   const client = new LimitsClient(context.http())
   const found = key === undefined ? await client.own() : await client.of(key)
-  context.result(limitLines(context.output, found, key), USAGE_AND_LIMITS.toWire(found))
+  context.result(limitLines(found, key), USAGE_AND_LIMITS.toWire(found))
 }
 
 export async function setLimits(context: CommandContext): Promise<void> {
@@ -197,18 +198,17 @@ export function limitFlags(context: CommandContext): Partial<Record<keyof Limits
   return limits
 }
 
-function limitLines(output: Output, found: UsageAndLimits, key: string | undefined): Line[] {
+/** Scripts read these numbers, also on a terminal. */
+function limitLines(found: UsageAndLimits, key: string | undefined): Line[] {
   const { max_limits: limits, usage } = USAGE_AND_LIMITS.toWire(found) as Readonly<Record<string, WireCounters>>
   const suffix = key === undefined ? ' (for current key):' : ':'
   return [
-    ...(key === undefined || output.isTerminal
-      ? []
-      : [{ text: `Limits for key ${abbreviateKey(key)}`, color: 'cyan' } as const]),
+    ...(key === undefined ? [] : [{ text: `Limits for key ${abbreviateKey(key)}`, color: 'cyan' } as const]),
     { text: `Maximum Limits${suffix}`, color: 'cyan' },
-    ...counterLines(output, limits, LABELS, '  ', NUMBER_COLUMN),
+    ...counterLines(String, limits, LABELS, '  ', NUMBER_COLUMN),
     '',
     { text: `Current Usage${suffix}`, color: 'cyan' },
-    ...counterLines(output, usage, LABELS, '  ', NUMBER_COLUMN),
+    ...counterLines(String, usage, LABELS, '  ', NUMBER_COLUMN),
   ]
 }
 
@@ -217,7 +217,7 @@ type WireCounters = Readonly<Record<string, number>>
 
 /** One line for each counter, with the numbers aligned at `column`. */
 function counterLines(
-  output: Output,
+  sizeOf: (bytes: number) => string,
   counters: WireCounters = {},
   labels: Labels,
   indent: string,
@@ -227,6 +227,6 @@ function counterLines(
     const value = counters[wireName]
     return value === undefined
       ? []
-      : [(indent + label).padEnd(column) + (wireName.startsWith('bytes') ? bytesText(output, value) : value)]
+      : [(indent + label).padEnd(column) + (wireName.startsWith('bytes') ? sizeOf(value) : value)]
   })
 }

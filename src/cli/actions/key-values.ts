@@ -19,7 +19,7 @@ import type { Space } from '../../contract/limits.ts'
 import { programNameOf } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
 import { durationFlag, parseDuration, textFlag, integerFlag, pageOf, scopeFlags } from '../arguments.ts'
-import { bytesText, listLines, row, tableLines } from '../columns.ts'
+import { row, tableLines } from '../columns.ts'
 import { CommandFailure, argument, confirm, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
 import { STDIO, valueArgument } from '../file-input.ts'
@@ -284,13 +284,11 @@ async function printEntries(context: CommandContext, store: KeyValueStore): Prom
     const page = { after, limit: Number(limit), ...(reverse === true ? { reverse } : {}) }
     const { entries, next, asOf } = await store.entries(argument(context, 0), page)
     const { keyEncoding } = scopeFlags(context)
-    const rows = entries.map((entry) => [keyText(context, entry.key), valueText(context, entry)])
-    const lines = listLines(context.output, ['KEY', 'VALUE'], rows)
+    const lines = entries.map((entry) => `${keyText(context, entry.key)}\t${valueText(entry)}`)
     context.result(lines, { entries: entries.map((entry) => entryToWire(entry, keyEncoding)), next, as_of: asOf })
     if (next === null) return
     if (all !== true) {
-      if (context.output.isTerminal) context.output.warn('There are more keys. To see them, add --all.')
-      else context.inform('There are more keys', { after: next })
+      context.inform('There are more keys', { after: next })
       return
     }
     after = next
@@ -345,13 +343,10 @@ function entryToWire(entry: KeyChange & { readonly revision?: number }, ofAll?: 
   }
 }
 
-const valueText = (
-  { output }: CommandContext,
-  entry: Pick<StoredEntry, 'encoding' | 'sizeBytes' | 'type' | 'value'>,
-): string =>
+const valueText = (entry: Pick<StoredEntry, 'encoding' | 'sizeBytes' | 'type' | 'value'>): string =>
   entry.type === undefined
     ? row(entry)
-    : `(${entry.type === 'string' ? `string of ${bytesText(output, entry.sizeBytes ?? 0, ' bytes')}` : entry.type})`
+    : `(${entry.type === 'string' ? `string of ${entry.sizeBytes} bytes` : entry.type})`
 
 export async function printGroups(context: CommandContext, store: Pick<KeyValueStore, 'groups'>): Promise<void> {
   let groups: readonly KeyGroup[] = []
@@ -359,15 +354,8 @@ export async function printGroups(context: CommandContext, store: Pick<KeyValueS
     context.output.progress(`${groups.reduce((sum, { keys }) => sum + keys, 0)} keys …`)
   }
   context.output.progress('')
-  const rows = groups.map(({ bytes, group, keys }) => [
-    String(keys),
-    bytesText(context.output, bytes),
-    keyText(context, group),
-  ])
-  context.result(
-    tableLines(['KEYS', context.output.isTerminal ? 'SIZE' : 'BYTES', 'GROUP'], rows, context.output.columns),
-    { groups },
-  )
+  const rows = groups.map(({ bytes, group, keys }) => [String(keys), String(bytes), keyText(context, group)])
+  context.result(tableLines(['KEYS', 'BYTES', 'GROUP'], rows, context.output.columns), { groups })
 }
 
 /** Prints changes until the process is interrupted. The client reconnects automatically. */
@@ -405,11 +393,11 @@ function printChanges(context: CommandContext, { revision, changes }: WatchFrame
         output.print(
           value === null
             ? { text: `${time}  ${name} was deleted`, color: 'yellow' }
-            : `${time}  ${name} = ${valueText(context, { value, ...more })}`,
+            : `${time}  ${name} = ${valueText({ value, ...more })}`,
         )
         continue
       }
-      const what = value === null ? ['delete', name] : ['set', name, valueText(context, { value, ...more })]
+      const what = value === null ? ['delete', name] : ['set', name, valueText({ value, ...more })]
       output.print([revision, ...what].join('\t'))
     }
   }

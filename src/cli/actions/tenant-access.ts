@@ -5,7 +5,7 @@ import { Insight } from '../../client/insight.ts'
 import { sizeText } from '../../client/monitoring.ts'
 import { ENTITY_ROTATE } from '../../contract/key-routes.ts'
 import { GENERATED_KEY } from '../../contract/key-shapes.ts'
-import { KEY_ID_CHARS, KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
+import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import { durationFlag, textFlag } from '../arguments.ts'
 import { listLines, row, singleLine } from '../columns.ts'
 import { CommandFailure, argument, confirm, invalidArgument, succeed } from '../command.ts'
@@ -43,29 +43,23 @@ export async function deleteTenant(context: CommandContext): Promise<void> {
   succeed(context)
 }
 
-/** Existing scripts pass a key, and are never asked. Those that use the command's former name often run on a terminal. */
+/** Asks only for a name or a UUID. Scripts pass a key, and may run on a terminal. */
 async function confirmDeletion(context: CommandContext, tenant: string): Promise<void> {
-  const { command, input, output } = context
-  const isPerson = input.isTerminal && output.isTerminal && command.path[0] === 'tenant'
-  const isKey = GENERATED_KEY.test(tenant)
-  if (!isPerson && isKey) return
+  if (GENERATED_KEY.test(tenant)) return
   const lookUp = () =>
     new Insight(context.http()).entity(tenant).catch((error: unknown) => {
       const code = error instanceof ClientError ? error.code : ''
-      if (code === 'KEY_IS_ALIAS' || (code === 'API_KEY_NOT_FOUND' && !isPerson)) return null
+      if (code === 'KEY_IS_ALIAS' || code === 'API_KEY_NOT_FOUND') return null
       throw error
     })
   const found = await lookUp()
   if (found === null) return
   if (isKeyId(found.token)) throw new CommandFailure(['Error: only root can delete a tenant.'])
-  const isName = tenant.trim() === found.name || tenant.toLowerCase() === found.keyUuid
-  if (!isPerson && !isName) return
+  if (tenant.trim() !== found.name && tenant.toLowerCase() !== found.keyUuid) return
   const name = singleLine(found.name)
-  if (isKey && !tenant.startsWith(found.token.slice(0, KEY_ID_CHARS)))
-    return confirm(context, `This deletes only a former API key of ${name}.`)
   const { diskBytes, memoryBytes } = found.usage.usage
   const what = `the tenant ${name} with ${sizeText(diskBytes)} of values and files, ${sizeText(memoryBytes)} of cache, and all its API keys`
-  if (!input.isTerminal) throw new CommandFailure([`Error: this would delete ${what}. To confirm, add --yes.`])
+  if (!context.input.isTerminal) throw new CommandFailure([`Error: this would delete ${what}. To confirm, add --yes.`])
   await confirm(context, `This deletes ${what}.`)
   if ((await lookUp())?.keyUuid !== found.keyUuid)
     throw new CommandFailure(['Error: the tenant has changed meanwhile. Nothing was deleted.'])

@@ -164,7 +164,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     formerName: 'api delete',
     summary: 'Delete a tenant and all its data.',
     details:
-      'Asks first on a terminal. Scripts need --yes to delete by name. With an alias instead of the tenant, deletes only that alias.',
+      'With a name or UUID, asks first on a terminal, and scripts need --yes. With an API key or its ID, never asks. With an alias instead of the tenant, deletes only that alias.',
     args: [TENANT],
     flags: [YES],
     flagsAround: true,

@@ -181,7 +181,7 @@ test('a terminal gets no control characters from keys, values and file names, an
     ['get k', { data: text }, shown],
     ['iterate prefix *', { data: [text] }, escaped],
     ['blob iterate *', { data: [text] }, escaped],
-    ['iterate entries *', page, `KEY  VALUE\nk    ${escaped}`],
+    ['iterate entries *', page, `k\t${escaped}`],
   ] as const
   for (const [words, answer, expected] of outputs) {
     server.script = () => json(answer)
