@@ -3,8 +3,9 @@ import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import path from 'node:path'
 
-// Each worker imports most of the code, which takes half as long if Node.js has kept it compiled.
-process.env['NODE_COMPILE_CACHE'] ??= path.join(import.meta.dirname, 'node_modules/.cache/tests')
+// Each worker imports most of the code, which takes half as long if Node.js has kept it compiled. V8 cannot count the branches of such code.
+if (process.argv.some((word) => /^--(collect-?)?coverage/i.test(word))) delete process.env['NODE_COMPILE_CACHE']
+else process.env['NODE_COMPILE_CACHE'] ??= path.join(import.meta.dirname, 'node_modules/.cache/tests')
 
 /** Patterns for `testMatch`. They leave out a file that runs earlier releases if this is a source archive, but never in CI. */
 export function needsHistory(file) {
@@ -21,6 +22,9 @@ export default {
   testEnvironment: '<rootDir>/test/support/plain-modules.js',
   setupFilesAfterEnv: ['<rootDir>/test/support/before-tests.js'],
   transform: {},
+  coverageProvider: 'v8',
+  collectCoverageFrom: ['src/**/*.{ts,tsx}'],
+  coverageReporters: ['text', 'html'],
   // Some of the time is waiting for timers and sockets, so four at once fit two cores. Each more has to import and compile the same code.
   maxWorkers: Math.max(4, availableParallelism() - 1),
   // Long enough to store the compiled modules.

@@ -1,13 +1,17 @@
 // Lets Jest run test files as plain Node.js modules. Its own sandbox loads every imported module again for each test file, which takes
 // longer than most tests. Jest creates the class twice for each file: as the environment, and as the runtime that loads modules.
+import { Session } from 'node:inspector/promises'
 import { createRequire } from 'node:module'
-import { pathToFileURL } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { forgetEndedNodes, outputOfNodes } from './nodes/node-output.ts'
 
 const require = createRequire(import.meta.url)
 
 /** The state of the test framework after loading. */
 let loaded
+/** Counts what runs. It is never stopped, because V8 would then no longer count in the modules that are already loaded. */
+let profiler
+const SOURCES = new URL('../../src/', import.meta.url).href
 
 /** A copy with new, empty collections. */
 const emptied = (record) =>
@@ -21,6 +25,7 @@ const emptied = (record) =>
 export default class PlainModules {
   // Jest sets some globals here that only a sandbox needs.
   global = {}
+  #coverage = []
 
   /** Undoes what Jest does to the stack traces of all errors. Plain modules need no source maps, and tests create many errors. */
   setup() {
@@ -69,6 +74,24 @@ export default class PlainModules {
 
   unstable_importModule(file) {
     return import(pathToFileURL(file))
+  }
+
+  async collectV8Coverage() {
+    if (profiler !== undefined) return
+    profiler = new Session()
+    profiler.connect()
+    await profiler.post('Profiler.enable')
+    await profiler.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true })
+  }
+
+  /** Takes the counts since the previous test file. Node.js replaces types with spaces, so the positions are those of the sources. */
+  async stopCollectingV8Coverage() {
+    const { result } = await profiler.post('Profiler.takePreciseCoverage')
+    this.#coverage = result.filter(({ url }) => url.startsWith(SOURCES))
+  }
+
+  getAllV8CoverageInfoCopy() {
+    return this.#coverage.map((script) => ({ result: { ...script, url: fileURLToPath(script.url) } }))
   }
 
   enterTestCode() {}
