@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { link, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { messageOf } from '../base/errors.ts'
+import { syncDirectory } from '../base/files.ts'
 import { systemRandom } from '../base/random.ts'
 import { hasCluster } from './existing-data.ts'
 import { ConfigError } from './faults.ts'
@@ -58,4 +59,5 @@ async function create(file: string, secret: string): Promise<void> {
   } finally {
     await rm(draft)
   }
+  await syncDirectory(path.dirname(file))
 }

@@ -4,12 +4,18 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { DirectoryArchive } from '../../src/archive/directory-archive.ts'
+import { withOwnSecret } from '../../src/config/own-secret.ts'
 import { BlobFiles } from '../../src/storage/blob-files.ts'
+import { ChunkFile } from '../../src/storage/chunk-file.ts'
 import { lockDirectory } from '../../src/storage/directory-lock.ts'
+import { ReplaceableLevelStore, removeLeftovers } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { NodeDisk } from '../../src/storage/node-disk.ts'
+import { endSetAside, setAside } from '../../src/storage/set-aside.ts'
 import { replaceMethod } from '../sim/replace-method.ts'
+import { parse, singleNodeFile } from '../unit/config/cluster-file.ts'
 
 let root: string
 let calls: string[]
@@ -83,4 +89,50 @@ test('an uploaded file is durable when it is finished', async () => {
 test('a backup is durable when it is written', async () => {
   await new DirectoryArchive(root).write('backup', (target) => pipeline(['1'], target))
   expect(calls).toEqual(['sync the content', 'rename', 'sync the root'])
+})
+
+test('a claim on a backup location is durable when it is created', async () => {
+  await new DirectoryArchive(root).create('claim', '1')
+  expect(calls).toEqual(['sync the content', 'link', 'sync the root'])
+})
+
+test('an unfinished upload and the list that keeps it for the next process are durable', async () => {
+  const files = await BlobFiles.open(root)
+  await (await files.create('id')).close()
+  await files.keep([{ contentId: 'id' }])
+  expect(calls).toEqual(['sync the root', 'sync the content', 'sync the content', 'sync blob-content'])
+})
+
+test('a file that is read once is complete, and does not come back after its removal', async () => {
+  const file = new ChunkFile(path.join(root, 'f'))
+  await file.write(Readable.from([Buffer.from('1')]))
+  await file.remove()
+  expect(calls).toEqual(['sync the content', 'rename', 'sync the root'])
+})
+
+test('a generated instance secret is durable before it is used', async () => {
+  await withOwnSecret(parse(singleNodeFile(`insiHome: ${root}`, 'instanceSecret: generated')))
+  expect(calls).toEqual(['sync the content', 'link', 'sync the root'])
+})
+
+test('damaged data is durable in each place that it is moved to', async () => {
+  await fs.promises.writeFile(path.join(root, 'f'), '1')
+  await setAside(root, ['f'])
+  await endSetAside(root, true, 0)
+  expect(calls).toEqual(['rename', 'sync set-aside', 'sync the root', 'rename', 'sync the root'])
+})
+
+test('a new store is durable before it becomes the current one, and the next start makes that choice durable', async () => {
+  const stores = await ReplaceableLevelStore.open(root)
+  const store = await stores.beginReplacement()
+  replaceMethod(store, 'batch', (original) => async (ops, options) => {
+    await original.call(store, ops, options)
+    if (options.sync) calls.push('sync the store')
+  })
+  calls = []
+  await stores.commitReplacement()
+  await stores.close()
+  expect(calls.splice(0)).toEqual(['sync the store', 'sync the content', 'rename', 'sync the root'])
+  await removeLeftovers(root)
+  expect(calls).toEqual(['sync the root'])
 })
