@@ -132,6 +132,22 @@ test('a tenant gets the same answers whether or not its neighbor has data, and c
   expect((await tour(owner, true, alias)).steady).toEqual(own.steady)
 })
 
+test('no route accepts an API key of another tenant as its target', async () => {
+  const [owner, other] = [await node.http.createKey(), await node.http.createKey()]
+  const { alias } = (await succeed(owner, 'alias.set', {})).json() as { alias: string }
+  const { id, key } = (await succeed(owner, 'key.create', {})).json() as { id: string; key: string }
+  const manager = (await succeed(other, 'key.create', { permissions: ['manage'] })).json() as { key: string }
+  for (const route of routes.filter(({ fields }) => fields.some(({ type }) => type === 'token'))) {
+    for (const target of [owner, alias, id, key]) {
+      for (const token of [other, manager.key]) {
+        const { text } = await send(token, route, fieldsOf(route, target))
+        // Any other reason would tell something about the key.
+        expect(`${route.name} ${text}`).toContain(route.name.startsWith('key.') ? 'API_KEY_NOT_FOUND' : 'error_type')
+      }
+    }
+  }
+})
+
 test('no stream carries anything of another tenant', async () => {
   const [owner, other] = [await node.http.createKey(), await node.http.createKey()]
   const received = new Map<string, unknown[]>()

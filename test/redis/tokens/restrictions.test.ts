@@ -246,16 +246,30 @@ test('a token with key prefixes that may subscribe to every topic causes one war
   expect(warnings).toEqual([expect.stringContaining('every topic')])
 })
 
+async function connectWith(allow: readonly object[]): Promise<RedisClient> {
+  const made = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body: { name: 'app', allow } })
+  return node.connect((made.json() as { key: string }).key)
+}
+
 test('a key neither sees nor receives the channels to which it may only publish', async () => {
-  const allow = [
+  const client = await connectWith([
     { permissions: ['subscribe'], topics: ['news'] },
     { permissions: ['publish'], topics: ['orders'] },
-  ]
-  const made = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body: { name: 'app', allow } })
-  const client = await node.connect((made.json() as { key: string }).key)
+  ])
   await (await node.connect(key)).sendAll(['orders', 'news'].map((channel) => ['SUBSCRIBE', channel]))
   expect(await client.line('PUBSUB CHANNELS')).toEqual(['news'])
   await client.line('PSUBSCRIBE *')
   for (const channel of ['orders', 'news']) await owner.send('PUBLISH', channel, 1)
   expect(await first(client.others)).toEqual(['pmessage', '*', 'news', '1'])
+})
+
+test('a key is not notified of keys that it may only write', async () => {
+  const client = await connectWith([
+    { permissions: ['read', 'subscribe'], key_prefixes: ['own:'] },
+    { permissions: ['write'] },
+  ])
+  await owner.line('CONFIG SET notify-keyspace-events AE')
+  await client.line('SUBSCRIBE __keyevent@3__:set')
+  for (const name of ['secret', 'own:1']) await owner.send('SET', name, 1)
+  expect(await first(client.others)).toEqual(['message', '__keyevent@3__:set', 'own:1'])
 })

@@ -277,6 +277,12 @@ test.each([
   expect((await archive.list()).map(({ createdAt }) => Date.parse(createdAt) / HOUR_MS)).toEqual([11, 12])
 })
 
+test('a backup from a clock that is ahead does not displace the one that was just made', async () => {
+  for (const hour of [5, 6, 99]) await backUp(A, hour)
+  const [oldest, upTo = ''] = (await archive.list()).map(({ name }) => name)
+  expect(await removeSurplus(archive, { cluster: A, keep: 1, upTo })).toEqual([oldest])
+})
+
 test('a long log is followed without listing it again', async () => {
   const folder = archive.folder('log')
   const old = Array.from({ length: 1_000 }, () => ({ cluster: A, after: 0, through: 1, timeMs: 1, kind: 'log' }))

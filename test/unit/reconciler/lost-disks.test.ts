@@ -1,8 +1,10 @@
 // When the reconciler deletes the claim of a disk that was lost with its machine, and each reason not to. The servers respond over HTTP.
+import { must } from '../../../src/base/assert.ts'
+import { planLostDisk } from '../../../src/reconciler/machines/repairs.ts'
 import { Reconciler } from '../../../src/reconciler/reconciler.ts'
 import { OPTIONS, ReconciledRelease } from './reconciled-release.ts'
 import type { Instance } from './reconciled-release.ts'
-import { pod } from './samples.ts'
+import { member, pod, set } from './samples.ts'
 
 const CLAIM = 'persistentvolumeclaims/data-insi-1'
 const HOSTNAME = 'kubernetes.io/hostname'
@@ -88,6 +90,21 @@ test.each<[string, () => unknown]>([
 ])('nothing is removed if %s', async (_, arrange) => {
   arrange()
   expect(await stepsAfter()).toEqual([])
+})
+
+test('a disk also stays if its node still responds, the members are changing, or another node has yet to join', async () => {
+  const {
+    observed: { snapshot },
+    plan,
+  } = await reconciler.pass()
+  const raft = must(snapshot.raft, 'there is a leader')
+  const planWith = (changes: object, replicas = 3) =>
+    planLostDisk({ ...snapshot, set: set(replicas), raft: { ...raft, ...changes } }, plan.evidence.next(Infinity), 0)
+  expect(planWith({})).toMatchObject({ member: { nodeId: 'insi-1' } })
+  expect(planWith({ members: [member(0), member(1), member(2)] })).toEqual({})
+  expect(planWith({ isSettled: false })).toEqual({})
+  expect(planWith({}, 4).refusal?.reason).toContain('until insi-3 votes')
+  expect(planWith({ members: [member(0), member(2, { active: false })] }).refusal?.reason).toContain('have a quorum')
 })
 
 test('the pod stays if its claim may not be deleted', async () => {

@@ -98,6 +98,12 @@ test('a name refers to the new content, even if inode numbers are too large for 
   }
 })
 
+test('a name whose content exists is not removed', async () => {
+  await files.show(ID, 'scope', Buffer.from('key'))
+  await files.removeDeadNames()
+  expect(await readdir(path.join(root, 'blobs', 'scope'))).toHaveLength(1)
+})
+
 test('files that others have added do not keep dead names from being removed', async () => {
   const scope = path.join(root, 'blobs', 'scope')
   await files.show(ID, 'scope', Buffer.from('key'))
