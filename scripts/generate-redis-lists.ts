@@ -43,7 +43,8 @@ export function renderReadCommands(): GeneratedFile {
   const content = `// Generated from src/redis/commands by \`node scripts/generate.ts\`. Do not edit.
 
 /** @internal These Redis commands can be sent again if there is no response. */
-export const READ_COMMANDS = \`${names.join(' ').replaceAll(/(.{80,}?) /g, '$1\n  ')}\`.split(/\\s+/)
+export const READ_COMMANDS =
+  \`${names.join(' ').replaceAll(/(.{80,}?) /g, '$1\n  ')}\`.split(/\\s+/)
 `
   return { path: 'src/client/transport/read-commands.ts', content }
 }
