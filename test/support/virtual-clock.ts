@@ -123,3 +123,9 @@ export class VirtualClock implements Clock {
 function earlier(one: Pending, other: Pending): boolean {
   return one.atMs === other.atMs ? one.sequence < other.sequence : one.atMs < other.atMs
 }
+
+/** Whatever is measured with this takes `durationMs`. */
+export function stopwatchOf(durationMs: number): Pick<Clock, 'monotonicMs'> {
+  let nowMs = 0
+  return { monotonicMs: () => (nowMs += durationMs) }
+}

@@ -5,6 +5,7 @@ import path from 'node:path'
 import { MalformedBytes } from '../../base/byte-codec.ts'
 import { InsiError } from '../../base/errors.ts'
 import { systemClock } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { silentLog } from '../../base/log.ts'
 import type { Log } from '../../base/log.ts'
 import { missingAsUndefined } from '../../base/files.ts'
@@ -16,7 +17,11 @@ import { checkSteps, checkTable } from './table-file.ts'
 const READ_AHEAD_COUNT = 4
 const PROGRESS_INTERVAL_MS = 5_000
 
+export type Stopwatch = Pick<Clock, 'monotonicMs'>
+
 export interface CheckOptions {
+  /** Measures the speed of the disk, during the check and afterward. */
+  readonly clock?: Stopwatch | undefined
   readonly log?: Log
   /** Called after each table. */
   readonly onProgress?: ((text: string) => void) | undefined
@@ -29,20 +34,20 @@ export interface CheckOptions {
  * damaged file. If only the write-ahead logs are damaged, truncates them instead.
  */
 export async function checkDatabase(directory: string, options: CheckOptions): Promise<void> {
-  const { isLastCopy = false, log = silentLog } = options
+  const { clock = systemClock, isLastCopy = false, log = silentLog } = options
   if (await isNew(directory)) return
   const { tables, logNumber } = await named('the manifest', () => readManifest(directory))
   if (logNumber > 0)
     await named(levelFileName(logNumber, 'log'), () => access(path.join(directory, levelFileName(logNumber, 'log'))))
   const rest = [...tables.keys()].map((number) => levelFileName(number, 'ldb'))
   const tableCount = rest.length
-  let toldMs = systemClock.monotonicMs()
+  let toldMs = clock.monotonicMs()
   const checkNext = async (): Promise<void> => {
     for (let name = rest.pop(); name !== undefined; name = rest.pop()) {
       await named(name, async () => checkTable(await readFile(path.join(directory, name))))
       options.onProgress?.(`${tableCount - rest.length} of ${tableCount} tables checked`)
-      if (systemClock.monotonicMs() - toldMs < PROGRESS_INTERVAL_MS) continue
-      toldMs = systemClock.monotonicMs()
+      if (clock.monotonicMs() - toldMs < PROGRESS_INTERVAL_MS) continue
+      toldMs = clock.monotonicMs()
       log.info({ checkedCount: tableCount - rest.length, tableCount }, 'checking the database tables')
     }
   }

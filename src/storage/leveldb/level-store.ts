@@ -7,11 +7,11 @@ import { assert } from '../../base/assert.ts'
 import { BytesMap, bufferOf } from '../../base/bytes-map.ts'
 import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
-import { latin1Of } from '../../base/latin1.ts'
+import { hashOfBytes } from '../../base/hash-mix.ts'
 import { ColdReads } from '../cold-reads.ts'
 import { TABLE_SIZE_BYTES, diskSpaceOf, writeBufferBytes } from '../disk-space.ts'
 import { checkDatabase, checkTablesInUse } from './level-check.ts'
-import type { CheckOptions } from './level-check.ts'
+import type { CheckOptions, Stopwatch } from './level-check.ts'
 import { BEFORE_ALL_KEYS, hasMuchDeleted, hasShrunk, partsOf } from './compacted-parts.ts'
 import type { Part, SizedLevel } from './compacted-parts.ts'
 import { levelFigures } from './level-figures.ts'
@@ -58,11 +58,7 @@ interface Writing {
 }
 
 export class LevelStore implements OrderedStore {
-  readonly coldReads = new ColdReads({
-    monotonicMs: () => systemClock.monotonicMs(),
-    isKept: (key) => this.#recent?.has(key) === true,
-    load: (keys) => this.#load(keys),
-  })
+  readonly coldReads: ColdReads
   readonly #db: NodeLevel
   readonly #links: BatchLinks
   readonly #pace: CompactionPace
@@ -77,8 +73,11 @@ export class LevelStore implements OrderedStore {
   #flushing: Promise<void> | null = null
   /** LevelDB shows this batch at a moment that another thread chooses, perhaps between two gets. So get() shows it from the start. */
   #writing: Writing | null = null
-  /** The keys that other threads are reading, and who may keep the result. A write takes its keys out. */
-  readonly #loading = new Map<string, unknown>()
+  /**
+   * The keys that other threads are reading, and who may keep the result. A write takes its keys out. It has their hashes, because strings
+   * would stay in the heap. After a collision, a result is merely not kept.
+   */
+  readonly #loading = new Map<number, unknown>()
   #isCompact = false
   readonly #longReads = new Set<StoreIterator>()
   /** Started on first use. */
@@ -86,7 +85,12 @@ export class LevelStore implements OrderedStore {
   readonly #shared: SharedLevel | undefined
   #isClosing = false
 
-  private constructor(db: NodeLevel, links: BatchLinks, bufferBytes: number) {
+  private constructor(db: NodeLevel, links: BatchLinks, bufferBytes: number, clock: Stopwatch) {
+    this.coldReads = new ColdReads({
+      monotonicMs: () => clock.monotonicMs(),
+      isKept: (key) => this.#recent?.has(key) === true,
+      load: (keys) => this.#load(keys),
+    })
     this.#db = db
     this.#links = links
     const address = addressOf(db.location)
@@ -101,7 +105,11 @@ export class LevelStore implements OrderedStore {
    */
   static async open(directory: string, options: CheckOptions = {}): Promise<LevelStore> {
     await checkDatabase(directory, options)
-    return LevelStore.#open(directory, async (db) => BatchLinks.read(await db.iterator(BatchLinks.range).all()))
+    return LevelStore.#open(
+      directory,
+      async (db) => BatchLinks.read(await db.iterator(BatchLinks.range).all()),
+      options.clock,
+    )
   }
 
   /** Opens a damaged store to read the records that are still intact. */
@@ -109,7 +117,11 @@ export class LevelStore implements OrderedStore {
     return LevelStore.#open(directory, async () => BatchLinks.read([]))
   }
 
-  static async #open(directory: string, readLinks: (db: NodeLevel) => Promise<BatchLinks>): Promise<LevelStore> {
+  static async #open(
+    directory: string,
+    readLinks: (db: NodeLevel) => Promise<BatchLinks>,
+    clock: Stopwatch = systemClock,
+  ): Promise<LevelStore> {
     const space = await diskSpaceOf(path.dirname(directory))
     const bufferBytes = writeBufferBytes(space?.sizeBytes ?? Number.POSITIVE_INFINITY)
     const db = new Level<Buffer, Buffer>(directory, {
@@ -123,7 +135,7 @@ export class LevelStore implements OrderedStore {
     }) as NodeLevel
     try {
       await db.open()
-      return new LevelStore(db, await readLinks(db), bufferBytes)
+      return new LevelStore(db, await readLinks(db), bufferBytes, clock)
     } catch (error) {
       await db.close()
       throw storageError(error)
@@ -149,11 +161,11 @@ export class LevelStore implements OrderedStore {
   async #load(all: readonly Uint8Array[]): Promise<number> {
     const writing = this.#writing
     const keys = all.filter((key) => writing === null || this.#writtenOp(writing, key) === undefined).map(bufferOf)
-    for (const key of keys) this.#loading.set(latin1Of(key), keys)
+    for (const key of keys) this.#loading.set(hashOfBytes(key), keys)
     const values: (Buffer | undefined)[] | null = await this.#db.getMany(keys).catch(() => null)
     let sizeBytes = 0
     for (const [at, key] of keys.entries()) {
-      const isUnchanged = this.#loading.get(latin1Of(key)) === keys && this.#loading.delete(latin1Of(key))
+      const isUnchanged = this.#loading.get(hashOfBytes(key)) === keys && this.#loading.delete(hashOfBytes(key))
       if (isUnchanged && values !== null) this.#recent?.set(key, valueOf(values[at]))
       sizeBytes += values?.[at]?.length ?? 0
     }
@@ -362,7 +374,7 @@ export class LevelStore implements OrderedStore {
     this.#emptyRanges.beginWrite(ops)
     this.#writing = { ops }
     for (const op of ops) this.#recent?.set(op.key, op.type === 'put' ? op.value : undefined)
-    if (this.#loading.size > 0) for (const op of ops) this.#loading.delete(latin1Of(op.key))
+    if (this.#loading.size > 0) for (const op of ops) this.#loading.delete(hashOfBytes(op.key))
     await batch.write().finally(() => (this.#writing = null))
     this.#emptyRanges.endWrite()
     if (ops.length > 0) this.#isCompact = false

@@ -10,7 +10,7 @@ import path from 'node:path'
 import { assert } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { removeUnusedTables } from './level-check.ts'
-import type { CheckOptions } from './level-check.ts'
+import type { CheckOptions, Stopwatch } from './level-check.ts'
 import { copyDamaged } from './damaged-copy.ts'
 import type { CopyReport } from './damaged-copy.ts'
 import { LevelStore } from './level-store.ts'
@@ -32,12 +32,14 @@ interface Generation {
 
 export class ReplaceableLevelStore implements ReplaceableStore {
   readonly #directory: string
+  readonly #clock: Stopwatch | undefined
   #current: Generation
   #replacement: Generation | null = null
   /** If the current store is damaged, these directories are kept when it is replaced. */
   #kept: readonly string[]
 
-  private constructor(directory: string, current: Generation, kept: readonly string[] = []) {
+  private constructor(directory: string, current: Generation, kept: readonly string[], clock?: Stopwatch) {
+    this.#clock = clock
     this.#directory = directory
     this.#current = current
     this.#kept = kept
@@ -50,7 +52,7 @@ export class ReplaceableLevelStore implements ReplaceableStore {
     const number = named ?? FIRST_GENERATION
     const store = await LevelStore.open(path.join(directory, nameOf(number)), options)
     if (named === undefined) await writeCurrent(directory, number)
-    return new ReplaceableLevelStore(directory, { number, store })
+    return new ReplaceableLevelStore(directory, { number, store }, [], options?.clock)
   }
 
   /**
@@ -88,7 +90,7 @@ export class ReplaceableLevelStore implements ReplaceableStore {
   async beginReplacement(): Promise<OrderedStore> {
     await this.abortReplacement()
     const number = this.#current.number + 1
-    const store = await LevelStore.open(this.#pathOf(number))
+    const store = await LevelStore.open(this.#pathOf(number), { clock: this.#clock })
     this.#replacement = { number, store }
     return store
   }

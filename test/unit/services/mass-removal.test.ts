@@ -14,14 +14,15 @@ import { replaceMethod } from '../../sim/replace-method.ts'
 import { eventually } from '../../support/eventually.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
+import { stopwatchOf } from '../../support/virtual-clock.ts'
 
 const MIB = 1024 * 1024
 
 let directory: string
 let node: ServiceNode
 
-const openState = async (pause = pauseWhenLong): Promise<StateMachine> =>
-  StateMachine.open(await ReplaceableLevelStore.open(directory), { pause })
+const openState = async (pause = pauseWhenLong, lookupMs = 0): Promise<StateMachine> =>
+  StateMachine.open(await ReplaceableLevelStore.open(directory, { clock: stopwatchOf(lookupMs) }), { pause })
 
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'insi-removal-'))
@@ -33,10 +34,10 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-async function restart(pause = pauseWhenLong): Promise<void> {
+async function restart(pause = pauseWhenLong, lookupMs = 0): Promise<void> {
   await node.services.purgeDriver.stop()
   await node.state.close()
-  node = await serviceNode({ state: await openState(pause), clock: node.clock })
+  node = await serviceNode({ state: await openState(pause, lookupMs), clock: node.clock })
 }
 
 async function tenantWith(count: number, { valueBytes = 1, ttlMs = 0 }) {
@@ -99,12 +100,16 @@ async function keptStringCount(work: () => Promise<unknown>): Promise<number> {
   return strings.size
 }
 
-test('keys that expire together leave no strings in the heap', async () => {
-  const { entityId } = await tenantWith(2_000, { ttlMs: 5_000 })
-  await restart()
-  node.services.purgeDriver.start()
-  expect(await keptStringCount(() => untilExpired(entityId))).toBeLessThan(100)
-})
+test.each([0, 1])(
+  'keys that expire together leave no strings in the heap if a lookup takes %d ms',
+  async (lookupMs) => {
+    const { entityId } = await tenantWith(2_000, { ttlMs: 5_000 })
+    await restart(pauseWhenLong, lookupMs)
+    node.services.purgeDriver.start()
+    expect(await keptStringCount(() => untilExpired(entityId))).toBeLessThan(100)
+    expect(node.state.reader.coldReads!.fetchedCount > 1_000).toBe(lookupMs > 0)
+  },
+)
 
 test('removed keys leave no strings in the heap if the next ones are read while LevelDB is still writing', async () => {
   const store = await LevelStore.open(path.join(directory, 'other'))

@@ -3,10 +3,12 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import * as fc from 'fast-check'
 import { must } from '../../../../src/base/assert.ts'
+import { silentLog } from '../../../../src/base/log.ts'
 import { checkTable } from '../../../../src/storage/leveldb/table-file.ts'
 import { LevelStore } from '../../../../src/storage/leveldb/level-store.ts'
 import type { WriteOp } from '../../../../src/storage/ordered-store.ts'
 import { runCount } from '../../../support/run-count.ts'
+import { stopwatchOf } from '../../../support/virtual-clock.ts'
 
 const put = (key: Uint8Array | string, value: Uint8Array | string): WriteOp => ({
   type: 'put',
@@ -141,4 +143,15 @@ test('the missing files of a store that was replaced are not damage', async () =
   await store.close()
   await rm(directory, { recursive: true })
   await expect(store.checkFiles(async () => {})).rejects.toMatchObject({ code: 'STORAGE_CLOSED' })
+})
+
+test.each([
+  [0, false],
+  [5_000, true],
+])('if a table takes %d ms, the check logs its progress: %s', async (tableMs, isExpected) => {
+  await write(values(10))
+  let isLogged = false
+  const log = { ...silentLog, info: () => void (isLogged = true) }
+  await (await LevelStore.open(directory, { clock: stopwatchOf(tableMs), log })).close()
+  expect(isLogged).toBe(isExpected)
 })
