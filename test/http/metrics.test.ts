@@ -4,6 +4,9 @@ import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
 import { COMMANDS } from '../../src/redis/commands/table.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 const HTTP_ONLY_SERIES_MAX = 1_600
 const SERIES_MAX = 2_200

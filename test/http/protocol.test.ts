@@ -9,6 +9,9 @@ import { VirtualClock } from '../support/virtual-clock.ts'
 import { eventually } from '../support/eventually.ts'
 import { sendRaw } from '../support/connections/raw-http.ts'
 import { PIPELINED_REQUESTS_MAX } from '../../src/contract/limits.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: HttpNode
 afterEach(() => node.stop())

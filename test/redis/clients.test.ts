@@ -3,6 +3,9 @@ import { Redis } from 'ioredis'
 import { createClient } from '@redis/client'
 import { eventually } from '../support/eventually.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 const COMMANDS = 2_000
 const KEYS = 1_000

@@ -1,5 +1,8 @@
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: RedisNode
 let client: RedisClient

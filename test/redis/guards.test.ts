@@ -3,6 +3,9 @@ import { SignJWT } from 'jose'
 import { eventually } from '../support/eventually.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: RedisNode
 let ownerKey: string

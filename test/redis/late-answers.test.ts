@@ -51,6 +51,8 @@ function depsWith(changes: object) {
   const replicator = { term: 1, channel }
   const deps = {
     ...parts,
+    // The tests count attempts, and a sender repeats one that takes long.
+    clock: { ...parts.clock, monotonicMs: () => 0 },
     random: systemRandom,
     services,
     engine,

@@ -5,6 +5,9 @@ import { eventually } from '../support/eventually.ts'
 import { RecordingLog } from '../support/memory/recording-log.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: RedisNode
 let client: RedisClient

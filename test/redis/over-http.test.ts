@@ -6,6 +6,9 @@ import type { InsiClient } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
 import { HttpNode } from '../support/nodes/http-node.ts'
 import { run } from '../unit/cli/run.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: HttpNode
 let url: string

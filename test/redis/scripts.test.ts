@@ -4,6 +4,9 @@ import { Lua } from '../../src/redis/lua/lua.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
+
+useSteadyTime()
 
 const lua = new Lua()
 let node: RedisNode

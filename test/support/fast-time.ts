@@ -2,10 +2,10 @@
 import { systemClock } from '../../src/base/clock.ts'
 import { replaceMethod } from '../sim/replace-method.ts'
 
-/** Time passes `factor` times as fast for the system clock and performance.now() while `run` runs. */
+/** Time passes `factor` times as fast for the system clock while `run` runs. */
 export async function hurried<T>(factor: number, run: () => Promise<T>): Promise<T> {
   const restores = [
-    replaceMethod(performance, 'now', (original) => () => original.call(performance) * factor),
+    replaceMethod(systemClock, 'monotonicMs', (original) => () => original() * factor),
     replaceMethod(
       systemClock,
       'after',

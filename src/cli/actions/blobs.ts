@@ -5,6 +5,7 @@ import type { Stats } from 'node:fs'
 import { open, realpath, rename, rm, stat } from 'node:fs/promises'
 import path from 'node:path'
 import { pipeline } from 'node:stream/promises'
+import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { mediaTypeOf } from '../../base/media-type.ts'
 import { systemRandom } from '../../base/random.ts'
@@ -217,13 +218,13 @@ async function* withProgress(
   { fileBytes, startBytes }: { readonly fileBytes?: number; readonly startBytes: number } = { startBytes: 0 },
 ): AsyncGenerator<Uint8Array> {
   let doneBytes = startBytes
-  let shownAtMs = performance.now()
+  let shownAtMs = systemClock.monotonicMs()
   try {
     for await (const chunk of source) {
       yield chunk
       doneBytes += chunk.length
-      if (performance.now() - shownAtMs < PROGRESS_INTERVAL_MS) continue
-      shownAtMs = performance.now()
+      if (systemClock.monotonicMs() - shownAtMs < PROGRESS_INTERVAL_MS) continue
+      shownAtMs = systemClock.monotonicMs()
       const share =
         fileBytes === undefined
           ? ''

@@ -34,14 +34,14 @@ export async function leaveGate(context: CommandContext): Promise<void> {
   const nodeId = context.args[0] ?? hostname()
   const { 'linger-ms': lingerMs, 'timeout-ms': timeoutMs, 'removal-timeout-ms': removalMs = timeoutMs } = context.flags
   const reconciler = textFlag(context, 'reconciler') ?? ''
-  const startedAtMs = performance.now()
+  const startedAtMs = systemClock.monotonicMs()
   const waitMs = Number(timeoutMs)
   const http = await context.nodeClient(nodeId)
   const gate = new Gate(context, nodeId, http, reconciler)
   const outcome = await gate.pass(startedAtMs + waitMs, startedAtMs + Number(removalMs))
   const { leader, reason, safe } = outcome
   // If all nodes stop, load balancers have no other node to turn to.
-  if (outcome !== STOPPING) await sleep(startedAtMs + Number(lingerMs) - performance.now())
+  if (outcome !== STOPPING) await sleep(startedAtMs + Number(lingerMs) - systemClock.monotonicMs())
   const line: Line = safe
     ? { text: `${nodeId} may stop: ${reason}`, color: 'bright-green' }
     : { text: `${nodeId} is still needed: ${reason}`, color: 'yellow' }
@@ -116,21 +116,21 @@ class Gate {
   async pass(deadlineMs: number, removalDeadlineMs: number): Promise<LeaveOutcome> {
     const deadlines: Partial<Record<Verdict, number>> = {
       condemned: removalDeadlineMs,
-      uninstalled: Math.min(deadlineMs, performance.now() + UNINSTALLED_WAIT_MS),
+      uninstalled: Math.min(deadlineMs, systemClock.monotonicMs() + UNINSTALLED_WAIT_MS),
     }
     const quorumWaitMs = Number(this.#context.environment['INSI_QUORUM_WAIT_MS']) || 0
     let neededUntilMs = 0
     let answer = await this.#firstAnswer(deadlineMs)
-    let answeredAtMs = performance.now()
+    let answeredAtMs = systemClock.monotonicMs()
     let allLeave = false
-    for (let askAgainAtMs = performance.now() + ASK_AGAIN_MS; ;) {
+    for (let askAgainAtMs = systemClock.monotonicMs() + ASK_AGAIN_MS; ;) {
       const { mayWait, verdict } = answer
       if (verdict === 'asleep') return STOPPING
       const usualMs = deadlines[verdict] ?? deadlineMs
-      const leftMs = Math.max(0, Math.round(Math.max(usualMs, neededUntilMs) - performance.now()))
+      const leftMs = Math.max(0, Math.round(Math.max(usualMs, neededUntilMs) - systemClock.monotonicMs()))
       const asked = verdict === 'condemned' ? this.#awaitRemoval() : this.#awaitQuorum(verdict, leftMs)
       const { isHopeless, ...outcome } = await asked.catch((error: unknown): Attempt => {
-        if (performance.now() >= neededUntilMs) throw error
+        if (systemClock.monotonicMs() >= neededUntilMs) throw error
         return { safe: false, leader: null, reason: messageOf(error) }
       })
       if (outcome.safe) return outcome
@@ -138,17 +138,17 @@ class Gate {
       allLeave = outcome.allLeave === true || (allLeave && outcome.leader === null)
       if (!mayWait) neededUntilMs = 0
       else if (quorumWaitMs > 0 && isNeeded(answer, outcome))
-        neededUntilMs = Math.min(performance.now() + NEEDED_MS, usualMs + quorumWaitMs)
-      if (performance.now() >= neededUntilMs && (leftMs === 0 || isHopeless)) return outcome
+        neededUntilMs = Math.min(systemClock.monotonicMs() + NEEDED_MS, usualMs + quorumWaitMs)
+      if (systemClock.monotonicMs() >= neededUntilMs && (leftMs === 0 || isHopeless)) return outcome
       await sleep(Math.min(POLL_MS, leftMs))
-      if (performance.now() < askAgainAtMs) continue
+      if (systemClock.monotonicMs() < askAgainAtMs) continue
       const latest = await this.#answer()
-      if (latest !== null) answeredAtMs = performance.now()
-      const isSilent = performance.now() - answeredAtMs >= RECONCILER_WAIT_MS
+      if (latest !== null) answeredAtMs = systemClock.monotonicMs()
+      const isSilent = systemClock.monotonicMs() - answeredAtMs >= RECONCILER_WAIT_MS
       if (isShutdown(latest ?? (isSilent ? NO_ANSWER : answer), allLeave)) return STOPPING
       // After the timeout, an old answer no longer counts. The reconciler may have been deleted with everything else.
-      answer = latest ?? (performance.now() > usualMs && mayWait ? NO_ANSWER : answer)
-      askAgainAtMs = performance.now() + ASK_AGAIN_MS
+      answer = latest ?? (systemClock.monotonicMs() > usualMs && mayWait ? NO_ANSWER : answer)
+      askAgainAtMs = systemClock.monotonicMs() + ASK_AGAIN_MS
     }
   }
 
@@ -159,20 +159,20 @@ class Gate {
 
   async #awaitQuorum(verdict: Verdict, leftMs: number): Promise<Attempt> {
     const sliceMs = Math.min(LEAVE_SLICE_MS, leftMs)
-    const askedAtMs = performance.now()
+    const askedAtMs = systemClock.monotonicMs()
     const outcome = await new Cluster(this.#http).leave(sliceMs)
     if (outcome.safe) return outcome
     // A node that was removed by hand no longer knows a leader that could tell it to stop.
     if (outcome.leader === null && (await this.#isRemoved())) return REMOVED
-    const isEarly = performance.now() - askedAtMs < sliceMs - EARLY_MS
+    const isEarly = systemClock.monotonicMs() - askedAtMs < sliceMs - EARLY_MS
     return { ...outcome, isHopeless: isEarly && (verdict !== 'unknown' || (await this.#isAlone())) }
   }
 
   async #firstAnswer(deadlineMs: number): Promise<Answer> {
-    const giveUpAtMs = Math.min(deadlineMs, performance.now() + RECONCILER_WAIT_MS)
+    const giveUpAtMs = Math.min(deadlineMs, systemClock.monotonicMs() + RECONCILER_WAIT_MS)
     for (;;) {
       const answer = await this.#answer()
-      if (answer !== null || performance.now() >= giveUpAtMs) return answer ?? NO_ANSWER
+      if (answer !== null || systemClock.monotonicMs() >= giveUpAtMs) return answer ?? NO_ANSWER
       await sleep(POLL_MS)
     }
   }

@@ -53,11 +53,11 @@ export async function release(context: CommandContext): Promise<void> {
 /** Transfers the leadership, and returns the view of the new leader. */
 async function handOver(cluster: Cluster, before: ClusterStatus): Promise<ClusterStatus> {
   await cluster.step({ action: 'transfer' })
-  const deadlineMs = performance.now() + SETTLE_MS
+  const deadlineMs = systemClock.monotonicMs() + SETTLE_MS
   for (;;) {
     const status = await cluster.status()
     const isComplete = status.settled && (status.quorum.active ?? 0) >= (before.quorum.active ?? 0)
-    if (isComplete || performance.now() >= deadlineMs) return status
+    if (isComplete || systemClock.monotonicMs() >= deadlineMs) return status
     await delay(systemClock, POLL_MS)
   }
 }

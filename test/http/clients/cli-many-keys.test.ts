@@ -9,6 +9,9 @@ import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
 import type { Ran } from '../../unit/cli/run.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: HttpNode
 let key: string

@@ -7,6 +7,9 @@ import type { InsiClient } from '../../../src/client/client.ts'
 import { makeCertificate } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
+
+useSteadyTime()
 
 const SPACES = { values: 'value', cache: 'cache' } as const
 

@@ -2,11 +2,16 @@
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { mock } from 'node:test'
+import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: HttpNode
 let client: InsiClient
@@ -100,7 +105,7 @@ test('insic lock exits with the code of the command even if the lock cannot be r
 /** Runs a script that starts a program, and returns the process ID of the program. */
 async function startScript(name: string, interruption?: AbortSignal) {
   const file = path.join(folder, name)
-  const words = ['lock', '--ttl', '1s', name, 'sh', '-c', `sleep 60 & echo $! > ${file}; wait`]
+  const words = ['lock', '--ttl', '10m', name, 'sh', '-c', `sleep 60 & echo $! > ${file}; wait`]
   const running = run(words, environment, interruption === undefined ? {} : { interruption })
   const pid = await eventually('the program runs', async () => Number(await readFile(file, 'utf8')) || undefined)
   return { running, pid }
@@ -114,8 +119,14 @@ const hasEnded = (pid: number): Promise<unknown> =>
   })
 
 test('insic lock ends the command, with everything that it has started, when the lock is lost', async () => {
-  const { pid, running } = await startScript('lost')
+  // A shell watches the TTL in real time. So the TTL is long, and the test starts the renewal, which is due after three minutes.
+  const after = mock.method(systemClock, 'after')
+  const { pid, running } = await startScript('lost').finally(() => after.mock.restore())
   await client.values.set('lost', 'taken')
+  for (const {
+    arguments: [delayMs, renew],
+  } of after.mock.calls)
+    if (Math.round(delayMs / 60_000) === 3) renew()
   expect(await running).toMatchObject({
     code: 1,
     stderr: expect.stringContaining("The lock 'lost' was lost") as string,

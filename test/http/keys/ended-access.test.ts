@@ -4,10 +4,14 @@ import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { SignJWT } from 'jose'
+import { systemClock } from '../../../src/base/clock.ts'
 import { PERMISSIONS } from '../../../src/contract/grant.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import type { Answer } from '../../support/nodes/http-node.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
+
+useSteadyTime()
 
 const API = '/db/api/v1'
 const TTL_MS = 2_000
@@ -35,7 +39,7 @@ const ENDINGS: [string, () => Promise<{ readonly token: string; readonly end?: (
     async () => ({
       token: await new SignJWT({})
         .setProtectedHeader({ alg: 'HS256', kid: owner.slice(0, 29) })
-        .setExpirationTime(new Date(Date.now() + TTL_MS))
+        .setExpirationTime(new Date(systemClock.nowMs() + TTL_MS))
         .sign(Buffer.from(owner)),
     }),
   ],

@@ -1,6 +1,9 @@
 // During an upgrade, a node asks the others what release 0.3.0 understands, and makes do with its answers.
 import { connect } from '../../../src/client/index.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: RedisNode
 const sent: string[] = []

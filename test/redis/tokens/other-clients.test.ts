@@ -3,6 +3,9 @@ import { SignJWT } from 'jose'
 import type { RedisClient, Reply } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
+
+useSteadyTime()
 
 let node: RedisNode
 let ownerKey: string

@@ -7,8 +7,11 @@ import { Cluster } from '../../../src/client/cluster.ts'
 import { HttpClient } from '../../../src/client/transport/http.ts'
 import { ScriptedServer, apiError, empty, json } from '../client/scripted-server.ts'
 import { hurried } from '../../support/fast-time.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
 import { TIME, run } from './run.ts'
 import type { Ran } from './run.ts'
+
+useSteadyTime()
 
 const SECRET = 'please_change_this'
 

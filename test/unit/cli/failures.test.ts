@@ -4,7 +4,10 @@ import type { AddressInfo } from 'node:net'
 import { ScriptedServer, apiError, closedPort } from '../client/scripted-server.ts'
 import type { ScriptedAnswer } from '../client/scripted-server.ts'
 import { hurried } from '../../support/fast-time.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
 import { TIME, run } from './run.ts'
+
+useSteadyTime()
 
 const CONFLICT_TEXT = 'operation failed due to a conflict (e.g., key exists for blob, setnx, or cas failed)'
 const WRONG_TYPE_TEXT = 'WRONG_TYPE - The key holds a hash, list, set, sorted set or stream, not a value'

@@ -5,8 +5,11 @@ import type { Clock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
 import type { ClientOptions } from '../../../src/client/options.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
 import { ScriptedServer, apiError, closedPort, inTurn, json } from './scripted-server.ts'
 import type { ReceivedRequest, Script, ScriptedAnswer } from './scripted-server.ts'
+
+useSteadyTime()
 
 const QUICK = { backoffMinMs: 1, backoffMaxMs: 2 }
 const NAMES = Array.from({ length: 200 }, (_, at) => `k${at}`)

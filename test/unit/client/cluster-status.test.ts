@@ -1,7 +1,10 @@
 // Which node's view of the cluster is used. A node that knows no leader is ignored if another node may know one.
 import { AdminClient } from '../../../src/client/admin-client.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
 import { ScriptedServer, apiError, closedPort, json } from './scripted-server.ts'
 import type { Script } from './scripted-server.ts'
+
+useSteadyTime()
 
 const open: (ScriptedServer | AdminClient)[] = []
 

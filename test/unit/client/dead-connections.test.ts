@@ -1,6 +1,9 @@
 // What the client does when a connection stops answering without being closed.
 import { connect } from '../../../src/client/client.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
 import { ScriptedServer, apiError, inTurn, json } from './scripted-server.ts'
+
+useSteadyTime()
 
 const REPLY = json([{ result: 'v' }])
 const realFetch = fetch

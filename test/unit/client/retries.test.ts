@@ -5,9 +5,12 @@ import type { InsiClient } from '../../../src/client/client.ts'
 import { ClientError } from '../../../src/client/errors.ts'
 import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
 import type { ClientOptions } from '../../../src/client/options.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
 import { ScriptedServer, apiError, closedPort, empty, inTurn, json } from './scripted-server.ts'
 import type { Script } from './scripted-server.ts'
 import { accept } from './scripted-stream.ts'
+
+useSteadyTime()
 
 const QUICK = { roundsMax: 3, backoffMinMs: 1, backoffMaxMs: 2, retryAfterMaxMs: 50 }
 const UUID_7 = /^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}$/

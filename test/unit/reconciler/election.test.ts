@@ -1,6 +1,5 @@
 // When a reconciler can take over the Lease. This depends on its own clock, and it is never possible while the holder keeps renewing the
 // Lease.
-import { systemClock } from '../../../src/base/clock.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { Election, mayHold } from '../../../src/reconciler/election.ts'
@@ -8,6 +7,7 @@ import { Kube } from '../../../src/reconciler/kube.ts'
 import type { LeaseView } from '../../../src/reconciler/kube.ts'
 import { namesOf } from '../../../src/reconciler/deps.ts'
 import { eventually } from '../../support/eventually.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
 import { KubeServer } from './kube-server.ts'
 
 const lease = (more: Partial<LeaseView> = {}): LeaseView => ({
@@ -34,12 +34,19 @@ test("a free lease and the process's own lease can be taken immediately, and a l
 test('creates the Lease if there is none, because Argo CD never applies Leases', async () => {
   const server = await KubeServer.start()
   const store = new Kube(server.config, 'shop', { onWrite: () => undefined, onAnswer: () => undefined })
-  const common = { kube: store, names: namesOf('insi'), clock: systemClock, random: systemRandom, log: silentLog }
+  const common = {
+    kube: store,
+    names: namesOf('insi'),
+    clock: new VirtualClock(),
+    random: systemRandom,
+    log: silentLog,
+  }
   const election = new Election({ ...common, self: 'me' })
   const stopping = new AbortController()
   const run = election.run(stopping.signal, () => undefined)
   try {
-    await eventually('it holds the Lease', () => election.isHolder || undefined, { timeoutMs: 2_000 })
+    // The clock stands still, so this is its first attempt.
+    await eventually('it holds the Lease', () => election.isHolder || undefined)
     expect(await store.readLease('insi-reconciler')).toMatchObject({ holder: 'me', transitions: 1 })
   } finally {
     stopping.abort()

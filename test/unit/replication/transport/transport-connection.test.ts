@@ -10,6 +10,9 @@ import { RawPeer } from '../../../support/connections/raw-peer.ts'
 import { TcpProxy } from '../../../support/connections/tcp-proxy.ts'
 import { reach, TlsNodes } from '../../../support/connections/tls-transport.ts'
 import type { TlsNode } from '../../../support/connections/tls-transport.ts'
+import { useSteadyTime } from '../../../support/steady-time.ts'
+
+const time = useSteadyTime()
 
 const IMPATIENT = { keepAliveIntervalMs: 100, keepAliveDeadlineMs: 400, probeMs: 150, connectMs: 300, closeMs: 200 }
 const AHEAD_MS = 60_000
@@ -217,8 +220,7 @@ describe('dead connections', () => {
     const a = await nodes.start('a', { deadlines: IMPATIENT })
     const b = await nodes.start('b', { deadlines: IMPATIENT })
     await reach(a, b.address, b)
-    const endMs = performance.now() + 1_000
-    while (performance.now() < endMs) Math.sqrt(endMs)
+    time.block(1_000)
     await reach(a, b.address, b)
     expect(a.disconnects.concat(b.disconnects)).toEqual([])
   })
@@ -255,11 +257,11 @@ describe('dead connections', () => {
     const a = await nodes.start('a')
     const b = await nodes.start('b')
     await b.transport.close()
-    const startMs = performance.now()
+    const startMs = systemClock.monotonicMs()
     let sent = 0
     await eventually('one second passes', () => {
       for (let burst = 0; burst < 200; burst += 1) a.transport.send(b.address, ack((sent += 1)))
-      return performance.now() - startMs > 1_000 ? true : undefined
+      return systemClock.monotonicMs() - startMs > 1_000 ? true : undefined
     })
     const { dialsFailed, droppedUnreachable, connectionsDialed } = a.transport.counters
     expect(connectionsDialed).toBeGreaterThanOrEqual(3)

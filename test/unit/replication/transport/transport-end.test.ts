@@ -6,6 +6,9 @@ import { ack, chunk, sequences } from '../../../conformance/transport-suite.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { RawPeer } from '../../../support/connections/raw-peer.ts'
 import { reach, TlsNodes } from '../../../support/connections/tls-transport.ts'
+import { useSteadyTime } from '../../../support/steady-time.ts'
+
+useSteadyTime()
 
 const nodes = new TlsNodes()
 afterEach(() => nodes.closeAll())

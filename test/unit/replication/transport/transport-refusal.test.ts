@@ -17,6 +17,9 @@ import { RecordingLog } from '../../../support/memory/recording-log.ts'
 import { SECRET, TlsNodes } from '../../../support/connections/tls-transport.ts'
 import type { TlsNode } from '../../../support/connections/tls-transport.ts'
 import { ack, sequences } from '../../../conformance/transport-suite.ts'
+import { useSteadyTime } from '../../../support/steady-time.ts'
+
+useSteadyTime()
 
 const OTHER_SECRET = 'another-secret-that-is-not-the-same'
 const SHORT = { handshakeMs: 150, connectMs: 150, closeMs: 150 }
