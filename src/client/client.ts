@@ -117,6 +117,7 @@ export class InsiClient {
     options?: LiveOptions & { readonly raw?: false | undefined },
   ): AsyncGenerator<Result, void>
   // As with `redis`, the type parameters must be the same. If there are several, the first is the name of the command.
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- See above.
   live<Result = unknown, const Rest extends RedisCommand = never, Named = LiveResult<Result & string, Rest>>(
     command: RedisCommand,
     options?: LiveOptions,
