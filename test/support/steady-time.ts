@@ -2,6 +2,7 @@
 // the event loop. A deadline therefore allows a minimum number of turns, however slow the machine is, and even if it pauses the process.
 import { systemClock } from '../../src/base/clock.ts'
 import type { Clock } from '../../src/base/clock.ts'
+import { replaceMethod } from '../sim/replace-method.ts'
 
 const TURN_MS_MAX = 5
 
@@ -55,5 +56,22 @@ export function useSteadyTime() {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, durationMs)
       lostMs -= durationMs
     },
+  }
+}
+
+/** Time passes `factor` times as fast for the system clock while `run` runs. Code tries as often, and the same timeout ends first. */
+export async function hurried<T>(factor: number, run: () => Promise<T>): Promise<T> {
+  const restores = [
+    replaceMethod(systemClock, 'monotonicMs', (original) => () => original() * factor),
+    replaceMethod(
+      systemClock,
+      'after',
+      (original) => (delayMs, callback, options) => original(delayMs / factor, callback, options),
+    ),
+  ]
+  try {
+    return await run()
+  } finally {
+    for (const restore of restores) restore()
   }
 }

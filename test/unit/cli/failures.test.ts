@@ -3,8 +3,7 @@ import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { ScriptedServer, apiError, closedPort } from '../client/scripted-server.ts'
 import type { ScriptedAnswer } from '../client/scripted-server.ts'
-import { hurried } from '../../support/fast-time.ts'
-import { useSteadyTime } from '../../support/steady-time.ts'
+import { hurried, useSteadyTime } from '../../support/steady-time.ts'
 import { TIME, run } from './run.ts'
 
 useSteadyTime()
