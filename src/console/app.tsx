@@ -82,7 +82,8 @@ async function whoAmI(): Promise<Identity | null> {
   try {
     return await insi.keys.own()
   } catch (error) {
-    if (error instanceof ClientError && error.code === 'AUTHENTICATION_FAILED') return null
+    // Without a leader, another key may still work.
+    if (error instanceof ClientError && ['AUTHENTICATION_FAILED', 'NO_LEADER'].includes(error.code)) return null
     throw error
   }
 }

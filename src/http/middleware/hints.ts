@@ -15,7 +15,7 @@ export function hintOf(code: ErrorCode, ctx: RequestContext, node: Config['nodes
   if (code === 'AUTHENTICATION_FAILED') return keyHint(presentedTextOf(ctx))
   if (code === 'PERMISSION_DENIED' && ctx.state.caller?.role !== undefined) return 'Ask someone who has the root key.'
   if (code === 'NO_LEADER' && OPERATOR_KEY.test(presentedTextOf(ctx)))
-    return `${ERRORS[code].hint} Meanwhile, your operator key works for: insic cluster status.`
+    return `${ERRORS[code].hint} ${ctx.state.endpoint?.route.onCall ? 'This node cannot check your operator key. The root key still works.' : 'Meanwhile, a valid operator key works for: insic cluster status.'}`
   // With the console, the private listener also finds public routes. Any other route that was found is turned off.
   const isTurnedOff = (ctx.state.endpoint?.route.listener ?? 'public') !== 'public'
   if (code !== 'ROUTE_NOT_FOUND' || isTurnedOff) return ERRORS[code].hint

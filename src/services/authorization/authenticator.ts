@@ -9,6 +9,7 @@ import type { Grant } from '../../contract/grant.ts'
 import { GENERATED_KEY, KEY_UUID, OPERATOR_KEY, ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
 import { CHOSEN_KEY_BYTES_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
+import { CONSOLE_API_KEY } from '../../contract/route.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
 import { GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
@@ -223,6 +224,8 @@ export class Authenticator {
   /** Whether this node may not have received the cluster's first key yet, or a chosen one. */
   #mayBecomeKnown(token: string): boolean {
     const { declared, lease, reader, secret } = this.#deps
+    // The console sends this while it has no session, and must show its form at once.
+    if (token === CONSOLE_API_KEY) return false
     if (parseToken(token) !== undefined) return secret.codec === undefined
     if (token.length > CHOSEN_KEY_BYTES_MAX || (isIssued(token) && !ROOT_KEY.test(token))) return false
     // A wrong root key is refused at once, because it may be needed to end an outage.

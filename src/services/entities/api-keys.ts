@@ -16,7 +16,7 @@ import { keyIdOf, operatorKeyOf, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { isRepeated, newUuid } from '../core/idempotency.ts'
-import { overlapFor, requireNotSuccessor } from './replaced-keys.ts'
+import { overlapFor, requireMayCreate, requireNotSuccessor } from './replaced-keys.ts'
 
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
@@ -91,7 +91,10 @@ export function createApiKeys(deps: ApiKeyParts) {
       // If the request is repeated, the new key already exists, and the old one may be gone.
       const made = reader.key(keyUuid)
       const old = changeable(caller, made ?? authenticator.resolve(tokenOrId).key, isChosen)
-      if (made === undefined) requireNotSuccessor(reader, caller, old)
+      if (made === undefined) {
+        requireNotSuccessor(reader, caller, old)
+        requireMayCreate(reader, caller, old)
+      }
       authenticator.requireLifetime(caller, made?.expiresAtMs ?? expiryOf(old.ttlMs, clock.nowMs()))
       const content = { kind: old.kind, keyUuid }
       const key = (await secret.needed()).make(content)
@@ -205,6 +208,7 @@ export async function createKey(
   const content: TokenContent = role ? operatorKeyOf(role, uuid) : { kind: grant ? 'key' : 'alias', keyUuid: uuid }
   const { keyUuid } = content
   // If the request is repeated, the key already exists.
+  if (reader.key(keyUuid) === undefined) requireMayCreate(reader, caller, { grant })
   authenticator.requireLifetime(caller, reader.key(keyUuid)?.expiresAtMs ?? expiryOf(ttlMs, clock.nowMs()))
   const key = (await secret.needed()).make(content)
   await proposer.applyFor(caller, {

@@ -1,12 +1,11 @@
 // Remembers which admin has created a tenant, and so has seen its API key. The audit log records that together with the creation, and the
 // leader copies it to a note before the record expires.
 import { messageOf } from '../../base/errors.ts'
-import { isExpired } from '../../base/expiry.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { AuditEntry } from '../../contract/insight-routes.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
+import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
 import { parseKeyId } from '../authorization/tokens.ts'
 import { NOTE_MARK, noteAt, noteCommand } from '../core/entity-notes.ts'
@@ -22,8 +21,8 @@ interface Creation {
   /** The name that the tenant was created with. */
   readonly tenant: string
   readonly admin: string
-  /** When root first replaced its API keys. */
-  readonly replacedAtMs?: number
+  /** When root first replaced its API keys, and the earliest end of an overlap. */
+  readonly replaced?: { readonly atMs: number; readonly untilMs: number }
 }
 
 /** Only the time of its creation stays the same when a tenant is renamed, restored or gets new keys. */
@@ -66,15 +65,23 @@ export class Creators {
   /** Undefined unless an admin may still have an API key of the tenant. Only root can end that, because a key can replace itself. */
   warningOf(entity: EntityRecord): { readonly text: string; readonly cure: string } | undefined {
     const { clock, reader } = this.#deps
-    const { admin, replacedAtMs = Infinity } = this.#creationOf(entity) ?? {}
+    const { admin, replaced } = this.#creationOf(entity) ?? {}
     if (admin === undefined) return undefined
-    const hasOldKey = [entity.keyUuid, ...entity.otherKeyUuids]
+    // An old key can create others that end with it.
+    const isOld = ({ createdAtMs, expiresAtMs }: KeyRecord): boolean =>
+      replaced === undefined || createdAtMs < replaced.atMs || (expiresAtMs || Infinity) <= replaced.untilMs
+    const endsMs = [entity.keyUuid, ...entity.otherKeyUuids]
       .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
-      .some((key) => !isChosen(key) && key.createdAtMs < replacedAtMs && !isExpired(key.expiresAtMs, clock.nowMs()))
-    if (!hasOldKey) return undefined
+      .filter((key) => !isChosen(key) && isOld(key))
+      .map(({ expiresAtMs }) => expiresAtMs || Infinity)
+    const endMs = Math.max(...endsMs)
+    if (endMs <= clock.nowMs()) return undefined
     return {
       text: `The admin ${admin} created the tenant ${entity.name}, and may still have an API key for it`,
-      cure: `Replace its generated keys with \`insic --root tenant rotate ${shellQuoted(entity.name)}\`. The old ones work until the overlap ends.`,
+      cure:
+        endMs === Infinity
+          ? `Replace its generated keys with \`insic --root tenant rotate ${shellQuoted(entity.name)}\`. That also changes its ID, which \`insic --root tenant show\` prints as the key UUID.`
+          : `The old keys stop working at ${new Date(endMs).toISOString()}.`,
     }
   }
 
@@ -115,11 +122,17 @@ export class Creators {
       // A declaration may only have changed a limit.
       if (action === 'entity.create' || this.#allEntities().some((one) => one.createdAtMs === timeMs))
         this.#unsaved.set(createdAtMs, [...known, { tenant, admin: by.key }])
-    } else if (by?.kind === 'root' && action === 'key.rotate') {
+    } else if (
+      by?.kind === 'root' &&
+      action === 'key.rotate' &&
+      parseKeyId(String(details['new_key_id']))?.kind === 'entity'
+    ) {
       const entity = this.#ownerOf(details['new_key_id'])
       const creation = entity && this.#creationOf(entity)
-      if (entity === undefined || creation === undefined || creation.replacedAtMs !== undefined) return
-      const changed = (one: Creation) => (one.tenant === creation.tenant ? { ...one, replacedAtMs: timeMs } : one)
+      if (entity === undefined || creation === undefined) return
+      const { atMs = timeMs, untilMs = Infinity } = creation.replaced ?? {}
+      const replaced = { atMs, untilMs: Math.min(untilMs, timeMs + Number(details['overlap_ms'])) }
+      const changed = (one: Creation) => (one.tenant === creation.tenant ? { ...one, replaced } : one)
       this.#unsaved.set(entity.createdAtMs, this.#creationsAt(entity.createdAtMs).map(changed))
     }
   }

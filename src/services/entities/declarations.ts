@@ -249,7 +249,7 @@ function errorOf(
   const id = ids.slice(0, SHOWN_IDS_MAX).join(' or ')
   const messages = {
     ENTITY_NOT_FOUND: 'No tenant has this ID. To create a new one, leave out the ID',
-    ENTITY_NOT_DECLARED: `${warning ?? `A tenant named ${name} was created in another way.`} To take it over, set the ID to ${id}`,
+    ENTITY_NOT_DECLARED: `${warning ?? `A tenant named ${name} was created in another way.`} To take it over${warning ? ' as it is' : ''}, set the ID to ${id}`,
     ENTITY_AMBIGUOUS: `The declared tenant ${name} has another ID: ${id}`,
     CHOSEN_KEY_IN_USE: `The API key belongs to the tenant ${others[0]?.name}. Choose another key, or revoke it there first. If you want to rename that tenant, set the ID to ${id}`,
   }

@@ -11,10 +11,25 @@ const EARLY_END_MS = 5_000
 export const isReplaced = ({ createdAtMs, expiresAtMs, ttlMs }: KeyRecord): boolean =>
   expiresAtMs !== expiryOf(ttlMs, createdAtMs)
 
+const canManage = ({ grant }: Pick<KeyRecord, 'grant'>): boolean =>
+  grant?.rules.some(({ permissions }) => permissions.includes('manage')) === true
+
+const refusal = (what: string): Error =>
+  new HintedError(
+    'PERMISSION_DENIED',
+    `This API key has been replaced, so it cannot ${what}`,
+    'Use the key that has replaced it.',
+  )
+
+/** The new key would do what a replaced one must not. Call this after a read barrier. Throws PERMISSION_DENIED. */
+export function requireMayCreate(reader: StateReader, caller: Caller, created: Pick<KeyRecord, 'grant'>): void {
+  const own = reader.key(caller.presentedKeyUuid)
+  if (own !== undefined && isReplaced(own) && canManage(created)) throw refusal('create a key that manages others')
+}
+
 /** A key that can manage others must end early even if it expires during the overlap, so that isReplaced() recognizes it. */
 export function overlapFor(key: KeyRecord, overlapMs: number, nowMs: number): number {
-  const canManage = key.grant?.rules.some(({ permissions }) => permissions.includes('manage')) === true
-  if (!canManage || key.expiresAtMs === 0 || isReplaced(key)) return overlapMs
+  if (!canManage(key) || key.expiresAtMs === 0 || isReplaced(key)) return overlapMs
   const leftMs = Math.max(0, key.expiresAtMs - nowMs)
   return Math.min(overlapMs, Math.floor(Math.max(leftMs - EARLY_END_MS, leftMs / 2)))
 }
@@ -31,9 +46,5 @@ export function requireNotSuccessor(reader: StateReader, caller: Caller, target:
     .filter(({ kind }) => kind !== 'alias')
     .map(({ createdAtMs }) => createdAtMs)
   if (target.createdAtMs < (rotationsMs.length === 0 ? own.createdAtMs : Math.min(...rotationsMs))) return
-  throw new HintedError(
-    'PERMISSION_DENIED',
-    'This API key has been replaced, so it cannot change newer keys',
-    'Use the key that has replaced it.',
-  )
+  throw refusal('change newer keys')
 }

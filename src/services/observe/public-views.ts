@@ -1,5 +1,5 @@
-// What an operator sees if the node cannot confirm that their key is still valid: only what /metrics shows to anyone. Each field is named, so
-// that new ones stay hidden.
+// What an operator sees if the node cannot confirm that their key is still valid: the names of the members, and what /metrics shows to
+// anyone. Each field is named, so that new ones stay hidden.
 import type { ClusterMember, ClusterStatus } from '../../contract/cluster-view.ts'
 import type { Overview } from '../../contract/node-routes.ts'
 

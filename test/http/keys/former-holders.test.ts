@@ -1,4 +1,5 @@
 // What remains to someone who has had an API key of a tenant: the admin who created it, or the holder of a replaced key.
+import { insiError } from '../../../src/contract/errors.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
 import { parseToken } from '../../../src/services/authorization/tokens.ts'
 import { Creators } from '../../../src/services/entities/creators.ts'
@@ -123,6 +124,8 @@ test('a replaced key can delete old keys, but cannot end new ones', async () => 
   const { other_keys: successors } = await call('admin.api.rotate', ROOT_KEY, { tenant: 'billing' })
   expect(successors).toHaveLength(3)
   for (const token of old) {
+    const helper = { name: 'helper', permissions: ['read', 'manage'], ttl_ms: 1_000 }
+    expect(await call('key.create', token, helper)).toMatchObject({ status: 403 })
     for (const { key, name } of successors) {
       expect(await call('key.delete', token, { key })).toMatchObject({ status: 403 })
       expect(await call('key.rotate', token, { key, overlap_ms: 0 })).toMatchObject({ status: 403 })
@@ -130,4 +133,23 @@ test('a replaced key can delete old keys, but cannot end new ones', async () => 
     }
   }
   expect(await call('key.delete', own, { key: old[1] })).toMatchObject({ status: 200 })
+})
+
+test('the warning also covers a key that the admin has created during the overlap', async () => {
+  const { id, key } = await ensure(ann)
+  await ensure(ROOT_KEY, { id })
+  clock.advance(1)
+  await call('admin.api.rotate', ROOT_KEY, { tenant: 'billing' })
+  await call('key.create', key, { name: 'late', permissions: ['read'], ttl_ms: HOUR_MS })
+  expect(await call('key.delete', key, { key })).toMatchObject({ status: 200 })
+  expect((await ensure(ROOT_KEY)).warning).toContain('stop working at')
+  await call('admin.api.rotate', ROOT_KEY, { tenant: 'billing', overlap_ms: 0 })
+  expect((await ensure(ROOT_KEY)).warning).toBeUndefined()
+})
+
+test('without a quorum, the console learns at once that it has no session, even if a tenant has a chosen key', async () => {
+  await ensure(ROOT_KEY, { api_key: crypto.randomUUID() })
+  node.replicator.readBarrier = () => Promise.reject(insiError('NO_LEADER'))
+  clock.advance(10_000)
+  expect(await call('key.own', 'session')).toMatchObject({ status: 401 })
 })
