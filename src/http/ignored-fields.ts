@@ -192,11 +192,12 @@ function ignoredText(name: string, route: Route): string {
   return meant === undefined ? text : `${text} Did you mean "${meant}"?`
 }
 
-/** Names with a missing letter, or with two swapped ones. Other similar names, such as `valid` and `region`, are real words. */
+/** Names with a missing or doubled letter, or with two swapped ones. Other similar names, such as `valid` and `region`, are real words. */
 const TYPOS = new Map(
   ['database', 'revision', 'value'].flatMap((name) =>
     Array.from(name, (letter, at) => [
       [name.slice(0, at) + name.slice(at + 1), name] as const,
+      [name.slice(0, at) + letter + name.slice(at), name] as const,
       [name.slice(0, at) + name.charAt(at + 1) + letter + name.slice(at + 2), name] as const,
     ]).flat(),
   ),

@@ -147,6 +147,7 @@ test.each([
   ['/pipeline?db=2', [['DEL', 'kept']], 'SELECT'],
   ['delete', { key: 'kept', space: 'cache' }, 'cache/'],
   ['delete', { key: 'kept', databse: 2 }, '"db"'],
+  ['delete', { key: 'kept', revission: 1 }, 'conditional'],
   ['delete', { key: 'kept', revison: 1 }, 'conditional'],
   ['delete', { key: 'kept', mod_revision: 1 }, 'conditional'],
   ['delete', { key: 'kept', cache: true }, 'cache/'],
