@@ -7,6 +7,7 @@ import type { Readable } from 'node:stream'
 import { delay, systemClock } from '../base/clock.ts'
 import { Descendants, processIds, statusOf } from './descendants.ts'
 import { workersAmong } from './lock-workers.ts'
+import { noteNohups } from './nohup-notes.ts'
 
 /** As in shells. */
 const SIGNAL_EXIT_CODE = 128
@@ -91,6 +92,7 @@ export async function runGuarded(
   interruption.addEventListener('abort', ask)
   for (const signal of ENDING_SIGNALS) process.on(signal, onSignal)
   process.on('SIGTSTP', suspend)
+  const nohups = noteNohups(env['PATH'])
   const polling = hasGroup ? undefined : setInterval(guard, POLL_MS)
   try {
     const unused = Array.from({ length: PIPE_DESCRIPTOR - 3 }, () => 'ignore' as const)
@@ -98,7 +100,7 @@ export async function runGuarded(
     const mark = `_INSIC_LOCK_${process.pid}_${Math.floor(systemClock.nowMs())}`
     const child = spawn(command, args, {
       stdio: hasGroup ? 'inherit' : [0, 1, 2, ...unused, 'pipe'],
-      env: hasGroup ? env : { ...env, [mark]: '1' },
+      env: { ...env, ...nohups?.env, ...(!hasGroup && { [mark]: '1' }) },
       detached: hasGroup,
     })
     const pipe = (child.stdio.at(PIPE_DESCRIPTOR) as Readable | undefined)?.on('error', ignore).resume()
@@ -120,7 +122,7 @@ export async function runGuarded(
       const pids = hasGroup ? membersOf(pid) : guard()
       if (pids === undefined) return []
       // Services only stay if nothing was interrupted.
-      const workers = isAsked ? pids : workersAmong(pids)
+      const workers = isAsked ? pids : workersAmong(pids, nohups?.pids())
       return workers.length > 0 || (isAsked && pipe?.closed === false) ? workers : null
     }
     for (let round = 0; ; round += 1) {
@@ -140,6 +142,7 @@ export async function runGuarded(
     return code ?? SIGNAL_EXIT_CODE + constants.signals[signal]
   } finally {
     clearInterval(polling)
+    nohups?.remove()
     alarm?.stdin?.destroy()
     watchdog.stdin.end('\n')
     kill.removeEventListener('abort', killAll)

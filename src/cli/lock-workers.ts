@@ -1,5 +1,5 @@
 // Tells the workers that a command has left behind from the services that it has detached on purpose. This needs /proc.
-import { readFileSync, readlinkSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import path from 'node:path'
 import { statusOf } from './descendants.ts'
@@ -8,11 +8,11 @@ import { statusOf } from './descendants.ts'
 const COPY_FLAG = 0x40
 
 /** Those of the processes that are not part of a service. */
-export function workersAmong(pids: readonly number[]): number[] {
+export function workersAmong(pids: readonly number[], nohupPids: readonly number[] = []): number[] {
   const all = pids.map((pid) => ({ pid, flags: 0, ...statusOf(pid) }))
   const copies = new Set(all.filter(({ flags }) => flags & COPY_FLAG).map(({ pid }) => pid))
   const childrenOf = (pid: number): number[] => all.filter(({ parent }) => parent === pid).map((child) => child.pid)
-  const services = new Set(pids.filter((pid) => hasNohup(pid, copies.has(pid))))
+  const services = new Set(pids.filter((pid) => nohupPids.includes(pid) || ignoresHangup(pid)))
   // This also visits the entries that it adds.
   for (const pid of services) for (const child of childrenOf(pid)) services.add(child)
   // `cd app && nohup ./server &` leaves a subshell that only waits for the service.
@@ -21,21 +21,10 @@ export function workersAmong(pids: readonly number[]): number[] {
   return pids.filter((pid) => !isService(pid))
 }
 
-/**
- * nohup makes a program ignore SIGHUP. Some programs hide that: they handle SIGHUP, or reset all signals, as Node.js does. Such a reset
- * shows in SIGQUIT, which a script's background processes ignore. For these programs, redirected output counts instead.
- */
-function hasNohup(pid: number, isCopy: boolean): boolean {
+function ignoresHangup(pid: number): boolean {
   try {
-    const status = readFileSync(`/proc/${pid}/status`, 'latin1')
-    const has = (set: 'SigCgt' | 'SigIgn', signal: 'SIGHUP' | 'SIGQUIT'): boolean => {
-      const mask = BigInt(`0x${new RegExp(`^${set}:\\s*(\\w+)`, 'm').exec(status)?.[1]}`)
-      return ((mask >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n
-    }
-    if (has('SigIgn', 'SIGHUP')) return true
-    if (isCopy || (has('SigIgn', 'SIGQUIT') && !has('SigCgt', 'SIGHUP'))) return false
-    const output = readlinkSync(`/proc/${pid}/fd/1`)
-    return output === '/dev/null' || (path.isAbsolute(output) && output !== readlinkSync('/proc/self/fd/1'))
+    const mask = /^SigIgn:\s*(\w+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1]
+    return ((BigInt(`0x${mask}`) >> BigInt(constants.signals.SIGHUP - 1)) & 1n) === 1n
   } catch {
     return false
   }

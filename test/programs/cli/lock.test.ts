@@ -107,6 +107,7 @@ describe.each([false, true])('terminal: %s', (isTerminal) => {
   test.each([
     'nohup sh -c "$IN_SHELL"',
     'setsid sh -c "$IN_SHELL"',
+    'nohup "$NODE" -e "$IN_NODE"',
     'cd / && nohup sh -c "$IN_SHELL" >/dev/null 2>&1',
     'nohup "$NODE" -e "$IN_NODE" >/dev/null 2>&1',
   ])('the service of `%s &` keeps running without the lock', async (line) => {
@@ -119,17 +120,19 @@ describe.each([false, true])('terminal: %s', (isTerminal) => {
     }
   })
 
-  test.each(['sh -c "$IN_SHELL" >/dev/null 2>&1', '"$NODE" -e "$IN_NODE"'])(
-    'insic names the worker of `%s &`, and waits for it',
-    async (line) => {
-      const { exited, insic, name, pid } = await deploy(line)
-      const [message] = await once(createInterface(insic.stderr), 'line')
-      const held = await client.values.get(name)
-      process.kill(pid, 'SIGKILL')
-      expect(message).toMatch(new RegExp(`: (sh|sleep|node) \\(${pid}\\)`))
-      expect([held, await exited]).toEqual([expect.anything(), [7, null]])
-    },
-  )
+  test.each([
+    'sh -c "$IN_SHELL" >/dev/null 2>&1',
+    '"$NODE" -e "$IN_NODE"',
+    '"$NODE" -e "$IN_NODE" >/dev/null',
+    '(sh -c "$IN_SHELL"; :) >/dev/null',
+  ])('insic names the worker of `%s &`, and waits for it', async (line) => {
+    const { exited, insic, name, pid } = await deploy(line)
+    const [message] = await once(createInterface(insic.stderr), 'line')
+    const held = await client.values.get(name)
+    process.kill(pid, 'SIGKILL')
+    expect(message).toMatch(new RegExp(`[:,] (sh|sleep|node) \\(${pid}\\)`))
+    expect([held, await exited]).toEqual([expect.anything(), [7, null]])
+  })
 })
 
 test('a Ctrl-C that a parent such as npx also passes on does not kill the command', async () => {
