@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream'
 import { delay, systemClock } from '../base/clock.ts'
 import { Descendants, processIds, statusOf } from './descendants.ts'
 import { workersAmong } from './lock-workers.ts'
-import { noteNohups } from './nohup-notes.ts'
+import { markingNohup } from './nohup-mark.ts'
 
 /** As in shells. */
 const SIGNAL_EXIT_CODE = 128
@@ -92,7 +92,6 @@ export async function runGuarded(
   interruption.addEventListener('abort', ask)
   for (const signal of ENDING_SIGNALS) process.on(signal, onSignal)
   process.on('SIGTSTP', suspend)
-  const nohups = noteNohups(env['PATH'])
   const polling = hasGroup ? undefined : setInterval(guard, POLL_MS)
   try {
     const unused = Array.from({ length: PIPE_DESCRIPTOR - 3 }, () => 'ignore' as const)
@@ -100,7 +99,7 @@ export async function runGuarded(
     const mark = `_INSIC_LOCK_${process.pid}_${Math.floor(systemClock.nowMs())}`
     const child = spawn(command, args, {
       stdio: hasGroup ? 'inherit' : [0, 1, 2, ...unused, 'pipe'],
-      env: { ...env, ...nohups?.env, ...(!hasGroup && { [mark]: '1' }) },
+      env: { ...markingNohup(env), ...(!hasGroup && { [mark]: '1' }) },
       detached: hasGroup,
     })
     const pipe = (child.stdio.at(PIPE_DESCRIPTOR) as Readable | undefined)?.on('error', ignore).resume()
@@ -122,7 +121,7 @@ export async function runGuarded(
       const pids = hasGroup ? membersOf(pid) : guard()
       if (pids === undefined) return []
       // Services only stay if nothing was interrupted.
-      const workers = isAsked ? pids : workersAmong(pids, nohups?.pids())
+      const workers = isAsked ? pids : workersAmong(pids)
       return workers.length > 0 || (isAsked && pipe?.closed === false) ? workers : null
     }
     for (let round = 0; ; round += 1) {
@@ -142,7 +141,6 @@ export async function runGuarded(
     return code ?? SIGNAL_EXIT_CODE + constants.signals[signal]
   } finally {
     clearInterval(polling)
-    nohups?.remove()
     alarm?.stdin?.destroy()
     watchdog.stdin.end('\n')
     kill.removeEventListener('abort', killAll)

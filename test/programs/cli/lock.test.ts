@@ -84,6 +84,7 @@ describe.each([false, true])('terminal: %s', (isTerminal) => {
   async function deploy(line: string) {
     const services = {
       NODE: process.execPath,
+      XDG_CACHE_HOME: `${import.meta.dirname}/../../../node_modules/.cache`,
       IN_SHELL: 'echo $$ >&3; exec sleep 600',
       IN_NODE: 'fs.writeSync(3, `${process.pid}\\n`); setInterval(() => {}, 1000)',
     }
@@ -108,6 +109,7 @@ describe.each([false, true])('terminal: %s', (isTerminal) => {
     'nohup sh -c "$IN_SHELL"',
     'setsid sh -c "$IN_SHELL"',
     'nohup "$NODE" -e "$IN_NODE"',
+    'f() { eval "$IN_SHELL"; }; export -f f; nohup bash --norc -c f',
     'cd / && nohup sh -c "$IN_SHELL" >/dev/null 2>&1',
     'nohup "$NODE" -e "$IN_NODE" >/dev/null 2>&1',
   ])('the service of `%s &` keeps running without the lock', async (line) => {
