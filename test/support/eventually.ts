@@ -10,10 +10,10 @@ type Result = true | object | string | number | bigint | null
 export async function eventually<T extends Result>(
   what: string,
   check: () => Promise<T | undefined> | T | undefined,
-  options: { readonly timeoutMs?: number; readonly pollMs?: number } = {},
+  options: { readonly timeoutMs?: number; readonly pollMs?: number; readonly nowMs?: () => number } = {},
 ): Promise<T> {
-  const { timeoutMs = WAIT_MS_MAX, pollMs = POLL_INTERVAL_MS } = options
-  const end = performance.now() + timeoutMs
+  const { timeoutMs = WAIT_MS_MAX, pollMs = POLL_INTERVAL_MS, nowMs = () => performance.now() } = options
+  const end = nowMs() + timeoutMs
   let last: unknown
   for (;;) {
     try {
@@ -23,7 +23,7 @@ export async function eventually<T extends Result>(
     } catch (error) {
       last = error
     }
-    if (performance.now() > end) throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause: last })
+    if (nowMs() > end) throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause: last })
     await new Promise((resolve) => setTimeout(resolve, pollMs))
   }
 }

@@ -2,10 +2,13 @@
 import { sampled } from '../../support/run-count.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { eventually } from '../../support/eventually.ts'
+import { useSteadyTime } from '../../support/steady-time.ts'
 import { ReconciledRelease } from './reconciled-release.ts'
 import type { Instance } from './reconciled-release.ts'
 
 const TEST_TIMEOUT_MS = 30_000
+
+useSteadyTime()
 
 let release: ReconciledRelease
 let instance: Instance
@@ -48,7 +51,7 @@ function disturb(): void {
   instance.reconciler.poke()
 }
 
-const soon = { timeoutMs: 6_000 }
+const soon = { timeoutMs: 6_000, nowMs: () => systemClock.monotonicMs() }
 
 test.each(
   sampled([

@@ -107,9 +107,10 @@ describe('the codec for peer messages', () => {
     ['commands', [PEER_PROTOCOL_VERSION, 1, 0, 0xff, 0xff, 0xff, 0x7f]],
     ['results', [PEER_PROTOCOL_VERSION, 2, 0, 1, 0xff, 0xff, 0xff, 0x7f]],
   ])('a message that announces many %s but does not contain them does not cause an allocation', (_name, bytes) => {
-    const before = process.memoryUsage().rss
+    const usedBytes = (): number => process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers
+    const before = usedBytes()
     for (let round = 0; round < 20; round += 1) expect(decodeOrNull(Uint8Array.from(bytes))).toBeNull()
-    expect(process.memoryUsage().rss - before).toBeLessThan(PEER_MESSAGE_SIZE_BYTES_MAX)
+    expect(usedBytes() - before).toBeLessThan(PEER_MESSAGE_SIZE_BYTES_MAX)
   })
 
   test('an unsupported version is rejected with its number', () => {

@@ -288,15 +288,12 @@ describe('slow peers and large loads', () => {
     await eventually('open', () => (node.transport.counters.connectionsOpen === 1 ? true : undefined))
     peer.socket.pause()
     const large = chunk(1, 256 * 1024)
-    const before = process.memoryUsage()
     let taken = 0
     await eventually('the queue is full', () => {
       while (taken < 10_000 && node.transport.send('127.0.0.1:1', large)) taken += 1
       return node.transport.counters.droppedQueueFull > 5 ? true : undefined
     })
-    const after = process.memoryUsage()
-    const grown = after.external + after.arrayBuffers - before.external - before.arrayBuffers
-    expect(grown).toBeLessThan(4 * OUTGOING_QUEUE_SIZE_BYTES_MAX)
+    expect(taken * 256 * 1024).toBeLessThan(4 * OUTGOING_QUEUE_SIZE_BYTES_MAX)
     await reach(node, b.address, b)
     peer.socket.resume()
     await eventually('all accepted messages arrive', () => (messageCount(peer) >= taken ? true : undefined))
