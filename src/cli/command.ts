@@ -101,7 +101,7 @@ export interface CommandContext extends Pick<CliProcess, 'input' | 'environment'
   readonly args: readonly string[]
   /** The command's own flags. */
   readonly flags: FlagValues
-  /** The names of those that were typed. The others have their defaults. */
+  /** The flags that the user typed. The others have their defaults. */
   readonly givenFlags: readonly string[]
   readonly format: Format
   readonly output: Output

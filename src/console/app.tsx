@@ -66,6 +66,9 @@ function App() {
   const [signOutError, setSignOutError] = useState<unknown>()
   useListener(window, SIGNED_OUT, () => setSignedIn(null))
   const current = signedIn === undefined ? identity : signedIn
+  // Without a quorum, another key may still work.
+  if (current === undefined && error instanceof ClientError && error.facts.status === 503)
+    return <SignIn error={error} onDone={setSignedIn} />
   if (current === undefined) return error === undefined ? null : <Unreachable error={error} retry={reload} />
   if (current === null) return <SignIn error={signOutError} onDone={setSignedIn} />
   const leave = (): Promise<void> => {
@@ -82,8 +85,7 @@ async function whoAmI(): Promise<Identity | null> {
   try {
     return await insi.keys.own()
   } catch (error) {
-    // Without a leader, another key may still work.
-    if (error instanceof ClientError && ['AUTHENTICATION_FAILED', 'NO_LEADER'].includes(error.code)) return null
+    if (error instanceof ClientError && error.code === 'AUTHENTICATION_FAILED') return null
     throw error
   }
 }

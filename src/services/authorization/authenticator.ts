@@ -23,7 +23,7 @@ import { keyIdOf, parseKeyId, parseToken, roleOf, tokenDigest } from './tokens.t
 import type { TokenContent } from './tokens.ts'
 
 const TOKEN_ID_BYTES = 18
-/** Shorter than the console and insic wait for an overview. */
+/** This must be shorter than the overview timeout of the console and insic. */
 const CONFIRMATION_WAIT_MS = 2_000
 
 /** Longest possible signed token. */

@@ -74,8 +74,8 @@ export class LevelStore implements OrderedStore {
   /** LevelDB shows this batch at a moment that another thread chooses, perhaps between two gets. So get() shows it from the start. */
   #writing: Writing | null = null
   /**
-   * The keys that other threads are reading, and who may keep the result. A write takes its keys out. It has their hashes, because strings
-   * would stay in the heap. After a collision, a result is merely not kept.
+   * Maps the hash of each key that a thread is reading to the load that may cache it. A write removes its keys. Strings would stay in the
+   * heap, and a collision only costs a cache miss.
    */
   readonly #loading = new Map<number, unknown>()
   #isCompact = false
