@@ -1,4 +1,4 @@
-// A queue whose items can also be read by position. Positions increase and are never reused. Removing the first item is as cheap as adding
+// A queue whose items can also be read by position. Positions increase. Removing the first item is as cheap as adding
 // one. Also the memory for bytes that wait in a queue.
 
 /** Minimum number of removed items before their space in the array is freed. */
@@ -34,6 +34,11 @@ export class Fifo<T> {
 
   newest(): T | undefined {
     return this.length === 0 ? undefined : this.#items.at(-1)
+  }
+
+  /** Removes and returns the newest item. The next one gets its position. */
+  pop(): T | undefined {
+    return this.length === 0 ? undefined : this.#items.pop()
   }
 
   /** Removes and returns the oldest item. */

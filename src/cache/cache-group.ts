@@ -336,7 +336,11 @@ export class CacheGroup {
       try {
         return await work()
       } catch (error) {
-        if (!isNoLeader(error) || clock.monotonicMs() >= endMs) throw error
+        if (!isNoLeader(error)) throw error
+        if (clock.monotonicMs() >= endMs) {
+          const hasLeader = this.#deps.replicator.status().leader !== null
+          throw hasLeader ? new InsiError('READ_TIMEOUT', 'the leader is busy, or still taking over the cache') : error
+        }
         await delay(clock, POLL_MS)
       }
     }

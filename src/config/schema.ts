@@ -243,7 +243,7 @@ const raftSchema = section('Replication. Must be the same on every node. The def
   }),
   electionTimeout: option(duration({ minMs: 20, maxMs: 600_000 }).prefault('300ms'), {
     description:
-      'A follower starts an election if it has not heard from the leader for a random time between this value and twice this value.',
+      'A follower starts an election if it has not heard from the leader for a random time between this value and twice this value. While a node is under heavy load or has 500 connections, it waits at least 1.5 s, unless its connection to the leader is closed.',
   }),
   messageSizeMax: option(size({ minBytes: KIB, maxBytes: PEER_BATCH_SIZE_BYTES_MAX }).prefault('1MiB'), {
     description: 'Maximum size of the log entries in one message to a follower.',

@@ -111,9 +111,6 @@ export const BATCH_COMMANDS_MAX = 1024
 /** Operations in one commit, for protocols that allow larger transactions than HTTP, and comparisons before them. */
 export const GUARDED_COMMANDS_MAX = 32_768
 
-/** Operations and comparisons that a node processes at a time for one entity, so that others do not wait. A larger request runs alone. */
-export const PROCESSED_OPERATIONS_PER_ENTITY_MAX = 256
-
 /** Total size of the keys, values and events in one batch or txn, so that it fits into one message between nodes. */
 export const OPERATIONS_BYTES_MAX = 4 * 1024 * 1024
 
@@ -244,6 +241,7 @@ export const SCRUB_PAUSE_MS = 4 * 3_600_000
 
 /** Commands of one Redis connection that are processed together. */
 export const REDIS_COMMANDS_AT_ONCE_MAX = 1_000
+export const REDIS_READS_AT_ONCE_MAX = 256
 
 /** Keys that KEYS returns. */
 export const REDIS_KEYS_MAX = 1_000_000

@@ -108,6 +108,10 @@ export const OVERVIEW = route('node', VIEWER, {
           keyUuid: string('<uuid>'),
           name: string('myapp'),
           requestsPerSecond: quantity,
+          /** Its part of the recent work of all tenants, from 0 to 1. Earlier releases leave out this and `waiting`. */
+          workShare: optional(quantity),
+          /** Requests that wait in its lines. */
+          waiting: optional(count()),
           ...USED,
           quotaUsage: mapOf(nullable(quantity)),
         }),
@@ -117,7 +121,7 @@ export const OVERVIEW = route('node', VIEWER, {
   }),
   meaning:
     'Everything about the cluster that the console shows: `cluster` (the same as `cluster/status`, null without a leader), `problems` of the nodes, each with its runbook and what to do first, the tenants whose requests were `refused` in the last five minutes, the end of the archived log, up to when the cluster could be restored and why not further (`protection`), `operations` per second, total ' +
-    'usage, the tenants with the most requests and then those that use the most bytes, and the leadership and membership changes since this node started.',
+    'usage, the tenants with the largest `work_share` and then those that use the most bytes, and the leadership and membership changes since this node started.',
 })
 export type Overview = ValueOf<typeof OVERVIEW.output>
 

@@ -128,6 +128,7 @@ function nodeHeaders(ctx: RequestContext): string[] {
 function send(ctx: RequestContext, status: number, body: string, headers: HeaderList): void {
   const { read } = ctx.state
   const sizeBytes = Buffer.byteLength(body)
+  ctx.state.sentBytes = sizeBytes
   const [isLarge, isWaiting] = [sizeBytes > SMALL_RESPONSE_BYTES_MAX, ctx.res.socket === null]
   if (isLarge) holdUntilRead(ctx, sizeBytes)
   else if (isWaiting && !hold(ctx, sizeBytes + WAITING_RESPONSE_BYTES)) {

@@ -14,6 +14,7 @@ import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import type { ReplacementOrder } from '../contract/cluster-routes.ts'
 import type { ReplacementReport, WitnessReport } from '../contract/cluster-view.ts'
+import type { Ticket } from '../services/fairness/work-lines.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 
@@ -81,6 +82,10 @@ export interface RequestState {
   read: Consistency | null
   /** The memory of this request. Set once it has a caller. */
   held: HeldBytes | null
+  /** Set once it has passed its tenant's line. */
+  ticket: Ticket | null
+  /** The size of the response's body, unless that is a stream. */
+  sentBytes: number
   /** Memory for the responses that clients have not read yet. */
   unread: ByteBudget
   /** Measures where time is spent. Null for requests that are not measured. */

@@ -44,6 +44,7 @@ import { FIXED_OPTIONS } from '../replication/replica-options.ts'
 import type { ReplicaOptions } from '../replication/replica-options.ts'
 import { Replica } from '../replication/replica/replica.ts'
 import { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
+import { CommitTime } from '../services/fairness/commit-time.ts'
 import { HEAP_SHARES } from '../services/fairness/client-memory.ts'
 import { reservedSockets } from '../services/fairness/connection-room.ts'
 import { ClusterHistory } from '../services/observe/cluster-history.ts'
@@ -179,9 +180,14 @@ async function start(context: StartContext): Promise<RunningNode> {
   const hasCluster = (): boolean => !replacer.isLeaving && replica.status().clusterId !== null
   const metrics = new Metrics({ version, runtimeVersion: process.version, nodeId }, hasCluster)
   const history = new ClusterHistory(systemClock)
+  const commitTime = new CommitTime(systemClock)
   const observer: ReplicaObserver = {
     ...observerOf(metrics, history, replacer),
     onJoin: (change) => services.audit.onJoin(change),
+    onFlush: (flush) => {
+      metrics.replica.onFlush(flush)
+      commitTime.noteSync(flush.durationMs)
+    },
   }
   const { firstStart, replica, state, transport } = await openReplica(
     context,
@@ -189,6 +195,10 @@ async function start(context: StartContext): Promise<RunningNode> {
     observer,
     { onFatal: fatal.resolve, restart },
   )
+  const pings = systemClock.every(500, () => commitTime.noteRoundTrips([...transport.roundTripsMs().values()]), {
+    unref: true,
+  })
+  parts.add('commit time', async () => pings.cancel())
   const cacheFile = new ChunkFile(path.join(directory, 'cache'))
   // Another node leads by then, so that writing the file delays no one.
   parts.add('cache file', async () => services.cacheGroup.save(cacheFile))
@@ -213,6 +223,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     appliedEntries: (...range) => replica.appliedEntries(...range),
     snapshots: state,
     blobFiles,
+    commitTime,
     version,
     machineLoad: machineLoadOf(directory, systemClock),
     liveMembers: () => liveMembersOf(replica),

@@ -5,6 +5,9 @@ import { InsiError } from '../base/errors.ts'
 import { insiError, isErrorCode } from '../contract/errors.ts'
 import type { PeerChannel } from './replicator.ts'
 
+const NOT_ACCEPTED =
+  'The leader did not accept the request in time. It is busy, or still taking over the cache. Nothing was changed'
+
 const RETRY_MS = 20
 const POLL_MS = 50
 /** A request without a response is sent again after this time, or after half as long as it has taken so far. */
@@ -63,6 +66,7 @@ export class LeaderRequests {
     const startMs = clock.monotonicMs()
     let endMs = startMs + (request.totalMs ?? WAIT_MS)
     let leaderEndMs = Infinity
+    const firstEpoch = this.#channel.leadershipEpoch
     /** The attempts that may have taken effect. */
     let open: Promise<Result | 'forgotten'>[] = []
     for (;;) {
@@ -104,7 +108,8 @@ export class LeaderRequests {
       if (outcome !== undefined || isLate) {
         const result = await lateResultOf(open)
         if (result !== undefined) return result
-        if (isLate) throw noLeader ?? insiError('NO_LEADER')
+        const hasSameLeader = (isHere || address !== null) && this.#channel.leadershipEpoch === firstEpoch
+        if (isLate) throw hasSameLeader ? insiError('OVERLOADED', NOT_ACCEPTED) : (noLeader ?? insiError('NO_LEADER'))
         open = []
       }
       await delay(clock, RETRY_MS)

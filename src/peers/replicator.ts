@@ -69,6 +69,8 @@ export interface PeerChannel {
   respond<Type extends ServiceRequestType>(type: Type, responder: ServiceResponder<Type>): void
   /** Sets the function that returns whether this node is still copying content. Until it is done, it does not become a voter. */
   setCopying(isCopying: () => boolean): void
+  /** Until this monotonic time, Raft waits longer for silent members. */
+  bePatientUntil?(untilMs: number): void
   /** Calls `callback` after everything that is ready to run now. */
   schedule(callback: () => void): void
 }

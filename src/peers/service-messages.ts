@@ -169,6 +169,10 @@ export const SERVICE_REQUESTS = {
   'backup-waits': struct({}),
   /** The leader asks a member not to allow requests on credit for a while. See services/rates/credit.ts. */
   'credit-recall': struct({ subject: rateSubject, durationMs: uint }),
+  /** Asks a member which tenants it works for. See services/fairness/work-shares.ts. */
+  work: struct({}),
+  /** Tells a member that load may make the sender pause. See services/fairness/strain.ts. */
+  strained: struct({}),
 }
 
 /** The response to each type of request, in the same order. */
@@ -242,6 +246,12 @@ export const SERVICE_RESPONSES = {
   }),
   /** The credit that the member had used. It no longer owes these tokens. */
   'credit-recall': struct({ owed: uint }),
+  work: struct({
+    entities: list(
+      struct({ entityId: uint, perSecond: double, idleMs: double, busyLineCount: uint, waitingCount: uint }),
+    ),
+  }),
+  strained: struct({}),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

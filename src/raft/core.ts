@@ -85,6 +85,8 @@ export class Core {
   /** Ticks since this node last heard from a leader, granted a vote or started an election (§5.2). */
   electionElapsedTicks = 0
   electionTimeoutTicks = 0
+  /** Added to the time that a leader and its followers wait for each other, while load may make them pause. */
+  patienceTicks = 0
   /** Number of terms that this node has entered since it last knew a leader. */
   leaderlessTerms = 0
 

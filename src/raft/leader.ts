@@ -78,7 +78,7 @@ function noteDurableProgress(core: Core, lead: Leadership): void {
 /** A new leader has one election timeout to get responses. After that, a majority must have responded within the last one. */
 function mayStayLeader(core: Core, lead: Leadership): boolean {
   if (core.nowTick - lead.startedAtTick < core.options.electionTicks) return true
-  return lead.isQuorumActive(core.nowTick)
+  return lead.isQuorumActive(core.nowTick - core.patienceTicks)
 }
 
 /** Handles a response to entries or a heartbeat in this term. Any response shows that the member is available and follows this leader. */

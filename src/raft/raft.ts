@@ -79,8 +79,9 @@ export class Raft {
    * Advances the logical time by one tick. If the process was paused, the owner should not make up for all missed ticks at once. If not
    * `mayCampaign`, this member starts no elections, but still leads and votes.
    */
-  tick(mayCampaign = true): void {
+  tick(mayCampaign = true, patienceTicks = 0): void {
     const core = this.#core
+    core.patienceTicks = patienceTicks
     core.nowTick++
     core.noteCommits()
     if (core.leadership !== null) tickLeader(core, core.leadership)

@@ -39,6 +39,11 @@ import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness
 import { createConnectionRooms } from './fairness/connection-room.ts'
 import { NodeMemory, UNMEASURED } from './fairness/node-memory.ts'
 import type { ProcessMemory } from './fairness/node-memory.ts'
+import { CommitTime } from './fairness/commit-time.ts'
+import { watchStrain } from './fairness/strain.ts'
+import { WorkLines } from './fairness/work-lines.ts'
+import { WorkShares } from './fairness/work-shares.ts'
+import { BYTES_PER_UNIT } from './fairness/work.ts'
 import { createFirstCount } from './keys/first-count.ts'
 import { createKeyValues } from './keys/key-values.ts'
 import { LargeCommits } from './keys/large-commits.ts'
@@ -79,6 +84,8 @@ import { TransactionService } from './keys/transactions.ts'
 
 /** Maximum share of the public listener's connections for subscribers and watches, so that there is always room for requests. */
 const STREAMS_CONNECTION_SHARE = 0.8
+/** A quarter of what can wait for the log. */
+const WINDOW_BYTES_MAX = 16 * 1024 * 1024
 
 /** `clock` shows the time of this node, not of the cluster. */
 export interface ServicesDeps
@@ -96,6 +103,8 @@ export interface ServicesDeps
   readonly socketsMax?: number
   /** Default: no limit. */
   readonly processMemory?: ProcessMemory
+  /** Default: commits take no time. */
+  readonly commitTime?: CommitTime
   /** The content of blobs. */
   readonly blobFiles: BlobStorage
   /** Release version. */
@@ -135,7 +144,17 @@ export function createServices(given: ServicesDeps) {
   const commandBytesMax = config.limits.commandMemoryBytes ?? defaultCommandBytes(given.heapBytes)
   const memory = createClientMemory(given.heapBytes, commandBytesMax, given.socketsMax)
   const nodeMemory = new NodeMemory(localClock, given.processMemory ?? UNMEASURED, Object.values(memory))
-  const shared = { ...given, clock, localClock, commandOf, locks, memory, proposer, readGate }
+  const shares = new WorkShares(localClock, channel)
+  const lines = new WorkLines({
+    clock: localClock,
+    channel,
+    commitTime: given.commitTime ?? new CommitTime(localClock),
+    shares,
+    // A parsed request needs twice its size.
+    windowUnitsMax: Math.min(WINDOW_BYTES_MAX, memory.requests.accountBytesMax / 4) / BYTES_PER_UNIT,
+    excusedUntilMs: locks.excusedUntilMs,
+  })
+  const shared = { ...given, clock, localClock, commandOf, lines, locks, memory, shares, proposer, readGate }
   const loggingAs = (part: string) => ({ ...shared, log: given.log.child({ part }) })
 
   const { instanceSecret, previousInstanceSecret, rootPrefix } = config
@@ -237,6 +256,8 @@ export function createServices(given: ServicesDeps) {
     /** For the connections of each listener. */
     rooms,
     nodeMemory,
+    lines,
+    shares,
     admission: createAdmission({ ...reports, addresses, audit, clock, operations, rates, slowCommands: traffic.slow }),
     traffic,
     values: createKeyValues(shared, 'value'),
@@ -272,6 +293,7 @@ export function createServices(given: ServicesDeps) {
     ...reports,
     overview: () =>
       overviewOf({
+        shares,
         ...reports,
         backup: config.backup,
         cluster,
@@ -293,6 +315,13 @@ export function createServices(given: ServicesDeps) {
     /** The node starts and stops it. */
     upkeep: together([
       nodeMemory,
+      watchStrain({
+        clock: localClock,
+        channel,
+        lines,
+        shares,
+        connectionCount: () => rooms.public.count + rooms.redis.count,
+      }),
       purgeDriver,
       largeCommits,
       apiKeyKeeper,

@@ -10,6 +10,7 @@ import type { LogFields } from '../../src/base/log.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { eventually } from '../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import { useSteadyTime } from '../support/steady-time.ts'
 import { UNFINISHED_HEADERS_BYTES_MAX } from '../../src/http/connection-guard.ts'
 import { JSON_VALUES_MAX } from '../../src/http/request-fields.ts'
 import { LOGGED_PATH_CHARS_MAX } from '../../src/http/middleware/observe.ts'
@@ -17,6 +18,8 @@ import { LOGGED_PATH_CHARS_MAX } from '../../src/http/middleware/observe.ts'
 /** The limits grow with this option. */
 const SMALLEST = 'limits: { commandMemory: 128MiB }'
 const MIB = 1024 * 1024
+
+useSteadyTime()
 
 let node: HttpNode
 let sockets: net.Socket[] = []
@@ -73,10 +76,11 @@ test.each([
   ['set', LARGE_SET],
   ['batch', LARGE_BATCH],
 ])(
-  'the large requests of a key are processed one after the other, and do not delay others (%s)',
+  'beside another tenant, the large requests of a key are processed one after the other, and do not delay others (%s)',
   async (route, body) => {
     node = await HttpNode.start({ config: SMALLEST })
     const [greedy, other] = [await node.createKey(), await node.createKey()]
+    await isServed(other)
     const held: (() => void)[] = []
     const propose = node.replicator.propose.bind(node.replicator)
     node.replicator.propose = async (command) => {

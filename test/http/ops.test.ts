@@ -228,3 +228,15 @@ describe('metrics', () => {
     }
   })
 })
+
+test.each([
+  [5_000, 200],
+  [100, 503],
+])('a node that is 2,000 entries behind and applies %d in half a second answers %d', async (count, status) => {
+  pass(500)
+  for (let step = 1; step <= 8; step += 1) {
+    node.replicator.changeStatus({ clusterCommitIndex: step * count + 2_000, appliedIndex: step * count })
+    pass(500)
+  }
+  expect((await get('/readyz')).status).toBe(status)
+})

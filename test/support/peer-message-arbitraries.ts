@@ -166,6 +166,8 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   }),
   fc.record({ type: type('parcel'), id: uint, number: fc.option(uint) }),
   fc.record({ type: type('backup-waits') }),
+  fc.record({ type: type('work') }),
+  fc.record({ type: type('strained') }),
   fc.record({
     type: type('credit-recall'),
     subject: fc.record({
@@ -279,6 +281,13 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({ type: type('parcel'), piece: fc.option(fewBytes), sizeBytes: uint }),
   fc.record({ type: type('backup-waits') }),
   fc.record({ type: type('credit-recall'), owed: uint }),
+  fc.record({ type: type('strained') }),
+  fc.record({
+    type: type('work'),
+    entities: fc.array(
+      fc.record({ entityId: uint, perSecond: uint, idleMs: uint, busyLineCount: uint, waitingCount: uint }),
+    ),
+  }),
 )
 
 /** Any message that one node may send to another. */

@@ -3257,6 +3257,8 @@ routes:
             key_uuid: string
             name: string
             requests_per_second: number
+            work_share?: number
+            waiting?: integer
             bytes_on_disk: integer
             bytes_in_memory: integer
             events: integer

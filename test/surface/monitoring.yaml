@@ -552,6 +552,16 @@ metrics:
     unit: requests
     labels:
       entity: any
+  insi_entity_work:
+    type: gauge
+    unit: none
+    labels:
+      entity: any
+  insi_entity_waiting_requests:
+    type: gauge
+    unit: requests
+    labels:
+      entity: any
   insi_entity_rate_limited_total:
     type: counter
     unit: requests

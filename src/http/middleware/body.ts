@@ -1,5 +1,5 @@
-// Reads the request body up to its size limit. This happens after authentication, so that unknown callers cannot use up the memory of
-// the node.
+// Reads the request body up to its size limit, and keeps it unparsed while the request waits in line. This happens after authentication,
+// so that unknown callers cannot use up the memory of the node.
 import type { IncomingHttpHeaders } from 'node:http'
 import { addChunk } from '../../base/chunks.ts'
 import { delay } from '../../base/clock.ts'
@@ -7,24 +7,17 @@ import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
-import {
-  BODY_DISCARD_BYTES_MAX,
-  OPERATIONS_BODY_BYTES_MAX,
-  WAITING_MS_MAX,
-  WAITING_REQUESTS_PER_ENTITY_MAX,
-} from '../../contract/limits.ts'
+import { BODY_DISCARD_BYTES_MAX, OPERATIONS_BODY_BYTES_MAX } from '../../contract/limits.ts'
 import type { ByteBudget, HeldBytes } from '../../services/fairness/byte-budget.ts'
-import { Turns } from '../../services/fairness/turns.ts'
+import { UNITS } from '../../services/fairness/work.ts'
 import type { Middleware, RequestContext } from '../context.ts'
 import { joined } from '../joined-bytes.ts'
 import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../request-fields.ts'
 import { requireMemory } from './hold-memory.ts'
+import { WITH_OPERATIONS } from './limit-rates.ts'
+import { waitInLine } from './wait-in-line.ts'
+import type { LineDeps } from './wait-in-line.ts'
 
-/**
- * Size of the bodies that a node processes at a time for one entity. Without this, one busy entity could delay all others. A larger body is
- * processed alone, and small ones are always processed immediately.
- */
-const PROCESSED_BYTES_PER_ENTITY_MAX = 1024 * 1024
 export const SMALL_BODY_BYTES_MAX = 16 * 1024
 
 /** The client has disconnected, so no response can be sent. */
@@ -46,23 +39,16 @@ const TINY_BODY_BYTES_MAX = 256
 
 interface Limits {
   readonly arriving: ByteBudget
-  readonly turns: Turns
+  readonly deps: LineDeps
   readonly paced: ReturnType<typeof parsePacer>
 }
 
-export function readBody({ clock }: { readonly clock: Clock }, arriving: ByteBudget): Middleware {
-  const limits = {
-    paced: parsePacer(clock),
-    arriving,
-    turns: new Turns({
-      runningMax: PROCESSED_BYTES_PER_ENTITY_MAX,
-      waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
-      patience: { clock, waitMsMax: WAITING_MS_MAX },
-    }),
-  }
+export function readBody(deps: LineDeps & { readonly clock: Clock }, arriving: ByteBudget): Middleware {
+  const limits = { paced: parsePacer(deps.clock), arriving, deps }
   return (ctx, next) => {
     const bytesMax = ctx.state.endpoint?.bodyBytesMax ?? 0
-    if ((ctx.req.method !== 'POST' && ctx.req.method !== 'PUT') || bytesMax === 0) return next()
+    if ((ctx.req.method !== 'POST' && ctx.req.method !== 'PUT') || bytesMax === 0)
+      return waitInLine(ctx, deps, UNITS.httpRequest)?.then(next) ?? next()
     ctx.state.trace?.enter('body')
     return collectThen(ctx, limits, bytesMax, next)
   }
@@ -77,7 +63,7 @@ export function requireNoEncoding(headers: IncomingHttpHeaders): void {
 
 async function collectThen(
   ctx: RequestContext,
-  { arriving, paced, turns }: Limits,
+  { arriving, deps, paced }: Limits,
   bytesMax: number,
   next: () => Promise<void>,
 ): Promise<void> {
@@ -92,40 +78,36 @@ async function collectThen(
   try {
     ctx.state.body = await collect(ctx, held, bytesMax)
     const { length } = ctx.state.body
-    if (length > SMALL_BODY_BYTES_MAX && caller !== null) {
-      const process = async (): Promise<void> => {
-        held.release()
-        if (ctx.res.destroyed) throw new RequestAborted()
-        holdParsed(ctx)
-        return next()
-      }
-      if (ctx.state.endpoint?.route.commands !== true)
-        return await turns.run(caller.entityId, () => paced(process), length)
-      // Redis commands can wait for their rate limit, so their turn ends when they are parsed.
-      const begun = Promise.withResolvers<void>()
-      await Promise.all([
-        begun.promise,
-        turns.run(caller.entityId, () => paced(async () => begun.resolve(process())), length),
-      ])
-      return
+    const isLarge = length > SMALL_BODY_BYTES_MAX && caller !== null
+    const valueCount = countValuesOf(ctx)
+    const units = UNITS.httpRequest + length * UNITS.receivedByte + valueCount * UNITS.jsonValue
+    // The line of a batch depends on its operations. A small one waits in its handler, and for a large one, a guess must do.
+    const isBatch = WITH_OPERATIONS.has(ctx.state.endpoint?.route)
+    const kind = isBatch && isLarge && ctx.state.body.includes('"cache"') ? 'cacheWrite' : undefined
+    const waiting = isLarge || !isBatch ? waitInLine(ctx, deps, units, kind) : undefined
+    if (waiting !== undefined) {
+      if (!isLarge) requireMemory(ctx, length)
+      await waiting
     }
+    const process = (): Promise<void> => {
+      held.release()
+      // Strings can need two bytes for each character.
+      if (length > TINY_BODY_BYTES_MAX) requireMemory(ctx, 2 * length + VALUE_BYTES * valueCount)
+      return next()
+    }
+    await (isLarge
+      ? paced(async () => (ctx.res.destroyed ? Promise.reject(new RequestAborted()) : process()))
+      : process())
   } finally {
     held.release()
   }
-  holdParsed(ctx)
-  await next()
 }
 
-/** Strings can need two bytes for each character. */
-function holdParsed(ctx: RequestContext): void {
-  const { body } = ctx.state
-  if (body.length <= TINY_BODY_BYTES_MAX) return
-  const valuesMax = ctx.state.endpoint?.route.commands === true ? PIPELINE_VALUES_MAX : JSON_VALUES_MAX
+function countValuesOf({ state: { body, endpoint } }: RequestContext): number {
+  if (body.length <= TINY_BODY_BYTES_MAX) return 0
+  const valuesMax = endpoint?.route.commands === true ? PIPELINE_VALUES_MAX : JSON_VALUES_MAX
   // Searching all of a longer body would block other requests.
-  requireMemory(
-    ctx,
-    2 * body.length + VALUE_BYTES * countValues(body.subarray(0, OPERATIONS_BODY_BYTES_MAX), valuesMax),
-  )
+  return countValues(body.subarray(0, OPERATIONS_BODY_BYTES_MAX), valuesMax)
 }
 
 function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promise<Buffer> {

@@ -38,7 +38,7 @@ export function errors({ clock, config, log, nodeId, services }: HttpDeps): Midd
       await next()
     } catch (error) {
       if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
-      if (error instanceof RequestAborted) {
+      if (error instanceof RequestAborted || (ctx.req.socket.destroyed && limitNameOf(error) === 'waitingRequests')) {
         // The client does not receive this status. It keeps the metrics from counting the request as successful.
         ctx.res.statusCode = CLIENT_CLOSED_REQUEST
         return

@@ -30,7 +30,7 @@ export function limitAddress({ services, trustedProxies }: AppDeps): Middleware 
 }
 
 /** Their handlers call limitOperations() when they know the number of operations. */
-const WITH_OPERATIONS: ReadonlySet<Route> = new Set<Route>(Object.values(TRANSACTIONS))
+export const WITH_OPERATIONS: ReadonlySet<Route | undefined> = new Set<Route>(Object.values(TRANSACTIONS))
 
 export function limitKey({ services: { admission } }: HttpDeps): Middleware {
   return (ctx, next) => {

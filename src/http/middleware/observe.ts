@@ -48,6 +48,8 @@ export function observeRequests(deps: AppDeps): Middleware {
       input: null,
       read: null,
       held: null,
+      ticket: null,
+      sentBytes: 0,
       unread,
       trace: null,
       isExplained: false,

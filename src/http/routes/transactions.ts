@@ -8,11 +8,13 @@ import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import type { OPERATION_RESULT } from '../../contract/transaction-routes.ts'
 import type { Admission } from '../../services/admission.ts'
 import type { Caller } from '../../services/core/caller.ts'
+import { UNITS, workKindOf } from '../../services/fairness/work.ts'
 import { rejectionText } from '../../services/keys/key-values.ts'
 import type { ParsedOperation } from '../../services/core/operation-commands.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { limitOperations } from '../middleware/limit-rates.ts'
+import { waitInLine } from '../middleware/wait-in-line.ts'
 import { payloadWords } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
@@ -20,14 +22,24 @@ import { warnOfEvent, warnOfFloor } from './warnings.ts'
 
 const BATCH = payloadWords('batch')
 
-export function transactionHandlers({ services }: HttpDeps): Handlers {
+export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
   const { transactions } = services
+  const wait = (ctx: RequestContext, operations: readonly object[], isRead: boolean) => {
+    const usesCache = operations.some((one) => 'space' in one && one.space === 'cache')
+    const units = UNITS.httpRequest + operations.length * UNITS.operation + ctx.state.body.length * UNITS.receivedByte
+    return waitInLine(ctx, { reader, services }, units, workKindOf(usesCache ? 'cache' : 'value', isRead))
+  }
   return {
     ...routeHandler(
       TRANSACTIONS.batch,
       async ({ operations }, { caller, ctx, fields, signal }) => {
         if (operations.length === 0) throw insiError('MISSING_FIELD', BATCH.missing('operations'))
         await limit(services.admission, caller, operations)
+        await wait(
+          ctx,
+          operations,
+          operations.every(({ op }) => op === 'get'),
+        )
         const results = await transactions.batch(caller, operations, signal)
         warnOfAll(ctx, fields, 'operations', operations, results)
         const shown = results.map((result, at) => {
@@ -45,6 +57,7 @@ export function transactionHandlers({ services }: HttpDeps): Handlers {
       TRANSACTIONS.txn,
       async (request, { caller, ctx, fields, headers, signal }) => {
         await limit(services.admission, caller, request.then, request.else)
+        await wait(ctx, [...request.compare, ...request.then, ...request.else], false)
         const { succeeded, revision, results } = await transactions.txn(caller, request, signal)
         const branch = succeeded ? 'then' : 'else'
         warnOfAll(ctx, fields, branch, request[branch], results)

@@ -2,6 +2,8 @@
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
+import type { Ticket } from '../../services/fairness/work-lines.ts'
+import { UNITS } from '../../services/fairness/work.ts'
 import type { Later } from '../commands/call.ts'
 import { hasFlag, isForWorkers, waitOf } from '../commands/command.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
@@ -19,9 +21,10 @@ import { auditFlushes, runFlush } from './flushes.ts'
 import { firstRunOf, groupAt, isGroupable } from './groups.ts'
 import { jobOf, replyOf, runJobs } from './job.ts'
 import { untilCostlyRead } from './joined-reads.ts'
+import { enterLine } from './lines.ts'
 import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
-import { admit, charge, hasZeroRate, ratePerSecondOf } from './rate-limits.ts'
+import { admit, charge, hasZeroRate, ratePerSecondOf, requireValid } from './rate-limits.ts'
 import { Regrouping } from './regrouping.ts'
 import { REPLY_BYTES_AT_ONCE, contextOf, onlyReads, prepare, requireDatabase } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
@@ -42,6 +45,9 @@ export class Dispatcher implements Dispatching {
   readonly #meter: Meter
   #regrouping: Regrouping | undefined
   #answerCount = 0
+  #ticket: Ticket | undefined
+  /** The size of the unsent replies when the current commands began. */
+  #repliedBytes = 0
   /** A command gets no reply, so the following ones must not get any either. */
   #isSilent = false
   /** Why no more commands of this connection run. */
@@ -92,11 +98,15 @@ export class Dispatcher implements Dispatching {
       if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
       await connection.authenticated()
       const requests = await prepareTransaction(connection)
+      await this.#enterLine(requests)
       this.#meter.onAdmitted()
       if (connection.tracker !== null) await track(connection.tracker, requests, true)
       this.#holdOwnMessages(requests)
       // An AUTH changes who would be charged.
-      const runOwn = (args: Args) => this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
+      const runOwn = (args: Args) => {
+        this.#ticket?.leave()
+        return this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
+      }
       await runTransaction(this.#errand, requests, runOwn, (runningMs) =>
         this.#meter.onFailedTransaction(requests, runningMs),
       )
@@ -176,12 +186,15 @@ export class Dispatcher implements Dispatching {
         const admitted = this.#admit(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
         if (admitted !== undefined) await admitted
         admittedCount = Math.max(admittedCount, end)
+        const entered = this.#enterLine(group)
+        if (entered !== undefined) await entered
         await this.#sendOnItsWay(group)
       } catch (error) {
         // The rest of the group has not run then, and perhaps only one kind of its commands is refused.
         if (isSizeRefusal(error) && firstRunOf(group, accessOf).length < group.length) refusedEnd = end
         else for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
       }
+      this.#leaveLine()
       meter.end()
     }
     if (this.#owed !== null) await this.#settle()
@@ -221,6 +234,26 @@ export class Dispatcher implements Dispatching {
       .flush()
       .then(() => connection.nextTurn())
       .then(wait)
+  }
+
+  /** Returns a promise only if the commands have to wait. */
+  #enterLine(requests: readonly Request[]): Promise<void> | undefined {
+    const connection = this.#connection
+    const ticket = enterLine(connection, requests)
+    this.#repliedBytes = connection.out.sizeBytes
+    if (!(ticket instanceof Promise)) return void (this.#ticket = ticket)
+    return ticket.then((given) => {
+      this.#ticket = given
+      connection.noteQueued()
+      this.#meter.onAdmitted()
+      if (connection.hasQuit || connection.hasMoved()) throw new RedisError('ERR the connection was closed')
+      requireValid(connection)
+    })
+  }
+
+  #leaveLine(): void {
+    this.#ticket?.end(Math.max(0, this.#connection.out.sizeBytes - this.#repliedBytes) * UNITS.sentByte)
+    this.#ticket = undefined
   }
 
   /** Answers the first requests of a group. */
@@ -273,7 +306,14 @@ export class Dispatcher implements Dispatching {
 
   get #errand(): Errand {
     const connection = this.#connection
-    return { connection, caller: connection.caller, jobs: this.#jobs, answer: this.#reply, report: this.#report }
+    return {
+      connection,
+      caller: connection.caller,
+      jobs: this.#jobs,
+      ticket: this.#ticket,
+      answer: this.#reply,
+      report: this.#report,
+    }
   }
 
   readonly #reply = (request: Request, reply: Reply, report?: CommandReport): void => {

@@ -1,10 +1,6 @@
 // Cuts a pipeline into groups of commands that go the same way together.
 import { must } from '../../base/assert.ts'
-import {
-  OPERATIONS_BYTES_MAX,
-  PROCESSED_OPERATIONS_PER_ENTITY_MAX,
-  REDIS_COMMANDS_AT_ONCE_MAX,
-} from '../../contract/limits.ts'
+import { OPERATIONS_BYTES_MAX, REDIS_READS_AT_ONCE_MAX, REDIS_COMMANDS_AT_ONCE_MAX } from '../../contract/limits.ts'
 import { COMMANDS } from '../commands/table.ts'
 import { word } from '../protocol/arguments.ts'
 import { onlyReads } from './request.ts'
@@ -25,7 +21,7 @@ export function isGroupable([name, child]: readonly Buffer[]): boolean {
 /** The group that begins with the request at `start`. It has only reads, or begins and ends with a write. */
 export function groupAt(requests: readonly Request[], start: number, operationsMax: number): readonly Request[] {
   const isReading = onlyReads(must(requests[start], 'it is in range'))
-  const countMax = isReading ? PROCESSED_OPERATIONS_PER_ENTITY_MAX : REDIS_COMMANDS_AT_ONCE_MAX
+  const countMax = isReading ? REDIS_READS_AT_ONCE_MAX : REDIS_COMMANDS_AT_ONCE_MAX
   let end = start + 1
   let count = 0
   let sizeBytes = 0

@@ -5,6 +5,7 @@ import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
+import { UNITS } from '../../services/fairness/work.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { TableEntry } from '../commands/command.ts'
@@ -61,7 +62,7 @@ export class Meter {
     noteTraffic(this.#connection, request, this.startedMs)
   }
 
-  /** Call this if the commands had to wait for their rate limits. */
+  /** Call this if the commands had to wait for their rate limits, or in their line. */
   onAdmitted(): void {
     this.#admittedMs = this.#connection.deps.clock.monotonicMs()
   }
@@ -82,13 +83,16 @@ export class Meter {
 
   /** Call end() after the last command. `error` can be encoded. */
   count(request: Request, error?: Error | Buffer, report?: CommandReport): void {
-    const { deps, hasWaited, tenant } = this.#connection
+    const connection = this.#connection
+    const { deps, hasWaited, tenant } = connection
     const { command } = request
     const nowMs = deps.clock.monotonicMs()
     const durationMs = nowMs - this.startedMs
     // Outside of a transaction, a command that lists keys works from its admission to its reply.
     const hasListed = command.list !== undefined && !this.#connection.transaction.isOpen
     const runningMs = hasListed ? nowMs - this.#admittedMs : (report?.runningMs ?? 0)
+    if (report?.runningMs && connection.isLoggedIn)
+      deps.services.shares.add(connection.caller.entityId, report.runningMs * UNITS.runningMs, nowMs)
     const isSlow = durationMs >= SLOW_REQUEST_MS_MIN
     const mayBeCause = isSlow && runningMs > 0
     if (error !== undefined || mayBeCause || !this.#isLikeLast(request, isSlow)) this.end()

@@ -107,6 +107,6 @@ async function wait(connection: RedisConnection, { limit, retryAfterMs }: NonNul
   requireValid(connection)
 }
 
-function requireValid({ caller, deps }: RedisConnection): void {
+export function requireValid({ caller, deps }: RedisConnection): void {
   if (hasLostAccess(deps.reader, deps.clock, caller)) throw insiError('AUTHENTICATION_FAILED')
 }

@@ -2,6 +2,7 @@
 import { asError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX, SERVED_BYTES_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
+import type { Ticket } from '../../services/fairness/work-lines.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import { authorize, needsDatabase, routeOf } from '../commands/access.ts'
@@ -40,6 +41,7 @@ export interface Errand {
   readonly connection: RedisConnection
   readonly caller: Caller
   readonly jobs: JobSender
+  readonly ticket: Ticket | undefined
   /** Call this for the requests in their order. `report` is that of the executor. */
   readonly answer: (request: Request, reply: Reply, report?: CommandReport) => void
   /** Call this for each job, because some of what it does is only known afterward. */

@@ -71,6 +71,12 @@ export class ConnectionMemory {
     ]
   }
 
+  /** What the current commands hold, and others may wait for. */
+  get heldKinds(): ('arriving' | 'commands')[] {
+    const held = { arriving: this.#arriving, commands: this.#commands }
+    return (['arriving', 'commands'] as const).filter((kind) => held[kind].sizeBytes > 0)
+  }
+
   get sizeBytes(): number {
     return this.#all.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
   }

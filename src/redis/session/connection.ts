@@ -567,7 +567,7 @@ export class RedisConnection {
   #expectRest(): boolean {
     this.#parser.dropParsed()
     if (!this.memory.setArriving(this.#parser.wantedBytes)) {
-      if (this.#hasWaitedEnough)
+      if (this.#hasWaitedEnough('arriving'))
         throw new Shortage('ERR too many commands are arriving at the same time', { limit: 'arrivingMemory' })
       return false
     }
@@ -575,10 +575,17 @@ export class RedisConnection {
     return true
   }
 
-  get #hasWaitedEnough(): boolean {
+  #hasWaitedEnough(memory: 'arriving' | 'commands'): boolean {
     if (this.#heldBackSinceMs === null) return false
     const excusedMs = this.#caller === null ? -Infinity : this.deps.services.locks.excusedUntilMs(this.#caller.entityId)
-    return this.deps.clock.monotonicMs() - Math.max(this.#heldBackSinceMs, excusedMs) >= WAITING_MS_MAX
+    const sinceMs = Math.max(this.#heldBackSinceMs, excusedMs, this.tenant.queuedUntilMs[memory])
+    return this.deps.clock.monotonicMs() - sinceMs >= WAITING_MS_MAX
+  }
+
+  /** Call this when commands have waited in a line. They will free their memory, so those that need it keep waiting. */
+  noteQueued(): void {
+    if (this.tenant === NO_TENANT) return
+    for (const memory of this.memory.heldKinds) this.tenant.queuedUntilMs[memory] = this.deps.clock.monotonicMs()
   }
 
   /** A command waits for memory, but not forever, because the client that holds it may wait for this one. */
@@ -590,7 +597,7 @@ export class RedisConnection {
       const nowMs = this.deps.clock.monotonicMs()
       // Otherwise, each command of a long pipeline would wait again.
       const isHopeless = isTooLarge || nowMs - this.#refusedAtMs < WAITING_MS_MAX
-      if (this.#heldBackSinceMs === null || (!isHopeless && !this.#hasWaitedEnough)) return 'wait'
+      if (this.#heldBackSinceMs === null || (!isHopeless && !this.#hasWaitedEnough('commands'))) return 'wait'
       this.#refusedAtMs = nowMs
       this.#refusal = isTooLarge
         ? new RedisError('ERR the command has too many arguments for the memory of this node', {

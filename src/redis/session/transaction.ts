@@ -1,6 +1,6 @@
 // The keys that a client watches, and the commands that it has queued since MULTI. See dispatch/exec.ts for how they run.
 import { bytes, list } from '../../base/binary-fields.ts'
-import { GUARDED_COMMANDS_MAX, PROCESSED_OPERATIONS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { GUARDED_COMMANDS_MAX, REDIS_READS_AT_ONCE_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
@@ -67,8 +67,8 @@ export class Transaction {
     if (this.watched.length + keys.length > GUARDED_COMMANDS_MAX)
       throw new RedisError(`ERR a connection can watch at most ${GUARDED_COMMANDS_MAX} keys`, { limit: 'watchedKeys' })
     const places = this.#kept(keys).map((key) => ({ space, key }))
-    for (let start = 0; start < places.length; start += PROCESSED_OPERATIONS_PER_ENTITY_MAX) {
-      const part = places.slice(start, start + PROCESSED_OPERATIONS_PER_ENTITY_MAX)
+    for (let start = 0; start < places.length; start += REDIS_READS_AT_ONCE_MAX) {
+      const part = places.slice(start, start + REDIS_READS_AT_ONCE_MAX)
       pace.spend(0, part.length)
       await pace.pause()
       await transactions.read(caller, part, (_, entries) => {

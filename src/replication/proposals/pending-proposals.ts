@@ -64,8 +64,8 @@ export function noLeader(): InsiError {
 }
 
 /** The write was definitely not applied because the node is overloaded. */
-export function overloaded(): InsiError {
-  return new LimitError('pendingWrites', 'OVERLOADED', 'too many writes are already waiting. Nothing was changed')
+export function overloaded(reason = 'too many writes are already waiting'): InsiError {
+  return new LimitError('pendingWrites', 'OVERLOADED', `${reason}. Nothing was changed`)
 }
 
 /** The write may have been applied, may still be applied, or may never be applied. */
@@ -86,8 +86,6 @@ export class PendingProposals {
   #queue: Proposal[] = []
   #queueHead = 0
   #appliedTerm: Term = 0
-  /** The leader is not accepting more proposals at the moment. If a proposal times out, the reason is overload and not a missing leader. */
-  isHeldBack = false
 
   constructor(limits: ProposalLimits) {
     this.#limits = limits
@@ -227,7 +225,7 @@ export class PendingProposals {
   }
 
   /** Fails proposals that have been waiting for too long. */
-  expire(nowMs: number): void {
+  expire(nowMs: number, hasLeader = false): void {
     const { leaderWaitMs, proposalTimeoutMs } = this.#limits
     for (const [proposal, { atMs, result }] of this.#applied)
       if (nowMs - atMs >= PHASES_WAIT_MS) this.resolve(proposal, result)
@@ -236,7 +234,8 @@ export class PendingProposals {
     for (const proposal of this.#pending) {
       const ageMs = nowMs - proposal.submittedMs
       if (ageMs < leaderWaitMs) return
-      if (proposal.state === 'queued') this.reject(proposal, this.isHeldBack ? overloaded() : noLeader())
+      if (proposal.state === 'queued')
+        this.reject(proposal, hasLeader ? overloaded('the leader did not accept the write in time') : noLeader())
       else if (ageMs >= proposalTimeoutMs) this.reject(proposal, outcomeUnknown('the write was not committed in time'))
     }
   }

@@ -99,7 +99,7 @@ export class ReplicaMember {
     this.#loop.requestTurn()
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, patienceTicks: number): void {
     this.#proposalRelay.tick(nowMs)
     this.#apply.tick(nowMs)
     this.keeper.tick(nowMs)
@@ -115,7 +115,7 @@ export class ReplicaMember {
       this.#sender.cancelNeedless(peers)
     }
     if (this.#deps.diskRoom.room !== 'ample') this.#cutter.cutIfDue(this.#deps.state.appliedIndex)
-    this.#loop.tell((raft) => raft.tick(!this.keeper.isQuiet(nowMs)))
+    this.#loop.tell((raft) => raft.tick(!this.keeper.isQuiet(nowMs), patienceTicks))
   }
 
   requestTurn(): void {

@@ -51,7 +51,6 @@ export class ProposalRelay {
       return
     }
     if (!proposals.hasQueued) return
-    proposals.isHeldBack = false
     const { leader } = raft
     const raftAddress = leader === null ? undefined : addresses.addressOf(leader)
     if (raftAddress !== undefined) this.#forwarder.forward(raftAddress, nowMs, raft.term)
@@ -180,7 +179,6 @@ export class ProposalRelay {
       if (batch.length === 0) continue
       const commands = batch.map((proposal) => proposal.command)
       const result = this.#stamp(commands) ? raft.propose(commands, noteFor(batch)) : NOT_YET
-      proposals.isHeldBack = !result.ok && result.reason === 'overloaded'
       if (!result.ok) {
         proposals.putBack(batch)
         return

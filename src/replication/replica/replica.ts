@@ -321,10 +321,11 @@ export class Replica {
 
   #tick(): void {
     const nowMs = this.#deps.clock.monotonicMs()
-    this.#proposals.expire(nowMs)
-    this.#reads.expire(nowMs, (this.#member?.raft.leader ?? null) !== null, this.#deps.diskRoom.room === 'full')
+    const hasLeader = (this.#member?.raft.leader ?? null) !== null
+    this.#proposals.expire(nowMs, hasLeader)
+    this.#reads.expire(nowMs, hasLeader, this.#deps.diskRoom.room === 'full')
     if (this.#quarantined !== null) return
-    this.#member?.tick(nowMs)
+    this.#member?.tick(nowMs, this.channel.patienceTicksAt(nowMs))
     this.#repairing.tick(nowMs)
   }
 

@@ -11,8 +11,12 @@ import type { Member, MemberId } from '../../raft/types.ts'
 import type { CommandVersions } from '../membership/command-versions.ts'
 import type { AddressBook } from '../membership/peers.ts'
 import type { PeerRequests } from '../peer-requests.ts'
+import { tickTiming } from '../replica-options.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
 import type { ReplicaMember } from './member.ts'
+
+/** An election must still end before requests stop waiting for a leader. */
+const PATIENT_TIMEOUT_MS = 1_500
 
 export interface ServiceChannelDeps extends Pick<ReplicaDeps, 'formats' | 'identity' | 'options' | 'schedule'> {
   /** Null while the node is joining or does not serve requests. */
@@ -34,9 +38,21 @@ export class ServiceChannel {
   #knownIds: MemberIds | null = null
   /** Whether this node is still copying content from others. */
   isCopying: () => boolean = () => false
+  #patientUntilMs = -Infinity
 
   constructor(deps: ServiceChannelDeps) {
     this.#deps = deps
+  }
+
+  bePatientUntil(untilMs: number): void {
+    this.#patientUntilMs = untilMs
+  }
+
+  /** How much longer than usual Raft waits for silent members. That only affects availability, never safety. */
+  patienceTicksAt(nowMs: number): number {
+    const { options } = this.#deps
+    if (nowMs >= this.#patientUntilMs) return 0
+    return Math.round(Math.max(0, PATIENT_TIMEOUT_MS - options.electionTimeoutMs) / tickTiming(options).tickMs)
   }
 
   get leadsSinceMs(): number | null {

@@ -56,8 +56,8 @@ export class BlobService {
   /** Content whose blob is being searched for. A search misses a blob that is moved in the meantime. */
   readonly #searches = new Set<{ readonly contentId: Buffer; isFound: boolean }>()
 
-  constructor(node: BlobNode & Parts<'memory'>) {
-    const transfers = new Transfers(node.memory.transfers)
+  constructor(node: BlobNode & Parts<'lines' | 'memory'>) {
+    const transfers = new Transfers(node.memory.transfers, node.lines)
     const exchange = new ContentExchange(node)
     const fetcher = new ContentFetcher({ ...node, exchange })
     const repair = new ContentRepair({ ...node, fetcher })
@@ -227,6 +227,7 @@ export class BlobService {
       for (let at = start; at < end;) {
         const blockBytes = isCrowded() ? BLOB_CROWDED_BYTES : BLOB_READ_BYTES
         const blockEnd = isWhole ? Math.min(end, at - (at % blockBytes) + blockBytes) : end
+        await transfers.admit(blob.entityId, blockEnd - at)
         const block = isWhole
           ? await transfers.read(blob.entityId, at - start, content.read.bind(content, at, blockEnd - at))
           : null

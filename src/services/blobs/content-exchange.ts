@@ -5,7 +5,10 @@ import { delay } from '../../base/clock.ts'
 import { BLOB_CROWDED_BYTES, BLOB_PIECE_TIMEOUT_MS, BLOB_POLL_MS } from '../../contract/limits.ts'
 import type { ServiceRequestOf, ServiceResponseTo } from '../../peers/service-messages.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { Parts } from '../core/parts.ts'
 import { Turns } from '../fairness/turns.ts'
+import { NO_TENANT } from '../fairness/work-shares.ts'
+import { UNITS } from '../fairness/work.ts'
 import type { BlobNode } from './blob-storage.ts'
 import type { ContentWriter } from './content-writer.ts'
 
@@ -28,12 +31,12 @@ const NOTHING = Buffer.alloc(0)
 const AHEAD_BYTES = BLOB_PIECES_PER_TRANSFER_MAX * BLOB_PIECE_BYTES
 
 export class ContentExchange {
-  readonly #deps: BlobNode
+  readonly #deps: BlobNode & Parts<'lines'>
   /** Content that is arriving on this node. */
   readonly #arriving = new Map<string, ContentWriter>()
   readonly #pieces = new Turns({ runningMax: BLOB_PIECES_IN_FLIGHT_MAX, waitingMax: Infinity })
 
-  constructor(deps: BlobNode) {
+  constructor(deps: BlobNode & Parts<'lines'>) {
     this.#deps = deps
     deps.channel.respond('blob-read', (request) => this.#answer(request))
   }
@@ -101,7 +104,11 @@ export class ContentExchange {
   }
 
   async #piece(address: string, request: Omit<ReadRequest, 'type'>): Promise<Buffer> {
-    const { data } = await this.#ask(address, request)
+    // Pieces share their connection with the log, so they weigh as much.
+    // Each peer has its own line, so that a silent one does not hold up the others.
+    const owner = NO_TENANT - 1 - this.#deps.channel.otherAddresses().indexOf(address)
+    const ticket = await this.#deps.lines.enter(owner, 'file', request.length * UNITS.receivedByte)
+    const { data } = await this.#ask(address, request).finally(() => ticket.end())
     if (data.length !== request.length) throw new SourceFailed()
     return Buffer.from(data.buffer, data.byteOffset, data.length)
   }

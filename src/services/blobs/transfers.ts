@@ -6,6 +6,8 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { Caller } from '../core/caller.ts'
 import type { ByteBudget } from '../fairness/byte-budget.ts'
 import { Turns } from '../fairness/turns.ts'
+import type { WorkLines } from '../fairness/work-lines.ts'
+import { UNITS } from '../fairness/work.ts'
 
 /** Up to this many transfers get larger buffers, which are faster. */
 export const FEW_TRANSFERS_MAX = 32
@@ -21,8 +23,10 @@ export class Transfers {
   /** Making an upload durable on a majority of the nodes. */
   readonly storing = new Turns({ runningMax: FEW_TRANSFERS_MAX, waitingMax: Infinity })
   readonly #budget: ByteBudget
+  readonly #lines: WorkLines
 
-  constructor(budget: ByteBudget) {
+  constructor(budget: ByteBudget, lines: WorkLines) {
+    this.#lines = lines
     this.#budget = budget
   }
 
@@ -32,6 +36,12 @@ export class Transfers {
   }
 
   readonly isCrowded = (): boolean => this.#budget.totalBytes > FEW_TRANSFERS_MAX * BLOB_TRANSFER_BYTES
+
+  /** Resolves when it is the turn of a piece of a file. */
+  async admit(entityId: EntityId, sizeBytes: number): Promise<void> {
+    const ticket = await this.#lines.enter(entityId, 'file', sizeBytes * UNITS.fileByte)
+    ticket.end()
+  }
 
   /** Reads from the disk for a download that has got `doneBytes`. Small files and beginnings do not wait for the rest of large ones. */
   read<Result>(entityId: EntityId, doneBytes: number, work: () => Promise<Result>): Promise<Result> {

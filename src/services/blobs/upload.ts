@@ -194,6 +194,7 @@ export class Upload {
         if (this.#head.length < CONTENT_HEAD_BYTES) {
           this.#head = Buffer.concat([this.#head, chunk.subarray(0, CONTENT_HEAD_BYTES - this.#head.length)])
         }
+        await transfers.admit(this.#caller.entityId, chunk.length)
         await writer.add(chunk, transfers.isCrowded() ? BLOB_CROWDED_BYTES / 2 : BLOB_WRITE_BYTES)
         if (this.#copies !== null || writer.writtenBytes === 0) continue
         const isFast = sizeBytes - startBytes >= FAST_BYTES * Math.max(1, (clock.monotonicMs() - startMs) / 1000)

@@ -5,6 +5,8 @@ import type { Random } from '../../base/random.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { ClientMemory } from '../fairness/client-memory.ts'
+import type { WorkLines } from '../fairness/work-lines.ts'
+import type { WorkShares } from '../fairness/work-shares.ts'
 import type { LockWaits } from './lock-waits.ts'
 import type { TranslateOperation } from './operation-commands.ts'
 import type { Proposer } from './proposer.ts'
@@ -22,9 +24,11 @@ interface AllParts {
   readonly commandOf: TranslateOperation
   readonly locks: LockWaits
   readonly memory: ClientMemory
+  readonly lines: WorkLines
+  readonly shares: WorkShares
 }
 
 export type Parts<Name extends keyof AllParts> = Pick<AllParts, Name>
 
 /** What most services depend on. */
-export type CommonParts = Omit<AllParts, 'commandOf' | 'locks' | 'memory'>
+export type CommonParts = Omit<AllParts, 'commandOf' | 'lines' | 'locks' | 'memory' | 'shares'>

@@ -8,6 +8,7 @@ import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Parts } from '../core/parts.ts'
 import { Rounds } from '../fairness/rounds.ts'
+import { UNITS } from '../fairness/work.ts'
 import { isSharded, latin1OfTopic } from './binary-topics.ts'
 import { ClueIndex } from './clue-index.ts'
 import type { Clue } from './clue-index.ts'
@@ -29,12 +30,13 @@ const PATTERN_WORDS_PER_DELIVERY = 100
 
 /** Deliveries per turn of the event loop, so that a large fan-out does not block replication. */
 export const DELIVERIES_PER_TURN_MAX = 1_000
+const SHARED_DELIVERIES_PER_TURN_MAX = 200
 /** Comparing this many characters of a Redis pattern takes as long as one delivery. */
 const EFFORT_PER_DELIVERY = 200
 /** Asking a subscriber how many messages it gets takes as long as comparing this many characters. */
 const COUNT_EFFORT = 10
 
-export interface EventHubDeps extends Parts<'clock' | 'random' | 'reader'> {
+export interface EventHubDeps extends Parts<'clock' | 'random' | 'reader' | 'shares'> {
   /** Called when a subscriber has ended and its slot can be released. */
   readonly onEnd: (request: SubscriberRequest) => void
   readonly outlets: Outlets
@@ -71,7 +73,9 @@ export class EventHub {
   constructor(deps: EventHubDeps) {
     this.#deps = deps
     this.#pages = new EventPages(deps.reader)
-    this.#deliveries = new Rounds(deps.clock, DELIVERIES_PER_TURN_MAX)
+    this.#deliveries = new Rounds(deps.clock, () =>
+      deps.shares.isShared() ? SHARED_DELIVERIES_PER_TURN_MAX : DELIVERIES_PER_TURN_MAX,
+    )
     this.#replays = new Rounds(deps.clock)
   }
 
@@ -224,7 +228,7 @@ export class EventHub {
     const entity = this.#entities.get(entityId)
     if (entity === undefined) return
     entity.newestEventId = event.eventId
-    const steps = this.#deliver(entity, event)
+    const steps = this.#deliver(entityId, entity, event)
     this.#deliveries.add(entity, () => steps.next().done === true)
     this.#undeliveredCount += 1
     this.#undeliveredBytes += event.data.length
@@ -233,9 +237,10 @@ export class EventHub {
     }
   }
 
-  *#deliver(entity: EntitySubscribers, event: EventFields): Generator<void> {
+  *#deliver(entityId: EntityId, entity: EntitySubscribers, event: EventFields): Generator<void> {
     const subscribers = candidatesFor(entity, event.topic)
     this.#deliveries.spend(Math.ceil((entity.index.lastCost + entity.clues.lastCost) / PATTERN_WORDS_PER_DELIVERY))
+    this.#deps.shares.add(entityId, subscribers.length * UNITS.delivery)
     let frame
     for (const subscriber of subscribers) {
       this.spentEffort = 0

@@ -11,7 +11,7 @@ type Task = () => boolean
 /** `Key` identifies a tenant. Its tasks run one after the other. */
 export class Rounds<Key> {
   readonly #clock: Clock
-  readonly #effortMax: number | undefined
+  readonly #effortMax: (() => number) | undefined
   /** The first has waited the longest. */
   readonly #lines = new Map<Key, Fifo<Task>>()
   /** A turn is running or scheduled. */
@@ -19,7 +19,7 @@ export class Rounds<Key> {
   #stepEffort = 0
 
   /** With `effortMax`, a turn ends when its tasks have spent that much, and not after TURN_MS. */
-  constructor(clock: Clock, effortMax?: number) {
+  constructor(clock: Clock, effortMax?: () => number) {
     this.#clock = clock
     this.#effortMax = effortMax
   }
@@ -66,7 +66,7 @@ export class Rounds<Key> {
       this.#lines.delete(key)
       if (line.length > 0) this.#lines.set(key, line)
       effort += this.#stepEffort
-      if (this.#effortMax === undefined ? this.#clock.monotonicMs() >= endMs : effort >= this.#effortMax) break
+      if (this.#effortMax === undefined ? this.#clock.monotonicMs() >= endMs : effort >= this.#effortMax()) break
     }
     this.#isBusy = false
     this.runLater()

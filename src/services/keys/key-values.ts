@@ -14,6 +14,7 @@ import { WAIT_MS_MAX, waitedMsOf } from '../../state/fetching.ts'
 import type { Abortable, GroupsPage, IterateOptions, ListPage, Lists, StoredRecord } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
+import { UNITS } from '../fairness/work.ts'
 import { stepOf } from '../core/idempotency.ts'
 import type { ParsedOperation, RequestOf } from '../core/operation-commands.ts'
 import type { Parts } from '../core/parts.ts'
@@ -120,7 +121,7 @@ export type KeyValueService = ReturnType<typeof createKeyValues>
 
 /** Keys and values are UTF-8. The HTTP layer has already checked their length. Writes resolve with their result, including the new revision. */
 export function createKeyValues(
-  { clock, commandOf, proposer, reader, readGate, replicator }: KeyValueDeps,
+  { clock, commandOf, proposer, reader, readGate, replicator, shares }: KeyValueDeps & Parts<'shares'>,
   space: Space,
 ) {
   /** Each page being read takes up several MiB, and reading many keys delays other requests. */
@@ -134,7 +135,12 @@ export function createKeyValues(
   ): Promise<Result> {
     // The barrier comes later, because the entity's data could be replaced while the request waits for its turn.
     return pages.run(caller.entityId, () =>
-      readGate.list(caller, consistency, space, (lists) => read(lists, clock.nowMs())),
+      readGate.list(caller, consistency, space, async (lists) => {
+        const startMs = clock.monotonicMs()
+        const result = await read(lists, clock.nowMs())
+        shares.add(caller.entityId, (clock.monotonicMs() - startMs) * UNITS.runningMs)
+        return result
+      }),
     )
   }
 

@@ -9,7 +9,6 @@ import {
   BOTH_SPACES,
   GUARDED_COMMANDS_MAX,
   OPERATIONS_BYTES_MAX,
-  PROCESSED_OPERATIONS_PER_ENTITY_MAX,
   READ_BYTES_PER_REQUEST_MAX,
   WAITING_MS_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
@@ -75,8 +74,6 @@ interface Wanted extends Pick<Get, 'key' | 'space'> {
 }
 type ReadRecord = (wanted: Wanted) => CommandResult
 
-/** More reads than this wait for the entity's turn. */
-const BRIEF_READS_MAX = 64
 /** The first attempt may have no lease yet. */
 const MIXED_READ_ATTEMPTS_MAX = 2
 /** For each entity. Their results share the connection to the leader with the log. */
@@ -86,24 +83,17 @@ type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 export class TransactionService {
   readonly shared: SharedCommits
   readonly #deps: TransactionServiceDeps
-  /** Whatever uses the cache has its own turns, so that a pause of the cache does not hold up values. */
-  readonly #turns: Readonly<Record<Space, Turns>>
-  /** Reads do not wait for writes to be stored. */
-  readonly #readTurns: Readonly<Record<Space, Turns>>
   readonly #leaderReads: Turns
   #isAllowingPieces = false
 
   constructor(deps: TransactionServiceDeps) {
     this.#deps = deps
     this.shared = new SharedCommits(deps)
-    const limits = {
-      runningMax: PROCESSED_OPERATIONS_PER_ENTITY_MAX,
+    this.#leaderReads = new Turns({
+      runningMax: LEADER_READS_MAX,
       waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
       patience: { clock: deps.clock, waitMsMax: WAITING_MS_MAX, excusedUntilMs: deps.locks.excusedUntilMs },
-    }
-    this.#turns = { value: new Turns(limits), cache: new Turns(limits) }
-    this.#readTurns = { value: new Turns(limits), cache: new Turns(limits) }
-    this.#leaderReads = new Turns({ ...limits, runningMax: LEADER_READS_MAX })
+    })
   }
 
   /**
@@ -119,27 +109,28 @@ export class TransactionService {
     const commands = this.#commandsOf(caller, operations)
     checkSize(commands)
     const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
-    const result = await this.#submit(caller, { type: 'batch', ...whole, commands }, commands.length, signal)
+    const result = await this.#submit(caller, { type: 'batch', ...whole, commands }, signal)
     if (!result.ok) throw rejectionError(result.code, result.details)
     return must(result.results, 'a batch returns the results of its operations')
   }
 
   /** Reads all keys from the same state. */
-  #readAll(caller: Caller, gets: readonly Get[], signal: AbortSignal | undefined): Promise<readonly CommandResult[]> {
-    const readAll = async (): Promise<readonly CommandResult[]> => {
-      signal?.throwIfAborted()
-      const cached = gets.flatMap(({ key, space }) => (space === 'cache' ? [key] : []))
-      if (cached.length === 0 || cached.length === gets.length)
-        return this.#read(caller, gets, (read) => readEach(gets, read))
-      for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX && !this.#deps.cacheGroup.isBehind; attempt += 1) {
-        const results = await this.#deps.cacheGroup.readWithValues(caller.entityId, cached, (isOneState) =>
-          this.#read(caller, gets, (read) => (isOneState() ? readEach(gets, read) : null)),
-        )
-        if (results !== null) return results
-      }
-      return this.#leaderReads.run(caller.entityId, () => this.#readOnLeader(caller, gets))
+  async #readAll(
+    caller: Caller,
+    gets: readonly Get[],
+    signal: AbortSignal | undefined,
+  ): Promise<readonly CommandResult[]> {
+    signal?.throwIfAborted()
+    const cached = gets.flatMap(({ key, space }) => (space === 'cache' ? [key] : []))
+    if (cached.length === 0 || cached.length === gets.length)
+      return this.read(caller, gets, (read) => readEach(gets, read))
+    for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX && !this.#deps.cacheGroup.isBehind; attempt += 1) {
+      const results = await this.#deps.cacheGroup.readWithValues(caller.entityId, cached, (isOneState) =>
+        this.read(caller, gets, (read) => (isOneState() ? readEach(gets, read) : null)),
+      )
+      if (results !== null) return results
     }
-    return this.#readTurns[laneOf(gets)].run(caller.entityId, readAll, gets.length)
+    return this.#leaderReads.run(caller.entityId, () => this.#readOnLeader(caller, gets))
   }
 
   /** The leader can make writes of the entries wait, so this also works if there is always one in progress. */
@@ -179,8 +170,6 @@ export class TransactionService {
       isAtomic || commands.length > BATCH_COMMANDS_MAX
         ? { type: 'guarded', ...whole, compare, isAtomic }
         : { type: 'batch', ...whole },
-      commands.length,
-      undefined,
     )
     if (!result.ok) throw rejectedTxn(result)
     const results = must(result.results, 'a batch returns the results of its operations')
@@ -205,8 +194,8 @@ export class TransactionService {
   }
 
   /**
-   * Like an atomic run(), for the executor. It does not wait for a turn, because those who have one may be waiting for its claim. Resolves
-   * with the revision of its writes, which is 0 if values and the cache each have their own. Null if a comparison was false.
+   * Like an atomic run(), for the executor. Resolves with the revision of its writes, which is 0 if values and the cache each have their own.
+   * Null if a comparison was false.
    */
   async commit(
     caller: Caller,
@@ -233,22 +222,6 @@ export class TransactionService {
    * NotFetched, `work` is called again.
    */
   read<Result>(
-    caller: Caller,
-    operations: readonly Place[],
-    work: (read: ReadRecord, entries: Entries) => Result,
-    series?: ReadSeries,
-  ): Promise<Result> {
-    const count = operations.length
-    if (count <= BRIEF_READS_MAX) return this.#read(caller, operations, work, series)
-    const { channel } = this.#deps.replicator
-    const unhurried = async (): Promise<Result> => {
-      await new Promise<void>((resolve) => channel.schedule(resolve))
-      return this.#read(caller, operations, work, series)
-    }
-    return this.#readTurns[laneOf(operations)].run(caller.entityId, unhurried, count)
-  }
-
-  #read<Result>(
     caller: Caller,
     operations: readonly Place[],
     work: (read: ReadRecord, entries: Entries) => Result,
@@ -317,12 +290,7 @@ export class TransactionService {
     checkSize([...thenCommands, ...elseCommands], compare)
     const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
     const command = { type: 'txn', ...whole, compare, then: thenCommands, else: elseCommands } as const
-    const result = await this.#submit(
-      caller,
-      command,
-      compare.length + thenCommands.length + elseCommands.length,
-      signal,
-    )
+    const result = await this.#submit(caller, command, signal)
     if (!result.ok) throw rejectedTxn(result, rejectionText(result.code))
     const results = must(result.results, 'a txn returns the results of its operations')
     return {
@@ -333,20 +301,16 @@ export class TransactionService {
   }
 
   /** Does nothing if `signal` aborts before it begins. */
-  #submit(
+  async #submit(
     caller: Caller,
     command: BatchCommand | GuardedCommand | TxnCommand,
-    operationCount: number,
-    signal: AbortSignal | undefined,
+    signal?: AbortSignal,
   ): Promise<CommandResult> {
-    const submit = async (): Promise<CommandResult> => {
-      signal?.throwIfAborted()
-      const result = await this.#deps.proposer.submitFor(caller, command)
-      const branch = result.ok && result.succeeded === true ? 'then' : 'else'
-      this.#countReads(caller, command.type === 'txn' ? command[branch] : command.commands, result)
-      return result
-    }
-    return this.#turns[machinesUsedBy(command).cache ? 'cache' : 'value'].run(caller.entityId, submit, operationCount)
+    signal?.throwIfAborted()
+    const result = await this.#deps.proposer.submitFor(caller, command)
+    const branch = result.ok && result.succeeded === true ? 'then' : 'else'
+    this.#countReads(caller, command.type === 'txn' ? command[branch] : command.commands, result)
+    return result
   }
 
   /** Counts the reads that were part of a commit. */
@@ -369,8 +333,6 @@ function spacesOf(places: readonly Place[]): readonly Space[] {
   if (first === undefined) return []
   return places.every(({ space }) => space === first) ? [first] : BOTH_SPACES
 }
-
-const laneOf = (places: readonly Place[]): Space => (places.some(({ space }) => space === 'cache') ? 'cache' : 'value')
 
 function readEach(gets: readonly Get[], read: ReadRecord): CommandResult[] {
   let readBytes = 0

@@ -9,11 +9,11 @@ import type { ScrubStatus, Scrubber } from '../cluster/scrubber.ts'
 const READINESS_DISK_STALL_MS = 5_000
 const LIVENESS_DISK_STALL_MS = 30_000
 
-/** A ready node can have at most this many committed entries left to apply. */
+/** A node with more committed entries left to apply is only ready while it keeps up. */
 const READINESS_LAG_ENTRIES_MAX = 1_000
 
-/** A node that starts must also be at most this far behind, because a few large entries can take longer than reads wait. */
-const START_LAG_MS_MAX = 2_000
+/** A node keeps up if it applies entries within this time. One that starts must do so, because a few large ones can take long. */
+const LAG_MS_MAX = 2_000
 
 /** How often the node checks whether there is a leader, for the grace period above. */
 const READINESS_SAMPLE_INTERVAL_MS = 500
@@ -65,6 +65,9 @@ export class HealthService {
   #applied = { index: 0, atMs: Number.NEGATIVE_INFINITY }
   /** A commit index that this node has yet to apply while it starts, and when it learned of it. */
   #goal = { index: 0, atMs: Number.NEGATIVE_INFINITY }
+  /** The same for the oldest commit index that it has seen at a sample and not applied. */
+  #oldest = { index: 0, atMs: Number.NEGATIVE_INFINITY }
+  #wasReady = false
   #timer: Timer | undefined
   /** When the current problem of each check began. */
   readonly #problemsSinceMs = new Map<string, number>()
@@ -120,6 +123,7 @@ export class HealthService {
     ]
     const ready = checks.every((check) => check.ok)
     if (ready) this.#started = true
+    this.#wasReady = ready
     this.isWorseThanOthers = this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader')
     for (const { name, runbook } of checks) {
       if (runbook === undefined) this.#problemsSinceMs.delete(name)
@@ -184,7 +188,11 @@ export class HealthService {
     const isStuck = nowMs - this.#applied.atMs > (diskRoom === 'full' ? 0 : READINESS_GRACE_MS)
     const name = 'caught-up'
     const text = `${lag} committed entries have not been applied yet`
-    if (lag > READINESS_LAG_ENTRIES_MAX || isStuck) return { name, ok: false, text, runbook: 'InsiApplyLag' }
+    if (appliedIndex >= this.#oldest.index) this.#oldest = { index: clusterCommitIndex, atMs: nowMs }
+    // A spike of writes is not a reason to leave.
+    const isSpike = this.#wasReady && nowMs - this.#oldest.atMs <= LAG_MS_MAX
+    if ((lag > READINESS_LAG_ENTRIES_MAX && !isSpike) || isStuck)
+      return { name, ok: false, text, runbook: 'InsiApplyLag' }
     if (this.#started) return { name, ok: true, text: '' }
     if (lag > 0 && !this.#keepsUp(appliedIndex, clusterCommitIndex, nowMs)) return { name, ok: false, text }
     const ok = this.#deps.cacheGroup.isReady
@@ -196,7 +204,7 @@ export class HealthService {
     const { atMs, index } = this.#goal
     if (appliedIndex < index) return false
     this.#goal = { index: commitIndex, atMs: nowMs }
-    return nowMs - atMs <= START_LAG_MS_MAX
+    return nowMs - atMs <= LAG_MS_MAX
   }
 
   /** An election only makes the node unready if it takes too long. */

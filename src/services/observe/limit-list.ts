@@ -578,8 +578,9 @@ export const LIMITS = {
   },
   waitingRequests: {
     reason: 'capacity',
-    name: 'limit on the large requests and lists that wait for their turn',
-    size: () => `${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)}, for ${seconds(FIXED.WAITING_MS_MAX)}`,
+    name: 'limit on the HTTP requests and lists that wait for their turn',
+    size: () =>
+      `${seconds(FIXED.WAITING_MS_MAX)} for a request. At most ${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)} lists`,
     remedy: 'none',
     effect: '`OVERLOADED`',
   },

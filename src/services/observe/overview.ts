@@ -5,6 +5,7 @@ import type { ClusterStatus } from '../../contract/cluster-view.ts'
 import type { NodeProblems, Overview } from '../../contract/node-routes.ts'
 import type { ClusterService } from '../cluster/cluster.ts'
 import type { Parts } from '../core/parts.ts'
+import type { WorkReport } from '../fairness/work-shares.ts'
 import type { ClusterHistory } from './cluster-history.ts'
 import { CURES } from './health.ts'
 import type { NodeReports } from './node-reports.ts'
@@ -14,7 +15,7 @@ import type { EntityUse, UsageTotalsService } from './usage-totals.ts'
 /** Less busy entities are listed by size. */
 const BUSY_PER_SECOND_MIN = 0.5
 
-interface OverviewDeps extends Parts<'replicator'> {
+interface OverviewDeps extends Parts<'replicator' | 'shares'> {
   readonly creators: { problems(): Promise<NodeProblems['problems']> }
   readonly backup: Config['backup']
   readonly cluster: ClusterService
@@ -31,18 +32,20 @@ export async function overviewOf({
   cluster,
   creators,
   replicator,
+  shares,
   history,
   logFeed: { archivedMs },
   operations,
   problemsOfAll,
   usage,
 }: OverviewDeps): Promise<Omit<Overview, 'nodeId' | 'version'>> {
-  const [view, load, totals, reports, keyProblems] = await Promise.all([
+  const [view, load, work, totals, reports, keyProblems] = await Promise.all([
     cluster.status().catch((error: unknown) => {
       if (error instanceof InsiError && error.code === 'NO_LEADER') return null
       throw error
     }),
     operations.load(),
+    shares.ofAll(),
     usage.totals(),
     problemsOfAll(),
     // A node whose data is damaged or being replaced still has an overview.
@@ -72,7 +75,7 @@ export async function overviewOf({
       memoryBytes: sums.memory,
       events: sums.events,
       subscribers: sums.subscribers,
-      top: busiestFirst(usage, load, top),
+      top: busiestFirst(usage, load, work, top),
     },
     // As seen by this node, newest first.
     history: history.entries.map(({ timeMs, ...entry }) => ({ ...entry, time: new Date(timeMs).toISOString() })),
@@ -108,26 +111,31 @@ function protectionProblems(report: NodeProblems | undefined): NodeProblems[] {
   ]
 }
 
-/** The busiest entities come first, because one that floods the cluster may store hardly anything. */
+/** The entities with the most work come first, because one that floods the cluster may store hardly anything, and send few requests. */
 function busiestFirst(
   usage: UsageTotalsService,
   { entities }: ClusterLoad,
+  work: readonly WorkReport[],
   largest: readonly EntityUse[],
 ): Overview['entities']['top'] {
-  const busy = [...entities]
-    .filter(([, perSecond]) => perSecond >= BUSY_PER_SECOND_MIN)
-    .toSorted(([, one], [, other]) => other - one)
-    .flatMap(([entityId, perSecond]) => {
-      const use = usage.of(entityId)
-      return use === undefined ? [] : [{ use, perSecond }]
+  const sumOf = (name: 'perSecond' | 'waitingCount', reports: readonly WorkReport[] = []): number =>
+    reports.reduce((sum, report) => sum + report[name], 0)
+  const byEntity = Map.groupBy(work, ({ entityId }) => entityId)
+  const total = Math.max(BUSY_PER_SECOND_MIN, sumOf('perSecond', work))
+  const busy = [...new Set([...byEntity.keys(), ...entities.keys()])]
+    .flatMap((entityId) => {
+      const [use, reports] = [usage.of(entityId), byEntity.get(entityId)]
+      const [requests, units] = [entities.get(entityId) ?? 0, sumOf('perSecond', reports)]
+      const requestsPerSecond = requests < BUSY_PER_SECOND_MIN ? 0 : requests
+      if (use === undefined || Math.max(requestsPerSecond, units) < BUSY_PER_SECOND_MIN) return []
+      return { ...use, requestsPerSecond, workShare: units / total, waiting: sumOf('waitingCount', reports) }
     })
-  const known = new Set(busy.map(({ use }) => use.keyUuid))
-  const idle = largest.filter(({ keyUuid }) => !known.has(keyUuid)).map((use) => ({ use, perSecond: 0 }))
-  return [...busy, ...idle].map(({ perSecond, use: { ratios, ...use } }) => ({
-    ...use,
-    requestsPerSecond: perSecond,
-    quotaUsage: ratios,
-  }))
+    .sort((a, b) => b.workShare - a.workShare || b.requestsPerSecond - a.requestsPerSecond)
+  const known = new Set(busy.map(({ keyUuid }) => keyUuid))
+  const idle = largest
+    .filter(({ keyUuid }) => !known.has(keyUuid))
+    .map((use) => ({ ...use, requestsPerSecond: 0, workShare: 0, waiting: 0 }))
+  return [...busy, ...idle].map(({ ratios, ...use }) => ({ ...use, quotaUsage: ratios }))
 }
 
 /** The nodes that the leader does not hear from. Without a leader, those that this node does not hear from. */

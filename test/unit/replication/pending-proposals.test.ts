@@ -113,8 +113,7 @@ describe('a proposal', () => {
   test('that had to wait for an overloaded leader reports the overload', () => {
     const desk = new Desk()
     const slot = desk.submit()
-    desk.proposals.isHeldBack = true
-    desk.expireAt(LIMITS.leaderWaitMs)
+    desk.proposals.expire(LIMITS.leaderWaitMs, true)
     expect(desk.ends.get(slot)).toBe('OVERLOADED')
   })
 

@@ -175,6 +175,7 @@ test('if many entities have events, they are delivered over several turns too', 
   const hub = new EventHub({
     clock,
     outlets: new Outlets({ clock, memory: node.services.memory, onLimit: () => {} }),
+    shares: { add: () => {}, isShared: () => false } as never,
     random: systemRandom,
     reader: state.reader,
     onEnd: () => {},

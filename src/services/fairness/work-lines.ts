@@ -1,0 +1,254 @@
+// Keeps a tenant's backlog in its own lines, before it takes anything that tenants share. A line limits two things: the work that begins in
+// one turn of the event loop, and the work in progress. See docs/architecture/requests.md.
+import type { Clock, Timer } from '../../base/clock.ts'
+import { LimitError } from '../../base/errors.ts'
+import { Fifo } from '../../base/fifo.ts'
+import { WAITING_MS_MAX } from '../../contract/limits.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import type { CommitTime } from './commit-time.ts'
+import type { WorkShares } from './work-shares.ts'
+import { SMALL_UNITS_MAX, WORK_KINDS } from './work.ts'
+import type { WorkKind } from './work.ts'
+
+/** A tenant may begin `turnUnits` in one turn. It may queue `backlogUnits` in the cluster, plus as much as is done in `backlogMs`. */
+const SHARED = { turnUnits: 16, backlogUnits: 24, backlogMs: 0 }
+const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
+/** The least part of these that a line gets. */
+const PART_MIN = 1 / 8
+/** Large work makes its line skip at most this many turns. */
+const SKIPPED_TURNS_MAX = 8
+/** A new window assumes that the cluster does this much. */
+const FIRST_UNITS_PER_MS = 4
+/** If none of a line's work ends for this much longer than a commit takes, it waits for something else, and no longer fills the window. */
+export const STALL_MS = 1_000
+const CHECK_MS = 100
+/** After a client has given up, the newest requests come first for this long, because the older ones would be answered too late. */
+const NEWEST_FIRST_MS = 1_000
+/** A client that leaves earlier never meant to wait for the reply. */
+const GIVE_UP_MS_MIN = 200
+const IDLE_MS_MAX = 10_000
+
+interface WorkLinesDeps {
+  readonly clock: Clock
+  readonly channel: Pick<PeerChannel, 'leadsSinceMs' | 'schedule'>
+  readonly commitTime: CommitTime
+  readonly shares: WorkShares
+  readonly windowUnitsMax: number
+  /** Waiting up to this time does not count against a request. */
+  readonly excusedUntilMs: (entityId: EntityId) => number
+}
+
+/** The socket of a client that can be refused. */
+interface Client {
+  readonly destroyed: boolean
+}
+
+/** Work that has begun. */
+export interface Ticket {
+  /** Gives up its place in the window without ending, because it will take long for a reason other than load. */
+  leave(): void
+  /** `moreUnits` is the work that was not known before, such as the size of the reply. */
+  end(moreUnits?: number): void
+}
+
+interface Waiting extends PromiseWithResolvers<Ticket> {
+  readonly units: number
+  readonly sinceMs: number
+  readonly client: Client | undefined
+}
+
+class Line {
+  readonly waiting = new Fifo<Waiting>()
+  readonly entityId: EntityId
+  windowUnits: number
+  /** Replaced when the work has stalled. */
+  running = { units: 0 }
+  turnUnits = 0
+  /** The average of what its work has added at its end. */
+  moreUnits = 0
+  progressMs = 0
+  abandonedMs = -Infinity
+
+  constructor(entityId: EntityId, windowUnits: number) {
+    this.entityId = entityId
+    this.windowUnits = windowUnits
+  }
+}
+
+export class WorkLines {
+  readonly #deps: WorkLinesDeps
+  readonly #lines = new Map<number, Line>()
+  /** The lines in which work waits. */
+  readonly #busy = new Set<Line>()
+  /** The lines that need the next turn. */
+  #due = new Set<Line>()
+  #checks: Timer | undefined
+  #tidiedMs = 0
+
+  constructor(deps: WorkLinesDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * Returns a promise only if the work has to wait. With a `client`, that rejects with OVERLOADED once it has waited too long or has left.
+   * All other work waits as long as it takes, in the order of its arrival.
+   */
+  enter(entityId: EntityId, kind: WorkKind, units: number, client?: Client): Ticket | Promise<Ticket> {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const variant = 2 * Number(units > SMALL_UNITS_MAX) + Number(client !== undefined)
+    const id = 4 * (entityId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + variant
+    const line = this.#lines.get(id) ?? this.#open(id, entityId, nowMs)
+    if (line.waiting.length === 0 && this.#hasRoom(line, nowMs)) return this.#begin(line, units, nowMs)
+    const { promise, reject, resolve } = Promise.withResolvers<Ticket>()
+    line.waiting.push({ promise, reject, resolve, units, sinceMs: nowMs, client })
+    const share = this.#deps.shares.of(entityId)
+    share.waitingCount += 1
+    if (line.waiting.length > 1) return promise
+    share.busyLineCount += 1
+    this.#busy.add(line)
+    this.#needTurn(line)
+    this.#checks ??= this.#deps.clock.every(CHECK_MS, () => this.#check(), { unref: true })
+    return promise
+  }
+
+  get hasBacklog(): boolean {
+    return this.#busy.size > 0
+  }
+
+  #open(id: number, entityId: EntityId, nowMs: number): Line {
+    if (nowMs - this.#tidiedMs > IDLE_MS_MAX) {
+      this.#tidiedMs = nowMs
+      for (const [one, { progressMs, waiting }] of this.#lines)
+        if (waiting.length === 0 && nowMs - progressMs > IDLE_MS_MAX) this.#lines.delete(one)
+    }
+    const line = new Line(entityId, Math.min(this.#deps.windowUnitsMax, FIRST_UNITS_PER_MS * this.#commitMs))
+    this.#lines.set(id, line)
+    return line
+  }
+
+  get #commitMs(): number {
+    return this.#deps.commitTime.expectedMs(this.#deps.channel.leadsSinceMs !== null)
+  }
+
+  /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
+  #allowanceOf({ entityId }: Line, nowMs: number): typeof SHARED {
+    const { shares } = this.#deps
+    if (!shares.isShared(nowMs)) return ALONE
+    const { busyLineCount, farLineCount } = shares.of(entityId)
+    const partOf = (count: number): number => Math.max(PART_MIN, 1 / Math.max(1, count))
+    return {
+      turnUnits: SHARED.turnUnits * partOf(busyLineCount),
+      backlogUnits: SHARED.backlogUnits * partOf(Math.max(1, busyLineCount) + farLineCount),
+      backlogMs: SHARED.backlogMs,
+    }
+  }
+
+  #hasRoom(line: Line, nowMs: number): boolean {
+    const { backlogUnits, turnUnits } = this.#allowanceOf(line, nowMs)
+    return line.turnUnits < turnUnits && line.running.units < Math.max(line.windowUnits, backlogUnits)
+  }
+
+  #begin(line: Line, knownUnits: number, startMs: number): Ticket {
+    const { clock, shares } = this.#deps
+    const { entityId, running } = line
+    // Sixteenths can be added and subtracted without rounding errors.
+    let units = Math.ceil(16 * (knownUnits + line.moreUnits)) / 16
+    if (running.units === 0) line.progressMs = startMs
+    running.units += units
+    line.turnUnits += units
+    shares.add(entityId, knownUnits, startMs)
+    if (line.turnUnits >= this.#allowanceOf(line, startMs).turnUnits / 2) this.#needTurn(line)
+    const leave = (): void => {
+      running.units -= units
+      units = 0
+      if (line.waiting.length > 0) this.#needTurn(line)
+    }
+    const end = (moreUnits = 0): void => {
+      const nowMs = clock.monotonicMs()
+      if (units + moreUnits > 0) shares.add(entityId, moreUnits, nowMs)
+      if (units === 0) return
+      line.progressMs = nowMs
+      line.moreUnits += (moreUnits - line.moreUnits) / 8
+      this.#adapt(line, units, nowMs - startMs, nowMs)
+      leave()
+    }
+    return { leave, end }
+  }
+
+  /**
+   * The rule of FAST TCP. The window settles where the line keeps the cluster busy, and has `backlogUnits` queued on top of that. Lines on
+   * different nodes see the same delay, so equal backlogs give them equal shares without a coordinator.
+   */
+  #adapt(line: Line, units: number, durationMs: number, nowMs: number): void {
+    const { backlogMs, backlogUnits } = this.#allowanceOf(line, nowMs)
+    const before = Math.max(line.windowUnits, backlogUnits)
+    const ratio = durationMs === 0 ? 2 : Math.min(2, (this.#commitMs + backlogMs) / durationMs)
+    const wanted = Math.min(this.#deps.windowUnitsMax, before * ratio + backlogUnits)
+    // A window that is not used says nothing about a larger one.
+    if (wanted > before && line.waiting.length === 0) return
+    line.windowUnits = before + (wanted - before) * Math.min(1, units / before)
+  }
+
+  #needTurn(line: Line): void {
+    if (this.#due.size === 0) this.#deps.channel.schedule(() => this.#takeTurn())
+    this.#due.add(line)
+  }
+
+  #takeTurn(): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const due = this.#due
+    this.#due = new Set()
+    for (const line of due) {
+      const { turnUnits } = this.#allowanceOf(line, nowMs)
+      line.turnUnits = Math.min(Math.max(0, line.turnUnits - turnUnits), SKIPPED_TURNS_MAX * turnUnits)
+      this.#refuseLate(line, nowMs)
+      const isNewestFirst = nowMs - line.abandonedMs < NEWEST_FIRST_MS
+      while (line.waiting.length > 0 && this.#hasRoom(line, nowMs)) {
+        const next = this.#take(line, isNewestFirst)
+        if (isNewestFirst ? next.client?.destroyed : hasGivenUp(next, nowMs)) next.reject(WAITED_TOO_LONG)
+        else next.resolve(this.#begin(line, next.units, nowMs))
+      }
+      if (line.turnUnits >= turnUnits) this.#needTurn(line)
+    }
+  }
+
+  #take(line: Line, isNewest = false): Waiting {
+    const next = (isNewest ? line.waiting.pop() : line.waiting.shift()) as Waiting
+    const share = this.#deps.shares.of(line.entityId)
+    share.waitingCount -= 1
+    if (line.waiting.length > 0) return next
+    share.busyLineCount -= 1
+    this.#busy.delete(line)
+    return next
+  }
+
+  #refuseLate(line: Line, nowMs: number): void {
+    for (let first = line.waiting.first; first?.client !== undefined; first = line.waiting.first) {
+      if (hasGivenUp(first, nowMs)) line.abandonedMs = nowMs
+      else if (nowMs - Math.max(first.sinceMs, this.#deps.excusedUntilMs(line.entityId)) <= WAITING_MS_MAX) return
+      this.#take(line).reject(WAITED_TOO_LONG)
+    }
+  }
+
+  #check(): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    for (const line of this.#busy) {
+      if (nowMs - line.progressMs > STALL_MS + this.#commitMs) line.running = { units: 0 }
+      this.#needTurn(line)
+    }
+    if (this.#busy.size > 0) return
+    this.#checks?.cancel()
+    this.#checks = undefined
+  }
+}
+
+const hasGivenUp = ({ client, sinceMs }: Waiting, nowMs: number): boolean =>
+  client?.destroyed === true && nowMs - sinceMs >= GIVE_UP_MS_MIN
+
+/** Created once, because a stack trace for each refusal would add to the overload. */
+const WAITED_TOO_LONG = new LimitError(
+  'waitingRequests',
+  'OVERLOADED',
+  'This tenant has too many requests in progress. Nothing was changed',
+)

@@ -1,0 +1,129 @@
+// Counts the work of each tenant on this node, and learns from the other nodes who else uses the cluster.
+import type { Clock } from '../../base/clock.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import type { ServiceResponseTo } from '../../peers/service-messages.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+
+/** A tenant counts as active for this long after its last work. */
+export const ACTIVE_MS = 3_000
+/** A node only asks the others while it has work. */
+const [ASK_INTERVAL_MS, ASK_UNITS_MIN] = [500, 64]
+const HALF_LIFE_MS = 2_000
+const FORGET_MS = 60_000
+const REPORTED_MAX = 20
+
+/** This ID and lower ones are for work whose tenant is counted on another node. */
+export const NO_TENANT = -1
+
+export type WorkReport = ServiceResponseTo<'work'>['entities'][number]
+
+class Share {
+  /** Each unit loses half its weight every HALF_LIFE_MS. */
+  #recentUnits = 0
+  activeMs = 0
+  waitingCount = 0
+  /** Its lines in which work waits, here and on the other nodes. */
+  busyLineCount = 0
+  farLineCount = 0
+
+  add(units: number, nowMs: number): void {
+    if (nowMs - this.activeMs >= 1) [this.#recentUnits, this.activeMs] = [this.#recentAt(nowMs), nowMs]
+    this.#recentUnits += units
+  }
+
+  perSecondAt(nowMs: number): number {
+    return (this.#recentAt(nowMs) * Math.LN2 * 1_000) / HALF_LIFE_MS
+  }
+
+  #recentAt(nowMs: number): number {
+    return this.#recentUnits * 2 ** ((this.activeMs - nowMs) / HALF_LIFE_MS)
+  }
+}
+
+export class WorkShares {
+  readonly #clock: Clock
+  readonly #channel: PeerChannel
+  readonly #shares = new Map<EntityId, Share>()
+  #latest = { entityId: NO_TENANT, atMs: -Infinity }
+  /** When a tenant other than the latest was last active. */
+  #otherActiveMs = -Infinity
+  #askedMs = -Infinity
+  #heardMs = -Infinity
+  #askedUnits = 0
+  totalUnits = 0
+
+  constructor(clock: Clock, channel: PeerChannel) {
+    this.#clock = clock
+    this.#channel = channel
+    channel.respond('work', () => ({ type: 'work', entities: this.own() }))
+  }
+
+  /** Whether several tenants may be active, on any nodes. */
+  isShared(nowMs = this.#clock.monotonicMs()): boolean {
+    const isUnknown = nowMs - this.#heardMs > ACTIVE_MS && this.#channel.memberCount > 1
+    return isUnknown || nowMs - this.#otherActiveMs < ACTIVE_MS
+  }
+
+  of(entityId: EntityId): Share {
+    let share = this.#shares.get(entityId)
+    if (share === undefined) this.#shares.set(entityId, (share = new Share()))
+    return share
+  }
+
+  add(entityId: EntityId, units: number, nowMs = this.#clock.monotonicMs()): void {
+    if (entityId > NO_TENANT) {
+      this.of(entityId).add(units, nowMs)
+      this.#noteActive(entityId, nowMs)
+    }
+    this.totalUnits += units
+    if (this.totalUnits - this.#askedUnits < ASK_UNITS_MIN || nowMs - this.#askedMs < ASK_INTERVAL_MS) return
+    this.#askedMs = nowMs
+    this.#askedUnits = this.totalUnits
+    void this.#lookAround(nowMs)
+  }
+
+  /** The tenants with the most work on this node. */
+  own(): WorkReport[] {
+    const nowMs = this.#clock.monotonicMs()
+    const all = [...this.#shares].map(([entityId, share]) => {
+      const { activeMs, busyLineCount, waitingCount } = share
+      return { entityId, perSecond: share.perSecondAt(nowMs), idleMs: nowMs - activeMs, busyLineCount, waitingCount }
+    })
+    return all
+      .filter(({ idleMs, perSecond }) => idleMs < FORGET_MS && perSecond > 0)
+      .sort((a, b) => b.perSecond - a.perSecond)
+      .slice(0, REPORTED_MAX)
+  }
+
+  /** The reports of all nodes that respond in time. A tenant can appear once for each node. */
+  async ofAll(): Promise<WorkReport[]> {
+    return [...this.own(), ...(await this.#ofOthers())]
+  }
+
+  async #ofOthers(): Promise<WorkReport[]> {
+    const ask = async (address: string): Promise<readonly WorkReport[]> => {
+      const reports = (await this.#channel.ask(address, { type: 'work' }, ASK_INTERVAL_MS))?.entities ?? []
+      for (const { entityId, idleMs } of reports) this.#noteActive(entityId, this.#clock.monotonicMs() - idleMs)
+      return reports
+    }
+    return (await Promise.all(this.#channel.otherAddresses().map(ask))).flat()
+  }
+
+  async #lookAround(nowMs: number): Promise<void> {
+    const reports = await this.#ofOthers()
+    this.#heardMs = nowMs
+    for (const [entityId, share] of this.#shares) {
+      share.farLineCount = 0
+      if (share.waitingCount === 0 && nowMs - share.activeMs > FORGET_MS) this.#shares.delete(entityId)
+    }
+    for (const { busyLineCount, entityId } of reports) this.of(entityId).farLineCount += busyLineCount
+  }
+
+  #noteActive(entityId: EntityId, atMs: number): void {
+    const latest = this.#latest
+    if (entityId !== latest.entityId) this.#otherActiveMs = Math.max(this.#otherActiveMs, Math.min(atMs, latest.atMs))
+    if (atMs < latest.atMs) return
+    latest.entityId = entityId
+    latest.atMs = atMs
+  }
+}
