@@ -1,0 +1,67 @@
+// What happens to requests of both protocols while they wait in their tenant's line.
+import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
+import { STALL_MS } from '../../../src/services/fairness/work-lines.ts'
+import type { WorkKind } from '../../../src/services/fairness/work.ts'
+import { encoded } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
+
+let node: RedisNode
+let clock: VirtualClock
+let token: string
+
+beforeEach(async () => {
+  clock = new VirtualClock()
+  node = await RedisNode.start({ clock })
+  token = await node.http.createKey()
+})
+afterEach(() => node.stop())
+
+const call = (route: string, body: object, key = token) =>
+  node.http.call('public', `/db/api/v1/${route}`, { token: key, body })
+
+/** Fills a line with work that never ends. Resolves once the request from `send` waits behind it. */
+async function behindOthers<Sent>(kind: WorkKind, client: { destroyed: boolean } | undefined, send: () => Sent) {
+  const { authenticator, lines, shares } = node.http.services
+  const { entityId } = await authenticator.authenticate(token)
+  for (let count = 0; count < 96; count += 1) await lines.enter(entityId, kind, 4, client)
+  const sent = send()
+  await eventually('it waits', () => shares.of(entityId).waitingCount === 1 || undefined)
+  return { sent }
+}
+
+test('an HTTP write that waits too long is refused and changes nothing, while another tenant is served', async () => {
+  const { sent } = await behindOthers('valueWrite', { destroyed: false }, () => call('set', { key: 'k', value: 'v' }))
+  expect((await call('set', { key: 'k', value: 'v' }, await node.http.createKey())).status).toBe(200)
+  clock.advance(WAITING_MS_MAX + 100)
+  expect(await sent).toMatchObject({ status: 503, headers: { 'retry-after': '1' } })
+  expect((await call('get', { key: 'k' })).status).toBe(404)
+})
+
+test('a read whose key is replaced while it waits gets nothing', async () => {
+  await call('set', { key: 'k', value: 'v' })
+  const { sent } = await behindOthers('valueRead', { destroyed: false }, () =>
+    call('get?consistency=local', { key: 'k' }),
+  )
+  const body = { tenant: token, overlap_ms: 0 }
+  clock.advance(STALL_MS / 2)
+  void node.http.call('private', '/db/api/v1/admin/api/rotate', { token: ROOT_KEY, body })
+  await eventually('the key is gone', async () => (await call('limits', {})).status === 401 || undefined)
+  clock.advance(3 * STALL_MS)
+  expect((await sent).status).toBe(401)
+})
+
+test('Redis commands still run in their order after a long wait, although their client has closed', async () => {
+  const { socket } = await node.connect(token)
+  const commands = [
+    encoded(['SET', 'k', 'a']),
+    encoded(['APPEND', 'k', 'b']),
+    encoded(['PING']),
+    encoded(['APPEND', 'k', 'c']),
+  ]
+  await behindOthers('valueWrite', undefined, () => socket.end(Buffer.concat(commands)))
+  clock.advance(2 * WAITING_MS_MAX)
+  await eventually('all have run', async () => (await call('get', { key: 'k' })).text.includes('"abc"') || undefined)
+})

@@ -1,0 +1,95 @@
+// The lines of tenants, in front of a model of a cluster with a fixed capacity and distance.
+import { delay } from '../../../../src/base/clock.ts'
+import { WAITING_MS_MAX } from '../../../../src/contract/limits.ts'
+import type { PeerChannel } from '../../../../src/peers/replicator.ts'
+import { CommitTime } from '../../../../src/services/fairness/commit-time.ts'
+import { STALL_MS, WorkLines } from '../../../../src/services/fairness/work-lines.ts'
+import { WorkShares } from '../../../../src/services/fairness/work-shares.ts'
+import { SimClock } from '../../../sim/world/sim-clock.ts'
+
+const UNITS_PER_MS = 8
+
+function start(roundTripMs = 1) {
+  const clock = new SimClock()
+  const schedule = (callback: () => void): void => void clock.after(0.1, callback)
+  const channel = { leadsSinceMs: 0, schedule, respond: () => {}, otherAddresses: () => [] } as unknown as PeerChannel
+  const [commitTime, shares] = [new CommitTime(clock), new WorkShares(clock, channel)]
+  commitTime.noteRoundTrips([roundTripMs])
+  const lines = new WorkLines({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, excusedUntilMs: () => 0 })
+  let freeMs = 0
+  async function write(entityId: number, units: number, client?: { destroyed: boolean }): Promise<void> {
+    const ticket = await lines.enter(entityId, 'valueWrite', units, client)
+    freeMs = Math.max(freeMs, clock.monotonicMs()) + units / UNITS_PER_MS
+    await delay(clock, freeMs - clock.monotonicMs() + roundTripMs)
+    ticket.end()
+  }
+  function keepWriting(entityId: number, units: number, connectionCount: number) {
+    const done = { units: 0, lastMs: 0 }
+    const loop = async (): Promise<void> => {
+      for (; ; done.units += units) {
+        const startMs = clock.monotonicMs()
+        await write(entityId, units)
+        done.lastMs = clock.monotonicMs() - startMs
+      }
+    }
+    for (let count = 0; count < connectionCount; count += 1) void loop()
+    return done
+  }
+  return { clock, keepWriting, lines, shares, write }
+}
+
+test.each([1, 30, 150])(
+  'at a distance of %d ms, a busy tenant gets the capacity, and a quiet one hardly waits',
+  async (roundTripMs) => {
+    const { clock, keepWriting } = start(roundTripMs)
+    const [busy, quiet] = [keepWriting(1, 16, 1_000), keepWriting(2, 1, 1)]
+    await clock.run(1_000)
+    busy.units = 0
+    await clock.run(1_000)
+    expect(busy.units).toBeGreaterThan(0.95 * 1_000 * UNITS_PER_MS)
+    expect(quiet.lastMs).toBeLessThan(2 * roundTripMs + 10)
+  },
+)
+
+test('only work whose client can be refused gives up, and the rest keeps its order', async () => {
+  const { clock, shares, write } = start()
+  const [order, codes] = [[] as number[], new Set<string>()]
+  for (let at = 0; at < 100; at += 1) {
+    void write(1, 800).then(() => order.push(at))
+    write(1, 800, { destroyed: false }).catch(({ code }: { code: string }) => codes.add(code))
+  }
+  await clock.run(WAITING_MS_MAX)
+  expect([...codes]).toEqual([])
+  await clock.run(3 * WAITING_MS_MAX)
+  expect([[...codes], order]).toEqual([['OVERLOADED'], Array.from({ length: 100 }, (_, at) => at)])
+  expect(shares.own()).toMatchObject([{ waitingCount: 0, busyLineCount: 0 }])
+})
+
+test('work that never ends delays only its own line, and only for a moment', async () => {
+  const { clock, lines } = start()
+  void lines.enter(1, 'cacheWrite', 10_000)
+  let hasBegun = false
+  void Promise.resolve(lines.enter(1, 'cacheWrite', 10)).then(() => (hasBegun = true))
+  for (const other of [
+    lines.enter(1, 'valueWrite', 10),
+    lines.enter(1, 'cacheWrite', 1),
+    lines.enter(2, 'cacheWrite', 10),
+  ])
+    expect(other).not.toBeInstanceOf(Promise)
+  expect([await clock.run(STALL_MS, () => hasBegun), await clock.run(STALL_MS, () => hasBegun)]).toEqual([false, true])
+})
+
+test('at twice the capacity, it serves clients that still wait for their replies', async () => {
+  const { clock, write } = start()
+  let usefulUnits = 0
+  clock.every(5, () => {
+    const client = { destroyed: false }
+    clock.after(1_000, () => (client.destroyed = true))
+    write(1, 10 * UNITS_PER_MS, client).then(
+      () => (usefulUnits += client.destroyed ? 0 : 10 * UNITS_PER_MS),
+      () => {},
+    )
+  })
+  await clock.run(8_000)
+  expect(usefulUnits).toBeGreaterThan(0.9 * 8_000 * UNITS_PER_MS)
+})
