@@ -1,6 +1,6 @@
 // Prepares for people what nodes report: their load, their slowest requests and the audit log.
 import { slownessOf } from '../contract/node-routes.ts'
-import type { NodeRequests, SlowRequest } from '../contract/node-routes.ts'
+import type { NodeRequests, SlowRequest, Overview } from '../contract/node-routes.ts'
 import { LOAD_STEP_MS } from '../contract/limits.ts'
 import type { AuditEntry } from '../contract/insight-routes.ts'
 
@@ -115,4 +115,17 @@ export const declaredLimitsText = (name: string): string =>
 /** The beginning of the hash of its script, and its first key. Empty if it has neither. */
 export function subjectText({ key, script }: SlowRequest): string {
   return [script?.slice(0, 8), key].filter((one) => one !== undefined).join(' ')
+}
+
+const [BUSY_SHARE_MIN, BUSY_COUNT_MAX] = [0.1, 5]
+
+/** The tenants that cause much of the work, or whose requests wait. `text` follows the name. */
+export function busyTenants(top: Overview['entities']['top']) {
+  return top
+    .filter(({ waiting = 0, workShare = 0 }) => waiting > 0 || workShare >= BUSY_SHARE_MIN)
+    .slice(0, BUSY_COUNT_MAX)
+    .map(({ keyUuid, name, waiting = 0, workShare = 0 }) => {
+      const waits = waiting === 0 ? '' : `, and ${waiting} of its requests ${waiting === 1 ? 'waits' : 'wait'}`
+      return { keyUuid, name, waiting, text: `causes ${(100 * workShare).toFixed(0)}% of the work${waits}` }
+    })
 }

@@ -376,6 +376,16 @@ export const ENTITY_SERIES = seriesTable({
     labels: ['entity'],
     help: 'Requests that this node received from each of the busiest tenants, including rejected ones.',
   },
+  insi_entity_work: {
+    unit: 'none',
+    labels: ['entity'],
+    help: 'Work per second on this node in the last few seconds, for the tenants with the most. A small HTTP request counts as 1, and so do 4 KiB of written data.',
+  },
+  insi_entity_waiting_requests: {
+    unit: 'requests',
+    labels: ['entity'],
+    help: 'Requests of each of these tenants that wait in its own lines on this node.',
+  },
   insi_entity_rate_limited_total: {
     unit: 'requests',
     labels: ['entity'],

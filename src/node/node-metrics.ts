@@ -58,22 +58,34 @@ export async function entitySamples(
     collections,
     keyReads,
     operations,
+    shares,
     usage,
-  }: Pick<Services, 'clock' | 'collections' | 'keyReads' | 'operations' | 'usage'>,
+  }: Pick<Services, 'shares' | 'clock' | 'collections' | 'keyReads' | 'operations' | 'usage'>,
   reader: Pick<StateReader, 'entity' | 'usage'>,
 ): Promise<Samples> {
   const traffic = operations.traffic.busiest(usage.topCountMax).flatMap(({ entityId, rejected, requests }) => {
     const entity = reader.entity(entityId)
     return entity === undefined ? [] : [{ ...entity, requests, rejected }]
   })
+  const work = shares
+    .own()
+    .slice(0, usage.topCountMax)
+    .flatMap((one) => {
+      const entity = reader.entity(one.entityId)
+      return entity === undefined ? [] : [{ ...entity, ...one }]
+    })
   const totals = await usage.totals()
   const { top } = totals
-  const names = new Map([...top, ...traffic, { keyUuid: 'other', name: 'other' }].map((one) => [one.keyUuid, one.name]))
+  const names = new Map(
+    [...top, ...traffic, ...work, { keyUuid: 'other', name: 'other' }].map((one) => [one.keyUuid, one.name]),
+  )
   const all = [...top, { keyUuid: 'other', ...totals.others() }]
   const listed = new Map([...top, ...traffic].map(({ entityId, keyUuid }) => [entityId, keyUuid]))
   const longest = await collections.sample([...listed.keys()], LONGEST_COUNT)
   return {
     insi_entity_info: [...names].map(([entity, name]) => [{ entity, name }, 1]),
+    insi_entity_work: work.map((one) => [{ entity: one.keyUuid }, one.perSecond]),
+    insi_entity_waiting_requests: work.map((one) => [{ entity: one.keyUuid }, one.waitingCount]),
     insi_entity_disk_bytes: all.map((one) => [{ entity: one.keyUuid }, one.diskBytes]),
     insi_entity_memory_bytes: all.map((one) => [{ entity: one.keyUuid }, one.memoryBytes]),
     insi_entity_events: all.map((one) => [{ entity: one.keyUuid }, one.events]),

@@ -175,3 +175,16 @@ test('only refusals and nearly full quotas identify an entity, and no series is 
     expect(Object.hasOwn(ENTITY_SERIES, name)).toBe(false)
   }
 })
+
+test('a tenant with one large write is ranked above one with more requests', async () => {
+  const node = await HttpNode.start({ config: SHOW_ENTITIES })
+  node.metrics.readFrom(metricsSourcesOf(node))
+  const [small, large] = [await node.createKey('small'), await node.createKey('large')]
+  for (let count = 0; count < 20; count += 1) await node.call('public', '/db/api/v1/get?key=k', { token: small })
+  await node.call('public', '/db/api/v1/set', { token: large, body: { key: 'k', value: 'x'.repeat(1_000_000) } })
+  const [first] = (await node.services.overview()).entities.top
+  expect([first?.name, (first?.workShare ?? 0) > 0.9]).toEqual(['large', true])
+  const { text } = await node.call('ops', '/metrics/entities')
+  expect(/^insi_entity_work\{entity="(.*)"/m.exec(text)?.[1]).toBe(first?.keyUuid)
+  await node.stop()
+})

@@ -1,7 +1,7 @@
 // top: shows nodes and tenants, and refreshes until the user presses q.
 import { delay } from '../../base/clock.ts'
 import { ClientError } from '../../client/errors.ts'
-import { sizeText } from '../../client/monitoring.ts'
+import { busyTenants, sizeText } from '../../client/monitoring.ts'
 import { LIMITED_TEXT } from '../../contract/cluster-view.ts'
 import { OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
 import type { Load, NodeRequests, Overview } from '../../contract/node-routes.ts'
@@ -62,6 +62,7 @@ async function currentLines(context: CommandContext): Promise<Line[]> {
   return [
     ...headLines(seen, output),
     ...(seen.protection?.restorableUntil ? [`can be restored up to ${seen.protection.restorableUntil}`] : []),
+    ...loadLines(seen, output),
     ...problemLines(seen, output.isTerminal ? lineCharsOf(output) : Number.POSITIVE_INFINITY),
     '',
     ...memberLines(seen, nodes, output),
@@ -83,6 +84,17 @@ function headLines({ cluster, entities, nodeId, operations }: Overview, { isTerm
   const termText = isTerminal ? '' : `  term ${term}`
   const text = `${state}  leader ${leader ?? 'none'}${termText}  voters ${quorum.voters}  failures tolerated ${margin}`
   return [{ text, color }, load, usage]
+}
+
+/** Scripts search the table for a tenant's name, so they get these lines on standard error. */
+function loadLines({ entities }: Overview, output: Output): Line[] {
+  const lines = busyTenants(entities.top).map(({ name, text, waiting }): Line => {
+    const line = `load: ${singleLine(name)} ${text}`
+    return waiting ? { text: line, color: 'yellow' } : line
+  })
+  if (output.isTerminal) return wrapped(lines, lineCharsOf(output))
+  for (const line of lines) output.complain(line)
+  return []
 }
 
 function problemLines({ problems }: Overview, lineChars: number): Line[] {

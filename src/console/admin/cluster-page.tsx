@@ -5,7 +5,7 @@ import { AWAY, LIMITED_TEXT } from '../../contract/cluster-view.ts'
 import type { ClusterStatus, ClusterMember } from '../../contract/cluster-view.ts'
 import { OVERVIEW } from '../../contract/node-routes.ts'
 import type { Overview } from '../../contract/node-routes.ts'
-import { sizeText } from '../../client/monitoring.ts'
+import { busyTenants, sizeText } from '../../client/monitoring.ts'
 import type { ClusterStep } from '../../client/cluster.ts'
 import { nameText, number, time } from '../format.ts'
 import {
@@ -58,6 +58,7 @@ export function ClusterPage({ identity }: PageProps) {
       <Problems problems={problems} />
       <FactList facts={factsOf(value)} />
       {mayCall(identity, CLUSTER.add) && <Operations identity={identity} onChange={reload} />}
+      <BusyTenants top={value.entities.top} />
       <h2>Nodes</h2>
       {cluster === null ? null : (
         <MemberTable mayChange={mayCall(identity, CLUSTER.remove)} cluster={cluster} onChange={reload} />
@@ -98,6 +99,14 @@ function Problems({ problems }: Pick<Overview, 'problems'>) {
       {since === null ? '' : ` (since ${time(since)})`}
       <small>{inline(cure)}</small>
       {runbook !== '' && <RunbookLink name={runbook} />}
+    </p>
+  ))
+}
+
+function BusyTenants({ top }: Pick<Overview['entities'], 'top'>) {
+  return busyTenants(top).map(({ keyUuid, name, text, waiting }) => (
+    <p key={keyUuid} class={waiting > 0 ? 'notice' : 'dim'}>
+      <strong>{nameText(name)}</strong> {text}.
     </p>
   ))
 }
