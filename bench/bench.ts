@@ -17,7 +17,7 @@ import { measureGrowth } from './growth.ts'
 import { measureKills } from './kills.ts'
 import { measureLarge } from './large/large.ts'
 import { measureMemory } from './memory.ts'
-import { measureNoisy } from './noisy.ts'
+import { measureNoisy } from './noisy/noisy.ts'
 import { measureRetries } from './retries.ts'
 import { measureScaling } from './scaling.ts'
 import { measureStartup } from './startup.ts'
@@ -46,8 +46,8 @@ To measure something else instead:
   --events         event fan-out, and the memory of idle subscribers
   --growth         how the cost of common operations grows with the amount of data
   --keys N         keys at the largest size for --growth, values for --memory, or members for --collections (default 1000000)
-  --noisy          latency of one tenant while another one abuses its connections, or sends the most expensive requests.
-                   With --only TEXT, only the rows that contain TEXT
+  --noisy          a quiet tenant beside each kind of busy one, two busy tenants, and overload. Needs ulimit -n 20000.
+                   Takes --seconds and --only 'TEXT|TEXT'. With --compare COMMIT, also measures that commit
   --backup         backup and restore of 300,000 values under load
   --restore        restore of an encrypted archive with 1 GiB and a million later writes
   --old-archive    requests and stalls with a day and with a month of archived log
@@ -125,6 +125,7 @@ function largeSizesGB(): number[] {
 
 async function main(): Promise<void> {
   if (options.distance) return measureDistance({ commit: options.compare, only: options.only, runCount, warmUpSeconds })
+  if (options.noisy) return measureNoisy({ commit: options.compare, only: options.only, seconds })
   if (options.compare !== undefined)
     return compareWith(options.compare, { isQuick: options.quick, connections: connectionCount, only: options.only })
   if (options.backlog !== undefined) return measureBacklog(wholeNumber('backlog', options.backlog, 1_000, HELP))
@@ -141,7 +142,6 @@ async function main(): Promise<void> {
   if (options.disk) return measureDiskWrites()
   if (options.events) return measureEvents()
   if (options.growth) return measureGrowth(wholeNumber('keys', options.keys, 10_000, HELP))
-  if (options.noisy) return measureNoisy(options.only)
   if (options.retries) return measureRetries()
   if (options.failover) return measureFailover()
   if (options.scaling) return measureScaling(insiRequests, seconds)

@@ -201,7 +201,7 @@ export async function startInsi(
  * Returns the cluster with the API key of a new tenant, because the root key has no limits and skips some checks. The tenant has the
  * default limits, except that its disk quota is at least `diskBytes`.
  */
-export async function asTenant(target: Target, diskBytes = 0): Promise<Target> {
+export async function asTenant(target: Target, diskBytes = 0, name = 'bench'): Promise<Target> {
   const admin = async (route: string, body: object): Promise<string> => {
     const request = { method: 'POST', headers: { authorization: target.token }, body: JSON.stringify(body) }
     const answer = await fetch(`${target.privateUrl}/db/api/v1/admin/${route}`, request)
@@ -210,7 +210,7 @@ export async function asTenant(target: Target, diskBytes = 0): Promise<Target> {
     await target.stop()
     throw error
   }
-  const { key } = JSON.parse(await admin('api/create', { key_name: 'bench' })) as { readonly key: string }
+  const { key } = JSON.parse(await admin('api/create', { key_name: name })) as { readonly key: string }
   if (diskBytes > DEFAULT_DISK_QUOTA_BYTES) {
     console.error('The load needs more than the default disk quota, so the tenant gets a larger one.')
     await admin('limits/set', { api_key: key, limits: { bytes_on_disk: diskBytes } })

@@ -1,0 +1,152 @@
+// `npm run bench -- --noisy`: what a busy tenant does to a quiet one. The control is a quiet tenant of a second cluster on the same machine.
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import { ACTIVE_MS } from '../../src/services/fairness/work-shares.ts'
+import { checkOut, quantile } from '../compare.ts'
+import { ROOT, asTenant, startInsi } from '../targets.ts'
+import type { Target } from '../targets.ts'
+import { NEIGHBORS } from './neighbors.ts'
+import { measureOverload } from './overload.ts'
+import { doorOf, startQuiet } from './quiet.ts'
+
+const WARM_UP_MS = 1_500
+/** Slow calls are measured for longer. */
+const [CALLS_MIN, ROUNDS_MAX] = [20, 3]
+
+interface Settings {
+  /** The second cluster runs this commit, and gets each load too. */
+  readonly commit: string | undefined
+  /** Texts with `|` between them. A row must contain one of them. */
+  readonly only: string
+  readonly seconds: number
+}
+
+/** Runs a neighbor as a new tenant. `onMeasuring` is called after the warm-up, and at the end. */
+async function runNeighbor(
+  cluster: Target,
+  name: string,
+  seconds: number,
+  onMeasuring = (_isOn: boolean): unknown => null,
+) {
+  const door = doorOf(await asTenant(cluster), Number(name.includes('follower')))
+  const child = fork(path.join(import.meta.dirname, 'neighbor.ts'), [name, JSON.stringify(door)])
+  const ended = once(child, 'exit').then(() => [])
+  const ask = async (message?: string) => {
+    if (message !== undefined) child.send(message)
+    const [counts] = (await Promise.race([once(child, 'message'), ended])) as [
+      { doneCount: number; failedCount: number }?,
+    ]
+    if (counts === undefined) throw new Error(`The neighbor "${name}" has failed`)
+    return { ...counts, atMs: performance.now() }
+  }
+  await ask()
+  await setTimeout(WARM_UP_MS)
+  const first = await ask('count')
+  await onMeasuring(true)
+  let last = first
+  for (let round = 0; round < ROUNDS_MAX && last.doneCount - first.doneCount < CALLS_MIN; round += 1) {
+    await setTimeout(1_000 * seconds)
+    last = await ask('count')
+  }
+  await onMeasuring(false)
+  const { failedCount } = await ask('stop')
+  child.disconnect()
+  return { failedCount, perSecond: (1_000 * (last.doneCount - first.doneCount)) / (last.atMs - first.atMs) }
+}
+
+/** What `insic top` shows for the neighbor, if it ranks it first. */
+async function shareShownBy({ privateUrl, token }: Target): Promise<string> {
+  const answer = await fetch(`${privateUrl}/db/api/v1/admin/overview`, { headers: { authorization: token } })
+  const [first] = ((await answer.json()) as { entities: { top: { name: string; work_share?: number }[] } }).entities.top
+  return first?.name === 'bench' && first.work_share ? `${(100 * first.work_share).toFixed(0)}%` : '-'
+}
+
+async function besideQuiet(cluster: Target, other: Target, name: string, seconds: number) {
+  const start = async (one: Target) => startQuiet(await asTenant(one, 0, 'quiet'))
+  const both = [await start(cluster), await start(other)] as const
+  let share = ''
+  const busy = await runNeighbor(cluster, name, seconds, async (isOn) => {
+    for (const one of both) one.measure(isOn)
+    if (!isOn) share = await shareShownBy(cluster)
+  })
+  const [quiet, control] = await Promise.all([both[0].stop(), both[1].stop()])
+  const [p50, p99, controlMs] = [
+    quantile(quiet.latenciesMs, 0.5),
+    quantile(quiet.latenciesMs, 0.99),
+    quantile(control.latenciesMs, 0.5),
+  ]
+  const faults = `${quiet.errorCount} / ${quiet.failedProbeCount} / ${quiet.electionCount}`
+  return {
+    ...busy,
+    share,
+    faults,
+    latencies: `${p50.toFixed(0)} / ${p99.toFixed(0)}`,
+    ratio: (p50 / controlMs).toFixed(1),
+  }
+}
+
+async function printRows(ours: Target, other: Target, { commit, only, seconds }: Settings): Promise<void> {
+  const isWanted = (name: string): boolean => only.split('|').some((text) => name.includes(text))
+  const print = (cells: readonly unknown[]): void => console.log(`| ${cells.join(' | ')} |`)
+  const alone = async (cluster: Target, name: string) => (await runNeighbor(cluster, name, seconds)).perSecond
+  await Promise.all([ours, other].map((one) => alone(one, '128 HTTP writers')))
+  const headings = [
+    'neighbor',
+    'quiet p50 / p99 ms',
+    'p50 over control',
+    'errors / failed probes / elections',
+    'neighbor per second',
+    'its errors',
+    'its share in top',
+  ]
+  if (commit !== undefined)
+    headings.push(`p50 over control at ${commit}`, 'faults there', 'throughput over that', 'the same alone')
+  print(headings)
+  print(headings.map(() => '---'))
+  for (const name of Object.keys(NEIGHBORS).filter(isWanted)) {
+    const here = await besideQuiet(ours, other, name, seconds)
+    const cells = [
+      name,
+      here.latencies,
+      here.ratio,
+      here.faults,
+      here.perSecond.toFixed(1),
+      here.failedCount,
+      here.share,
+    ]
+    if (commit !== undefined && name !== 'none') {
+      const there = await besideQuiet(other, ours, name, seconds)
+      await setTimeout(ACTIVE_MS - WARM_UP_MS)
+      const ratios = [here.perSecond / there.perSecond, (await alone(ours, name)) / (await alone(other, name))]
+      cells.push(there.ratio, there.faults, ...ratios.map((one) => one.toFixed(2)))
+    }
+    print(cells)
+  }
+  for (const many of isWanted('two busy tenants') ? ['2,048 HTTP writers', '2,048 HTTP writers on a follower'] : []) {
+    const [less, more] = await Promise.all([alone(ours, '256 HTTP writers'), alone(ours, many)])
+    console.log(`\nTwo busy tenants: 256 writers get ${((100 * less) / (less + more)).toFixed(0)}% beside ${many}.`)
+  }
+  if (!isWanted('overload')) return
+  await setTimeout(ACTIVE_MS)
+  const capacity = await alone(ours, '256 HTTP writers')
+  await setTimeout(ACTIVE_MS)
+  console.log(`\nUseful work under overload: ${await measureOverload(doorOf(await asTenant(ours)), capacity)}.`)
+}
+
+export async function measureNoisy(settings: Settings): Promise<void> {
+  const checkout = mkdtempSync(path.join(tmpdir(), 'insi-compare-'))
+  const clusters: Target[] = []
+  try {
+    if (settings.commit !== undefined) checkOut(settings.commit, checkout)
+    for (const source of [ROOT, settings.commit === undefined ? ROOT : checkout])
+      clusters.push(await startInsi(3, undefined, false, source))
+    await printRows(...(clusters as [Target, Target]), settings)
+  } finally {
+    await Promise.all(clusters.map((one) => one.stop()))
+    rmSync(checkout, { recursive: true, force: true })
+  }
+}

@@ -1,0 +1,61 @@
+// A quiet tenant that sends at a fixed rate without waiting for replies, and the probes of its cluster.
+import type { RedisClient } from '../../test/support/connections/redis-client.ts'
+import type { Target } from '../targets.ts'
+import { httpPool, httpRequest, isOk, openRedis } from './callers.ts'
+import type { Door } from './callers.ts'
+
+const [REQUEST_INTERVAL_MS, PROBE_INTERVAL_MS, PROBE_TIMEOUT_MS] = [20, 500, 2_000]
+
+export const doorOf = ({ nodes = [], token }: Target, at = 0): Door => ({ url: '', redisPort: 0, ...nodes[at], token })
+
+const termOf = async ({ url }: Target): Promise<number> => Number((await fetch(url)).headers.get('x-insi-term'))
+
+export async function startQuiet(target: Target) {
+  const door = doorOf(target)
+  const [http, idle] = [httpPool(door), [] as RedisClient[]]
+  const redis = async (...words: (number | string)[]): Promise<boolean> => {
+    const client = idle.pop() ?? (await openRedis(door))
+    const reply = await client.send(...words)
+    if (!client.socket.destroyed) idle.push(client)
+    return isOk(reply)
+  }
+  const calls = [
+    () => http(httpRequest(door, 'set', { key: 'k', value: 'v' })),
+    () => http(httpRequest(door, 'get', { key: 'k' })),
+    () => redis('SET', 'r', 'v'),
+    () => redis('GET', 'r'),
+    () => http(httpRequest(door, 'cache/set', { key: 'k', value: 'v' })),
+    () => redis('PUBLISH', 'topic', 'v'),
+    () => redis('EVAL', "return redis.call('INCR', KEYS[1])", 1, 'count'),
+  ]
+  for (const call of calls) await call()
+  const firstTerm = await termOf(target)
+  const seen = { latenciesMs: [] as number[], errorCount: 0, failedProbeCount: 0 }
+  const running: Promise<void>[] = []
+  let [count, isMeasuring] = [0, false]
+  const send = async (): Promise<void> => {
+    const [startMs, isMeasured] = [performance.now(), isMeasuring]
+    if (!(await calls[count++ % calls.length]?.())) seen.errorCount += 1
+    if (isMeasured) seen.latenciesMs.push(performance.now() - startMs)
+  }
+  const probe = async ({ privateUrl }: { readonly privateUrl: string }): Promise<void> => {
+    const answer = await fetch(`${privateUrl}/readyz`, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).catch(
+      () => null,
+    )
+    if (answer?.ok !== true) seen.failedProbeCount += 1
+  }
+  const timers = [
+    setInterval(() => running.push(send()), REQUEST_INTERVAL_MS),
+    setInterval(() => running.push(...(target.nodes ?? []).map(probe)), PROBE_INTERVAL_MS),
+  ]
+  return {
+    /** Errors always count, and latencies only while this is on. */
+    measure: (isOn: boolean) => void (isMeasuring = isOn),
+    async stop() {
+      timers.forEach(clearInterval)
+      await Promise.all(running)
+      for (const client of idle) client.close()
+      return { ...seen, electionCount: (await termOf(target)) - firstTerm }
+    },
+  }
+}
