@@ -103,6 +103,8 @@ export const OVERVIEW = route('node', VIEWER, {
       active: count(),
       deleting: count(),
       ...USED,
+      /** The number of nodes whose work is missing from `work_share`, if any. */
+      unreportedNodes: optional(count(1)),
       top: listOf(
         object({
           keyUuid: string('<uuid>'),

@@ -1,3 +1,5 @@
+import { busyTenants } from '../../src/client/monitoring.ts'
+import { VirtualClock } from '../support/virtual-clock.ts'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
@@ -186,5 +188,18 @@ test('a tenant with one large write is ranked above one with more requests', asy
   expect([first?.name, (first?.workShare ?? 0) > 0.9]).toEqual(['large', true])
   const { text } = await node.call('ops', '/metrics/entities')
   expect(/^insi_entity_work\{entity="(.*)"/m.exec(text)?.[1]).toBe(first?.keyUuid)
+  await node.stop()
+})
+
+test('the ranking says if a node has not reported its work', async () => {
+  const node = await HttpNode.start({ clock: new VirtualClock() })
+  await node.call('public', '/db/api/v1/set', {
+    token: await node.createKey(),
+    body: { key: 'k', value: 'x'.repeat(10_000) },
+  })
+  const text = async () => busyTenants((await node.services.overview()).entities)[0]?.text
+  expect(await text()).toBe('causes 100% of the work')
+  Object.assign(node.replicator.channel, { otherAddresses: () => ['silent'], ask: async () => null })
+  expect(await text()).toContain('Not all nodes have reported')
   await node.stop()
 })

@@ -3252,6 +3252,7 @@ routes:
         bytes_in_memory: integer
         events: integer
         subscribers: integer
+        unreported_nodes?: integer
         top:
           array of:
             key_uuid: string

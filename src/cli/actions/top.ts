@@ -88,7 +88,7 @@ function headLines({ cluster, entities, nodeId, operations }: Overview, { isTerm
 
 /** Scripts search the table for a tenant's name, so they get these lines on standard error. */
 function loadLines({ entities }: Overview, output: Output): Line[] {
-  const lines = busyTenants(entities.top).map(({ name, text, waiting }): Line => {
+  const lines = busyTenants(entities).map(({ name, text, waiting }): Line => {
     const line = `load: ${singleLine(name)} ${text}`
     return waiting ? { text: line, color: 'yellow' } : line
   })

@@ -58,7 +58,7 @@ export function ClusterPage({ identity }: PageProps) {
       <Problems problems={problems} />
       <FactList facts={factsOf(value)} />
       {mayCall(identity, CLUSTER.add) && <Operations identity={identity} onChange={reload} />}
-      <BusyTenants top={value.entities.top} />
+      <BusyTenants entities={value.entities} />
       <h2>Nodes</h2>
       {cluster === null ? null : (
         <MemberTable mayChange={mayCall(identity, CLUSTER.remove)} cluster={cluster} onChange={reload} />
@@ -103,8 +103,8 @@ function Problems({ problems }: Pick<Overview, 'problems'>) {
   ))
 }
 
-function BusyTenants({ top }: Pick<Overview['entities'], 'top'>) {
-  return busyTenants(top).map(({ keyUuid, name, text, waiting }) => (
+function BusyTenants({ entities }: Pick<Overview, 'entities'>) {
+  return busyTenants(entities).map(({ keyUuid, name, text, waiting }) => (
     <p key={keyUuid} class={waiting > 0 ? 'notice' : 'dim'}>
       <strong>{nameText(name)}</strong> {text}.
     </p>

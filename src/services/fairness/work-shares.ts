@@ -96,21 +96,23 @@ export class WorkShares {
   }
 
   /** The reports of all nodes that respond in time. A tenant can appear once for each node. */
-  async ofAll(): Promise<WorkReport[]> {
-    return [...this.own(), ...(await this.#ofOthers())]
+  async ofAll(): Promise<{ readonly reports: WorkReport[]; readonly silentCount: number }> {
+    const { reports, silentCount } = await this.#ofOthers()
+    return { reports: [...this.own(), ...reports], silentCount }
   }
 
-  async #ofOthers(): Promise<WorkReport[]> {
-    const ask = async (address: string): Promise<readonly WorkReport[]> => {
-      const reports = (await this.#channel.ask(address, { type: 'work' }, ASK_INTERVAL_MS))?.entities ?? []
-      for (const { entityId, idleMs } of reports) this.#noteActive(entityId, this.#clock.monotonicMs() - idleMs)
+  async #ofOthers() {
+    const ask = async (address: string) => {
+      const reports = (await this.#channel.ask(address, { type: 'work' }, ASK_INTERVAL_MS))?.entities
+      for (const { entityId, idleMs } of reports ?? []) this.#noteActive(entityId, this.#clock.monotonicMs() - idleMs)
       return reports
     }
-    return (await Promise.all(this.#channel.otherAddresses().map(ask))).flat()
+    const all = await Promise.all(this.#channel.otherAddresses().map(ask))
+    return { reports: all.flatMap((one) => one ?? []), silentCount: all.filter((one) => one === undefined).length }
   }
 
   async #lookAround(nowMs: number): Promise<void> {
-    const reports = await this.#ofOthers()
+    const { reports } = await this.#ofOthers()
     this.#heardMs = nowMs
     for (const [entityId, share] of this.#shares) {
       share.farLineCount = 0

@@ -75,7 +75,8 @@ export async function overviewOf({
       memoryBytes: sums.memory,
       events: sums.events,
       subscribers: sums.subscribers,
-      top: busiestFirst(usage, load, work, top),
+      top: busiestFirst(usage, load, work.reports, top),
+      ...(work.silentCount > 0 && { unreportedNodes: work.silentCount }),
     },
     // As seen by this node, newest first.
     history: history.entries.map(({ timeMs, ...entry }) => ({ ...entry, time: new Date(timeMs).toISOString() })),
