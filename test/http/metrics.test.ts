@@ -1,12 +1,11 @@
 import { busyTenants } from '../../src/client/monitoring.ts'
-import { VirtualClock } from '../support/virtual-clock.ts'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
 import { COMMANDS } from '../../src/redis/commands/table.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 import { useSteadyTime } from '../support/steady-time.ts'
+import { VirtualClock } from '../support/virtual-clock.ts'
 
 useSteadyTime()
 
@@ -151,20 +150,21 @@ test('a tenant that floods the node is listed first, although it stores nothing'
   await node.stop()
 })
 
-test('a scrape blocks the event loop for less than 20 ms, however much there is to report', async () => {
+test('a scrape reads only some of the tenants in each turn of the event loop', async () => {
   const { node } = await busyNode(SHOW_ENTITIES)
-  for (let warmUp = 0; warmUp < 5; warmUp += 1) await node.call('ops', '/metrics')
-  const delays: number[] = []
-  for (let round = 0; round < 10; round += 1) {
-    const delay = monitorEventLoopDelay({ resolution: 1 })
-    delay.enable()
-    await node.call('ops', '/metrics')
-    await node.call('ops', '/metrics/entities')
-    delay.disable()
-    delays.push(delay.max / 1e6)
+  await Promise.all(Array.from({ length: 1_500 }, (_, at) => node.services.entities.create(`more ${at}`)))
+  const { reader } = node.state
+  const usage = reader.usage.bind(reader)
+  const countsByTurn = [0]
+  reader.usage = (...args) => {
+    const count = countsByTurn.pop() ?? 0
+    if (count === 0) setImmediate(() => countsByTurn.push(0))
+    countsByTurn.push(count + 1)
+    return usage(...args)
   }
-  // Another process may take the CPU in some rounds; a scrape that is really slow is slow in all of them.
-  expect(Math.min(...delays)).toBeLessThan(20)
+  for (const path of ['/metrics', '/metrics/entities']) await node.call('ops', path)
+  expect(countsByTurn.reduce((sum, count) => sum + count)).toBeGreaterThan(1_500)
+  expect(Math.max(...countsByTurn)).toBeLessThan(1_050)
   await node.stop()
 })
 
