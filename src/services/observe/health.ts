@@ -63,10 +63,8 @@ export class HealthService {
   #wasLeaderless = false
   /** The index that this node had applied at the last sample, and when it last made progress or had nothing to apply. */
   #applied = { index: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** A commit index that this node has yet to apply while it starts, and when it learned of it. */
+  /** The commit index that this node has to apply next to keep up, and when it learned of it. */
   #goal = { index: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** The same for the oldest commit index that it has seen at a sample and not applied. */
-  #oldest = { index: 0, atMs: Number.NEGATIVE_INFINITY }
   #wasReady = false
   #timer: Timer | undefined
   /** When the current problem of each check began. */
@@ -188,23 +186,19 @@ export class HealthService {
     const isStuck = nowMs - this.#applied.atMs > (diskRoom === 'full' ? 0 : READINESS_GRACE_MS)
     const name = 'caught-up'
     const text = `${lag} committed entries have not been applied yet`
-    if (appliedIndex >= this.#oldest.index) this.#oldest = { index: clusterCommitIndex, atMs: nowMs }
+    const isReached = appliedIndex >= this.#goal.index
+    const isInTime = nowMs - this.#goal.atMs <= LAG_MS_MAX
+    // A node that starts and has nothing to apply may not know the commit index yet.
+    if (isReached && lag > 0) this.#goal = { index: clusterCommitIndex, atMs: nowMs }
     // A spike of writes is not a reason to leave.
-    const isSpike = this.#wasReady && nowMs - this.#oldest.atMs <= LAG_MS_MAX
+    const isSpike = this.#wasReady && (isReached || isInTime)
     if ((lag > READINESS_LAG_ENTRIES_MAX && !isSpike) || isStuck)
       return { name, ok: false, text, runbook: 'InsiApplyLag' }
     if (this.#started) return { name, ok: true, text: '' }
-    if (lag > 0 && !this.#keepsUp(appliedIndex, clusterCommitIndex, nowMs)) return { name, ok: false, text }
+    // While clients write, it may never have applied everything.
+    if (lag > 0 && !(isReached && isInTime)) return { name, ok: false, text }
     const ok = this.#deps.cacheGroup.isReady
     return { name, ok, text: ok ? '' : 'the cache is still being copied to this node' }
-  }
-
-  /** Whether this node has applied what was committed a moment ago. While clients write, it may never have applied everything. */
-  #keepsUp(appliedIndex: number, commitIndex: number, nowMs: number): boolean {
-    const { atMs, index } = this.#goal
-    if (appliedIndex < index) return false
-    this.#goal = { index: commitIndex, atMs: nowMs }
-    return nowMs - atMs <= LAG_MS_MAX
   }
 
   /** An election only makes the node unready if it takes too long. */
