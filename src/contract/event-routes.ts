@@ -21,6 +21,7 @@ export const EVENT_FRAME = object({
 export const EVENTS = {
   publish: route('write', GROUP, {
     name: 'event.publish',
+    brief: true,
     needs: ['publish'],
     path: '/events',
     fields: [

@@ -126,6 +126,7 @@ function reads(noun: Noun) {
   return {
     get: route('read', of, {
       name: `${noun}.get`,
+      brief: true,
       path: `${base}/get`,
       fields: [KEY, META, ...SCOPE],
       output: object({
@@ -214,6 +215,7 @@ function writes(noun: Noun) {
   return {
     set: route('write', of, {
       name: `${noun}.set`,
+      brief: true,
       path: `${base}/set`,
       header: REVISION_HEADER,
       fields: [KEY, VALUE, ENCODING, TTL, ...SCOPE],
@@ -222,6 +224,7 @@ function writes(noun: Noun) {
     }),
     setnx: route('write', of, {
       name: `${noun}.setnx`,
+      brief: true,
       path: `${base}/setnx`,
       header: REVISION_HEADER,
       fields: [KEY, VALUE, ENCODING, TTL, ...SCOPE],
@@ -230,6 +233,7 @@ function writes(noun: Noun) {
     }),
     cas: route('write', group(noun, 'read', 'write'), {
       name: `${noun}.cas`,
+      brief: true,
       path: `${base}/cas`,
       header: REVISION_HEADER,
       fields: [KEY, OLD_VALUE, REVISION, NEW_VALUE, ENCODING, TTL, ...SCOPE],
@@ -239,6 +243,7 @@ function writes(noun: Noun) {
     }),
     getdel: route('write', group(noun, 'read', 'write'), {
       name: `${noun}.getdel`,
+      brief: true,
       path: `${base}/getdel`,
       fields: [KEY, ...SCOPE],
       output: object({ data: string('<value>'), encoding: VALUE_ENCODING }),
@@ -248,6 +253,7 @@ function writes(noun: Noun) {
     }),
     expire: route('write', of, {
       name: `${noun}.expire`,
+      brief: true,
       path: `${base}/expire`,
       header: REVISION_HEADER,
       fields: [KEY, expiry, ...SCOPE],
@@ -256,6 +262,7 @@ function writes(noun: Noun) {
     }),
     delete: route('write', of, {
       name: `${noun}.delete`,
+      brief: true,
       path: `${base}/delete`,
       header: REVISION_HEADER,
       fields: [KEY, ...SCOPE],
@@ -342,6 +349,7 @@ export const VALUES = {
   ...storeRoutes('value'),
   bump: route('write', group('value', 'read', 'write'), {
     name: 'value.bump',
+    brief: true,
     path: '/bump',
     fields: [KEY, INCREMENT, FLOOR, ...SCOPE],
     output: object({ data: string('<new value>'), warning: optional(string()) }),

@@ -84,6 +84,8 @@ export interface Route extends Input {
   readonly kind: 'read' | 'write' | 'node'
   /** The kind of data that the route uses, if it is always the same. */
   readonly space?: GrantSpace
+  /** It ends after one commit or read barrier. Other routes depend on the client, or on the amount of data. */
+  readonly brief?: true
   /** The write does not go through the replicated state, so it cannot honor an Idempotency-Key. */
   readonly unreplicated?: true
   /** Repeating the request has no further effect, so it accepts any Idempotency-Key without remembering it. */

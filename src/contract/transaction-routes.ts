@@ -53,6 +53,7 @@ const BRANCH = { type: 'variants', required: false, variants: OPERATIONS, countM
 export const TRANSACTIONS = {
   batch: route('write', DATA, {
     name: 'batch',
+    brief: true,
     path: '/batch',
     fields: [
       {
@@ -73,6 +74,7 @@ export const TRANSACTIONS = {
   }),
   txn: route('write', DATA, {
     name: 'txn',
+    brief: true,
     path: '/txn',
     isExact: true,
     fields: [

@@ -17,6 +17,8 @@ import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
 import { limitAddress, limitKey } from './middleware/limit-rates.ts'
 import { observeRequests, traceRequests } from './middleware/observe.ts'
+import { paceParsing } from './middleware/pace-parsing.ts'
+import { enterLine, leaveLine } from './middleware/wait-in-line.ts'
 import { queryFields } from './request-fields.ts'
 
 interface AppOptions {
@@ -67,8 +69,11 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(checkSite(deps, name))
   if (hasConsole) app.use(checkSession)
   app.use(holdMemory(deps))
+  app.use(leaveLine(deps))
   app.use(limitKey(deps))
-  app.use(readBody(deps, deps.services.memory.arriving))
+  app.use(readBody(deps.services.memory.arriving))
+  app.use(enterLine(deps))
+  app.use(paceParsing(deps))
   app.use(authorize(deps))
   app.use(noteForAudit(deps))
   app.use(handle)

@@ -76,6 +76,10 @@ export interface RequestState {
   session: ConsoleSession | null
   /** The raw body. Empty unless the route has fields. */
   body: Buffer
+  /** Roughly how many JSON values the body has. 0 if it is tiny. */
+  valueCount: number
+  /** The memory of the body until it is parsed. */
+  unparsed: HeldBytes | null
   /** The fields of the request, once they have been parsed. */
   input: object | null
   /** The consistency of a read, for the response header. */

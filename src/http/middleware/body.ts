@@ -1,22 +1,15 @@
-// Reads the request body up to its size limit, and keeps it unparsed while the request waits in line. This happens after authentication,
-// so that unknown callers cannot use up the memory of the node.
+// Reads the request body up to its size limit. This happens after authentication, so that unknown callers cannot use up the memory of the node.
 import type { IncomingHttpHeaders } from 'node:http'
 import { addChunk } from '../../base/chunks.ts'
-import { delay } from '../../base/clock.ts'
-import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BODY_DISCARD_BYTES_MAX, OPERATIONS_BODY_BYTES_MAX } from '../../contract/limits.ts'
 import type { ByteBudget, HeldBytes } from '../../services/fairness/byte-budget.ts'
-import { UNITS } from '../../services/fairness/work.ts'
 import type { Middleware, RequestContext } from '../context.ts'
 import { joined } from '../joined-bytes.ts'
 import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../request-fields.ts'
 import { requireMemory } from './hold-memory.ts'
-import { WITH_OPERATIONS } from './limit-rates.ts'
-import { waitInLine } from './wait-in-line.ts'
-import type { LineDeps } from './wait-in-line.ts'
 
 export const SMALL_BODY_BYTES_MAX = 16 * 1024
 
@@ -32,25 +25,23 @@ export class RequestStalled extends RequestAborted {}
 const JSON_TYPES =
   /^(application\/(json|octet-stream|x-www-form-urlencoded|[\w.+-]+\+json)|text\/(plain|json))\s*(;|$)/i
 
-/** The heap that a JSON value needs besides its text, with the part of an operation that is made from it. */
-const VALUE_BYTES = 200
 /** The memory that is counted for each request covers a body of this size. */
-const TINY_BODY_BYTES_MAX = 256
+export const TINY_BODY_BYTES_MAX = 256
 
-interface Limits {
-  readonly arriving: ByteBudget
-  readonly deps: LineDeps
-  readonly paced: ReturnType<typeof parsePacer>
-}
-
-export function readBody(deps: LineDeps & { readonly clock: Clock }, arriving: ByteBudget): Middleware {
-  const limits = { paced: parsePacer(deps.clock), arriving, deps }
+export function readBody(arriving: ByteBudget): Middleware {
   return (ctx, next) => {
     const bytesMax = ctx.state.endpoint?.bodyBytesMax ?? 0
-    if ((ctx.req.method !== 'POST' && ctx.req.method !== 'PUT') || bytesMax === 0)
-      return waitInLine(ctx, deps, UNITS.httpRequest)?.then(next) ?? next()
+    if ((ctx.req.method !== 'POST' && ctx.req.method !== 'PUT') || bytesMax === 0) return next()
     ctx.state.trace?.enter('body')
-    return collectThen(ctx, limits, bytesMax, next)
+    requireJson(ctx)
+    ctx.state.unparsed = arriving.begin(ctx.state.caller)
+    return collect(ctx, ctx.state.unparsed, bytesMax).then((body) => {
+      // It may have to wait in line, and was probably not counted while it arrived.
+      if (body.length > TINY_BODY_BYTES_MAX && body.length <= SMALL_BODY_BYTES_MAX) requireMemory(ctx, body.length)
+      ctx.state.body = body
+      ctx.state.valueCount = countValuesOf(ctx)
+      return next()
+    })
   }
 }
 
@@ -61,46 +52,13 @@ export function requireNoEncoding(headers: IncomingHttpHeaders): void {
   throw insiError('UNSUPPORTED_MEDIA_TYPE', `Unsupported content encoding: ${encoding.slice(0, 100)}`)
 }
 
-async function collectThen(
-  ctx: RequestContext,
-  { arriving, deps, paced }: Limits,
-  bytesMax: number,
-  next: () => Promise<void>,
-): Promise<void> {
+function requireJson(ctx: RequestContext): void {
   const { headers } = ctx.req
   const contentType = ctx.state.endpoint?.isPathCommand === true ? undefined : headers['content-type']
   if (contentType !== undefined && contentType !== 'application/json' && !JSON_TYPES.test(contentType)) {
     throw insiError('UNSUPPORTED_MEDIA_TYPE', `Unsupported content type: ${contentType.slice(0, 100)}`)
   }
   requireNoEncoding(headers)
-  const { caller } = ctx.state
-  const held = arriving.begin(caller)
-  try {
-    ctx.state.body = await collect(ctx, held, bytesMax)
-    const { length } = ctx.state.body
-    const isLarge = length > SMALL_BODY_BYTES_MAX && caller !== null
-    const valueCount = countValuesOf(ctx)
-    const units = UNITS.httpRequest + length * UNITS.receivedByte + valueCount * UNITS.jsonValue
-    // The line of a batch depends on its operations. A small one waits in its handler, and for a large one, a guess must do.
-    const isBatch = WITH_OPERATIONS.has(ctx.state.endpoint?.route)
-    const kind = isBatch && isLarge && ctx.state.body.includes('"cache"') ? 'cacheWrite' : undefined
-    const waiting = isLarge || !isBatch ? waitInLine(ctx, deps, units, kind) : undefined
-    if (waiting !== undefined) {
-      if (!isLarge) requireMemory(ctx, length)
-      await waiting
-    }
-    const process = (): Promise<void> => {
-      held.release()
-      // Strings can need two bytes for each character.
-      if (length > TINY_BODY_BYTES_MAX) requireMemory(ctx, 2 * length + VALUE_BYTES * valueCount)
-      return next()
-    }
-    await (isLarge
-      ? paced(async () => (ctx.res.destroyed ? Promise.reject(new RequestAborted()) : process()))
-      : process())
-  } finally {
-    held.release()
-  }
 }
 
 function countValuesOf({ state: { body, endpoint } }: RequestContext): number {
@@ -165,29 +123,4 @@ function collect(ctx: RequestContext, held: HeldBytes, bytesMax: number): Promis
 
 function bodyTooLarge(bytesMax: number): Error {
   return insiError('BODY_TOO_LARGE', `The request body is too large. The limit is ${bytesMax} bytes`)
-}
-
-/** If the process was suspended in the meantime, the duration says nothing about the parsing. */
-const PAUSE_MS_MAX = 50
-
-/**
- * Parsing a large body blocks the event loop. Large bodies are therefore parsed one at a time, each followed by an equally long pause. This
- * leaves at least half of the time for other requests. Only the part of `work` before its first `await` counts as parsing.
- */
-export function parsePacer(clock: Clock): (work: () => Promise<void>) => Promise<void> {
-  let latest = Promise.resolve()
-  let nextMs = 0
-  const pause = (): Promise<void> => {
-    const waitMs = nextMs - clock.monotonicMs()
-    return waitMs > 0 ? delay(clock, waitMs) : new Promise((resolve) => setImmediate(resolve))
-  }
-  return async (work) => {
-    latest = latest.then(pause)
-    await latest
-    const startedMs = clock.monotonicMs()
-    const done = work()
-    const endedMs = clock.monotonicMs()
-    nextMs = endedMs + Math.min(endedMs - startedMs, PAUSE_MS_MAX)
-    return done
-  }
 }

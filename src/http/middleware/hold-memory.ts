@@ -1,12 +1,9 @@
-// Counts the memory and the work of each request toward its entity until it ends, and rejects the request if the entity has too much in progress.
+// Counts the memory of each request toward its entity until it ends, and rejects the request if the entity has too much in progress.
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { InsiError } from '../../base/errors.ts'
 import type { Owner } from '../../services/fairness/byte-budget.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
-import { UNITS } from '../../services/fairness/work.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
-import { waitInLine } from './wait-in-line.ts'
 
 /** Who has sent the latest request of each connection. */
 export const ownersOfSockets = new WeakMap<Socket, Owner>()
@@ -22,25 +19,17 @@ export function memoryOfRequest({ rawHeaders, url = '' }: IncomingMessage): numb
   return sizeBytes
 }
 
-/** Requests without a key are answered at once, so they hold nothing. */
-export function holdMemory(deps: HttpDeps): Middleware {
-  const { memory } = deps.services
+/** Requests without a key are answered at once, so only their bodies count. */
+export function holdMemory({ services: { memory } }: HttpDeps): Middleware {
   return async (ctx, next) => {
-    const { caller } = ctx.state
-    if (caller === null) return next()
-    const held = memory.requests.begin(caller)
-    ctx.state.held = held
+    const { state } = ctx
+    if (state.caller !== null) state.held = memory.requests.begin(state.caller)
     try {
       requireMemory(ctx, memoryOfRequest(ctx.req))
       await next()
-    } catch (error) {
-      // A refusal costs almost as much as a request, so clients that do not pause must not get it any faster.
-      if (error instanceof InsiError && error.code !== 'OVERLOADED')
-        await waitInLine(ctx, deps, UNITS.refusal, 'other')?.catch(() => {})
-      throw error
     } finally {
-      held.release()
-      ctx.state.ticket?.end(ctx.state.sentBytes * UNITS.sentByte)
+      state.held?.release()
+      state.unparsed?.release()
     }
   }
 }

@@ -45,6 +45,8 @@ export function observeRequests(deps: AppDeps): Middleware {
       caller: null,
       session: null,
       body: NO_BODY,
+      valueCount: 0,
+      unparsed: null,
       input: null,
       read: null,
       held: null,

@@ -1,38 +1,60 @@
 // Makes a request wait in its tenant's line. Probes, metrics and the routes of operators never wait.
+import { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Route } from '../../contract/route.ts'
-import { ROUTES } from '../../contract/routes.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { KEY_DELETED } from '../../services/core/read-gate.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
 import type { Ticket } from '../../services/fairness/work-lines.ts'
-import { workKindOf } from '../../services/fairness/work.ts'
+import { UNITS, workKindOf } from '../../services/fairness/work.ts'
 import type { WorkKind } from '../../services/fairness/work.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { HttpDeps, RequestContext } from '../context.ts'
+import type { HttpDeps, Middleware, RequestContext, RequestState } from '../context.ts'
+import { WITH_OPERATIONS } from './limit-rates.ts'
 
-export type LineDeps = Pick<HttpDeps, 'reader' | 'services'>
+/** Comes before the body is parsed. The line of a batch or txn depends on its operations, so its handler calls waitInLine(). */
+export function enterLine(deps: HttpDeps): Middleware {
+  return (ctx, next) => {
+    const { endpoint } = ctx.state
+    if (endpoint?.route.listener !== 'public' || WITH_OPERATIONS.has(endpoint.route)) return next()
+    const { brief, commands, kind, space } = endpoint.route
+    // The dispatcher weighs Redis commands and their replies.
+    const units = UNITS.httpRequest + (commands === true ? 0 : unitsOfBody(ctx.state))
+    return (
+      waitInLine(ctx, deps, units, brief === true ? workKindOf(space, kind === 'read') : 'other')?.then(next) ?? next()
+    )
+  }
+}
 
-/** These end after one commit or read barrier. Others depend on the client, or on the amount of data. */
-const BRIEF_ROUTES = /^((value|cache)\.(get|set|setnx|cas|getdel|expire|delete|bump)|event\.publish|batch|txn)$/
+/** Ends the work of each request. It surrounds everything that can refuse a known caller. */
+export function leaveLine(deps: HttpDeps): Middleware {
+  return async (ctx, next) => {
+    const { state } = ctx
+    try {
+      await next()
+    } catch (error) {
+      // A refusal costs almost as much as a request, so clients that do not pause must not get it any faster.
+      if (error instanceof InsiError && error.code !== 'OVERLOADED')
+        await waitInLine(ctx, deps, UNITS.refusal + unitsOfBody(state), 'other')?.catch(() => {})
+      throw error
+    } finally {
+      state.ticket?.end(state.endpoint?.route.commands === true ? 0 : state.sentBytes * UNITS.sentByte)
+    }
+  }
+}
 
-const KINDS = new Map<Route | undefined, WorkKind>(
-  ROUTES.filter(({ auth, listener }) => listener === 'public' && auth !== 'none').map((route) => [
-    route,
-    BRIEF_ROUTES.test(route.name) ? workKindOf(route.space, route.kind === 'read') : 'other',
-  ]),
-)
+const unitsOfBody = ({ body, valueCount }: RequestState): number =>
+  body.length * UNITS.receivedByte + valueCount * UNITS.jsonValue
 
 /** Does nothing if the request already has its ticket. Returns a promise only if it has to wait, which can reject with OVERLOADED. */
 export function waitInLine(
   { req, state }: RequestContext,
-  { reader, services }: LineDeps,
+  { reader, services }: Pick<HttpDeps, 'reader' | 'services'>,
   units: number,
-  kind = KINDS.get(state.endpoint?.route),
+  kind: WorkKind,
 ): Promise<void> | undefined {
   const { caller } = state
-  if (caller === null || isOperators(caller, state.endpoint?.route) || state.ticket !== null || kind === undefined)
-    return undefined
+  if (caller === null || isOperators(caller, state.endpoint?.route) || state.ticket !== null) return undefined
   const keep = (ticket: Ticket): undefined => {
     state.ticket = ticket
     if (kind === 'other') ticket.leave()
@@ -47,4 +69,4 @@ export function waitInLine(
 }
 
 const isOperators = ({ entityId }: Caller, route?: Route): boolean =>
-  entityId === ROOT_ENTITY_ID && route?.role !== undefined
+  entityId === ROOT_ENTITY_ID && (route?.listener !== 'public' || route.role !== undefined)

@@ -2,8 +2,7 @@
 import { Readable } from 'node:stream'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { systemClock } from '../../../src/base/clock.ts'
-import type { HttpDeps, RequestContext } from '../../../src/http/context.ts'
+import type { RequestContext } from '../../../src/http/context.ts'
 import { readBody } from '../../../src/http/middleware/body.ts'
 import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
 
@@ -24,10 +23,7 @@ test('a body that arrives in tiny chunks needs little more memory than its conte
   }
   const req = Object.assign(Readable.from(chunks()), { method: 'POST', headers: {} })
   const state = { endpoint: { bodyBytesMax: COUNT, route: {} }, caller: null, trace: null, body: Buffer.alloc(0) }
-  await readBody({ clock: systemClock } as HttpDeps, new ByteBudget(2 * COUNT))(
-    { req, res: {}, state } as unknown as RequestContext,
-    async () => {},
-  )
+  await readBody(new ByteBudget(2 * COUNT))({ req, res: {}, state } as unknown as RequestContext, async () => {})
   expect(heldBytes).toBeLessThan(20 * COUNT)
   expect(state.body.equals(Buffer.from(Array.from({ length: COUNT }, (_, at) => at)))).toBe(true)
 })

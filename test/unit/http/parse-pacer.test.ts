@@ -1,4 +1,4 @@
-import { parsePacer } from '../../../src/http/middleware/body.ts'
+import { parsePacer } from '../../../src/http/middleware/pace-parsing.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 /** The pacer also waits for the event loop. */

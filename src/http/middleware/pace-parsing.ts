@@ -1,0 +1,51 @@
+// Lets a body be parsed once the node has the time and the memory for that.
+import { delay } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
+import { RequestAborted, SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
+import { requireMemory } from './hold-memory.ts'
+
+/** The heap that a JSON value needs besides its text, with the part of an operation that is made from it. */
+const VALUE_BYTES = 200
+
+export function paceParsing({ clock }: HttpDeps): Middleware {
+  const paced = parsePacer(clock)
+  return (ctx, next) => {
+    if (ctx.state.body.length <= SMALL_BODY_BYTES_MAX || ctx.state.caller === null) return parse(ctx, next)
+    return paced(async () => (ctx.res.destroyed ? Promise.reject(new RequestAborted()) : parse(ctx, next)))
+  }
+}
+
+function parse(ctx: RequestContext, next: () => Promise<void>): Promise<void> {
+  const { body, unparsed, valueCount } = ctx.state
+  unparsed?.release()
+  // Strings can need two bytes for each character. A small body has already been counted once.
+  const textBytes = (body.length > SMALL_BODY_BYTES_MAX ? 2 : 1) * body.length
+  if (body.length > TINY_BODY_BYTES_MAX) requireMemory(ctx, textBytes + VALUE_BYTES * valueCount)
+  return next()
+}
+
+/** If the process was suspended in the meantime, the duration says nothing about the parsing. */
+const PAUSE_MS_MAX = 50
+
+/**
+ * Parsing a large body blocks the event loop. Large bodies are therefore parsed one at a time, each followed by an equally long pause. This
+ * leaves at least half of the time for other requests. Only the part of `work` before its first `await` counts as parsing.
+ */
+export function parsePacer(clock: Clock): (work: () => Promise<void>) => Promise<void> {
+  let latest = Promise.resolve()
+  let nextMs = 0
+  const pause = (): Promise<void> => {
+    const waitMs = nextMs - clock.monotonicMs()
+    return waitMs > 0 ? delay(clock, waitMs) : new Promise((resolve) => setImmediate(resolve))
+  }
+  return async (work) => {
+    latest = latest.then(pause)
+    await latest
+    const startedMs = clock.monotonicMs()
+    const done = work()
+    const endedMs = clock.monotonicMs()
+    nextMs = endedMs + Math.min(endedMs - startedMs, PAUSE_MS_MAX)
+    return done
+  }
+}
