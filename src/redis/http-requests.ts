@@ -13,6 +13,7 @@ import { Hash } from './commands/hash.ts'
 import { readGroups } from './commands/streams/group-summary.ts'
 import { COMMANDS } from './commands/table.ts'
 import { HTTP_WORDS } from './dispatch/dispatcher.ts'
+import { refusableSockets } from './dispatch/lines.ts'
 import { OverlayPages } from './trees/overlay-pages.ts'
 import { word } from './protocol/arguments.ts'
 import { RedisError } from './protocol/errors.ts'
@@ -61,6 +62,7 @@ export async function runRequest(
   const closed = new Promise((resolve) => socket.once('close', resolve))
   const connection = new RedisConnection(socket as unknown as Socket, deps.nextId(), deps)
   connection.memory.isForRequest = true
+  if (begin === undefined) refusableSockets.set(connection, socket)
   try {
     if (begin === undefined) await connection.logIn(token)
     else begin(connection)

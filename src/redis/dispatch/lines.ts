@@ -1,8 +1,11 @@
 // Makes commands wait in their tenant's line. See services/fairness/work-lines.ts.
+import type { Duplex } from 'node:stream'
+import { asError } from '../../base/errors.ts'
 import type { Ticket } from '../../services/fairness/work-lines.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/fairness/work.ts'
 import type { WorkKind } from '../../services/fairness/work.ts'
 import type { Later } from '../commands/call.ts'
+import { RedisError } from '../protocol/errors.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { isDirect } from './direct-write.ts'
 import { onlyReads } from './request.ts'
@@ -11,8 +14,15 @@ import type { Request } from './request.ts'
 /** The first commands of a long transaction stand for the others, whose arguments would have to be decoded. */
 const WEIGHED_COUNT_MAX = 1_000
 
+/** The sockets of HTTP requests that have changed nothing yet. One that waits too long is destroyed with OVERLOADED. */
+export const refusableSockets = new WeakMap<RedisConnection, Duplex>()
+/** These have no effect beyond their connection. The commands of a transaction enter the line themselves. */
+const PREPARING: ReadonlySet<string> = new Set(['select', 'multi', 'exec', 'ping', 'client|info'])
+
 /** Undefined if the commands use no data. */
 export function enterLine(connection: RedisConnection, requests: readonly Request[]): Later<Ticket> | undefined {
+  const socket = connection.memory.isForRequest ? refusableSockets.get(connection) : undefined
+  if (socket && !requests.every(({ command }) => PREPARING.has(command.fullName))) refusableSockets.delete(connection)
   const first = requests.find(({ command }) => command.access !== null)
   if (first === undefined) return undefined
   let [sizeBytes, operationCount, weighedCount] = [0, 0, 0]
@@ -24,7 +34,14 @@ export function enterLine(connection: RedisConnection, requests: readonly Reques
   const byteUnits = sizeBytes * UNITS.receivedByte
   const units = UNITS.redisRequest + ((operationCount * UNITS.operation + byteUnits) * requests.length) / weighedCount
   const kind = kindOf(first, requests, byteUnits)
-  const ticket = connection.deps.services.lines.enter(connection.caller.entityId, kind, units)
+  let ticket = connection.deps.services.lines.enter(connection.caller.entityId, kind, units, socket)
+  if (socket && ticket instanceof Promise) {
+    ticket = ticket.catch((error: unknown) => {
+      socket.destroy(asError(error))
+      connection.destroy()
+      throw new RedisError('ERR the connection was closed')
+    })
+  }
   if (kind !== 'other') return ticket
   return ticket instanceof Promise ? ticket.then(left) : left(ticket)
 }

@@ -1,6 +1,7 @@
 // What happens to requests of both protocols while they wait in their tenant's line.
 import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { STALL_MS } from '../../../src/services/fairness/work-lines.ts'
+import { BYTES_PER_UNIT } from '../../../src/services/fairness/work.ts'
 import type { WorkKind } from '../../../src/services/fairness/work.ts'
 import { encoded } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -38,6 +39,31 @@ test('an HTTP write that waits too long is refused and changes nothing, while an
   clock.advance(WAITING_MS_MAX + 100)
   expect(await sent).toMatchObject({ status: 503, headers: { 'retry-after': '1' } })
   expect((await call('get', { key: 'k' })).status).toBe(404)
+})
+
+const SET = ['SET', 'k', 'v']
+
+test.each([
+  ['pipeline', [['SELECT', '0'], SET, ['PING'], ['HSET', 'h', 'f', 'v']]],
+  ['multi-exec', [SET]],
+])('Redis commands over HTTP that wait too long are refused and change nothing (%s)', async (route, commands) => {
+  const { sent } = await behindOthers('valueWrite', { destroyed: false }, () => call(route, commands))
+  clock.advance(WAITING_MS_MAX + 100)
+  expect(await sent).toMatchObject({ status: 503, headers: { 'retry-after': '1' } })
+  expect((await call('pipeline', [['EXISTS', 'k', 'h']])).json()).toEqual([{ result: 0 }])
+})
+
+test('Redis commands over HTTP keep waiting once the first has run', async () => {
+  const { sent } = await behindOthers('valueWrite', undefined, () => call('pipeline', [SET, ['SELECT', '0'], SET]))
+  clock.advance(WAITING_MS_MAX + 100)
+  expect((await sent).json()).toEqual([{ result: 'OK' }, { result: 'OK' }, { result: 'OK' }])
+})
+
+test('the bytes of Redis commands over HTTP count once', async () => {
+  const { shares } = node.http.services
+  const beforeUnits = shares.totalUnits
+  await call('pipeline', [['SET', 'k', 'v'.repeat(20 * BYTES_PER_UNIT)]])
+  expect(Math.floor(shares.totalUnits - beforeUnits)).toBe(21)
 })
 
 test('a read whose key is replaced while it waits gets nothing', async () => {
