@@ -199,7 +199,9 @@ export class Attempt {
         return answerFormat.encode({ type: 'end' })
       }
     }
-    const effects = await engine.run(batchFormat.encode({ ...batch, records }), answer, pool, time).catch(asError)
+    const effects = await engine
+      .run(batchFormat.encode({ ...batch, records }), answer, pool, time, batch.entityId)
+      .catch(asError)
     // Not earlier, because nodes on the same machine would slow down the start of this thread.
     if (engine.prepare !== undefined && pool.endsWith('-writers')) {
       engine.prepare()

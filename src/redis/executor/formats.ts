@@ -495,8 +495,7 @@ export const answerFormat = payloadOf(
 export type Answer = ReturnType<typeof answerFormat.decode>
 
 /** Each has its own threads. Readers are callers that may not write. */
-export const POOLS = ['value-writers', 'cache-writers', 'value-readers', 'cache-readers', 'large', 'huge'] as const
-export type Pool = (typeof POOLS)[number]
+export type Pool = 'value-writers' | 'cache-writers' | 'value-readers' | 'cache-readers' | 'large' | 'huge'
 
 /** The time that the job of a signed token has used in all of its attempts. The engine adds to it. */
 export interface TokenTime {
@@ -509,7 +508,13 @@ export interface TokenTime {
 export interface Engine {
   /** Whether it reads values from the store itself. */
   readonly readsValues?: boolean
-  run(batch: Buffer, answer: (question: Buffer) => Promise<Buffer>, pool?: Pool, time?: TokenTime): Promise<Buffer>
+  run(
+    batch: Buffer,
+    answer: (question: Buffer) => Promise<Buffer>,
+    pool?: Pool,
+    time?: TokenTime,
+    entityId?: number,
+  ): Promise<Buffer>
   /** Makes sure from now on that a batch of writers does not have to wait for a start. */
   prepare?(): void
   close(): void

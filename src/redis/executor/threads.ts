@@ -5,17 +5,14 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { NodeMemory } from '../../services/fairness/node-memory.ts'
-import { Turns } from '../../services/fairness/turns.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { SharedStore } from '../../state/thread-reader.ts'
 import { NoRoom, Shortage, outOfMemory } from '../protocol/errors.ts'
-import { POOLS } from './formats.ts'
-import type { Engine } from './formats.ts'
+import type { Engine, Pool } from './formats.ts'
 import { movable } from './thread-messages.ts'
 import type { ThreadData, ThreadMessage } from './thread-messages.ts'
+import { THREADS_MAX, ThreadTurns } from './thread-turns.ts'
 
-/** Running in each pool, and idle for writers and for readers. */
-const THREADS_MAX = 3
 /** A script is ended after this time, even if it takes few steps. */
 const SCRIPTS_MS_MAX = 5_000
 /** Unless it comes from a signed token, it gets that time once more for this much that it is sent, reads or changes, up to a limit. */
@@ -63,7 +60,7 @@ export class Threads implements Engine {
   readonly #msMax: number
   readonly #memory: ThreadsOptions['memory']
   readonly #reader: ThreadsOptions['reader']
-  readonly #turns = new Turns({ runningMax: THREADS_MAX, waitingMax: Number.POSITIVE_INFINITY })
+  readonly #turns = new Map<Pool, ThreadTurns>()
   readonly #idle: Thread[] = []
   readonly #starting = new Set<Sort>()
   /** Batches without a thread. At least as many are starting. */
@@ -138,9 +135,11 @@ export class Threads implements Engine {
   }
 
   /** Rejects with a Shortage if the batch takes too long. */
-  run(...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>): Promise<Buffer> {
+  run(...[batch, answer, pool = 'value-writers', time, entityId = 0]: Parameters<Engine['run']>): Promise<Buffer> {
     if (time?.isBrief === false && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
-    return this.#turns.run(POOLS.indexOf(pool), () => this.#runNow(batch, answer, pool, time))
+    const turns = this.#turns.get(pool) ?? new ThreadTurns(this.#clock)
+    this.#turns.set(pool, turns)
+    return turns.run(entityId, (charge) => this.#runNow(charge, batch, answer, pool, time))
   }
 
   close(): void {
@@ -149,7 +148,10 @@ export class Threads implements Engine {
     for (const { worker } of this.#idle.splice(0)) void worker.terminate()
   }
 
-  async #runNow(...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>): Promise<Buffer> {
+  async #runNow(
+    charge: (heldMs: number) => void,
+    ...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>
+  ): Promise<Buffer> {
     const kind = pool.endsWith('-writers') ? 'writer' : pool.endsWith('-readers') ? 'reader' : 'large'
     const thread = await this.#take({ kind, store: this.#reader?.sharedStore })
     const { answers, signal, worker } = thread
@@ -215,6 +217,8 @@ export class Threads implements Engine {
     } finally {
       worker.off('message', onMessage).off('exit', onExit)
       late.cancel()
+      // Large jobs have already waited for their turn, and may hold locks.
+      if (kind !== 'large') charge(this.#clock.monotonicMs() - startMs)
       this.#promisedBytes -= promisedBytes
       if (time !== undefined) time.usedMs += briefMs ?? Math.max(0, this.#clock.monotonicMs() - startMs - longestWaitMs)
     }
