@@ -85,8 +85,11 @@ export class RedisServer {
     this.#deps.sentinel.stop()
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     for (const connection of this.#connections) connection.finish()
-    const { clock, config } = this.#deps
+    const { clock, config, log } = this.#deps
     const cut = clock.after(config.limits.drainTimeoutMs, () => {
+      const connectionCount = [...this.#connections].filter(({ isBusy }) => isBusy).length
+      if (connectionCount > 0)
+        log.warn({ connectionCount }, 'limits.drainTimeout is over, so Redis commands that still wait do not run')
       for (const connection of this.#connections) connection.destroy()
     })
     await closed

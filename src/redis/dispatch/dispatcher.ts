@@ -2,6 +2,7 @@
 import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
+import { mayBeLoad, waitedForLog } from '../../services/core/busy-log.ts'
 import type { Ticket } from '../../services/fairness/work-lines.ts'
 import { UNITS } from '../../services/fairness/work.ts'
 import type { Later } from '../commands/call.ts'
@@ -11,7 +12,7 @@ import type { CommandReport } from '../executor/command-reports.ts'
 import type { Outcome } from '../executor/formats.ts'
 import type { JobSender } from '../executor/sending/job-sender.ts'
 import { word } from '../protocol/arguments.ts'
-import { NO_AUTH, RedisError, isTemporary, isUnavailable } from '../protocol/errors.ts'
+import { NO_AUTH, RedisError, closedError, isTemporary, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { Dispatching, RedisConnection } from '../session/connection.ts'
 import { runBlocking } from './blocking.ts'
@@ -34,9 +35,13 @@ import { track } from './tracking.ts'
 /** How HTTP requests begin. Web pages can send them to any port, with commands in their body. */
 export const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
 
+/** Of the commands that serve themselves, these wait for the log, and change nothing if that fails. */
+const REPEATABLE: ReadonlySet<string> = new Set(['AUTH', 'HELLO', 'WATCH'])
+
 type Args = readonly Buffer[]
 
 const accessOf = (request: Request) => (onlyReads(request) ? 'get' : request.command.access)
+const needsReader = (request: Request): boolean => onlyReads(request) || request.command.list !== undefined
 const isEvent = ({ command }: Request): boolean => command.access === 'publish'
 
 export class Dispatcher implements Dispatching {
@@ -96,7 +101,7 @@ export class Dispatcher implements Dispatching {
     try {
       if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
       if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
-      await connection.authenticated()
+      await this.#despiteLoad(() => connection.authenticated())
       const requests = await prepareTransaction(connection)
       await this.#enterLine(requests)
       this.#meter.onAdmitted()
@@ -107,9 +112,8 @@ export class Dispatcher implements Dispatching {
         this.#ticket?.leave()
         return this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
       }
-      await runTransaction(this.#errand, requests, runOwn, (runningMs) =>
-        this.#meter.onFailedTransaction(requests, runningMs),
-      )
+      const onFailed = (runningMs: number): void => this.#meter.onFailedTransaction(requests, runningMs)
+      await this.#despiteLoad(() => runTransaction(this.#errand, requests, runOwn, onFailed))
       // CLIENT TRACKING runs after the transaction's reads.
       const { tracker } = connection
       if (tracker !== null && requests.some(({ command }) => command.fullName === 'client|tracking'))
@@ -182,6 +186,7 @@ export class Dispatcher implements Dispatching {
       try {
         const error = this.#outage ?? refusal ?? group[0]?.error
         if (error) throw error
+        if (connection.isClosed && group.every(needsReader)) throw closedError()
         const isResumed = start < admittedCount
         const admitted = this.#admit(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
         if (admitted !== undefined) await admitted
@@ -192,7 +197,13 @@ export class Dispatcher implements Dispatching {
       } catch (error) {
         // The rest of the group has not run then, and perhaps only one kind of its commands is refused.
         if (isSizeRefusal(error) && firstRunOf(group, accessOf).length < group.length) refusedEnd = end
-        else for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
+        else if (
+          !mayBeLoad(error) ||
+          error === refusal ||
+          group[0]?.command.serve ||
+          !(await this.#waitedForLog(error))
+        )
+          for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
       }
       this.#leaveLine()
       meter.end()
@@ -210,9 +221,36 @@ export class Dispatcher implements Dispatching {
   #checkCaller(): Later<Error | null> {
     try {
       const caller = this.#outage === null && this.#connection.authenticated()
-      return caller instanceof Promise ? caller.then(() => null, asError) : null
+      return caller instanceof Promise
+        ? caller.then(
+            () => null,
+            async (error: unknown) => ((await this.#waitedForLog(error)) ? this.#checkCaller() : asError(error)),
+          )
+        : null
     } catch (error) {
       return asError(error)
+    }
+  }
+
+  /** Whether to try again. Over HTTP, or if the node is no longer ready, a refusal helps the client more. */
+  async #waitedForLog(error: unknown): Promise<boolean> {
+    const connection = this.#connection
+    const { deps, memory } = connection
+    if (this.#outage !== null || memory.isForRequest || deps.services.health.isWorseThanOthers) return false
+    if (!(await waitedForLog(deps, error))) return false
+    connection.noteQueued()
+    return !connection.hasQuit && !connection.hasMoved()
+  }
+
+  /** Repeats `work` as long as it has written no reply. */
+  async #despiteLoad(work: () => unknown): Promise<unknown> {
+    const { out } = this.#connection
+    for (const { sizeBytes } = out; ;) {
+      try {
+        return await work()
+      } catch (error) {
+        if (out.sizeBytes !== sizeBytes || !(await this.#waitedForLog(error))) throw error
+      }
     }
   }
 
@@ -246,7 +284,7 @@ export class Dispatcher implements Dispatching {
       this.#ticket = given
       connection.noteQueued()
       this.#meter.onAdmitted()
-      if (connection.hasQuit || connection.hasMoved()) throw new RedisError('ERR the connection was closed')
+      if (connection.hasQuit || connection.hasMoved()) throw closedError()
       requireValid(connection)
     })
   }
@@ -289,13 +327,13 @@ export class Dispatcher implements Dispatching {
   async #serve(request: Request): Promise<void> {
     const connection = this.#connection
     const { out, pace } = connection
-    const { access, list, serve } = request.command
+    const { access, list, name, serve } = request.command
     await pace.pause()
     const startBytes = out.sizeBytes
     try {
-      await (list && access
-        ? list(storedListsOf(connection, access), request.args, out)
-        : serve?.(connection, request.args))
+      const run = () =>
+        list && access ? list(storedListsOf(connection, access), request.args, out) : serve?.(connection, request.args)
+      await (REPEATABLE.has(name) ? this.#despiteLoad(run) : run())
     } finally {
       for (const { length } of request.args) pace.spend(length, 1)
       pace.spend(Math.max(0, out.sizeBytes - startBytes))

@@ -57,7 +57,7 @@ export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[],
   const job = { grants: caller.grants, version: out.version, number: database.number, watched: [], commands, ...more }
   const hints: Place[] = [...job.watched]
   for (const part of parts) for (const hint of part.hints) hints.push(hint)
-  const isWanted = (): boolean => !connection.isClosed
+  const isWanted = (): boolean => connection.mayRun
   const onSent = connection.tracker?.ownWrites?.expect
   const { closeIfAbandoned: checkClient, hasMoved, id: connectionId } = connection
   return { caller, connectionId, checkClient, hasMoved, isWanted, onSent, hints, job }

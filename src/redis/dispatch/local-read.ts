@@ -1,6 +1,7 @@
 // The way for reads, which the client's own node answers. Long ones run in a thread.
 import { must } from '../../base/assert.ts'
 import { asError } from '../../base/errors.ts'
+import { mayBeLoad } from '../../services/core/busy-log.ts'
 import type { ReadSeries } from '../../services/core/read-gate.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import { NotFetched } from '../../state/fetching.ts'
@@ -53,6 +54,7 @@ export async function readLocally(errand: Errand, requests: readonly Request[]):
       const long = must(requests[start], 'it is in range')
       const part = partOf(long)
       const reply = await readInThread(errand, jobOf(errand, [part])).then(replyOf, asError)
+      if (mayBeLoad(reply)) throw reply
       return answer(long, reply, part.command.report)
     }
     if (next === requests.length || isFull() || connection.hasQuit) return

@@ -155,3 +155,5 @@ export function isRefusal(error: unknown): boolean {
   if (error instanceof InsiError) return !CODES_OF_REDIS.has(error.code)
   return error instanceof Refusal || !(error instanceof RedisError)
 }
+
+export const closedError = (): RedisError => new RedisError('ERR the connection was closed')

@@ -29,6 +29,7 @@ import {
   Shortage,
   TOO_MANY_CLIENTS,
   WRONG_PASS,
+  closedError,
   failureOf,
   tooMuchToCopy,
 } from '../protocol/errors.ts'
@@ -56,6 +57,8 @@ const LAST_COMMANDS_MS = 1_000
 const MEMORY_POLL_MS = 50
 /** Commands, or batches of them, that a connection answers before others get a turn. */
 const ANSWERS_PER_TURN_MAX = 16
+/** The errors of a socket whose client has closed it without reading all replies. */
+const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE'])
 
 /** Runs the commands of a connection and writes their replies. */
 export interface Dispatching {
@@ -257,6 +260,18 @@ export class RedisConnection {
 
   get isClosed(): boolean {
     return this.#socket.destroyed
+  }
+
+  /** What has arrived still runs if the client has closed the connection, but not if the node has. */
+  get mayRun(): boolean {
+    if (!this.isClosed) return true
+    const error: NodeJS.ErrnoException | null = this.#socket.errored
+    return !this.#hasQuit && RESET_CODES.has(error?.code)
+  }
+
+  /** Whether it has commands that have not been answered. */
+  get isBusy(): boolean {
+    return this.#isBusy
   }
 
   /** Whether either side has begun to close the connection. */
@@ -502,7 +517,7 @@ export class RedisConnection {
     this.#isBusy = true
     let answerCount = 0
     try {
-      while (!this.#socket.destroyed && !this.#hasQuit) {
+      while (this.mayRun && !this.#hasQuit) {
         const request = this.#take()
         if (request !== undefined) {
           if (this.deps.stalls.mayHaveMoved(this, AFTER_STALL_MS) && (await this.#hasMovedMeanwhile())) break
@@ -522,7 +537,7 @@ export class RedisConnection {
           throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`, {
             limit: limitNameOf(this.#protocolError),
           })
-        } else if (this.#parser.isHeldBack || !this.#expectRest()) {
+        } else if (this.#parser.isHeldBack || (!this.isClosed && !this.#expectRest())) {
           this.#heldBackSinceMs ??= this.deps.clock.monotonicMs()
           this.#socket.pause()
           await delay(this.deps.clock, MEMORY_POLL_MS)
@@ -634,10 +649,11 @@ export class RedisConnection {
     return new Promise((resolve) => this.deps.replicator.channel.schedule(resolve))
   }
 
-  /** Rejects if the client is gone, so that nothing waits for its rate limits any longer. */
+  /** Rejects if no more commands may run. */
   async flush(): Promise<void> {
     this.#requireOpen()
     if (this.out.sizeBytes === 0 || this.isInReply) return
+    if (this.isClosed) return void this.out.take()
     const waiting = this.#sendReplies()
     this.#outbox?.release()
     if (waiting === undefined) return
@@ -658,7 +674,7 @@ export class RedisConnection {
   }
 
   #requireOpen(): void {
-    if (this.#socket.destroyed) throw new RedisError('ERR the connection was closed')
+    if (!this.mayRun) throw closedError()
   }
 
   /** Makes messages wait until the reply to the current command has been sent. */

@@ -17,6 +17,7 @@ import type {
   RejectionCode,
 } from '../../state/commands/commands.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
+import { waitedForLog } from './busy-log.ts'
 import type { Caller } from './caller.ts'
 import { once } from './idempotency.ts'
 import type { LockWaits } from './lock-waits.ts'
@@ -65,7 +66,7 @@ export class Proposer {
     let waitedMs = 0
     let lockedSinceMs: number | undefined
     for (let attempt = 1; attempt <= ATTEMPTS_MAX;) {
-      const result = await this.#replicate(command, isWanted)
+      const result = await (isWanted ? this.#replicateWhile(command, isWanted) : this.#replicate(command))
       if (result.ok || result.code !== SEND_AGAIN) {
         trace?.enter('answer')
         return result
@@ -90,6 +91,18 @@ export class Proposer {
     if (!('entityId' in direct) || clock.monotonicMs() - sinceMs > LARGE_COMMAND_WAIT_MS_MAX) throw new HalfApplied()
     await delay(clock, LOCKED_PAUSE_MS)
     await locks.untilFree(direct.entityId, cache && state ? ['value', 'cache'] : [cache ? 'cache' : 'value'])
+  }
+
+  /** For the commits of the executor, whose clients must not be refused. */
+  async #replicateWhile(command: Command, isWanted: () => boolean): Promise<CommandResult> {
+    for (;;) {
+      try {
+        return await this.#replicate(command, isWanted)
+      } catch (error) {
+        if (!(await waitedForLog(this.#deps, error))) throw error
+        if (!isWanted()) throw insiError('NO_LEADER')
+      }
+    }
   }
 
   async #replicate(command: Command, isWanted?: () => boolean): Promise<CommandResult> {

@@ -1,5 +1,7 @@
 // What happens to requests of both protocols while they wait in their tenant's line.
+import { insiError } from '../../../src/contract/errors.ts'
 import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
+import { overloaded } from '../../../src/replication/proposals/pending-proposals.ts'
 import { STALL_MS } from '../../../src/services/fairness/work-lines.ts'
 import { BYTES_PER_UNIT } from '../../../src/services/fairness/work.ts'
 import type { WorkKind } from '../../../src/services/fairness/work.ts'
@@ -90,4 +92,83 @@ test('Redis commands still run in their order after a long wait, although their 
   await behindOthers('valueWrite', undefined, () => socket.end(Buffer.concat(commands)))
   clock.advance(2 * WAITING_MS_MAX)
   await eventually('all have run', async () => (await call('get', { key: 'k' })).text.includes('"abc"') || undefined)
+})
+
+test('a pipeline with a transaction still runs after its connection was reset', async () => {
+  const { socket } = await node.connect(token)
+  const lines = ['SET k a', 'PING', 'GET k', 'MULTI', 'LPUSH l 1', 'APPEND k b', 'EXEC', 'BLPOP l 0', 'APPEND k c']
+  const pipeline = Buffer.concat(lines.map((line) => encoded(line.split(' '))))
+  await behindOthers('valueWrite', undefined, () => socket.write(pipeline))
+  socket.resetAndDestroy()
+  const other = await node.connect(token)
+  await eventually(
+    'it is closed',
+    async () => ((await other.line('INFO clients')) as string).includes('connected_clients:1') || undefined,
+  )
+  clock.advance(2 * WAITING_MS_MAX)
+  await eventually('all have run', async () => (await other.line('GET k')) === 'ab' || undefined)
+  // Nobody would have received the element.
+  expect(await other.line('LLEN l')).toBe(1)
+})
+
+describe('on a busy node', () => {
+  /** Lets time pass until `reply` has arrived. With `isBusy`, the node applies writes meanwhile. */
+  async function awaited<Reply>(reply: Promise<Reply>, isBusy = true): Promise<Reply> {
+    let arrived: true | undefined
+    void reply.finally(() => (arrived = true))
+    await eventually('a reply', async () => {
+      if (isBusy) await call('set', { key: 'other', value: 'v' })
+      clock.advance(100)
+      return arrived
+    })
+    return reply
+  }
+
+  function refuseFirstWrite(): void {
+    const { replicator } = node.http
+    const propose = replicator.propose.bind(replicator)
+    const errors = [overloaded()]
+    replicator.propose = (data, ...rest) => {
+      const error = Buffer.from(data).includes('mine') ? errors.pop() : undefined
+      return error ? Promise.reject(error) : propose(data, ...rest)
+    }
+  }
+
+  test.each([
+    [
+      ['INCR mine', 'INCR mine'],
+      [1, 2],
+    ],
+    [
+      ['LPUSH mine a', 'LPUSH mine b'],
+      [1, 2],
+    ],
+    [
+      ['MULTI', 'INCR mine', 'EXEC'],
+      ['OK', 'QUEUED', [1]],
+    ],
+  ])('%j waits while too many writes are pending', async (lines, replies) => {
+    const client = await node.connect(token)
+    refuseFirstWrite()
+    expect(await awaited(Promise.all(lines.map((line) => client.line(line))))).toEqual(replies)
+  })
+
+  test('a write is refused if nothing is applied any more', async () => {
+    const client = await node.connect(token)
+    refuseFirstWrite()
+    expect(await awaited(client.line('INCR mine'), false)).toHaveProperty('message', expect.stringMatching(/^LOADING/))
+  })
+
+  test('a read waits while the node catches up', async () => {
+    const client = await node.connect(token)
+    const { replicator, services } = node.http
+    const status = replicator.status.bind(replicator)
+    replicator.status = () => ({ ...status(), clusterCommitIndex: status().appliedIndex + 1 })
+    const read = services.transactions.read.bind(services.transactions)
+    services.transactions.read = () => {
+      services.transactions.read = read
+      return Promise.reject(insiError('READ_TIMEOUT'))
+    }
+    expect(await awaited(client.line('GET k'))).toBeNull()
+  })
 })
