@@ -14,6 +14,8 @@ import type { WorkKind } from './work.ts'
 /** A tenant may begin `turnUnits` in one turn. It may queue `backlogUnits` in the cluster, plus as much as is done in `backlogMs`. */
 const SHARED = { turnUnits: 16, backlogUnits: 24, backlogMs: 0 }
 const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
+/** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
+const FOLLOWER_FACTOR = 1.5
 /** The least part of these that a line gets. */
 const PART_MIN = 1 / 8
 /** Large work makes its line skip at most this many turns. */
@@ -133,13 +135,14 @@ export class WorkLines {
 
   /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
   #allowanceOf({ entityId }: Line, nowMs: number): typeof SHARED {
-    const { shares } = this.#deps
+    const { channel, shares } = this.#deps
     if (!shares.isShared(nowMs)) return ALONE
     const { busyLineCount, farLineCount } = shares.of(entityId)
+    const backlogUnits = SHARED.backlogUnits * (channel.leadsSinceMs === null ? FOLLOWER_FACTOR : 1)
     const partOf = (count: number): number => Math.max(PART_MIN, 1 / Math.max(1, count))
     return {
       turnUnits: SHARED.turnUnits * partOf(busyLineCount),
-      backlogUnits: SHARED.backlogUnits * partOf(Math.max(1, busyLineCount) + farLineCount),
+      backlogUnits: backlogUnits * partOf(Math.max(1, busyLineCount) + farLineCount),
       backlogMs: SHARED.backlogMs,
     }
   }
@@ -178,7 +181,7 @@ export class WorkLines {
 
   /**
    * The rule of FAST TCP. The window settles where the line keeps the cluster busy, and has `backlogUnits` queued on top of that. Lines on
-   * different nodes see the same delay, so equal backlogs give them equal shares without a coordinator.
+   * different nodes see a similar delay, so fixed backlogs give them similar shares without a coordinator.
    */
   #adapt(line: Line, units: number, durationMs: number, nowMs: number): void {
     const { backlogMs, backlogUnits } = this.#allowanceOf(line, nowMs)
