@@ -20,6 +20,8 @@ const FOLLOWER_FACTOR = 1.5
 const PART_MIN = 1 / 8
 /** Large work makes its line skip at most this many turns. */
 const SKIPPED_TURNS_MAX = 8
+/** Beside other tenants, work of more than two windows keeps its place for this part of the delay that it has caused. */
+const REST = { part: 1 / 2, msMax: 100 }
 /** A new window assumes that the cluster does this much. */
 const FIRST_UNITS_PER_MS = 4
 /** If none of a line's work ends for this much longer than a commit takes, it waits for something else, and no longer fills the window. */
@@ -174,7 +176,10 @@ export class WorkLines {
       line.progressMs = nowMs
       line.moreUnits += (moreUnits - line.moreUnits) / 8
       this.#adapt(line, units, nowMs - startMs, nowMs)
-      leave()
+      const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))
+      if (restMs >= 1 && units > 2 * line.windowUnits && shares.isShared(nowMs))
+        clock.after(restMs, leave, { unref: true })
+      else leave()
     }
     return { leave, end }
   }

@@ -51,6 +51,19 @@ test.each([1, 30, 150])(
   },
 )
 
+test('work that is much larger than its window leaves gaps, but only beside another tenant', async () => {
+  const { clock, keepWriting } = start()
+  const busy = keepWriting(1, 200, 4)
+  await clock.run(1_000)
+  expect(busy.units).toBeGreaterThan(0.95 * 1_000 * UNITS_PER_MS)
+  const quiet = keepWriting(2, 1, 1)
+  await clock.run(1_000)
+  busy.units = quiet.units = 0
+  await clock.run(1_000)
+  expect(busy.units).toBeGreaterThan(0.6 * 1_000 * UNITS_PER_MS)
+  expect(quiet.units).toBeGreaterThan(200)
+})
+
 test('only work whose client can be refused gives up, and the rest keeps its order', async () => {
   const { clock, shares, write } = start()
   const [order, codes] = [[] as number[], new Set<string>()]
