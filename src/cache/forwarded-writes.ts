@@ -5,7 +5,7 @@ import type { ServiceRequestOf } from '../peers/service-messages.ts'
 import { stampCommand } from '../state/commands/command-codec.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CacheParts } from './parts.ts'
-import { noPrimary } from './replication/primary.ts'
+import { noPrimary, tooManyCacheWrites } from './replication/primary.ts'
 import { decodeResult, encodeResult } from './replication/replies.ts'
 
 export type TrackedWrite = Omit<ServiceRequestOf<'cache-propose'>, 'type'>
@@ -83,6 +83,7 @@ export class ForwardedWrites {
     // What an earlier leader says may no longer hold.
     if (answer?.outcome === 'log' && channel.leadershipEpoch !== epoch) throw noPrimary()
     if (answer?.outcome === 'log') return null
+    if (answer?.errorCode === 'OVERLOADED') throw tooManyCacheWrites()
     if (!answer?.result) throw errorOf(answer?.errorCode)
     this.#commonIndex = answer.commonIndex
     return decodeResult(answer.result)

@@ -27,6 +27,7 @@ export class RedisServer {
   readonly #permitted: NetworkList
   readonly #connections = new Set<RedisConnection>()
   #checks: Timer | undefined
+  #onEmpty: (() => void) | undefined
 
   /** Uses TLS if there is a certificate. */
   constructor(deps: ConnectionDeps, address: Address, certificate: TlsMaterial | null) {
@@ -84,6 +85,7 @@ export class RedisServer {
     this.#checks?.cancel()
     this.#deps.sentinel.stop()
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
+    const emptied = this.#connections.size > 0 && new Promise<void>((resolve) => (this.#onEmpty = resolve))
     for (const connection of this.#connections) connection.finish()
     const { clock, config, log } = this.#deps
     const cut = clock.after(config.limits.drainTimeoutMs, () => {
@@ -91,8 +93,10 @@ export class RedisServer {
       if (connectionCount > 0)
         log.warn({ connectionCount }, 'limits.drainTimeout is over, so Redis commands that still wait do not run')
       for (const connection of this.#connections) connection.destroy()
+      this.#onEmpty?.()
     })
     await closed
+    await emptied
     cut.cancel()
   }
 
@@ -109,7 +113,10 @@ export class RedisServer {
     }
     const connection = new RedisConnection(socket, this.#deps.nextId(), this.#deps)
     this.#connections.add(connection)
-    socket.once('close', () => this.#connections.delete(connection))
+    connection.onGone = () => {
+      this.#connections.delete(connection)
+      if (this.#connections.size === 0) this.#onEmpty?.()
+    }
   }
 
   #noteFull(): void {

@@ -139,7 +139,7 @@ export function createServices(given: ServicesDeps) {
   const { proposalTimeoutMs } = config.limits
   const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, localClock, evicts: evict, proposalTimeoutMs })
   const locks = new LockWaits({ clock, reader, replicator })
-  const proposer = new Proposer({ cacheGroup, clock, locks, replicator })
+  const proposer = new Proposer({ cacheGroup, clock, locks, reader, replicator })
   const readGate = new ReadGate({ ...given, cacheGroup, clock, locks })
   const commandBytesMax = config.limits.commandMemoryBytes ?? defaultCommandBytes(given.heapBytes)
   const memory = createClientMemory(given.heapBytes, commandBytesMax, given.socketsMax)

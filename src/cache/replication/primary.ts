@@ -155,8 +155,7 @@ export class CachePrimary {
   ): Promise<CommandResult> {
     if (this.isEnded) throw noPrimary()
     // The commands that fill the queue may be waiting for this holder.
-    if (this.#openBytes > CACHE_OPEN_BYTES_MAX && !isHolder)
-      throw new LimitError('pendingCacheWrites', 'OVERLOADED', 'Too many writes are waiting for the cache')
+    if (this.#openBytes > CACHE_OPEN_BYTES_MAX && !isHolder) throw tooManyCacheWrites()
     this.#openBytes += command.length
     try {
       return await new Promise((resolve, reject) => {
@@ -408,3 +407,6 @@ export function unconfirmedWrite(): InsiError {
     'not all copies confirmed the write in time. The write may have been applied or may still be applied',
   )
 }
+
+export const tooManyCacheWrites = (): Error =>
+  new LimitError('pendingCacheWrites', 'OVERLOADED', 'Too many writes are waiting for the cache')

@@ -36,7 +36,7 @@ import { track } from './tracking.ts'
 export const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
 
 /** Of the commands that serve themselves, these wait for the log, and change nothing if that fails. */
-const REPEATABLE: ReadonlySet<string> = new Set(['AUTH', 'HELLO', 'WATCH'])
+const REPEATABLE: ReadonlySet<string> = new Set(['AUTH', 'HELLO', 'WATCH', 'SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE'])
 
 type Args = readonly Buffer[]
 
@@ -236,20 +236,20 @@ export class Dispatcher implements Dispatching {
   async #waitedForLog(error: unknown): Promise<boolean> {
     const connection = this.#connection
     const { deps, memory } = connection
-    if (this.#outage !== null || memory.isForRequest || deps.services.health.isWorseThanOthers) return false
+    const { isLeaderless, isWorseThanOthers } = deps.services.health
+    if (this.#outage !== null || memory.isForRequest || isLeaderless || isWorseThanOthers) return false
     if (!(await waitedForLog(deps, error))) return false
     connection.noteQueued()
     return !connection.hasQuit && !connection.hasMoved()
   }
 
-  /** Repeats `work` as long as it has written no reply. */
+  /** Repeats `work` as long as it has answered no command. */
   async #despiteLoad(work: () => unknown): Promise<unknown> {
-    const { out } = this.#connection
-    for (const { sizeBytes } = out; ;) {
+    for (const answerCount = this.#answerCount; ;) {
       try {
         return await work()
       } catch (error) {
-        if (out.sizeBytes !== sizeBytes || !(await this.#waitedForLog(error))) throw error
+        if (this.#answerCount !== answerCount || !(await this.#waitedForLog(error))) throw error
       }
     }
   }

@@ -110,6 +110,8 @@ export class RedisConnection {
   monitor: { stop(): void } | null = null
   /** For a client in this process, which needs to know the types of its errors. */
   onError: ((error: unknown) => void) | undefined
+  /** Called when the socket is closed, and the last command has ended. */
+  onGone: (() => void) | undefined
   tenant = NO_TENANT
   readonly transaction: Transaction
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
@@ -204,6 +206,7 @@ export class RedisConnection {
   #release(): void {
     this.transaction.end()
     this.memory.release()
+    this.onGone?.()
   }
 
   get isLoggedIn(): boolean {

@@ -16,7 +16,7 @@ import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import type { KeyFeed } from '../../services/changes/key-feed.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { databasesOf } from '../cluster/stored-keys.ts'
-import { RedisError } from '../protocol/errors.ts'
+import { RedisError, closedError } from '../protocol/errors.ts'
 import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
 import type { Pace } from '../protocol/pace.ts'
@@ -155,7 +155,7 @@ export class Subscriptions {
     })
     if (this.#isClosed) {
       admission.cancel()
-      throw new RedisError('ERR the connection was closed')
+      throw closedError()
     }
     let hasBegun = false
     let heads: Heads = []

@@ -9,22 +9,27 @@ const POLL_MS = 50
 /** Whether load alone can cause this error. The work has then changed nothing. */
 export function mayBeLoad(error: unknown): error is InsiError {
   const limit = limitNameOf(error)
-  return error instanceof InsiError && (error.code === 'READ_TIMEOUT' || limit === 'pendingWrites')
+  return (
+    error instanceof InsiError &&
+    (error.code === 'READ_TIMEOUT' || limit === 'pendingWrites' || limit === 'pendingCacheWrites')
+  )
 }
 
 /** Resolves with true once this node has applied more entries, if load explains the error. The work can then be tried again. */
 export async function waitedForLog(
-  { clock, replicator }: Parts<'clock' | 'replicator'>,
+  { clock, reader, replicator }: Parts<'clock' | 'reader' | 'replicator'>,
   error: unknown,
 ): Promise<boolean> {
   if (!mayBeLoad(error)) return false
   const { appliedIndex, clusterCommitIndex, diskRoom } = replicator.status()
   if (diskRoom === 'full' || (error.code === 'READ_TIMEOUT' && clusterCommitIndex <= appliedIndex)) return false
+  const cacheRevision = () => limitNameOf(error) === 'pendingCacheWrites' && reader.revisionIn('cache')
+  const before = cacheRevision()
   for (const endMs = clock.monotonicMs() + WAITING_MS_MAX; clock.monotonicMs() < endMs;) {
     await delay(clock, POLL_MS)
     const status = replicator.status()
-    if (status.leader === null) break
-    if (status.appliedIndex > appliedIndex) return true
+    // Without a leader, the next attempt waits for one.
+    if (status.leader === null || status.appliedIndex > appliedIndex || cacheRevision() !== before) return true
   }
   return false
 }

@@ -16,6 +16,7 @@ import type {
   DirectCommand,
   RejectionCode,
 } from '../../state/commands/commands.ts'
+import type { StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import { waitedForLog } from './busy-log.ts'
 import type { Caller } from './caller.ts'
@@ -45,6 +46,7 @@ function withoutAudit(command: Command): Command {
 interface ProposerDeps {
   readonly clock: Clock
   readonly replicator: Replicator
+  readonly reader: StateReader
   readonly locks: LockWaits
   /** Applies commands to the cache in memory. Resolves with null if they belong into the log. */
   readonly cacheGroup: Readonly<

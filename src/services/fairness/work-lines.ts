@@ -7,8 +7,9 @@ import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { CommitTime } from './commit-time.ts'
+import { NodeWindow } from './node-window.ts'
 import type { WorkShares } from './work-shares.ts'
-import { SMALL_UNITS_MAX, WORK_KINDS } from './work.ts'
+import { SMALL_UNITS_MAX, WORK_KINDS, WRITE_KINDS } from './work.ts'
 import type { WorkKind } from './work.ts'
 
 /** A tenant may begin `turnUnits` in one turn. It may queue `backlogUnits` in the cluster, plus as much as is done in `backlogMs`. */
@@ -65,6 +66,8 @@ interface Waiting extends PromiseWithResolvers<Ticket> {
 class Line {
   readonly waiting = new Fifo<Waiting>()
   readonly entityId: EntityId
+  /** Only for large writes. */
+  nodeWindow: NodeWindow<Line> | undefined
   windowUnits: number
   /** Replaced when the work has stalled. */
   running = { units: 0 }
@@ -87,11 +90,13 @@ export class WorkLines {
   readonly #busy = new Set<Line>()
   /** The lines that need the next turn. */
   #due = new Set<Line>()
+  readonly #nodeWindow: NodeWindow<Line>
   #checks: Timer | undefined
   #tidiedMs = 0
 
   constructor(deps: WorkLinesDeps) {
     this.#deps = deps
+    this.#nodeWindow = new NodeWindow(deps.windowUnitsMax, (line) => this.#needTurn(line))
   }
 
   /**
@@ -103,6 +108,7 @@ export class WorkLines {
     const variant = 2 * Number(units > SMALL_UNITS_MAX) + Number(client !== undefined)
     const id = 4 * (entityId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + variant
     const line = this.#lines.get(id) ?? this.#open(id, entityId, nowMs)
+    if (units > SMALL_UNITS_MAX && WRITE_KINDS.has(kind)) line.nodeWindow = this.#nodeWindow
     if (line.waiting.length === 0 && this.#hasRoom(line, nowMs)) return this.#begin(line, units, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<Ticket>()
     line.waiting.push({ promise, reject, resolve, units, sinceMs: nowMs, client })
@@ -151,7 +157,10 @@ export class WorkLines {
 
   #hasRoom(line: Line, nowMs: number): boolean {
     const { backlogUnits, turnUnits } = this.#allowanceOf(line, nowMs)
-    return line.turnUnits < turnUnits && line.running.units < Math.max(line.windowUnits, backlogUnits)
+    if (line.turnUnits < turnUnits && line.running.units < Math.max(line.windowUnits, backlogUnits))
+      return line.nodeWindow?.hasPlaceFor(line) ?? true
+    line.nodeWindow?.withdraw(line)
+    return false
   }
 
   #begin(line: Line, knownUnits: number, startMs: number): Ticket {
@@ -164,7 +173,9 @@ export class WorkLines {
     line.turnUnits += units
     shares.add(entityId, knownUnits, startMs)
     if (line.turnUnits >= this.#allowanceOf(line, startMs).turnUnits / 2) this.#needTurn(line)
+    const free = line.nodeWindow?.take(line, units, startMs)
     const leave = (): void => {
+      free?.()
       running.units -= units
       units = 0
       if (line.waiting.length > 0) this.#needTurn(line)
@@ -228,6 +239,7 @@ export class WorkLines {
     if (line.waiting.length > 0) return next
     share.busyLineCount -= 1
     this.#busy.delete(line)
+    line.nodeWindow?.withdraw(line)
     return next
   }
 
@@ -241,6 +253,7 @@ export class WorkLines {
 
   #check(): void {
     const nowMs = this.#deps.clock.monotonicMs()
+    this.#nodeWindow.emptyIfStalled(nowMs - 2 * STALL_MS - this.#commitMs)
     for (const line of this.#busy) {
       if (nowMs - line.progressMs > STALL_MS + this.#commitMs) line.running = { units: 0 }
       this.#needTurn(line)

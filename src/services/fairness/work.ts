@@ -23,6 +23,7 @@ export const UNITS = {
 /** Each kind has its own line, so that reads do not wait for the disk, and values not for the cache. `other` may take any time. */
 export const WORK_KINDS = ['valueRead', 'valueWrite', 'cacheRead', 'cacheWrite', 'job', 'file', 'other'] as const
 export type WorkKind = (typeof WORK_KINDS)[number]
+export const WRITE_KINDS: ReadonlySet<WorkKind> = new Set(['valueWrite', 'cacheWrite', 'job'])
 
 export function workKindOf(space: Space | 'blob' | undefined, isRead: boolean): WorkKind {
   if (space === 'cache') return isRead ? 'cacheRead' : 'cacheWrite'

@@ -6,6 +6,7 @@ import { STALL_MS } from '../../../src/services/fairness/work-lines.ts'
 import { BYTES_PER_UNIT } from '../../../src/services/fairness/work.ts'
 import type { WorkKind } from '../../../src/services/fairness/work.ts'
 import { encoded } from '../../support/connections/redis-client.ts'
+import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
@@ -24,6 +25,12 @@ afterEach(() => node.stop())
 
 const call = (route: string, body: object, key = token) =>
   node.http.call('public', `/db/api/v1/${route}`, { token: key, body })
+
+const isAlone = (client: RedisClient) =>
+  eventually(
+    'the other client is gone',
+    async () => ((await client.line('INFO clients')) as string).includes('connected_clients:1') || undefined,
+  )
 
 /** Fills a line with work that never ends. Resolves once the request from `send` waits behind it. */
 async function behindOthers<Sent>(kind: WorkKind, client: { destroyed: boolean } | undefined, send: () => Sent) {
@@ -101,14 +108,26 @@ test('a pipeline with a transaction still runs after its connection was reset', 
   await behindOthers('valueWrite', undefined, () => socket.write(pipeline))
   socket.resetAndDestroy()
   const other = await node.connect(token)
-  await eventually(
-    'it is closed',
-    async () => ((await other.line('INFO clients')) as string).includes('connected_clients:1') || undefined,
-  )
+  await isAlone(other)
   clock.advance(2 * WAITING_MS_MAX)
   await eventually('all have run', async () => (await other.line('GET k')) === 'ab' || undefined)
   // Nobody would have received the element.
   expect(await other.line('LLEN l')).toBe(1)
+})
+
+test('a node that stops first runs the commands of a client that has closed', async () => {
+  const { socket } = await node.connect(token)
+  const other = await node.connect(token)
+  const pipeline = Buffer.concat(Array.from({ length: 20 }, () => [encoded(['INCR', 'k']), encoded(['PING'])]).flat())
+  await behindOthers('valueWrite', undefined, () => socket.write(pipeline))
+  socket.resetAndDestroy()
+  await isAlone(other)
+  expect(node.server.connectionCount).toBe(2)
+  const stopped = node.server.stop()
+  clock.advance(2 * STALL_MS)
+  await stopped
+  expect(node.server.connectionCount).toBe(0)
+  expect((await call('get', { key: 'k' })).text).toContain('"20"')
 })
 
 describe('on a busy node', () => {
@@ -151,6 +170,17 @@ describe('on a busy node', () => {
     const client = await node.connect(token)
     refuseFirstWrite()
     expect(await awaited(Promise.all(lines.map((line) => client.line(line))))).toEqual(replies)
+  })
+
+  test('a subscriber waits for its slot', async () => {
+    const client = await node.connect(token)
+    const { events } = node.http.services
+    const admit = events.admit.bind(events)
+    events.admit = () => {
+      events.admit = admit
+      return Promise.reject(overloaded())
+    }
+    expect(await awaited(client.line('SUBSCRIBE a'))).toEqual(['subscribe', 'a', 1])
   })
 
   test('a write is refused if nothing is applied any more', async () => {

@@ -68,7 +68,7 @@ export function sharedDeps({
   services: { cacheGroup, locks },
   state: { reader },
 }: ServiceNode): CommonParts {
-  const proposer = new Proposer({ cacheGroup, clock, locks, replicator })
+  const proposer = new Proposer({ cacheGroup, clock, locks, reader, replicator })
   const readGate = new ReadGate({ cacheGroup, clock, locks, reader, replicator })
   return { clock, random: systemRandom, log: silentLog, reader, readGate, replicator, proposer }
 }

@@ -14,7 +14,7 @@ let slots: SubscriptionSlots
 let proposer: Proposer
 beforeEach(async () => {
   node = await serviceNode()
-  proposer = new Proposer({ ...node, ...node.services })
+  proposer = new Proposer({ ...node, ...node.services, reader: node.state.reader })
   slots = newSlots()
 })
 afterEach(() => node.state.close())

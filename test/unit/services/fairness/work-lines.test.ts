@@ -106,3 +106,12 @@ test('at twice the capacity, it serves clients that still wait for their replies
   await clock.run(8_000)
   expect(usefulUnits).toBeGreaterThan(0.9 * 8_000 * UNITS_PER_MS)
 })
+
+test('the large writes of many tenants share one window, and take turns', async () => {
+  const { clock, keepWriting } = start()
+  const busy = Array.from({ length: 100 }, (_, at) => keepWriting(at + 2, 256, 2))
+  const quiet = keepWriting(1, 1, 1)
+  await clock.run(20_000)
+  expect(quiet.lastMs).toBeLessThan((1.1 * 8_192) / UNITS_PER_MS)
+  for (const { units } of busy) expect(units).toBeGreaterThanOrEqual(5 * 256)
+})
