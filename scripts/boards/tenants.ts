@@ -137,13 +137,25 @@ const LARGEST: readonly Panel[] = [
     [usageOf('insi_entity_quota_usage_ratio'), ''],
   ),
   graph(
-    12,
+    8,
+    'Work',
+    {
+      description:
+        'The ten tenants that cause the most load. A small HTTP request counts as 1, and so do 4 KiB of written data.',
+      unit: 'ops',
+      min: 0,
+      isStacked: true,
+    },
+    [named(`topk(10, sum by (entity) (${cluster('insi_entity_work')}))`), '{{name}}'],
+  ),
+  graph(
+    8,
     'Requests',
     { description: 'The ten tenants with the most requests, including rejected ones.', unit: 'reqps', min: 0 },
     [busiestOf('insi_entity_requests_total'), '{{name}}'],
   ),
   graph(
-    12,
+    8,
     'Rejected requests',
     { description: '429 responses per second, for the tenants that exceed their rate limit.', unit: 'reqps', min: 0 },
     [busiestOf('insi_entity_rate_limited_total'), '{{name}}'],

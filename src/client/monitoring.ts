@@ -118,16 +118,26 @@ export function subjectText({ key, script }: SlowRequest): string {
 }
 
 const [BUSY_SHARE_MIN, BUSY_COUNT_MAX] = [0.1, 5]
+/** Less work than this delays nobody. */
+const BUSY_PER_SECOND_MIN = 150
 
 /** The tenants that cause much of the work, or whose requests wait. `text` follows the name. */
 export function busyTenants({ top, unreportedNodes }: Pick<Overview['entities'], 'top' | 'unreportedNodes'>) {
   // The node that does not answer may be the busiest one.
   const doubt = unreportedNodes ? '. Not all nodes have reported, so another tenant may cause more' : ''
   return top
-    .filter(({ waiting = 0, workShare = 0 }) => waiting > 0 || workShare >= BUSY_SHARE_MIN)
+    .filter(
+      ({ waiting = 0, workPerSecond = 0, workShare = 0 }) =>
+        waiting > 0 || (workShare >= BUSY_SHARE_MIN && workPerSecond >= BUSY_PER_SECOND_MIN),
+    )
     .slice(0, BUSY_COUNT_MAX)
-    .map(({ keyUuid, name, waiting = 0, workShare = 0 }) => {
+    .map(({ keyUuid, name, waiting = 0, workPerSecond = 0, workShare = 0 }) => {
       const waits = waiting === 0 ? '' : `, and ${waiting} of its requests ${waiting === 1 ? 'waits' : 'wait'}`
-      return { keyUuid, name, waiting, text: `causes ${(100 * workShare).toFixed(0)}% of the work${waits}${doubt}` }
+      return {
+        keyUuid,
+        name,
+        waiting,
+        text: `causes ${(100 * workShare).toFixed(0)}% of the work (like ${workPerSecond.toFixed(0)} small requests/s)${waits}${doubt}`,
+      }
     })
 }

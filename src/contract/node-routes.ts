@@ -110,7 +110,9 @@ export const OVERVIEW = route('node', VIEWER, {
           keyUuid: string('<uuid>'),
           name: string('myapp'),
           requestsPerSecond: quantity,
-          /** Its part of the recent work of all tenants, from 0 to 1. Earlier releases leave out this and `waiting`. */
+          /** A small HTTP request counts as 1. Earlier releases leave out this and the next two. */
+          workPerSecond: optional(quantity),
+          /** Its part of the recent work of all tenants, from 0 to 1. */
           workShare: optional(quantity),
           /** Requests that wait in its lines. */
           waiting: optional(count()),

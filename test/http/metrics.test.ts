@@ -191,14 +191,16 @@ test('a tenant with one large write is ranked above one with more requests', asy
   await node.stop()
 })
 
-test('the ranking says if a node has not reported its work', async () => {
+test('the ranking blames nobody for little work, and says if a node has not reported its work', async () => {
   const node = await HttpNode.start({ clock: new VirtualClock() })
-  await node.call('public', '/db/api/v1/set', {
-    token: await node.createKey(),
-    body: { key: 'k', value: 'x'.repeat(10_000) },
-  })
+  const token = await node.createKey()
+  const write = (sizeBytes: number) =>
+    node.call('public', '/db/api/v1/set', { token, body: { key: 'k', value: 'x'.repeat(sizeBytes) } })
   const text = async () => busyTenants((await node.services.overview()).entities)[0]?.text
-  expect(await text()).toBe('causes 100% of the work')
+  await write(10_000)
+  expect(await text()).toBeUndefined()
+  for (let count = 0; count < 6; count += 1) await write(1_000_000)
+  expect(await text()).toMatch(/^causes 100% of the work \(like \d+ small requests\/s\)$/)
   Object.assign(node.replicator.channel, { otherAddresses: () => ['silent'], ask: async () => null })
   expect(await text()).toContain('Not all nodes have reported')
   await node.stop()

@@ -3258,6 +3258,7 @@ routes:
             key_uuid: string
             name: string
             requests_per_second: number
+            work_per_second?: number
             work_share?: number
             waiting?: integer
             bytes_on_disk: integer

@@ -6,11 +6,14 @@ import type { Caller } from '../../services/core/caller.ts'
 import { KEY_DELETED } from '../../services/core/read-gate.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
 import type { Ticket } from '../../services/fairness/work-lines.ts'
-import { UNITS, workKindOf } from '../../services/fairness/work.ts'
+import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/fairness/work.ts'
 import type { WorkKind } from '../../services/fairness/work.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { HttpDeps, Middleware, RequestContext, RequestState } from '../context.ts'
 import { WITH_OPERATIONS } from './limit-rates.ts'
+
+/** About 8 MiB a second, for the bodies of a tenant that is over its rate limit. */
+const DISCARDED_UNITS_PER_MS = 2
 
 /** Comes before the body is parsed. The line of a batch or txn depends on its operations, so its handler calls waitInLine(). */
 export function enterLine(deps: HttpDeps): Middleware {
@@ -33,14 +36,27 @@ export function leaveLine(deps: HttpDeps): Middleware {
     try {
       await next()
     } catch (error) {
-      // A refusal costs almost as much as a request, so clients that do not pause must not get it any faster.
       if (error instanceof InsiError && error.code !== 'OVERLOADED')
-        await waitInLine(ctx, deps, UNITS.refusal + unitsOfBody(state), 'other')?.catch(() => {})
+        await waitToRefuse(ctx, deps, error).catch(() => {})
       throw error
     } finally {
       state.ticket?.end(state.endpoint?.route.commands === true ? 0 : state.sentBytes * UNITS.sentByte)
     }
   }
+}
+
+/** A refusal costs almost as much as a request, so clients that do not pause must not get it any faster. */
+async function waitToRefuse(ctx: RequestContext, deps: HttpDeps, { code }: InsiError): Promise<void> {
+  const { req, state } = ctx
+  const bodyBytes = Math.min(Number(req.headers['content-length'] ?? 0), state.endpoint?.bodyBytesMax ?? 0)
+  const units = bodyBytes * UNITS.receivedByte
+  if (code !== 'RATE_LIMITED' || units <= SMALL_UNITS_MAX || state.ticket !== null)
+    return waitInLine(ctx, deps, UNITS.refusal + unitsOfBody(state), 'other')
+  await waitInLine(ctx, deps, units, 'refusal')
+  // The body is only discarded after the response.
+  const { ticket } = ctx.state
+  state.ticket = null
+  deps.services.clock.after(units / DISCARDED_UNITS_PER_MS, () => ticket?.leave(), { unref: true })
 }
 
 const unitsOfBody = ({ body, valueCount }: RequestState): number =>

@@ -21,7 +21,16 @@ export const UNITS = {
 } as const
 
 /** Each kind has its own line, so that reads do not wait for the disk, and values not for the cache. `other` may take any time. */
-export const WORK_KINDS = ['valueRead', 'valueWrite', 'cacheRead', 'cacheWrite', 'job', 'file', 'other'] as const
+export const WORK_KINDS = [
+  'valueRead',
+  'valueWrite',
+  'cacheRead',
+  'cacheWrite',
+  'job',
+  'file',
+  'refusal',
+  'other',
+] as const
 export type WorkKind = (typeof WORK_KINDS)[number]
 export const WRITE_KINDS: ReadonlySet<WorkKind> = new Set(['valueWrite', 'cacheWrite', 'job'])
 

@@ -122,20 +122,32 @@ function busiestFirst(
   const sumOf = (name: 'perSecond' | 'waitingCount', reports: readonly WorkReport[] = []): number =>
     reports.reduce((sum, report) => sum + report[name], 0)
   const byEntity = Map.groupBy(work, ({ entityId }) => entityId)
-  const total = Math.max(BUSY_PER_SECOND_MIN, sumOf('perSecond', work))
+  const total = Math.max(
+    BUSY_PER_SECOND_MIN,
+    sumOf(
+      'perSecond',
+      work.filter(({ entityId }) => usage.of(entityId) !== undefined),
+    ),
+  )
   const busy = [...new Set([...byEntity.keys(), ...entities.keys()])]
     .flatMap((entityId) => {
       const [use, reports] = [usage.of(entityId), byEntity.get(entityId)]
       const [requests, units] = [entities.get(entityId) ?? 0, sumOf('perSecond', reports)]
       const requestsPerSecond = requests < BUSY_PER_SECOND_MIN ? 0 : requests
       if (use === undefined || Math.max(requestsPerSecond, units) < BUSY_PER_SECOND_MIN) return []
-      return { ...use, requestsPerSecond, workShare: units / total, waiting: sumOf('waitingCount', reports) }
+      return {
+        ...use,
+        requestsPerSecond,
+        workPerSecond: units,
+        workShare: units / total,
+        waiting: sumOf('waitingCount', reports),
+      }
     })
     .sort((a, b) => b.workShare - a.workShare || b.requestsPerSecond - a.requestsPerSecond)
   const known = new Set(busy.map(({ keyUuid }) => keyUuid))
   const idle = largest
     .filter(({ keyUuid }) => !known.has(keyUuid))
-    .map((use) => ({ ...use, requestsPerSecond: 0, workShare: 0, waiting: 0 }))
+    .map((use) => ({ ...use, requestsPerSecond: 0, workPerSecond: 0, workShare: 0, waiting: 0 }))
   return [...busy, ...idle].map(({ ratios, ...use }) => ({ ...use, quotaUsage: ratios }))
 }
 

@@ -75,6 +75,18 @@ test('the bytes of Redis commands over HTTP count once', async () => {
   expect(Math.floor(shares.totalUnits - beforeUnits)).toBe(21)
 })
 
+test('large bodies that a rate limit refuses are taken in slowly', async () => {
+  const { admission, authenticator, shares } = node.http.services
+  const { entityId } = await authenticator.authenticate(token)
+  admission.limitKey = () => ({ burst: 1, limit: 1, retryAfterMs: 1_000 })
+  const write = () => call('set', { key: 'k', value: 'x'.repeat(1_000_000) })
+  expect([(await write()).status, (await write()).status]).toEqual([429, 429])
+  const third = write()
+  await eventually('it waits', () => shares.of(entityId).waitingCount === 1 || undefined)
+  clock.advance(STALL_MS / 2)
+  expect((await third).status).toBe(429)
+})
+
 test('a read whose key is replaced while it waits gets nothing', async () => {
   await call('set', { key: 'k', value: 'v' })
   const { sent } = await behindOthers('valueRead', { destroyed: false }, () =>
