@@ -1,6 +1,8 @@
 // Lets a body be parsed once the node has the time and the memory for that.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
+import { Turns } from '../../services/fairness/turns.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { RequestAborted, SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
 import { requireMemory } from './hold-memory.ts'
@@ -12,7 +14,10 @@ export function paceParsing({ clock }: HttpDeps): Middleware {
   const paced = parsePacer(clock)
   return (ctx, next) => {
     if (ctx.state.body.length <= SMALL_BODY_BYTES_MAX || ctx.state.caller === null) return parse(ctx, next)
-    return paced(async () => (ctx.res.destroyed ? Promise.reject(new RequestAborted()) : parse(ctx, next)))
+    return paced(
+      async () => (ctx.res.destroyed ? Promise.reject(new RequestAborted()) : parse(ctx, next)),
+      ctx.state.caller.entityId,
+    )
   }
 }
 
@@ -32,20 +37,24 @@ const PAUSE_MS_MAX = 50
  * Parsing a large body blocks the event loop. Large bodies are therefore parsed one at a time, each followed by an equally long pause. This
  * leaves at least half of the time for other requests. Only the part of `work` before its first `await` counts as parsing.
  */
-export function parsePacer(clock: Clock): (work: () => Promise<void>) => Promise<void> {
+export function parsePacer(clock: Clock): (work: () => Promise<void>, entityId?: EntityId) => Promise<void> {
   let latest = Promise.resolve()
   let nextMs = 0
+  const turns = new Turns({ runningMax: 1, waitingMax: Infinity })
   const pause = (): Promise<void> => {
     const waitMs = nextMs - clock.monotonicMs()
     return waitMs > 0 ? delay(clock, waitMs) : new Promise((resolve) => setImmediate(resolve))
   }
-  return async (work) => {
-    latest = latest.then(pause)
-    await latest
-    const startedMs = clock.monotonicMs()
-    const done = work()
-    const endedMs = clock.monotonicMs()
-    nextMs = endedMs + Math.min(endedMs - startedMs, PAUSE_MS_MAX)
+  return async (work, entityId = 0) => {
+    const parseNext = (): { done: Promise<void> } => {
+      const startedMs = clock.monotonicMs()
+      const done = work()
+      const endedMs = clock.monotonicMs()
+      nextMs = endedMs + Math.min(endedMs - startedMs, PAUSE_MS_MAX)
+      return { done }
+    }
+    // Tenants take turns, because a batch has not waited in a line yet.
+    const { done } = await turns.run(entityId, () => (latest = latest.then(pause)).then(parseNext))
     return done
   }
 }

@@ -17,11 +17,11 @@ const KEY_BYTES = 600
 
 /** An attempt that has begun always gets its reply, because it may have taken an element. */
 export async function runBlocking(errand: Errand, first: Request, wait: Wait, onWake: () => void): Promise<void> {
-  const { answer, caller, connection } = errand
+  const { answer, caller, connection, despiteLoad } = errand
   const { clock, services } = connection.deps
   if (first.places.length > REDIS_AWAITED_KEYS_MAX)
     throw new Refusal(`ERR a command can wait for at most ${REDIS_AWAITED_KEYS_MAX} keys`, { limit: 'awaitedKeys' })
-  const request = await pinned(errand, first)
+  const request = await despiteLoad(() => pinned(errand, first))
   const endMs = wait.timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + wait.timeoutMs
   const places = request.places.slice(0, request.command.awaitedCount)
   if (places.length > 1)
@@ -42,7 +42,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
     // A client that has only closed its side may still read the first reply.
     let isWanted = (): boolean => !connection.isClosed
     for (let isLast = false; ;) {
-      const reply = await attempt(errand, request, isWanted)
+      const reply = await despiteLoad(() => attempt(errand, request, isWanted))
       if (reply === UNWANTED) return connection.quit()
       if (!Buffer.isBuffer(reply) || !isNull(reply)) return answer(request, reply)
       if (isLast) break
@@ -53,7 +53,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
       if (!isWanted()) return connection.quit()
       if (blocked.end === 'ERROR') throw new RedisError('UNBLOCKED client unblocked via CLIENT UNBLOCK')
       // A node that is cut off hears of no changes.
-      if (isLast && !(await services.transactions.read(caller, places, () => waiter.isCalled))) break
+      if (isLast && !(await despiteLoad(() => services.transactions.read(caller, places, () => waiter.isCalled)))) break
     }
     answer(request, Buffer.from(connection.out.version === 3 ? '_\r\n' : '*-1\r\n'))
   } finally {

@@ -42,6 +42,8 @@ type Args = readonly Buffer[]
 
 const accessOf = (request: Request) => (onlyReads(request) ? 'get' : request.command.access)
 const needsReader = (request: Request): boolean => onlyReads(request) || request.command.list !== undefined
+const repeatsItself = ({ args, command }: Request): boolean =>
+  command.serve !== undefined || waitOf(command, args) !== null
 const isEvent = ({ command }: Request): boolean => command.access === 'publish'
 
 export class Dispatcher implements Dispatching {
@@ -199,8 +201,8 @@ export class Dispatcher implements Dispatching {
         if (isSizeRefusal(error) && firstRunOf(group, accessOf).length < group.length) refusedEnd = end
         else if (
           !mayBeLoad(error) ||
-          error === refusal ||
-          group[0]?.command.serve ||
+          error === (this.#outage ?? refusal) ||
+          group.some(repeatsItself) ||
           !(await this.#waitedForLog(error))
         )
           for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
@@ -240,11 +242,11 @@ export class Dispatcher implements Dispatching {
     if (this.#outage !== null || memory.isForRequest || isLeaderless || isWorseThanOthers) return false
     if (!(await waitedForLog(deps, error))) return false
     connection.noteQueued()
-    return !connection.hasQuit && !connection.hasMoved()
+    return connection.mayRun && !connection.hasQuit && !connection.hasMoved()
   }
 
   /** Repeats `work` as long as it has answered no command. */
-  async #despiteLoad(work: () => unknown): Promise<unknown> {
+  readonly #despiteLoad = async <Result>(work: () => Later<Result>): Promise<Result> => {
     for (const answerCount = this.#answerCount; ;) {
       try {
         return await work()
@@ -349,6 +351,7 @@ export class Dispatcher implements Dispatching {
       caller: connection.caller,
       jobs: this.#jobs,
       ticket: this.#ticket,
+      despiteLoad: this.#despiteLoad,
       answer: this.#reply,
       report: this.#report,
     }

@@ -1,4 +1,5 @@
 // Prepares a command for its way: finds it in the table, plans it, and checks the caller's permissions.
+import type { Later } from '../commands/call.ts'
 import { asError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX, SERVED_BYTES_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
@@ -42,6 +43,8 @@ export interface Errand {
   readonly caller: Caller
   readonly jobs: JobSender
   readonly ticket: Ticket | undefined
+  /** Repeats a step that has failed because the log is busy. */
+  readonly despiteLoad: <Result>(step: () => Later<Result>) => Promise<Result>
   /** Call this for the requests in their order. `report` is that of the executor. */
   readonly answer: (request: Request, reply: Reply, report?: CommandReport) => void
   /** Call this for each job, because some of what it does is only known afterward. */

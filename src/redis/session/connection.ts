@@ -204,6 +204,7 @@ export class RedisConnection {
   }
 
   #release(): void {
+    this.subscriptions.close()
     this.transaction.end()
     this.memory.release()
     this.onGone?.()

@@ -1,14 +1,16 @@
 // Limits the large writes that all tenants together have in progress on a node, so that they fit into the queues between nodes.
 
-/** One write counts as at most this part of the window, because the largest ones are sent in pieces. */
-const PART_MAX = 1 / 4
+/** One tenant counts as at most this part of the window, because its writes may wait for its own scripts or locks. */
+const PART_MAX = 1 / 3
 
-export class NodeWindow<Line> {
+const noWrites = () => ({ units: 0, byTenant: new Map<number, number>() })
+
+export class NodeWindow<Line extends { readonly entityId: number }> {
   readonly #unitsMax: number
   readonly #wake: (line: Line) => void
   /** In the order in which they get a place. */
   readonly #waiting = new Set<Line>()
-  #running = { units: 0 }
+  #running = noWrites()
   #begunMs = 0
 
   constructor(unitsMax: number, wake: (line: Line) => void) {
@@ -25,12 +27,19 @@ export class NodeWindow<Line> {
   /** Returns a function that frees the place. */
   take(line: Line, wantedUnits: number, nowMs: number): () => void {
     const running = this.#running
-    let units = Math.ceil(Math.min(wantedUnits, PART_MAX * this.#unitsMax))
-    running.units += units
+    const partUnits = Math.ceil(PART_MAX * this.#unitsMax)
+    const add = (change: number): void => {
+      const before = running.byTenant.get(line.entityId) ?? 0
+      running.units += Math.min(partUnits, before + change) - Math.min(partUnits, before)
+      if (before + change === 0) running.byTenant.delete(line.entityId)
+      else running.byTenant.set(line.entityId, before + change)
+    }
+    let units = Math.ceil(wantedUnits)
+    add(units)
     this.#begunMs = nowMs
     this.withdraw(line)
     return () => {
-      running.units -= units
+      add(-units)
       units = 0
       this.#wakeFirst()
     }
@@ -42,7 +51,7 @@ export class NodeWindow<Line> {
 
   /** Frees all places if none has been given out since then. */
   emptyIfStalled(sinceMs: number): void {
-    if (this.#begunMs < sinceMs) this.#running = { units: 0 }
+    if (this.#begunMs < sinceMs) this.#running = noWrites()
   }
 
   #wakeFirst(): void {

@@ -184,6 +184,7 @@ export class WorkLines {
       const nowMs = clock.monotonicMs()
       if (units + moreUnits > 0) shares.add(entityId, moreUnits, nowMs)
       if (units === 0) return
+      free?.()
       line.progressMs = nowMs
       line.moreUnits += (moreUnits - line.moreUnits) / 8
       this.#adapt(line, units, nowMs - startMs, nowMs)

@@ -201,8 +201,7 @@ describe('on a busy node', () => {
     expect(await awaited(client.line('INCR mine'), false)).toHaveProperty('message', expect.stringMatching(/^LOADING/))
   })
 
-  test('a read waits while the node catches up', async () => {
-    const client = await node.connect(token)
+  function timeOutNextRead(): void {
     const { replicator, services } = node.http
     const status = replicator.status.bind(replicator)
     replicator.status = () => ({ ...status(), clusterCommitIndex: status().appliedIndex + 1 })
@@ -211,6 +210,23 @@ describe('on a busy node', () => {
       services.transactions.read = read
       return Promise.reject(insiError('READ_TIMEOUT'))
     }
+  }
+
+  test('a read waits while the node catches up', async () => {
+    const client = await node.connect(token)
+    timeOutNextRead()
     expect(await awaited(client.line('GET k'))).toBeNull()
+  })
+
+  test('a blocked XREAD keeps its position meanwhile', async () => {
+    const [reader, writer] = [await node.connect(token), await node.connect(token)]
+    const reply = reader.line('XREAD BLOCK 0 STREAMS s $')
+    await eventually(
+      'it blocks',
+      async () => ((await writer.line('INFO clients')) as string).includes('blocked_clients:1') || undefined,
+    )
+    timeOutNextRead()
+    await writer.line('XADD s 1-1 a b')
+    expect(await awaited(reply)).toEqual([['s', [['1-1', ['a', 'b']]]]])
   })
 })

@@ -31,3 +31,10 @@ test('work that begins later does not wait', async () => {
   })
   expect(isDone).toBe(true)
 })
+
+test('a tenant does not wait for all bodies of another one', async () => {
+  const paced = parsePacer(new VirtualClock())
+  const order: number[] = []
+  await Promise.all([1, 1, 1, 2].map((entityId) => paced(async () => void order.push(entityId), entityId)))
+  expect(order).toEqual([1, 2, 1, 1])
+})

@@ -115,3 +115,10 @@ test('the large writes of many tenants share one window, and take turns', async 
   expect(quiet.lastMs).toBeLessThan((1.1 * 8_192) / UNITS_PER_MS)
   for (const { units } of busy) expect(units).toBeGreaterThanOrEqual(5 * 256)
 })
+
+test('the stalled writes of one tenant do not fill that window', async () => {
+  const { clock, lines } = start()
+  for (let count = 0; count < 20; count += 1) void lines.enter(1, 'job', 4_096)
+  await clock.run(4 * STALL_MS)
+  expect(lines.enter(2, 'valueWrite', 10)).not.toBeInstanceOf(Promise)
+})
