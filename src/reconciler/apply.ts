@@ -11,7 +11,7 @@ import { RepeatedFailure } from './repeated-failure.ts'
 import { nodesIn, nodesOf, render } from './render.ts'
 import type { Addressing } from './render.ts'
 import { isReplacing } from './replacement.ts'
-import { freezeOf } from './snapshot.ts'
+import { START_STEP_MS, freezeOf } from './snapshot.ts'
 import type { SetView } from './snapshot.ts'
 import { statusData, uncheckedStatusData } from './status.ts'
 import type { Reports } from './status.ts'
@@ -151,7 +151,9 @@ export class Applier {
     } catch (error) {
       if (error instanceof InsiError && error.code === 'MEMBER_NOT_READY') {
         const reason = error.message
-        // Such as a new pod that is still starting, or keeps crashing.
+        if (type === 'add' && !plan.evidence.olderThan('absent', START_STEP_MS).includes(nodeId))
+          return { ...plan, state: 'waiting', reason: `${nodeId} is about to join` }
+        // Such as a new pod that keeps crashing.
         if (type !== 'remove') return { ...plan, state: 'waiting', reason }
         return { ...plan, state: 'refused', reason, refusals: [...plan.refusals, { guard: 'files', reason }] }
       }
@@ -165,20 +167,16 @@ export class Applier {
   async #repair({ repair }: MembershipPlan): Promise<void> {
     if (repair === undefined) return
     const { kube, log } = this.#deps
-    const { claimUid, pod, reason } = repair
+    const { claimUid, event, graceSeconds, pod, reason } = repair
     try {
       if (claimUid !== undefined) await kube.deleteClaim(pod.name, claimUid)
-      await kube.evict(pod)
+      await kube.evict(pod, graceSeconds)
     } catch (error) {
       return this.#unrepaired.failed(messageOf(error), { pod: pod.name })
     }
     this.#unrepaired.succeeded()
     log.info({ pod: pod.name, why: reason }, 'evicted a pod')
-    await this.tell({
-      reason: claimUid === undefined ? 'PodRecreated' : 'DiskReplaced',
-      note: reason,
-      isWarning: false,
-    })
+    await this.tell({ reason: event, note: reason, isWarning: false })
   }
 
   async #applyStatus(observed: Observation, plan: MembershipPlan, reports: Reports): Promise<void> {

@@ -1,6 +1,6 @@
 // The planner's memory between passes.
 type EvidenceKind =
-  'gone' | 'absent' | 'learner' | 'stalled' | 'snapshot' | 'attempts' | 'log' | 'files' | 'lost' | 'stuck'
+  'gone' | 'absent' | 'learner' | 'stalled' | 'snapshot' | 'attempts' | 'log' | 'files' | 'lost' | 'stuck' | 'dead'
 
 interface Sighting {
   readonly kind: EvidenceKind

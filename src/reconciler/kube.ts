@@ -142,7 +142,8 @@ export class Kube {
     )
     const home = volume === null ? undefined : homeOf(volume)
     if (home === undefined) return undefined
-    for (const query of [{ labelSelector: home.label }, { fieldSelector: `metadata.name=${home.machine}` }]) {
+    const byLabel = home.label === undefined ? [] : [{ labelSelector: home.label }]
+    for (const query of [...byLabel, { fieldSelector: `metadata.name=${home.machine}` }]) {
       const { items } = await this.#call('list nodes', () => this.#core.listNode(query))
       if (items.length > 0) return undefined
     }
@@ -163,13 +164,13 @@ export class Kube {
   }
 
   /** Fails if another pod has taken its place, or if the PodDisruptionBudget does not allow it. */
-  async evict({ name, uid = '' }: PodView): Promise<void> {
+  async evict({ name, uid = '' }: PodView, gracePeriodSeconds?: number): Promise<void> {
     const { namespace } = this
     const body = {
       apiVersion: 'policy/v1',
       kind: 'Eviction',
       metadata: { name, namespace },
-      deleteOptions: { preconditions: { uid } },
+      deleteOptions: { preconditions: { uid }, ...(gracePeriodSeconds && { gracePeriodSeconds }) },
     }
     await this.#found(`create pods/eviction/${name}`, () =>
       this.#core.createNamespacedPodEviction({ name, namespace, body }),

@@ -3,6 +3,7 @@ import type { ReconcilerDeps } from './deps.ts'
 import { CLUSTER_ID_KEY } from './identity-marker.ts'
 import { KubeFailure } from './kube.ts'
 import type { ConfigMapData } from './kube.ts'
+import { hasJustChanged } from './snapshot.ts'
 import type { PodView, Snapshot } from './snapshot.ts'
 
 export const CLUSTER_FILE_KEY = 'cluster.yaml'
@@ -33,11 +34,15 @@ export async function observe({ clock, kube, names, raft, replacesLostDisks }: R
   const takenAtMs = clock.monotonicMs()
   const view = await raft.view(pods)
   const first = view === null ? pods.find(({ ordinal }) => ordinal === 0) : undefined
+  const wallTimeMs = clock.nowMs()
   // The last pod has the newest values.
-  const stuck = pods.toSorted((a, b) => a.ordinal - b.ordinal).findLast((pod) => pod.obstacle && !pod.isTerminating)
+  const stuck = pods
+    .toSorted((a, b) => a.ordinal - b.ordinal)
+    .findLast((pod) => pod.obstacle && !pod.isTerminating && !hasJustChanged(pod, wallTimeMs))
   const delays = [first && (await raft.delayOf(first)), stuck && `${stuck.name} has not started: ${stuck.obstacle}`]
   const snapshot = {
     takenAtMs,
+    wallTimeMs,
     set,
     pods,
     raft: view,

@@ -1,7 +1,7 @@
 // The planner. Determines at most one membership change and one repair of a pod, based on a snapshot. Has no side effects. The rules
 // are ordered by urgency: a pod that is shutting down waits for its removal, but a new pod can wait.
-import { Evidence } from './evidence.ts'
-import { planLostDisk, podToRecreate } from './machines/repairs.ts'
+import type { Evidence } from './evidence.ts'
+import { planLostDisk, podToRecreate, podToShorten } from './machines/repairs.ts'
 import type { PodRepair } from './machines/repairs.ts'
 import { freezeOf, isWanted, majorityOf, ordinalOf, votersOf, wantedNames } from './snapshot.ts'
 import type { PodView, RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
@@ -49,7 +49,7 @@ export interface MembershipPlan {
 }
 
 export interface PlanOptions {
-  /** How far apart two observations of a missing pod or a lost disk must be to remove its member. */
+  /** How far apart two observations of a missing pod must be to remove its member. */
   readonly settleMs: number
   /** The same for adding a node that does not join by itself. Can be short, because a learner is harmless. */
   readonly inviteMs: number
@@ -80,6 +80,18 @@ type Ruling = { readonly action: Action; readonly reason: string } | { readonly 
 /** Decides what to do about `snapshot`, based on what earlier passes have seen. */
 export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions): MembershipPlan {
   const { raft, set } = snapshot
+  const evidence = earlier.next(snapshot.takenAtMs)
+  const dead = podToShorten(snapshot, evidence)
+  // Without reliable information, no other rule runs, so their earlier observations no longer count.
+  const still = (state: PlanState, reason: string): MembershipPlan => ({
+    state,
+    reason,
+    action: null,
+    repair: dead,
+    refusals: [],
+    evidence,
+    stuckLearners: [],
+  })
   const frozen = freezeOf(set)
   if (set === null || frozen !== null) return still('frozen', frozen ?? '')
   if (raft === null) return still('blind', snapshot.delay ?? 'no leader responds')
@@ -88,8 +100,8 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
     const reason = `the nodes belong to the cluster ${raft.clusterId}, but this release belongs to ${markedClusterId}`
     return still('foreign', reason)
   }
-  const context = contextOf(snapshot, set, raft, options, earlier.next(snapshot.takenAtMs))
-  const { evidence, refusals } = context
+  const context = contextOf(snapshot, set, raft, options, evidence)
+  const { refusals } = context
   const lost = planLostDisk({ ...snapshot, set, raft }, evidence, options.settleMs)
   if (lost.refusal !== undefined) refusals.push(lost.refusal)
   const lostToGo = (): Ruling =>
@@ -104,7 +116,7 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
   const rulings = rules.map((rule) => rule(context))
   const stuck = podToRecreate({ ...snapshot, set, raft }, evidence, options.settleMs)
   const stuckLearners = evidence.olderThan('stalled', LEARNER_STUCK_MS)
-  const common = { refusals, evidence, repair: lost.repair ?? stuck, stuckLearners }
+  const common = { refusals, evidence, repair: lost.repair ?? dead ?? stuck, stuckLearners }
   if (!raft.isSettled) {
     return { ...common, state: 'waiting', reason: 'a membership change is in progress', action: null }
   }
@@ -130,11 +142,6 @@ function idleReason({ placed, raft }: Context): string {
     return member.demoted ? [`${member.nodeId} was demoted`] : []
   })
   return differences.join('; ') || 'the membership matches the StatefulSet'
-}
-
-/** Without reliable information, earlier observations no longer count. */
-function still(state: PlanState, reason: string): MembershipPlan {
-  return { state, reason, action: null, refusals: [], evidence: Evidence.none, stuckLearners: [] }
 }
 
 function contextOf(

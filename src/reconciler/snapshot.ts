@@ -40,12 +40,20 @@ export interface PodView {
   readonly uid?: string | undefined
   /** Undefined until the pod is scheduled. */
   readonly machine?: string | undefined
-  /** `disk_elsewhere`: no machine that has room can use its volume. `foreign_disk`: its data is from another cluster. */
-  readonly trouble?: 'unreachable' | 'disk_elsewhere' | 'no_room' | 'no_claim' | 'foreign_disk' | undefined
+  /**
+   * `disk_elsewhere`: no machine that has room can use its volume. `no_volume`: its machine has not set up its volumes or its network.
+   * `foreign_disk`: its data is from another cluster.
+   */
+  readonly trouble?:
+    'unreachable' | 'disk_elsewhere' | 'no_room' | 'no_claim' | 'no_volume' | 'foreign_disk' | undefined
   /** Its node is checking its data, which a restart would repeat. */
   readonly isStarting?: boolean
   /** It was deleted with a short grace period. */
   readonly isHurried?: boolean
+  /** When it was deleted, in wall time, and how long it may take to stop from then. */
+  readonly deletion?: { readonly startedAtMs: number; readonly graceSeconds: number } | undefined
+  /** When it was created or one of its conditions last changed, in wall time. */
+  readonly changedAtMs?: number
   /** Only known with --replace-lost-disks. */
   readonly lostDisk?: LostDisk | undefined
 }
@@ -77,6 +85,8 @@ export interface RaftView {
 export interface Snapshot {
   /** Monotonic time. */
   readonly takenAtMs: number
+  /** Only for comparisons with the times of pods. */
+  readonly wallTimeMs?: number
   /** Null if the StatefulSet does not exist. */
   readonly set: SetView | null
   readonly pods: readonly PodView[]
@@ -99,6 +109,12 @@ export function ordinalOf(setName: string, nodeId: string): number | null {
 export function isWanted(set: SetView, ordinal: number): boolean {
   return ordinal >= set.firstOrdinal && ordinal < set.firstOrdinal + set.replicas
 }
+
+/** How long each step of a healthy start may take before the status calls it a problem. */
+export const START_STEP_MS = 30_000
+
+export const hasJustChanged = ({ changedAtMs = -Infinity }: PodView, wallTimeMs = 0): boolean =>
+  Math.abs(wallTimeMs - changedAtMs) < START_STEP_MS
 
 /** Why changes are not allowed at the moment, or null. */
 export function freezeOf(set: SetView | null): string | null {

@@ -1,5 +1,5 @@
 // Says why nodes are missing, wait or share a machine, and which command helps. Has no side effects.
-import { TOLERANT_VOTERS_MIN, isWanted, majorityOf, marginOf, votersOf } from '../snapshot.ts'
+import { TOLERANT_VOTERS_MIN, hasJustChanged, isWanted, majorityOf, marginOf, votersOf } from '../snapshot.ts'
 import type { PodView, SetView, Snapshot } from '../snapshot.ts'
 import { verdictOf } from './verdict.ts'
 
@@ -14,14 +14,12 @@ export function causesOf(snapshot: Snapshot): string[] {
   return pods.flatMap((pod) => waitOf(snapshot, set, pod) ?? troubleOf(snapshot, set, pod) ?? [])
 }
 
-function troubleOf(
-  { raft }: Snapshot,
-  set: SetView,
-  { isTerminating, lostDisk, machine, name, obstacle, trouble }: PodView,
-): string | null {
+function troubleOf(snapshot: Snapshot, set: SetView, pod: PodView): string | null {
+  const { raft } = snapshot
+  const { lostDisk, machine, name, obstacle, trouble } = pod
   const replace = raft === null ? 'first get the quorum back (see docs/FAILURES.md)' : `run ${replaceDisk(set, name)}`
   if (lostDisk !== undefined)
-    return `The disk of ${name} was on the deleted machine ${lostDisk.machine}. If the reconciler cannot replace it, ${replace}`
+    return `The disk of ${name} was on the deleted machine ${lostDisk.machine}. The reconciler gives that Node at least five minutes to come back, counted while there is a quorum. To use a new disk now, ${replace}`
   switch (trouble) {
     case 'unreachable':
       return `The machine ${machine} of ${name} is unreachable. If it is off for good, run \`kubectl delete node ${machine}\``
@@ -32,12 +30,27 @@ function troubleOf(
     case 'foreign_disk':
       return `The claim data-${name} is left from an earlier cluster. If you do not need its data, ${raft === null ? 'see docs/runbooks/InsiRestartLoop.md' : replace}`
     case 'no_claim':
+    case 'no_volume':
     case undefined:
-      // Without a leader, `delay` has the obstacle.
-      return obstacle === undefined || isTerminating || raft === null
-        ? null
-        : `${name} has not started (${obstacle}). See ${kubectl(set, `describe pod ${name}`)}`
+      return slowStartOf(snapshot, set, pod)
   }
+}
+
+/** A healthy start looks the same at first. */
+function slowStartOf({ raft, wallTimeMs }: Snapshot, set: SetView, pod: PodView): string | null {
+  // Without a leader, `delay` has the obstacle.
+  if (raft === null || pod.isTerminating || hasJustChanged(pod, wallTimeMs)) return null
+  const { isReady, machine, name, obstacle, trouble } = pod
+  const isAway = !isReady && raft.members.some(({ active, nodeId }) => nodeId === name && !active)
+  const describe = kubectl(set, `describe pod ${name}`)
+  if (obstacle === undefined)
+    return isAway
+      ? `For the state of ${name}, see ${describe}. If its disk is lost, run ${replaceDisk(set, name)}`
+      : null
+  const text = `${name} has not started (${obstacle}). See ${describe}`
+  return trouble === 'no_volume' && isAway
+    ? `${text}. If the machine ${machine} of ${name} has come back without its volume, run ${replaceDisk(set, name)}`
+    : text
 }
 
 function waitOf(snapshot: Snapshot, set: SetView, { name, ordinal, revision }: PodView): string | null {

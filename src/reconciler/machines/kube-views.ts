@@ -5,6 +5,7 @@ import type { PodView, SetView } from '../snapshot.ts'
 
 /** Set by an operator to prevent all changes. */
 const PAUSED_ANNOTATION = 'insi.io/paused'
+const MS_PER_SECOND = 1_000
 const NODE_CONTAINER = 'insi'
 /** Autoscalers also shorten the grace period, but leave more time. */
 const HURRIED_SECONDS_MAX = 60
@@ -48,17 +49,29 @@ export function podView(setName: string, pod: V1Pod): PodView[] {
     machine: pod.spec?.nodeName,
     obstacle: obstacleOf(pod),
     trouble: troubleOf(pod),
+    ...timesOf(pod),
   }
   return [{ name, ordinal, isRunning, isReady, isTerminating, isHurried, isStarting, revision, ...place }]
 }
 
+function timesOf({ metadata, status }: V1Pod): Pick<PodView, 'changedAtMs' | 'deletion'> {
+  const { creationTimestamp, deletionGracePeriodSeconds: graceSeconds = 0, deletionTimestamp: end } = metadata ?? {}
+  const changes = [creationTimestamp, ...(status?.conditions ?? []).map((one) => one.lastTransitionTime)]
+  return {
+    changedAtMs: Math.max(...changes.map((time) => time?.getTime() ?? -Infinity)),
+    deletion: end && { startedAtMs: end.getTime() - graceSeconds * MS_PER_SECOND, graceSeconds },
+  }
+}
+
+const lacks = (status: V1Pod['status'], condition: string) =>
+  status?.conditions?.find((one) => one.type === condition && one.status === 'False')
+
 function obstacleOf({ spec, status }: V1Pod): string | undefined {
-  const lacks = (wanted: string) => status?.conditions?.find((one) => one.type === wanted && one.status === 'False')
-  const unscheduled = lacks('PodScheduled')
+  const unscheduled = lacks(status, 'PodScheduled')
   if (unscheduled !== undefined) return unscheduled.message?.replace(/\.? (no new claims|preemption:).*/, '')
   const waiting = status?.containerStatuses?.find(({ name }) => name === NODE_CONTAINER)?.state?.waiting
-  if (waiting?.message !== undefined || waiting === undefined) return waiting?.message
-  if (lacks('PodReadyToStartContainers') === undefined) return undefined
+  if (waiting?.message !== undefined) return waiting.message
+  if (lacks(status, 'PodReadyToStartContainers') === undefined) return undefined
   // Only the Events of the pod say which volume it is, and the Role does not allow reading them.
   const secrets = (spec?.volumes ?? []).flatMap(({ projected, secret }) => [
     secret?.secretName ?? [],
@@ -87,15 +100,19 @@ function troubleOf({ status }: V1Pod): PodView['trouble'] {
   const isTainted = ready?.status !== 'True' && condition('DisruptionTarget')?.reason === 'DeletionByTaintManager'
   if (isSilent || isTainted) return 'unreachable'
   const { lastState, started, state } = status?.containerStatuses?.find(({ name }) => name === NODE_CONTAINER) ?? {}
+  if (lacks(status, 'PodReadyToStartContainers') && state?.waiting?.message === undefined) return 'no_volume'
   const lastOutput = (state?.terminated ?? lastState?.terminated)?.message ?? ''
   return !started && lastOutput.includes('the data directory belongs to the cluster') ? 'foreign_disk' : undefined
 }
 
 /** The only machine that can have this volume. Undefined if there may be others, such as those of a zone. */
-export function homeOf({ spec }: V1PersistentVolume): { readonly machine: string; readonly label: string } | undefined {
+export function homeOf({
+  spec,
+}: V1PersistentVolume): { readonly machine: string; readonly label?: string } | undefined {
   const [term, ...alternatives] = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []
   const rule = term?.matchExpressions?.find(({ key, operator }) => operator === 'In' && MACHINE_LABEL.test(key))
-  const [machine, ...others] = rule?.values ?? []
+  const field = term?.matchFields?.find(({ key, operator }) => operator === 'In' && key === 'metadata.name')
+  const [machine, ...others] = (rule ?? field)?.values ?? []
   if (machine === undefined || alternatives.length > 0 || others.length > 0) return undefined
-  return { machine, label: `${rule?.key}=${machine}` }
+  return { machine, ...(rule && { label: `${rule.key}=${machine}` }) }
 }

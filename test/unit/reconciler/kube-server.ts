@@ -18,6 +18,8 @@ interface KubeObject {
 const VERBS: Readonly<Record<string, string>> = { POST: 'create', PATCH: 'patch', DELETE: 'delete' }
 
 export class KubeServer {
+  /** The options of each eviction. */
+  readonly evictions: unknown[] = []
   /** By resource and name, such as `configmaps/insi`. The namespace makes no difference. */
   readonly objects = new Map<string, KubeObject>()
   readonly events: { readonly reason: string; readonly note: string }[] = []
@@ -122,6 +124,7 @@ export class KubeServer {
       const { preconditions } = (body['deleteOptions'] ?? body) as { preconditions?: Members }
       const target = this.objects.get(object) ?? this.pods().find(({ metadata }) => object === `pods/${metadata.name}`)
       if (preconditions !== undefined && preconditions['uid'] !== target?.metadata['uid']) return null
+      if (verb === 'create') this.evictions.push(body['deleteOptions'])
       this.objects.delete(object)
       this.writes.push(`${verb} ${object}`)
       return {}

@@ -34,6 +34,8 @@ test.each([
   [undefined, [term(HOST, 'In', 'a', 'b')]],
   [undefined, [term(HOST, 'In', 'a'), term(HOST, 'In', 'b')]],
   [undefined, [term(HOST, 'NotIn', 'a')]],
+  ['a', [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: ['a'] }] }]],
+  [undefined, [{ matchFields: [{ key: 'metadata.name', operator: 'NotIn', values: ['a'] }] }]],
   [undefined, []],
 ])('the only machine of a volume is %s with %j', (machine, nodeSelectorTerms) => {
   expect(homeOf({ spec: { nodeAffinity: { required: { nodeSelectorTerms } } } })?.machine).toBe(machine)

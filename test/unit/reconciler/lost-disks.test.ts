@@ -7,6 +7,7 @@ import type { Instance } from './reconciled-release.ts'
 import { member, pod, set } from './samples.ts'
 
 const CLAIM = 'persistentvolumeclaims/data-insi-1'
+const RETURN_MS = 300_000
 const HOSTNAME = 'kubernetes.io/hostname'
 const REPLACEMENT = ['remove', `delete ${CLAIM}`, 'create pods/insi-1']
 
@@ -29,7 +30,7 @@ function putVolume(...rules: object[]): void {
 }
 
 /** Runs a pass after each of these times. Returns the steps of the replacement so far. */
-async function stepsAfter(timesMs = [0, OPTIONS.settleMs, 0]): Promise<string[]> {
+async function stepsAfter(timesMs = [0, RETURN_MS, 0]): Promise<string[]> {
   for (const timeMs of timesMs) {
     release.world.nowMs += timeMs
     await reconciler.pass()
@@ -52,8 +53,8 @@ afterEach(async () => {
   await release.stop()
 })
 
-test('once the disk has been lost for the settle time, its member is removed, then its claim, then its pod', async () => {
-  expect(await stepsAfter([0, OPTIONS.settleMs - 1])).toEqual([])
+test('once the disk has been lost for five minutes, its member is removed, then its claim, then its pod', async () => {
+  expect(await stepsAfter([0, RETURN_MS - 1])).toEqual([])
   expect(await stepsAfter([1, 0])).toEqual(REPLACEMENT)
 })
 
@@ -62,7 +63,13 @@ test('the time starts over if the Node was back in between', async () => {
   putNode('gone', 'gone')
   await stepsAfter([1])
   release.kube.objects.delete('nodes/gone')
-  expect(await stepsAfter([OPTIONS.settleMs, 1])).toEqual([])
+  expect(await stepsAfter([RETURN_MS, 1])).toEqual([])
+})
+
+test('a longer settle time also applies', async () => {
+  reconciler = new Reconciler({ ...instance.deps, replacesLostDisks: true }, { ...OPTIONS, settleMs: RETURN_MS + 1 })
+  expect(await stepsAfter()).toEqual([])
+  expect(await stepsAfter([1, 0])).toEqual(REPLACEMENT)
 })
 
 const tellOfFiles = (data: object) => () => release.dataStatus.set('insi-2', data)
@@ -104,7 +111,7 @@ test('a disk also stays if its node still responds, the members are changing, or
   expect(planWith({ members: [member(0), member(1), member(2)] })).toEqual({})
   expect(planWith({ isSettled: false })).toEqual({})
   expect(planWith({}, 4).refusal?.reason).toContain('until insi-3 votes')
-  expect(planWith({ members: [member(0), member(2, { active: false })] }).refusal?.reason).toContain('have a quorum')
+  expect(planWith({ members: [member(0), member(2, { active: false })] })).toEqual({})
 })
 
 test('the pod stays if its claim may not be deleted', async () => {

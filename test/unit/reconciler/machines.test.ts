@@ -36,7 +36,8 @@ class World extends SimulatedSet {
       if (trouble && !new RegExp(`(of|for) ${name} .*(kubectl|k8s/|docs/)`).test(this.status['reason'] ?? ''))
         this.violations.push(`the status has no advice for ${name}`)
     if (planned.action !== null) this.perform(planned.action)
-    if (planned.repair !== undefined && this.repairs) this.repair(planned.repair)
+    if (planned.repair !== undefined && (this.repairs || planned.repair.claimUid === undefined))
+      this.repair(planned.repair)
   }
 }
 
@@ -55,7 +56,7 @@ const changes = fc.array(fc.tuple(fc.constantFrom(...(Object.keys(CHANGES) as (k
 const incident = fc.record({
   before: changes,
   ordinal: fc.nat(4),
-  fault: fc.constantFrom('turnOff', 'drain'),
+  fault: fc.constantFrom('turnOff', 'drain', 'drainDead'),
   during: changes,
   returns: fc.boolean(),
   after: changes,
@@ -115,7 +116,10 @@ test('a change that crashes nodes reaches only one, and its rollback gets throug
   world.crashes = (_, revision) => revision === 1
   world.revision = 1
   world.run(60)
-  expect(world.status).toMatchObject({ Available: 'True', reason: 'unavailable: insi-2' })
+  expect(world.status).toMatchObject({
+    Available: 'True',
+    reason: expect.stringMatching(/^unavailable: insi-2\. .*describe pod insi-2/),
+  })
   world.revision = 0
   world.settle()
 })
@@ -125,7 +129,7 @@ test('a disk with the only copy of a file is kept, in case its machine registers
   const machine = world.machineOf(1) ?? ''
   world.keepOnlyCopyOn(1)
   world.deleteMachine(machine)
-  world.run(60)
+  world.run(70)
   expect(world.status['reason']).toContain('until the other nodes confirm that they have all files')
   world.addMachine(machine)
   world.settle()
@@ -141,10 +145,47 @@ test.each([
     world.settle()
     world.addMachine()
     for (const ordinal of [0, 1]) world.deleteMachine(world.machineOf(ordinal) ?? '')
-    world.run(60)
+    world.run(90)
     expect([world.status['Available'], world.isConverged()]).toEqual([Available, replicas === 5])
   },
 )
+
+test('deleted Nodes get five minutes to come back, from when the quorum has returned', () => {
+  const world = new World('local')
+  const voters = world.voters()
+  const machines = [0, 1].map((ordinal) => world.machineOf(ordinal) ?? '')
+  for (const machine of machines) {
+    world.deleteMachine(machine)
+    world.run(50)
+  }
+  world.addMachine(machines[1])
+  world.run(59)
+  expect(world.status['reason']).toMatch(/five minutes to come back.*replace-disk.sh .* insi-0/)
+  world.addMachine(machines[0])
+  world.settle()
+  expect(world.voters()).toEqual(voters)
+})
+
+test.each([
+  ['one dead machine', [0], 0],
+  ['two dead machines', [0, 1], 0],
+  ['a dead machine that had the reconciler', [0], 24],
+])('the drain of %s ends within three minutes, and the pods stay', (_, ordinals, absentSteps) => {
+  const world = new World('network')
+  for (const ordinal of ordinals) world.drainDead(world.machineOf(ordinal) ?? '')
+  Object.assign(world, { hasReconciler: false }).run(absentSteps)
+  Object.assign(world, { hasReconciler: true }).run(40)
+  const ended = world.snapshot(0).pods.filter(({ deletion }) => deletion !== undefined && deletion.graceSeconds < 180)
+  expect(ended.map(({ ordinal }) => ordinal)).toEqual(ordinals)
+})
+
+test('a machine that returns without its volume keeps its member, and the status names the cause and the command', () => {
+  const world = new World('local')
+  world.recreateMachine(world.machineOf(0) ?? '')
+  world.run(90)
+  expect(world.status['reason']).toMatch(/describe pod insi-0.*without its volume.*replace-disk.sh .* insi-0/)
+  expect(world.voters()).toHaveLength(3)
+})
 
 test('a scale-up ends although two learners in a row lose their machines', () => {
   const world = new World('local')

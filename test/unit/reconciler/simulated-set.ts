@@ -15,6 +15,9 @@ const STEP_MS = 5_000
 const GRACE_STEPS = 18
 const NEEDED_STEPS = 8
 const NAME = 'insi'
+/** Leaves a minute for Kubernetes to notice a dead machine. */
+const DRAIN_DELAY_MS_MAX = 120_000
+const RETURN_MS_MIN = 300_000
 
 interface Disk {
   incarnation: string
@@ -25,6 +28,9 @@ interface Disk {
   home?: string
   /** How many files it has. */
   fileCount: number
+  /** When its machine last had a Node, or the cluster last lacked a quorum. */
+  keptAtMs?: number
+  isErased?: boolean
 }
 interface Pod {
   isTerminating: boolean
@@ -33,6 +39,9 @@ interface Pod {
   readonly uid: string
   readonly revision: number
   machine?: string | undefined
+  deletion?: PodView['deletion']
+  /** How long a reconciler has let it delay the drain of a dead machine. */
+  delayedMs?: number
 }
 
 interface Machine {
@@ -89,6 +98,7 @@ export class SimulatedSet {
     this.#join()
     this.#promote()
     this.#copyFiles()
+    this.#watchMachines()
     this.#history.push({ replicas: this.replicas, revision: this.revision, pods: this.#podViews() })
   }
 
@@ -110,6 +120,18 @@ export class SimulatedSet {
     for (const [ordinal, pod] of this.#pods) if (pod.machine === name) this.evict(ordinal)
   }
 
+  drainDead(name: string): void {
+    this.drain(name)
+    this.turnOff(name)
+  }
+
+  /** The machine is back under its name, without its volumes. */
+  recreateMachine(name: string): void {
+    this.deleteMachine(name)
+    this.addMachine(name)
+    for (const disk of this.#disks.values()) if (disk.home === name) disk.isErased = true
+  }
+
   /** Its disks remain, in case it registers again. */
   deleteMachine(name: string): void {
     this.machines.delete(name)
@@ -122,7 +144,8 @@ export class SimulatedSet {
     if (disk?.fileCount === this.#fileCount) disk.fileCount = ++this.#fileCount
   }
 
-  repair({ claimUid, pod: { ordinal, uid } }: PodRepair): void {
+  repair({ claimUid, graceSeconds, pod: { ordinal, uid } }: PodRepair): void {
+    if (graceSeconds !== undefined) return this.#shorten(ordinal, graceSeconds)
     const disk = this.#disks.get(ordinal)
     if (claimUid !== undefined) {
       if (disk?.incarnation !== claimUid) return
@@ -130,6 +153,7 @@ export class SimulatedSet {
       const rest = [...this.#disks]
       const faults = {
         'of a member': this.#members.has(idOf(ordinal, disk)),
+        'whose machine may return': this.#mayReturn(disk),
         'without a quorum': !this.#hasQuorum(),
         'with the last copy of a write': rest.every(([, { length }]) => length < this.acknowledged),
         'with the last copy of a file': rest.every(([, { fileCount }]) => fileCount < this.#fileCount),
@@ -160,6 +184,7 @@ export class SimulatedSet {
   evict(ordinal: number): void {
     const pod = this.#pods.get(ordinal)
     if (pod !== undefined && !pod.isTerminating) Object.assign(pod, { isTerminating: true, graceSteps: GRACE_STEPS })
+    if (pod !== undefined) pod.deletion ??= { startedAtMs: this.nowMs, graceSeconds: 1_800 }
   }
 
   crash(ordinal: number): void {
@@ -182,6 +207,7 @@ export class SimulatedSet {
       this.#history[0] ?? { replicas: this.replicas, revision: 0, pods: [] }
     return {
       takenAtMs: this.nowMs,
+      wallTimeMs: this.nowMs,
       set: set(seen.replicas, { revision: String(seen.revision), updatesAnyPod: true }),
       hasAllFiles: this.#alive().every((id) => this.#diskOf(id)?.fileCount === this.#fileCount),
       pods: seen.pods,
@@ -210,6 +236,8 @@ export class SimulatedSet {
       case 'remove': {
         const { memberId } = action.member
         if (memberId === this.#leader) this.violations.push(`removed the leader ${memberId}`)
+        if (!action.isLeaving && ordinalIn(memberId) < this.replicas && this.#mayReturn(this.#diskOf(memberId)))
+          this.violations.push('removed a member whose machine may return')
         this.#members.delete(memberId)
         break
       }
@@ -274,6 +302,29 @@ export class SimulatedSet {
     return this.machines.get(machine)?.isOn === false
   }
 
+  #watchMachines(): void {
+    for (const disk of this.#disks.values())
+      if (disk.home !== undefined && (this.machines.has(disk.home) || this.#leader === null)) disk.keptAtMs = this.nowMs
+    for (const pod of this.#pods.values()) {
+      const { graceSeconds = 0, startedAtMs = 0 } = pod.deletion ?? {}
+      const isDelaying = this.#isUnreachable(pod) && startedAtMs + graceSeconds * 1_000 > this.nowMs
+      pod.delayedMs = isDelaying && this.hasReconciler ? (pod.delayedMs ?? 0) + STEP_MS : 0
+      if (pod.delayedMs > DRAIN_DELAY_MS_MAX) this.violations.push('a dead machine blocks its drain')
+    }
+  }
+
+  #mayReturn(disk: Disk | undefined): boolean {
+    return this.nowMs - (disk?.keptAtMs ?? -Infinity) < RETURN_MS_MIN
+  }
+
+  #shorten(ordinal: number, graceSeconds: number): void {
+    const pod = this.#pods.get(ordinal)
+    if (pod?.deletion === undefined || pod.isUp) return void this.violations.push('hurried a pod that may be needed')
+    // With 0, Kubernetes starts a second pod. With a period that is over, it kills this one as soon as its machine returns.
+    if (pod.deletion.startedAtMs + graceSeconds * 1_000 <= this.nowMs) this.violations.push('left a pod no time')
+    pod.deletion = { ...pod.deletion, graceSeconds }
+  }
+
   #copyFiles(): void {
     const disks = [...this.#disks].filter(([ordinal]) => this.#isUp(ordinal)).map(([, disk]) => disk)
     for (const disk of disks) disk.fileCount = Math.max(...disks.map(({ fileCount }) => fileCount))
@@ -288,7 +339,8 @@ export class SimulatedSet {
       if (this.#isUnreachable(pod)) continue
       if (!pod.isTerminating) {
         pod.machine ??= this.#schedule(this.#disks.get(ordinal))
-        pod.isUp = pod.machine !== undefined && !this.crashes(ordinal, pod.revision)
+        pod.isUp =
+          pod.machine !== undefined && !this.crashes(ordinal, pod.revision) && !this.#disks.get(ordinal)?.isErased
         continue
       }
       pod.graceSteps -= 1
@@ -401,11 +453,13 @@ export class SimulatedSet {
       uid: pod.uid,
       revision: String(pod.revision),
       machine: pod.machine,
+      deletion: pod.deletion,
       ...this.#troubleOf(pod, this.#disks.get(ordinal)),
     }))
   }
 
   #troubleOf(pod: Pod, disk: Disk | undefined): Partial<PodView> {
+    if (disk?.isErased) return { trouble: 'no_volume', obstacle: 'it waits for its volumes' }
     if (pod.machine !== undefined) return this.#isUnreachable(pod) ? { trouble: 'unreachable', isRunning: true } : {}
     if (disk?.home === undefined) return { trouble: 'no_room' }
     const lostDisk = this.machines.has(disk.home) ? undefined : { machine: disk.home, claimUid: disk.incarnation }
