@@ -5,7 +5,7 @@ import { GitRelease, SOON, reported } from '../kube/support/git-release.ts'
 import { pods, report } from '../kube/support/release.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
-import { machine, onlyOn, removeMachines, startMachines } from './machines.ts'
+import { machine, moveDeployments, removeMachines, replaceDisk, startMachines } from './machines.ts'
 
 /** Longer than the hook's usual timeout. */
 const HELD_MS = 60_000
@@ -27,10 +27,7 @@ describe.each(['local', 'network'])('with %s volumes', (volumes) => {
   async function gather(): Promise<string> {
     const { release } = git
     const name = await release.field('pod/insi-0', '.spec.nodeName')
-    await onlyOn(name, async () => {
-      await release.kubectl('rollout', 'restart', 'deployment')
-      await release.kubectl('rollout', 'status', 'deployment', '--timeout=300s')
-    })
+    await moveDeployments(release, name)
     await release.insic('insi-1', '--root', 'cluster', 'transfer', 'insi-0')
     await eventually(
       'the old pods are gone',
@@ -122,6 +119,10 @@ describe.each(['local', 'network'])('with %s volumes', (volumes) => {
       report((await reported(release, 'reason', /The rollout waits, because the quorum needs insi-2/))['reason'] ?? '')
       expect(await release.uidsOf(['insi-1', 'insi-2'])).toEqual(survivors)
       await kubectl('delete', 'node', name)
+      if (volumes === 'local') {
+        await reported(release, 'reason', /five minutes to come back.*replace-disk.sh/)
+        report(await replaceDisk(release.namespace, 'insi-0'))
+      }
       await release.kubectl('rollout', 'status', 'statefulset/insi', '--timeout=600s')
       await release.settled(3)
     })

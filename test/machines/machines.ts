@@ -1,5 +1,6 @@
 // Four machines without zone labels, whose power and network a test can cut.
 import { IMAGE, given, kubectl, requireCluster, run } from '../kube/support/cluster-tools.ts'
+import type { Release } from '../kube/support/release.ts'
 
 requireCluster()
 
@@ -29,4 +30,15 @@ export async function onlyOn(name: string, work: () => Promise<unknown>): Promis
   await kubectl('cordon', ...others)
   await work()
   await kubectl('uncordon', ...others)
+}
+
+export const replaceDisk = (namespace: string, pod: string): Promise<string> =>
+  run('k8s/replace-disk.sh', ['--namespace', namespace, '--timeout', '400', pod])
+
+/** Restarts the Deployments of a release on this machine. */
+export async function moveDeployments(release: Release, name: string): Promise<void> {
+  await onlyOn(name, async () => {
+    await release.kubectl('rollout', 'restart', 'deployment')
+    await release.kubectl('rollout', 'status', 'deployment', '--timeout=300s')
+  })
 }

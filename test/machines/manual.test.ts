@@ -1,10 +1,15 @@
 // Follows docs/KUBERNETES-MACHINES.md with local volumes and the default values.
 import { kubectl, run } from '../kube/support/cluster-tools.ts'
 import { documentedCommands } from '../kube/support/documented-commands.ts'
-import { reported } from '../kube/support/git-release.ts'
+import { SOON, reported } from '../kube/support/git-release.ts'
 import { Release, pods, report } from '../kube/support/release.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
-import { machine, onlyOn, removeMachines, startMachines } from './machines.ts'
+import { eventually } from '../support/eventually.ts'
+import { machine, moveDeployments, onlyOn, removeMachines, startMachines } from './machines.ts'
+
+const DRAIN_MS_MAX = 180_000
+/** After this time, the status may report a start as slow. */
+const QUIET_MS = 28_000
 
 const release = new Release()
 const machineOf = (pod: string): Promise<string> => release.field(`pod/${pod}`, '.spec.nodeName')
@@ -56,4 +61,41 @@ test('all machines are replaced one after another under writes, and the nodes st
   }
   expect(await writer.lost([() => url])).toEqual([])
   expect(new Set(await Promise.all(pods(3).map(machineOf))).size).toBe(3)
+})
+
+test('the drain of a dead machine with the reconciler ends within three minutes, and no second pod starts', async () => {
+  const name = await machineOf('insi-0')
+  await moveDeployments(release, name)
+  await release.settled(3)
+  const [uids, members] = [await release.uidsOf(pods(3)), await release.members('insi-1')]
+  await machine('off', name)
+  try {
+    const startMs = performance.now()
+    const [drain] = commands('Drain a dead machine', 'insi-0', name)
+    report(await run('bash', ['-c', `${drain} --timeout=${DRAIN_MS_MAX}ms`]))
+    report(`the drain took ${Math.round(performance.now() - startMs)} ms`)
+    expect(await release.uidsOf(pods(3))).toEqual(uids)
+    expect(Number(await release.field('pod/insi-0', '.metadata.deletionGracePeriodSeconds'))).toBeGreaterThanOrEqual(
+      120,
+    )
+  } finally {
+    await machine('on', name)
+    await kubectl('uncordon', name)
+  }
+  await reported(release, 'settledReplicas', /^3$/)
+  expect(await release.members('insi-1')).toEqual(members)
+})
+
+test('a healthy scale-up reports no problem', async () => {
+  const reasons = new Set<string>()
+  const startMs = performance.now()
+  await release.scale(4)
+  const isSettled = async () => {
+    const { reason = '', settledReplicas } = await release.status()
+    if (performance.now() - startMs < QUIET_MS) reasons.add(reason)
+    return settledReplicas === '4' || undefined
+  }
+  await eventually('four nodes vote', isSettled, SOON)
+  report([...reasons].join('\n'))
+  expect([...reasons].join()).not.toMatch(/secret|has not started|describe pod/i)
 })
