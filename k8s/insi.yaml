@@ -686,7 +686,7 @@ spec:
     spec:
       serviceAccountName: insi
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 43290
+      terminationGracePeriodSeconds: 1800
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -766,7 +766,7 @@ spec:
             - name: INSI_REDIS_BINDING
               value: :6379
             - name: INSI_QUORUM_WAIT_MS
-              value: "43200000"
+              value: "1710000"
             - name: INSI_INSTANCE_SECRET_FILE
               value: /run/insi/secret/instanceSecret
             # Exists only while the secret is being changed.

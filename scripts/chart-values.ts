@@ -315,9 +315,9 @@ export const CHART_VALUES: ValueTree = {
       'How many seconds a node gets to shut down. It waits until the cluster can do without it, at most until 15 s before this time is up.',
     ),
     quorumWaitSeconds: integer(
-      43_200,
+      1_710,
       0,
-      'How much longer a node waits while the nodes that stay need it, for example in a rollout while a machine is down. Is added to the grace period of the pods. Needs the reconciler.',
+      'How much longer a node waits while the quorum needs it, for example in a rollout while a machine is down. After that, it stops anyway. Is added to the grace period of the pods, which is 30 minutes in all by default. Needs the reconciler.',
     ),
   }),
   reconciler: group(

@@ -166,9 +166,10 @@ pod:
   # How many seconds a node gets to shut down. It waits until the cluster can do without it, at most until 15 s before
   # this time is up.
   terminationGracePeriodSeconds: 90
-  # How much longer a node waits while the nodes that stay need it, for example in a rollout while a machine is down.
-  # Is added to the grace period of the pods. Needs the reconciler.
-  quorumWaitSeconds: 43200
+  # How much longer a node waits while the quorum needs it, for example in a rollout while a machine is down. After
+  # that, it stops anyway. Is added to the grace period of the pods, which is 30 minutes in all by default. Needs the
+  # reconciler.
+  quorumWaitSeconds: 1710
 
 # Keeps the cluster members in sync with the StatefulSet, so that you can scale up and down. Also creates the tenants.
 reconciler:

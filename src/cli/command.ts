@@ -121,6 +121,8 @@ export interface CommandContext extends Pick<CliProcess, 'input' | 'environment'
   nodeClient(nodeId: string): Promise<HttpClient>
   /** The Raft address of a configured node, or undefined if there is no such node. */
   raftAddressOf(nodeId: string): Promise<string | undefined>
+  /** How many nodes the configuration has now. */
+  countNodes(): Promise<number>
   /** Sets the exit code for a successful command. The default is 0. */
   exitWith(code: number): void
   /** The root key, from the configuration or the environment. */

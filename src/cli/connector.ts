@@ -124,6 +124,11 @@ export class Connector {
     return (await this.#clusterFile()).raftAddresses.get(nodeId)
   }
 
+  /** Reads the file again, because the reconciler changes it. */
+  async countNodes(): Promise<number> {
+    return (await this.#readClusterFile()).endpoints.size
+  }
+
   /** Derives the root key. Throws StartFailure if there is no secret. */
   async rootKey(): Promise<string> {
     const secret = await this.#instanceSecret()
@@ -255,13 +260,14 @@ export class Connector {
     return new StartFailure(this.#isDirect() ? DIRECT_CLIENT_FAILED : CONFIG_CLIENT_FAILED, detail, hint)
   }
 
-  // Loaded only in config mode: reading YAML takes about half as long as a request.
   async #clusterFile(): Promise<ConfiguredCluster> {
-    if (this.#file === undefined) {
-      const { readClusterFile } = await import('./cluster-file.ts')
-      this.#file = await readClusterFile(expandHome(this.#globals.configPath ?? findConfig()), this.#environment)
-    }
-    return this.#file
+    return (this.#file ??= await this.#readClusterFile())
+  }
+
+  // Loaded only in config mode: reading YAML takes about half as long as a request.
+  async #readClusterFile(): Promise<ConfiguredCluster> {
+    const { readClusterFile } = await import('./cluster-file.ts')
+    return readClusterFile(expandHome(this.#globals.configPath ?? findConfig()), this.#environment)
   }
 }
 

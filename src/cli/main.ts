@@ -187,6 +187,7 @@ class Call {
       httpWithKey: async (apiKey) => this.#keep(await connected().clientWithKey(apiKey)),
       nodeClient: async (nodeId) => this.#keep(await connected().clientOfNode(nodeId, nameOf(this.#command))),
       raftAddressOf: async (nodeId) => connected().raftAddressOf(nodeId),
+      countNodes: async () => connected().countNodes(),
       exitWith: (code) => {
         this.#exitCode = code
       },

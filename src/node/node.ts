@@ -288,6 +288,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   duties?.start()
   parts.add('services', async () => {
     services.health.beginStop()
+    replica.admin.beginStop()
     duties?.stopWatching()
     await Promise.all([services.backups.stop(), services.scrubber.stop()])
     await atMost(SERVICES_STOP_MS, Promise.all([services.subscriptions.stop(), services.upkeep.stop()]))

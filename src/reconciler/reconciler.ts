@@ -9,7 +9,7 @@ import { Facts } from './facts.ts'
 import { Evidence } from './evidence.ts'
 import { plan } from './plan.ts'
 import { watchFor } from './kube-watch.ts'
-import { sharedMachineOf } from './machines/diagnosis.ts'
+import { sharedMachineOf, waitingCountOf } from './machines/diagnosis.ts'
 import { verdictOf } from './machines/verdict.ts'
 import type { PodVerdict } from './machines/verdict.ts'
 import { KubeFailure } from './kube.ts'
@@ -260,6 +260,7 @@ export class Reconciler {
     const voters = snapshot.raft?.members.filter((member) => member.role === 'voter').length
     if (voters !== undefined) metrics.set('insi_reconciler_voters', voters)
     metrics.set('insi_reconciler_shared_machine', Number(sharedMachineOf(snapshot) !== null))
+    metrics.set('insi_reconciler_waiting_nodes', waitingCountOf(snapshot))
     metrics.set('insi_reconciler_voters_wanted', snapshot.set?.replicas ?? 0)
     const told = `${state}: ${reason}`
     if (told === this.#lastState) return

@@ -294,7 +294,7 @@ pod:
     default: '90'
   quorumWaitSeconds:
     type: integer
-    default: '43200'
+    default: '1710'
 reconciler:
   enabled:
     type: boolean
@@ -461,6 +461,7 @@ monitoring:
           - InsiLogArchiveGap
           - InsiNotProtected
           - InsiSharedMachine
+          - InsiStopBlocked
       default: '[]'
     runbookBaseUrl:
       type: string

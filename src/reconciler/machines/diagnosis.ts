@@ -53,12 +53,19 @@ function slowStartOf({ raft, wallTimeMs }: Snapshot, set: SetView, pod: PodView)
     : text
 }
 
-function waitOf(snapshot: Snapshot, set: SetView, { name, ordinal, revision }: PodView): string | null {
+/** How many pods cannot stop, because the quorum needs them. */
+export function waitingCountOf(snapshot: Snapshot): number {
+  const { pods, set } = snapshot
+  return pods.filter((pod) => set !== null && waitOf(snapshot, set, pod) !== null).length
+}
+
+function waitOf(snapshot: Snapshot, set: SetView, { deletion, name, ordinal, revision }: PodView): string | null {
   const voters = snapshot.raft === null ? [] : votersOf(snapshot.raft)
   const isNeeded = marginOf(voters) === 0 && voters.some(({ active, nodeId }) => active && nodeId === name)
   if (!isNeeded || !isWanted(set, ordinal) || !verdictOf(snapshot, name).mayWait) return null
+  const stopsBy = deletion && new Date(deletion.startedAtMs + deletion.graceSeconds * 1_000).toISOString()
   const what = revision === set.revision ? `The restart of ${name}` : 'The rollout'
-  return `${what} waits, because the quorum needs ${name}. It continues when another node votes. To accept an outage instead, run ${kubectl(set, `delete pod ${name} --now`)}`
+  return `${what} waits, because the quorum needs ${name}. It continues when another node votes. Otherwise, ${name} stops by ${stopsBy ?? 'the end of its grace period'}, and so does the cluster. To accept that outage now, run ${kubectl(set, `delete pod ${name} --now`)}`
 }
 
 /** Null unless the loss of one machine would cost the quorum, even with all voters running. */

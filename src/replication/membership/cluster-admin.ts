@@ -17,7 +17,8 @@ import type { ReplicaDeps } from '../replica-options.ts'
 import type { AddressBook } from './peers.ts'
 import { nodeIdOf } from './peers.ts'
 import type { PeerRequests } from '../peer-requests.ts'
-import type { Clock } from '../../base/clock.ts'
+import { Departure, LeavePermits } from './leaving.ts'
+import type { Mark, Permit } from './leaving.ts'
 
 /** How long to wait for a change to be committed and for the response. */
 const COMMIT_TIMEOUT_MS = 5_000
@@ -46,6 +47,7 @@ type Request =
   | { readonly op: 'view' }
   | { readonly op: 'step'; readonly step: MembershipStep; readonly planOnly: boolean }
   | { readonly op: 'leave'; readonly memberId: MemberId; readonly holdMs: number }
+  | { readonly op: 'mark'; readonly memberId: MemberId }
 
 type Answer = { readonly ok: unknown } | { readonly error: { readonly code: string; readonly message: string } }
 
@@ -73,11 +75,21 @@ export class ReplicaAdmin {
   readonly #deps: ReplicaAdminDeps
   readonly #leader: LeaderRequests
   readonly #permits: LeavePermits
+  readonly #departure: Departure
 
   constructor(deps: ReplicaAdminDeps) {
     this.#deps = deps
     this.#leader = new LeaderRequests(deps.clock, deps.channel)
     this.#permits = new LeavePermits(deps.clock)
+    this.#departure = new Departure({
+      clock: deps.clock,
+      permits: this.#permits,
+      view: () => this.#onLeader({ op: 'view' }, VIEW_WAIT_MS) as Promise<ClusterView>,
+      askLeader: (memberId, holdMs) =>
+        this.#onLeader({ op: 'leave', memberId, holdMs }, VIEW_WAIT_MS) as Promise<Permit>,
+      markOf: (memberId) => this.#markOf(memberId),
+      transfer: (target) => this.#transfer(target),
+    })
     deps.requests.respond('admin', async (_from, { json }) => ({
       type: 'admin',
       json: JSON.stringify(await this.#answer(json)),
@@ -99,9 +111,20 @@ export class ReplicaAdmin {
     return (await this.#onLeader({ op: 'step', step, planOnly }, this.#deps.options.leaderWaitMs)) as StepOutcome
   }
 
-  async leave(holdMs: number) {
-    const { memberId } = this.#deps.identity
-    return (await this.#onLeader({ op: 'leave', memberId, holdMs }, VIEW_WAIT_MS)) as ReturnType<LeavePermits['ask']>
+  leave(holdMs: number): Promise<Permit> {
+    return this.#departure.ask(this.#deps.identity.memberId, holdMs)
+  }
+
+  /** From now on, other nodes that want to stop cannot count on this one. */
+  beginStop(): void {
+    this.#departure.beginStop()
+  }
+
+  async #markOf(memberId: MemberId): Promise<Mark> {
+    const address = this.#deps.addresses.addressOf(memberId)
+    const answer = address === undefined ? null : await this.#ask({ op: 'mark', memberId }, address).catch(() => null)
+    if (answer !== null && 'ok' in answer) return answer.ok as Mark
+    return answer?.error.code === 'PEER_PROTOCOL' ? 'unknown' : 'released'
   }
 
   /** Never rejects. */
@@ -128,7 +151,7 @@ export class ReplicaAdmin {
   }
 
   async #ask(request: Request, address: string): Promise<Answer> {
-    const timeoutMs = request.op === 'view' ? VIEW_WAIT_MS : ANSWER_TIMEOUT_MS
+    const timeoutMs = request.op === 'view' || request.op === 'mark' ? VIEW_WAIT_MS : ANSWER_TIMEOUT_MS
     const response = await this.#deps.requests.ask(address, { type: 'admin', json: JSON.stringify(request) }, timeoutMs)
     if (response !== null) return JSON.parse(response.json) as Answer
     // Everything but a change can simply be asked again.
@@ -144,6 +167,10 @@ export class ReplicaAdmin {
         return this.#performStep(request.step, request.planOnly)
       case 'leave':
         return this.#permits.ask(this.#leadersView(), request.memberId, request.holdMs)
+      case 'mark': {
+        const isServing = request.memberId === this.#deps.identity.memberId && this.#deps.refusal() === null
+        return isServing ? this.#departure.mark : 'released'
+      }
       default:
         throw new InsiError('PEER_PROTOCOL', 'this release does not support the request')
     }
@@ -224,57 +251,6 @@ export class ReplicaAdmin {
     const { addresses, identity, transport } = this.#deps
     const hasOtherSecret = (id: MemberId): boolean => transport.hasOtherSecret?.(addresses.addressOf(id) ?? '') === true
     return clusterViewOf(status, identity.clusterId, { ...this.#deps, hasOtherSecret })
-  }
-}
-
-/**
- * Lets voters leave one by one, as long as the remaining ones form a quorum. Kept only in memory. A new leader starts without this
- * information and allows whatever looks safe.
- */
-export class LeavePermits {
-  readonly #clock: Clock
-  /** When each permit expires, in monotonic time. */
-  readonly #permits = new Map<MemberId, number>()
-  /** The same for all requests, whether they were granted or not. */
-  readonly #requests = new Map<MemberId, number>()
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
-  /**
-   * `granted`: the other voters form a quorum, not counting those that are already allowed to leave. `possible` is false if the cluster can
-   * never keep its quorum without the member, so there is no point in waiting. `othersStay`: a voter that stores entries has not asked to
-   * leave, so the cluster is not stopping as a whole. `allLeave`: every voter has asked. One that is down proves nothing.
-   */
-  ask(view: ClusterView, memberId: MemberId, holdMs: number) {
-    const nowMs = this.#clock.monotonicMs()
-    for (const table of [this.#permits, this.#requests])
-      for (const [holder, untilMs] of table) if (untilMs <= nowMs) table.delete(holder)
-    this.#requests.set(memberId, nowMs + holdMs)
-    const voters = view.members.filter((member) => member.role === 'voter')
-    if (!voters.some((voter) => voter.memberId === memberId)) {
-      return { granted: true, possible: true, reason: 'the node has no vote' }
-    }
-    const { size } = view.quorum
-    const othersStay = voters.some((voter) => voter.storing === true && !this.#requests.has(voter.memberId))
-    // A voter that was released and stores entries may be back already.
-    const allLeave = voters.every(
-      ({ memberId: id, storing }) => this.#requests.has(id) && !(storing && this.#permits.has(id)),
-    )
-    if (voters.length - 1 < size) {
-      const reason = `a cluster of ${voters.length} voters loses its quorum if one of them leaves`
-      return { granted: false, possible: false, othersStay, allLeave, reason }
-    }
-    const rest = voters.filter(
-      (voter) => voter.memberId !== memberId && voter.storing === true && !this.#permits.has(voter.memberId),
-    )
-    if (rest.length < size) {
-      const reason = `without the node, only ${rest.length} voters could store entries, but ${size} are needed`
-      return { granted: false, possible: true, othersStay, allLeave, reason }
-    }
-    this.#permits.set(memberId, nowMs + holdMs)
-    return { granted: true, possible: true, reason: `${rest.length} voters remain, and ${size} are needed` }
   }
 }
 

@@ -27,7 +27,7 @@ export interface ClusterAdmin {
    * OUTCOME_UNKNOWN.
    */
   step(step: MembershipStep, planOnly: boolean): Promise<StepOutcome>
-  /** Asks the leader whether the cluster can keep its quorum without this node. If so, the leader lets no other node leave for `holdMs`. */
+  /** Asks whether the cluster can keep its quorum without this node. If so, it hands over its leadership, and is released for `holdMs`. */
   leave(holdMs: number): Promise<LeaveAnswer>
 }
 
@@ -51,8 +51,6 @@ const PASSING = new Set(['CHANGE_PENDING', 'NO_LEADER', 'MEMBER_EXISTS', 'OUTCOM
 
 export class ClusterService {
   readonly #deps: ClusterServiceDeps
-  /** Monotonic time at which the leave gate last handed over the leadership. */
-  #handedOverAtMs = Number.NEGATIVE_INFINITY
   /** Monotonic time of the last request to the leave gate. */
   #askedToLeaveAtMs = Number.NEGATIVE_INFINITY
   #makesWayUntilMs = Number.NEGATIVE_INFINITY
@@ -170,26 +168,11 @@ export class ClusterService {
     if (this.#deps.replicator.status().clusterId === null)
       return { granted: true, possible: true, reason: 'the node has no cluster' }
     try {
-      let answer = await this.#deps.admin.leave(LEAVE_HOLD_MS)
-      // Hand over only now, and only once. Otherwise nodes that all want to leave would keep handing over to each other, and each new
-      // leader would not know which nodes the previous one released.
-      const hasHandedOver = this.#deps.clock.monotonicMs() - this.#handedOverAtMs < LEAVE_HOLD_MS
-      if (answer.granted && !hasHandedOver && this.#deps.replicator.status().role === 'leader') {
-        await this.#handOver()
-        this.#handedOverAtMs = this.#deps.clock.monotonicMs()
-        // The new leader must also know that this node is leaving.
-        answer = await this.#deps.admin.leave(LEAVE_HOLD_MS)
-      }
-      return answer
+      return await this.#deps.admin.leave(LEAVE_HOLD_MS)
     } catch (error) {
       if (!(error instanceof InsiError)) throw error
       return { granted: false, possible: true, reason: error.message }
     }
-  }
-
-  async #handOver(): Promise<void> {
-    const { quorum } = await this.#deps.admin.view()
-    if (quorum.voters > 1) await this.#deps.admin.step({ type: 'transfer', target: null }, false)
   }
 
   /** Adds or promotes the node. Returns why it is not a voter yet. */

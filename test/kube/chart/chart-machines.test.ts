@@ -22,6 +22,7 @@ test.each<[string[], string, string, unknown]>([
     `${POD}.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution.0`,
     expect.objectContaining(APART),
   ],
+  [[], 'StatefulSet', `${POD}.terminationGracePeriodSeconds`, 1_800],
   [['reconciler.enabled=false'], 'StatefulSet', `${POD}.terminationGracePeriodSeconds`, 90],
   [
     ['objectPatches.StatefulSet.spec.updateStrategy.type=OnDelete'],

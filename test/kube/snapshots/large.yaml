@@ -1002,7 +1002,7 @@ spec:
               },
               {
                 "name": "INSI_QUORUM_WAIT_MS",
-                "value": "43200000"
+                "value": "1710000"
               },
               {
                 "name": "INSI_INSTANCE_SECRET_FILE",
@@ -1191,7 +1191,7 @@ spec:
           }
         },
         "serviceAccountName": "insi",
-        "terminationGracePeriodSeconds": 43290,
+        "terminationGracePeriodSeconds": 1800,
         "tolerations": [
           {
             "key": "dedicated",

@@ -306,7 +306,8 @@ describe('leave-gate', () => {
     test.each([
       ['waits while others need it', { verdict: 'wanted', mayWait: true }, true, 0],
       ['waits without the reconciler', null, true, 0],
-      ['stops if all nodes are stopping', null, false, 3],
+      ['waits if the other running nodes restart too', { verdict: 'wanted', mayWait: true }, false, 0],
+      ['waits for a node that is down without having asked to stop', null, false, 0],
       ['stops if its pod has to hurry', { verdict: 'wanted', mayWait: false }, true, 3],
     ])('after its timeout, a node %s', async (_, answer, others_stay, code) => {
       let askedCount = 0
@@ -322,6 +323,7 @@ describe('leave-gate', () => {
     test.each([
       ['stop together if the reconciler is gone', 0, 'the whole cluster is stopping'],
       ['stop together if the reconciler goes away', 1, 'the whole cluster is stopping'],
+      ['restart one by one if the reconciler knew of that before it went away', 3, 'is still needed'],
       ['restart one by one while the reconciler answers', Infinity, 'is still needed'],
     ])('nodes that are all leaving %s', async (_, answerCount, text) => {
       let askedCount = 0

@@ -1,19 +1,20 @@
 // A simple model of a StatefulSet, its kubelet and a Raft cluster for property tests of the planner. Pods and machines come and go, disks
 // are lost, majorities acknowledge writes, and every membership change is checked when it is made.
+import { readFileSync } from 'node:fs'
 import { systemClock } from '../../../src/base/clock.ts'
-import { NO_ANSWER, isNeeded, isShutdown } from '../../../src/cli/actions/leave-gate.ts'
+import { StopDecision } from '../../../src/cli/stop-decision.ts'
 import type { ClusterView } from '../../../src/contract/cluster-view.ts'
 import type { PodRepair } from '../../../src/reconciler/machines/repairs.ts'
 import { verdictOf } from '../../../src/reconciler/machines/verdict.ts'
-import { LeavePermits } from '../../../src/replication/membership/cluster-admin.ts'
+import { LeavePermits } from '../../../src/replication/membership/leaving.ts'
 import type { Action } from '../../../src/reconciler/plan.ts'
 import type { PodView, RaftView, Snapshot } from '../../../src/reconciler/snapshot.ts'
 import { set } from './samples.ts'
 
 const STEP_MS = 5_000
-/** How many steps a stopping pod waits for its removal. */
-const GRACE_STEPS = 18
-const NEEDED_STEPS = 8
+const CHART = JSON.parse(readFileSync('charts/insi/files/defaults.json', 'utf8')) as Record<string, unknown>
+const HOOK_TIMEOUT_MS = (Number(CHART['pod.terminationGracePeriodSeconds']) - 15) * 1_000
+const QUORUM_WAIT_MS = Number(CHART['pod.quorumWaitSeconds']) * 1_000
 const NAME = 'insi'
 /** Leaves a minute for Kubernetes to notice a dead machine. */
 const DRAIN_DELAY_MS_MAX = 120_000
@@ -35,7 +36,8 @@ interface Disk {
 interface Pod {
   isTerminating: boolean
   isUp: boolean
-  graceSteps: number
+  allLeave?: boolean
+  hook?: { readonly decision: StopDecision; readonly startedAtMs: number }
   readonly uid: string
   readonly revision: number
   machine?: string | undefined
@@ -183,7 +185,7 @@ export class SimulatedSet {
 
   evict(ordinal: number): void {
     const pod = this.#pods.get(ordinal)
-    if (pod !== undefined && !pod.isTerminating) Object.assign(pod, { isTerminating: true, graceSteps: GRACE_STEPS })
+    if (pod !== undefined) pod.isTerminating = true
     if (pod !== undefined) pod.deletion ??= { startedAtMs: this.nowMs, graceSeconds: 1_800 }
   }
 
@@ -272,7 +274,6 @@ export class SimulatedSet {
       this.#pods.set(ordinal, {
         isTerminating: false,
         isUp: false,
-        graceSteps: 0,
         uid: `p${this.#nameCount++}`,
         revision: this.revision,
       })
@@ -343,10 +344,11 @@ export class SimulatedSet {
           pod.machine !== undefined && !this.crashes(ordinal, pod.revision) && !this.#disks.get(ordinal)?.isErased
         continue
       }
-      pod.graceSteps -= 1
       if (pod.isUp && !this.#mayLeave(ordinal, pod)) continue
+      // Without a reconciler, voters that all ask to stop cannot tell a restart from a deleted namespace.
       const isInUse = this.#alive().some((id) => this.#pods.get(ordinalIn(id))?.isTerminating === false)
-      const mustKeepQuorum = this.#volumes !== undefined && this.replicas >= 3 && isInUse && this.#hasQuorum()
+      const isShutdown = !this.hasReconciler && !isInUse && pod.allLeave === true
+      const mustKeepQuorum = this.#volumes !== undefined && this.replicas >= 3 && !isShutdown && this.#hasQuorum()
       this.#pods.delete(ordinal)
       if (mustKeepQuorum && !this.#hasQuorum()) this.violations.push('a pod stopped at the cost of the quorum')
     }
@@ -356,21 +358,33 @@ export class SimulatedSet {
   #mayLeave(ordinal: number, pod: Pod): boolean {
     const disk = this.#disks.get(ordinal)
     if (disk === undefined || !this.#members.has(idOf(ordinal, disk))) return true
+    const quorumWaitMs = this.waitsForQuorum ? QUORUM_WAIT_MS : 0
+    const { decision, startedAtMs } = (pod.hook ??= {
+      decision: new StopDecision({ timeoutMs: HOOK_TIMEOUT_MS, removalTimeoutMs: HOOK_TIMEOUT_MS, quorumWaitMs }),
+      startedAtMs: this.nowMs,
+    })
+    const atMs = this.nowMs - startedAtMs
     const seen = { pods: this.#podViews(), set: set(this.replicas) }
-    const answer = this.hasReconciler ? verdictOf(seen, `${NAME}-${ordinal}`) : NO_ANSWER
-    if (answer.verdict === 'asleep') return true
+    decision.nodeCount = Math.max(this.replicas, this.#members.size)
+    decision.hear(this.hasReconciler ? verdictOf(seen, `${NAME}-${ordinal}`) : null, atMs)
     const raft = this.#raftView()
     const members = raft?.members.map((member) => ({ ...member, storing: member.active }))
     const view = { members, quorum: { size: majority(this.voters().length) } } as unknown as ClusterView
     const permit =
-      raft === null || answer.verdict === 'condemned' ? null : this.#permits.ask(view, idOf(ordinal, disk), 2 * STEP_MS)
-    if (permit?.granted || isShutdown(answer, permit?.allLeave === true)) return true
-    if (
-      this.waitsForQuorum &&
-      isNeeded(answer, { leader: raft?.leader ?? null, othersStay: permit?.othersStay === true })
-    )
-      pod.graceSteps = Math.max(pod.graceSteps, NEEDED_STEPS)
-    return pod.graceSteps <= 0
+      raft === null || decision.verdict === 'condemned'
+        ? null
+        : this.#permits.ask(view, idOf(ordinal, disk), 2 * STEP_MS)
+    const facts = {
+      isReleased: permit?.granted === true,
+      hasLeader: raft !== null,
+      hasQuorum: this.#hasQuorum(),
+      othersStay: permit?.othersStay === true,
+      allLeave: permit?.allLeave === true,
+      isHopeless: permit?.possible === false,
+      isOnlyVoter: this.voters().length === 1,
+    }
+    pod.allLeave = facts.allLeave
+    return decision.decide(facts, atMs) !== 'wait'
   }
 
   #elect(): void {

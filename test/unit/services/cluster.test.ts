@@ -17,7 +17,6 @@ class ScriptedAdmin extends SingleNodeAdmin implements ClusterAdmin {
   readonly leaves: LeaveAnswer[] = []
   changes: Partial<ClusterView> = {}
   onStep: () => void = () => {}
-  isTransferPossible = false
 
   override async view(): Promise<ClusterView> {
     return { ...(await super.view()), ...this.changes }
@@ -29,9 +28,6 @@ class ScriptedAdmin extends SingleNodeAdmin implements ClusterAdmin {
   ): Promise<Awaited<ReturnType<ClusterAdmin['step']>>> {
     this.steps.push(step.type)
     this.onStep()
-    if (step.type === 'transfer' && this.isTransferPossible) {
-      return { plan: { ...(await super.step(step, true)).plan, verdict: 'allowed' }, changed: true }
-    }
     return super.step(step, planOnly)
   }
 
@@ -122,35 +118,6 @@ test('joining an unreachable node fails with the reason', async () => {
     code: 'JOIN_FAILED',
     message: 'Failed to join follower: no node answers there',
   })
-})
-
-test('the leave gate of a leader hands over the leadership when the node may leave', async () => {
-  const { admin, cluster } = await clusterOf()
-  admin.changes = { quorum: { voters: 3, size: 2, active: 3, margin: 1 } }
-  // There is no other node that could take over.
-  expect(await cluster.leaveGate(0)).toMatchObject({
-    safe: false,
-    reason: 'no other voter stores entries and is up to date',
-  })
-  expect(admin.steps).toEqual(['transfer'])
-})
-
-test('the leave gate only hands over once, so a node that becomes the leader again can leave as the leader', async () => {
-  const { admin, cluster } = await clusterOf()
-  admin.changes = { quorum: { voters: 3, size: 2, active: 3, margin: 1 } }
-  admin.isTransferPossible = true
-  admin.leaves.push({ granted: true, possible: true, reason: 'enough' })
-  admin.leaves.push({ granted: false, possible: true, reason: 'another one is leaving' })
-  expect(await cluster.leaveGate(5_000)).toMatchObject({ safe: true, reason: 'enough' })
-  expect(admin.steps).toEqual(['transfer'])
-})
-
-test('a leader that may not leave yet keeps the leadership, and with it the list of nodes that are leaving', async () => {
-  const { admin, cluster } = await clusterOf()
-  admin.changes = { quorum: { voters: 3, size: 2, active: 3, margin: 1 } }
-  admin.leaves.push({ granted: false, possible: true, reason: 'another one is leaving' })
-  expect(await cluster.leaveGate(0)).toMatchObject({ safe: false, reason: 'another one is leaving' })
-  expect(admin.steps).toEqual([])
 })
 
 test('the leave gate of a follower keeps asking until the node may leave', async () => {

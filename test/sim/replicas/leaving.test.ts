@@ -1,0 +1,56 @@
+// Nodes ask to stop at the same time, while the leader changes.
+import { must } from '../../../src/base/assert.ts'
+import { runCount } from '../../support/run-count.ts'
+import { PlainCluster } from '../plain-cluster.ts'
+import type { SimNode } from '../world/sim-node.ts'
+import { SimRandom } from '../world/sim-random.ts'
+import { replicaOf, ScenarioCluster, statusOf } from './scenario-cluster.ts'
+
+const leave = (node: SimNode, waitMs: number) => must(node.services, 'it runs').cluster.leaveGate(waitMs)
+
+test('a released node does not count after an election, until it has restarted', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [leader, first, next] = await cluster.settled()
+  expect(await cluster.finish(leave(first, 1_000))).toMatchObject({ safe: true })
+  await cluster.lead(next)
+  expect(await cluster.finish(leave(leader, 3_000))).toMatchObject({ safe: false, othersStay: true })
+  await cluster.stop(first)
+  await cluster.start(first)
+  expect(await cluster.finish(leave(leader, 10_000))).toMatchObject({ safe: true })
+})
+
+test('the leadership goes to a node that stays', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [leader, waiting, staying] = await cluster.settled()
+  const outcomes = await cluster.finish(Promise.all([leave(leader, 3_000), leave(waiting, 3_000)]))
+  expect(outcomes).toMatchObject([true, false].map((safe) => ({ safe, leader: staying.nodeId })))
+})
+
+test('a leader that may not leave keeps the leadership', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [leader, first] = await cluster.settled()
+  await cluster.finish(leave(first, 1_000))
+  expect(await cluster.finish(leave(leader, 3_000))).toMatchObject({ safe: false, leader: leader.nodeId })
+})
+
+test.each([3, 5])('of %i nodes, only a minority is released, whatever is lost and whoever leads', async (count) => {
+  for (let seed = 1; seed <= runCount(40); seed++) {
+    const cluster = new PlainCluster(seed, count)
+    const random = new SimRandom(seed)
+    await cluster.formed()
+    const elections = cluster.clock.every(100 + random.int(900), () => {
+      const { memberId } = statusOf(random.pick(cluster.nodes))
+      for (const node of cluster.nodes) replicaOf(node).tell((raft) => raft.transferLeadership(memberId))
+    })
+    const released: SimNode[] = []
+    for (const node of cluster.nodes)
+      cluster.clock.after(
+        random.int(500),
+        () => void leave(node, 50_000).then(({ safe }) => safe && released.push(node)),
+      )
+    await cluster.clock.run(5_000)
+    elections.cancel()
+    await cluster.until('a node is released', () => released.length > 0)
+    expect({ seed, isMinority: released.length < count / 2 }).toEqual({ seed, isMinority: true })
+  }
+})
