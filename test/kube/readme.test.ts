@@ -12,7 +12,7 @@ const TEST_TIMEOUT_MS = 600_000
 const README = readFileSync('README.md', 'utf8')
 const release = new Release()
 const blocks = documentedCommands('Install with Helm', release.namespace, COMMON_VALUES, '../README.md')
-const [install = '', use = '', scale = '', monitor = ''] = blocks
+const [install = '', use = '', scale = '', monitor = '', remove = ''] = blocks
 const forwards: PortForward[] = []
 
 const bash = (block: string): Promise<string> => run('bash', ['-euc', block])
@@ -32,7 +32,7 @@ afterAll(() => {
 }, TEST_TIMEOUT_MS)
 
 test('all commands are run here, and build the image that the chart uses', () => {
-  expect(blocks).toHaveLength(4)
+  expect(blocks).toHaveLength(5)
   const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
   expect(install.match(/insi:\S+/g)).toEqual([`insi:${version}`, `insi:${version}`])
 })
@@ -52,6 +52,7 @@ test(
       timeoutMs: 120_000,
     })
     expect((await prometheus.rules()).map(({ name }) => name)).toContain('InsiNoLeader')
+    await bash(remove)
   },
   TEST_TIMEOUT_MS,
 )

@@ -122,7 +122,7 @@ export class Release {
     // Delete the pods without a clean shutdown, which is faster. The data is no longer needed.
     await this.kubectl('delete', 'statefulset', 'insi', '--cascade=orphan', '--ignore-not-found')
     await this.kubectl('delete', 'pods', '--all', '--grace-period=1', '--timeout=120s')
-    await kubectl('delete', 'namespace', this.namespace, '--wait=true', '--timeout=150s')
+    await kubectl('delete', 'namespace', this.namespace, '--ignore-not-found', '--timeout=150s')
   }
 
   get apiKey(): string {

@@ -1,0 +1,100 @@
+// Several pods stop at the same time. The tests share one release, and the last one removes it.
+import { helm, kubectl, run } from '../kube/support/cluster-tools.ts'
+import { documentedCommands } from '../kube/support/documented-commands.ts'
+import { SOON, reported } from '../kube/support/git-release.ts'
+import { Release, pods, report } from '../kube/support/release.ts'
+import { eventually } from '../support/eventually.ts'
+import { machine, removeMachines, startMachines } from './machines.ts'
+
+/** The hook's usual timeout is then 15 s. */
+const VALUES = ['persistence.storageClass=local', 'pod.requireSpread=true', 'pod.terminationGracePeriodSeconds=30']
+/** Longer than a node waits after it was last found to be needed. */
+const HELD_MS = 50_000
+const RECONCILER = '--selector=app.kubernetes.io/component=reconciler'
+const release = new Release()
+
+const machineOf = (pod: string): Promise<string> => release.field(`pod/${pod}`, '.spec.nodeName')
+const deadlineOf = (pod: string): Promise<string> =>
+  eventually(
+    `${pod} is deleted`,
+    async () => (await release.field(`pod/${pod}`, '.metadata.deletionTimestamp')) || undefined,
+    SOON,
+  )
+
+beforeAll(async () => {
+  await startMachines()
+  await release.create(...VALUES)
+})
+afterAll(() => release.remove())
+afterAll(removeMachines)
+
+test('writes continue while all pods are deleted', async () => {
+  const options = { through: pods(3), target: { leaderMoves: 6, longestGapMs: 5_000 } }
+  await expect(
+    release.underLoad('all pods deleted', options, async () => {
+      await release.kubectl('delete', 'pods', '--all', '--timeout=300s')
+      await release.settled(3)
+    }),
+  ).resolves.toMatchObject({ abandoned: 0 })
+})
+
+test('after the rollback of a waiting rollout, both nodes wait, and the status says until when', async () => {
+  const survivors = ['insi-1', 'insi-2']
+  const lost = await machineOf('insi-0')
+  // The status would pause while the reconciler moves.
+  await kubectl('cordon', lost)
+  await release.kubectl('delete', 'pod', RECONCILER, `--field-selector=spec.nodeName=${lost}`)
+  // The partition holds the rollout until the machine is off.
+  const changed = [...VALUES, 'resources.requests.cpu=123m']
+  await release.beginUpgrade(...changed, 'objectPatches.StatefulSet.spec.updateStrategy.rollingUpdate.partition=2')
+  await release.rolledOut()
+  await release.settled(3)
+  const uids = await release.uidsOf(survivors)
+  await machine('off', lost)
+  try {
+    await reported(release, 'QuorumAtRisk', /True/)
+    await release.beginUpgrade(...changed)
+    const deadline = new Date(await deadlineOf('insi-1')).toISOString()
+    await helm('rollback', 'insi', '1', '--namespace', release.namespace)
+    await deadlineOf('insi-2')
+    const writer = await release.startLoad(survivors)
+    const heldUntilMs = performance.now() + HELD_MS
+    await eventually('the timeouts have passed', () => performance.now() > heldUntilMs || undefined, SOON)
+    report(JSON.stringify(await writer.stop()))
+    expect(await release.uidsOf(survivors)).toEqual(uids)
+    await release.expectKept(writer, survivors)
+    await reported(release, 'reason', new RegExp(`insi-1 stops by ${deadline}.*insi-2 stops by`))
+    expect(await release.metricsOf('insi-1')).toContain('insi_raft_leaving 1\n')
+  } finally {
+    await machine('on', lost)
+    await kubectl('uncordon', lost)
+  }
+  await release.kubectl('rollout', 'status', 'statefulset/insi', '--timeout=400s')
+  await release.settled(3)
+})
+
+test('with two nodes, a drain ends although the reconciler has no machine', async () => {
+  await release.scale(2)
+  await release.settled(2)
+  // A change to a pod makes Kubernetes update its cluster.yaml at once, instead of within a minute.
+  await release.kubectl('annotate', 'pod', 'insi-1', 'refreshed=true')
+  const machines = ['m1', 'm2', 'm3', 'm4']
+  await kubectl('cordon', ...machines)
+  try {
+    await release.kubectl('delete', 'pod', RECONCILER)
+    const flags = ['--pod-selector=app.kubernetes.io/instance=insi', '--delete-emptydir-data', '--timeout=120s']
+    expect(await kubectl('drain', await machineOf('insi-1'), ...flags)).toContain('drained')
+  } finally {
+    await kubectl('uncordon', ...machines)
+  }
+  await release.scale(3)
+  await release.settled(3)
+})
+
+test('the last commands in the README remove everything quickly', async () => {
+  const commands = documentedCommands('Install with Helm', release.namespace, [], '../README.md').at(-1) ?? ''
+  const startMs = performance.now()
+  await run('timeout', ['90', 'bash', '-euc', commands])
+  report(`everything was removed after ${Math.round(performance.now() - startMs)} ms`)
+  expect(await kubectl('get', 'namespace', release.namespace, '--ignore-not-found')).toBe('')
+})
