@@ -69,17 +69,6 @@ groups:
           summary: If one more node fails, all writes stop.
           description: Find the missing voter (`insic cluster status`) and bring it back before you restart anything else.
           runbook: docs/runbooks/InsiQuorumMarginZero.md
-      - alert: InsiStopBlocked
-        expr: max by (pod) (insi_raft_leaving{namespace="insi",pod!=""}) == 1
-        for: 5m
-        labels:
-          severity: critical
-          namespace: insi
-          release: insi
-        annotations:
-          summary: '{{ $labels.pod }} has to stop, but the quorum needs it. The cluster stops when its wait ends.'
-          description: Bring back the missing voter (`insic cluster status`). On Kubernetes, a node waits 30 minutes by default.
-          runbook: docs/runbooks/InsiStopBlocked.md
       - alert: InsiLearnerStuck
         expr: max(insi_raft_members{namespace="insi",pod!="",role="learner"}) > 0 unless on () ((max by (peer) (insi_snapshot_progress_bytes{namespace="insi",pod!=""}) > 0 unless max by (peer) (insi_snapshot_progress_bytes{namespace="insi",pod!=""}) <= max by (peer) (max_over_time(insi_snapshot_progress_bytes{namespace="insi",pod!=""}[6h] offset 3m)) unless resets(max by (peer) (insi_snapshot_progress_bytes{namespace="insi",pod!=""})[6h:1m]) > 1) or (delta(insi_blobs_missing{namespace="insi",pod!=""}[10m]) < 0 and on (pod) insi_raft_role{namespace="insi",pod!="",role="learner"} == 1))
         for: 30m

@@ -143,19 +143,28 @@ export const RECONCILER_ALERTS: readonly AlertRule[] = [
     expression: `max(${reconcilers('insi_reconciler_waiting_nodes')} * ${reconcilers('insi_reconciler_is_lease_holder')}) > 0`,
     expressionOnMachines: null,
     summary: 'A node has to stop, but the quorum needs it. The cluster stops when its wait ends.',
-    advice: 'Bring back the missing voter. `kubectl -n NAMESPACE describe configmap RELEASE-status` shows the deadline.',
+    advice:
+      'Bring back the missing voter. `kubectl -n NAMESPACE describe configmap RELEASE-status` shows the deadline.',
     companions: ['InsiQuorumMarginZero', 'InsiNodeDown', 'InsiMemberMissing'],
     cases: [
       {
         when: 'a rollout waits for a node that is down',
-        series: [ofReconciler('insi_reconciler_waiting_nodes', '0 1x20'), ofReconciler('insi_reconciler_is_lease_holder', ALWAYS_1)],
+        series: [
+          ofReconciler('insi_reconciler_waiting_nodes', '0 1x20'),
+          ofReconciler('insi_reconciler_is_lease_holder', ALWAYS_1),
+        ],
         pendingAtMinute: 4,
         atMinute: 7,
-        fires: [{ labels: {}, summary: 'A node has to stop, but the quorum needs it. The cluster stops when its wait ends.' }],
+        fires: [
+          { labels: {}, summary: 'A node has to stop, but the quorum needs it. The cluster stops when its wait ends.' },
+        ],
       },
       {
         when: 'all pods restart one after another',
-        series: [ofReconciler('insi_reconciler_waiting_nodes', '0 2 2 1 1 0x10'), ofReconciler('insi_reconciler_is_lease_holder', ALWAYS_1)],
+        series: [
+          ofReconciler('insi_reconciler_waiting_nodes', '0 2 2 1 1 0x10'),
+          ofReconciler('insi_reconciler_is_lease_holder', ALWAYS_1),
+        ],
         atMinute: 7,
         fires: [],
       },

@@ -63,7 +63,10 @@ export const RECONCILER_SERIES = seriesTable({
     unit: 'none',
     help: '1 if one machine runs so many voters that its loss would cost the quorum.',
   },
-  insi_reconciler_waiting_nodes: { unit: 'count', help: 'Nodes that have to stop, but wait because the quorum needs them.' },
+  insi_reconciler_waiting_nodes: {
+    unit: 'count',
+    help: 'Nodes that have to stop, but wait because the quorum needs them.',
+  },
   insi_reconciler_voters: { unit: 'count', help: 'Number of voters in the cluster.' },
   insi_reconciler_voters_wanted: { unit: 'count', help: 'Number of replicas in the StatefulSet.' },
 })

@@ -64,7 +64,7 @@ test('after the rollback of a waiting rollout, both nodes wait, and the status s
     expect(await release.uidsOf(survivors)).toEqual(uids)
     await release.expectKept(writer, survivors)
     await reported(release, 'reason', new RegExp(`insi-1 stops by ${deadline}.*insi-2 stops by`))
-    expect(await release.metricsOf('insi-1')).toContain('insi_raft_leaving 1\n')
+    expect(await release.reconcilerSeries('insi_reconciler_waiting_nodes')).toBe(2)
   } finally {
     await machine('on', lost)
     await kubectl('uncordon', lost)

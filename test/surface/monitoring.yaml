@@ -514,6 +514,9 @@ metrics:
   insi_reconciler_shared_machine:
     type: gauge
     unit: none
+  insi_reconciler_waiting_nodes:
+    type: gauge
+    unit: count
   insi_reconciler_voters:
     type: gauge
     unit: count
@@ -659,6 +662,7 @@ alerts:
   InsiReconcilerAbsent: warning
   InsiReconcilerApiErrors: warning
   InsiReconcilerRunaway: warning
+  InsiStopBlocked: critical
   InsiSharedMachine: warning
   InsiVoterCountMismatch: warning
   InsiBackupTooOld: warning

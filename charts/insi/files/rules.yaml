@@ -80,17 +80,6 @@ groups:
           summary: If one more node fails, all writes stop.
           description: Find the missing voter (`insic cluster status`) and bring it back before you restart anything else.
           runbook: docs/runbooks/InsiQuorumMarginZero.md
-      - alert: InsiStopBlocked
-        expr: max by (pod) (insi_raft_leaving{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 1
-        for: 5m
-        labels:
-          severity: critical
-          namespace: NAMESPACE
-          release: RELEASE
-        annotations:
-          summary: '{{ $labels.pod }} has to stop, but the quorum needs it. The cluster stops when its wait ends.'
-          description: Bring back the missing voter (`insic cluster status`). On Kubernetes, a node waits 30 minutes by default.
-          runbook: docs/runbooks/InsiStopBlocked.md
       - alert: InsiLearnerStuck
         expr: max(insi_raft_members{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",role="learner"}) > 0 unless on () ((max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0 unless max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) <= max by (peer) (max_over_time(insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h] offset 3m)) unless resets(max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"})[6h:1m]) > 1) or (delta(insi_blobs_missing{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[10m]) < 0 and on (pod) insi_raft_role{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",role="learner"} == 1))
         for: 30m
@@ -596,6 +585,17 @@ groups:
           summary: The reconciler has changed the membership {{ $value | humanize }} times within half an hour.
           description: Something keeps adding and removing members. Pause the reconciler (`kubectl -n NAMESPACE annotate statefulset RELEASE insi.io/paused=true`) and check the Events of the StatefulSet.
           runbook: docs/runbooks/InsiReconcilerRunaway.md
+      - alert: InsiStopBlocked
+        expr: max(insi_reconciler_waiting_nodes{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"} * insi_reconciler_is_lease_holder{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"}) > 0
+        for: 5m
+        labels:
+          severity: critical
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: A node has to stop, but the quorum needs it. The cluster stops when its wait ends.
+          description: Bring back the missing voter. `kubectl -n NAMESPACE describe configmap RELEASE-status` shows the deadline.
+          runbook: docs/runbooks/InsiStopBlocked.md
       - alert: InsiSharedMachine
         expr: max(insi_reconciler_shared_machine{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"} * insi_reconciler_is_lease_holder{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"}) == 1
         for: 15m

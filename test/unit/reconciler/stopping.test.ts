@@ -90,7 +90,10 @@ test('the status says until when a node waits', () => {
   world.evict(1)
   world.waitingAfter(5)
   const snapshot = world.snapshot(0)
-  const pods = snapshot.pods.map((pod) => ({ ...pod, deletion: { startedAtMs: Date.UTC(2026, 0), graceSeconds: 1_800 } }))
+  const pods = snapshot.pods.map((pod) => ({
+    ...pod,
+    deletion: { startedAtMs: Date.UTC(2026, 0), graceSeconds: 1_800 },
+  }))
   expect(waitingCountOf(snapshot)).toBe(1)
   expect(causesOf({ ...snapshot, pods }).join()).toContain('Otherwise, insi-1 stops by 2026-01-01T00:30:00.000Z')
 })
