@@ -1,8 +1,10 @@
 // Lets work that cannot be told to come back later wait for a log that is busy, but not for one that is stuck.
 import { delay } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { InsiError, limitNameOf } from '../../base/errors.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
-import type { Parts } from './parts.ts'
+import type { Replicator } from '../../peers/replicator.ts'
+import type { StateReader } from '../../state/state-reader.ts'
 
 const POLL_MS = 50
 
@@ -17,7 +19,11 @@ export function mayBeLoad(error: unknown): error is InsiError {
 
 /** Resolves with true once this node has applied more entries, if load explains the error. The work can then be tried again. */
 export async function waitedForLog(
-  { clock, reader, replicator }: Parts<'clock' | 'reader' | 'replicator'>,
+  {
+    clock,
+    reader,
+    replicator,
+  }: { readonly clock: Clock; readonly reader: StateReader; readonly replicator: Replicator },
   error: unknown,
 ): Promise<boolean> {
   if (!mayBeLoad(error)) return false
