@@ -125,6 +125,7 @@ module.exports = {
         'archive/formats/incoming-backup.ts',
         'archive/writing/location-watch.ts',
         'archive/formats/log-page.ts',
+        'archive/formats/spans.ts',
         'archive/catalog/origins.ts',
       ],
       'services/ can use replication only through the interface in peers/replicator.ts.',

@@ -29,6 +29,23 @@ export const firstIndexAfter = (usedThrough: number, nowMs: number): number =>
 const MAGIC = Buffer.from('INSIBKUP', 'latin1')
 const BACKUP_VERSION = 1
 
+/** The applied entries from <= index <= through, which are all of one term. See archive/formats/spans.ts. */
+export interface Span {
+  readonly from: number
+  readonly through: number
+  readonly term: number
+  /**
+   * `e` and a hash of the state after the election, or `w` and a hash after the first write of the term. Empty if the node has not applied
+   * that entry itself.
+   */
+  readonly tag: string
+}
+
+function isSpan(value: unknown): value is Span {
+  const { from, tag, term, through } = (value ?? {}) as Partial<Span>
+  return [from, term, through].every(Number.isSafeInteger) && typeof tag === 'string' && /^([ew]\d{1,10})?$/.test(tag)
+}
+
 export interface BackupManifest {
   readonly clusterId: string
   readonly nodeId: string
@@ -41,6 +58,8 @@ export interface BackupManifest {
   /** The last log entry included in the backup. */
   readonly index: number
   readonly term: number
+  /** The span of that entry. Version 0.5.0 neither writes nor reads it. */
+  readonly span?: Span | undefined
   /** Number of values that were already damaged and are not included. Their keys are, and still return VALUE_LOST after a restore. */
   readonly lostValueCount: number
 }
@@ -96,6 +115,7 @@ export function encodeManifest(manifest: BackupManifest): Buffer {
       created_at: manifest.createdAt,
       index: manifest.index,
       term: manifest.term,
+      span: manifest.span?.through === manifest.index ? manifest.span : undefined,
       lost_values: manifest.lostValueCount,
     }),
   )
@@ -221,6 +241,7 @@ function decodeManifest({ typeCode, payload }: Frame): BackupManifest {
     commandVersion: number('command_version'),
     createdAt: text('created_at'),
     index: number('index'),
+    ...(isSpan(found['span']) && { span: found['span'] }),
     term: number('term'),
     // Older releases did not record this.
     lostValueCount: found['lost_values'] === undefined ? 0 : number('lost_values'),

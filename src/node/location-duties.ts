@@ -40,7 +40,7 @@ export function heldBy(replica: Replica, state: StateMachine, voter: Mark['voter
   const { quarantined, repairing } = replica.status()
   const { index: through, stateHash } = state.loaded.applied
   const isUsable = through > 0 && (quarantined ?? repairing) === null
-  return isUsable ? { through, stateHash, timeMs: state.timeMs, voter } : undefined
+  return isUsable ? { through, stateHash, spans: state.spans.all, timeMs: state.timeMs, voter } : undefined
 }
 
 export class LocationDuties {
@@ -84,23 +84,37 @@ export class LocationDuties {
     const isDefaultLeader = nodeId === config.defaultLeader
     let watch: LocationWatch | undefined
     let hasLooked = false
+    let isLookOwed = false
+    const applied = async (wanted: number) => {
+      const mustAsk = state.appliedIndex < wanted && replica.status().leader !== null
+      const isCurrent =
+        mustAsk &&
+        (await replica.readBarrier().then(
+          () => true,
+          () => false,
+        ))
+      return { through: state.appliedIndex, spans: state.spans.all, isCurrent }
+    }
     const look = async (cluster: string): Promise<void> => {
       if (watch === undefined) {
         const origins = async () => originsOf(await originRecords(state.reader))
         const archive = (this.#archive ??= await openDirectory(this.#location))
         const started = new LocationWatch(
-          { archive, clock, cluster, owner: config.backup.owner, origins },
+          { archive, clock, cluster, owner: config.backup.owner, origins, applied },
           config.backup,
         )
         await started.noteStart(encodeURIComponent(nodeId))
         watch = started
       }
       if (!isDefaultLeader && replica.status().role !== 'leader') return void (protection.finding = undefined)
-      protection.finding = await watch.look()
-      hasLooked = true
+      const finding = await watch.look()
+      hasLooked = !watch.isBehind
+      protection.finding = hasLooked ? finding : undefined
+      isLookOwed = !hasLooked
     }
     for (let dueMs = 0; ; await delay(clock, TICK_MS, signal)) {
-      const { clusterId, role } = replica.status()
+      const { clusterId, leader, role } = replica.status()
+      if (isLookOwed && leader !== null) [dueMs, isLookOwed] = [0, false]
       const isNeeded = watch === undefined || (isDefaultLeader && !hasLooked) || !protection.isArchiverStoring
       if (clusterId === null || role === 'joining' || !isNeeded || clock.monotonicMs() < dueMs) continue
       dueMs = clock.monotonicMs() + IDLE_MS_MAX

@@ -72,6 +72,7 @@ import { LocationDuties, heldBy } from './location-duties.ts'
 import { machineLoadOf, metricsSources } from './node-metrics.ts'
 import { processMemory } from './process-memory.ts'
 import { Replacer } from './replacer.ts'
+import { keepSpans } from './span-file.ts'
 
 export interface StartOptions {
   readonly log: Log
@@ -195,6 +196,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     observer,
     { onFatal: fatal.resolve, restart },
   )
+  parts.add('spans', await keepSpans(directory, state, () => replica.status().clusterId, log))
   const pings = systemClock.every(500, () => commitTime.noteRoundTrips([...transport.roundTripsMs().values()]), {
     unref: true,
   })

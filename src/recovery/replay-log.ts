@@ -119,6 +119,8 @@ export async function applyLog(
   const last =
     segments.find(({ through, timeMs }) => through >= plan.through || timeMs >= plan.timeMs) ?? segments.at(-1)
   const missing = segments.filter(({ through }) => through > state.appliedIndex)
+  // Later entries may be from another history of the cluster.
+  let verifiedMs = base.timeMs
   for await (const page of pagesOf(folder, missing)) {
     signal?.throwIfAborted()
     const lastIndex = Math.max(state.appliedIndex, (last ?? base).through)
@@ -134,10 +136,11 @@ export async function applyLog(
     const { index, stateHash } = state.loaded.applied
     if (index === page.through && page.stateHash !== null && page.stateHash !== stateHash) {
       throw new WrongResult(
-        `at entry ${index}, the archived log leads to other data than the cluster had. Use a time before ${timeText(state.timeMs)}, or a backup`,
+        `at entry ${index}, the archived log leads to other data than the cluster had. Use the time ${timeText(verifiedMs)} or an earlier one, or a backup`,
       )
     }
     if (end !== -1) return
+    if (index === page.through && page.stateHash !== null) verifiedMs = Math.max(verifiedMs, state.timeMs)
   }
 }
 

@@ -3,6 +3,7 @@ import { ArchiveError } from '../archive/archive.ts'
 import type { Archive } from '../archive/archive.ts'
 import { LAG_MS_MAX, LOG_FOLDER, followLog, listLog, objectName, periodsOf } from '../archive/catalog/log-catalog.ts'
 import type { LogObject, Period } from '../archive/catalog/log-catalog.ts'
+import { historiesOf } from '../archive/catalog/mixed-histories.ts'
 import { positionsOf } from '../archive/catalog/origins.ts'
 import type { Intent } from '../archive/catalog/origins.ts'
 import { highestIndexIn, indexOfBackup, survey } from '../archive/catalog/survey.ts'
@@ -94,7 +95,7 @@ async function planOf(
   if (point === 'latest') return planLatest(clusters, head)
   const timeline = timelineOf(clusters, head)
   if ('beforeId' in point) {
-    const periods = timeline.flatMap((one) => one.periods)
+    const periods = timeline.flatMap((one) => historiesOf(one).toReversed()).flatMap((one) => one.periods)
     return planAt(timeline, 'through', await indexBefore(archive.folder(LOG_FOLDER), periods, point.beforeId))
   }
   return planAtTime(clusters, head, point.timeMs)

@@ -21,7 +21,7 @@ const RECORD_FILE = 'replacement.json'
 const STAYING = [RECORD_FILE, RETIRED_DIRECTORY, LOCK_DIRECTORY, BALLAST_FILE, KEPT_PREFIX, 'tls']
 
 /** How far a node had got when it stopped. */
-export interface Held extends Pick<StoppedData, 'lostFileCount' | 'stateHash' | 'through' | 'timeMs'> {
+export interface Held extends Pick<StoppedData, 'lostFileCount' | 'spans' | 'stateHash' | 'through' | 'timeMs'> {
   readonly voter: Mark['voter']
   /** So that the new cluster does not bring revoked API keys back. */
   readonly tenants?: KnownKeys['tenants']

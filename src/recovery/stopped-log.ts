@@ -13,7 +13,8 @@ import { LogWriter } from '../archive/writing/log-writer.ts'
 import type { LogFile } from '../archive/writing/log-writer.ts'
 import { must } from '../base/assert.ts'
 import { timeText } from '../base/time-text.ts'
-import type { BackupManifest } from '../contract/backup-stream.ts'
+import type { BackupManifest, Span } from '../contract/backup-stream.ts'
+import { spanAt } from '../archive/formats/spans.ts'
 import { filesOf, timeBeforeLast } from '../services/cluster/log-feed.ts'
 import { originRecords } from '../services/observe/audit.ts'
 import { BlobFiles } from '../storage/blob-files.ts'
@@ -26,6 +27,7 @@ const SEGMENT_BYTES = 8 * 2 ** 20
 export interface StoppedData extends Position, Pick<BackupManifest, 'clusterId' | 'insiVersion' | 'nodeId'> {
   readonly directory: string
   readonly stateHash: number
+  readonly spans?: readonly Span[] | undefined
   /** A full copy fails if it would lack more files, because other nodes may have them. */
   readonly lostFileCount?: number
 }
@@ -53,6 +55,7 @@ export function stoppedLog(data: StoppedData, archive: Archive, signal: AbortSig
   return {
     through,
     timeMs,
+    spans: data.spans,
     origins: async () => originsOf(await originRecords((await state.get()).reader)),
     async page(after) {
       const opened = await log.get()
@@ -61,7 +64,11 @@ export function stoppedLog(data: StoppedData, archive: Archive, signal: AbortSig
       if (entries === undefined || entries.length === 0) return null
       const last = after + entries.length
       const end = { timeMs: timeBeforeLast(entries), stateHash: last === through ? data.stateHash : null }
-      const bytes = encodePage({ clusterId, after, through: last, ...end, files: entries.flatMap(filesOf) }, entries)
+      const spans = data.spans?.filter((span) => span.through >= last)
+      const bytes = encodePage(
+        { clusterId, after, through: last, ...end, spans, files: entries.flatMap(filesOf) },
+        entries,
+      )
       return must((await readPages(Readable.from([bytes])))[0], 'there is a page')
     },
     async copyFiles(wanted) {
@@ -82,7 +89,13 @@ export function stoppedLog(data: StoppedData, archive: Archive, signal: AbortSig
         const base = { cluster, after: index, through: index, timeMs, kind: 'base' }
         await writer.write(
           base,
-          backupOf(manifest, snapshot, await files.get(), signal, data.lostFileCount),
+          backupOf(
+            { ...manifest, span: spanAt(data.spans, index) },
+            snapshot,
+            await files.get(),
+            signal,
+            data.lostFileCount,
+          ),
           async () => opened.contentBytes,
         )
       } finally {

@@ -92,7 +92,7 @@ export interface ServicesDeps
   extends Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'>, Pick<LogFeedDeps, 'appliedEntries'> {
   readonly config: Config
   readonly clusterAdmin: ClusterAdmin
-  readonly snapshots: Pick<StateMachine, 'checkFiles' | 'contentBytes' | 'loaded' | 'openSnapshot'>
+  readonly snapshots: Pick<StateMachine, 'checkFiles' | 'contentBytes' | 'loaded' | 'openSnapshot' | 'spans'>
   /** This node's copy of the cache. Until cacheGroup.start(), the cache is part of the replicated state. */
   readonly cacheState: CacheState
   /** The limit of the heap. */
@@ -183,6 +183,7 @@ export function createServices(given: ServicesDeps) {
 
   const operations = new OperationsService({ clock, channel })
   const backedUp: BackupServiceDeps['snapshots'] = {
+    spans: snapshots.spans,
     openSnapshot: (kind, barrier, waitFor) =>
       kind === 'base' ? snapshots.openSnapshot() : openWholeSnapshot(snapshots, given.cacheState, barrier, waitFor),
   }

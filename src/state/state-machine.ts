@@ -22,6 +22,7 @@ import { BATCH_KEYS_MAX, PendingWrites, UNPAUSED_BYTES_MAX } from './pending-wri
 import type { Pause } from './pending-writes.ts'
 import { InstallingSnapshot, restoredRecords } from './snapshots/installing-snapshot.ts'
 import { StreamedSnapshot } from './snapshots/streamed-snapshot.ts'
+import { SpanTable } from './span-table.ts'
 import { OUTDATED_STATE_HASH, STATE_HASH_INTERVAL } from './state-hash.ts'
 import { StateReader } from './state-reader.ts'
 import { StringVersions } from './string-versions.ts'
@@ -38,6 +39,7 @@ export interface CommandGate {
 
 export class StateMachine {
   readonly reader: StateReader
+  readonly spans = new SpanTable()
   /** Implements the ReplicatedState interface. */
   slowReadCount = 0
   protected readonly stores: ReplaceableStore
@@ -274,6 +276,7 @@ export class StateMachine {
       } else {
         results.push(undefined)
       }
+      this.spans.note(entry.index, term, tx.timeMs, writes.hash)
       const pause = writes.pause()
       if (pause !== undefined) await pause
       if (entry.index % STATE_HASH_INTERVAL === 0) passed.push([entry.index, writes.hash])
@@ -307,6 +310,7 @@ export class StateMachine {
   protected async adopt(store: OrderedStore, onProgress?: () => void): Promise<void> {
     const before = this.#state
     this.#state = await this.load(store)
+    this.spans.resume(this.#state.applied)
     await before.tables.cacheCount.stop()
     onProgress?.()
     await this.stores.commitReplacement(onProgress)

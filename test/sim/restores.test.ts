@@ -21,7 +21,10 @@ async function firstViolation(seedCount: number, scenario: Omit<Scenario, 'seed'
 
 test(
   `no rule is broken in ${SEED_COUNT} seeds`,
-  async () => expect((await firstViolation(SEED_COUNT, { releases: [CURRENT] }))?.message).toBeUndefined(),
+  async () =>
+    expect(
+      (await firstViolation(SEED_COUNT, { releases: [CURRENT], also: ['volume snapshots'] }))?.message,
+    ).toBeUndefined(),
   TIMEOUT_MS,
 )
 
@@ -52,6 +55,7 @@ test.each<[Fault, Rule]>([
   ['wrong location', 'lost write'],
   ['second owner', 'two owners'],
   ['comeback', 'not told'],
+  ['volume snapshots', 'joined histories'],
 ])('in version 0.3.0, the model finds the fault with: %s', async (fault, rule) => {
   expect((await firstViolation(200, { releases: [PREVIOUS], faults: [fault] }, rule))?.rule).toBe(rule)
 })

@@ -1,6 +1,7 @@
 // The folder `history` of a location: which clusters have used it, and how far they got. See docs/architecture/log-archive.md.
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
+import type { Span } from '../../contract/backup-stream.ts'
 import { ArchiveError } from '../archive.ts'
 import type { Archive } from '../archive.ts'
 
@@ -9,6 +10,8 @@ const VERSION = 1
 const RECORD_NAME = /^[0-9a-f]{8}\.json$/
 const CLAIM_NAME = /^[1-9]\d{0,8}\.claim$/
 const MARK_NAME = /^([0-9a-f]{8})-(?:(\d{1,16})-)?(\d{1,15})\.(?:(.+)-of-(\d+)\.)?(stored|alive|stop|end)$/
+const SPAN_NAME = /^([0-9a-f]{8})-(\d{1,16})-(\d{1,16})-(\d{1,16})-([ew]\d{1,10}|)\.span$/
+const UNDONE_NAME = /^([0-9a-f]{8})-(\d{1,16})\.undone$/
 const UNUSED_NAME = /^([0-9a-f]{8})-(.+)\.unused$/
 
 /** A place in the log of a cluster. */
@@ -61,6 +64,8 @@ export interface UnusedValue {
   readonly value: string
 }
 
+type StoredSpan = Span & { readonly cluster: string }
+
 export interface History {
   readonly records: readonly ClusterRecord[]
   /** The clusters whose record is in a separate file. The other records come from claims. */
@@ -69,6 +74,10 @@ export interface History {
   readonly claims: readonly { readonly turn: number; readonly cluster: string }[]
   readonly marks: readonly Mark[]
   readonly unused: readonly UnusedValue[]
+  /** Where the stored data ends, for programs that cannot decrypt it. */
+  readonly spans: readonly StoredSpan[]
+  /** A cluster was running without this entry, which it had stored before. */
+  readonly undone: readonly { readonly cluster: string; readonly index: number }[]
 }
 
 export class DamagedHistory extends ArchiveError {}
@@ -89,6 +98,11 @@ export async function readHistory(archive: Archive): Promise<History> {
       .map(({ name, record }) => ({ turn: Number.parseInt(name), cluster: record.cluster }))
       .sort((a, b) => a.turn - b.turn),
     marks: names.flatMap(parseMark),
+    spans: names.flatMap(parseSpan),
+    undone: names.flatMap((name) => {
+      const [, cluster, index] = UNDONE_NAME.exec(name) ?? []
+      return cluster === undefined ? [] : { cluster, index: Number(index) }
+    }),
     unused: names.flatMap((name) => {
       const [, cluster, value = ''] = UNUSED_NAME.exec(name) ?? []
       return cluster === undefined ? [] : { cluster, value }
@@ -175,6 +189,34 @@ export const readMarks = async (archive: Archive, cluster: string): Promise<Mark
 /** The last entry that the location is known to have had. */
 export const checkpointOf = (marks: readonly Mark[]): number =>
   Math.max(0, ...marks.filter(({ kind }) => kind === 'stored').map(({ through }) => through))
+
+function parseSpan(name: string): StoredSpan[] {
+  const [, cluster, from, through, term, tag = ''] = SPAN_NAME.exec(name) ?? []
+  if (cluster === undefined) return []
+  return [{ cluster, from: Number(from), through: Number(through), term: Number(term), tag }]
+}
+
+const spanName = (cluster: string, { from, tag, term, through }: Span): string =>
+  `${cluster}-${from}-${through}-${term}-${tag}.span`
+
+/** Replaces the earlier spans of the cluster. One without a tag proves less, so it leaves those that have one. */
+export async function writeSpan(archive: Archive, cluster: string, span: Span | undefined): Promise<void> {
+  if (span === undefined) return
+  const folder = archive.folder(HISTORY_FOLDER)
+  const rivals = (await folder.names(`${cluster}-`))
+    .flatMap(parseSpan)
+    .filter(({ tag }) => span.tag !== '' || tag === '')
+  if (rivals.some(({ through }) => through >= span.through)) return
+  await write(archive, spanName(cluster, span), '\n')
+  for (const one of rivals) await folder.remove(spanName(cluster, one))
+}
+
+export const writeUndone = (archive: Archive, cluster: string, index: number): Promise<void> =>
+  write(archive, `${cluster}-${index}.undone`, '\n')
+
+export async function removeUndone(archive: Archive, cluster: string, indexes: readonly number[]): Promise<void> {
+  for (const index of indexes) await archive.folder(HISTORY_FOLDER).remove(`${cluster}-${index}.undone`)
+}
 
 export const writeUnused = (archive: Archive, { cluster, value }: UnusedValue): Promise<void> =>
   write(archive, `${cluster}-${value}.unused`, '\n')

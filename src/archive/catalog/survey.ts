@@ -11,6 +11,7 @@ import type { History } from './history.ts'
 import { LOG_FOLDER, inOrder, listLog, severalAtOnce } from './log-catalog.ts'
 import type { LogObject } from './log-catalog.ts'
 import { objectsAround, outlineLog, sampleLog, tailOfLog } from './long-log.ts'
+import { withForks } from './mixed-histories.ts'
 import { furthest, storedCluster } from './timelines.ts'
 import type { StoredCluster } from './timelines.ts'
 
@@ -62,7 +63,9 @@ export async function survey(archive: Archive, options: SurveyOptions = {}): Pro
     const newest = new Map(backups.filter(isWanted).map(({ cluster, name }) => [cluster, name]))
     await severalAtOnce([...newest.values()], async (name) => void indexes.set(name, await indexOf(archive, name)))
   }
-  return { history, clusters: clustersOf(history, backups, objects, indexes).filter(isWanted), objectCount, sampled }
+  const found = clustersOf(history, backups, objects, indexes).filter(isWanted)
+  const clusters = indexOf ? await Promise.all(found.map((one) => withForks(archive.folder(LOG_FOLDER), one))) : found
+  return { history, clusters, objectCount, sampled }
 }
 
 async function readLog(

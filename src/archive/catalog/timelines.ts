@@ -14,6 +14,11 @@ export const IDLE_MS_MAX = 30_000
 /** A cluster that has not said that it has stopped counts as alive until it has stored nothing for this long. */
 export const SILENCE_MS = 45_000
 
+/** What helps a cluster whose disks have returned to a snapshot. */
+export const RECOVERY_ADVICE =
+  'give it a new ID with insid recover-alone, or on Kubernetes with k8s/recover.sh. See "Restore volume snapshots" in docs/RESTORE.md'
+export const WENT_BACK = `the disks of this cluster went back in time, and the location has writes that they lack, so nothing is stored there. To protect the cluster again, ${RECOVERY_ADVICE}`
+
 export interface KnownBackup extends StoredBackup {
   readonly timeMs: number
   /** Its last entry, if that is known. */
@@ -30,6 +35,12 @@ export interface StoredCluster extends ClusterRecord {
   readonly marks: readonly Mark[]
   /** The furthest that it is known to have got, even if that cannot be restored. */
   readonly last: Position
+  /** Stored entries that it was later found to lack. The location has nothing that it has written since. */
+  readonly undone: readonly number[]
+  /** When its earlier histories ended, if there are several. Only a restore looks for them. See mixed-histories.ts. */
+  readonly forksMs?: readonly number[]
+  /** This is one of those histories. */
+  readonly isSeparated?: boolean
 }
 
 interface Listings {
@@ -55,6 +66,7 @@ export function storedCluster(cluster: string, { history, indexes, ...all }: Lis
     backups,
     objects,
     periods: periodsOf(objects, cluster),
+    undone: history.undone.filter(isOwn).map(({ index }) => index),
     marks,
     last: furthest([...objects, ...backups, ...marks.filter(isAboutData)]),
   }
@@ -120,7 +132,7 @@ export const timelineOf = (clusters: readonly StoredCluster[], head: StoredClust
 /** The last cluster that has continued `one` without giving up any of its writes, or `one` itself. */
 export function losslessSuccessorOf(clusters: readonly StoredCluster[], one: StoredCluster): StoredCluster {
   const hasAll = ({ askedMs, began }: StoredCluster): boolean =>
-    began ? began.through >= one.last.through : askedMs === null
+    began ? began.through >= one.last.through : askedMs === null && one.undone.length === 0
   const child = clusters.find((other) => other.parent === one.cluster && isReplacedBy(other, one) && hasAll(other))
   return child === undefined
     ? one

@@ -5,7 +5,7 @@
 import { must } from '../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { FRAME_TYPES, FrameReader, encodeFrame, snapshotCorrupt } from '../../contract/frames.ts'
-import type { RestoreSettings } from '../restoring/start-decision.ts'
+import type { Span } from '../../contract/backup-stream.ts'
 
 const VERSION = 1
 /** Larger pages are not worth decoding. */
@@ -17,6 +17,12 @@ export interface LogEntry {
   readonly term: number
   readonly kind: (typeof KINDS)[number]
   readonly data: Uint8Array
+}
+
+/** What the configuration asks for. */
+export interface RestoreSettings {
+  readonly restore: 'latest' | 'never' | number | null
+  readonly restoreCluster: string | null
 }
 
 /** What the programs that write for a cluster need to know from its nodes. */
@@ -36,6 +42,8 @@ interface PageHead {
   readonly timeMs: number
   /** The hash of the state after the last entry. Null if the node has already applied more. */
   readonly stateHash: number | null
+  /** Those of the node, from the entry that the client has. Version 0.5.0 has none. */
+  readonly spans?: readonly Span[] | undefined
   /** `stopping`: the node only waits until its entries are stored. */
   readonly ending?: 'stopping' | undefined
   /** Only from a node that was asked for its own entries, since version 0.4.0. */

@@ -206,7 +206,7 @@ export class Bootstrap {
 
 /** Replaces the joined segments of an outline with those that can be read. */
 async function withSegments(archive: Archive, plan: Plan): Promise<Plan> {
-  if ('name' in plan) return plan
+  if ('name' in plan || plan.isSeparated) return plan
   const { early = [], log } = Object.groupBy(plan.segments, ({ kind }) => kind)
   if (log === undefined) return plan
   const segments = await segmentsBetween(archive.folder(LOG_FOLDER), plan.base, furthest(log).through)

@@ -5,6 +5,7 @@ import { TIME_EXAMPLES, parseTime, timeText } from '../../base/time-text.ts'
 import { shortClusterId } from '../archive.ts'
 import type { View } from '../catalog/survey.ts'
 import {
+  WENT_BACK,
   clustersNamed,
   describe,
   hasWritten,
@@ -61,6 +62,7 @@ export function chooseReplacement(
   const clusters = own?.clusters ?? []
   const foreign = `the backup location does not belong to the cluster ${cluster}`
   if (heldThrough > 0 && !isWriter(clusters, cluster, owner)) return `${foreign}, so its data cannot be archived there`
+  if (heldThrough > 0 && clusters.some((one) => one.cluster === cluster && one.undone.length > 0)) return WENT_BACK
   // A marker can be older than the location, for example if it was restored too.
   const written = clusters.filter((one) => one.cluster === cluster || hasWritten(one))
   if (target !== 'latest' && !isWriter(written, cluster, owner))

@@ -18,7 +18,8 @@ import { timeText } from '../../base/time-text.ts'
 import type { Position } from '../catalog/history.ts'
 import { LOG_FOLDER, earlySegments, objectName } from '../catalog/log-catalog.ts'
 import type { LogObject, Period } from '../catalog/log-catalog.ts'
-import { furthest, hasEnded, hasWritten, timelineOf } from '../catalog/timelines.ts'
+import { historiesOf } from '../catalog/mixed-histories.ts'
+import { RECOVERY_ADVICE, furthest, hasEnded, hasWritten, timelineOf } from '../catalog/timelines.ts'
 import type { KnownBackup, StoredCluster } from '../catalog/timelines.ts'
 
 /**
@@ -33,6 +34,8 @@ export interface LogPlan {
   readonly objects: readonly LogObject[]
   readonly base: LogObject
   readonly segments: readonly LogObject[]
+  /** The location has segments of another history with the same indexes, so only these may be read. */
+  readonly isSeparated?: boolean
   /** Entries beyond either limit are not applied. At least one of them is infinite. */
   readonly through: number
   readonly timeMs: number
@@ -74,6 +77,27 @@ export interface Recoverable {
 }
 
 export function recoverableOf(clusters: readonly StoredCluster[], stored: StoredCluster): Recoverable {
+  const newest = intactPartOf(clusters, historyAt(stored, Infinity))
+  const fork = forkIn(stored)
+  return fork === null ? newest : { ...newest, loss: fork }
+}
+
+/** Why a person must say which history is meant, or null. One that has outgrown the earlier ones needs no choice. */
+function forkIn(stored: StoredCluster): string | null {
+  const cause = `the disks of the cluster ${stored.cluster} went back in time`
+  const advice = `If it still runs, it is not protected until you ${RECOVERY_ADVICE}`
+  const ends = historiesOf(stored).map(({ last }) => last.through)
+  if (ends.at(-1) !== Math.max(...ends))
+    return `${cause}, and the location has ${ends.length} histories of it. ${advice}`
+  return stored.undone.length > 0 ? `${cause}, and its writes since then are not stored. ${advice}` : null
+}
+
+function historyAt(stored: StoredCluster, timeMs: number): StoredCluster {
+  const passed = stored.forksMs?.filter((forkMs) => forkMs + END_TOLERANCE_MS < timeMs) ?? []
+  return must(historiesOf(stored)[passed.length], 'a history follows each fork')
+}
+
+function intactPartOf(clusters: readonly StoredCluster[], stored: StoredCluster): Recoverable {
   const { last, marks } = stored
   const own = ownDataOf(stored)
   if (own === null) {
@@ -120,7 +144,8 @@ function ownDataOf(stored: StoredCluster): { readonly plan: Plan; readonly throu
 
 /** The data that a cluster was restored from. Nothing else is left if the cluster was lost before its first backup. */
 function beginningOf(clusters: readonly StoredCluster[], stored: StoredCluster): Recoverable {
-  const parent = clusters.find((other) => other.cluster === stored.parent)
+  const whole = clusters.find((other) => other.cluster === stored.parent)
+  const parent = whole && stored.began ? historyAt(whole, stored.began.timeMs) : whole
   if (parent === undefined)
     return { plan: null, loss: `the cluster ${stored.cluster} has used this location, but none of its data is there` }
   const others = clusters.filter((other) => other !== stored)
@@ -150,6 +175,10 @@ function beginningOf(clusters: readonly StoredCluster[], stored: StoredCluster):
 /** Everything that the timeline has ever had. */
 export function planLatest(clusters: readonly StoredCluster[], head: StoredCluster): Plan | Refusal {
   const { loss, plan } = recoverableOf(clusters, head)
+  if (plan !== null && forkIn(head) !== null) {
+    const plans = historiesOf(head).flatMap((one) => intactPartOf(clusters, one).plan ?? [])
+    return { problem: `${loss}. Otherwise, choose what to restore`, timesMs: plans.map(endTargetMs) }
+  }
   if (loss !== null) return lossRefusal(loss, plan)
   return must(plan, 'without a loss, there is something to restore')
 }
@@ -178,12 +207,13 @@ export function planAtTime(
   timeMs: number,
   acceptsEnd = false,
 ): Plan | Refusal {
-  const { loss, plan: available } = recoverableOf(clusters, head)
+  const { loss, plan: available } = recoverableOf(clusters, historyAt(head, timeMs))
   const lateMs = available === null ? -1 : timeMs - endTargetMs(available)
   const isAfterEnd = lateMs >= 0
-  const meansEnd = isAfterEnd && lateMs < END_TOLERANCE_MS && (acceptsEnd || loss !== null)
+  const meansEnd =
+    isAfterEnd && lateMs < END_TOLERANCE_MS && (acceptsEnd || loss !== null || head.forksMs !== undefined)
   if (available !== null && meansEnd) return available
-  const timeline = timelineOf(clusters, head)
+  const timeline = timelineOf(clusters, head).map((stored) => historyAt(stored, timeMs))
   const lastBackup = timeline
     .flatMap(({ backups }) => backups)
     .sort((a, b) => a.timeMs - b.timeMs)
@@ -242,7 +272,7 @@ export function planAt(
   measure: 'through' | 'timeMs',
   limit: number,
 ): LogPlan | Refusal {
-  for (const stored of timeline) {
+  for (const stored of timeline.flatMap((one) => historiesOf(one).toReversed())) {
     const period = stored.periods.findLast(({ bases, end }) => bases[0][measure] <= limit && limit <= end[measure])
     const base = period?.bases.findLast((object) => object[measure] <= limit)
     if (period === undefined || base === undefined) continue
@@ -258,14 +288,14 @@ export function planAt(
   )
 }
 
-function logPlan({ cluster, objects }: StoredCluster, base: LogObject, all: readonly LogObject[]) {
+function logPlan({ cluster, isSeparated, objects }: StoredCluster, base: LogObject, all: readonly LogObject[]) {
   const segments = all.filter(({ after, through }) => through > Math.max(after, base.through))
   let reached = base.through
   for (const { after, through } of segments) {
     assert(after <= reached, 'the segments of a plan have no gap')
     reached = Math.max(reached, through)
   }
-  return { cluster, objects, base, segments, through: Infinity, timeMs: Infinity }
+  return { cluster, objects, base, segments, through: Infinity, timeMs: Infinity, ...(isSeparated && { isSeparated }) }
 }
 
 const backupPlan = ({ cluster, name, timeMs }: KnownBackup): BackupPlan => ({ cluster, name, reachedMs: timeMs })

@@ -46,6 +46,7 @@ import {
   severalTimelines,
 } from '../catalog/timelines.ts'
 import type { StoredCluster } from '../catalog/timelines.ts'
+import type { RestoreSettings } from '../formats/log-page.ts'
 import { chooseReplacement, replacementText, undoPlanOf } from './replacement.ts'
 import type { Replacing } from './replacement.ts'
 import {
@@ -60,11 +61,7 @@ import {
 } from './restore-plan.ts'
 import type { LogPlan, Plan, Refusal } from './restore-plan.ts'
 
-/** What the configuration asks for. */
-export interface RestoreSettings {
-  readonly restore: 'latest' | 'never' | number | null
-  readonly restoreCluster: string | null
-}
+export type { RestoreSettings }
 
 export interface Place extends View {
   readonly location: string

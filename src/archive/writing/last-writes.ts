@@ -1,6 +1,8 @@
 // What a node stores when it stops: that it has stopped, and the writes that the archive lacks. The disks of all nodes may be deleted next,
 // and the archiver may be gone already.
-import { checkpointOf, readMarks, removeMarks, writeMark } from '../catalog/history.ts'
+import { spanAt } from '../formats/spans.ts'
+import type { Span } from '../../contract/backup-stream.ts'
+import { checkpointOf, readMarks, removeMarks, writeMark, writeSpan } from '../catalog/history.ts'
 import type { Mark, Position } from '../catalog/history.ts'
 import { LOG_FOLDER, periodsOf } from '../catalog/log-catalog.ts'
 import type { LogObject } from '../catalog/log-catalog.ts'
@@ -16,6 +18,7 @@ export type Page = Pick<LogPage, 'after' | 'files' | 'through'>
 
 /** The data of the node, and how to store it. */
 export interface StoppedLog<Of extends Page> extends Position {
+  readonly spans?: readonly Span[] | undefined
   /** The next entries after one before `through`. Null if the log was truncated. */
   page(after: number): Promise<Of | null>
   /** Resolves with false if the node lacks one of them. */
@@ -56,7 +59,14 @@ export async function storeLastWrites<Of extends Page>(deps: LastWritesDeps<Of>)
     voter,
     settings,
   } = deps
-  const admitted = await new LocationWriter(deps).admit(settings, expectsArchiver || isReplaced)
+  const { spans, through } = log
+  const writer = new LocationWriter({
+    ...deps,
+    applied: spans && (async () => ({ through, spans, isCurrent: false })),
+    // The archiver has compared the data, and this node has little time.
+    readSpans: isHandedOver && !isReplaced ? async () => [] : deps.readSpans,
+  })
+  const admitted = await writer.admit(settings, expectsArchiver || isReplaced)
   const { self } = admitted
   if (self === undefined) return
   // An archiver may use another location.
@@ -69,6 +79,7 @@ export async function storeLastWrites<Of extends Page>(deps: LastWritesDeps<Of>)
     const marks = await readMarks(archive, cluster)
     const heartbeats = marks.filter(({ kind }) => kind === 'alive')
     if (areAllStopped(marks)) await removeMarks(archive, heartbeats)
+    if (isArchived) await writeSpan(archive, cluster, spanAt(spans, through))
   }
   const isLong = admitted.sampled.includes(cluster)
   // Then only the search for gaps remains, which may take longer than the node waits.

@@ -21,7 +21,7 @@ export interface Finding {
   /** The latest time that can be restored, or null. */
   readonly restorableMs: number | null
   readonly problem: string | null
-  /** The cluster was replaced, or the location belongs to another one. */
+  /** The cluster was replaced or went back in time, or the location belongs to another one. */
   readonly isRefused: boolean
   /** backup.restore or backup.restoreCluster has a value that no restore has used. */
   readonly hasUnusedValue: boolean
@@ -39,6 +39,11 @@ export class LocationWatch {
     this.#deps = deps
     this.#settings = settings
     this.#writer = new LocationWriter(deps)
+  }
+
+  /** At the last look, the node lacked stored entries, and no quorum could say whether the cluster has them. */
+  get isBehind(): boolean {
+    return this.#writer.continuity.verdict === 'behind'
   }
 
   /** Takes back the mark of the node's last stop. */
@@ -105,7 +110,7 @@ export class LocationWatch {
     } catch (error) {
       unlessDenied(error)
       // The node may only read.
-      const view = await survey(archive, { depth: 'sample' })
+      const view = await this.#writer.requireContinuity(await survey(archive, { depth: 'sample' }))
       const self = view.clusters.find((one) => one.cluster === cluster)
       this.#admitted = { ...view, self, doubt: doubtAbout(view, { cluster, owner, settings }) }
     }

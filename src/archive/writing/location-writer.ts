@@ -2,6 +2,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
 import { BACKUP_KEY, backupKeys } from '../../config/backup-keys.ts'
+import type { Span } from '../../contract/backup-stream.ts'
 import { ArchiveError, matches } from '../archive.ts'
 import type { Archive } from '../archive.ts'
 import {
@@ -12,6 +13,7 @@ import {
   withdraw,
   writeMark,
   writeRecord,
+  writeSpan,
   writeUnused,
 } from '../catalog/history.ts'
 import type { History, Position } from '../catalog/history.ts'
@@ -21,7 +23,7 @@ import type { Origin } from '../catalog/origins.ts'
 import { SilenceTimer } from '../catalog/silence-timer.ts'
 import { survey } from '../catalog/survey.ts'
 import type { SurveyOptions, View } from '../catalog/survey.ts'
-import { SILENCE_MS, ancestryOf, describe, hasData, lastSignMs } from '../catalog/timelines.ts'
+import { SILENCE_MS, WENT_BACK, ancestryOf, describe, hasData, lastSignMs } from '../catalog/timelines.ts'
 import type { StoredCluster } from '../catalog/timelines.ts'
 import { isEncrypted } from '../formats/encryption.ts'
 import { attemptsAt } from '../restoring/replacement.ts'
@@ -29,15 +31,14 @@ import { unusedCluster, unusedTime } from '../restoring/start-decision.ts'
 import type { RestoreSettings } from '../restoring/start-decision.ts'
 import { decideAdmission, doubtAbout } from './admission.ts'
 import type { Applicant } from './admission.ts'
+import { Continuity } from './continuity.ts'
+import type { ContinuityDeps } from './continuity.ts'
 
 /** How soon a cluster that was refused for a lasting reason asks again. */
 export const REFUSAL_MS = 120_000
 
-export interface WriterDeps {
-  readonly archive: Archive
+export interface WriterDeps extends ContinuityDeps {
   readonly clock: Clock
-  readonly cluster: string
-  readonly owner: string | null
   /** Newest first. */
   readonly origins: () => Promise<readonly Origin[]>
 }
@@ -61,6 +62,7 @@ export interface WriterView extends View {
 }
 
 export class LocationWriter {
+  readonly continuity: Continuity
   readonly #deps: WriterDeps
   readonly #silence: SilenceTimer
   /** The records and claims at the last admission. */
@@ -69,6 +71,7 @@ export class LocationWriter {
 
   constructor(deps: WriterDeps) {
     this.#deps = deps
+    this.continuity = new Continuity(deps)
     this.#silence = new SilenceTimer(deps.clock)
   }
 
@@ -112,18 +115,31 @@ export class LocationWriter {
     }
   }
 
+  /** Throws Refused if the cluster lacks entries that it has stored. admit() includes this. */
+  async requireContinuity(view: View): Promise<View> {
+    if (await this.continuity.check(view)) return view
+    this.#admittedWith = undefined
+    throw new Refused(WENT_BACK)
+  }
+
   async #stand(view: View, applicant: Applicant): Promise<WriterView> {
+    await this.requireContinuity(view)
     const noted = await this.#noteUnused(view.history, applicant.settings)
-    this.#admittedWith = admissionsIn(view.history)
-    const self = view.clusters.find(({ cluster }) => cluster === applicant.cluster)
-    return { ...view, self, doubt: doubtAbout({ ...view, history: noted }, applicant) }
+    this.#admittedWith = this.continuity.verdict === 'behind' ? undefined : admissionsIn(view.history)
+    const found = view.clusters.find(({ cluster }) => cluster === applicant.cluster)
+    return {
+      ...view,
+      self: found && { ...found, undone: [] },
+      doubt: doubtAbout({ ...view, history: noted }, applicant),
+    }
   }
 
   /** Like admit(), but lists no data, and resolves with undefined, as long as no other cluster has come. */
   async confirm(settings: RestoreSettings): Promise<WriterView | undefined> {
     if (this.#admittedWith === undefined) return this.admit(settings)
     const history = await readHistory(this.#deps.archive)
-    if (admissionsIn(history) !== this.#admittedWith) return this.admit(settings)
+    if (admissionsIn(history) !== this.#admittedWith || (await this.continuity.isContradictedBy(history)))
+      return this.admit(settings)
     await this.#noteUnused(history, settings)
     return undefined
   }
@@ -145,8 +161,9 @@ export class LocationWriter {
   }
 
   /** Call this after the location has got everything up to `position`, so that a restore notices if that disappears. */
-  async noteStored({ through, timeMs }: Position): Promise<void> {
+  async noteStored({ through, timeMs }: Position, span?: Span): Promise<void> {
     const { archive, cluster } = this.#deps
+    await writeSpan(archive, cluster, span)
     const earlier = (await readMarks(archive, cluster)).filter(({ kind }) => kind === 'stored')
     if (earlier.some((mark) => mark.through > through)) return
     await writeMark(archive, { cluster, kind: 'stored', through, timeMs }, earlier)
@@ -164,7 +181,7 @@ export async function withdrawAttempts(
   return attempts.length > 0
 }
 
-const admissionsIn = ({ claims, filed }: History): string => JSON.stringify([claims, filed.toSorted()])
+const admissionsIn = ({ claims, filed, undone }: History): string => JSON.stringify([claims, filed.toSorted(), undone])
 
 /** The restore settings of a running cluster that no restore of its timeline has used. */
 export function unusedValues(

@@ -4,6 +4,8 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { NO_BASE_YET } from '../../contract/cluster-view.ts'
+import { contradicts, spanAt } from '../formats/spans.ts'
+import type { Span } from '../../contract/backup-stream.ts'
 import { backupKeys } from '../../config/backup-keys.ts'
 import { isDenied, isMissingObject, shortClusterId } from '../archive.ts'
 import type { Archive } from '../archive.ts'
@@ -18,6 +20,8 @@ import { IncomingBackup } from '../formats/incoming-backup.ts'
 import { isQuiet, readPages } from '../formats/log-page.ts'
 import type { LogPage } from '../formats/log-page.ts'
 import type { RestoreSettings } from '../restoring/start-decision.ts'
+import { lastSpan } from './continuity.ts'
+import type { Applied } from './continuity.ts'
 import type { WriterDeps } from './location-writer.ts'
 import { LogWriter } from './log-writer.ts'
 import type { Bytes, LogFile } from './log-writer.ts'
@@ -60,7 +64,7 @@ export interface Position {
   readonly problem: string | undefined
 }
 
-export interface ArchiverDeps extends Omit<WriterDeps, 'cluster'> {
+export interface ArchiverDeps extends Omit<WriterDeps, 'applied' | 'cluster'> {
   /** The routes of the log in contract/cluster-routes.ts. */
   readonly source: {
     /** With `nodeId`, asks only that node for what it has, even if it has no leader. */
@@ -92,6 +96,11 @@ interface Run {
   /** The keys that `base` is known to work with. */
   keys?: string
   stored: LogObject | undefined
+  /** The spans of the last entry that was fetched, and of the last one in `stored`. */
+  span?: Span | undefined
+  storedSpan?: Span | undefined
+  /** The entry of the archive that it continues, until that has been compared with the cluster's. */
+  joint?: number | undefined
   /** The pages of `stored`, if the next segment can replace it. */
   quiet?: readonly LogPage[] | undefined
   /** The end of the last page that has changed data. */
@@ -219,7 +228,7 @@ export class LogArchiver {
     const failure = isFailing ? this.#failure?.problem : undefined
     const lack = isGranted && !run.base ? NO_BASE_YET : undefined
     return {
-      after: run?.through,
+      after: run?.lease.isUndone ? undefined : run?.through,
       archivedMs: this.#archivedMs,
       // The nodes drop entries that are reported here, so their base must be known.
       archivedIndex: isGranted ? ((run.base && stored?.through) ?? 0) : undefined,
@@ -234,6 +243,7 @@ export class LogArchiver {
 
   async #fetch(): Promise<boolean> {
     const { tell } = this.#deps
+    if (this.#run?.lease.isUndone) this.#forget(this.#waiting.splice(0))
     if (this.#waitingBytes >= WAITING_BYTES_MAX) return false
     const position = this.#position()
     const page = await this.#page(position).catch((error: unknown) => {
@@ -243,22 +253,29 @@ export class LogArchiver {
     })
     const cluster = shortClusterId(page.clusterId)
     let run = this.#run
-    const lease = run?.cluster === cluster ? run.lease : new WriterLease({ ...this.#deps, cluster }, tell)
+    const lease = run?.cluster === cluster ? run.lease : this.#leaseFor(page)
     const fresh = { cluster, lease, through: page.after, timeMs: 0, base: undefined, stored: undefined }
     if (run?.cluster !== cluster) {
       const last = await findLogEnd(this.#deps.archive, cluster)
       this.#run = last ? { ...last.end, lease, base: last.base, stored: last.end, isUnchecked: !last.base } : fresh
+      if (page.spans) this.#run.joint = last?.end.through
       this.#archivedMs = 1
       this.#dueMs.base = this.#markedThrough = 0
       this.#dueMs.mark = this.#deps.clock.monotonicMs() + MARK_MS_MAX
       tell('INFO', 'Archiving the log', { cluster, after: String(this.#run.through) })
       return true
     }
+    if (lease.isUndone) {
+      // The disks that have the archived entries may come back.
+      if (await lease.renew(this.#settings)) this.#run = undefined
+      return false
+    }
+    if (hasGoneBack(run, page, page.after < (position.after ?? 0))) return true
     // Another node was faster.
     if (position.after !== run.through) return true
     if (page.after !== run.through) {
       await this.#fetchFromAny(run)
-      if (position.after !== run.through) return true
+      if (position.after !== run.through || lease.isUndone) return true
       const gap = { after: String(run.through), through: String(page.after) }
       tell('WARN', 'The archive has a gap, because the node no longer has these entries', gap)
       run = this.#run = fresh
@@ -267,6 +284,21 @@ export class LogArchiver {
     }
     this.#accept(run, page)
     return page.stateHash === null
+  }
+
+  #leaseFor(first: LogPage): WriterLease {
+    let known = first
+    const applied = async (wanted: number): Promise<Applied> => {
+      // The entries of a cluster that has lost its quorum must be stored without delay.
+      const mustAsk = lease.isUndone || (known.through < wanted && !lease.isGranted)
+      const page = mustAsk ? await this.#page({ ...this.#position(), after: undefined }).catch(() => null) : null
+      if (page?.clusterId === first.clusterId) known = page
+      const run = this.#run?.lease === lease && lease.isGranted ? this.#run : undefined
+      const spans = [...(known.spans ?? []), run?.storedSpan ?? [], run?.span ?? []].flat()
+      return { through: Math.max(known.through, run?.through ?? 0), spans, isCurrent: known === page }
+    }
+    const lease = new WriterLease({ ...this.#deps, cluster: shortClusterId(first.clusterId), applied }, this.#deps.tell)
+    return lease
   }
 
   /** Another node may still have the entries that one lacks. The node that sends a base keeps them. Resolves when one has sent some. */
@@ -285,7 +317,12 @@ export class LogArchiver {
     const position = this.#position()
     const page = await this.#page({ ...position, after: canTake ? position.after : undefined }, nodeId)
     const run = this.#run
-    if (run?.cluster === shortClusterId(page.clusterId) && page.after === run.through && !isEmpty(page))
+    if (
+      run?.cluster === shortClusterId(page.clusterId) &&
+      !hasGoneBack(run, page) &&
+      page.after === run.through &&
+      !isEmpty(page)
+    )
       this.#accept(run, page)
     this.#settings = page.node ?? this.#settings
     if (page.ending === 'stopping') {
@@ -303,6 +340,10 @@ export class LogArchiver {
 
   #accept(run: Run, page: LogPage): void {
     run.through = page.through
+    const span = spanAt(page.spans, page.through) ?? run.span
+    // Another history can begin here, and a backup or a stopping node may have stored more of the old one than this run has.
+    if (span && run.span && span.from > page.after) run.lease.expire()
+    run.span = span
     if (!isQuiet(page)) run.changedThrough = page.through
     run.timeMs = Math.max(run.timeMs, page.timeMs)
     const previous = this.#waiting.at(-1)
@@ -318,7 +359,7 @@ export class LogArchiver {
 
   async #storeSegment(): Promise<boolean> {
     const run = this.#waiting[0]?.run
-    if (run === undefined) return false
+    if (run === undefined || run.lease.isUndone) return false
     if (!(await run.lease.renew(this.#settings))) {
       // The pages of a cluster that was replaced must not hold up those of its successor.
       const others = this.#waiting.findIndex((item) => item.run.cluster !== run.cluster)
@@ -348,6 +389,7 @@ export class LogArchiver {
     this.#forget(items)
     const previous = run.stored
     run.stored = segment
+    run.storedSpan = spanAt(pages.at(-1)?.spans, segment.through)
     run.quiet = isIdle && pages.length < QUIET_PAGES_MAX ? pages : undefined
     if (isAll && !isIdle && this.#dueMs.segment === dueMs) this.#dueMs.segment = nowMs + SEGMENT_MS
     this.#idleMs = isIdle ? Math.min(2 * this.#idleMs, IDLE_MS_MAX) : SEGMENT_MS
@@ -386,6 +428,9 @@ export class LogArchiver {
     if (run?.stored === undefined || !run.lease.isGranted) return
     if (run.isUnchecked) await this.#checkBase(run, run.stored)
     await this.#forgetUnreadableBase(run)
+    // Without a proof that both sides of the joint are one history, a restore must not have to cross it.
+    if ((run.joint ?? 0) > run.lease.writer.continuity.provenThrough) run.base = undefined
+    run.joint = undefined
     if (nowMs < this.#dueMs.base || (run.base && nowMs < this.#dueMs.newBackupCheck)) return
     if (run.base && nowMs >= this.#dueMs.lostObjectCheck) await this.#checkBase(run, run.stored)
     const backup = (await archive.list()).findLast(({ cluster }) => cluster === run.cluster)
@@ -414,9 +459,9 @@ export class LogArchiver {
     if (Math.max(run.changedThrough ?? 0, run.stored.after) > this.#markedThrough) await this.#mark(run)
   }
 
-  async #mark({ lease, stored }: Run): Promise<void> {
+  async #mark({ lease, stored, storedSpan }: Run): Promise<void> {
     if (stored === undefined) return
-    await lease.writer.noteStored(stored)
+    await lease.writer.noteStored(stored, storedSpan)
     this.#markedThrough = stored.through
   }
 
@@ -465,8 +510,11 @@ export class LogArchiver {
     const ended = new AbortController()
     try {
       const keys = await backupKeys()
+      const { through } = run
       const incoming = await IncomingBackup.begin(await source.base(AbortSignal.any([signal, ended.signal])))
       const { clusterId, createdAt, index } = incoming.manifest
+      const isOwn = shortClusterId(clusterId) === run.cluster
+      if (isOwn && hasGoneBack(run, { spans: [lastSpan(incoming.manifest)] }, index < through)) return
       const base = {
         cluster: shortClusterId(clusterId),
         after: index,
@@ -498,6 +546,12 @@ export async function findLogEnd(
   if (end !== undefined) return { end }
   const last = periodsOf(isAll ? objects : await listLog(folder, `${cluster}-`), cluster).at(-1)
   return last && { end: last.end, base: last.bases.at(-1) }
+}
+
+/** Ends the lease if a node's answer shows that the cluster lacks entries of the run. `isShorter` must be confirmed by a quorum. */
+function hasGoneBack({ lease, span, through }: Run, { spans }: Pick<LogPage, 'spans'>, isShorter = false): boolean {
+  if (!lease.isUndone && (isShorter || (span && contradicts(spans, span)))) lease.noteLacked(through)
+  return lease.isUndone
 }
 
 /** The first items that can share a segment. */

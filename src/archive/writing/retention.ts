@@ -41,7 +41,7 @@ function surplusOf(clusters: readonly StoredCluster[], { cluster, keep, upTo }: 
   const head = clusters.find((one) => one.cluster === cluster)
   const own = head?.backups.filter(({ name }) => upTo === undefined || name <= upTo) ?? []
   const oldest = own.at(-keep)
-  if (head === undefined || oldest === undefined || own.length === keep)
+  if (head === undefined || oldest === undefined || own.length === keep || head.undone.length > 0)
     return { backups: [], objects: [], replaced: [] }
   const { plan } = recoverableOf(clusters, head)
   const needed = plan !== null && 'name' in plan ? plan.name : null

@@ -1,7 +1,7 @@
 // The permission of an archiver to write for one cluster. It is renewed before any other cluster could have taken the location over.
 import { isDenied } from '../archive.ts'
 import { DamagedHistory } from '../catalog/history.ts'
-import { SILENCE_MS } from '../catalog/timelines.ts'
+import { SILENCE_MS, WENT_BACK } from '../catalog/timelines.ts'
 import type { RestoreSettings } from '../restoring/start-decision.ts'
 import { LocationWriter, REFUSAL_MS, Refused, requireKey } from './location-writer.ts'
 import type { WriterView, WriterDeps } from './location-writer.ts'
@@ -47,12 +47,30 @@ export class WriterLease {
     } catch (error) {
       // Neither is a sign of another writer, and the log must not get a gap. Without an owner, it may only have permission to write.
       const isHarmless = error instanceof DamagedHistory ? this.isGranted : isDenied(error) && this.#deps.owner === null
-      if (!isHarmless) throw error
+      if (!isHarmless || this.isUndone) throw error
       this.isGranted = true
       if (error instanceof DamagedHistory) this.problem = `a restore would wait: ${error.message}`
     }
     this.#renewAtMs = startedMs + RENEW_MS
     return true
+  }
+
+  /** The cluster went back in time. */
+  get isUndone(): boolean {
+    return this.writer.continuity.verdict === 'undone'
+  }
+
+  /** Makes the next write ask the location. */
+  expire(): void {
+    if (this.isGranted) this.#renewAtMs = 0
+  }
+
+  /** Ends the permission, because the cluster lacks an entry that it had. */
+  noteLacked(index: number): void {
+    this.writer.continuity.noteLacked(index)
+    this.isGranted = false
+    this.problem = WENT_BACK
+    this.#renewAtMs = 0
   }
 
   /** Reads the whole location. Throws like renew(). */
@@ -64,8 +82,9 @@ export class WriterLease {
     const { archive, clock, cluster } = this.#deps
     try {
       const admitted = await ask()
+      if (admitted !== undefined) await requireKey(archive, admitted, cluster)
+      if (this.isUndone) throw new Refused(WENT_BACK, false)
       if (admitted === undefined) return admitted
-      await requireKey(archive, admitted, cluster)
       const { doubt } = admitted
       if (doubt !== null && this.problem === undefined)
         this.#tell('WARN', 'The cluster is not protected', { reason: doubt })

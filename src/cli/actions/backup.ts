@@ -78,7 +78,7 @@ export async function backup(context: CommandContext): Promise<void> {
     const stored = await store(incoming, location, run)
     const timeMs = Date.parse(parseBackupName(stored.name)?.createdAt ?? '')
     // The backup is complete without its mark.
-    await writer?.noteStored({ through: incoming.manifest.index, timeMs }).catch(() => {})
+    await writer?.noteStored({ through: incoming.manifest.index, timeMs }, incoming.manifest.span).catch(() => {})
     return stored
   })
   const removed = await prune(made.name, location, keep)
@@ -95,19 +95,27 @@ function warn({ output }: CommandContext, warning: string | null): void {
 /** Null if the location keeps no history of the cluster. Without an owner, the user may only have permission to write. */
 async function register(context: CommandContext, archive: Archive): Promise<LocationWriter | null> {
   const applicant = writerOf(context)
+  let isInDoubt = false
   try {
-    const page = must((await readPages(await context.http().open(CLUSTER.log, { local: true })))[0], 'there is a page')
-    const deps = { ...applicant, archive, cluster: shortClusterId(page.clusterId) }
+    const ask = async (local: boolean) =>
+      must((await readPages(await context.http().open(CLUSTER.log, { local })))[0], 'there is a page')
+    const page = await ask(true)
+    const applied = async (wanted: number) => {
+      isInDoubt = page.through < wanted
+      return { ...(isInDoubt ? await ask(false) : page), isCurrent: isInDoubt }
+    }
+    const deps = { ...applicant, applied, archive, cluster: shortClusterId(page.clusterId) }
     const node = page.node ?? { restore: null, restoreCluster: null, hasLocation: false }
     const isRestored = page.through >= SKIPPED_INDEXES_MIN
     const writer = deps.owner !== null || node.hasLocation || isRestored ? new LocationWriter(deps) : null
     const standing = await (writer?.admit(node) ?? survey(archive, { depth: 'sample', mayBeMissing: true }))
+    if (writer === null) await new LocationWriter(deps).requireContinuity(standing)
     await requireKey(archive, standing, deps.cluster)
     const isReplaced = standing.history.records.some(({ replaced }) => deps.cluster in replaced)
     if (writer !== null || isReplaced) warn(context, doubtAbout(standing, { ...deps, settings: node }))
     return writer
   } catch (error) {
-    if (applicant.owner !== null || error instanceof Refused) throw error
+    if (applicant.owner !== null || error instanceof Refused || isInDoubt) throw error
     return null
   }
 }

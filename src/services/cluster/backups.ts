@@ -3,8 +3,9 @@
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { encodeContentHead, encodeManifest, encodePiece } from '../../contract/backup-stream.ts'
-import type { BackupManifest } from '../../contract/backup-stream.ts'
+import type { BackupManifest, Span } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
+import { spanAt } from '../../archive/formats/spans.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../../state/snapshots/streamed-snapshot.ts'
@@ -32,6 +33,7 @@ export type BackupKind = 'backup' | 'base'
 export interface BackupServiceDeps extends CommonParts {
   /** See openWholeSnapshot(). */
   readonly snapshots: {
+    readonly spans: { readonly all: readonly Span[] }
     openSnapshot(
       kind: BackupKind,
       barrier: () => Promise<void>,
@@ -167,6 +169,7 @@ export class Backup {
       commandVersion: snapshot.commandVersion,
       index: snapshot.index,
       term: snapshot.term,
+      span: spanAt(deps.snapshots.spans.all, snapshot.index),
       lostValueCount: deps.reader.lostValueCount,
     }
   }

@@ -35,7 +35,7 @@ export interface LogFeedDeps extends Parts<'clock' | 'log' | 'replicator'> {
   readonly backup: Config['backup']
   /** The entries [from, to), as far as they fit. Undefined if the log does not have them. */
   readonly appliedEntries?: (from: number, to: number, sizeBytesMax: number) => readonly LogEntry[] | undefined
-  readonly snapshots: Pick<StateMachine, 'loaded'>
+  readonly snapshots: Pick<StateMachine, 'loaded' | 'spans'>
   readonly blobs: Pick<BlobService, 'awaitArchiver' | 'delayRemovals'>
 }
 
@@ -83,6 +83,7 @@ export class LogFeed {
     const end = {
       timeMs: through === index && !isLocal ? askedMs : timeBeforeLast(entries),
       stateHash: through === index ? stateHash : null,
+      spans: snapshots.spans.all.filter((span) => span.through >= Math.min(wanted ?? 0, index)),
     }
     const { location, restore, restoreCluster } = backup
     const archivedThrough = this.archiver?.through ?? 0

@@ -1,4 +1,5 @@
 // A cluster of the model, with its archiver and its backup job. A write is a number, and an object says which writes it has.
+import { text as textOf } from 'node:stream/consumers'
 import { backupName, parseBackupName } from '../../../src/archive/archive.ts'
 import type { Archive } from '../../../src/archive/archive.ts'
 import { objectName } from '../../../src/archive/catalog/log-catalog.ts'
@@ -10,6 +11,9 @@ import type { LocationWatch } from '../../../src/archive/writing/location-watch.
 import type { WriterDeps } from '../../../src/archive/writing/location-writer.ts'
 import { findLogEnd } from '../../../src/archive/writing/log-archiver.ts'
 import type { Clock } from '../../../src/base/clock.ts'
+import { spanAt } from '../../../src/archive/formats/spans.ts'
+import type { Span } from '../../../src/contract/backup-stream.ts'
+import { SpanTable } from '../../../src/state/span-table.ts'
 import type { Release, Writer } from './release.ts'
 
 export const NODES = ['node0', 'node1', 'node2']
@@ -27,6 +31,7 @@ export interface Content {
   readonly cluster: string
   readonly through: number
   readonly timeMs: number
+  readonly span?: Span | undefined
   /** Any one of them decrypts it. */
   readonly keys: readonly string[]
 }
@@ -80,6 +85,9 @@ export class Cluster {
     readonly isFile: boolean
   }[] = []
   #newestBackupMs = 0
+  /** Empty for nodes that do not know spans. */
+  readonly #spans = new SpanTable()
+  #state = { term: 1, timeMs: 0, hash: 0 }
 
   constructor(beginning: Beginning, values: Values, clock: Clock) {
     this.beginning = beginning
@@ -93,7 +101,36 @@ export class Cluster {
   }
 
   write(write: number, isFile: boolean): void {
-    this.#entries.push({ index: ++this.index, timeMs: this.clock.nowMs(), write, isFile })
+    this.#state = { ...this.#state, timeMs: this.clock.nowMs(), hash: this.#state.hash + write }
+    this.#entries.push({ index: this.#append(), timeMs: this.clock.nowMs(), write, isFile })
+  }
+
+  #append(): number {
+    const { hash, term, timeMs } = this.#state
+    this.#state = { term, timeMs, hash: Math.imul(hash + term + ++this.index, 0x9e3779b1) }
+    this.#spans.note(this.index, term, timeMs, this.#state.hash)
+    return this.index
+  }
+
+  elect(): void {
+    this.#spans.resume({ ...this.#state, index: this.index })
+    this.#state = { ...this.#state, term: this.#state.term + 1 }
+    this.#append()
+  }
+
+  /** A node with a new disk answers from now on. */
+  forgetSpans(): void {
+    this.#spans.resume({ ...this.#state, index: this.index }, [])
+  }
+
+  /** The same cluster on a copy of its volumes. */
+  snapshot(): Cluster {
+    const copy = new Cluster(this.beginning, this.values, this.clock)
+    copy.index = this.index
+    copy.#entries.push(...this.#entries)
+    copy.#state = this.#state
+    copy.#spans.resume({ ...this.#state, index: this.index }, this.#spans.all)
+    return copy
   }
 
   filesIn(after: number, through: number) {
@@ -122,7 +159,18 @@ export class Cluster {
 
   #writerDeps({ archive }: Program): WriterDeps {
     const { beginning, clock, id, values } = this
-    return { archive, clock, cluster: id, owner: values.owner, origins: async () => beginning.origins }
+    const deps = { archive, clock, cluster: id, owner: values.owner, origins: async () => beginning.origins }
+    if (this.#spans.all.length === 0) return deps
+    return {
+      ...deps,
+      applied: async () => ({ through: this.index, spans: this.#spans.all, isCurrent: true }),
+      async readSpans(_, { backups }) {
+        const end = (await findLogEnd(archive, id))?.end
+        const paths = [backups.at(-1)?.name ?? [], end ? `log/${objectName(end)}` : []].flat()
+        const texts = await Promise.all(paths.map((path) => archive.read(path).then(textOf, () => '{}')))
+        return texts.flatMap((text) => contentOf(text).span ?? [])
+      },
+    }
   }
 
   #store(
@@ -131,7 +179,7 @@ export class Cluster {
     { through, timeMs }: Omit<Content, 'cluster' | 'keys'>,
     keys = program.keys(),
   ) {
-    const content = JSON.stringify({ cluster: this.id, through, timeMs, keys })
+    const content = JSON.stringify({ cluster: this.id, through, timeMs, keys, span: spanAt(this.#spans.all, through) })
     return program.put(path, keys.length > 0 ? AGE_HEADER + content : content)
   }
 
@@ -153,7 +201,7 @@ export class Cluster {
   async archive(program: Program): Promise<void> {
     const { choice } = this.values
     const archiver = (this.archiver ??= await this.#startArchiver(program))
-    const position = { through: ++this.index, timeMs: this.clock.nowMs() }
+    const position = { through: this.#append(), timeMs: this.clock.nowMs() }
     if (!(await this.#ask(archiver.writer))) return
     const keys = program.release.rereadsKeys ? program.keys() : archiver.keysAtStart
     const { stored } = archiver
@@ -169,7 +217,8 @@ export class Cluster {
       archiver.base = { timeMs: position.timeMs, keys: keys.join() }
     }
     // It leaves a mark once a minute.
-    if (position.through % 3 === 0) await archiver.writer.noteStored(position)
+    if (position.through % 3 === 0)
+      await archiver.writer.noteStored(position, spanAt(this.#spans.all, position.through))
   }
 
   async #startArchiver(program: Program): Promise<Archiver> {
@@ -191,13 +240,13 @@ export class Cluster {
   }
 
   /** What the default leader does while no archiver is storing. */
-  async look(program: Program): Promise<void> {
+  async look(program: Program): Promise<string | null | undefined> {
     if (this.watch === undefined) {
       const watch = program.release.watch?.(this.#writerDeps(program), this.values)
       for (const nodeId of NODES) await watch?.noteStart(nodeId)
       this.watch = watch
     }
-    await this.watch?.look()
+    return (await this.watch?.look())?.problem
   }
 
   async backUp(program: Program, keep: number): Promise<void> {
@@ -213,7 +262,10 @@ export class Cluster {
     await this.#store(program, name, position)
     choice.isFresh = false
     this.#newestBackupMs = position.timeMs
-    await writer.noteStored({ ...position, timeMs: Date.parse(parseBackupName(name)?.createdAt ?? '') })
+    await writer.noteStored(
+      { ...position, timeMs: Date.parse(parseBackupName(name)?.createdAt ?? '') },
+      spanAt(this.#spans.all, position.through),
+    )
     await program.release.prune(program.archive, this.id, keep)
   }
 
@@ -232,6 +284,7 @@ export class Cluster {
       log: {
         through,
         timeMs,
+        spans: this.#spans.all.length > 0 ? this.#spans.all : undefined,
         page: async (after) =>
           after < truncatedThrough ? null : { after, through, files: this.filesIn(after, through) },
         copyFiles: (files) => this.#copyFiles(program, files),

@@ -5,6 +5,7 @@ import type { Cluster, Values } from './cluster.ts'
 import { Violation } from './ledger.ts'
 import type { Release } from './release.ts'
 import { playReplacement } from './replacement.ts'
+import { playSnapshots } from './snapshots.ts'
 import { TICK_MS, World } from './world.ts'
 import type { Founder } from './world.ts'
 
@@ -37,7 +38,7 @@ const FAULTS = [
   'damage',
   'long log',
 ] as const
-export type Fault = (typeof FAULTS)[number]
+export type Fault = (typeof FAULTS)[number] | 'volume snapshots'
 
 export interface Scenario {
   readonly seed: number
@@ -45,12 +46,14 @@ export interface Scenario {
   readonly releases: readonly Release[]
   /** Default: a random half. */
   readonly faults?: readonly Fault[]
+  /** In addition to those. */
+  readonly also?: readonly Fault[]
 }
 
 /** Resolves with the rule that was broken, whose message tells the whole story, or with null. */
-export async function runScenario({ faults, releases, seed }: Scenario): Promise<Violation | null> {
+export async function runScenario({ also = [], faults, releases, seed }: Scenario): Promise<Violation | null> {
   const world = new World(seed, must(releases[0], 'there is a release'))
-  const chosen = faults ?? FAULTS.filter(() => world.chance(40))
+  const chosen = [...(faults ?? FAULTS.filter(() => world.chance(40))), ...also]
   try {
     await new Story(world, releases, chosen).run()
     return null
@@ -123,6 +126,7 @@ class Story {
       'back in time': () => this.#goBack(),
       copy: () => this.#copy(),
       move: () => this.#move(),
+      'volume snapshots': async () => void (this.#current = await playSnapshots(world, this.#current)),
       comeback: () => this.#bringBack(),
       replacement: async () => void (this.#current = await playReplacement(world, this.#current, () => this.#work())),
     }
@@ -134,6 +138,8 @@ class Story {
       world.stallChance = this.#faults.includes('stalls') ? 15 : 0
       const [name, step] = must(world.pick(steps), 'there are steps')
       world.trace.push(name)
+      if (this.#faults.includes('volume snapshots') && world.chance(30)) this.#current.elect()
+      if (this.#faults.includes('volume snapshots') && world.chance(5)) this.#current.forgetSpans()
       await step()
       if (world.isTroubled && world.chance(50)) await this.#recover()
     }

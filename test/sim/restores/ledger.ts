@@ -15,6 +15,7 @@ export type Rule =
   | 'reused revision'
   | 'silent loss'
   | 'false alarm'
+  | 'joined histories'
 
 export class Violation extends Error {
   readonly rule: Rule

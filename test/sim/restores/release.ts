@@ -16,6 +16,7 @@ import type { WriterDeps } from '../../../src/archive/writing/location-writer.ts
 import { removeSurplus } from '../../../src/archive/writing/retention.ts'
 import { WriterLease } from '../../../src/archive/writing/writer-lease.ts'
 import type { Clock } from '../../../src/base/clock.ts'
+import type { Span } from '../../../src/contract/backup-stream.ts'
 
 export interface FounderDeps {
   readonly settings: BootstrapSettings
@@ -36,7 +37,7 @@ export interface Writer {
   mayWrite(settings: RestoreSettings): Promise<boolean>
   /** What the operator is told. */
   readonly problem: string | undefined
-  noteStored(position: Position): Promise<void>
+  noteStored(position: Position, span?: Span): Promise<void>
 }
 
 export interface Release {
@@ -76,7 +77,7 @@ export const CURRENT: Release = {
       get problem() {
         return lease.problem
       },
-      noteStored: (position) => lease.writer.noteStored(position),
+      noteStored: (position, span) => lease.writer.noteStored(position, span),
     }
   },
   // It would, but nothing may depend on that.

@@ -96,6 +96,8 @@ export class World {
   fileChance = 0
   /** Objects are damaged around a replacement. */
   hasDamage = false
+  /** The volumes of this cluster went back in time. */
+  undoneId: string | undefined
   /** Something has happened that can make a restore wait with good reason. */
   isTroubled = false
   /** A person must choose between two lines. This excuses nothing but a wait. */
@@ -132,6 +134,7 @@ export class World {
 
   #noteWrite(path: string): void {
     this.trace.push(`    put ${path}`)
+    if (path.endsWith('.undone') && !path.includes(`/${this.undoneId}-`)) throw new Violation('false alarm', path)
     const cluster = this.ledger.note(path)
     const id = /(\w{8})-.*\.(log|base|alive)$/.exec(path)?.[1]
     if (id !== undefined) {

@@ -16,7 +16,7 @@ test.each([
       readBarrier: async () => {},
       status: () => ({ clusterId: 'bbbbbbbb-1', quarantined: null }),
     },
-    snapshots: { loaded: { applied: { index: 100, stateHash: 0 } } },
+    snapshots: { spans: { all: [] }, loaded: { applied: { index: 100, stateHash: 0 } } },
   } as unknown as LogFeedDeps)
   await feed.page({ after: 5, archivedCluster, archivedIndex: null, archivedMs: null, problem: null, isLocal: false })
   expect(feed.gapMs).toBe(gapMs)
@@ -28,7 +28,7 @@ test('protection is unknown while a new archiver looks for its base', async () =
     backup: { archiveLog: true, location: null, restore: null, restoreCluster: null },
     blobs: {},
     replicator: { wallTimeMs: 1_000, status: () => ({ clusterId: 'aaaaaaaa', quarantined: null }) },
-    snapshots: { loaded: { applied: { index: 9, stateHash: 1 } } },
+    snapshots: { spans: { all: [] }, loaded: { applied: { index: 9, stateHash: 1 } } },
   } as unknown as LogFeedDeps & ProtectionDeps
   const logFeed = new LogFeed(deps)
   const protection = new ProtectionService({ ...deps, logFeed })
