@@ -1,15 +1,17 @@
 #!/usr/bin/env bash
-# Recovers a cluster after the disks of most nodes were lost for good. Finds the surviving disk with the latest data, turns its node into a
-# new cluster, and starts the other nodes with empty disks. Stops at the first error and says what to do. You can run it again.
+# Recovers a cluster after the disks of most nodes were lost for good, or all were restored from snapshots. Finds the disk with the latest
+# data, turns its node into a new cluster, and starts the other nodes with empty disks. Stops at the first error and says what to do. You
+# can run it again.
 set -euo pipefail
 
-usage="k8s/recover.sh [options]: continue with the data that survived the loss of most disks
+usage="k8s/recover.sh [options]: continue with the data that survived the loss of most disks, or with volume snapshots
   -n, --namespace NAME   (default insi)
   --release NAME         (default insi)
   --confirm CLUSTER      recover this cluster; without this option, only show what would survive
   --lost NODE            ignore and delete the disk of this node if it cannot be read; can be repeated
   --timeout SECONDS      time limit for reading each disk (default: none, once its pod has started)
-The script stops all nodes to read their disks. It refuses to recover a cluster that still works, or that most disks still belong to.
+The script stops all nodes to read their disks. It refuses to recover a cluster that still works. If most disks still belong to the
+cluster, it continues only if you confirm that they are snapshots (docs/RESTORE.md).
 Needs kubectl. If Argo CD or Flux applies the manifests, suspend the sync first (docs/GITOPS.md)."
 namespace=insi release=insi confirmed='' lost='' timeout=''
 refuse() { printf '%s\n\n%s\n' "$1" "$usage" >&2; exit 2; }
@@ -66,7 +68,8 @@ for node in $pods; do
   kube exec "$node" --container insi -- insic --config /etc/insi/cluster.yaml --root cluster status >/dev/null 2>&1 || result=$?
   # 0: everything works. 3: some nodes are down, but the others have a leader. 4: there is no quorum.
   case $result in
-    0 | 3) stop "The cluster still has a leader, so there is nothing to recover. It gives nodes with new disks a copy of the data by itself." ;;
+    0 | 3) stop "The cluster still has a leader, so there is nothing to recover. It gives nodes with new disks a copy of the data by itself." \
+      "Only if all disks were restored from snapshots, stop the nodes, and run this script again: $scale_down" ;;
     4) ;;
     *)
       ready=$(json "pod/$node" '{.status.conditions[?(@.type=="Ready")].status}')
@@ -89,8 +92,7 @@ else
     "Only if the cluster has worked since, forget that recovery: kubectl -n $namespace annotate statefulset $set insi.io/recovering-"
   note "insi.io/recovering-replicas=$replicas"
 fi
-[ -n "$replicas" ] || stop "All nodes are stopped. Start them first: kubectl -n $namespace scale statefulset/$set --replicas=3"
-start="To start the nodes again: kubectl -n $namespace scale statefulset/$set --replicas=$replicas"
+start="To start the nodes again: kubectl -n $namespace scale statefulset/$set --replicas=${replicas:-COUNT}"
 kube scale statefulset "$set" --replicas=0 >/dev/null
 deadline=$((SECONDS + 180))
 while :; do
@@ -123,15 +125,27 @@ if [ "$current" = "$abandoned" ]; then
     fi
   done
   [ -n "$nodes" ] || stop "There are no disks. Restore a backup: see docs/KUBERNETES-BACKUP.md."
-  reports=$(printf '%s' "$reports" | base64 | tr -d '\n')
-  ask '' "echo $reports | base64 -d | $insid choose-survivor --ignore-former $nodes" ||
+  encoded=$(printf '%s' "$reports" | base64 | tr -d '\n')
+  for_snapshots='the newest: insid recover-alone --as ([^ ]+) --confirm ([[:graph:]]+)'
+  if ask '' "echo $encoded | base64 -d | $insid choose-survivor --ignore-former $nodes"; then
+    echo "$pod_log"
+    read -r survivor current <<<"$output"
+  elif [[ $pod_log =~ $for_snapshots ]]; then
+    survivor=${BASH_REMATCH[1]} current=${BASH_REMATCH[2]}
+    [ "$confirmed" = "snapshots-of-$current" ] ||
+      stop "${pod_log/"${BASH_REMATCH[0]}"/the newest, $survivor. All other disks will be deleted.}" \
+        "To do that, run this script again with: --confirm snapshots-of-$current" "Nothing was deleted. $start"
+    sed -n '/^ /p' <<<"$pod_log"
+  else
     stop "$pod_log" "Nothing was deleted. Only if a disk cannot be read or belongs to another cluster, --lost NODE ignores and deletes it." "$start"
-  echo "$pod_log"
-  read -r survivor current <<<"$output"
+  fi
   abandoned=$current
+  # The nodes were stopped by hand, so only the disk knows how many there were.
+  [ -n "$replicas" ] || replicas=$(awk -F '"role":' "/\"nodeId\":\"$survivor\"/ { if (NF > 1) print NF - 1 }" <<<"$reports")
 fi
 [[ -n $current && " $claims " == *" data-$survivor "* ]] || stop "The pod $pod returned no result. Run this script again."
-if [ "$confirmed" != "$abandoned" ]; then
+[ -n "$replicas" ] || stop "The disk of $survivor does not say how many nodes there were. Start them, and run this script again." "$start"
+if [ "${confirmed#snapshots-of-}" != "$abandoned" ]; then
   stop "" "$survivor has the latest data. Writes that were not copied to its disk will be lost." \
     "All other disks will be deleted, including those of former members, because they cannot join the new cluster." \
     "If the lost disks can be repaired, repair them instead. $start" \
@@ -139,7 +153,7 @@ if [ "$confirmed" != "$abandoned" ]; then
 fi
 
 echo "4/4 continue with the data of $survivor"
-note "insi.io/recovering=$survivor/$abandoned"
+note "insi.io/recovering=$survivor/$abandoned" "insi.io/recovering-replicas=$replicas"
 # A disk gets its new ID first, so an interrupted recovery has to be repeated.
 ask "$survivor" "$insid recover-alone --as $survivor --confirm $current" || stop "$pod_log" "$survivor was not recovered. Nothing was deleted."
 read_id "$survivor"

@@ -1,4 +1,5 @@
-// Decides which disk a cluster continues with after it has lost its quorum, or why it must not be recovered. Has no side effects.
+// Decides which disk a cluster continues with after a quorum loss or a restore of snapshots, or why it must not be recovered. Has no side
+// effects.
 import { z } from 'zod'
 import { majorityOf } from '../raft/quorum.ts'
 import { nodeIdOf } from '../replication/membership/peers.ts'
@@ -10,6 +11,8 @@ const DATA = z.object({
   lastIndex: z.number(),
   /** Null if the log is so damaged that they are unknown. */
   members: z.array(z.object({ id: z.string(), role: z.string() })).nullable(),
+  /** Files whose content has not been copied to this disk. Undefined if that is unknown. */
+  missingFileCount: z.number().optional(),
 })
 
 /** What a disk contains. `data` is null if it is empty. */
@@ -44,7 +47,13 @@ export function chooseSurvivor(
   // The configuration can be outdated, so a disk that it lacks may have the latest data.
   const disks = all
     .filter(({ clusterId }) => clusters.has(clusterId))
-    .toSorted((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || +isConfigured(b) - +isConfigured(a))
+    .toSorted(
+      (a, b) =>
+        b.lastTerm - a.lastTerm ||
+        b.lastIndex - a.lastIndex ||
+        (a.missingFileCount ?? 0) - (b.missingFileCount ?? 0) ||
+        +isConfigured(b) - +isConfigured(a),
+    )
   const [newest] = disks
   const members = disks.find((disk) => disk.members !== null)?.members ?? null
   const current = new Set([...configured, ...(members ?? []).map(({ id }) => nodeIdOf(id))])
@@ -65,13 +74,17 @@ export function chooseSurvivor(
   const voterCount = (voters ?? configured).length
   if (intact.length < majorityOf(voterCount)) return { findings, survivor: newest }
   const names = intact.map(({ nodeId }) => nodeId).toSorted()
+  // Disks do not show that they have all gone back in time, so a person decides. k8s/recover.sh reads the command.
   return refused(
-    `${names.length} of ${voterCount} voters still have their data, which is enough. Start ${names.join(', ')}, and nothing is lost.`,
+    `${names.length} of ${voterCount} voters still have their data, which is enough. Start ${names.join(', ')}, and nothing is lost.
+Only if the disks were restored from snapshots, continue with the newest: insid recover-alone --as ${newest.nodeId} --confirm ${newest.clusterId}`,
   )
 }
 
 function contentOf(report: DiskReport | undefined): string {
   if (report === undefined) return 'not read'
   const { data } = report
-  return data === null ? 'no data' : `cluster ${data.clusterId}, up to entry ${data.lastIndex} of term ${data.lastTerm}`
+  if (data === null) return 'no data'
+  const missing = data.missingFileCount ? `, missing files: ${data.missingFileCount}` : ''
+  return `cluster ${data.clusterId}, up to entry ${data.lastIndex} of term ${data.lastTerm}${missing}`
 }

@@ -1,5 +1,5 @@
-// Recovers from permanent quorum loss. A stopped node continues alone as a new cluster with the data it has. The other members may still be
-// running somewhere. The new cluster ID keeps them out, because peers of different clusters reject each other.
+// Recovers from permanent quorum loss, or from volume snapshots. A stopped node continues alone as a new cluster with the data it has. The
+// other members may still be running somewhere. The new cluster ID keeps them out, because peers of different clusters reject each other.
 import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
@@ -13,7 +13,9 @@ import type { SegmentedLog } from '../replication/log/segmented-log.ts'
 import { alignLogWithState } from '../replication/membership/bootstrap.ts'
 import type { NodeIdentity } from '../replication/membership/identity.ts'
 import { hasSetAside } from '../replication/membership/repair-record.ts'
+import { allBlobs, contentNameOf } from '../services/blobs/blob-storage.ts'
 import type { StateMachine } from '../state/state-machine.ts'
+import { hasContent } from '../storage/blob-files.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
 import { endSetAside } from '../storage/set-aside.ts'
 import type { DiskReport } from './choose-survivor.ts'
@@ -44,6 +46,8 @@ export interface Recovery {
   readonly plan: RecoveryPlan
   /** Null if `isConfirmed` returned false and nothing was changed. */
   readonly newClusterId: string | null
+  /** Only counted if nothing was changed. */
+  readonly missingFileCount?: number | undefined
 }
 
 /**
@@ -59,8 +63,8 @@ export async function recoverNode(
   const node = restoredNode(config, nodeId)
   const { directory } = node
   const recover = async (): Promise<Recovery> => {
-    const preview = await withCopy(directory, (copy) => recoverData({ ...node, directory: copy }, false, onProgress))
-    return isConfirmed(preview.plan) ? recoverData(node, true, onProgress) : preview
+    const preview = await withCopy(directory, (copy) => recoverData(node, copy, onProgress))
+    return isConfirmed(preview.plan) ? recoverData(node, null, onProgress) : preview
   }
   return whileLocked(directory, `the recovery of ${nodeId}`, async (disk) => {
     return recover().catch(async (error: unknown) => {
@@ -76,8 +80,9 @@ export async function recoverNode(
 /** Says what the disk of a stopped node contains. Rejects like recoverNode(), except if the node has never been a member. */
 export async function describeDisk(config: Config, nodeId: string, onProgress?: OnProgress): Promise<DiskReport> {
   try {
-    const { members, ...rest } = (await recoverNode(config, nodeId, () => false, onProgress)).plan
-    return { nodeId, data: { ...rest, members: members?.map(({ id, role }) => ({ id, role })) ?? null } }
+    const { missingFileCount, plan } = await recoverNode(config, nodeId, () => false, onProgress)
+    const members = plan.members?.map(({ id, role }) => ({ id, role })) ?? null
+    return { nodeId, data: { ...plan, members, missingFileCount } }
   } catch (error) {
     if (error instanceof NoClusterError) return { nodeId, data: null }
     throw error
@@ -87,11 +92,10 @@ export async function describeDisk(config: Config, nodeId: string, onProgress?: 
 /** The data of another node or of a newer release has the same error code, but must never pass as an empty disk. */
 class NoClusterError extends InsiError {}
 
-async function recoverData(
-  { directory, nodeId, raftAddress }: RestoredNode,
-  isConfirmed: boolean,
-  onProgress: OnProgress,
-): Promise<Recovery> {
+/** With a `copy` of the log and the state, only makes the plan. */
+async function recoverData(node: RestoredNode, copy: string | null, onProgress: OnProgress): Promise<Recovery> {
+  const { nodeId, raftAddress } = node
+  const directory = copy ?? node.directory
   const disk = new NodeDisk(directory)
   const closers: (() => Promise<void>)[] = []
   try {
@@ -104,7 +108,7 @@ async function recoverData(
     if (log !== null) closers.push(() => log.close())
     const remains = log === null ? await readRemains(disk, LOG_DIRECTORY, state.appliedIndex) : null
     const plan = log === null ? planWithout(must(remains, 'it was read'), identity, state) : planRecovery(identity, log)
-    if (!isConfirmed) return { plan, newClusterId: null }
+    if (copy !== null) return { plan, newClusterId: null, missingFileCount: await countMissingFiles(state, node) }
     // The new ID comes first, so that there are never two clusters with the same one. The state makes the node the only member. If the
     // process is killed in between, the node has no quorum until this is repeated.
     const newClusterId = systemRandom.uuid()
@@ -130,6 +134,19 @@ async function recoverData(
     return { plan, newClusterId }
   } finally {
     for (const close of closers.toReversed()) await close()
+  }
+}
+
+/** Undefined if the files cannot be listed, which must not prevent a recovery. */
+async function countMissingFiles(state: StateMachine, { directory }: RestoredNode): Promise<number | undefined> {
+  let count = 0
+  try {
+    for await (const { blob } of allBlobs(state.reader)) {
+      if (!(await hasContent(directory, contentNameOf(blob.contentId)))) count += 1
+    }
+    return count
+  } catch {
+    return undefined
   }
 }
 

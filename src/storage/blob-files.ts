@@ -157,6 +157,11 @@ export class BlobFiles {
   }
 }
 
+/** Unlike BlobFiles.open(), changes nothing in `root`. */
+export async function hasContent(root: string, contentId: string): Promise<boolean> {
+  return (await fs.stat(path.join(root, CONTENT, contentId)).catch(missingAsUndefined)) !== undefined
+}
+
 /** Complete content that is open for reading. It stays readable even if it is removed. */
 class Content {
   readonly sizeBytes: number

@@ -83,13 +83,12 @@ test(
 test(
   'if all pods are stopped, an upgrade fails instead of silently leaving them stopped',
   async () => {
-    const copyDisks = documented('Disks')[1] ?? ''
-    const [stop = '', start = ''] = copyDisks.split(/^.* get pvc\n/m)
-    await bash(stop)
+    await release.scale(0)
+    await release.serversGone()
     await expect(changeOption('config.logging.level=info')).rejects.toThrow(
       'all nodes are stopped, and this upgrade would not start them',
     )
-    await bash(start)
+    await release.scale(3)
     await release.settled(3)
     await changeOption('config.logging.level=info')
     await release.rolledOut()

@@ -158,7 +158,7 @@ export function buildProgram(setExitCode: (code: number) => void): Command {
     )
   program
     .command('recover-alone')
-    .description('turn a stopped node into a new cluster after most disks were lost')
+    .description('turn a stopped node into a new cluster after disks were lost or restored')
     .option('--confirm <cluster>', 'the ID of the cluster to abandon; without it, nothing is changed')
     .action(exitWith((flags) => runConfirmed('recover-alone', flags)))
   program

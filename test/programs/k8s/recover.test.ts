@@ -166,3 +166,30 @@ test('reading a disk can take hours', async () => {
   expect(await runScript(release, COMMAND)).toMatchObject({ code: 0, output: expect.stringContaining('step 5') })
   expectRecovered(release)
 })
+
+describe('snapshots', () => {
+  const command = 'recover.sh --confirm snapshots-of-old'
+  function restored(): BrokenRelease {
+    const release = releaseWith({ disks: ['insi-0', 'insi-1'], replicas: 0, pods: [] })
+    release.data.set('insi-0', dataOf('insi-0', 80, THREE))
+    return release
+  }
+
+  test.each(['recover.sh', COMMAND, `${command}er`])('are not recovered by %s', async (other) => {
+    const release = restored()
+    const { code, output } = await runScript(release, other)
+    expect([code, release.recovered]).toEqual([1, ''])
+    expect(output).toContain('--confirm snapshots-of-old\n')
+  })
+
+  test('do not justify stopping a cluster that works', async () => {
+    const release = releaseWith({ status: 0 })
+    expect([(await runScript(release, command)).code, release.replicas]).toEqual([1, 3])
+  })
+
+  test('continue with the newest disk and as many nodes as it knows, also after an interruption', () =>
+    withEveryFault(restored, command, async (release, { code }) => {
+      if (code !== 0 && release.replicas === 0) expect(await runScript(release, command)).toMatchObject({ code: 0 })
+      expectRecovered(release)
+    }), TEST_TIMEOUT_MS)
+})

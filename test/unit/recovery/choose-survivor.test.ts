@@ -80,3 +80,14 @@ test('a mistyped, missing or repeated name prevents a choice', () => {
     refusal: expect.stringContaining('once'),
   })
 })
+
+test('for snapshots, the refusal names the newest disk, but only if all were read', () => {
+  const disks = [disk('n0', 80, THREE), disk('n1', 90, THREE)]
+  expect(outcome([...disks, disk('n2', 85, THREE)])).toContain('recover-alone --as n1 --confirm c')
+  expect(outcome([disk('n0', 80, ['n0'])], ['n0'])).toContain('recover-alone --as n0 --confirm c')
+  expect(outcome([...disks, 'n2'])).not.toContain('recover-alone')
+})
+
+test('if the logs are equal, the disk with more files wins', () => {
+  expect(outcome([disk('n0', 90, FIVE, { missingFileCount: 2 }), disk('n1', 90, FIVE)], FIVE)).toBe('n1')
+})
