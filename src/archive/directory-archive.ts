@@ -1,20 +1,19 @@
 // Stores backups as files in a directory. A file gets its name once it is complete and durable.
 import { once } from 'node:events'
 import { constants, createWriteStream, promises as fs } from 'node:fs'
-import { access, mkdir, open, opendir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { access, open, opendir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import { systemClock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
-import { missingAsUndefined, syncDirectory } from '../base/files.ts'
+import { makeDirectory, missingAsUndefined, syncDirectory } from '../base/files.ts'
 import { systemRandom } from '../base/random.ts'
 import { ArchiveError, BATCH_NAMES_MAX, FOLDERS_MAX, byAge, parseBackupName } from './archive.ts'
 import type { Archive, Listing, StoredBackup } from './archive.ts'
 
 /** Private, because a backup contains all data. */
 const FILE_MODE = 0o600
-const DIRECTORY_MODE = 0o700
 
 /** A backup that stalls fails, so a file that has not changed for this long was left behind by a process that died. */
 const PARTIAL_AGE_MAX_MS = 86_400_000
@@ -43,7 +42,7 @@ export class DirectoryArchive implements Archive {
     const temporary = this.#temporaryFile()
     const problem = `${this.#directory} cannot be written to`
     const stream = await wrapErrors(problem, async () => {
-      await mkdir(this.#directory, { recursive: true, mode: DIRECTORY_MODE })
+      await makeDirectory(this.#directory)
       await this.#removeStale()
       const file = createWriteStream(temporary, { mode: FILE_MODE, flush: true })
       await once(file, 'open')
@@ -68,7 +67,7 @@ export class DirectoryArchive implements Archive {
     const temporary = this.#temporaryFile()
     const writeNew = (file: string) => writeFile(file, text, { flag: 'wx', mode: FILE_MODE, flush: true })
     return wrapErrors(`${this.#directory} cannot be written to`, async () => {
-      await mkdir(this.#directory, { recursive: true, mode: DIRECTORY_MODE })
+      await makeDirectory(this.#directory)
       try {
         await writeNew(temporary)
         // Without hard links, there is still only one winner, but a reader can see its file before it is complete.

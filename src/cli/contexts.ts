@@ -1,7 +1,8 @@
 // The user's contexts, which are named clusters with an address and an API key: their file, and the commands that change it.
-import { mkdir, readFile, realpath, rename, stat, writeFile } from 'node:fs/promises'
+import { readFile, realpath, stat } from 'node:fs/promises'
 import path from 'node:path'
 import { messageOf } from '../base/errors.ts'
+import { makeDirectory, replaceFile } from '../base/files.ts'
 import type { Environment } from '../config/overrides.ts'
 import { apiKeyIn, secretOf } from '../config/secret-text.ts'
 import { textFlag } from './arguments.ts'
@@ -10,8 +11,6 @@ import type { CommandContext } from './command.ts'
 import type { GlobalOptions } from './command-line.ts'
 import { orRemark } from './output.ts'
 
-const FILE_MODE = 0o600
-const FOLDER_MODE = 0o700
 /** The permissions of everyone except the owner. */
 const OTHERS = 0o077
 
@@ -66,12 +65,10 @@ async function readContexts(environment: Environment): Promise<Contexts> {
 async function writeContexts(environment: Environment, contexts: Contexts): Promise<void> {
   const file = pathOf(environment)
   if (file === undefined) throw new CommandFailure(['Error: HOME is not set, so contexts cannot be saved'])
-  await mkdir(path.dirname(file), { recursive: true, mode: FOLDER_MODE })
+  await makeDirectory(path.dirname(file))
   // The file may be a link into a folder with dotfiles.
   const target = await realpath(file).catch(() => file)
-  const draft = `${target}.${process.pid}`
-  await writeFile(draft, `${JSON.stringify(contexts, null, 2)}\n`, { mode: FILE_MODE })
-  await rename(draft, target)
+  await replaceFile(target, `${JSON.stringify(contexts, null, 2)}\n`)
 }
 
 /** The context with this name. Throws CommandFailure if there is none. */

@@ -1,9 +1,9 @@
 // The secret that an installation creates if its configuration says `instanceSecret: generated`. It is stored next to the data.
 import { existsSync } from 'node:fs'
-import { link, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { link, readFile, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { messageOf } from '../base/errors.ts'
-import { syncDirectory } from '../base/files.ts'
+import { makeDirectory, syncDirectory } from '../base/files.ts'
 import { systemRandom } from '../base/random.ts'
 import { hasCluster } from './existing-data.ts'
 import { ConfigError } from './faults.ts'
@@ -49,7 +49,7 @@ export async function withOwnSecret(loaded: LoadedConfig): Promise<LoadedConfig>
 
 /** If several nodes start at the same time, the first one wins. The file is synced, because the data is useless without the secret. */
 async function create(file: string, secret: string): Promise<void> {
-  await mkdir(path.dirname(file), { recursive: true, mode: DIRECTORY_MODE })
+  await makeDirectory(path.dirname(file), DIRECTORY_MODE)
   const draft = `${file}.${Buffer.from(systemRandom.bytes(4)).toString('hex')}`
   await writeFile(draft, secret, { mode: FILE_MODE, flush: true })
   try {

@@ -51,7 +51,7 @@ export async function salvage(
     const found = { losses, lossCount, isIncomplete, isExact, faults: copied.faults, reportFile }
     if (!isAccepted(found)) return { ...found, isDone: false }
     if (isLossless(found)) stores.dropDamaged()
-    if (lossCount > 0) await writeFile(reportFile, `${losses.join('\n')}\n`, { mode: 0o600 })
+    if (lossCount > 0) await writeFile(reportFile, `${losses.join('\n')}\n`, { mode: 0o600, flush: true })
     await stores.commitReplacement()
     return { ...found, isDone: true }
   } finally {

@@ -92,6 +92,31 @@ export class BlobFiles {
     return new Content(handle, size, sums === undefined ? null : BlockSums.decode(sums, size))
   }
 
+  async restoreChecksums(
+    contentId: string,
+    sha256: Uint8Array,
+    afterPiece: (sizeBytes: number) => Promise<void>,
+  ): Promise<void> {
+    const content = await this.open(contentId)
+    try {
+      if (content === undefined || content.hasChecksums) return
+      const [sums, hash] = [new BlockSummer(), createHash('sha256')]
+      for (let at = 0; at < content.sizeBytes; at += BLOCK_BYTES) {
+        const block = await content.read(at, BLOCK_BYTES)
+        if (block === null) return
+        sums.add(block)
+        hash.update(block)
+        await afterPiece(block.length)
+      }
+      if (!hash.digest().equals(sha256)) return
+      await writeSums(this.#sumsPath(contentId), sums)
+      // The content may have been removed while it was being read.
+      if (!(await hasContent(this.#root, contentId))) await fs.rm(this.#sumsPath(contentId), { force: true })
+    } finally {
+      await content?.close()
+    }
+  }
+
   /** Resolves with whether the content is still linked under a blob's name. */
   async remove(contentId: string): Promise<boolean> {
     const file = this.#contentPath(contentId)
@@ -174,6 +199,10 @@ class Content {
     this.#handle = handle
     this.sizeBytes = sizeBytes
     this.#sums = sums
+  }
+
+  get hasChecksums(): boolean {
+    return this.#sums !== null
   }
 
   /** The bytes [offset, offset + length), or fewer at the end. Null if they are damaged. */
@@ -273,8 +302,7 @@ class NewContent {
     await fs.rename(this.#file + UNFINISHED, this.#file)
     this.#isRenamed = true
     await syncDirectory(path.dirname(this.#file))
-    // The content can be read without its checksums, so they do not have to be durable.
-    await fs.writeFile(this.#sumsFile, this.#sums.encode(), { mode: FILE_MODE }).catch(() => {})
+    await writeSums(this.#sumsFile, this.#sums)
   }
 
   /** Removes what was written. Call this instead of finish(), or after it has failed. Keeps an older copy, even if it is damaged. */
@@ -282,6 +310,14 @@ class NewContent {
     await this.#handle.close().catch(() => {})
     await fs.rm(this.#isRenamed ? this.#file : this.#file + UNFINISHED, { force: true })
   }
+}
+
+/** Never rejects, because the content can be read without its checksums until restoreChecksums() succeeds. */
+function writeSums(file: string, sums: BlockSummer): Promise<void> {
+  return fs
+    .writeFile(file, sums.encode(), { mode: FILE_MODE, flush: true })
+    .then(() => syncDirectory(path.dirname(file)))
+    .catch(() => {})
 }
 
 /** Empty if the process ended before the file was complete. */

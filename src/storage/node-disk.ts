@@ -4,13 +4,12 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { assert } from '../base/assert.ts'
-import { missingAsUndefined, syncDirectory } from '../base/files.ts'
+import { makeDirectory, missingAsUndefined, syncDirectory } from '../base/files.ts'
 import type { Disk, DiskFile, OpenOptions } from './disk.ts'
 import { diskSpaceOf } from './disk-space.ts'
 import type { DiskSpace } from './disk-space.ts'
 
 const FILE_MODE = 0o600
-const DIRECTORY_MODE = 0o700
 
 const openFile = promisify(fs.open)
 const closeFile = promisify(fs.close)
@@ -31,11 +30,7 @@ export class NodeDisk implements Disk {
   }
 
   async makeDirectory(directory: string): Promise<void> {
-    const target = this.#resolve(directory)
-    const first = await fs.promises.mkdir(target, { recursive: true, mode: DIRECTORY_MODE })
-    if (first === undefined) return
-    // The names of all new directories must become durable in their parents.
-    for (let at = target; at.length >= first.length; at = path.dirname(at)) await syncDirectory(path.dirname(at))
+    await makeDirectory(this.#resolve(directory))
   }
 
   async open(file: string, options: OpenOptions): Promise<DiskFile> {

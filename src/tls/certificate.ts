@@ -4,11 +4,11 @@
 // kept until they expire, because such clients would reject any other certificate.
 import { X509Certificate, createPrivateKey, sign, verify } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { Clock } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
-import { systemRandom } from '../base/random.ts'
+import { makeDirectory, replaceFile, syncDirectory } from '../base/files.ts'
 import type { Config } from '../config/config.ts'
 import { ConfigError } from '../config/faults.ts'
 import { checkPair } from './certificate-check.ts'
@@ -24,7 +24,6 @@ const VALID_DAYS = 820
 const AUTHORITY_VALID_DAYS = 3_650
 const MS_PER_DAY = 86_400_000
 const KEY_FILE_MODE = 0o600
-const DIRECTORY_MODE = 0o700
 
 /**
  * Returns null if the listeners use plain HTTP. A generated certificate is stored in `directory`, or in insiHome/keys if the configuration
@@ -48,7 +47,7 @@ export async function loadCertificate(config: Config, directory: string, clock: 
   const kept = await readPair(files.cert, files.key).catch(() => null)
   if (kept !== null && isIntact(kept) && certificateEndMs(kept) > clock.nowMs()) return kept
   const made = await makePair(config, clock)
-  await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE })
+  await makeDirectory(directory)
   await replaceFile(path.join(directory, AUTHORITY_KEY_FILE), made.authorityKey)
   await replaceFile(files.key, made.key)
   await replaceFile(files.cert, made.cert)
@@ -78,17 +77,19 @@ async function renew(config: Config, directory: string, clock: Clock): Promise<v
 async function makeSharedPair(config: Config, keys: string, clock: Clock): Promise<void> {
   if (existsSync(keys)) return
   const made = await makePair(config, clock)
-  await mkdir(config.insiHome, { recursive: true, mode: DIRECTORY_MODE })
+  await makeDirectory(config.insiHome)
   const own = await mkdtemp(`${keys}.new-`)
   await writeFile(path.join(own, AUTHORITY_KEY_FILE), made.authorityKey, { mode: KEY_FILE_MODE, flush: true })
   await writeFile(path.join(own, KEY_FILE), made.key, { mode: KEY_FILE_MODE, flush: true })
   await writeFile(path.join(own, CERT_FILE), made.cert, { mode: KEY_FILE_MODE, flush: true })
+  await syncDirectory(own)
   try {
     await rename(own, keys)
   } catch (error) {
     await rm(own, { recursive: true })
     if (!existsSync(keys)) throw error
   }
+  await syncDirectory(path.dirname(keys))
 }
 
 /** Whether a generated certificate and its key are undamaged. The node could not start with damaged ones. */
@@ -163,10 +164,4 @@ async function issue(config: Config, authority: TlsMaterial, key: string, clock:
 
 function periodOf(clock: Clock, validDays: number) {
   return { notBefore: new Date(clock.nowMs()), notAfter: new Date(clock.nowMs() + validDays * MS_PER_DAY) }
-}
-
-async function replaceFile(file: string, content: string): Promise<void> {
-  const temporary = `${file}.${systemRandom.uuid()}.new`
-  await writeFile(temporary, content, { mode: KEY_FILE_MODE, flush: true })
-  await rename(temporary, file)
 }

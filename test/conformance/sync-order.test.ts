@@ -79,16 +79,28 @@ test('the name of a new data directory is durable before anything is stored in i
   expect(calls).toEqual(['sync the root', 'sync node0'])
 })
 
-test('an uploaded file is durable when it is finished', async () => {
+test('an uploaded file and its checksums are durable when it is finished', async () => {
   const content = await (await BlobFiles.open(root)).create('id')
   await content.write([Buffer.from('1')])
   await content.finish()
-  expect(calls).toEqual(['sync the root', 'sync the content', 'rename', 'sync blob-content'])
+  expect(calls).toEqual([
+    'sync the root',
+    'sync the content',
+    'rename',
+    'sync blob-content',
+    'sync the content',
+    'sync blob-sums',
+  ])
 })
 
 test('a backup is durable when it is written', async () => {
   await new DirectoryArchive(root).write('backup', (target) => pipeline(['1'], target))
   expect(calls).toEqual(['sync the content', 'rename', 'sync the root'])
+})
+
+test('a new backup location is durable', async () => {
+  await new DirectoryArchive(path.join(root, 'a')).create('claim', '1')
+  expect(calls).toEqual(['sync the root', 'sync the content', 'link', 'sync a'])
 })
 
 test('a claim on a backup location is durable when it is created', async () => {
@@ -135,4 +147,21 @@ test('a new store is durable before it becomes the current one, and the next sta
   expect(calls.splice(0)).toEqual(['sync the store', 'sync the content', 'rename', 'sync the root'])
   await removeLeftovers(root)
   expect(calls).toEqual(['sync the root'])
+})
+
+test.each([
+  ['is created again if it has no data', '', 'opened'],
+  ['is not given up if it has data', 'data', 'STATE_CORRUPT'],
+])('a first store whose manifest was not synced %s', async (_, log, outcome) => {
+  const first = path.join(root, 'generation-000001')
+  fs.mkdirSync(first)
+  const files = { CURRENT: 'MANIFEST-000001\n', 'MANIFEST-000001': '', '000003.log': log }
+  for (const [name, content] of Object.entries(files)) fs.writeFileSync(path.join(first, name), content)
+  const opening = ReplaceableLevelStore.open(root).then((stores) => stores.close())
+  expect(
+    await opening.then(
+      () => 'opened',
+      ({ code }: { code: string }) => code,
+    ),
+  ).toBe(outcome)
 })

@@ -10,7 +10,7 @@ import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-lev
 import { FaultCluster, type Fault, type Outcome } from './fault-cluster.ts'
 import { requirePrometheus } from './prometheus.ts'
 import { shortened } from './shortened-rules.ts'
-import { StallableDisk } from './stallable-disk.ts'
+import { LoopDisk } from '../support/nodes/loop-disk.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')
 const FACTOR = 20
@@ -22,7 +22,7 @@ const QUOTA_BYTES = 100_000
 
 const outcomes: Outcome[] = []
 let faults: FaultCluster
-let disk: StallableDisk | undefined
+let disk: LoopDisk | undefined
 let skewed: ChildProcess | undefined
 
 async function restarted(...nodeIds: string[]): Promise<void> {
@@ -38,7 +38,7 @@ async function suffer(fault: Fault): Promise<void> {
 beforeAll(async () => {
   requirePrometheus()
   faults = await FaultCluster.create()
-  disk = await StallableDisk.mount(path.join(faults.cluster.layout.home, 'disk'), faults.cluster.dataOf('insi-2'))
+  disk = await LoopDisk.mount(path.join(faults.cluster.layout.home, 'disk'), faults.cluster.dataOf('insi-2'))
   await faults.start()
   await faults.watch(FACTOR)
 }, START_TIMEOUT_MS)

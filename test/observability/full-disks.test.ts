@@ -5,7 +5,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
-import { StallableDisk } from './stallable-disk.ts'
+import { LoopDisk } from '../support/nodes/loop-disk.ts'
 
 const DISK_MIB = 640
 /** Part of the disk that another program uses from the beginning, so that the test has to write less. */
@@ -14,7 +14,7 @@ const WRITERS = 8
 const RECOVERY_MS = 60_000
 
 let cluster: ProcessCluster
-const disks: StallableDisk[] = []
+const disks: LoopDisk[] = []
 /** The keys that were written and not deleted again. */
 const keys: string[] = []
 let token = ''
@@ -74,7 +74,7 @@ beforeAll(async () => {
   cluster = await ProcessCluster.create({ nodeCount: 3, electionTimeout: '300ms' })
   for (const nodeId of cluster.nodeIds) {
     const file = path.join(cluster.layout.home, `${nodeId}.disk`)
-    disks.push(await StallableDisk.mount(file, cluster.dataOf(nodeId), DISK_MIB))
+    disks.push(await LoopDisk.mount(file, cluster.dataOf(nodeId), DISK_MIB))
     await writeFile(cluster.dataOf(nodeId, 'other'), Buffer.alloc(OCCUPIED_MIB << 20, 'x'))
   }
   cluster.startAll()

@@ -1,9 +1,10 @@
 // Creates configuration files with a new random secret: for `insid --new-cfg PATH`, and for a node that is started without one.
 import { existsSync } from 'node:fs'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { formatAddress } from '../../base/address.ts'
 import { messageOf } from '../../base/errors.ts'
+import { makeDirectory, syncDirectoryIfPossible } from '../../base/files.ts'
 import { ConfigError } from '../../config/faults.ts'
 import { OWN_CONFIG_PATH } from '../../config/file-path.ts'
 import { randomSecret } from '../../config/own-secret.ts'
@@ -106,8 +107,9 @@ const singleNode = (host: string): Sample => ({
 
 /** Fails if the file exists. It is synced, because the data is useless without the secret. */
 async function create(filePath: string, sample: Sample): Promise<void> {
-  await mkdir(path.dirname(filePath), { recursive: true, mode: DIRECTORY_MODE })
+  await makeDirectory(path.dirname(filePath), DIRECTORY_MODE)
   await writeFile(filePath, yamlOf(sample), { flag: 'wx', mode: FILE_MODE, flush: true })
+  await syncDirectoryIfPossible(path.dirname(filePath))
 }
 
 /** Creates OWN_CONFIG_PATH for a node that listens on `host`, unless it exists. Throws ConfigError. */

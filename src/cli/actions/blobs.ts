@@ -7,6 +7,7 @@ import path from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
+import { syncDirectoryIfPossible } from '../../base/files.ts'
 import { mediaTypeOf } from '../../base/media-type.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Blobs } from '../../client/blobs.ts'
@@ -138,8 +139,11 @@ export async function download(context: CommandContext): Promise<void> {
   const signal = isFile ? context.interruption() : new AbortController().signal
   try {
     const file = await open(target, 'w')
-    await pipeline(withProgress(context, content), file.createWriteStream(), { signal })
-    if (isFile) await rename(target, place)
+    await pipeline(withProgress(context, content), file.createWriteStream({ flush: isFile }), { signal })
+    if (isFile) {
+      await rename(target, place)
+      await syncDirectoryIfPossible(path.dirname(place))
+    }
   } catch (error) {
     if (isFile) await rm(target, { force: true })
     throw signal.aborted ? new CommandFailure(['Error: interrupted']) : error

@@ -1,8 +1,10 @@
 // export: writes all keys with a prefix, in all databases, as one JSON object per line. Memory usage does not depend on their number.
 import { open, rm } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
+import { syncDirectoryIfPossible } from '../../base/files.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import { InsiClient } from '../../client/client.ts'
 import { ClientError } from '../../client/errors.ts'
@@ -141,6 +143,7 @@ export async function exportEntries(context: CommandContext, store: KeyValueStor
   try {
     await showingProgress(output, () => entriesText(count), work)
     await file?.handle.sync()
+    if (file !== undefined) await syncDirectoryIfPossible(dirname(path))
   } catch (error) {
     if (count === 0 && !isResumed && !signal.aborted) {
       if (file !== undefined) await rm(path)

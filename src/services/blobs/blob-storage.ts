@@ -27,6 +27,12 @@ export interface BlobStorage {
   keep(contents: readonly KeptContent[]): Promise<void>
   /** Undefined if this node does not have the content. */
   open(contentId: string): Promise<Content | undefined>
+  /** Writes missing or damaged checksums again, if the content has this hash. Waits for `afterPiece` like sha256Of(). */
+  restoreChecksums(
+    contentId: string,
+    sha256: Uint8Array,
+    afterPiece: (sizeBytes: number) => Promise<void>,
+  ): Promise<void>
   /** Resolves with true if the content is still visible under a blob's name. */
   remove(contentId: string): Promise<boolean>
   /** All complete content. */

@@ -142,29 +142,33 @@ export async function keepScrubbing(deps: BlobNode, repair: ContentRepair, signa
   }
 }
 
-/** Checks all content once. */
-export async function scrubContent(deps: BlobNode, repair: ContentRepair, signal: AbortSignal): Promise<void> {
-  const { log, reader } = deps
+/** Checks all content once, and restores lost checksums. */
+export async function scrubContent(
+  deps: BlobNode,
+  repair: Pick<ContentRepair, 'want'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, files, log, reader } = deps
+  const pause = (readBytes: number) => delay(clock, (MS_PER_SECOND * readBytes) / BLOB_SCRUB_BYTES_PER_SECOND, signal)
   for await (const { blob, entityId } of allBlobs(reader)) {
+    await files.restoreChecksums(contentNameOf(blob.contentId), blob.sha256, pause)
     // The blob may have been replaced while its content was being read.
-    if ((await isIntact(deps, blob, signal)) || !isCurrent(reader, entityId, blob)) continue
+    if ((await isIntact(deps, blob, pause)) || !isCurrent(reader, entityId, blob)) continue
     log.error({ contentId: contentNameOf(blob.contentId) }, "a blob's content is damaged or missing on this node")
     repair.want(entityId, blob.key)
   }
 }
 
 async function isIntact(
-  { clock, files }: BlobNode,
+  { files }: BlobNode,
   { contentId, sha256, sizeBytes }: StoredBlob,
-  signal: AbortSignal,
+  pause: (readBytes: number) => Promise<void>,
 ): Promise<boolean> {
   const content = await files.open(contentNameOf(contentId))
   if (content === undefined) return false
   try {
     if (content.sizeBytes !== sizeBytes) return false
-    const found = await sha256Of(content, (readBytes) =>
-      delay(clock, (MS_PER_SECOND * readBytes) / BLOB_SCRUB_BYTES_PER_SECOND, signal),
-    )
+    const found = await sha256Of(content, pause)
     return found?.equals(sha256) === true
   } finally {
     await content.close()

@@ -5,7 +5,7 @@
 //   <directory>/generation-000003 a replacement being filled; deleted on the next start if it was never activated
 //   <directory>/generation-000001 with a file KEPT inside: a damaged store, which is never deleted automatically
 //   <directory>/salvage           the readable part of a damaged store, while its replacement is being filled
-import { mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { assert } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
@@ -50,8 +50,14 @@ export class ReplaceableLevelStore implements ReplaceableStore {
     await mkdir(directory, { recursive: true })
     const named = await removeLeftovers(directory)
     const number = named ?? FIRST_GENERATION
-    const store = await LevelStore.open(path.join(directory, nameOf(number)), options)
-    if (named === undefined) await writeCurrent(directory, number)
+    const location = path.join(directory, nameOf(number))
+    // LevelDB does not sync its first manifest, so a store that was being created during a power cut looks damaged.
+    if (named === undefined && !(await hasRecords(location))) await rm(location, { recursive: true, force: true })
+    const store = await LevelStore.open(location, options)
+    if (named === undefined) {
+      await syncDirectory(location)
+      await writeCurrent(directory, number)
+    }
     return new ReplaceableLevelStore(directory, { number, store }, [], options?.clock)
   }
 
@@ -156,6 +162,14 @@ export async function removeLeftovers(directory: string): Promise<number | undef
   await removeOthers(directory, number)
   await removeUnusedTables(path.join(directory, nameOf(number)))
   return named
+}
+
+/** Whether any table or write-ahead log of a store has content. */
+async function hasRecords(location: string): Promise<boolean> {
+  for (const name of (await readdir(location).catch(missingAsUndefined)) ?? []) {
+    if (/\.(ldb|log)$/.test(name) && (await stat(path.join(location, name))).size > 0) return true
+  }
+  return false
 }
 
 function nameOf(number: number): string {

@@ -43,6 +43,8 @@ export class MemoryBlobFiles implements BlobStorage {
     }
   }
 
+  async restoreChecksums(): Promise<void> {}
+
   async remove(contentId: string): Promise<boolean> {
     this.contents.delete(contentId)
     return [...this.names.values()].includes(contentId)

@@ -3,6 +3,7 @@ import { silentLog } from '../../../src/base/log.ts'
 import type { Log } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import type { Config } from '../../../src/config/config.ts'
+import type { BlobStorage } from '../../../src/services/blobs/blob-storage.ts'
 import { Proposer } from '../../../src/services/core/proposer.ts'
 import { ReadGate } from '../../../src/services/core/read-gate.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
@@ -32,7 +33,7 @@ export async function serviceNode(
     readonly config?: Config
     readonly state?: StateMachine
     readonly clock?: VirtualClock
-    readonly blobFiles?: MemoryBlobFiles
+    readonly blobFiles?: BlobStorage
     readonly log?: Log
     /** False if the test starts it. */
     readonly startsCache?: boolean

@@ -1,10 +1,15 @@
 // Damaged and missing content is found and copied again from another node.
+import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { Readable } from 'node:stream'
 import { systemClock } from '../../../../src/base/clock.ts'
 import { ContentExchange } from '../../../../src/services/blobs/content-exchange.ts'
 import { ContentFetcher } from '../../../../src/services/blobs/content-fetcher.ts'
 import { ContentRepair, scrubContent } from '../../../../src/services/blobs/content-repair.ts'
 import type { ServiceResponder } from '../../../../src/peers/service-messages.ts'
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
+import { BlobFiles } from '../../../../src/storage/blob-files.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { MemoryBlobFiles } from '../../../support/memory/memory-blob-files.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'
@@ -52,4 +57,24 @@ test('damaged, truncated and missing content is replaced with that of another no
       [...others.contents].every(([contentId, bytes]) => files.contents.get(contentId)?.equals(bytes)) || undefined,
   )
   expect(repair.missingCount).toBe(0)
+})
+
+test.each(['intact', 'broken'])('lost checksums are written again only for intact content: %s', async (content) => {
+  const root = await mkdtemp(path.join(tmpdir(), 'insi-scrub-'))
+  const files = await BlobFiles.open(root)
+  const node = await serviceNode({ blobFiles: files })
+  await node.services.blobs.upload(ROOT_CALLER, async (upload) => {
+    await upload.receive(Readable.from([Buffer.from('intact')]))
+    await upload.commit({ key: Buffer.from('key'), contentType: '', expected: 'nothing' })
+  })
+  const [name = ''] = await readdir(path.join(root, 'blob-sums'))
+  const sumsFile = path.join(root, 'blob-sums', name)
+  const sums = await readFile(sumsFile, 'hex')
+  await writeFile(sumsFile, '')
+  await writeFile(path.join(root, 'blob-content', name), content)
+
+  const here = { ...sharedDeps(node), clock: systemClock, channel: node.replicator.channel, files, rootPrefix: '' }
+  await scrubContent(here, { want: () => {} }, new AbortController().signal)
+  expect(await readFile(sumsFile, 'hex')).toBe(content === 'intact' ? sums : '')
+  await rm(root, { recursive: true, maxRetries: 3 })
 })
