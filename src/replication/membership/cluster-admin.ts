@@ -121,6 +121,7 @@ export class ReplicaAdmin {
   }
 
   async #markOf(memberId: MemberId): Promise<Mark> {
+    if (memberId === this.#deps.identity.memberId) return this.#departure.mark
     const address = this.#deps.addresses.addressOf(memberId)
     const answer = address === undefined ? null : await this.#ask({ op: 'mark', memberId }, address).catch(() => null)
     if (answer !== null && 'ok' in answer) return answer.ok as Mark
@@ -178,7 +179,9 @@ export class ReplicaAdmin {
 
   async #performStep(requested: MembershipStep, planOnly: boolean): Promise<StepOutcome> {
     const step = await this.#identified(requested)
-    const plan = planStep(this.#leadersView(), step, this.#deps.isCopying)
+    const isLoss = step.type === 'remove' || step.type === 'demote'
+    const released = isLoss ? await this.#permits.releasedIn(this.#leadersView(), (id) => this.#markOf(id)) : []
+    const plan = planStep(this.#leadersView(), step, this.#deps.isCopying, released)
     if (planOnly || plan.verdict === 'nothing') return { plan, changed: false }
     if (plan.verdict === 'refused' || plan.memberId === null) {
       throw new InsiError(plan.code ?? 'MEMBER_UNKNOWN', plan.reason)

@@ -22,9 +22,15 @@ export function planStep(
   view: ClusterView,
   step: IdentifiedStep,
   isCopying: (memberId: string) => boolean = () => false,
+  released: readonly string[] = [],
 ): StepPlan {
   assert(view.leader !== null, 'only a leader plans')
-  const { after = view.members, ...ruling } = keepFiles(view, step, rule(view, step), isCopying)
+  const { after = view.members, ...ruling } = keepFiles(
+    view,
+    step,
+    keepQuorum(view, rule(view, step), released),
+    isCopying,
+  )
   const isPending = !view.settled && ruling.verdict === 'allowed' && step.type !== 'transfer'
   const pending = refused('CHANGE_PENDING', 'another membership change has not been committed yet')
   return {
@@ -66,6 +72,16 @@ function rule(view: ClusterView, step: IdentifiedStep): Ruling {
       ? rulePromote(view, member)
       : ruleLoss(view, member, step.type, step.type === 'remove' && step.force)
   return { memberId: member.memberId, ...ruling }
+}
+
+/** Refuses to take away a vote that the quorum needs once the `released` voters have stopped. */
+function keepQuorum({ members }: ClusterView, ruling: Ruling, released: readonly string[]): Ruling {
+  if (ruling.verdict !== 'allowed' || ruling.after === undefined) return ruling
+  const marginOf = (all: readonly ClusterMember[]): number =>
+    quorumOf(all.map((one) => (released.includes(one.memberId) ? { ...one, storing: false } : one))).margin ?? 0
+  if (marginOf(ruling.after) >= Math.min(0, marginOf(members))) return ruling
+  const reason = `after the change, the quorum would need a node that is about to stop: ${released.join(', ')}`
+  return { ...ruling, ...refused('QUORUM_AT_RISK', reason) }
 }
 
 /**

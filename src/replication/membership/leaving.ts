@@ -139,6 +139,17 @@ export class LeavePermits {
     return this.#clock.monotonicMs() < (this.#permits.get(memberId) ?? Number.NEGATIVE_INFINITY)
   }
 
+  /** The voters that still store entries, but may stop at any moment. */
+  async releasedIn({ members }: ClusterView, markOf: DepartureDeps['markOf']): Promise<MemberId[]> {
+    const earlier = new Map(this.#permits)
+    const voters = members.filter(({ role, storing }) => role === 'voter' && storing).map(({ memberId }) => memberId)
+    const marks = await Promise.all(voters.map(markOf))
+    return voters.filter((memberId, at) => {
+      const isBack = marks[at] === 'stays' && earlier.get(memberId) === this.#permits.get(memberId)
+      return marks[at] === 'released' || (this.holds(memberId) && !isBack)
+    })
+  }
+
   ask(view: ClusterView, memberId: MemberId, holdMs: number): Permit {
     const nowMs = this.#clock.monotonicMs()
     for (const table of [this.#permits, this.#requests])

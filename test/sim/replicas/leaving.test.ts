@@ -7,6 +7,8 @@ import { SimRandom } from '../world/sim-random.ts'
 import { replicaOf, ScenarioCluster, statusOf } from './scenario-cluster.ts'
 
 const leave = (node: SimNode, waitMs: number) => must(node.services, 'it runs').cluster.leaveGate(waitMs)
+const remove = (via: SimNode, { nodeId }: SimNode) =>
+  must(via.services, 'it runs').cluster.step({ type: 'remove', nodeId, incarnation: null, force: true }, false)
 
 test('a released node does not count after an election, until it has restarted', async () => {
   const cluster = new ScenarioCluster(3)
@@ -31,6 +33,30 @@ test('a leader that may not leave keeps the leadership', async () => {
   const [leader, first] = await cluster.settled()
   await cluster.finish(leave(first, 1_000))
   expect(await cluster.finish(leave(leader, 3_000))).toMatchObject({ safe: false, leader: leader.nodeId })
+})
+
+test('a removal does not count on a released node, also after an election, until it has restarted', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [former, released, leader] = await cluster.settled()
+  await cluster.finish(leave(released, 1_000))
+  await cluster.lead(leader)
+  await expect(cluster.finish(remove(leader, former))).rejects.toMatchObject({ code: 'QUORUM_AT_RISK' })
+  await cluster.finish(leave(released, 1_000))
+  await cluster.stop(released)
+  await cluster.start(released)
+  await cluster.clock.run(3_000)
+  expect(await cluster.finish(remove(leader, former))).toMatchObject({ changed: true })
+})
+
+test('of a removal and a release at the same time, only one succeeds', async () => {
+  for (let delayMs = 0; delayMs < 30; delayMs += 3) {
+    const cluster = new ScenarioCluster(3)
+    const [leader, stopping, removed] = await cluster.settled()
+    const leaving = leave(stopping, 1_000)
+    await cluster.clock.run(delayMs)
+    const { changed } = await cluster.finish(remove(leader, removed).catch(() => ({ changed: false })))
+    expect(await cluster.finish(leaving)).toMatchObject({ safe: !changed })
+  }
 })
 
 test.each([3, 5])('of %i nodes, only a minority is released, whatever is lost and whoever leads', async (count) => {
