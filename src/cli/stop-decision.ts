@@ -7,6 +7,8 @@ export const RECONCILER_WAIT_MS = 10_000
 const UNINSTALLED_WAIT_MS = 20_000
 /** How long a node keeps waiting after it was last found to be needed. Outlasts an election. */
 const NEEDED_MS = 40_000
+/** Without a reconciler, only the leader knows that all nodes stop. The others need this long to ask it again. */
+const NOTICE_MS = 4_000
 /** With fewer nodes, every restart costs the quorum. */
 const TOLERANT_NODES_MIN = 3
 
@@ -110,6 +112,7 @@ export class StopDecision {
   #mayWait: boolean | undefined
   #answeredAtMs = 0
   #heldUntilMs = 0
+  #stopAllAtMs: number | undefined
   #allLeave = false
   #noneStays = false
   #isRestart = false
@@ -150,6 +153,9 @@ export class StopDecision {
     const mayWait = quorumWaitMs > 0 && (this.#mayWait ?? this.nodeCount >= TOLERANT_NODES_MIN)
     const known = { verdict: this.#verdict, mayWait, allLeave: this.#allLeave, isRestart: this.#isRestart }
     const ruling = rulingOf({ ...cluster, ...known })
+    if (this.#verdict !== 'silent') this.#stopAllAtMs = undefined
+    else if (ruling === 'stopAll') this.#stopAllAtMs ??= Math.min(atMs + NOTICE_MS, this.deadlineMs)
+    if (ruling !== 'stop' && this.#stopAllAtMs !== undefined) return atMs < this.#stopAllAtMs ? 'wait' : 'stopAll'
     if (ruling === 'stop' || ruling === 'stopAll') return ruling
     if (ruling === 'hold') this.#heldUntilMs = Math.min(atMs + NEEDED_MS, this.#timeoutMs + quorumWaitMs)
     if (!mayWait) this.#heldUntilMs = 0

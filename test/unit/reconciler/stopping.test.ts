@@ -1,5 +1,5 @@
 // Which pods stop, and when, if several are deleted together. A step of the simulation is five seconds.
-import { VERDICTS, rulingOf } from '../../../src/cli/stop-decision.ts'
+import { StopDecision, VERDICTS, rulingOf } from '../../../src/cli/stop-decision.ts'
 import { causesOf, waitingCountOf } from '../../../src/reconciler/machines/diagnosis.ts'
 import { SimulatedSet } from './simulated-set.ts'
 
@@ -65,6 +65,21 @@ describe.each([true, false])('if the reconciler keeps running: %s', (hasReconcil
     expect(world.waitingAfter(hasReconciler ? 5 : 90)).toBe(0)
   })
 })
+
+test.each([
+  ['stopAll', null],
+  ['wait', { verdict: 'wanted', mayWait: true }],
+] as const)(
+  'a node lets the others learn that all stop, then decides %s if the reconciler says %j',
+  (ruling, answer) => {
+    const decision = new StopDecision({ timeoutMs: 75_000, removalTimeoutMs: 75_000, quorumWaitMs: 600_000 })
+    const facts = { isReleased: false, hasLeader: true, hasQuorum: true, isHopeless: false, isOnlyVoter: false }
+    expect(decision.decide({ ...facts, allLeave: true, othersStay: false }, 10_000)).toBe('wait')
+    decision.hear(answer, 14_000)
+    // A new leader does not know who has asked to stop.
+    expect(decision.decide({ ...facts, allLeave: false, othersStay: true }, 14_000)).toBe(ruling)
+  },
+)
 
 test('the wait ends just before 30 minutes have passed', () => {
   const world = new World()
