@@ -17,6 +17,8 @@ export class SpanTable {
   /** Called when a span has begun. */
   onChange = (): void => {}
   #spans: TimedSpan[] = []
+  /** The spans of entries that the state has lost and will apply again. They keep their tags, because a repair can change the hash. */
+  #lost: readonly TimedSpan[] = []
   #last: (Omit<TimedSpan, 'through'> & { through: number }) | undefined
 
   /** Oldest first. */
@@ -27,6 +29,8 @@ export class SpanTable {
   /** The state is at `point`, after a start or a snapshot. It may have lost entries, or have some that `known` lacks. */
   resume({ index, term, timeMs }: Point, known: readonly TimedSpan[] = this.all): void {
     this.#spans = known.filter(({ from }) => from <= index)
+    // A state that was discarded may have had wrong hashes.
+    this.#lost = index === 0 ? [] : known.filter(({ from, tag }) => from > index && tag !== '')
     const last = this.#spans.pop()
     const goesOn = last?.term === term && (last.tag[0] !== 'e' || last.timeMs === timeMs)
     this.#last = last && { ...last, through: goesOn ? index : Math.min(last.through, index - 1) }
@@ -38,7 +42,8 @@ export class SpanTable {
     const last = this.#last
     if (last === undefined) return
     if (last.term === term && (last.timeMs === timeMs || last.tag[0] !== 'e')) return void (last.through = index)
-    const tag = `${last.term === term ? 'w' : 'e'}${(hash ^ timeMs) >>> 0}`
+    const lost = this.#lost.find((span) => span.from === index && span.term === term && span.timeMs === timeMs)
+    const tag = lost?.tag ?? `${last.term === term ? 'w' : 'e'}${(hash ^ timeMs) >>> 0}`
     this.#begin({ from: index, through: index, term, timeMs, tag })
   }
 

@@ -28,3 +28,19 @@ test('elections, crashes, snapshots and a release without spans cause no contrad
     expect(spans.filter((span) => contradicts(spans, span))).toEqual([])
   }
 })
+
+test.each([
+  ['keeps its tag after a repair has changed the hash', { index: 1, timeMs: 20, isSame: true }],
+  ['gets a new tag if it has another time', { index: 1, timeMs: 21, isSame: false }],
+  ['gets a new tag if the state was discarded', { index: 0, timeMs: 20, isSame: false }],
+])('a write that is applied again %s', (_, { index, isSame, timeMs }) => {
+  const table = new SpanTable()
+  table.resume({ index: 1, term: 1, timeMs: 10 })
+  table.note(2, 2, 10, 1_000)
+  table.note(3, 2, 20, 2_000)
+  const stored = table.all
+  table.resume({ index, term: 1, timeMs: 10 })
+  table.note(2, 2, 10, 3_000)
+  table.note(3, 2, timeMs, 4_000)
+  expect(stored.some((span) => contradicts(table.all, span))).toBe(!isSame)
+})
