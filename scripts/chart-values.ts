@@ -317,7 +317,7 @@ export const CHART_VALUES: ValueTree = {
     quorumWaitSeconds: integer(
       1_710,
       0,
-      'How much longer a node waits while the quorum needs it, for example in a rollout while a machine is down. After that, it stops anyway. Is added to the grace period of the pods, which is 30 minutes in all by default. Needs the reconciler.',
+      'How much longer a node waits while the quorum needs it, for example in a rollout while a machine is down. After that, it stops anyway. This time is added to the grace period of the pods, for a default total of 30 minutes. Needs the reconciler.',
     ),
   }),
   reconciler: group(

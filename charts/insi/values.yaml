@@ -167,8 +167,8 @@ pod:
   # this time is up.
   terminationGracePeriodSeconds: 90
   # How much longer a node waits while the quorum needs it, for example in a rollout while a machine is down. After
-  # that, it stops anyway. Is added to the grace period of the pods, which is 30 minutes in all by default. Needs the
-  # reconciler.
+  # that, it stops anyway. This time is added to the grace period of the pods, for a default total of 30 minutes.
+  # Needs the reconciler.
   quorumWaitSeconds: 1710
 
 # Keeps the cluster members in sync with the StatefulSet, so that you can scale up and down. Also creates the tenants.

@@ -142,7 +142,7 @@ export const RECONCILER_ALERTS: readonly AlertRule[] = [
     for: '5m',
     expression: `max(${reconcilers('insi_reconciler_waiting_nodes')} * ${reconcilers('insi_reconciler_is_lease_holder')}) > 0`,
     expressionOnMachines: null,
-    summary: 'A node has to stop, but the quorum needs it. The cluster stops when its wait ends.',
+    summary: 'A node has to stop, but the quorum needs it. When its wait ends, the cluster stops.',
     advice:
       'Bring back the missing voter. `kubectl -n NAMESPACE describe configmap RELEASE-status` shows the deadline.',
     companions: ['InsiQuorumMarginZero', 'InsiNodeDown', 'InsiMemberMissing'],
@@ -156,7 +156,10 @@ export const RECONCILER_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 4,
         atMinute: 7,
         fires: [
-          { labels: {}, summary: 'A node has to stop, but the quorum needs it. The cluster stops when its wait ends.' },
+          {
+            labels: {},
+            summary: 'A node has to stop, but the quorum needs it. When its wait ends, the cluster stops.',
+          },
         ],
       },
       {

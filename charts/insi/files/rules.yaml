@@ -593,7 +593,7 @@ groups:
           namespace: NAMESPACE
           release: RELEASE
         annotations:
-          summary: A node has to stop, but the quorum needs it. The cluster stops when its wait ends.
+          summary: A node has to stop, but the quorum needs it. When its wait ends, the cluster stops.
           description: Bring back the missing voter. `kubectl -n NAMESPACE describe configmap RELEASE-status` shows the deadline.
           runbook: docs/runbooks/InsiStopBlocked.md
       - alert: InsiSharedMachine

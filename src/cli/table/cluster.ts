@@ -171,7 +171,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
   'cluster leave-gate': {
     summary: 'Prepare a node for shutdown: hand over its leadership and wait until the cluster can do without it.',
     details:
-      'Intended for preStop hooks. Connects directly to the node, using the root key from the configuration. If several nodes are shutting down, they stop one at a time. Exits with 0 once the node can stop, or with 3 after the timeout. While a cluster that keeps running needs it, the timeout is extended by up to INSI_QUORUM_WAIT_MS milliseconds. Does not remove the node from the cluster.',
+      'Intended for preStop hooks. Connects directly to the node, using the root key from the configuration. If several nodes are shutting down, they stop one at a time. Exits with 0 once the node can stop, or with 3 after the timeout. If the rest of the cluster keeps running and needs the node for its quorum, the timeout is extended by up to INSI_QUORUM_WAIT_MS milliseconds. Does not remove the node from the cluster.',
     args: [
       parameter(
         '[node]',

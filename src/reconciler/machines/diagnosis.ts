@@ -19,7 +19,7 @@ function troubleOf(snapshot: Snapshot, set: SetView, pod: PodView): string | nul
   const { lostDisk, machine, name, obstacle, trouble } = pod
   const replace = raft === null ? 'first get the quorum back (see docs/FAILURES.md)' : `run ${replaceDisk(set, name)}`
   if (lostDisk !== undefined)
-    return `The disk of ${name} was on the deleted machine ${lostDisk.machine}. The reconciler gives that Node at least five minutes to come back, counted while there is a quorum. To use a new disk now, ${replace}`
+    return `The disk of ${name} was on the deleted machine ${lostDisk.machine}. The reconciler gives that Node at least five minutes to come back. Only time with a quorum counts. To use a new disk now, ${replace}`
   switch (trouble) {
     case 'unreachable':
       return `The machine ${machine} of ${name} is unreachable. If it is off for good, run \`kubectl delete node ${machine}\``
