@@ -3,7 +3,6 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { ERRORS } from '../src/contract/errors.ts'
-import type { ErrorEntry } from '../src/contract/errors.ts'
 import type { JsonObject } from '../src/contract/shape.ts'
 import { FIELD_SCHEMAS } from '../src/contract/field-schemas.ts'
 import { successStatus } from '../src/contract/openapi.ts'
@@ -176,16 +175,17 @@ function errorOf(name: Route['errors'][number]): string {
 }
 
 function errorTable(): string {
-  const rows = Object.entries<ErrorEntry>(ERRORS)
+  const rows = Object.entries(ERRORS)
     .toSorted(([, a], [, b]) => a.status - b.status)
-    .map(([name, { status, retryable, meaning, hint }]) => [
+    .map(([name, { status, retryable, fault, meaning, hint }]) => [
       code(name),
       String(status),
       retryable ? 'yes' : 'no',
+      fault,
       meaning,
       hint,
     ])
-  return tableOf(['Code', 'Status', 'Retry', 'Message', 'Hint'], rows)
+  return tableOf(['Code', 'Status', 'Retry', '[Fault](OBSERVABILITY.md#the-service-level)', 'Message', 'Hint'], rows)
 }
 
 const tableOf: typeof table = (heads, rows) =>

@@ -49,6 +49,16 @@ export class RequestTrace {
     return Object.fromEntries(this.#phases.map((phase, at) => [phase, this.#spentMs[at] ?? 0]))
   }
 
+  /** The time until `nowMs`, without that spent in these phases. */
+  msOutside(phases: readonly string[], nowMs: number): number {
+    let ms = (phases.includes(this.#phase) ? this.#sinceMs : nowMs) - this.#startedMs
+    for (const phase of phases) {
+      const at = this.#phases.indexOf(phase)
+      if (at !== -1) ms -= this.#spentMs[at] ?? 0
+    }
+    return Math.max(0, ms)
+  }
+
   /** The value of the Server-Timing header. Durations are in milliseconds. The last one is the `total` since the start. */
   serverTiming(): string {
     const phases = [...Object.entries(this.phasesMs()), ['total', this.#sinceMs - this.#startedMs] as const]

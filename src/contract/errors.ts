@@ -1,4 +1,4 @@
-// The catalog of all errors: the meaning and HTTP status of each code, whether a retry can help, and what the caller can do.
+// The catalog of all errors: the meaning and HTTP status of each code, whose fault it is, whether a retry can help, and what the caller can do.
 // docs/API-REFERENCE.md has the same list, and a test keeps the two in sync.
 import { InsiError } from '../base/errors.ts'
 import type { ErrorDetails } from '../base/errors.ts'
@@ -21,9 +21,17 @@ export interface ErrorEntry {
   readonly hint: string
 }
 
-function entry(status: number, meaning: string, hint: string, retryable = false): ErrorEntry {
-  return { status, retryable, meaning, hint }
+/** Who is to blame for an error. `none` is for ordinary answers, such as that a key does not exist. */
+export type Fault = 'client' | 'cluster' | 'none'
+
+type CatalogEntry = ErrorEntry & { readonly fault: Fault }
+
+function entry(status: number, meaning: string, hint: string, retryable = false): CatalogEntry {
+  return { status, retryable, meaning, hint, fault: status >= 500 ? 'cluster' : 'client' }
 }
+
+/** For codes whose status suggests another fault. */
+const blaming = (fault: Fault, ...rest: Parameters<typeof entry>): CatalogEntry => ({ ...entry(...rest), fault })
 
 const RETRY = true
 const REPORT_HINT = "Look for the request ID in the node's logs."
@@ -185,9 +193,10 @@ export const ERRORS = {
   KEY_IS_ALIAS: entry(404, 'api key is an alias, not a root key', 'Use admin/insight/entity_by_alias.'),
 
   // Data
-  KEY_NOT_FOUND: entry(404, 'key not found', 'The key was never set, was deleted, or has expired.'),
-  KEY_EXISTS: entry(409, 'key already exists', 'Use set to overwrite it, or cas to replace a known value.'),
-  VALUE_LOST: entry(
+  KEY_NOT_FOUND: blaming('none', 404, 'key not found', 'The key was never set, was deleted, or has expired.'),
+  KEY_EXISTS: blaming('none', 409, 'key already exists', 'Use set to overwrite it, or cas to replace a known value.'),
+  VALUE_LOST: blaming(
+    'cluster',
     410,
     'The value of this key was damaged on disk and is lost',
     'Write the key again or delete it. The operator may still have the value in a backup.',
@@ -198,9 +207,15 @@ export const ERRORS = {
     'Use Redis commands for this key, or delete it.',
   ),
   COMMAND_FAILED: entry(400, 'A Redis command has failed', 'The message gives the reason.'),
-  CAS_MISMATCH: entry(409, 'conflict: value has changed', 'Read the key again and retry with its current value.'),
-  CAS_KEY_MISSING: entry(412, 'key does not exist', 'Create the key with setnx.'),
-  REVISION_MISMATCH: entry(
+  CAS_MISMATCH: blaming(
+    'none',
+    409,
+    'conflict: value has changed',
+    'Read the key again and retry with its current value.',
+  ),
+  CAS_KEY_MISSING: blaming('none', 412, 'key does not exist', 'Create the key with setnx.'),
+  REVISION_MISMATCH: blaming(
+    'none',
     409,
     'conflict: the key has a different revision',
     'Read the key again and retry with its current revision.',
@@ -211,7 +226,8 @@ export const ERRORS = {
     'Blob already exists: it was deleted only a few seconds ago',
     'Wait ten seconds after the deletion, or use the key immediately with overwrite=true.',
   ),
-  BLOB_CHANGED: entry(
+  BLOB_CHANGED: blaming(
+    'none',
     412,
     'The blob does not match the expected ETag. Nothing was changed',
     "Read the file's ETag again and retry with it.",
@@ -227,7 +243,8 @@ export const ERRORS = {
     'Could not parse multipart form',
     'Send a form with the fields `key` and `blob`, or the file as the body and the key in the query.',
   ),
-  UPLOAD_EXPIRED: entry(
+  UPLOAD_EXPIRED: blaming(
+    'client',
     503,
     'The upload could not be completed in time. Nothing was changed',
     'Send the file again.',
@@ -266,13 +283,14 @@ export const ERRORS = {
     'Daily event limit reached. Please try again tomorrow.',
     'Daily event limit exceeded: publish less, or ask for a higher limit.',
   ),
-  SUBSCRIBER_LIMIT_EXCEEDED: entry(
+  SUBSCRIBER_LIMIT_EXCEEDED: blaming(
+    'client',
     503,
     'subscriber limit exceeded',
     'Close a subscription, or ask for a higher limit.',
     RETRY,
   ),
-  TOO_MANY_CONNECTIONS: entry(503, 'Too many connections', 'Subscribe on another node.', RETRY),
+  TOO_MANY_CONNECTIONS: blaming('client', 503, 'Too many connections', 'Subscribe on another node.', RETRY),
   RATE_LIMITED: entry(429, 'Too Many Requests', 'Wait as many seconds as the Retry-After header says.', RETRY),
 
   // Cluster
@@ -289,7 +307,8 @@ export const ERRORS = {
     RETRY,
   ),
   OVERLOADED: entry(503, 'The node is overloaded', 'Nothing was changed. Retry with exponential backoff.', RETRY),
-  BACKUP_UNDER_WAY: entry(
+  BACKUP_UNDER_WAY: blaming(
+    'client',
     503,
     'The node is already sending another backup',
     'Wait until it has finished, or use another node.',
@@ -372,7 +391,7 @@ export const ERRORS = {
   TLS_FILES_UNREADABLE: entry(500, 'The TLS files cannot be read', 'Check the paths under tls and their permissions.'),
   PEER_PROTOCOL: entry(500, 'A peer does not speak the protocol of this cluster', 'Run the same release on all nodes.'),
   CONFIG_INVALID: entry(500, 'Invalid configuration', 'Fix the errors listed in the message.'),
-} as const satisfies Readonly<Record<string, ErrorEntry>>
+} as const satisfies Readonly<Record<string, CatalogEntry>>
 
 export type ErrorCode = keyof typeof ERRORS
 

@@ -3,6 +3,7 @@ import type Koa from 'koa'
 import type { LogLevelControl } from '../base/log.ts'
 import type { NetworkList } from '../base/network-list.ts'
 import type { RequestTrace } from '../base/request-trace.ts'
+import type { Fault } from '../contract/errors.ts'
 import type { ActivityReports } from '../contract/insight-routes.ts'
 import type { LiveRequest, RedisRequest, RedisSubscription } from '../contract/redis-routes.ts'
 import type { Consistency, Route } from '../contract/route.ts'
@@ -23,7 +24,7 @@ export interface HttpDeps
   readonly nodeId: string
   readonly logLevel: LogLevelControl
   readonly services: Services
-  readonly metrics: Pick<Metrics, 'onArrived' | 'onRequest' | 'contentType' | 'text' | 'entitiesText'>
+  readonly metrics: Pick<Metrics, 'onArrived' | 'onRequest' | 'service' | 'contentType' | 'text' | 'entitiesText'>
   /** If null, the public and private listeners do not use TLS. */
   readonly tls: TlsMaterial | null
   readonly runtimeVersion: string
@@ -94,6 +95,8 @@ export interface RequestState {
   unread: ByteBudget
   /** Measures where time is spent. Null for requests that are not measured. */
   trace: RequestTrace | null
+  /** Who is to blame for its error, which the status does not always show. */
+  fault: Fault
   /** The client asked for the trace. */
   isExplained: boolean
   /** What was ignored or changed. See warn(). */

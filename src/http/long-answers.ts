@@ -33,5 +33,6 @@ export async function sendLongJson(ctx: RequestContext, value: unknown, texts: r
     yield Buffer.from(`${between.at(-1)}\n`)
   }
   ctx.res.writeHead(200, ['Content-Type', 'application/json', 'Cache-Control', 'no-store', ...fileHeaders(ctx)])
+  ctx.state.trace?.enter('send')
   await pipeline(pieces(), ctx.res).catch(() => ctx.res.destroy())
 }

@@ -24,8 +24,19 @@ const SNAPSHOT_BUCKETS_SECONDS = [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 120, 3
 const ROUND_BUCKETS_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5] as const
 /** Only a few buckets, because every route has its own histogram. */
 const REQUEST_BUCKETS_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5] as const
+/** Each bound is at most twice the one before, which limits the error of a quantile to that factor. */
+const SERVICE_BUCKETS_SECONDS = [0.0025, 0.005, 0.01, 0.02, 0.04, 0.07, 0.125, 0.25, 0.5, 1, 2, 4] as const
 
 export const HTTP_SERIES = seriesTable({
+  insi_service_requests_total: {
+    labels: ['protocol', 'result'],
+    help: 'Requests that count for the service level, by protocol (`http` or `redis`) and result: `ok`, or `failed` because of the cluster. Excludes administration, and errors for which the client is to blame.',
+  },
+  insi_service_latency_seconds: {
+    labels: ['protocol'],
+    buckets: SERVICE_BUCKETS_SECONDS,
+    help: "Time that the cluster needed for these requests. Excludes file transfers, streams, and the time that a client or its tenant's own backlog adds.",
+  },
   insi_http_requests_total: {
     labels: ['route', 'status'],
     help: 'Requests by route name (`none` if the route does not exist) and status class. Excludes API requests that get 503 while the node has no cluster, as during a restore.',

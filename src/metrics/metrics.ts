@@ -2,7 +2,14 @@
 import { ROUTES } from '../contract/routes.ts'
 import { PROPOSAL_OUTCOMES, SERIES } from './catalog.ts'
 import type { SeriesName } from './catalog.ts'
-import { CommandReports, PhaseReports, RouteReports, metricsText } from './plain-reports.ts'
+import {
+  CommandReports,
+  PhaseReports,
+  RouteReports,
+  ServiceReports,
+  metricsText,
+  serviceText,
+} from './plain-reports.ts'
 import type { Samples } from './plain-reports.ts'
 import { MetricsRegistry } from './series.ts'
 
@@ -10,6 +17,8 @@ const MS_PER_SECOND = 1_000
 
 /** These are counted and rendered by plain-reports.ts. */
 const RENDERED_ELSEWHERE = [
+  'insi_service_requests_total',
+  'insi_service_latency_seconds',
   'insi_http_requests_total',
   'insi_http_request_duration_seconds',
   'insi_redis_commands_total',
@@ -44,6 +53,8 @@ export class Metrics {
   readonly rates: ReturnType<typeof rateReports>
   /** Receives the commands of Redis clients. */
   readonly redis = new CommandReports(() => this.#hasCluster())
+  /** Receives the HTTP requests that count for the service level. */
+  readonly service = new ServiceReports(() => this.#hasCluster())
   readonly #series = new MetricsRegistry(SERIES, RENDERED_ELSEWHERE)
   readonly #routes = new RouteReports()
   readonly #phases = new PhaseReports()
@@ -96,7 +107,13 @@ export class Metrics {
     this.replica.takeOver()
     this.#series.gauge('insi_http_requests_in_flight').set(this.#inFlightCount)
     if (this.#sources !== null) writeReadings(this.#series, await this.#sources.node())
-    return (await this.#series.registry.metrics()) + this.#routes.text() + this.redis.text() + this.#phases.text()
+    return (
+      (await this.#series.registry.metrics()) +
+      serviceText({ http: this.service, redis: this.redis.service }) +
+      this.#routes.text() +
+      this.redis.text() +
+      this.#phases.text()
+    )
   }
 
   /** Served separately. The number of lines does not depend on the number of entities. */

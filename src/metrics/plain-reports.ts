@@ -2,6 +2,7 @@
 // each scrape. With a library, each observation would cost a tenth as much as a read.
 import { must } from '../base/assert.ts'
 import { SETTING_ROUTES } from '../contract/entity-routes.ts'
+import type { Fault } from '../contract/errors.ts'
 import { CONSOLE_ROUTES } from '../contract/node-routes.ts'
 import type { Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
@@ -119,6 +120,35 @@ export class RouteReports {
   }
 }
 
+/** The service level of one protocol. */
+export class ServiceReports {
+  readonly counts = { ok: 0, failed: 0 }
+  readonly latencies = new PlainHistogram(SERIES.insi_service_latency_seconds.buckets)
+  readonly #hasCluster: () => boolean
+
+  constructor(hasCluster: () => boolean) {
+    this.#hasCluster = hasCluster
+  }
+
+  /** `latencyMs` is null if it depends on the client. */
+  onAnswer(fault: Fault, latencyMs: number | null): void {
+    if (fault === 'none') this.counts.ok += 1
+    else if (fault === 'cluster' && this.#hasCluster()) this.counts.failed += 1
+    else return
+    if (latencyMs !== null) this.latencies.observe(latencyMs)
+  }
+}
+
+export function serviceText(byProtocol: Readonly<Record<string, ServiceReports>>): string {
+  const all = Object.entries(byProtocol)
+  return metricsText({
+    insi_service_requests_total: all.flatMap(([protocol, { counts }]) =>
+      Object.entries(counts).map(([result, count]) => [{ protocol, result }, count]),
+    ),
+    insi_service_latency_seconds: all.map(([protocol, { latencies }]) => [{ protocol }, latencies]),
+  })
+}
+
 type CommandResult = 'ok' | 'error'
 
 const commandDurations = (): Record<CommandResult, PlainHistogram> => {
@@ -127,6 +157,7 @@ const commandDurations = (): Record<CommandResult, PlainHistogram> => {
 }
 
 export class CommandReports {
+  readonly service = new ServiceReports(() => this.#hasCluster())
   readonly #counts = new Map<string, Record<CommandResult, number>>()
   readonly #durations = commandDurations()
   #waitedDurations: ReturnType<typeof commandDurations> | undefined

@@ -63,9 +63,9 @@ export function createAdmission(parts: AdmissionParts) {
 
     /** Counts a request that has been answered, or `count` similar ones, and remembers it if it was slow. */
     done(route: Route, request: DoneRequest, count = 1): void {
-      const { caller, durationMs, slow, status } = request
+      const { caller, durationMs, fault, slow } = request
       const kind = RULES.get(route)?.load ?? null
-      if (kind !== null) load.count(kind, durationMs, status >= 500, count)
+      if (kind !== null) load.count(kind, durationMs, fault === 'cluster', count)
       if (slow === undefined) return
       const isOfData = kind === 'reads' || kind === 'writes'
       if (isOfData) slowRequests.note(slow.isRoute ? slow.fullName : slow.fullName.toUpperCase(), request)

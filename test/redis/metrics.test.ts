@@ -1,4 +1,6 @@
 // What operators see of Redis clients.
+import { LimitError } from '../../src/base/errors.ts'
+import { insiError } from '../../src/contract/errors.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../src/services/observe/request-history.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -34,7 +36,6 @@ const sendLines = (...lines: string[]) => client.sendAll(lines.map((line) => lin
 
 test('reads are counted once, whichever way they arrive', async () => {
   await start()
-  const post = (path: string, body: object) => node.http.call('public', `/db/api/v1/${path}`, { token, body })
   const gets = ['a', 'missing'].map((key) => ({ op: 'get', key }))
   const set = { op: 'set', key: 'b', value: '1' }
   await sendLines('SET a 1', 'HSET hash f 1')
@@ -91,6 +92,47 @@ test('failures of the server are counted once, and mistakes of the client are no
   expect(await sumOf('insi_redis_server_errors_total')).toBe(failing.length + 1)
   expect(await sumOf('insi_redis_commands_total{command="eval",result="error"')).toBe(2)
   node.http.replicator.refuseWith(null)
+})
+
+const post = (path: string, body: object) => node.http.call('public', `/db/api/v1/${path}`, { token, body })
+
+test.each([
+  ['no leader', insiError('NO_LEADER'), 1],
+  ['a bug', new TypeError('bug'), 1],
+  ['a lost value', insiError('VALUE_LOST'), 1],
+  ['too few copies', insiError('UPLOAD_EXPIRED', '', { fault: 'cluster' }), 1],
+  ['a full log', new LimitError('pendingWrites', 'OVERLOADED', ''), 1],
+  ['a node that is short of memory', new LimitError('transfers', 'OVERLOADED', ''), 1],
+  ["a tenant's share of the memory", new LimitError('unreadMemory', 'OUTCOME_UNKNOWN', ''), 0],
+  ["a tenant's own line", new LimitError('waitingRequests', 'OVERLOADED', ''), 0],
+  ['a quota', insiError('SUBSCRIBER_LIMIT_EXCEEDED'), 0],
+])('the service level counts %s alike in both protocols', async (_, error, count) => {
+  await start()
+  Object.defineProperty(node.http.services.memory.transfers, 'hasShrunk', { value: true })
+  node.http.replicator.propose = () => Promise.reject(error)
+  await Promise.all([post('set', { key: 'a', value: '1' }), post('get', { key: 'a' }), client.line('GET a')])
+  await client.line('SET a 1')
+  const { redis, service } = node.http.metrics
+  for (const { counts } of [service, redis.service]) expect(counts).toEqual({ ok: 1, failed: count })
+})
+
+test("the latency of the service includes commits, but not the wait in a tenant's own line", async () => {
+  await start()
+  const { parts, replicator, services } = node.http
+  let nowMs = parts.clock.monotonicMs()
+  const { monotonicMs } = parts.clock
+  const [enter, propose] = [services.lines.enter.bind(services.lines), replicator.propose.bind(replicator)]
+  parts.clock.monotonicMs = () => nowMs
+  services.lines.enter = (...args) => Promise.resolve(enter(...args)).finally(() => (nowMs += 100))
+  replicator.propose = (command) => propose(command).finally(() => (nowMs += 10))
+  try {
+    await post('set', { key: 'a', value: '1' })
+    await post('batch', { operations: [{ op: 'set', key: 'a', value: '1' }] })
+    await client.line('SET a 1')
+  } finally {
+    parts.clock.monotonicMs = monotonicMs
+  }
+  expect(await sumOf('insi_service_latency_seconds_sum')).toBeCloseTo(0.03, 5)
 })
 
 test('a command that waits for its rate limit is timed separately', async () => {

@@ -5,6 +5,7 @@ import { LineBudget } from '../../base/log.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import { faultOf } from '../../services/observe/limit-list.ts'
 import { sendError } from '../answers.ts'
 import type { HttpDeps, Middleware } from '../context.ts'
 import { isFromUpstash } from '../redis-json.ts'
@@ -41,12 +42,14 @@ export function errors({ clock, config, log, nodeId, services }: HttpDeps): Midd
       if (error instanceof RequestAborted || (ctx.req.socket.destroyed && limitNameOf(error) === 'waitingRequests')) {
         // The client does not receive this status. It keeps the metrics from counting the request as successful.
         ctx.res.statusCode = CLIENT_CLOSED_REQUEST
+        ctx.state.fault = 'client'
         return
       }
       const { status, headers, code, message } = errorAnswer(error)
       const { caller, endpoint, requestId } = ctx.state
       const details = error instanceof InsiError ? error.details : undefined
       const failure = { code, text: message, details, limit: limitNameOf(error) }
+      ctx.state.fault = faultOf(failure, services.memory)
       if (endpoint !== null) services.refusals.note(caller, failure, endpoint.route.name, requestId)
       // Programs search the message, so it never contains the name of a tenant.
       const explained = (text: string): string => services.refusals.explained(text, caller, failure)

@@ -4,6 +4,7 @@ import { LineBudget } from '../../base/log.ts'
 import type { Log, LogLevel, LogLevelControl } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import type { Route } from '../../contract/route.ts'
 import { ROUTES } from '../../contract/routes.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
@@ -54,25 +55,39 @@ export function observeRequests(deps: AppDeps): Middleware {
       sentBytes: 0,
       unread,
       trace: null,
+      fault: 'none',
       isExplained: false,
       warnings: null,
     }
     metrics.onArrived()
     await next()
     const nowMs = clock.monotonicMs()
-    const { caller, endpoint, trace } = ctx.state
+    const { caller, endpoint, fault, trace } = ctx.state
     const durationMs = nowMs - startedMs
     const status = ctx.res.statusCode
     metrics.onRequest(endpoint?.route.countedAs ?? endpoint?.route.name ?? NO_ROUTE, status, durationMs)
     if (endpoint !== null) {
       const { route } = endpoint
+      if (isOfService(route))
+        metrics.service.onAnswer(fault, trace !== null && isTimed(route) ? trace.msOutside(OWN_PHASES, nowMs) : null)
       if (caller !== null) noteTraffic(ctx, deps, caller, route, nowMs)
       const slow = durationMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, durationMs) : undefined
-      services.admission.done(route, { status, requestId, durationMs, caller, trace, slow })
+      services.admission.done(route, { status, fault, requestId, durationMs, caller, trace, slow })
     }
     logAccess(ctx, durationMs, nowMs)
   }
 }
+
+/** Administration and pings would hide the failures of requests that use data. */
+const isOfService = ({ kind, listener, stream }: Route): boolean =>
+  listener === 'public' && (kind !== 'node' || stream === true)
+
+/** In these phases, a request waits for earlier ones on its connection, for its client, or for its own tenant's backlog. */
+const OWN_PHASES = ['route', 'body', 'line', 'send']
+
+/** False if the duration depends on the client or on the size of a file. Redis commands are timed one by one. */
+const isTimed = ({ commands, linkable, name, stream, upload }: Route): boolean =>
+  !(commands ?? linkable ?? stream ?? upload) && name !== 'blob.commit' && name !== 'blob.copy'
 
 function isSane(id: string): boolean {
   return id.length <= REQUEST_ID_CHARS_MAX && SANE_REQUEST_ID.test(id)

@@ -80,6 +80,8 @@ export function waitInLine(
   state.trace?.enter('line')
   return ticket.then((given) => {
     keep(given)
+    // Its handler has already begun, so nothing else would end the phase.
+    if (state.input !== null) state.trace?.enter('parse')
     if (hasLostAccess(reader, services.clock, caller)) throw insiError('AUTHENTICATION_FAILED', KEY_DELETED)
   })
 }

@@ -8,5 +8,5 @@ export interface RedisDeps extends Pick<
 > {
   readonly nodeId: string
   readonly services: Services
-  readonly metrics: Pick<CommandReports, 'onCommand' | 'onServerError'>
+  readonly metrics: Pick<CommandReports, 'onCommand' | 'onServerError' | 'service'>
 }

@@ -3,9 +3,11 @@ import { InsiError } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { ERRORS, isErrorCode } from '../../contract/errors.ts'
+import type { Fault } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import { UNITS } from '../../services/fairness/work.ts'
+import { faultOf } from '../../services/observe/limit-list.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { TableEntry } from '../commands/command.ts'
@@ -20,6 +22,7 @@ import { noteTraffic, subjectOfCommand } from './traffic.ts'
 interface Failure {
   readonly status: number
   readonly word: string
+  readonly fault: Fault
 }
 
 export class Meter {
@@ -101,7 +104,10 @@ export class Meter {
     this.#runningMs = Math.min(runningMs, durationMs)
     if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs, report)
     deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
-    if (error !== undefined) return this.#countFailed(request, error)
+    const latencyMs = hasWaited ? null : nowMs - this.#admittedMs
+    if (error !== undefined) return this.#countFailed(request, error, latencyMs)
+    // Commands such as PING would hide the failures of those that use data.
+    if (command.access !== null) deps.metrics.service.onAnswer('none', latencyMs)
     tenant.stats.countCall(command.fullName, 'ok', this.#durationMs)
     if (this.#succeeded === null || !followsSlow) this.#succeeded = request
     this.#succeededCount += 1
@@ -120,7 +126,7 @@ export class Meter {
 
   /** For a command that has failed before it was prepared. It may be unknown. */
   countRejected(command: TableEntry | undefined, error: Error): void {
-    this.#countError(command, error, true)
+    this.#countError(command, error, true, null)
   }
 
   end(): void {
@@ -138,15 +144,27 @@ export class Meter {
     return source !== undefined && this.#succeeded.args[1]?.equals(source) === true
   }
 
-  #countFailed(request: Request, error: Error | Buffer): void {
+  #countFailed(request: Request, error: Error | Buffer, latencyMs: number | null): void {
     const { args, command } = request
     const transaction = this.#failedTransaction
     this.#failedTransaction = null
     if (transaction !== null) this.#runningMs = Math.min(transaction.runningMs, this.#durationMs)
-    this.#note(request, 1, this.#countError(command, error, !isArityMet(command.arity, args)), transaction?.script)
+    // A blocking command can fail in the middle of its wait.
+    const failure = this.#countError(
+      command,
+      error,
+      !isArityMet(command.arity, args),
+      this.#isBlocking ? null : latencyMs,
+    )
+    this.#note(request, 1, failure, transaction?.script)
   }
 
-  #countError(command: TableEntry | undefined, error: Error | Buffer, isRejected: boolean): Failure {
+  #countError(
+    command: TableEntry | undefined,
+    error: Error | Buffer,
+    isRejected: boolean,
+    latencyMs: number | null,
+  ): Failure {
     const connection = this.#connection
     const { clock, log, metrics, services } = connection.deps
     const { fullName = 'unknown', name = 'UNKNOWN' } = command ?? {}
@@ -168,8 +186,11 @@ export class Meter {
       const skipped = isRejected ? null : this.#failures.take(clock.monotonicMs())
       if (skipped !== null) log.warn({ requestId, command: name, err: error, skipped }, 'command failed')
     }
-    const code = error instanceof InsiError ? error.code : ''
-    return { status: isErrorCode(code) ? ERRORS[code].status : isOwnFault ? 500 : 400, word }
+    const { code, details } = error instanceof InsiError ? error : { code: isOwnFault ? 'INTERNAL' : 'COMMAND_FAILED' }
+    const fault = faultOf({ ...failure, code, details }, services.memory)
+    // An error is how SENTINEL sends a client to a better node.
+    if (name !== 'SENTINEL') metrics.service.onAnswer(fault, latencyMs)
+    return { fault, status: isErrorCode(code) ? ERRORS[code].status : 500, word }
   }
 
   #note(request: Request, count: number, failure?: Failure, cause = request): void {
@@ -179,7 +200,14 @@ export class Meter {
     if (rules === null) return
     const { caller, deps } = this.#connection
     const durationMs = this.#durationMs
-    const done = { status: failure?.status ?? 200, requestId: '', durationMs, caller, trace: null }
+    const done = {
+      status: failure?.status ?? 200,
+      fault: failure?.fault ?? 'none',
+      requestId: '',
+      durationMs,
+      caller,
+      trace: null,
+    }
     this.#wasSlow = durationMs >= SLOW_REQUEST_MS_MIN
     if (!this.#wasSlow) return deps.services.admission.done(rules, done, count)
     const limiter = this.#admittedMs - this.startedMs

@@ -118,10 +118,6 @@ export function codeText(code: ErrorCode, message = ERRORS[code].meaning): strin
 const meansTryAgain = (code: string): boolean =>
   isErrorCode(code) && ERRORS[code].retryable && !(code in TEXTS || code in BEGINNINGS)
 
-/** Over HTTP, these have the status 503, although the node is healthy. */
-const isSubscriberLimit = (error: unknown): boolean =>
-  error instanceof InsiError && (error.code === 'SUBSCRIBER_LIMIT_EXCEEDED' || error.code === 'TOO_MANY_CONNECTIONS')
-
 /** Whether the node could not run a command for now. A new connection would not help against a tenant's quota. */
 export const isTemporary = (error: unknown): error is InsiError =>
   error instanceof InsiError && error.code !== 'SUBSCRIBER_LIMIT_EXCEEDED' && meansTryAgain(error.code)
@@ -139,8 +135,8 @@ export function isUnavailable(error: unknown): boolean {
 
 /** Whether the node is to blame, not the client. */
 export function isServerError(error: unknown): boolean {
-  if (error instanceof RedisError || isSubscriberLimit(error)) return false
-  return !(error instanceof InsiError) || !isErrorCode(error.code) || ERRORS[error.code].status >= 500
+  if (error instanceof RedisError) return false
+  return !(error instanceof InsiError) || !isErrorCode(error.code) || ERRORS[error.code].fault === 'cluster'
 }
 
 const CODES_OF_REDIS: ReadonlySet<string> = new Set([

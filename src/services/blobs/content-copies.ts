@@ -61,7 +61,9 @@ export class ContentCopies {
       const untilMs = this.#majorityUntilMs(sha256)
       if (untilMs !== null) return untilMs
       if (clock.monotonicMs() - this.#progressAtMs >= BLOB_COPY_SILENCE_MS_MAX) {
-        throw insiError('UPLOAD_EXPIRED', 'Too few nodes could store the file. Nothing was changed')
+        throw insiError('UPLOAD_EXPIRED', 'Too few nodes could store the file. Nothing was changed', {
+          fault: 'cluster',
+        })
       }
       this.#confirmation = Promise.withResolvers()
       await Promise.race([this.#confirmation.promise, delay(clock, LOOK_MS)])

@@ -6,7 +6,8 @@
 import type { ErrorDetails } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import type { Config } from '../../config/config.ts'
-import type { ErrorCode } from '../../contract/errors.ts'
+import { ERRORS, isErrorCode } from '../../contract/errors.ts'
+import type { ErrorCode, Fault } from '../../contract/errors.ts'
 import * as FIXED from '../../contract/limits.ts'
 import { READ_WAITERS_MAX } from '../../peers/replicator.ts'
 import { ALIASES_PER_ENTITY_MAX } from '../../state/apply/api-keys.ts'
@@ -70,6 +71,8 @@ export interface Limit {
   readonly effect: string
   /** If this has shrunk, the cause is the memory of the node. */
   readonly budget?: keyof ClientMemory
+  /** It refuses all tenants alike, so it counts against the service level. Other limits only refuse a tenant that has used its share. */
+  readonly isOfCluster?: true
   /** Clients retry or resume by themselves, so it is only a problem if it is reached again after a minute. */
   readonly isPassing?: boolean
   /** For errors that do not name their limit. */
@@ -536,6 +539,7 @@ export const LIMITS = {
   },
   pendingWrites: {
     reason: 'capacity',
+    isOfCluster: true,
     name: 'limit on the writes that wait on a node',
     size: ({ config }) => count(config.limits.pendingProposalsMax),
     remedy: { option: 'limits.pendingProposalsMax' },
@@ -543,6 +547,7 @@ export const LIMITS = {
   },
   pendingCacheWrites: {
     reason: 'capacity',
+    isOfCluster: true,
     name: 'size limit for the writes that wait for the cache',
     size: () => bytes(FIXED.CACHE_OPEN_BYTES_MAX),
     remedy: 'none',
@@ -550,6 +555,7 @@ export const LIMITS = {
   },
   pendingReads: {
     reason: 'capacity',
+    isOfCluster: true,
     name: 'limit on the reads that wait for the leader',
     size: () => count(READ_WAITERS_MAX),
     remedy: 'more nodes',
@@ -586,6 +592,7 @@ export const LIMITS = {
   },
   nodeMemory: {
     reason: 'capacity',
+    isOfCluster: true,
     name: 'memory of the node',
     size: ({ nodeBytesMax }) => bytes(nodeBytesMax),
     remedy: 'more memory',
@@ -624,6 +631,7 @@ export const LIMITS = {
   },
   cache: {
     reason: 'capacity',
+    isOfCluster: true,
     name: 'memory limit for the cache of all tenants',
     size: ({ cacheBytesMax }) => bytes(cacheBytesMax),
     remedy: 'more memory',
@@ -632,6 +640,7 @@ export const LIMITS = {
   },
   disks: {
     reason: 'capacity',
+    isOfCluster: true,
     name: 'capacity of the disks',
     size: () => 'their size, except for a reserve',
     remedy: 'larger disks',
@@ -659,6 +668,14 @@ const BY_NAME: ReadonlyMap<string | undefined, Limit> = new Map(Object.entries(L
 
 export const limitOf = (failure: Failure, quotas: EntityLimits): Limit | undefined =>
   BY_NAME.get(failure.limit) ?? BY_NAME.values().find(({ isCauseOf }) => isCauseOf?.(failure, quotas))
+
+/** The code decides, unless the error names a limit or blames the cluster in its details. */
+export function faultOf({ code, details, limit: name }: Failure, memory: ClientMemory): Fault {
+  if (!isErrorCode(code) || details?.['fault'] === 'cluster') return 'cluster'
+  const limit = BY_NAME.get(name)
+  if (limit === undefined) return ERRORS[code].fault
+  return limit.isOfCluster || (limit.budget && memory[limit.budget].hasShrunk) ? 'cluster' : 'client'
+}
 
 export const otherReasonOf = ({ code, limit }: Failure): RefusalReason | undefined =>
   limit === 'zeroRate' ? 'rate' : OTHER_REASONS[code]

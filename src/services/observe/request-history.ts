@@ -1,5 +1,6 @@
 // What a node records about its requests of the last hour: how many there were, how long they took, and which were the slowest.
 import type { Clock } from '../../base/clock.ts'
+import type { Fault } from '../../contract/errors.ts'
 import type { RequestTrace } from '../../base/request-trace.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
 import { slownessOf } from '../../contract/node-routes.ts'
@@ -114,6 +115,7 @@ export type SlowDetails = Omit<NotedCommand, 'durationMs' | 'id' | 'timeMs'> & {
 /** A request over either protocol, once it has its answer. */
 export interface DoneRequest extends Pick<SlowRequest, 'status' | 'error' | 'requestId' | 'durationMs'> {
   readonly caller: Caller | null
+  readonly fault?: Fault
   readonly slow?: SlowDetails | undefined
   readonly trace: Pick<RequestTrace, 'phasesMs'> | null
 }
@@ -133,7 +135,7 @@ export class SlowRequests {
 
   note(route: string, done: DoneRequest): void {
     if (done.durationMs < SLOW_REQUEST_MS_MIN) return
-    const { caller, durationMs, slow, trace, ...request } = done
+    const { caller, durationMs, fault: _fault, slow, trace, ...request } = done
     const { key, keyEncoding, script } = slow ?? {}
     // For a route, that time is only a guess. Browsing in the console must not hide a slow script.
     const runningMs = slow?.isRoute ? 0 : (slow?.runningMs ?? 0)

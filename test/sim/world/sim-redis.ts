@@ -1,4 +1,5 @@
 // Redis connections to a simulated node, over sockets in memory.
+import { CommandReports } from '../../../src/metrics/plain-reports.ts'
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { RedisConnection } from '../../../src/redis/session/connection.ts'
@@ -30,7 +31,7 @@ export function simRedis(
   database?: () => OrderedStore,
 ): SimRedis {
   const { clock, config, random } = node
-  const metrics = { onCommand: () => {}, onServerError: () => {} }
+  const metrics = new CommandReports()
   const service = createRedisService(node, simEngine(clock, random, database))
   const deps = connectionDepsOf({ ...node, metrics, nodeId: 'simulated' }, service)
   const connect: SimRedis['connect'] = (receive) => {
