@@ -1,8 +1,8 @@
 // Alerts about the service level: failed and slow requests, and tenants near their limits.
 import { CURES } from '../../src/services/observe/health.ts'
-import { PROTOCOLS } from './records.ts'
+import { HTTP, PROTOCOLS, REDIS, STEP_SECONDS, serviceRequests } from './records.ts'
 import type { Protocol } from './records.ts'
-import { growing, lasting, onNodes, onPod, ours, recorded } from './rule.ts'
+import { REPLICAS, growing, lasting, onNodes, onPod, ours, recorded, wantedNodes } from './rule.ts'
 import type { AlertRule, InputSeries } from './rule.ts'
 
 /**
@@ -17,24 +17,25 @@ const inAny = (condition: (protocol: Protocol) => string): string => PROTOCOLS.m
 
 const burning = (long: string, short: string, ratio: number, failuresMin: number): string =>
   inAny(
-    ({ failed, prefix }) =>
-      `max(${recorded(`${prefix}_errors:ratio_rate${long}`)}) > ${ratio}` +
-      ` and max(${recorded(`${prefix}_errors:ratio_rate${short}`)}) > ${ratio}` +
-      ` and sum(increase(${ours(...failed)}[${long}])) > ${failuresMin}`,
+    (protocol) =>
+      `max(${recorded(`${protocol.prefix}_errors:ratio_rate${long}`)}) > ${ratio}` +
+      ` and max(${recorded(`${protocol.prefix}_errors:ratio_rate${short}`)}) > ${ratio}` +
+      ` and sum(increase(${ours(...serviceRequests(protocol, 'failed'))}[${long}])) > ${failuresMin}`,
   )
 
-/** Command counters of one node, with the samples for successful commands and for server errors. */
-const commands = (good: string, bad: string): InputSeries[] => [
-  onPod('insi_redis_command_duration_seconds_count', 'RELEASE-0', good, 'result="ok"'),
-  onPod('insi_redis_command_duration_seconds_count', 'RELEASE-0', bad, 'result="error"'),
-  onPod('insi_redis_server_errors_total', 'RELEASE-0', bad),
-]
+const outageShare = (minutes: number): string =>
+  `max(count_over_time(${recorded('insi:outage')}[${minutes}m:${STEP_SECONDS}s])) / ${(minutes * 60) / STEP_SECONDS}`
+
+/** Only the warning counts the time of outages, because InsiNoLeader has already paged for it. */
+const BURNING_SLOWLY = `${burning('6h', '30m', SLOW_BURN, 30)} or ${outageShare(360)} > ${SLOW_BURN} and ${outageShare(30)} > ${SLOW_BURN}`
 
 /** Request counters of one node, with the samples for successful and for failed requests. */
-const requests = (good: string, bad: string, route = 'set'): InputSeries[] => [
-  onPod('insi_http_requests_total', 'RELEASE-0', good, `route="${route}",status="2xx"`),
-  onPod('insi_http_requests_total', 'RELEASE-0', bad, `route="${route}",status="5xx"`),
-]
+const requests = (good: string, bad: string, protocol = HTTP): InputSeries[] =>
+  (['ok', 'failed'] as const).map((result) => {
+    const [series, labels] = serviceRequests(protocol, result)
+    return onPod(series, 'RELEASE-0', result === 'ok' ? good : bad, labels)
+  })
+const commands = (good: string, bad: string): InputSeries[] => requests(good, bad, REDIS)
 
 /** A histogram in which every observation is greater than `above`, and at most the next bound. */
 const histogram = (series: string, bounds: readonly number[], above: number, labels: string): InputSeries[] =>
@@ -46,16 +47,14 @@ const histogram = (series: string, bounds: readonly number[], above: number, lab
       `${labels},le="${bound}"`,
     ),
   )
-const requestTimes = (above: number, route: string): InputSeries[] =>
-  histogram('insi_http_request_duration_seconds', [0.01, 0.1, 0.5, 2.5], above, `route="${route}"`)
-const commandTimes = (labels: string): InputSeries[] =>
-  histogram('insi_redis_command_duration_seconds', [0.01, 0.1, 0.5, 2.5], 0.5, labels)
+const requestTimes = (above: number, protocol = 'http'): InputSeries[] =>
+  histogram('insi_service_latency_seconds', [0.01, 0.1, 0.5, 2.5], above, `protocol="${protocol}"`)
 const replicateTimes = (above: number): InputSeries[] =>
   histogram('insi_write_phase_duration_seconds', [0.01, 0.1, 0.25, 1], above, 'phase="replicate"')
 
 /** The alert must wait longer than `window`, so that a short burst does not fire it. */
-const refused = (reasons: string, window: string): string =>
-  `sum by (tenant, reason) (rate(${ours('insi_refusals_total', `reason=~"${reasons}"`)}[${window}])) > 0`
+const refused = (reasons: string, window: string, perSecondMax = 0): string =>
+  `sum by (tenant, reason) (rate(${ours('insi_refusals_total', `reason=~"${reasons}"`)}[${window}])) > ${perSecondMax}`
 const refusals = (reason: string, values: string): InputSeries[] =>
   onNodes('insi_refusals_total', [values], `tenant="shop",reason="${reason}"`)
 
@@ -90,15 +89,6 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         fires: [],
       },
       {
-        when: 'only the probes of a node that is not ready fail',
-        series: [
-          ...requests(growing(1000, 40), growing(0, 40)),
-          ...requests(growing(0, 40), growing(60, 40), 'ops.readyz'),
-        ],
-        atMinute: 20,
-        fires: [],
-      },
-      {
         when: 'the only request failed',
         series: requests(growing(0, 40), '0 0 0 1x36'),
         atMinute: 8,
@@ -116,12 +106,13 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     name: 'InsiErrorBudgetSlow',
     severity: 'warning',
     for: '15m',
-    expression: burning('6h', '30m', SLOW_BURN, 30),
+    expression: `${BURNING_SLOWLY} unless max(${REPLICAS}) == 0`,
+    expressionOnMachines: BURNING_SLOWLY,
     summary:
-      '{{ $value | humanizePercentage }} of the requests in the last six hours failed, and requests are still failing.',
+      '{{ $value | humanizePercentage }} of the requests or of the time in the last six hours was lost to failures.',
     advice:
       'At this rate, the monthly error budget will be used up in five days. The logs contain the error of each request.',
-    companions: ['InsiErrorBudgetFast', 'InsiOverloaded'],
+    companions: ['InsiErrorBudgetFast', 'InsiNoLeader', 'InsiOverloaded'],
     cases: [
       {
         when: '1% of requests fail for hours',
@@ -129,7 +120,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 12,
         atMinute: 120,
         fires: [
-          { labels: {}, summary: '1% of the requests in the last six hours failed, and requests are still failing.' },
+          { labels: {}, summary: '1% of the requests or of the time in the last six hours was lost to failures.' },
         ],
       },
       {
@@ -137,13 +128,34 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         series: commands(growing(990, 40), growing(10, 40)),
         atMinute: 30,
         fires: [
-          { labels: {}, summary: '1% of the requests in the last six hours failed, and requests are still failing.' },
+          { labels: {}, summary: '1% of the requests or of the time in the last six hours was lost to failures.' },
         ],
       },
       {
         when: 'there was a ten-minute outage an hour ago',
         series: requests(growing(1000, 200), `${lasting(0, 30)} 0+300x10 ${lasting(3000, 160)}`),
         atMinute: 120,
+        fires: [],
+      },
+      {
+        when: 'all nodes were gone for 18 minutes, so that no request was counted',
+        series: onNodes('insi_raft_has_leader', [`1 1 stale ${lasting('_', 17)} 1x20`]),
+        atMinute: 30,
+        fires: [
+          { labels: {}, summary: '5% of the requests or of the time in the last six hours was lost to failures.' },
+        ],
+      },
+      {
+        when: 'a new cluster waited ten minutes for its first leader',
+        series: onNodes('insi_raft_has_leader', ['0x10 1x30']),
+        atMinute: 30,
+        fires: [],
+      },
+      {
+        when: 'the cluster was scaled to zero',
+        needsKubernetes: true,
+        series: [...onNodes('insi_raft_has_leader', ['1 1 stale']), wantedNodes('3 3 0x40')],
+        atMinute: 30,
         fires: [],
       },
       {
@@ -165,33 +177,21 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     cases: [
       {
         when: 'requests take one to two seconds',
-        series: requestTimes(0.5, 'set'),
+        series: requestTimes(0.5),
         pendingAtMinute: 8,
         atMinute: 20,
         fires: [{ labels: {}, summary: 'The slowest 1% of requests take more than 2.48s.' }],
       },
       {
         when: 'Redis commands take one to two seconds',
-        series: commandTimes('result="ok"'),
+        series: requestTimes(0.5, 'redis'),
         atMinute: 20,
         fires: [{ labels: {}, summary: 'The slowest 1% of requests take more than 2.48s.' }],
       },
-      {
-        when: 'Redis commands wait for their rate limit',
-        series: commandTimes('result="ok",waited="true"'),
-        atMinute: 20,
-        fires: [],
-      },
-      { when: 'requests take a few milliseconds', series: requestTimes(0.01, 'set'), atMinute: 20, fires: [] },
-      {
-        when: 'subscribers stay connected for minutes',
-        series: requestTimes(0.5, 'event.subscribe'),
-        atMinute: 20,
-        fires: [],
-      },
+      { when: 'requests take a few milliseconds', series: requestTimes(0.01), atMinute: 20, fires: [] },
       {
         when: 'there are no requests',
-        series: requestTimes(0.5, 'set').map(({ series }) => ({ series, values: lasting(7, 40) })),
+        series: requestTimes(0.5).map(({ series }) => ({ series, values: lasting(7, 40) })),
         atMinute: 20,
         fires: [],
       },
@@ -226,7 +226,9 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     name: 'InsiRateLimited',
     severity: 'warning',
     for: '10m',
-    expression: `sum by (limiter) (rate(${ours('insi_rate_limited_total')}[5m])) > 10`,
+    expression:
+      `label_replace(sum by (tenant) (rate(${ours('insi_refusals_total', 'reason="rate",tenant!="(unknown)"')}[5m])) > 10, "limiter", "key", "", "")` +
+      ` or on (limiter) sum by (limiter) (rate(${ours('insi_rate_limited_total')}[5m])) > 10`,
     summary: '{{ $value | humanize }} requests per second are rejected with 429 by limiter {{ $labels.limiter }}.',
     advice:
       'A client is sending more requests than it is allowed to, and ignores the Retry-After header. `insic --root top` shows the tenants with the most requests.',
@@ -243,6 +245,20 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         fires: [
           {
             labels: { limiter: 'key' },
+            summary: '50 requests per second are rejected with 429 by limiter key.',
+          },
+        ],
+      },
+      {
+        when: 'a single tenant sends enough of them to be named',
+        series: [
+          ...refusals('rate', growing(3000, 30)),
+          ...onNodes('insi_rate_limited_total', [growing(3000, 30)], 'limiter="key",class="data"'),
+        ],
+        atMinute: 20,
+        fires: [
+          {
+            labels: { limiter: 'key', tenant: 'shop' },
             summary: '50 requests per second are rejected with 429 by limiter key.',
           },
         ],
@@ -289,7 +305,8 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     name: 'InsiTenantRefused',
     severity: 'warning',
     for: '6m',
-    expression: refused('size|time|flush', '5m'),
+    // A subscriber that falls behind now and then is normal, and full disks have their own alert.
+    expression: `${refused('size|time|flush', '5m')} or ${refused('capacity', '5m', 0.1)} unless on () max_over_time(${ours('insi_disk_writes_rejected')}[5m]) == 1`,
     summary: 'Requests of {{ $labels.tenant }} keep being refused ({{ $labels.reason }}).',
     advice: CURES.InsiTenantRefused,
     cases: [
@@ -299,6 +316,17 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 4,
         atMinute: 8,
         fires: [{ labels: { tenant: 'shop', reason: 'size' }, summary: 'Requests of shop keep being refused (size).' }],
+      },
+      {
+        when: 'a tenant keeps overfilling its line',
+        series: [...refusals('capacity', growing(60, 20)), ...onNodes('insi_disk_writes_rejected', ['0x20'])],
+        atMinute: 8,
+        fires: [
+          {
+            labels: { tenant: 'shop', reason: 'capacity' },
+            summary: 'Requests of shop keep being refused (capacity).',
+          },
+        ],
       },
       {
         when: 'someone tried to flush twice',

@@ -50,8 +50,8 @@ function nodeSeries({ before = 0, leads, voters }: NodeLife, ordinal: number): I
     one('insi_disk_stalled_seconds', steady(0)),
     one('insi_proposals_total', steady(0), 'outcome="overloaded"'),
     one('insi_snapshots_total', steady(0), 'direction="sent",result="failed"'),
-    one('insi_http_requests_total', counting(6_000), 'route="set",status="2xx"'),
-    one('insi_http_requests_total', steady(0), 'route="set",status="5xx"'),
+    one('insi_service_requests_total', counting(6_000), 'protocol="http",result="ok"'),
+    one('insi_service_requests_total', steady(0), 'protocol="http",result="failed"'),
     one('insi_log_fsync_duration_seconds_bucket', counting(600), 'le="0.01"'),
     one('insi_log_fsync_duration_seconds_bucket', counting(600), 'le="+Inf"'),
   ]

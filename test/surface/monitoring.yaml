@@ -6,6 +6,23 @@ metrics:
       version: any
       runtime: any
       node: any
+  insi_service_requests_total:
+    type: counter
+    unit: requests
+    labels:
+      protocol:
+        - http
+        - redis
+      result:
+        - ok
+        - failed
+  insi_service_latency_seconds:
+    type: histogram
+    unit: seconds
+    labels:
+      protocol:
+        - http
+        - redis
   insi_http_requests_total:
     type: counter
     unit: requests
@@ -609,6 +626,7 @@ recording rules:
   - insi:redis_errors:ratio_rate1h
   - insi:redis_errors:ratio_rate6h
   - insi:redis_latency_seconds:p99_5m
+  - insi:outage
 alerts:
   InsiNoLeader: critical
   InsiScaledBelowQuorum: critical

@@ -329,7 +329,7 @@ groups:
   - name: insi-requests
     rules:
       - alert: InsiErrorBudgetFast
-        expr: max(insi:request_errors:ratio_rate1h{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and max(insi:request_errors:ratio_rate5m{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and sum(increase(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup",status="5xx"}[1h])) > 10 or max(insi:redis_errors:ratio_rate1h{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and max(insi:redis_errors:ratio_rate5m{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and sum(increase(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1h])) > 10
+        expr: max(insi:request_errors:ratio_rate1h{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and max(insi:request_errors:ratio_rate5m{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and sum(increase(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http",result="failed"}[1h])) > 10 or max(insi:redis_errors:ratio_rate1h{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and max(insi:redis_errors:ratio_rate5m{namespace="NAMESPACE",release="RELEASE"}) > 0.0144 and sum(increase(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis",result="failed"}[1h])) > 10
         for: 2m
         labels:
           severity: critical
@@ -340,14 +340,14 @@ groups:
           description: At this rate, the monthly error budget will be used up in two days. Check which other alerts are firing.
           runbook: docs/runbooks/InsiErrorBudgetFast.md
       - alert: InsiErrorBudgetSlow
-        expr: max(insi:request_errors:ratio_rate6h{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and max(insi:request_errors:ratio_rate30m{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and sum(increase(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup",status="5xx"}[6h])) > 30 or max(insi:redis_errors:ratio_rate6h{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and max(insi:redis_errors:ratio_rate30m{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and sum(increase(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h])) > 30
+        expr: max(insi:request_errors:ratio_rate6h{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and max(insi:request_errors:ratio_rate30m{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and sum(increase(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http",result="failed"}[6h])) > 30 or max(insi:redis_errors:ratio_rate6h{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and max(insi:redis_errors:ratio_rate30m{namespace="NAMESPACE",release="RELEASE"}) > 0.006 and sum(increase(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis",result="failed"}[6h])) > 30 or max(count_over_time(insi:outage{namespace="NAMESPACE",release="RELEASE"}[360m:15s])) / 1440 > 0.006 and max(count_over_time(insi:outage{namespace="NAMESPACE",release="RELEASE"}[30m:15s])) / 120 > 0.006 unless max(kube_statefulset_replicas{namespace="NAMESPACE",statefulset="RELEASE"}) == 0
         for: 15m
         labels:
           severity: warning
           namespace: NAMESPACE
           release: RELEASE
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the requests in the last six hours failed, and requests are still failing.'
+          summary: '{{ $value | humanizePercentage }} of the requests or of the time in the last six hours was lost to failures.'
           description: At this rate, the monthly error budget will be used up in five days. The logs contain the error of each request.
           runbook: docs/runbooks/InsiErrorBudgetSlow.md
       - alert: InsiLatencyHigh
@@ -373,7 +373,7 @@ groups:
           description: The network between the nodes is slow, or the disks of the followers are. Compare the fsync latency of the nodes.
           runbook: docs/runbooks/InsiReplicationSlow.md
       - alert: InsiRateLimited
-        expr: sum by (limiter) (rate(insi_rate_limited_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])) > 10
+        expr: label_replace(sum by (tenant) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason="rate",tenant!="(unknown)"}[5m])) > 10, "limiter", "key", "", "") or on (limiter) sum by (limiter) (rate(insi_rate_limited_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])) > 10
         for: 10m
         labels:
           severity: warning
@@ -395,7 +395,7 @@ groups:
           description: Raise the quota, or let the application use less. The log and `insic --root top` show its size, and the command or chart value that raises it.
           runbook: docs/runbooks/InsiQuotaReached.md
       - alert: InsiTenantRefused
-        expr: sum by (tenant, reason) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason=~"size|time|flush"}[5m])) > 0
+        expr: sum by (tenant, reason) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason=~"size|time|flush"}[5m])) > 0 or sum by (tenant, reason) (rate(insi_refusals_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",reason=~"capacity"}[5m])) > 0.1 unless on () max_over_time(insi_disk_writes_rejected{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m]) == 1
         for: 6m
         labels:
           severity: warning
@@ -636,43 +636,47 @@ groups:
         labels:
           release: RELEASE
       - record: insi:request_errors:ratio_rate5m
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup",status="5xx"}[5m])) / sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup"}[5m]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http",result="failed"}[5m])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http"}[5m]))
         labels:
           release: RELEASE
       - record: insi:request_errors:ratio_rate30m
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup",status="5xx"}[30m])) / sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup"}[30m]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http",result="failed"}[30m])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http"}[30m]))
         labels:
           release: RELEASE
       - record: insi:request_errors:ratio_rate1h
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup",status="5xx"}[1h])) / sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup"}[1h]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http",result="failed"}[1h])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http"}[1h]))
         labels:
           release: RELEASE
       - record: insi:request_errors:ratio_rate6h
-        expr: sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup",status="5xx"}[6h])) / sum by (namespace) (rate(insi_http_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|cluster[.]backup"}[6h]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http",result="failed"}[6h])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http"}[6h]))
         labels:
           release: RELEASE
       - record: insi:request_latency_seconds:p99_5m
-        expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_http_request_duration_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",route!~"ops[.].*|event[.]subscribe|.*watch|cluster[.].*|join|redis[.].*"}[5m])))
+        expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_service_latency_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="http"}[5m])))
         labels:
           release: RELEASE
       - record: insi:redis_errors:ratio_rate5m
-        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis",result="failed"}[5m])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis"}[5m]))
         labels:
           release: RELEASE
       - record: insi:redis_errors:ratio_rate30m
-        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[30m])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[30m]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis",result="failed"}[30m])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis"}[30m]))
         labels:
           release: RELEASE
       - record: insi:redis_errors:ratio_rate1h
-        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1h])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[1h]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis",result="failed"}[1h])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis"}[1h]))
         labels:
           release: RELEASE
       - record: insi:redis_errors:ratio_rate6h
-        expr: sum by (namespace) (rate(insi_redis_server_errors_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h])) / sum by (namespace) (rate(insi_redis_command_duration_seconds_count{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h]))
+        expr: sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis",result="failed"}[6h])) / sum by (namespace) (rate(insi_service_requests_total{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis"}[6h]))
         labels:
           release: RELEASE
       - record: insi:redis_latency_seconds:p99_5m
-        expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_redis_command_duration_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",waited=""}[5m])))
+        expr: histogram_quantile(0.99, sum by (namespace, le) (rate(insi_service_latency_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+",protocol="redis"}[5m])))
+        labels:
+          release: RELEASE
+      - record: insi:outage
+        expr: max by (namespace) (max_over_time(insi_raft_has_leader{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h])) == 1 unless on () insi_raft_has_leader{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"} == 1
         labels:
           release: RELEASE
       - record: insi:raft_commit_latency_seconds:p99_5m
