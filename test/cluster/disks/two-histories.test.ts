@@ -3,7 +3,7 @@ import { cp, mkdir, readdir, rm } from 'node:fs/promises'
 import { archivedAfter } from '../../support/archived-log.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
-import { sampled } from '../../support/run-count.ts'
+import { HAS_ALL_CASES, sampled } from '../../support/run-count.ts'
 import { startInsid } from '../insid-process.ts'
 import type { InsidProcess } from '../insid-process.ts'
 
@@ -70,47 +70,48 @@ afterEach(async () => {
   await cluster.destroy()
 })
 
-test(
-  'a cluster with a shorter log stores nothing, and is protected again after a recovery',
-  async () => {
-    await create(3)
-    const options = { INSI_BACKUP_LOCATION: location, INSI_BACKUP_ARCHIVE_LOG: 'true', INSI_BACKUP_RESTORE: 'latest' }
-    await start(options)
-    const { cluster_id: clusterId } = await cluster.status('node0')
-    await copyVolumes('data', 'snapshot')
-    await start(options)
-    startArchiver()
-    await write('undone', 100)
-    expect(await backUp()).toMatchObject({ code: 0 })
-    await protectedIs(1)
-    await copyVolumes('snapshot', 'data')
-    await start(options)
-    await protectedIs(0)
-    const before = await storedData()
-    await write('new', 20)
-    expect((await cluster.insic('--root', 'cluster', 'status')).stdout).toMatch(CURE)
-    await expectRefusals()
-    // The nodes then have more entries than the location when they stop.
-    await write('new', 150)
-    await stop()
-    expect(await storedData()).toEqual(before)
+if (HAS_ALL_CASES)
+  test(
+    'a cluster with a shorter log stores nothing, and is protected again after a recovery',
+    async () => {
+      await create(3)
+      const options = { INSI_BACKUP_LOCATION: location, INSI_BACKUP_ARCHIVE_LOG: 'true', INSI_BACKUP_RESTORE: 'latest' }
+      await start(options)
+      const { cluster_id: clusterId } = await cluster.status('node0')
+      await copyVolumes('data', 'snapshot')
+      await start(options)
+      startArchiver()
+      await write('undone', 100)
+      expect(await backUp()).toMatchObject({ code: 0 })
+      await protectedIs(1)
+      await copyVolumes('snapshot', 'data')
+      await start(options)
+      await protectedIs(0)
+      const before = await storedData()
+      await write('new', 20)
+      expect((await cluster.insic('--root', 'cluster', 'status')).stdout).toMatch(CURE)
+      await expectRefusals()
+      // The nodes then have more entries than the location when they stop.
+      await write('new', 150)
+      await stop()
+      expect(await storedData()).toEqual(before)
 
-    expect(await cluster.insid('recover-alone', '--as', 'node0', '--confirm', clusterId)).toMatchObject({ code: 0 })
-    await start(options, ['node0'])
-    await protectedIs(1)
-    const revision = async () => Number((await cluster.set('node0', 'last', 'x')).headers['x-insi-revision'])
-    const seen = await revision()
-    await endArchiver()
-    await stop()
-    await rm(`${cluster.layout.home}/data`, { recursive: true })
-    await start(options)
-    const values = await Promise.all(['undone0', 'new0', 'last'].map((key) => cluster.get('node0', key)))
-    expect(values).toEqual([undefined, 'x', 'x'])
-    expect(await revision()).toBeGreaterThan(seen)
-    expect(await storedData()).toEqual(expect.arrayContaining(before))
-  },
-  TIMEOUT_MS,
-)
+      expect(await cluster.insid('recover-alone', '--as', 'node0', '--confirm', clusterId)).toMatchObject({ code: 0 })
+      await start(options, ['node0'])
+      await protectedIs(1)
+      const revision = async () => Number((await cluster.set('node0', 'last', 'x')).headers['x-insi-revision'])
+      const seen = await revision()
+      await endArchiver()
+      await stop()
+      await rm(`${cluster.layout.home}/data`, { recursive: true })
+      await start(options)
+      const values = await Promise.all(['undone0', 'new0', 'last'].map((key) => cluster.get('node0', key)))
+      expect(values).toEqual([undefined, 'x', 'x'])
+      expect(await revision()).toBeGreaterThan(seen)
+      expect(await storedData()).toEqual(expect.arrayContaining(before))
+    },
+    TIMEOUT_MS,
+  )
 
 test.each(sampled(['backups', 'an archived log']))(
   'a longer log with the same term does not continue %s',
