@@ -1,9 +1,11 @@
 // Recovers from permanent quorum loss, or from volume snapshots. A stopped node continues alone as a new cluster with the data it has. The
 // other members may still be running somewhere. The new cluster ID keeps them out, because peers of different clusters reject each other.
+import { detailsOf } from '../archive/catalog/origins.ts'
 import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { systemRandom } from '../base/random.ts'
+import { timeText } from '../base/time-text.ts'
 import type { Config } from '../config/config.ts'
 import { MembershipHistory } from '../raft/membership-history.ts'
 import type { LogIndex, Member, Term } from '../raft/types.ts'
@@ -52,19 +54,20 @@ export interface Recovery {
 
 /**
  * Determines which cluster data a stopped node has. If `isConfirmed` agrees, makes the node the only member of a new cluster. Rejects with
- * an InsiError if the node is running or has no data, or if its data is damaged.
+ * an InsiError if the node is running or has no data, or if its data is damaged. New revisions are also above `usedThrough`.
  */
 export async function recoverNode(
   config: Config,
   nodeId: string,
   isConfirmed: (plan: RecoveryPlan) => boolean,
   onProgress?: OnProgress,
+  usedThrough = 0,
 ): Promise<Recovery> {
   const node = restoredNode(config, nodeId)
   const { directory } = node
   const recover = async (): Promise<Recovery> => {
     const preview = await withCopy(directory, (copy) => recoverData(node, copy, onProgress))
-    return isConfirmed(preview.plan) ? recoverData(node, null, onProgress) : preview
+    return isConfirmed(preview.plan) ? recoverData(node, null, onProgress, usedThrough) : preview
   }
   return whileLocked(directory, `the recovery of ${nodeId}`, async (disk) => {
     return recover().catch(async (error: unknown) => {
@@ -93,7 +96,12 @@ export async function describeDisk(config: Config, nodeId: string, onProgress?: 
 class NoClusterError extends InsiError {}
 
 /** With a `copy` of the log and the state, only makes the plan. */
-async function recoverData(node: RestoredNode, copy: string | null, onProgress: OnProgress): Promise<Recovery> {
+async function recoverData(
+  node: RestoredNode,
+  copy: string | null,
+  onProgress: OnProgress,
+  usedThrough = 0,
+): Promise<Recovery> {
   const { nodeId, raftAddress } = node
   const directory = copy ?? node.directory
   const disk = new NodeDisk(directory)
@@ -112,7 +120,7 @@ async function recoverData(node: RestoredNode, copy: string | null, onProgress: 
     // The new ID comes first, so that there are never two clusters with the same one. The state makes the node the only member. If the
     // process is killed in between, the node has no quorum until this is repeated.
     const newClusterId = systemRandom.uuid()
-    await identity.leaveForCluster(newClusterId)
+    const formerClusterId = await identity.leaveForCluster(newClusterId)
     while (state.appliedIndex < plan.lastIndex) {
       onProgress?.(`${plan.lastIndex - state.appliedIndex} log entries left to apply`)
       const next = state.appliedIndex + 1
@@ -122,8 +130,14 @@ async function recoverData(node: RestoredNode, copy: string | null, onProgress: 
       await state.apply(must(entries, 'the log continues where the state ends'))
     }
     // Other nodes may have acknowledged writes that this one does not have.
-    const change = { action: 'cluster.recover', target: newClusterId, details: { former_cluster_id: plan.clusterId } }
-    const meta = await skipRevisions(state, { identity, raftAddress }, change)
+    const kept = detailsOf({ ...plan, createdAt: timeText(state.timeMs), index: state.appliedIndex })
+    const change = {
+      action: 'cluster.recover',
+      target: newClusterId,
+      details: { former_cluster_id: formerClusterId, ...kept },
+    }
+    const meta = await skipRevisions(state, { identity, raftAddress }, change, usedThrough)
+    await identity.finishLeaving()
     if (remains !== null) {
       // An earlier repair may have been interrupted just before it finished.
       await endSetAside(directory, true, systemClock.nowMs())

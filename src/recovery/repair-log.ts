@@ -108,9 +108,10 @@ export async function skipRevisions(
   state: StateMachine,
   node: { readonly identity: NodeIdentity; readonly raftAddress: string },
   change: Change,
+  usedThrough = 0,
 ): Promise<SnapshotMeta> {
   const nowMs = systemClock.nowMs()
-  const meta = restoredMeta(node, { index: state.appliedIndex, term: state.appliedTerm }, nowMs)
+  const meta = restoredMeta(node, { index: Math.max(state.appliedIndex, usedThrough), term: state.appliedTerm }, nowMs)
   const origin = { by: null, address: null, requestId: null, nodeId: node.identity.nodeId }
   await state.skipTo(meta, nowMs, encodeAuditNote({ entity: null, ...change, ...origin }))
   return meta

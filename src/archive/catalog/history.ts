@@ -36,7 +36,7 @@ export interface ClusterRecord {
   readonly replaced: Readonly<Record<string, number>>
   /** The same with the last entry, for those whose position the restore has seen. */
   readonly replacedThrough?: Readonly<Record<string, number>>
-  /** What it has of its parent. Null after `insid recover-alone`. */
+  /** What it has of its parent. Null after `insid recover-alone` of versions up to 0.5.0. */
   readonly began?: Position | null
   /** The value of backup.restoreCluster at its restore. */
   readonly chosen?: string | null

@@ -129,10 +129,14 @@ export const timelineOf = (clusters: readonly StoredCluster[], head: StoredClust
   ...clusters.filter((one) => isReplacedBy(head, one)),
 ]
 
+/** Whether `child` may have begun with what `parent` wrote after going back in time. Their indexes then cannot be compared. */
+export const mayHaveOtherHistory = (child: ClusterRecord, parent: StoredCluster): boolean =>
+  child.askedMs === null && parent.undone.length > 0
+
 /** The last cluster that has continued `one` without giving up any of its writes, or `one` itself. */
 export function losslessSuccessorOf(clusters: readonly StoredCluster[], one: StoredCluster): StoredCluster {
-  const hasAll = ({ askedMs, began }: StoredCluster): boolean =>
-    began ? began.through >= one.last.through : askedMs === null && one.undone.length === 0
+  const hasAll = (other: StoredCluster): boolean =>
+    !mayHaveOtherHistory(other, one) && (other.began ? other.began.through >= one.last.through : other.askedMs === null)
   const child = clusters.find((other) => other.parent === one.cluster && isReplacedBy(other, one) && hasAll(other))
   return child === undefined
     ? one

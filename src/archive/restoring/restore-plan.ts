@@ -19,7 +19,14 @@ import type { Position } from '../catalog/history.ts'
 import { LOG_FOLDER, earlySegments, objectName } from '../catalog/log-catalog.ts'
 import type { LogObject, Period } from '../catalog/log-catalog.ts'
 import { historiesOf } from '../catalog/mixed-histories.ts'
-import { RECOVERY_ADVICE, furthest, hasEnded, hasWritten, timelineOf } from '../catalog/timelines.ts'
+import {
+  RECOVERY_ADVICE,
+  furthest,
+  hasEnded,
+  hasWritten,
+  mayHaveOtherHistory,
+  timelineOf,
+} from '../catalog/timelines.ts'
 import type { KnownBackup, StoredCluster } from '../catalog/timelines.ts'
 
 /**
@@ -152,6 +159,7 @@ function beginningOf(clusters: readonly StoredCluster[], stored: StoredCluster):
   const ofParent = recoverableOf(others, parent)
   const { askedMs, began } = stored
   const missing = { ...ofParent, loss: `the data that the cluster ${stored.cluster} began with is not there` }
+  if (mayHaveOtherHistory(stored, parent)) return missing
   // Version 0.3.0 did not record where a cluster began, so its restore is planned again.
   if (!began) {
     const acceptsEnd = true

@@ -7,7 +7,7 @@ import type { Intent } from '../../archive/catalog/origins.ts'
 import { compressor, decompressed } from '../../archive/formats/compression.ts'
 import { encrypted } from '../../archive/formats/encryption.ts'
 import { IncomingBackup } from '../../archive/formats/incoming-backup.ts'
-import { highestIndexAt, laterWrites, openLocation, openSource } from '../../archive/location.ts'
+import { laterWrites, openLocation, openSource } from '../../archive/location.ts'
 import { must } from '../../base/assert.ts'
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
@@ -27,7 +27,7 @@ import type { RestorePoint, Scratch } from '../../recovery/recovery.ts'
 import { stopRequested } from '../program.ts'
 import { listedTenants } from './listed-tenants.ts'
 import { progressPrinter } from './progress.ts'
-import { complain, nextSteps } from './stopped-node.ts'
+import { complain, highestUsedIndex, nextSteps } from './stopped-node.ts'
 import type { StoppedNode } from './stopped-node.ts'
 
 /**
@@ -41,14 +41,7 @@ export async function restore(stopped: StoppedNode, source: string, flags: Sourc
   try {
     const found = await (point === null ? openSource(source, cluster) : planReplay(source, cluster, point))
     const planned: Intent = 'intent' in found ? found.intent : { askedMs: null, chosen: null, seen: {} }
-    const usedThrough = await highestIndexAt(
-      [source, stopped.loaded.config.backup.location ?? '-'],
-      systemClock,
-      (text, error) =>
-        process.stderr.write(
-          `Warning: cannot read the history of ${text}, so new revisions rely on the clock: ${messageOf(error)}\n`,
-        ),
-    )
+    const usedThrough = await highestUsedIndex(stopped, source)
     const intent = { ...planned, usedThrough: Math.max(usedThrough, planned.usedThrough ?? 0) }
     const options = { intent, onProgress: progressPrinter(), tenants: await listedTenants(stopped.configPath) }
     const backup = 'intent' in found ? null : await IncomingBackup.begin(decompressed(await found.open()))

@@ -1,8 +1,10 @@
 // `insid recover-alone` and `insid repair`: make the data of a stopped node usable again. Without --confirm, they only show what would be lost.
 import path from 'node:path'
 import { ArchiveError } from '../../archive/archive.ts'
+import { highestIndexAt } from '../../archive/location.ts'
 import { must } from '../../base/assert.ts'
-import { InsiError } from '../../base/errors.ts'
+import { systemClock } from '../../base/clock.ts'
+import { InsiError, messageOf } from '../../base/errors.ts'
 import type { LoadedConfig } from '../../config/load.ts'
 import { recoverNode, isSound, repairNode } from '../../recovery/recovery.ts'
 import type { Recovery, LogRepair, Repair } from '../../recovery/recovery.ts'
@@ -32,7 +34,8 @@ export async function recover(stopped: StoppedNode, { command, confirmed }: Conf
   const { config } = stopped.loaded
   let recovery: Recovery
   try {
-    recovery = await recoverNode(config, nodeId, (plan) => confirmed === plan.clusterId, progressPrinter())
+    const usedThrough = confirmed === undefined ? 0 : await highestUsedIndex(stopped)
+    recovery = await recoverNode(config, nodeId, (plan) => confirmed === plan.clusterId, progressPrinter(), usedThrough)
   } catch (error) {
     return complain(stopped, 'recovered', error)
   }
@@ -137,6 +140,14 @@ function lostWrites(log: LogRepair | null): string[] {
 function dataDirectoryOf({ loaded, nodeId }: StoppedNode): string {
   return path.join(loaded.config.insiHome, nodeId)
 }
+
+/** The highest index that backup.location or one of `sources` knows of. Warns about those that cannot be read. */
+export const highestUsedIndex = ({ loaded }: StoppedNode, ...sources: string[]): Promise<number> =>
+  highestIndexAt([...sources, loaded.config.backup.location ?? '-'], systemClock, (text, error) =>
+    process.stderr.write(
+      `Warning: cannot read the history of ${text}, so new revisions rely on the clock: ${messageOf(error)}\n`,
+    ),
+  )
 
 /** What to do after the node has become a new cluster. `reason`: why the other nodes cannot keep their data. */
 export function nextSteps({ loaded, nodeId }: StoppedNode, clusterId: string, reason: string): string {

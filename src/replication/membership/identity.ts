@@ -26,6 +26,8 @@ interface IdentityContent {
   readonly incarnation: string
   /** Null until the node can act as a member of a cluster. */
   readonly clusterId: string | null
+  /** Only during a recovery: the cluster that the data is from. */
+  readonly formerClusterId?: string | undefined
   /** Absent until the node has run a release that counts starts. */
   readonly runs?: Pick<MemberRuns, 'number' | 'ids'> & { readonly formats?: FormatRecord }
 }
@@ -206,10 +208,16 @@ export class NodeIdentity {
     await this.peers.belongTo(clusterId)
   }
 
-  /** Moves the node to a new cluster of its own. Used to recover without the other members. */
-  async leaveForCluster(clusterId: string): Promise<void> {
+  /** Moves the node to a new cluster of its own. Resolves with the former one, which stays the same until finishLeaving(). */
+  async leaveForCluster(clusterId: string): Promise<string> {
     assert(this.#content.clusterId !== null && this.#quarantine === null, 'only a healthy member leaves its cluster')
-    await this.#remember({ clusterId })
+    const formerClusterId = this.#content.formerClusterId ?? this.#content.clusterId
+    await this.#remember({ clusterId, formerClusterId })
+    return formerClusterId
+  }
+
+  async finishLeaving(): Promise<void> {
+    await this.#remember({ formerClusterId: undefined })
   }
 
   async #remember(change: Partial<IdentityContent>): Promise<void> {
@@ -276,8 +284,8 @@ async function readQuarantine(disk: Disk): Promise<Quarantine | null> {
 }
 
 function encode(content: IdentityContent): Buffer {
-  const { nodeId, incarnation, clusterId, runs } = content
-  const identity = { nodeId, incarnation, clusterId, ...(runs === undefined ? {} : { runs }) }
+  const { nodeId, incarnation, clusterId, formerClusterId, runs } = content
+  const identity = { nodeId, incarnation, clusterId, formerClusterId, ...(runs === undefined ? {} : { runs }) }
   return Buffer.from(`${JSON.stringify({ version: VERSION, crc32: checksum(identity), identity }, null, 2)}\n`)
 }
 

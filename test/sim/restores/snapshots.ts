@@ -85,7 +85,7 @@ function recover(world: World, { beginning, clock, id, index, values }: Cluster,
     timeMs: clock.nowMs(),
     firstIndex,
     askedMs: null,
-    began: null,
+    began: { through: index, timeMs: clock.nowMs() },
     chosen: null,
     seen: {},
   }

@@ -1,11 +1,13 @@
-// Locations in which version 0.5.0 has stored two histories of one cluster.
+// Locations of a cluster whose disks went back in time. Version 0.5.0 has stored both of its histories there.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { backupName } from '../../../src/archive/archive.ts'
-import { writeMark } from '../../../src/archive/catalog/history.ts'
+import { writeMark, writeRecord, writeUndone } from '../../../src/archive/catalog/history.ts'
 import { survey } from '../../../src/archive/catalog/survey.ts'
+import { WENT_BACK, losslessSuccessorOf } from '../../../src/archive/catalog/timelines.ts'
 import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
 import { encodePage } from '../../../src/archive/formats/log-page.ts'
+import { chooseReplacement } from '../../../src/archive/restoring/replacement.ts'
 import { planAtTime, planLatest } from '../../../src/archive/restoring/restore-plan.ts'
 import { LogWriter } from '../../../src/archive/writing/log-writer.ts'
 import { must } from '../../../src/base/assert.ts'
@@ -57,4 +59,40 @@ test('an older backup with more entries is only a choice', async () => {
   for (const name of names) await writeFile(`${place}/${name}`, '')
   await writeMark(new DirectoryArchive(place), { cluster, kind: 'stored', through: 50, timeMs: 10_000 })
   expect(await plans(20)).toMatchObject(names.map((name) => ({ name })))
+})
+
+describe('with the entries up to 50 in the location', () => {
+  beforeEach(() => Promise.all([put(1, 1, 10), put(1, 50, 30)]))
+
+  /** What a restore chooses after a new cluster has begun at this entry, and has stored nothing yet. */
+  async function afterRecoveryAt(through: number) {
+    const archive = new DirectoryArchive(place)
+    const origin = { parent: cluster, askedMs: null, began: { through, timeMs: 20_000 } }
+    await writeRecord(archive, { cluster: 'bbbbbbbb', owner: null, replaced: { [cluster]: 30_000 }, ...origin })
+    const { clusters } = await survey(archive)
+    const named = (id: string) =>
+      must(
+        clusters.find((one) => one.cluster === id),
+        'it is stored',
+      )
+    return { latest: planLatest(clusters, named('bbbbbbbb')), old: losslessSuccessorOf(clusters, named(cluster)) }
+  }
+
+  test('a recovered snapshot is restored without later writes, and the old cluster can still be chosen', async () => {
+    expect(await afterRecoveryAt(20)).toMatchObject({ latest: { through: 20 }, old: { cluster } })
+  })
+
+  test.each([20, 50, 60])('entry %i of the second history is not taken for that of the first', async (through) => {
+    await writeUndone(new DirectoryArchive(place), cluster, 50)
+    const latest = { problem: expect.stringContaining('began with is not there') }
+    expect(await afterRecoveryAt(through)).toMatchObject({ latest, old: { cluster } })
+  })
+
+  test('a cluster that went back in time is only replaced if its disks are lost', async () => {
+    await writeUndone(new DirectoryArchive(place), cluster, 50)
+    const own = { ...(await survey(new DirectoryArchive(place))), location: place }
+    const choose = (heldThrough: number) =>
+      chooseReplacement({ own, owner: null, place: own }, { cluster, heldThrough, target: 25_000, isTrial: true })
+    expect([20, 60, 0].map(choose)).toMatchObject([WENT_BACK, WENT_BACK, { head: { cluster } }])
+  })
 })

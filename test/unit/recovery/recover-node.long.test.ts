@@ -1,14 +1,20 @@
-// What `insid recover-alone` leaves behind if it is interrupted.
+// What `insid recover-alone` leaves behind, also if it is interrupted.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { writeMark } from '../../../src/archive/catalog/history.ts'
+import { originsOf } from '../../../src/archive/catalog/origins.ts'
+import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { recover as runCommand } from '../../../src/bin/insid/stopped-node.ts'
+import type { LoadedConfig } from '../../../src/config/load.ts'
 import { encodeMembership } from '../../../src/raft/membership.ts'
 import type { Member } from '../../../src/raft/types.ts'
 import { describeDisk, recoverNode } from '../../../src/recovery/recover-node.ts'
 import type { Recovery, RecoveryPlan } from '../../../src/recovery/recover-node.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
 import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
+import { originRecords } from '../../../src/services/observe/audit.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
@@ -92,4 +98,41 @@ test('only a disk that never belonged to a cluster is described as empty', async
   expect(await describeDisk(config, 'node0')).toMatchObject({ data: { clusterId: 'old', lastIndex: 2, lastTerm: 1 } })
   await writeFile(path.join(directory, 'identity.json'), '{"version": 2}')
   await expect(describeDisk(config, 'node0')).rejects.toThrow('written by a different release')
+})
+
+async function originAfterCommand() {
+  const config = configOf(`insiHome: ${home}\nbackup: { location: ${home}/ }`)
+  await writeData(path.join(home, 'node0'))
+  const stopped = { loaded: { config } as LoadedConfig, nodeId: 'node0', configPath: '' }
+  const restore = replaceMethod(process.stdout, 'write', () => () => true)
+  expect(await runCommand(stopped, { command: '', confirmed: 'old' }).finally(restore)).toBe(0)
+  return newestOrigin()
+}
+
+async function newestOrigin() {
+  const state = await StateMachine.open(await ReplaceableLevelStore.open(path.join(home, 'node0/state')))
+  const [origin] = originsOf(await originRecords(state.reader))
+  await state.close()
+  return origin
+}
+
+test('revisions continue above those in the backup location, even if they are ahead of the clock', async () => {
+  const through = 2 ** 48 - 2 ** 40
+  await writeMark(new DirectoryArchive(home), { cluster: 'aaaaaaaa', kind: 'stored', through, timeMs: 1 })
+  expect((await originAfterCommand())?.firstIndex).toBeGreaterThan(through)
+})
+
+test('a recovery records which entries it has kept, so that no restore assumes later ones', async () => {
+  expect(await originAfterCommand()).toMatchObject({ fromClusterId: 'old', began: { through: 2 } })
+})
+
+test('a repeated recovery names the cluster that the backup location knows', async () => {
+  await writeData(path.join(home, 'node0'))
+  const recover = () => recoverNode(configOf(`insiHome: ${home}`), 'node0', () => true)
+  const restore = replaceMethod(StateMachine.prototype, 'skipTo', () => () => Promise.reject(new Error('full')))
+  await expect(recover().finally(restore)).rejects.toThrow('full')
+  const { newClusterId } = await recover()
+  expect(await newestOrigin()).toMatchObject({ fromClusterId: 'old' })
+  await recover()
+  expect(await newestOrigin()).toMatchObject({ fromClusterId: newClusterId })
 })
