@@ -6,6 +6,8 @@ import { Release, pods, report } from '../support/release.ts'
 requireCluster()
 
 const TIMEOUT_MS = 400_000
+/** Longer than a node waits unless the quorum needs it. */
+const HELD_MS = 90_000
 const SERVERS = '--selector=app.kubernetes.io/component=server'
 const release = new Release()
 
@@ -20,6 +22,25 @@ test(
       await release.kubectl('delete', 'pod', '--all', '--timeout=200s')
       await release.settled(3)
     })
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'two nodes keep serving if all pods are deleted, and none can start',
+  async () => {
+    await release.kubectl('create', 'quota', 'no-pods', '--hard=pods=0')
+    await release.kubectl('delete', 'pod', '--all', '--wait=false')
+    const heldUntilMs = performance.now() + HELD_MS
+    await eventually('the timeouts have passed', () => performance.now() > heldUntilMs || undefined, {
+      timeoutMs: TIMEOUT_MS,
+    })
+    const left = (await release.kubectl('get', 'pods', SERVERS, '--output=name')).split('\n')
+    expect(left).toHaveLength(2)
+    await release.kubectl('exec', left[0] ?? '', '--', 'insic', '--root', 'set', 'held', 'yes')
+    await release.kubectl('delete', 'quota', 'no-pods')
+    await release.kubectl('wait', '--for=delete', ...left, '--timeout=280s')
+    await release.settled(3)
   },
   TIMEOUT_MS,
 )
