@@ -101,7 +101,7 @@ test.each([
   ['a bug', new TypeError('bug'), 1],
   ['a lost value', insiError('VALUE_LOST'), 1],
   ['too few copies', insiError('UPLOAD_EXPIRED', '', { fault: 'cluster' }), 1],
-  ['a full log', new LimitError('pendingWrites', 'OVERLOADED', ''), 1],
+  ['a limit of the node', new LimitError('pendingReads', 'OVERLOADED', ''), 1],
   ['a node that is short of memory', new LimitError('transfers', 'OVERLOADED', ''), 1],
   ["a tenant's share of the memory", new LimitError('unreadMemory', 'OUTCOME_UNKNOWN', ''), 0],
   ["a tenant's own line", new LimitError('waitingRequests', 'OVERLOADED', ''), 0],
