@@ -44,18 +44,18 @@ services:
 
   node0:
     <<: *node
-    command: [--as, node0]
+    command: [--as, node0, --home, /data]
     healthcheck: { test: [CMD, insid, healthcheck, --as, node0, --config, /etc/insi/cluster.yaml] }
     ports: ['127.0.0.1:8080:8080', '127.0.0.1:8081:8081', '127.0.0.1:${REDIS_PORT:-6379}:6379']
     volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node0:/data', 'instance-secret:/secret:ro']
   node1:
     <<: *node
-    command: [--as, node1]
+    command: [--as, node1, --home, /data]
     healthcheck: { test: [CMD, insid, healthcheck, --as, node1, --config, /etc/insi/cluster.yaml] }
     volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node1:/data', 'instance-secret:/secret:ro']
   node2:
     <<: *node
-    command: [--as, node2]
+    command: [--as, node2, --home, /data]
     healthcheck: { test: [CMD, insid, healthcheck, --as, node2, --config, /etc/insi/cluster.yaml] }
     volumes: ['./cluster.yaml:/etc/insi/cluster.yaml:ro', 'node2:/data', 'instance-secret:/secret:ro']
 
