@@ -126,13 +126,21 @@ test('the settings and the overlap of a tenant reach the reconciler', async () =
   })
 })
 
-test('the notes of an upgrade say how long it can be rolled back', async () => {
+async function notesOf(...values: string[]): Promise<string> {
   const data = { notes: '{{ include "insi/templates/NOTES.txt" . | b64enc }}' }
   const objects = JSON.stringify([{ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'notes' }, data }])
-  const notesOf = async (...values: string[]): Promise<string> => {
-    const rendered = await render(values, ['--is-upgrade', '--set-json', `extraObjects=${objects}`])
-    return atob(/notes: ['"]?([\w+/=]+)/.exec(rendered)?.[1] ?? '')
-  }
+  const flags = ['--is-upgrade', '--api-versions=monitoring.coreos.com/v1', '--set-json', `extraObjects=${objects}`]
+  return atob(/notes: ['"]?([\w+/=]+)/.exec(await render(values, flags))?.[1] ?? '')
+}
+
+test('the notes say how to check that the nodes are scraped, and warn if the monitors have no labels', async () => {
+  expect(await notesOf('monitoring.enabled=true')).toContain('WARNING: monitoring.labels is empty')
+  const labeled = await notesOf('monitoring.enabled=true', 'monitoring.labels.release=prometheus')
+  expect(labeled).toContain('count(insi_build_info{namespace="insi",pod=~"insi-[0-9]+"})')
+  expect(labeled).not.toContain('monitoring.labels is empty')
+})
+
+test('the notes of an upgrade say how long it can be rolled back', async () => {
   expect(await notesOf()).toMatch(/\n\nAn upgrade .* can be rolled back until 24 hours after all nodes were upgraded/)
   expect(await notesOf('config.keepFormatsOf=0.2.0')).toContain('The formats of 0.2.0 are kept until you change')
   expect(await notesOf('config.keepFormatsOf=none')).toContain('WARNING: with config.keepFormatsOf=none')
