@@ -3,6 +3,7 @@ import { stringify } from 'yaml'
 import { ALERT_GROUPS, RECORDING_RULES, alertsOn, expressionOn } from './chart-alerts.ts'
 import type { AlertRule, Platform, RecordingRule } from './chart-alerts.ts'
 import { plainSummary } from './generate-runbooks.ts'
+import { causesOf, inOrderOfPrecedence, silencesOf } from './alerts/precedence.ts'
 import { ALL_TOOLS, shellSetup } from './alerts/runbook-shell.ts'
 import type { GeneratedFile } from './markdown.ts'
 
@@ -23,15 +24,29 @@ export const recordOf = (platform: Platform, { record, expression }: RecordingRu
 })
 
 /** By default, Prometheus Operator evaluates rules every 30 s, which would delay the alert about an outage. */
-const QUORUM_INTERVAL = '15s'
+const CRITICAL_INTERVAL = '15s'
+
+const isCritical = ({ severity }: AlertRule): boolean => severity === 'critical'
 
 /** Returns a Prometheus rules file. On Kubernetes, the chart replaces NAMESPACE and RELEASE. */
 export function renderRules(platform: Platform): string {
+  const all = alertsOn(platform, Object.values(ALERT_GROUPS).flat())
+  const withPrecedence = (rule: AlertRule): object => {
+    const silences = expressionOn(platform, silencesOf(rule).join(''))
+    const expression = silences === '' ? rule.expression : `(${rule.expression})${silences}`
+    return alertOf({ ...rule, expression, summary: rule.summary + causesOf(rule, all) })
+  }
   const groups = [
+    {
+      name: 'insi-critical',
+      interval: CRITICAL_INTERVAL,
+      rules: inOrderOfPrecedence(all.filter(isCritical)).map(withPrecedence),
+    },
     ...Object.entries(ALERT_GROUPS).map(([name, rules]) => ({
       name: `insi-${name}`,
-      ...(name === 'quorum' ? { interval: QUORUM_INTERVAL } : {}),
-      rules: alertsOn(platform, rules).map(alertOf),
+      rules: alertsOn(platform, rules)
+        .filter((rule) => !isCritical(rule))
+        .map(withPrecedence),
     })),
     {
       name: 'insi-records',
@@ -63,7 +78,7 @@ export function renderAlertsDocument(): string {
 
 # Alerts
 
-On Kubernetes, set \`monitoring.enabled=true\` in the Helm chart. This needs the CRDs of the Prometheus Operator. Without the operator, use \`scrape.yaml\` and \`rules.yaml\` in \`charts/insi/files\`, and replace \`NAMESPACE\` and \`RELEASE\` in both.
+On Kubernetes, [the Helm chart installs the alerts](KUBERNETES.md#monitoring) for the Prometheus Operator. Without the operator, use \`scrape.yaml\` and \`rules.yaml\` in \`charts/insi/files\`, and replace \`NAMESPACE\` and \`RELEASE\` in both.
 
 On machines without Kubernetes, copy the two files in \`examples/prometheus\`. \`prometheus.yml\` lists the nodes, and \`insi-rules.yaml\` contains the alerts, except those about the reconciler. If your Prometheus already has a configuration, copy only the scrape jobs from ours. The alerts need the labels \`namespace\` and \`pod\` that these jobs set.
 
@@ -73,6 +88,8 @@ Each alert has a runbook that explains what it means, how to find the cause, how
 
 - **critical**: act now. Requests are failing, or will fail after the next fault.
 - **warning**: it can wait until the morning.
+
+An incident raises one kind of critical alert at a time, without inhibition rules in Alertmanager. For example, InsiDiskStalled replaces InsiQuorumMarginZero. If the cluster then stops, InsiNoLeader takes over, and its summary names the faulty nodes. Each runbook lists the alerts that take precedence. So route alerts by their severity, not by their name. A silenced alert still takes precedence, but a disabled one does not.
 
 ${sections.join('\n')}
 ## Prepare your shell

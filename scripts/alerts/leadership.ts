@@ -106,7 +106,8 @@ export const LEADERSHIP_ALERTS: readonly AlertRule[] = [
   {
     name: 'InsiScaledBelowQuorum',
     severity: 'critical',
-    for: '1m',
+    // No longer than that of InsiNoLeader, which would otherwise page first.
+    for: '15s',
     expression:
       `max(${ours('insi_raft_members', 'role="voter"')}) >= 2 * (${WANTED} > 0)` +
       ` and on () max(${ours('insi_raft_has_leader')}) == 0`,

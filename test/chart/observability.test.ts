@@ -1,5 +1,6 @@
 // The alerts use series that exist, with labels that they have.
 import { ALERT_GROUPS, RECORDING_RULES, alertsOn } from '../../scripts/chart-alerts.ts'
+import { inOrderOfPrecedence, silencesOf, yieldsTo } from '../../scripts/alerts/precedence.ts'
 import { renderAlertsDocument } from '../../scripts/generate-chart-rules.ts'
 import { faultsOf } from './series-check.ts'
 
@@ -12,6 +13,15 @@ describe('the alerts', () => {
       ({ expression }) => expression,
     )
     expect(expressions.flatMap((expression) => faultsOf(expression, records))).toEqual([])
+  })
+
+  test('yield only to critical alerts that are evaluated before them, so that one always pages', () => {
+    const before = new Set<string>()
+    for (const { name, severity } of inOrderOfPrecedence(alerts)) {
+      expect(yieldsTo(name).filter((other) => !before.has(other))).toEqual([])
+      if (severity === 'critical') before.add(name)
+    }
+    expect(alerts.flatMap(silencesOf).flatMap((clause) => faultsOf(clause))).toEqual([])
   })
 
   test('each have a unique name and a line in the document', () => {

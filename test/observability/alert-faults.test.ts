@@ -19,6 +19,8 @@ const START_TIMEOUT_MS = 90_000
 const FAULT_TIMEOUT_MS = 180_000
 const NEXT_VERSION = '0.2.999'
 const QUOTA_BYTES = 100_000
+/** Longer than InsiQuorumMarginZero waits. */
+const LONG_WITHOUT_MARGIN = shortened('max(max_over_time(insi_raft_quorum_margin[7m])) == 0', FACTOR)
 
 const outcomes: Outcome[] = []
 let faults: FaultCluster
@@ -112,6 +114,7 @@ test(
     suffer({
       name: 'the disk of one node hangs',
       alerts: { InsiDiskStalled: 'insi-2' },
+      until: LONG_WITHOUT_MARGIN,
       unused: ['insi-2'],
       inject: () => must(disk, 'it is mounted').freeze(),
       cure: async () => disk?.thaw(),
@@ -139,6 +142,7 @@ test(
     await suffer({
       name: 'the state of one node differs',
       alerts: { InsiNodeQuarantined: 'insi-1' },
+      until: LONG_WITHOUT_MARGIN,
       unused: ['insi-1'],
       inject: async () => {
         await faults.cluster.end('insi-1', 'SIGTERM')

@@ -1,5 +1,6 @@
 // One Prometheus watches three clusters of one node each. The rules run 60 times as fast as in production; see shortened-rules.ts.
 import { parse, stringify } from 'yaml'
+import { REQUEST_ALERTS } from '../../scripts/alerts/requests.ts'
 import { renderRules } from '../../scripts/generate-chart-rules.ts'
 import { delay, systemClock } from '../../src/base/clock.ts'
 import { insiError } from '../../src/contract/errors.ts'
@@ -49,12 +50,13 @@ async function startCluster([release, { command, route }]: [string, (typeof CLUS
     await client.sendAll(commands).finally(() => client.close())
   }
   const { groups } = parse(withNames(shortened(renderRules('kubernetes'), FACTOR), release)) as {
-    groups: { name: string }[]
+    groups: { name: string; rules: { alert?: string }[] }[]
   }
   return {
-    groups: groups
-      .filter(({ name }) => ['insi-requests', 'insi-records'].includes(name))
-      .map((group) => ({ ...group, name: `${group.name}-${release}` })),
+    groups: groups.map(({ name, rules }) => ({
+      name: `${name}-${release}`,
+      rules: rules.filter(({ alert }) => alert === undefined || REQUEST_ALERTS.some((rule) => rule.name === alert)),
+    })),
     target: { address: `127.0.0.1:${http.port('ops')}`, labels: { namespace: 'insi', pod: `${release}-0` } },
     use: () => Promise.all([send(), ...commands.map(request)]),
   }

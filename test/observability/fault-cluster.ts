@@ -14,6 +14,9 @@ const NODE_IDS = ['insi-0', 'insi-1', 'insi-2']
 const LOAD_INTERVAL_MS = 50
 const LOAD_TIMEOUT_MS = 2_000
 const FIRING_TIMEOUT_MS = 120_000
+/** The offset leaves out an evaluation that is still in progress. */
+const MOST_PAGES_AT_ONCE =
+  'max_over_time(count(group by (alertname) (ALERTS{alertstate="firing",severity="critical"}))[10m:1s] offset 1s) or vector(0)'
 
 const execute = promisify(execFile)
 const companionsOf = new Map(
@@ -28,6 +31,8 @@ export interface Fault {
   readonly alerts: Readonly<Record<string, string | null>>
   /** Nodes to which the load sends no requests during the fault, like a service that skips nodes that are not ready. */
   readonly unused: readonly string[]
+  /** PromQL. The fault lasts until this has a result, so that other alerts have time to fire. */
+  readonly until?: string
   inject(): Promise<void>
   /** The fix from the runbook. */
   cure(): Promise<void>
@@ -77,10 +82,10 @@ export class FaultCluster {
   async watch(factor: number): Promise<void> {
     await this.#prometheus?.stop()
     this.#prometheus = await Prometheus.start({
-      // A change of the leader does not get faster with the rules, and the cache can wait for seconds then.
+      // A restart does not get faster with the rules.
       rules: shortened(renderRules('machines'), factor).replace(
-        /(?<=alert: InsiCacheNoLeader\n.*\n +for: )(\d+)ms/,
-        (_, ms: string) => `${Number(ms) * factor}ms`,
+        /(?<=alert: InsiQuorumMarginZero\n.*\n +for: )\d+ms/,
+        '15s',
       ),
       jobs: [
         {
@@ -105,8 +110,8 @@ export class FaultCluster {
     }))
   }
 
-  /** Injects a fault and fixes it. Checks that only the expected and related alerts fire, and that the fix resolves them. */
-  async suffer({ alerts, cure, inject, name, unused }: Fault): Promise<Outcome> {
+  /** Injects a fault and fixes it. Checks that only the expected and related alerts fire, one kind of critical alert at a time, and that the fix resolves them. */
+  async suffer({ alerts, cure, inject, name, until = 'vector(1)', unused }: Fault): Promise<Outcome> {
     const expected = Object.entries(alerts)
     const firedAfter = new Map<string, number>()
     this.#unused = unused
@@ -120,6 +125,7 @@ export class FaultCluster {
     }
     const allFire = async (): Promise<true | undefined> => {
       const found = await look()
+      if (((await this.#prometheus?.value(`count(${until})`)) ?? 0) === 0) return undefined
       return (
         expected.every(([alert, about]) => found.some((one) => one.name === alert && one.about === about)) || undefined
       )
@@ -140,6 +146,7 @@ export class FaultCluster {
     this.#unused = []
     const allowed = expected.flatMap(([alert]) => [alert, ...(companionsOf.get(alert) ?? [])])
     expect([...firedAfter.keys()].filter((alert) => !allowed.includes(alert))).toEqual([])
+    expect(await this.#prometheus?.value(MOST_PAGES_AT_ONCE)).toBeLessThanOrEqual(1)
     return { fault: name, firedAfter, overAfter: secondsSince(curedAt) }
   }
 

@@ -1,0 +1,87 @@
+// Which alert stays silent while another one fires, so that one incident pages once. An alert yields only to one that really fires, so
+// it takes over if the other one is disabled.
+import { ours } from './rule.ts'
+import type { AlertRule } from './rule.ts'
+
+interface Precedence {
+  readonly alerts: readonly string[]
+  readonly yieldTo: readonly string[]
+  /** How long the silence outlasts the other alert, because the expression looks back that far. */
+  readonly aftermath?: string
+  /** PromQL that has a result if there is a second incident, which ends the silence. */
+  readonly except?: string
+}
+
+const firing = (names: readonly string[]): string =>
+  `ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"${names.join('|')}"}`
+
+const OUTAGE = ['InsiScaledBelowQuorum', 'InsiNoLeader']
+const OUTAGE_OR_DEADLINE = [...OUTAGE, 'InsiStopBlocked']
+const NODE_FAULTS = ['InsiDiskStalled', 'InsiDiskFull', 'InsiNodeQuarantined', 'InsiBootstrapRefused']
+const FAULTS = [...NODE_FAULTS, 'InsiWritesRejected']
+const ANOTHER_NODE_IS_AWAY = `${ours('insi_raft_peer_active')} == 0 unless on (peer) label_replace(${firing(NODE_FAULTS)}, "peer", "$1", "pod", "(.+)")`
+
+/** In the order of evaluation: the rows of an alert come before those that yield to it. */
+const PRECEDENCE: readonly Precedence[] = [
+  { alerts: ['InsiTwoLeaders'], yieldTo: ['InsiSplitBrainSuspected'] },
+  { alerts: ['InsiNoLeader'], yieldTo: ['InsiScaledBelowQuorum'] },
+  { alerts: ['InsiMetricsAbsent', 'InsiStopBlocked', 'InsiWritesRejected'], yieldTo: OUTAGE },
+  { alerts: ['InsiNodeQuarantined', 'InsiBootstrapRefused'], yieldTo: OUTAGE_OR_DEADLINE },
+  { alerts: ['InsiDiskFull'], yieldTo: [...OUTAGE_OR_DEADLINE, 'InsiWritesRejected'] },
+  { alerts: ['InsiDiskStalled'], yieldTo: OUTAGE_OR_DEADLINE, aftermath: '5m' },
+  { alerts: ['InsiQuorumMarginZero'], yieldTo: OUTAGE_OR_DEADLINE },
+  { alerts: ['InsiQuorumMarginZero'], yieldTo: FAULTS, except: ANOTHER_NODE_IS_AWAY },
+  // A new leader waits up to a minute for a copy of the cache.
+  { alerts: ['InsiCacheNoLeader'], yieldTo: [...OUTAGE, 'InsiDiskStalled'], aftermath: '2m' },
+  {
+    alerts: ['InsiErrorBudgetFast'],
+    yieldTo: [...OUTAGE_OR_DEADLINE, ...FAULTS, 'InsiQuorumMarginZero', 'InsiCacheNoLeader', 'InsiMetricsAbsent'],
+    aftermath: '5m',
+  },
+  {
+    alerts: [
+      'InsiLatencyHigh',
+      'InsiReconcilerStalled',
+      'InsiNotProtected',
+      'InsiLogArchiveBehind',
+      'InsiBackupTooOld',
+    ],
+    yieldTo: OUTAGE,
+  },
+]
+
+/** These alerts report an effect. Their summaries also say what is wrong with each node. */
+const EFFECTS = new Set(['InsiNoLeader', 'InsiStopBlocked', 'InsiQuorumMarginZero'])
+const CAUSES = new Set([...NODE_FAULTS, 'InsiNodeDown', 'InsiNodeIsolated'])
+
+const rowsOf = (name: string): Precedence[] => PRECEDENCE.filter(({ alerts }) => alerts.includes(name))
+const rankOf = ({ name }: AlertRule): number => PRECEDENCE.findLastIndex(({ alerts }) => alerts.includes(name))
+
+/** The alerts that can keep this one silent. */
+export const yieldsTo = (name: string): string[] => rowsOf(name).flatMap(({ yieldTo }) => yieldTo)
+
+/** Prometheus evaluates a group from top to bottom. In this order, an alert ends in the same moment in which another replaces it. */
+export const inOrderOfPrecedence = (rules: readonly AlertRule[]): AlertRule[] =>
+  rules.toSorted((one, other) => rankOf(one) - rankOf(other))
+
+/** Returns the `unless` clauses that follow the alert's own expression. */
+export function silencesOf({ name, severity }: AlertRule): string[] {
+  // A warning that was already firing is not a result of the incident.
+  const wasFirst = severity === 'warning' ? firing([name]) : undefined
+  return rowsOf(name).map(({ aftermath, except = wasFirst, yieldTo }) => {
+    const other = aftermath === undefined ? firing(yieldTo) : `max_over_time(${firing(yieldTo)}[${aftermath}])`
+    return ` unless on () ${except === undefined ? other : `(${other} unless on () (${except}))`}`
+  })
+}
+
+/** Returns a template that follows the alert's own summary. It repeats the summaries of the causes among `rules` that are present. */
+export function causesOf({ name }: AlertRule, rules: readonly AlertRule[]): string {
+  if (!EFFECTS.has(name)) return ''
+  return rules
+    .filter((rule) => CAUSES.has(rule.name))
+    .map(({ expression, summary }) => {
+      const sentence = summary.replaceAll('$labels', '.Labels').replaceAll('$value', '.Value')
+      return `{{ range query \`${expression}\` | sortByLabel "pod" }} ${sentence}{{ end }}`
+    })
+    .join('')
+}

@@ -1,0 +1,194 @@
+// The metrics of whole incidents in a cluster of three nodes, and the alerts that page during them.
+import { onNodes, onPod, wantedNodes } from '../../scripts/alerts/rule.ts'
+import type { InputSeries } from '../../scripts/alerts/rule.ts'
+
+export const INCIDENT_MINUTES = 40
+/** Faults last from minute START until just before minute END. */
+const START = 4
+const END = 20
+
+/** The first minute, and the one after the last. */
+type Span = readonly [from: number, to: number]
+/** The spans of the nodes 0, 1 and 2. Node 0 is the leader. */
+type NodeSpans = readonly (Span | null)[]
+
+interface Faults {
+  readonly down?: NodeSpans
+  readonly stalled?: NodeSpans
+  readonly full?: NodeSpans
+  readonly quarantined?: NodeSpans
+  readonly leaderless?: Span
+  readonly rejecting?: Span
+  readonly failing?: Span
+  readonly cacheWaiting?: Span
+  readonly stopWaiting?: Span
+  readonly scaledDown?: Span
+  readonly unprotected?: Span
+}
+
+export interface Incident {
+  readonly when: string
+  readonly faults: Faults
+  /** The critical alert at some minutes. No other ever fires, and none does two minutes after the last one or later. */
+  readonly pages: Readonly<Record<number, string>>
+  /** The summary of the alert at the first of these minutes. */
+  readonly summary?: string
+  /** All warnings that fire at the last of these minutes or later. */
+  readonly warnings?: readonly string[]
+  readonly disabled?: string
+  readonly needsKubernetes?: boolean
+}
+
+const MINUTES = Array.from({ length: INCIDENT_MINUTES + 1 }, (_, minute) => minute)
+const isIn = (span: Span | null | undefined, minute: number): boolean =>
+  minute >= (span?.[0] ?? 0) && minute < (span?.[1] ?? 0)
+const samples = (valueAt: (minute: number) => number | boolean | 'stale'): string =>
+  MINUTES.map(valueAt)
+    .map((value) => (value === 'stale' ? value : Number(value)))
+    .join(' ')
+
+export function seriesOf(faults: Faults): InputSeries[] {
+  const { down = [], failing, full = [], leaderless, quarantined = [], stalled = [] } = faults
+  const nodes = [0, 1, 2]
+  const ofNodes = (name: string, valueAt: (minute: number, node: number) => number | boolean, labels = '') =>
+    onNodes(
+      name,
+      nodes.map((node) => samples((at) => (isIn(down[node], at) ? 'stale' : valueAt(at, node)))),
+      labels,
+    )
+  const ofLeader = (name: string, valueAt: (minute: number) => boolean, labels = '') =>
+    onNodes(name, [samples((at) => (isIn(leaderless, at) ? 'stale' : valueAt(at)))], labels)
+  const ofReconciler = (name: string, valueAt: (minute: number) => number | boolean) =>
+    onPod(`insi_reconciler_${name}`, 'RELEASE-reconciler-x', samples(valueAt))
+  const lastLedSeconds = (at: number): number => 60 * (isIn(leaderless, at) ? (leaderless?.[0] ?? 0) : at)
+  const failures = (at: number): number => 500 * MINUTES.filter((one) => one < at && isIn(failing, one)).length
+  const isActive = (node: number, at: number): boolean => !isIn(down[node], at) && !isIn(quarantined[node], at)
+  return [
+    ...onNodes(
+      'up',
+      nodes.map((node) => samples((at) => !isIn(down[node], at))),
+    ),
+    ...ofNodes('insi_build_info', () => 1),
+    ...ofNodes('insi_raft_term', () => 3),
+    ...ofNodes('insi_raft_members', () => 3, 'role="voter"'),
+    ...ofNodes('insi_raft_has_leader', (at) => !isIn(leaderless, at)),
+    ...ofNodes('insi_raft_quarantined', (at, node) => isIn(quarantined[node], at)),
+    ...ofNodes('insi_disk_stalled_seconds', (at, node) => (isIn(stalled[node], at) ? 30 : 0)),
+    ...ofNodes('insi_disk_size_bytes', () => 100),
+    ...ofNodes('insi_disk_free_bytes', (at, node) => (isIn(full[node], at) ? 1 : 80)),
+    ...ofNodes('insi_disk_writes_rejected', (at) => isIn(faults.rejecting, at)),
+    ...ofNodes('insi_backup_protected', (at) => !isIn(faults.unprotected ?? leaderless, at)),
+    ...ofNodes('insi_log_archived_timestamp_seconds', lastLedSeconds),
+    ...ofNodes('insi_service_requests_total', (at) => 500 * at, 'protocol="http",result="ok"'),
+    ...ofNodes('insi_service_requests_total', failures, 'protocol="http",result="failed"'),
+    ...ofLeader('insi_cache_leader_waiting', (at) => isIn(faults.cacheWaiting, at)),
+    ...ofLeader(
+      'insi_raft_quorum_margin',
+      (at) => ![down, stalled, full, quarantined].flat().some((span) => isIn(span, at)),
+    ),
+    ...[1, 2].flatMap((node) =>
+      ofLeader('insi_raft_peer_active', (at) => isActive(node, at), `peer="RELEASE-${node}"`),
+    ),
+    ofReconciler('build_info', () => 1),
+    ofReconciler('is_lease_holder', () => 1),
+    ofReconciler('last_success_timestamp_seconds', lastLedSeconds),
+    ofReconciler('waiting_nodes', (at) => isIn(faults.stopWaiting, at)),
+    wantedNodes(samples((at) => (isIn(faults.scaledDown, at) ? 1 : 3))),
+  ]
+}
+
+const FAULT: Span = [START, END]
+const LATER: Span = [12, END]
+const OUTAGE: Faults = { leaderless: FAULT, failing: FAULT, cacheWaiting: [END, END + 1] }
+const LOST_QUORUM: Faults = { ...OUTAGE, down: [null, FAULT, FAULT] }
+const NO_LEADER = 'No write can succeed: there is no leader, or no node responds.'
+const stall = (node: number): string =>
+  `The disk of RELEASE-${node} did not respond for 30 s within the last five minutes.`
+
+export const INCIDENTS: readonly Incident[] = [
+  {
+    when: 'the quorum is lost',
+    faults: { ...LOST_QUORUM, stopWaiting: FAULT },
+    pages: { 5: 'InsiNoLeader', 19: 'InsiNoLeader' },
+    summary: `${NO_LEADER} RELEASE-1 is not responding. RELEASE-2 is not responding.`,
+    warnings: ['InsiNodeDown', 'InsiErrorBudgetSlow'],
+  },
+  {
+    when: 'the quorum is lost while the cluster is not protected',
+    faults: { leaderless: [17, END], unprotected: [0, END] },
+    pages: { 19: 'InsiNoLeader' },
+    warnings: ['InsiNotProtected', 'InsiErrorBudgetSlow'],
+  },
+  {
+    when: 'the quorum is lost, and InsiNoLeader is disabled',
+    faults: { leaderless: FAULT, failing: FAULT },
+    disabled: 'InsiNoLeader',
+    pages: { 8: 'InsiErrorBudgetFast', 23: 'InsiErrorBudgetFast' },
+  },
+  {
+    when: 'requests still fail after an outage',
+    faults: { ...LOST_QUORUM, failing: [START, INCIDENT_MINUTES] },
+    pages: { 19: 'InsiNoLeader', 28: 'InsiErrorBudgetFast', [INCIDENT_MINUTES]: 'InsiErrorBudgetFast' },
+  },
+  {
+    when: 'all nodes are down',
+    faults: { ...OUTAGE, down: [FAULT, FAULT, FAULT] },
+    pages: { 5: 'InsiNoLeader', 19: 'InsiNoLeader' },
+  },
+  {
+    when: 'the cluster is scaled down too far',
+    faults: { ...LOST_QUORUM, scaledDown: FAULT },
+    needsKubernetes: true,
+    pages: { 5: 'InsiScaledBelowQuorum', 19: 'InsiScaledBelowQuorum' },
+  },
+  {
+    when: 'a machine dies',
+    faults: { down: [null, null, FAULT] },
+    pages: { 9: 'InsiQuorumMarginZero', 19: 'InsiQuorumMarginZero' },
+    summary: 'If one more node fails, all writes stop. RELEASE-2 is not responding.',
+  },
+  {
+    when: 'a machine dies, a rollout waits for it, and the wait ends',
+    faults: { down: [null, [16, END], FAULT], stopWaiting: [7, END], leaderless: [16, END], failing: [16, END] },
+    needsKubernetes: true,
+    pages: { 11: 'InsiQuorumMarginZero', 12: 'InsiStopBlocked', 17: 'InsiNoLeader', 19: 'InsiNoLeader' },
+  },
+  {
+    when: 'one disk is full',
+    faults: { full: [null, FAULT], failing: FAULT },
+    pages: { 5: 'InsiDiskFull', 19: 'InsiDiskFull' },
+  },
+  {
+    when: 'all disks fill up',
+    faults: { full: [FAULT, FAULT, FAULT], rejecting: LATER, failing: LATER },
+    pages: { 12: 'InsiDiskFull', 13: 'InsiWritesRejected', 19: 'InsiWritesRejected' },
+  },
+  {
+    when: 'full disks stop the cluster',
+    faults: { ...OUTAGE, full: [FAULT, FAULT], rejecting: FAULT },
+    pages: { 5: 'InsiNoLeader', 19: 'InsiNoLeader' },
+    summary: `${NO_LEADER} The disk of RELEASE-0 is almost full. The disk of RELEASE-1 is almost full.`,
+  },
+  {
+    when: 'one disk hangs',
+    faults: { stalled: [null, FAULT], failing: FAULT, cacheWaiting: [START, START + 1] },
+    pages: { 4: 'InsiDiskStalled', 23: 'InsiDiskStalled' },
+  },
+  {
+    when: 'two disks hang',
+    faults: {
+      ...OUTAGE,
+      stalled: [
+        [START + 1, END],
+        [START + 1, END],
+      ],
+    },
+    pages: { 5: 'InsiNoLeader', 19: 'InsiNoLeader' },
+    summary: `${NO_LEADER} ${stall(0)} ${stall(1)}`,
+  },
+  {
+    when: 'a node is quarantined, and then the quorum is lost',
+    faults: { quarantined: [null, FAULT], down: [null, null, LATER], leaderless: LATER, failing: FAULT },
+    pages: { 11: 'InsiNodeQuarantined', 13: 'InsiNoLeader', 19: 'InsiNoLeader' },
+  },
+]
