@@ -96,26 +96,32 @@ function warn({ output }: CommandContext, warning: string | null): void {
 async function register(context: CommandContext, archive: Archive): Promise<LocationWriter | null> {
   const applicant = writerOf(context)
   let isInDoubt = false
+  let checker: LocationWriter | undefined
   try {
     const ask = async (local: boolean) =>
       must((await readPages(await context.http().open(CLUSTER.log, { local })))[0], 'there is a page')
     const page = await ask(true)
     const applied = async (wanted: number) => {
-      isInDoubt = page.through < wanted
-      return { ...(isInDoubt ? await ask(false) : page), isCurrent: isInDoubt }
+      if (page.through >= wanted) return { ...page, isCurrent: false }
+      isInDoubt = true
+      const current = await ask(false)
+      isInDoubt = false
+      return { ...current, isCurrent: true }
     }
     const deps = { ...applicant, applied, archive, cluster: shortClusterId(page.clusterId) }
     const node = page.node ?? { restore: null, restoreCluster: null, hasLocation: false }
     const isRestored = page.through >= SKIPPED_INDEXES_MIN
-    const writer = deps.owner !== null || node.hasLocation || isRestored ? new LocationWriter(deps) : null
+    checker = new LocationWriter(deps)
+    const writer = deps.owner !== null || node.hasLocation || isRestored ? checker : null
     const standing = await (writer?.admit(node) ?? survey(archive, { depth: 'sample', mayBeMissing: true }))
-    if (writer === null) await new LocationWriter(deps).requireContinuity(standing)
+    if (writer === null) await checker.requireContinuity(standing)
     await requireKey(archive, standing, deps.cluster)
     const isReplaced = standing.history.records.some(({ replaced }) => deps.cluster in replaced)
     if (writer !== null || isReplaced) warn(context, doubtAbout(standing, { ...deps, settings: node }))
     return writer
   } catch (error) {
-    if (applicant.owner !== null || error instanceof Refused || isInDoubt) throw error
+    const isRefused = error instanceof Refused || checker?.continuity.verdict === 'undone'
+    if (applicant.owner !== null || isRefused || isInDoubt) throw error
     return null
   }
 }

@@ -8,6 +8,10 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { text as streamText } from 'node:stream/consumers'
+import { ArchiveError } from '../../../src/archive/archive.ts'
+import { writeMark } from '../../../src/archive/catalog/history.ts'
+import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
+import { encodePage } from '../../../src/archive/formats/log-page.ts'
 import { ByteWriter } from '../../../src/base/byte-codec.ts'
 import { mix } from '../../../src/base/hash-mix.ts'
 import { encodeManifest } from '../../../src/contract/backup-stream.ts'
@@ -136,3 +140,28 @@ test('it fails if the program that reads it from a pipe stops early', async () =
   expect(await streamText(child.stderr)).toBe('Error: no backup was made: write EPIPE\n')
   expect(await closed).toEqual([1, null])
 })
+
+test.each([
+  [7, 0],
+  [6, 1],
+  [null, 1],
+])(
+  'without permission to read, if a node lacks entry 7 and the quorum has %s, the exit code is %i',
+  async (last, code) => {
+    await writeFile(`${directory}/insi-${CLUSTER}-20260101T000000Z.insi`, '')
+    await writeMark(new DirectoryArchive(directory), { cluster: CLUSTER, kind: 'stored', through: 7, timeMs: 1 })
+    const ends = [5, last]
+    server.removeAllListeners('request').on('request', (request, response) => {
+      if (request.url?.includes('/cluster/log') !== true) return void response.end(WHOLE)
+      const through = ends.shift()
+      if (!through) return void response.writeHead(404).end()
+      response.end(encodePage({ clusterId: CLUSTER, after: through, through, timeMs: 1, stateHash: 1, files: [] }, []))
+    })
+    const denied = new ArchiveError('denied', { cause: { code: 'EACCES' } })
+    const methods = Object.getOwnPropertyDescriptors(DirectoryArchive.prototype)
+    DirectoryArchive.prototype.read = () => Promise.reject(denied)
+    expect(await backup().finally(() => Object.defineProperties(DirectoryArchive.prototype, methods))).toMatchObject({
+      code,
+    })
+  },
+)
