@@ -12,6 +12,8 @@ export const ORIGIN_ACTIONS = [RESTORE_ACTION, 'cluster.recover']
 export interface Origin extends Required<Pick<ClusterRecord, 'askedMs' | 'began' | 'chosen'>> {
   readonly fromClusterId: string
   readonly timeMs: number
+  /** The data is from the disk of a node. */
+  readonly isRecovery?: boolean
   /** The index at which the log of the new cluster began. */
   readonly firstIndex?: number
   /** How far the clusters that it was to replace had got. */
@@ -66,6 +68,7 @@ function parseOrigin({ details, id, target, time }: OriginRecord): Origin {
   return {
     fromClusterId: text('former_cluster_id') ?? target ?? '',
     timeMs: Date.parse(time),
+    ...('former_cluster_id' in details && { isRecovery: true }),
     firstIndex: id,
     askedMs: asked === null ? null : Date.parse(asked),
     began: createdAt === null ? null : { through: Number(details['index']), timeMs: Date.parse(createdAt) },

@@ -112,11 +112,19 @@ export function recordOf(others: readonly StoredCluster[], applicant: Applicant,
     askedMs: newest?.askedMs ?? null,
     replaced,
     replacedThrough,
-    began: origin?.began ?? null,
+    began:
+      origin && !others.some((one) => one.cluster === parent && hasRecoveredAll(origin, one)) ? origin.began : null,
     chosen: newest?.chosen ?? null,
     admittedMs: nowMs,
     firstIndex: newest?.firstIndex,
   }
+}
+
+/** A survivor usually has more than the location. That is no sign of missing objects, so a restore must not look for its last entry. */
+function hasRecoveredAll({ began, isRecovery }: Origin, { backups, last, undone }: StoredCluster): boolean {
+  if (!isRecovery || began === null || undone.length > 0 || began.through < last.through) return false
+  const newest = backups.at(-1)
+  return newest === undefined || newest.through !== undefined || newest.timeMs <= began.timeMs
 }
 
 /** Up to where a new cluster replaces `rival`, or null if it does not. It replaces only what its restore has seen. */

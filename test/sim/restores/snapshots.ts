@@ -83,6 +83,7 @@ function recover(world: World, { beginning, clock, id, index, values }: Cluster,
   const origin = {
     fromClusterId: id,
     timeMs: clock.nowMs(),
+    isRecovery: true,
     firstIndex,
     askedMs: null,
     began: { through: index, timeMs: clock.nowMs() },

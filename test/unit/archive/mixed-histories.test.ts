@@ -3,14 +3,18 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { backupName } from '../../../src/archive/archive.ts'
 import { writeMark, writeRecord, writeUndone } from '../../../src/archive/catalog/history.ts'
+import { detailsOf, originsOf } from '../../../src/archive/catalog/origins.ts'
 import { survey } from '../../../src/archive/catalog/survey.ts'
 import { WENT_BACK, losslessSuccessorOf } from '../../../src/archive/catalog/timelines.ts'
 import { DirectoryArchive } from '../../../src/archive/directory-archive.ts'
 import { encodePage } from '../../../src/archive/formats/log-page.ts'
 import { chooseReplacement } from '../../../src/archive/restoring/replacement.ts'
 import { planAtTime, planLatest } from '../../../src/archive/restoring/restore-plan.ts'
+import { recordOf } from '../../../src/archive/writing/admission.ts'
 import { LogWriter } from '../../../src/archive/writing/log-writer.ts'
 import { must } from '../../../src/base/assert.ts'
+import { timeText } from '../../../src/base/time-text.ts'
+import type { AuditEntry } from '../../../src/contract/insight-routes.ts'
 
 const cluster = 'aaaaaaaa'
 let place: string
@@ -67,8 +71,11 @@ describe('with the entries up to 50 in the location', () => {
   /** What a restore chooses after a new cluster has begun at this entry, and has stored nothing yet. */
   async function afterRecoveryAt(through: number) {
     const archive = new DirectoryArchive(place)
-    const origin = { parent: cluster, askedMs: null, began: { through, timeMs: 20_000 } }
-    await writeRecord(archive, { cluster: 'bbbbbbbb', owner: null, replaced: { [cluster]: 30_000 }, ...origin })
+    const kept = detailsOf({ clusterId: cluster, createdAt: timeText(20_000), index: through })
+    const details: AuditEntry['details'] = { former_cluster_id: cluster, ...kept }
+    const origins = originsOf([{ id: 1_000, time: timeText(40_000), details } as AuditEntry])
+    const applicant = { cluster: 'bbbbbbbb', owner: null, origins, settings: { restore: null, restoreCluster: null } }
+    await writeRecord(archive, recordOf((await survey(archive)).clusters, applicant, 40_000))
     const { clusters } = await survey(archive)
     const named = (id: string) =>
       must(
@@ -80,6 +87,13 @@ describe('with the entries up to 50 in the location', () => {
 
   test('a recovered snapshot is restored without later writes, and the old cluster can still be chosen', async () => {
     expect(await afterRecoveryAt(20)).toMatchObject({ latest: { through: 20 }, old: { cluster } })
+  })
+
+  test.each([50, 52])('a survivor with %i entries is restored from all that is stored', async (through) => {
+    expect(await afterRecoveryAt(through)).toMatchObject({
+      latest: { reachedMs: 30_000 },
+      old: { cluster: 'bbbbbbbb' },
+    })
   })
 
   test.each([20, 50, 60])('entry %i of the second history is not taken for that of the first', async (through) => {
