@@ -101,6 +101,9 @@ export const isMissingObject = (error: unknown): boolean => isCausedBy(error, ['
 /** Whether an operation has failed for lack of a permission. Wrong credentials do not count. */
 export const isDenied = (error: unknown): boolean => isCausedBy(error, ['EACCES', 'EPERM', 'EROFS', 'AccessDenied'])
 
+/** Whether an object is in a storage class that cannot be read directly, such as Glacier. */
+export const isInColdStorage = (error: unknown): boolean => isCausedBy(error, ['InvalidObjectState'])
+
 /** A source of credentials that fails does not count, because it may only be unavailable. */
 export const hasWrongCredentials = (error: unknown): boolean =>
   isCausedBy(error, ['InvalidAccessKeyId', 'SignatureDoesNotMatch'])

@@ -106,7 +106,9 @@ export class LocationDuties {
         await started.noteStart(encodeURIComponent(nodeId))
         watch = started
       }
-      if (!isDefaultLeader && replica.status().role !== 'leader') return void (protection.finding = undefined)
+      const { quarantined, role } = replica.status()
+      // A diverged node would keep marking the stored entries as undone.
+      if (quarantined !== null || (!isDefaultLeader && role !== 'leader')) return void (protection.finding = undefined)
       const finding = await watch.look()
       hasLooked = !watch.isBehind
       protection.finding = hasLooked ? finding : undefined

@@ -12,6 +12,7 @@ const CLAIM_NAME = /^[1-9]\d{0,8}\.claim$/
 const MARK_NAME = /^([0-9a-f]{8})-(?:(\d{1,16})-)?(\d{1,15})\.(?:(.+)-of-(\d+)\.)?(stored|alive|stop|end)$/
 const SPAN_NAME = /^([0-9a-f]{8})-(\d{1,16})-(\d{1,16})-(\d{1,16})-([ew]\d{1,10}|)\.span$/
 const UNDONE_NAME = /^([0-9a-f]{8})-(\d{1,16})\.undone$/
+const JOINT_NAME = /^([0-9a-f]{8})-(\d{1,16})\.joint$/
 const UNUSED_NAME = /^([0-9a-f]{8})-(.+)\.unused$/
 
 /** A place in the log of a cluster. */
@@ -36,7 +37,7 @@ export interface ClusterRecord {
   readonly replaced: Readonly<Record<string, number>>
   /** The same with the last entry, for those whose position the restore has seen. */
   readonly replacedThrough?: Readonly<Record<string, number>>
-  /** What it has of its parent. Null after `insid recover-alone` of versions up to 0.5.0. */
+  /** What it has of its parent. Null after `insid recover-alone`, unless it may lack stored entries. */
   readonly began?: Position | null
   /** The value of backup.restoreCluster at its restore. */
   readonly chosen?: string | null
@@ -78,6 +79,8 @@ export interface History {
   readonly spans: readonly StoredSpan[]
   /** A cluster was running without this entry, which it had stored before. */
   readonly undone: readonly { readonly cluster: string; readonly index: number }[]
+  /** The log was continued after this entry without a proof that the cluster had it. */
+  readonly joints?: History['undone']
 }
 
 export class DamagedHistory extends ArchiveError {}
@@ -99,16 +102,20 @@ export async function readHistory(archive: Archive): Promise<History> {
       .sort((a, b) => a.turn - b.turn),
     marks: names.flatMap(parseMark),
     spans: names.flatMap(parseSpan),
-    undone: names.flatMap((name) => {
-      const [, cluster, index] = UNDONE_NAME.exec(name) ?? []
-      return cluster === undefined ? [] : { cluster, index: Number(index) }
-    }),
+    undone: entriesIn(names, UNDONE_NAME),
+    joints: entriesIn(names, JOINT_NAME),
     unused: names.flatMap((name) => {
       const [, cluster, value = ''] = UNUSED_NAME.exec(name) ?? []
       return cluster === undefined ? [] : { cluster, value }
     }),
   }
 }
+
+const entriesIn = (names: readonly string[], pattern: RegExp): History['undone'] =>
+  names.flatMap((name) => {
+    const [, cluster, index] = pattern.exec(name) ?? []
+    return cluster === undefined ? [] : { cluster, index: Number(index) }
+  })
 
 async function readRecord(folder: Archive, name: string): Promise<{ readonly record: ClusterRecord }> {
   const record = parseRecord(await text(await folder.read(name)))
@@ -216,6 +223,12 @@ export const writeUndone = (archive: Archive, cluster: string, index: number): P
 
 export async function removeUndone(archive: Archive, cluster: string, indexes: readonly number[]): Promise<void> {
   for (const index of indexes) await archive.folder(HISTORY_FOLDER).remove(`${cluster}-${index}.undone`)
+}
+
+/** Replaces the joint at `earlier`, unless that is 0. */
+export async function writeJoint(archive: Archive, cluster: string, index: number, earlier: number): Promise<void> {
+  await write(archive, `${cluster}-${index}.joint`, '\n')
+  if (earlier > 0) await archive.folder(HISTORY_FOLDER).remove(`${cluster}-${earlier}.joint`)
 }
 
 export const writeUnused = (archive: Archive, { cluster, value }: UnusedValue): Promise<void> =>

@@ -1,5 +1,5 @@
 // Finds and separates the histories that releases up to 0.5.0 have stored under one cluster ID, after its disks had returned to a snapshot.
-import { ArchiveError, isDenied, isMissingObject } from '../archive.ts'
+import { ArchiveError, isDenied, isInColdStorage, isMissingObject } from '../archive.ts'
 import type { Archive } from '../archive.ts'
 import { decompressed } from '../formats/compression.ts'
 import { readPages } from '../formats/log-page.ts'
@@ -13,9 +13,10 @@ import type { StoredCluster } from './timelines.ts'
 const OVERLAP_MS = 2_000
 const SEGMENTS_READ_MAX = 50
 
-/** Ignores that an object is gone, damaged or encrypted with another key, but not that the storage has failed. */
+/** Ignores that an object is gone, damaged, in cold storage or encrypted with another key, but not that the storage has failed. */
 export function unlessUnreadable(error: unknown): undefined {
-  if (error instanceof ArchiveError && !isMissingObject(error) && !isDenied(error)) throw error
+  if (error instanceof ArchiveError && !isMissingObject(error) && !isDenied(error) && !isInColdStorage(error))
+    throw error
   return undefined
 }
 

@@ -3,7 +3,7 @@ import type { BackupManifest, Span } from '../../contract/backup-stream.ts'
 import { contains, contradicts, spanAt } from '../formats/spans.ts'
 import { isDenied } from '../archive.ts'
 import type { Archive } from '../archive.ts'
-import { checkpointOf, removeUndone, writeUndone } from '../catalog/history.ts'
+import { checkpointOf, removeUndone, writeJoint, writeUndone } from '../catalog/history.ts'
 import { LOG_FOLDER, objectName } from '../catalog/log-catalog.ts'
 import { tailOfLog } from '../catalog/long-log.ts'
 import { pagesIn, unlessUnreadable } from '../catalog/mixed-histories.ts'
@@ -55,7 +55,8 @@ export class Continuity {
   /** The result of the last check. */
   verdict: Verdict | undefined
   /** The last entry of the location that the cluster certainly has. */
-  provenThrough = 0
+  #provenThrough = 0
+  #markedJoint = 0
   readonly #deps: ContinuityDeps
   #read: readonly Span[] | undefined
   #lacked: readonly number[] = []
@@ -68,6 +69,21 @@ export class Continuity {
   noteLacked(index: number): void {
     this.#lacked = [index]
     this.verdict = 'undone'
+  }
+
+  /** The last entry that may be from another history, if the stored log is continued after `end`. Only a later base backup protects. */
+  doubtedThrough(end: number): number {
+    return Math.max(this.#markedJoint, end > this.#provenThrough ? end : 0)
+  }
+
+  /** Call this before continuing the stored log after `end`. The next program only compares the new end. */
+  async noteJoint(end: number): Promise<void> {
+    const index = this.doubtedThrough(end)
+    if (index === this.#markedJoint) return
+    await writeJoint(this.#deps.archive, this.#deps.cluster, index, this.#markedJoint).catch((error: unknown) => {
+      if (!isDenied(error)) throw error
+    })
+    this.#markedJoint = Math.max(this.#markedJoint, index)
   }
 
   /** Whether another program has stored entries that the cluster lacks. Reads no data. */
@@ -87,14 +103,21 @@ export class Continuity {
     const through = Math.max(self.last.through, ...spans.map((span) => span.through))
     const applied = await ask(through)
     this.verdict = decideContinuity({ through, spans, undone: [...self.undone, ...this.#lacked] }, applied)
-    this.provenThrough = lastProven(spans, applied)
+    this.#provenThrough = lastProven(spans, applied)
+    for (const joint of history.joints ?? [])
+      if (joint.cluster === cluster) this.#markedJoint = Math.max(this.#markedJoint, joint.index)
+    // If only this node is wrong, the others need a stored span to prove that they have the entry.
+    const lacked = Math.min(
+      through,
+      ...spans.filter((span) => contradicts(applied.spans, span)).map((span) => span.through),
+    )
     const isUndone = this.verdict === 'undone'
-    this.#lacked = isUndone ? [this.#lacked[0] ?? through] : []
+    this.#lacked = isUndone ? [this.#lacked[0] ?? lacked] : []
     // A copy of the volumes that runs under another name says nothing about the original.
     const isOwner = owner === null || (self.owner ?? owner) === owner
     try {
       if (!isUndone) await removeUndone(archive, cluster, self.undone)
-      else if (isOwner && self.undone.length === 0) await writeUndone(archive, cluster, through)
+      else if (isOwner && self.undone.length === 0) await writeUndone(archive, cluster, lacked)
     } catch (error) {
       if (!isDenied(error)) throw error
     }

@@ -82,6 +82,13 @@ export async function storeLastWrites<Of extends Page>(deps: LastWritesDeps<Of>)
     if (isArchived) await writeSpan(archive, cluster, spanAt(spans, through))
   }
   const isLong = admitted.sampled.includes(cluster)
+  const noteJoint = async (): Promise<void> => {
+    const tail = isLong ? await tailOfLog(archive.folder(LOG_FOLDER), cluster, checkpointOf(self.marks)) : []
+    const end = tail.at(-1) ?? self.periods.at(-1)?.end
+    if (end && end.through <= through) await writer.continuity.noteJoint(end.through)
+  }
+  // An archiver only reports entries that follow a base of this history.
+  if (hasLog && spans && !isHandedOver && !archivedThrough) await noteJoint().catch(() => {})
   // Then only the search for gaps remains, which may take longer than the node waits.
   const hasAll = isLong && isHandedOver && !isReplaced && (expectsArchiver || checkpointOf(self.marks) >= log.through)
   // A restore must know of acknowledged writes even if this process is killed. But the writes matter more than their mark.

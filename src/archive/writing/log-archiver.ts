@@ -99,7 +99,7 @@ interface Run {
   /** The spans of the last entry that was fetched, and of the last one in `stored`. */
   span?: Span | undefined
   storedSpan?: Span | undefined
-  /** The entry of the archive that it continues, until that has been compared with the cluster's. */
+  /** The entry of the archive that it continues, until it has a base that it can trust. */
   joint?: number | undefined
   /** The pages of `stored`, if the next segment can replace it. */
   quiet?: readonly LogPage[] | undefined
@@ -220,18 +220,19 @@ export class LogArchiver {
 
   #position(): Position {
     const run = this.#run
-    const stored = run?.base || run?.isUnchecked ? run.stored : undefined
+    const base = run && trustedBase(run)
+    const stored = base || run?.isUnchecked ? run?.stored : undefined
     const isGranted = run?.lease.isGranted === true
     // Without new changes, the archive is as recent as the last answer.
     if (stored) this.#archivedMs = isGranted && areChangesStored(run) ? run.timeMs : stored.timeMs
     const isFailing = this.#deps.clock.monotonicMs() >= (this.#failure?.sinceMs ?? Infinity) + FAILING_MS
     const failure = isFailing ? this.#failure?.problem : undefined
-    const lack = isGranted && !run.base ? NO_BASE_YET : undefined
+    const lack = isGranted && !base ? NO_BASE_YET : undefined
     return {
       after: run?.lease.isUndone ? undefined : run?.through,
       archivedMs: this.#archivedMs,
       // The nodes drop entries that are reported here, so their base must be known.
-      archivedIndex: isGranted ? ((run.base && stored?.through) ?? 0) : undefined,
+      archivedIndex: isGranted ? ((base && stored?.through) ?? 0) : undefined,
       archivedCluster: run?.cluster,
       problem: run?.lease.problem ?? failure ?? (run?.isUnchecked ? run.checkProblem : lack),
     }
@@ -366,6 +367,7 @@ export class LogArchiver {
       this.#forget(this.#waiting.splice(0, Math.max(0, others)))
       return others > 0
     }
+    if (run.joint !== undefined) await run.lease.writer.continuity.noteJoint(run.joint)
     const nowMs = this.#deps.clock.monotonicMs()
     const dueMs = this.#dueMs.segment
     if (this.#waiting[0]?.run !== run || (nowMs < dueMs && this.#waitingBytes < SEGMENT_BYTES)) return false
@@ -428,9 +430,8 @@ export class LogArchiver {
     if (run?.stored === undefined || !run.lease.isGranted) return
     if (run.isUnchecked) await this.#checkBase(run, run.stored)
     await this.#forgetUnreadableBase(run)
-    // Without a proof that both sides of the joint are one history, a restore must not have to cross it.
-    if ((run.joint ?? 0) > run.lease.writer.continuity.provenThrough) run.base = undefined
-    run.joint = undefined
+    run.base = trustedBase(run)
+    if (run.base) run.joint = undefined
     if (nowMs < this.#dueMs.base || (run.base && nowMs < this.#dueMs.newBackupCheck)) return
     if (run.base && nowMs >= this.#dueMs.lostObjectCheck) await this.#checkBase(run, run.stored)
     const backup = (await archive.list()).findLast(({ cluster }) => cluster === run.cluster)
@@ -524,6 +525,7 @@ export class LogArchiver {
       }
       await this.#writer.write(base, incoming.bytes(), () => source.estimateBytes())
       run.base = base
+      run.joint = undefined
       run.keys = keys.join()
       tell('INFO', 'Stored a full copy of the data', { name: objectName(base) })
     } finally {
@@ -547,6 +549,10 @@ export async function findLogEnd(
   const last = periodsOf(isAll ? objects : await listLog(folder, `${cluster}-`), cluster).at(-1)
   return last && { end: last.end, base: last.bases.at(-1) }
 }
+
+/** Without a proof that both sides of a joint are one history, a restore must not have to cross it. */
+const trustedBase = ({ base, joint, lease }: Run): LogObject | undefined =>
+  joint === undefined || (base?.through ?? 0) > lease.writer.continuity.doubtedThrough(joint) ? base : undefined
 
 /** Ends the lease if a node's answer shows that the cluster lacks entries of the run. `isShorter` must be confirmed by a quorum. */
 function hasGoneBack({ lease, span, through }: Run, { spans }: Pick<LogPage, 'spans'>, isShorter = false): boolean {

@@ -1,5 +1,6 @@
 // What nodes and the archiver conclude from a location that they have only partly read.
 import { Readable } from 'node:stream'
+import { ArchiveError } from '../../../src/archive/archive.ts'
 import { claim, readHistory, readMarks } from '../../../src/archive/catalog/history.ts'
 import { survey } from '../../../src/archive/catalog/survey.ts'
 import { encodePage } from '../../../src/archive/formats/log-page.ts'
@@ -13,6 +14,8 @@ import { LogArchiver } from '../../../src/archive/writing/log-archiver.ts'
 import type { ArchiverDeps } from '../../../src/archive/writing/log-archiver.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
+import type { Span } from '../../../src/contract/backup-stream.ts'
+import { NO_BASE_YET } from '../../../src/contract/cluster-view.ts'
 import { Storage } from '../../sim/restores/storage.ts'
 import { eventually } from '../../support/eventually.ts'
 
@@ -35,11 +38,12 @@ async function longLog() {
   storage.listedCount = 0
 
   /** Stops a node whose log only has the entry `through`, and returns what it has stored. */
-  async function stop(through: number, more = {}) {
+  async function stop(through: number, more = {}, spans?: Span[]) {
     const stored: unknown[] = []
     const log = {
       through,
       timeMs: through,
+      spans,
       page: async (after: number) => (after === through - 1 ? { after, through, files: [] } : null),
       copyFiles: async () => true,
       storeSegment: async () => void stored.push('segment'),
@@ -244,4 +248,62 @@ test('a sample shows a late segment of a replaced cluster that overlaps several 
   await claim(archive, await readHistory(archive), record)
   put(1_188, 1_205)
   expect((await survey(archive, { depth: 'sample', only: cluster })).clusters[0]?.last.through).toBe(1_205)
+})
+
+const spanTo = (through: number, tag = 'w1'): Span => ({ from: 1_100, through, term: 2, tag })
+const appliedWith = (tag: string) => async () => ({ through: 1_201, spans: [spanTo(1_201, tag)], isCurrent: true })
+
+test.each([
+  ['an archiver', false],
+  ['a stopping node', false],
+  ['an archiver', true],
+  ['a stopping node', true],
+])('after %s has continued a log, its base only counts with a proof: %s', async (first, hasProof) => {
+  const { deps, put, runArchiver, stop, storage } = await longLog()
+  put(1_000, 1_000, 'base')
+  if (hasProof) await new LocationWriter(deps).noteStored({ through: 1_200, timeMs: 1_200 }, spanTo(1_200))
+  const spans = [spanTo(1_201)]
+  async function firstReport(): Promise<string> {
+    const ended = new AbortController()
+    let report: string | undefined
+    const running = runArchiver(ended.signal, async ({ after = 1_201, archivedIndex, problem }, nodeId) => {
+      if (nodeId) return refuse()
+      report ??= archivedIndex ? 'protected' : problem
+      const head = { clusterId: cluster, after, through: 1_201, timeMs: 1_201, stateHash: 1, spans, files: [] }
+      const entry = { index: 1_201, term: 2, kind: 'command', data: Buffer.alloc(0) } as const
+      return Readable.from([encodePage(head, after < 1_201 ? [entry] : [])])
+    })
+    const result = await eventually('the archiver reports', () => report).finally(() => ended.abort())
+    await running
+    return result
+  }
+  if (first === 'an archiver') await firstReport()
+  else {
+    expect(await stop(1_201, { voter: { nodeId: 'node0', count: 1 } }, spans)).not.toContain('base')
+    put(1_200, 1_201)
+  }
+  expect([...storage.objects.keys()]).toContain(`history/${cluster}-1100-1201-2-w1.span`)
+  expect(await firstReport()).toBe(hasProof ? 'protected' : NO_BASE_YET)
+  put(1_201, 1_201, 'base')
+  expect(await firstReport()).toBe('protected')
+})
+
+test('a healthy node removes the mark of a diverged one, even if it cannot read the segments', async () => {
+  const { archive, deps } = await longLog()
+  await new LocationWriter(deps).noteStored({ through: 1_150, timeMs: 1_150 }, spanTo(1_150))
+  const admit = (tag: string) => new LocationWriter({ ...deps, applied: appliedWith(tag) }).admit(settings)
+  for (const tag of ['w2', '']) await expect(admit(tag)).rejects.toThrow('went back')
+  await admit('w1')
+  expect((await readHistory(archive)).undone).toEqual([])
+})
+
+test.each([
+  ['InvalidObjectState', true],
+  ['InternalError', false],
+])('if reading the last backup fails with %s, a writer is admitted: %s', async (name, isAdmitted) => {
+  const { archive, deps, storage } = await longLog()
+  storage.put(`insi-${cluster}-19700101T000001Z.insi`, '')
+  archive.read = () => Promise.reject(new ArchiveError(name, { cause: { name } }))
+  const admitting = new LocationWriter({ ...deps, applied: appliedWith('w1') }).admit(settings)
+  expect(await admitting.then(Boolean, () => false)).toBe(isAdmitted)
 })
