@@ -220,7 +220,7 @@ export const ERRORS = {
     'conflict: the key has a different revision',
     'Read the key again and retry with its current revision.',
   ),
-  BLOB_EXISTS: entry(400, 'Blob already exists', 'Delete the file first, or replace it with overwrite=true.'),
+  BLOB_EXISTS: entry(400, 'Blob already exists', 'To replace the file, set overwrite=true.'),
   BLOB_JUST_DELETED: entry(
     400,
     'Blob already exists: it was deleted only a few seconds ago',

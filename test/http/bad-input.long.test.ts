@@ -36,7 +36,7 @@ const send = (route: Route, options: CallOptions & { readonly query?: string } =
 const OWN_HINTS: Readonly<Record<string, { hint: string }>> = {
   'No operator key has this name or ID': { hint: 'List them with: insic operator list.' },
 }
-const NAMES_LIMIT = /reached the size limit for .* \(.+\)\./
+const NAMES_LIMIT = /would exceed the size limit for .* \(.+\)\./
 
 /** The response has one of `codes`, with the status, hint and headers that the catalog and the reference promise. */
 function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void {

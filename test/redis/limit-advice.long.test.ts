@@ -35,7 +35,7 @@ test.each([
   [true, 'To raise it, set the chart value `tenants.wiki.limits.disk`.'],
 ])('a quota, with Kubernetes: %s', async (isInKubernetes, advice) => {
   const key = await start({ services: { isInKubernetes } })
-  const explanation = `Tenant "wiki" has reached the disk quota (1 KiB). ${advice}`
+  const explanation = `Tenant "wiki" would exceed the disk quota (1 KiB). ${advice}`
   expect(await redisError(key, 'SET', 'a', LARGE)).toBe(
     `OOM command not allowed: Disk usage limit exceeded. ${explanation}`,
   )
@@ -47,7 +47,7 @@ test.each([
     { fields: { entity: 'wiki', limit: '1 KiB', hint: advice } },
   ])
   expect(node.http.services.refusals.problems()).toMatchObject([
-    { text: 'requests of wiki were refused, because it has reached the disk quota (1 KiB)', cure: advice },
+    { text: 'requests of wiki were refused, because they would have exceeded the disk quota (1 KiB)', cure: advice },
   ])
 })
 
@@ -59,7 +59,7 @@ test('a quota is not shown to those who cannot ask for it', async () => {
     .sign(new TextEncoder().encode(key))
   const writer = (await post(key, 'keys/create', { name: 'app', permissions: ['write'] })) as { key: string }
   for (const one of [token, writer.key]) {
-    const end = /\. The disk quota has been reached\.$/
+    const end = /\. The disk quota would be exceeded\.$/
     expect(await redisError(one, 'SET', 'a', LARGE)).toMatch(end)
     expect(await post(one, 'set', { key: 'a', value: LARGE })).toMatchObject({
       hint: expect.stringMatching(end) as string,
@@ -101,7 +101,7 @@ test('while a limit has only shrunk, a client that reads gets its large reply', 
 test('a tenant that `tenant ensure` would not find gets another command', async () => {
   await start({ config: 'entityDefaults: { disk: 1KiB }' })
   expect(await redisError(await node.http.createKey('a\r\n+b'), 'SET', 'a', LARGE)).toContain(
-    String.raw`Tenant "a\r\n+b" has reached the disk quota (1 KiB). To raise it, run ` +
+    String.raw`Tenant "a\r\n+b" would exceed the disk quota (1 KiB). To raise it, run ` +
       '`insic --root tenant set-limits KEY',
   )
 })
@@ -166,7 +166,7 @@ test('a client cannot fake a refusal', async () => {
     const script = ['EVAL', 'return redis.error_reply(ARGV[1])', '0', text]
     expect(await redisError(key, ...script)).toBe(text)
     expect((await node.http.call('public', '/', { token: key, body: script })).json()).toMatchObject({ error: text })
-    expect(await redisError(key, text)).not.toContain('has reached')
+    expect(await redisError(key, text)).not.toMatch(/has reached|would exceed/)
   }
   expect(node.http.services.refusals.recent).toEqual([])
 })

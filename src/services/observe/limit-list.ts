@@ -62,7 +62,7 @@ export type Remedy =
 
 export interface Limit {
   readonly reason: RefusalReason
-  /** Follows "has reached the". */
+  /** Follows "has reached the" or "would exceed the". */
   readonly name: string
   /** A size that the error states takes precedence. */
   readonly size: (facts: LimitFacts) => string

@@ -84,10 +84,11 @@ export class Refusals {
     const limit = this.#limitFor(cause, entity)
     if (limit === undefined) return text
     const start = text.replace(/\.$/, '')
-    if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} has been reached.`
+    if (!mayKnow(caller, limit))
+      return `${start}. The ${limit.name} ${isAboutSize(limit) ? 'would be exceeded' : 'has been reached'}.`
     const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
     const size = this.#sizeOf(limit, cause, entity)
-    return `${start}. ${who} has reached the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
+    return `${start}. ${who} ${isAboutSize(limit) ? 'would exceed' : 'has reached'} the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
   }
 
   /** Returns false, and does nothing, for an error that is not a refusal. */
@@ -106,7 +107,10 @@ export class Refusals {
     shown.loggedMs = nowMs
     const { isProblem = limit !== undefined, runbook = 'InsiTenantRefused', text }: About = REASONS[reason]
     const size = limit && this.#sizeOf(limit, cause, entity)
-    const because = limit === undefined ? text : `it has reached the ${limit.name}`
+    const because =
+      limit === undefined
+        ? text
+        : `${isAboutSize(limit) ? 'they would have exceeded' : 'it has reached'} the ${limit.name}`
     const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, entity)
     const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
     // Anyone can send a bad request, and a limit from which clients recover only matters if they reach it again.
@@ -208,6 +212,9 @@ export class Refusals {
     return tenants
   }
 }
+
+/** One large request can exceed such a limit, even if its tenant uses almost nothing. */
+const isAboutSize = ({ reason }: Limit): boolean => reason === 'disk' || reason === 'memory' || reason === 'size'
 
 /** Strangers and the users of an application learn nothing about the setup. A quota is only for those who can ask for it. */
 function mayKnow(caller: Caller | null, { remedy }: Limit): boolean {
