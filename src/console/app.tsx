@@ -2,7 +2,7 @@
 import '@picocss/pico/css/pico.min.css'
 import 'uplot/dist/uPlot.min.css'
 import './style.css'
-import { render } from 'preact'
+import { Fragment, render } from 'preact'
 import type { FunctionComponent } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { AdminClient } from '../client/admin-client.ts'
@@ -37,6 +37,10 @@ const CHECK_INTERVAL_MS = 5_000
 const isRoot = ({ kind }: Identity): boolean => kind === 'root'
 const isOperator = (identity: Identity): boolean => isRoot(identity) || identity.role !== undefined
 const TABS: readonly Tab[] = [
+  { page: 'cluster', title: 'Cluster', isFor: isOperator, Page: ClusterPage },
+  { page: 'tenants', title: 'Tenants', isFor: isOperator, Page: TenantsPage },
+  { page: 'operators', title: 'Operators', isFor: isRoot, Page: OperatorsPage },
+  { page: 'audit', title: 'Audit log', isFor: isOperator, Page: AuditLogPage },
   { page: 'values', title: 'Values', isFor: (identity) => mayList(identity, 'value'), Page: ValuesPage },
   { page: 'cache', title: 'Cache', isFor: (identity) => mayList(identity, 'cache'), Page: CachePage },
   { page: 'files', title: 'Files', isFor: (identity) => mayList(identity, 'blob'), Page: FilesPage },
@@ -54,10 +58,6 @@ const TABS: readonly Tab[] = [
     Page: ApiKeysPage,
   },
   { page: 'usage', title: 'Usage', isFor: (identity) => !isOperator(identity), Page: UsagePage },
-  { page: 'tenants', title: 'Tenants', isFor: isOperator, Page: TenantsPage },
-  { page: 'operators', title: 'Operators', isFor: isRoot, Page: OperatorsPage },
-  { page: 'audit', title: 'Audit log', isFor: isOperator, Page: AuditLogPage },
-  { page: 'cluster', title: 'Cluster', isFor: isOperator, Page: ClusterPage },
 ]
 
 function App() {
@@ -151,7 +151,7 @@ function Pages({ identity }: { readonly identity: Identity }) {
   useLayoutEffect(() => showOffersOf(identity.entity), [identity.entity])
   const view = useView()
   const tabs = TABS.filter((tab) => tab.isFor(identity))
-  const tab = tabs.find(({ page }) => page === view['page']) ?? tabs[isOperator(identity) ? tabs.length - 1 : 0]
+  const tab = tabs.find(({ page }) => page === view['page']) ?? tabs[0]
   document.title = tab === undefined ? 'Insi' : `${tab.title} – Insi`
   const nav = useRef<HTMLElement>(null)
   // On phones, not all tabs fit.
@@ -162,9 +162,12 @@ function Pages({ identity }: { readonly identity: Identity }) {
     <>
       <nav ref={nav} class="pages" aria-label="Pages">
         {tabs.map(({ page, title }) => (
-          <a key={page} href={linkTo({ page })} aria-current={page === tab?.page ? 'page' : undefined}>
-            {title}
-          </a>
+          <Fragment key={page}>
+            {page === 'values' && isRoot(identity) && <small>Root’s data:</small>}
+            <a href={linkTo({ page })} aria-current={page === tab?.page ? 'page' : undefined}>
+              {title}
+            </a>
+          </Fragment>
         ))}
       </nav>
       <main>

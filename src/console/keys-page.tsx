@@ -46,7 +46,7 @@ export function ApiKeysPage() {
           Copy the new API key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
         </p>
       )}
-      <Table label="API keys" columns={['Name', 'May', 'Only', 'Last used', 'Expires']} hasActions>
+      <Table label="API keys" columns={['Name', 'May', 'Last used', 'Expires']} hasActions>
         {keys.map((key) => (
           <tr key={key.id}>
             <td title={key.id}>
@@ -58,12 +58,14 @@ export function ApiKeysPage() {
             </td>
             <td>
               {(key.allow ?? [key]).map((rule) => (
-                <div>{rule.permissions?.join(', ') ?? 'everything'}</div>
-              ))}
-            </td>
-            <td>
-              {(key.allow ?? [key]).map((rule) => (
-                <div>{nameText(restrictionsOf(rule).join(', ')) || '\u00a0'}</div>
+                <div>
+                  {rule.permissions?.join(', ') ?? 'everything'}
+                  {restrictionsOf(rule).map((text) => (
+                    <small key={text} class="note dim">
+                      {nameText(text)}
+                    </small>
+                  ))}
+                </div>
               ))}
             </td>
             <td>{key.lastUsedAt === null ? 'never' : periodText(key.lastUsedAt)}</td>
@@ -142,8 +144,14 @@ type ListedRule = Omit<RuleInfo, 'permissions'>
 
 function restrictionsOf(rule: ListedRule): string[] {
   const { keyPrefixes, maxUploadBytes, topics, uploadTypes } = rule
-  const sizes = typeof maxUploadBytes === 'number' ? [`files up to ${sizeText(maxUploadBytes)}`] : []
-  return [spacesOf(rule), keyPrefixes, topics, uploadTypes, sizes].flatMap((texts) => texts ?? [])
+  const restrictions = [
+    ['only', spacesOf(rule)],
+    ['only keys that start with', keyPrefixes],
+    ['only the topics', topics],
+    ['only files of the types', uploadTypes],
+    ['only files up to', typeof maxUploadBytes === 'number' ? [sizeText(maxUploadBytes)] : []],
+  ] as const
+  return restrictions.flatMap(([label, texts]) => (texts?.length ? `${label} ${texts.join(', ')}` : []))
 }
 
 /** What the API key may use. Empty if there is no restriction. */

@@ -112,7 +112,7 @@ function Groups({
   return (
     <>
       <h2>
-        {title} {prefix === '' ? null : <>in {nameText(prefix)}</>} <span class="dim">{sizeText(total)}</span>
+        {title} {prefix === '' ? null : <>in {nameText(prefix)}</>} <span class="dim">({sizeText(total)})</span>
       </h2>
       <Problem error={error} />
       {prefix === '' ? null : <a href={linkTo({ page: 'usage' })}>↑ all {nounOf(page)}s</a>}

@@ -429,7 +429,7 @@ test('a key that is not text can be found in its database, opened and deleted', 
   await store.set(String.raw`job\xff`, 'a binary job')
   await insi.values.set(String.raw`job\xff`, 'text in the standard database')
   const page = await opened('#page=usage')
-  await shows(page, 'Values of database 3')
+  await shows(page, 'Values of database 3 (')
   await page.run(`location.hash = '#page=values'`)
   await shows(page, String.raw`job\x5cxff`)
   await page.run(`
@@ -458,10 +458,47 @@ test('the cluster page names a tenant at its quota, and says what to do', async 
   const small = await root.entities.ensure('small', { limits: { diskBytes: 1 } })
   await expect(root.withKey(small.key).redis(['RPUSH', 'jobs', 'job'])).rejects.toThrow('OOM')
   const page = await opened('#page=cluster', cluster.rootKey)
-  await shows(page, 'requests of small were refused, because it has reached the disk quota')
+  await shows(page, 'requests of small were refused, because they would have exceeded the disk quota')
+  expect(await text(page)).toMatch(/Failures tolerated.*Refused requests.*requests of small/s)
   expect(await text(page)).not.toContain('All nodes are working')
   await page.run(
     "[...document.querySelectorAll('.problem')].find((one) => one.innerText.includes('of small')).querySelector('button').click()",
   )
   await shows(page, 'tenants.shop.limits.disk')
+})
+
+test('root starts with the cluster, and can tell tenants with the same name apart', async () => {
+  const twins = [await root.entities.ensure('twin'), await root.entities.create('twin')]
+  const page = await opened('#page=tenants&find=twin', cluster.rootKey)
+  for (const twin of twins) await shows(page, `Key ID ${twin.key.slice(0, 29)}`)
+  expect(await text(page)).toMatch(/Cluster\s+Tenants\s+Operators\s+Audit log\s+Root’s data:\s+Values/)
+})
+
+test('the audit log uses plain words', async () => {
+  const plain = await root.entities.ensure('plain', { limits: { diskBytes: 2_048, subscribers: null } })
+  await root.withKey(plain.key).keys.create('app', { permissions: ['read'], ttlMs: 3_600_000 })
+  const page = await opened('#page=audit&entity=plain', cluster.rootKey)
+  await shows(page, 'disk: 2.0 KiB; subscribers: unlimited')
+  await shows(page, 'permissions: read; expires after: 1h')
+  expect(await text(page)).not.toMatch(/declare|chosen|entity/)
+})
+
+test('each restriction of an API key says what it restricts', async () => {
+  const only = { keyPrefixes: ['dev:1:'], topics: ['dev.1.*'], uploadTypes: ['image/*'] }
+  await insi.keys.create('device', { permissions: ['write', 'publish'], ...only })
+  const page = await opened('#page=keys')
+  await shows(page, 'only keys that start with dev:1:\nonly the topics dev.1.*\nonly files of the types image/*')
+})
+
+test('the toolbars do not wrap next to an open key on a small laptop', async () => {
+  await insi.values.set('narrow', 'a narrow window')
+  const page = await opened('#page=values&key=narrow')
+  await page.resize(1_100, 700)
+  await shows(page, 'a narrow window')
+  await shows(page, '(has keys)')
+  const wrapped = await page.run(`
+    return [...document.querySelectorAll('.has-columns > .bar')]
+      .filter((bar) => bar.offsetHeight > 1.5 * bar.firstElementChild.offsetHeight && bar.children.length > 1)
+      .map((bar) => bar.className)`)
+  expect(wrapped).toEqual([])
 })

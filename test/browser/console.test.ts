@@ -302,7 +302,7 @@ test('root sees the cluster, and what a change does to its quorum', async () => 
 
 test('root sees who created a key, and can filter by tenant', async () => {
   const page = await signedIn(cluster.rootKey, 'node0', '#page=audit')
-  await shows(page, 'entity.create')
+  await shows(page, 'tenant: create')
   await page.run(`
     const field = document.querySelector('input[aria-label="Tenant"]')
     field.value = 'nobody'
@@ -356,7 +356,7 @@ test('every page is accessible, on a desktop and on a phone', async () => {
     events: '',
     activity: 'There are no lists',
     tenants: 'shop',
-    audit: 'entity.create',
+    audit: 'tenant: create',
     cluster: 'node2',
   }
   for (const [name, content] of Object.entries(pages)) {

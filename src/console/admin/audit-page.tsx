@@ -1,10 +1,10 @@
 // Shows administrative changes, and who made them.
 import { useState } from 'preact/hooks'
-import { authorOf, detailsOf } from '../../client/monitoring.ts'
 import { open, useView } from '../address.ts'
 import { exactTime, nameText } from '../format.ts'
 import { Button, Empty, Filter, Problem, Table, useLoaded } from '../parts.tsx'
 import { insi } from '../session.ts'
+import { actionText, authorText, detailsText } from './audit-text.ts'
 
 const COLUMNS = ['Time', 'Action', 'Tenant', 'What', 'By', 'Address', 'Details']
 const PAGE_RECORDS = 50
@@ -46,12 +46,14 @@ function Records({ entity }: { readonly entity: string }) {
             {page.records.map((record) => (
               <tr key={record.id}>
                 <td>{exactTime(record.time)}</td>
-                <td data-title="Action">{record.action}</td>
+                <td data-title="Action" title={record.action}>
+                  {actionText(record)}
+                </td>
                 <td data-title="Tenant">{nameText(record.entity ?? '–')}</td>
                 <td data-title="What">{nameText(record.target ?? '–')}</td>
-                <td data-title="By">{nameText(authorOf(record))}</td>
+                <td data-title="By">{nameText(authorText(record))}</td>
                 <td data-title="Address">{record.address ?? '–'}</td>
-                <td data-title="Details">{nameText(detailsOf(record))}</td>
+                <td data-title="Details">{nameText(detailsText(record))}</td>
               </tr>
             ))}
           </Table>

@@ -46,7 +46,9 @@ export function ClusterPage({ identity }: PageProps) {
   if (value === undefined) return <Problem error={error} />
   const { cluster, history, problems } = value
   const state = cluster?.state ?? 'no_quorum'
-  const concern = problems.some(({ check }) => check === 'tenants') ? 'refusing' : 'attention'
+  const refusals = problems.filter(({ check }) => check === 'tenants')
+  const faults = problems.filter(({ check }) => check !== 'tenants')
+  const concern = faults.length > 0 ? 'attention' : 'refusing'
   const shown = state === 'ok' && problems.length > 0 ? concern : state === 'degraded' ? weaknessOf(cluster) : state
   const [className, text] = error === undefined ? STATES[shown] : (['bad', 'This node does not respond.'] as const)
   return (
@@ -55,7 +57,7 @@ export function ClusterPage({ identity }: PageProps) {
         {text}
       </p>
       <Problem error={error} />
-      <Problems problems={problems} />
+      <Problems problems={faults} />
       <FactList facts={factsOf(value)} />
       {mayCall(identity, CLUSTER.add) && <Operations identity={identity} onChange={reload} />}
       <BusyTenants entities={value.entities} />
@@ -63,6 +65,8 @@ export function ClusterPage({ identity }: PageProps) {
       {cluster === null ? null : (
         <MemberTable mayChange={mayCall(identity, CLUSTER.remove)} cluster={cluster} onChange={reload} />
       )}
+      {refusals.length > 0 && <h2>Refused requests</h2>}
+      <Problems problems={refusals} />
       {cluster?.limited ? (
         <p class="notice">{LIMITED_TEXT}</p>
       ) : (
@@ -91,7 +95,10 @@ function weaknessOf(cluster: ClusterStatus | null): keyof typeof STATES {
 
 function Problems({ problems }: Pick<Overview, 'problems'>) {
   return problems.map(({ check, cure, nodeId, runbook, since, text }) => (
-    <p key={`${nodeId} ${check} ${check === 'tenants' ? text : runbook || text}`} class="problem">
+    <p
+      key={`${nodeId} ${check} ${check === 'tenants' ? text : runbook || text}`}
+      class={check === 'tenants' ? 'problem refusal' : 'problem'}
+    >
       <strong>
         {nodeId}, {check}:
       </strong>{' '}

@@ -48,6 +48,7 @@ export function TenantsPage({ identity }: PageProps) {
   const [shownCount, setShownCount] = useState(PAGE_TENANTS)
   const found = (page?.entities ?? []).filter(({ name }) => name.toLowerCase().includes(find.toLowerCase()))
   const entities = found.toSorted((one, other) => compare(one, other, sort))
+  const byName = Map.groupBy(found, ({ name }) => name)
   const [created, setCreated] = useState<CreatedEntity | null>(null)
   const create = async (field: (name: string) => string): Promise<void> => {
     setCreated(await insi.entities.create(field('name')))
@@ -92,7 +93,13 @@ export function TenantsPage({ identity }: PageProps) {
       {entities.length > 0 ? (
         <Table label="Tenants" columns={['Name', ...RESOURCES.map(([, title]) => title)]} hasActions>
           {entities.slice(0, shownCount).map((entity) => (
-            <EntityRow identity={identity} key={entity.keyUuid} entity={entity} onChange={reload} />
+            <EntityRow
+              identity={identity}
+              key={entity.keyUuid}
+              entity={entity}
+              sharesName={byName.get(entity.name)?.length !== 1}
+              onChange={reload}
+            />
           ))}
         </Table>
       ) : page === undefined ? null : find !== '' ? (
@@ -121,7 +128,12 @@ interface EntityProps {
   readonly onChange: () => void
 }
 
-function EntityRow({ entity, identity, onChange }: EntityProps & PageProps) {
+function EntityRow({
+  entity,
+  identity,
+  onChange,
+  sharesName,
+}: EntityProps & PageProps & { readonly sharesName: boolean }) {
   const isRoot = identity.kind === 'root'
   const { createdBy = 'root', name, status, token, usage } = entity
   return (
@@ -133,6 +145,7 @@ function EntityRow({ entity, identity, onChange }: EntityProps & PageProps) {
           nameText(name)
         )}
         {createdBy !== 'root' && <small class="dim"> created by {nameText(createdBy)}</small>}
+        {sharesName && <small class="note dim">Key ID {token.slice(0, KEY_ID_CHARS)}</small>}
         {limitWarnings(usage.limits, usage.usage).map((warning) => (
           <p key={warning} class="problem">
             {warning}
@@ -203,6 +216,9 @@ function Deletion({ entity: { name, token }, onChange }: EntityProps) {
       isDangerous
       action={remove}
     >
+      <p>
+        Its key ID is <code>{token.slice(0, KEY_ID_CHARS)}</code>.
+      </p>
       <LabeledInput
         label="This deletes all of its data and API keys, and cannot be undone. To confirm, enter its name."
         name="name"
