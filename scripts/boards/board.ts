@@ -5,7 +5,7 @@ interface Query {
   readonly legend: string
 }
 
-type Color = 'green' | 'orange' | 'red' | 'blue'
+export type Color = 'green' | 'orange' | 'red' | 'blue'
 
 /** Each color applies from its value upward. The first value is null, which means minus infinity. */
 export type Thresholds = readonly (readonly [from: number | null, color: Color])[]
@@ -36,6 +36,8 @@ export interface PanelOptions {
   readonly showsName?: boolean
   /** Text to show instead of a value. */
   readonly texts?: Readonly<Record<string, string>>
+  /** What a table says if it has no rows. */
+  readonly emptyText?: string
   /** Columns of a table. The keys are names of labels, and references of queries (A, B, ...) for their values. */
   readonly columns?: Readonly<Record<string, Column>>
 }
@@ -86,7 +88,7 @@ export const STRIP_HEIGHT = 4
 /** How Grafana refers to the queries of a panel, in order. */
 export const REFERENCES = ['A', 'B', 'C', 'D', 'E', 'F', 'G', 'H'] as const
 
-type QueryWords = readonly [expression: string, legend: string]
+export type QueryWords = readonly [expression: string, legend: string]
 
 const panelOf =
   (type: PanelType) =>

@@ -1,146 +1,21 @@
-// The dashboard for a whole cluster: service level, leadership and members, requests, replication, and the reconciler.
-import { HTTP, PROTOCOLS, REDIS } from '../alerts/records.ts'
-import type { Protocol } from '../alerts/records.ts'
-import { STRIP_HEIGHT, alertList, graph, stat, table, timeline } from './board.ts'
+// The dashboard for a whole cluster: an overview, leadership and members, requests, replication, and the reconciler.
+import { HTTP, PROTOCOLS, REDIS, serviceLatencies } from '../alerts/records.ts'
+import { graph, table, timeline } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { cluster, hitRatio, quantile, rate, ratio, recently } from './promql.ts'
+import { OVERVIEW } from './overview.ts'
+import { cluster, hitRatio, quantile, rate, recently } from './promql.ts'
 import { RECONCILER } from './reconciler.ts'
+import { NODE_STATE, ofPeers } from './states.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES } from './variables.ts'
 
-/** One query for each protocol. */
-const byProtocol = (query: (protocol: Protocol) => string) => PROTOCOLS.map((one) => [query(one), one.name] as const)
 const perSecond = (series: string, matchers?: string): string => `sum(${rate(cluster(series, matchers))})`
-const alertCount = (state: string) =>
-  [`count(ALERTS{namespace="$namespace",alertname=~"Insi.+",alertstate="${state}"}) or vector(0)`, state] as const
 
 const REDIS_ERRORS = perSecond(REDIS.all[0], 'result="error"')
 const PHASES = 'insi_write_phase_duration_seconds_bucket'
 
-const SERVICE_LEVEL: readonly Panel[] = [
-  stat(
-    3,
-    'Availability',
-    {
-      description: 'Share of user requests in the selected time range that did not fail because of the server.',
-      unit: 'percentunit',
-      decimals: 3,
-      max: 1,
-      height: STRIP_HEIGHT,
-      thresholds: [
-        [null, 'red'],
-        [0.999, 'orange'],
-        [0.9995, 'green'],
-      ],
-    },
-    ...byProtocol(
-      ({ all, failed }) =>
-        `1 - ${ratio(`sum(increase(${cluster(...failed)}[$__range]))`, `sum(increase(${cluster(...all)}[$__range]))`)}`,
-    ),
-  ),
-  stat(
-    3,
-    'Latency, p99',
-    {
-      description: 'Excludes streams, administration, and commands that their own client has delayed.',
-      unit: 's',
-      height: STRIP_HEIGHT,
-      thresholds: [
-        [null, 'green'],
-        [0.1, 'orange'],
-        [0.5, 'red'],
-      ],
-    },
-    ...byProtocol(({ latencies }) => `${quantile(0.99, cluster(...latencies))} >= 0`),
-  ),
-  stat(
-    3,
-    'Commit, p99',
-    {
-      description: 'How long it takes until a majority has stored a write on disk.',
-      unit: 's',
-      height: STRIP_HEIGHT,
-      thresholds: [
-        [null, 'green'],
-        [0.1, 'orange'],
-        [0.25, 'red'],
-      ],
-    },
-    [quantile(0.99, cluster(PHASES, 'phase="replicate"')), 'p99'],
-  ),
-  stat(
-    3,
-    'Requests',
-    { description: 'User requests per second on all nodes.', unit: 'reqps', height: STRIP_HEIGHT },
-    ...byProtocol(({ all }) => perSecond(...all)),
-  ),
-  stat(
-    3,
-    'Leader',
-    {
-      description: 'The current leader. If there is none for more than a moment, writes fail.',
-      height: STRIP_HEIGHT,
-      showsName: true,
-      thresholds: [
-        [null, 'red'],
-        [1, 'green'],
-      ],
-    },
-    [
-      `max by (pod) (${cluster('insi_raft_is_leader')} == 1) or on () label_replace(vector(0), "pod", "none", "", "")`,
-      '{{pod}}',
-    ],
-  ),
-  stat(
-    3,
-    'Nodes that may fail',
-    {
-      description: 'At 0, all writes stop if one more fails.',
-      height: STRIP_HEIGHT,
-      thresholds: [
-        [null, 'red'],
-        [1, 'green'],
-      ],
-    },
-    [`max(${cluster('insi_raft_quorum_margin')})`, 'margin'],
-  ),
-  stat(
-    3,
-    'Nodes down',
-    {
-      description: 'Cluster members that Prometheus cannot reach.',
-      height: STRIP_HEIGHT,
-      thresholds: [
-        [null, 'green'],
-        [1, 'red'],
-      ],
-    },
-    [
-      `clamp_min(sum(max by (role) (${cluster('insi_raft_members')})) - sum(max by (pod) (${cluster('up')})), 0)` +
-        // If all nodes are down, none reports the members.
-        ` or count(max by (pod) (${cluster('up')}) == 0)`,
-      'away',
-    ],
-  ),
-  stat(
-    3,
-    'Alerts',
-    {
-      description: 'Alerts in this namespace. A pending one fires if its cause lasts long enough.',
-      colors: { pending: 'blue' },
-      height: STRIP_HEIGHT,
-      thresholds: [
-        [null, 'green'],
-        [1, 'red'],
-      ],
-    },
-    alertCount('firing'),
-    alertCount('pending'),
-  ),
-]
-
 const MEMBERS: readonly Panel[] = [
   timeline(
-    16,
+    8,
     'Leader',
     {
       description: 'The leader over time. Gaps mean that it was not scraped.',
@@ -149,9 +24,8 @@ const MEMBERS: readonly Panel[] = [
     },
     [`max by (pod) (${cluster('insi_raft_is_leader')})`, '{{pod}}'],
   ),
-  alertList(8, 'Alerts', { description: 'Firing and pending alerts in this namespace.', height: 7 }),
   table(
-    24,
+    16,
     'Members',
     {
       description:
@@ -159,17 +33,10 @@ const MEMBERS: readonly Panel[] = [
       height: 7,
       columns: {
         pod: { title: 'Node' },
+        F: { title: 'State', ...NODE_STATE.look },
         version: { title: 'Version' },
-        runtime: { title: 'Node.js' },
         B: { title: 'Role', texts: { 0: 'follower', 1: 'leader' } },
-        C: {
-          title: 'Entries behind',
-          thresholds: [
-            [null, 'green'],
-            [1_000, 'orange'],
-            [10_000, 'red'],
-          ],
-        },
+        C: { title: 'Entries behind' },
         D: { title: 'Up since', unit: 'dateTimeFromNow' },
         E: {
           title: 'Free disk',
@@ -181,16 +48,17 @@ const MEMBERS: readonly Panel[] = [
         },
       },
     },
-    [`max by (pod, version, runtime) (${cluster('insi_build_info')})`, ''],
+    [`max by (pod, version) (${cluster('insi_build_info')})`, ''],
     [`max by (pod) (${cluster('insi_raft_is_leader')})`, ''],
     [
       // The nodes are scraped at different times, so only the leader can compare them.
-      `max by (pod) (label_replace(${cluster('insi_raft_peer_lag_entries')}, "pod", "$1", "peer", "(.*)"))` +
+      `max by (pod) (${ofPeers('insi_raft_peer_lag_entries')})` +
         ` or max by (pod) (${cluster('insi_raft_is_leader')} == 1) * 0`,
       '',
     ],
     [`max by (pod) (${cluster('process_start_time_seconds')}) * 1000`, ''],
     [`max by (pod) (${cluster('insi_disk_free_bytes')} / ${cluster('insi_disk_size_bytes')})`, ''],
+    [NODE_STATE.expression, ''],
   ),
 ]
 
@@ -268,12 +136,14 @@ const USERS: readonly Panel[] = [
     [`clamp_min(${REDIS_ERRORS} - ${perSecond(...REDIS.failed)}, 0)`, 'client errors'],
     [perSecond(REDIS.all[0], 'result="ok"'), 'ok'],
   ),
-  ...PROTOCOLS.map(({ latencies, name }) =>
+  ...PROTOCOLS.map((protocol) =>
     graph(
       12,
-      `${name} latency`,
-      { description: 'Excludes streams, and commands that their own client has delayed.', unit: 's', min: 0 },
-      ...[50, 95, 99].map((percent) => [quantile(percent / 100, cluster(...latencies)), `p${percent}`] as const),
+      `${protocol.name} latency`,
+      { description: 'Excludes files, streams, and delays that clients cause.', unit: 's', min: 0 },
+      ...[50, 95, 99].map(
+        (percent) => [quantile(percent / 100, cluster(...serviceLatencies(protocol))), `p${percent}`] as const,
+      ),
     ),
   ),
   graph(
@@ -344,7 +214,7 @@ export const CLUSTER_BOARD: Board = {
   variables: CLUSTER_VARIABLES,
   annotations: ANNOTATIONS,
   rows: [
-    { title: 'Service level', panels: SERVICE_LEVEL },
+    { title: 'Overview', panels: OVERVIEW },
     { title: 'Leadership and members', panels: MEMBERS },
     { title: 'Requests', panels: USERS },
     { title: 'Cache', panels: CACHE },

@@ -2,7 +2,7 @@
 import { HTTP, REDIS } from '../alerts/records.ts'
 import { STRIP_HEIGHT, graph, stat } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { nodes, quantile, rate, recently } from './promql.ts'
+import { nodes, quantile, rate, recently, whileScraped } from './promql.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES, NODE_VARIABLE } from './variables.ts'
 
 const LATENCIES = nodes(...HTTP.latencies)
@@ -11,7 +11,7 @@ const REDIS_LATENCIES = nodes(...REDIS.latencies)
 
 const NOW: readonly Panel[] = [
   stat(4, 'CPU', { description: 'Used by the busiest node.', unit: 'count:cores', decimals: 2, height: STRIP_HEIGHT }, [
-    `max(${rate(nodes('process_cpu_seconds_total'))})`,
+    whileScraped(`max(${rate(nodes('process_cpu_seconds_total'))})`, nodes),
     'cores',
   ]),
   stat(4, 'Memory', { description: 'Resident memory of the largest node.', unit: 'bytes', height: STRIP_HEIGHT }, [
@@ -46,7 +46,7 @@ const NOW: readonly Panel[] = [
         [0.25, 'red'],
       ],
     },
-    [`max(${quantile(0.99, FSYNCS, 'pod')})`, 'fsync'],
+    [whileScraped(`max(${quantile(0.99, FSYNCS, 'pod')})`, nodes), 'fsync'],
   ),
   stat(
     4,

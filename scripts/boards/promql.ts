@@ -30,4 +30,13 @@ export const quantile = (part: number, buckets: string, by = ''): string =>
   `histogram_quantile(${part}, sum by (${by === '' ? 'le' : `${by}, le`}) (${rate(buckets)}))`
 
 /** Has no value, instead of NaN, while `whole` is 0. */
-export const ratio = (part: string, whole: string): string => `(${part}) / (${whole} > 0)`
+const ratio = (part: string, whole: string): string => `(${part}) / (${whole} > 0)`
+
+/** The only name of each tenant, also while some nodes still report the previous one. */
+const NAMES = `topk by (entity) (1, max by (entity, name) (${cluster('insi_entity_info')}))`
+/** Adds the name of each tenant to series with the label `entity`. */
+export const named = (expression: string): string => `${expression} * on (entity) group_left (name) ${NAMES}`
+
+/** A rate outlasts its series by the length of its window. This ends it as soon as none of the nodes reports. */
+export const whileScraped = (expression: string, select = cluster): string =>
+  `(${expression}) and on () ${select('insi_build_info')}`

@@ -136,13 +136,14 @@ const thresholdsOf = (steps: Thresholds): object => ({
   steps: steps.map(([value, color]) => ({ value, color })),
 })
 
-const mappingsOf = (texts: Readonly<Record<string, string>>): object[] => [
+/** The color of a mapping would take precedence over the thresholds. */
+const mappingsOf = (texts: Readonly<Record<string, string>>, thresholds?: Thresholds): object[] => [
   {
     type: 'value',
     options: Object.fromEntries(
       Object.entries(texts).map(([value, text], index) => [
         value,
-        { text, index, color: value === '1' ? 'green' : 'semi-dark-blue' },
+        { text, index, ...(thresholds === undefined && { color: value === '1' ? 'green' : 'semi-dark-blue' }) },
       ]),
     ),
   },
@@ -158,11 +159,15 @@ const COLOR_MODES: Readonly<Partial<Record<PanelType, string>>> = {
 }
 
 function defaultsOf(panel: Panel): object {
-  const { decimals, max, min, texts, thresholds, type, unit } = panel
-  const mappings = [...(texts === undefined ? [] : mappingsOf(texts)), ...(type === 'stat' ? [NO_DATA] : [])]
+  const { decimals, emptyText, max, min, texts, thresholds, type, unit } = panel
+  const mappings = [
+    ...(texts === undefined ? [] : mappingsOf(texts, thresholds)),
+    ...(SHOWING_NOW.includes(type) ? [NO_DATA] : []),
+  ]
   return {
     ...(unit === undefined ? {} : { unit }),
     ...(decimals === undefined ? {} : { decimals }),
+    ...(emptyText === undefined ? {} : { noValue: emptyText }),
     ...(min === undefined ? {} : { min }),
     ...(max === undefined ? {} : { max }),
     ...(mappings.length === 0 ? {} : { mappings }),
@@ -234,7 +239,7 @@ function overridesOf({ colors = {}, columns = {} }: Panel): object[] {
   const ofColumns = Object.values<Column>(columns).flatMap(({ texts, thresholds, title, unit }) => {
     const properties = [
       ...(unit === undefined ? [] : [{ id: 'unit', value: unit }]),
-      ...(texts === undefined ? [] : [{ id: 'mappings', value: mappingsOf(texts) }]),
+      ...(texts === undefined ? [] : [{ id: 'mappings', value: [...mappingsOf(texts, thresholds), NO_DATA] }]),
       ...(thresholds === undefined
         ? []
         : [

@@ -1,16 +1,12 @@
 // The dashboard for usage by tenant. The first row needs only /metrics. The others need /metrics/entities, which is optional.
 import { STRIP_HEIGHT, bars, graph, stat, table } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { cluster, hitRatio, rate } from './promql.ts'
+import { cluster, hitRatio, named, rate } from './promql.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES } from './variables.ts'
 
 /** Usage is part of the replicated state, so all nodes report the same value, except those that are behind. */
 const agreed = (series: string, matchers = ''): string => `max(${cluster(series, matchers)})`
 
-/** The only name of each tenant, also while some nodes still report the previous one. */
-const NAMES = `topk by (entity) (1, max by (entity, name) (${cluster('insi_entity_info')}))`
-/** Adds the name of each tenant to series with the label `entity`. */
-const named = (expression: string): string => `${expression} * on (entity) group_left (name) ${NAMES}`
 const usageOf = (series: string): string => named(`max by (entity) (${cluster(series)})`)
 const topOf = (series: string): string => named(`topk(10, max by (entity) (${cluster(series, 'entity!="other"')}))`)
 const busiestOf = (series: string): string => named(`topk(10, sum by (entity) (${rate(cluster(series))}))`)

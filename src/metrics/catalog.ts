@@ -70,6 +70,9 @@ export const HTTP_SERIES = seriesTable({
     labels: ['listener'],
     help: 'Open connections by listener, including that for Redis clients. `raft` includes incoming and outgoing connections between nodes.',
   },
+  insi_event_loop_busy_seconds_total: {
+    help: 'Time in which the thread that handles requests was not idle. At a rate of 1, the node has no capacity left.',
+  },
   insi_client_memory_bytes: {
     labels: ['kind'],
     help: 'Memory that clients make this node hold: for `requests` and connections, for `streams`, for the `transfers` of files, for `arriving` bodies, for `unread` responses, and for the unread `messages` of Redis clients.',
@@ -250,6 +253,9 @@ export const STORAGE_SERIES = seriesTable({
   insi_backup_protected: {
     unit: 'none',
     help: '1 if the cluster would be restored from its backup location after a loss, and 0 if not, or only with outdated data. Use the minimum of all nodes. NaN if this node does not know.',
+  },
+  insi_backup_restorable_timestamp_seconds: {
+    help: 'Latest time that the backups or the archived log can restore, as a Unix timestamp. Use the maximum of all nodes. 0 if there is none, and NaN if this node does not know.',
   },
   insi_log_archive_gap_timestamp_seconds: {
     help: 'When this node last lacked log entries that the archiver needed, as a Unix timestamp. 0 if it never has.',

@@ -1,4 +1,5 @@
 // Reads the current values of a running node, for a scrape of its metrics and for its load report. The catalog in metrics/ explains them.
+import { performance } from 'node:perf_hooks'
 import type { Clock } from '../base/clock.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { QUOTA_RESOURCES, ROLES } from '../metrics/catalog.ts'
@@ -44,6 +45,7 @@ export function metricsSources(parts: NodeParts): MetricsSources {
       ...peerReadings(parts),
       ...storeReadings(parts),
       ...memoryReadings(parts),
+      insi_event_loop_busy_seconds_total: performance.eventLoopUtilization().active / MS_PER_SECOND,
       ...(await tenantReadings(parts)),
       ...(await diskReadings(parts)),
     }),
@@ -207,6 +209,8 @@ function storeReadings({ services, state }: NodeParts): Readings {
     insi_state_lost_values: lostValueCount,
     insi_declarations_refused: services.declared.refusedCount,
     insi_backup_protected: protection === undefined ? null : protection.problem === null,
+    insi_backup_restorable_timestamp_seconds:
+      protection === undefined ? null : new Date(protection.restorableUntil ?? 0).getTime() / MS_PER_SECOND,
     insi_log_archived_timestamp_seconds: services.logFeed.archivedMs / MS_PER_SECOND,
     insi_log_archive_gap_timestamp_seconds: services.logFeed.gapMs / MS_PER_SECOND,
     insi_blobs_missing: services.blobs.missingCount,

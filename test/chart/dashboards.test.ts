@@ -2,6 +2,7 @@
 // queries to a Prometheus.
 import { readdirSync } from 'node:fs'
 import path from 'node:path'
+import { RECORDING_RULES } from '../../scripts/alerts/records.ts'
 import { BOARDS, queriesOf } from '../../scripts/boards/boards.ts'
 import { renderDashboards } from '../../scripts/generate-dashboards.ts'
 import { faultsOf } from './series-check.ts'
@@ -15,7 +16,9 @@ interface Panel {
   readonly description?: string
   readonly gridPos: { readonly x: number; readonly y: number; readonly w: number; readonly h: number }
   readonly datasource?: { readonly uid: string }
-  readonly fieldConfig?: { readonly defaults: { readonly color: { readonly mode: string } } }
+  readonly fieldConfig?: {
+    readonly defaults: { readonly mappings?: readonly object[]; readonly color: { readonly mode: string } }
+  }
   readonly targets?: readonly { readonly instant?: boolean }[]
 }
 
@@ -39,7 +42,10 @@ describe.each(BOARDS.map((board) => [board.title, board] as const))('%s', (_titl
 
   test('its queries use series of the catalog, according to their types', () => {
     const faults = queriesOf(board).flatMap(({ expression, location }) =>
-      faultsOf(expression).map((fault) => `${location}: ${fault}`),
+      faultsOf(
+        expression,
+        RECORDING_RULES.map(({ record }) => record),
+      ).map((fault) => `${location}: ${fault}`),
     )
     expect(faults).toEqual([])
   })
@@ -86,14 +92,16 @@ test('the timeline has no colors from thresholds, because Grafana would then ign
 })
 
 test('single values are current, and not the last ones from before an outage', () => {
-  const stale = panelsOfType('stat').filter(({ targets = [] }) => targets.some(({ instant }) => instant !== true))
+  const stale = ['stat', 'table', 'bargauge']
+    .flatMap(panelsOfType)
+    .filter(({ targets = [] }) => targets.some(({ instant }) => instant !== true))
   expect(stale.map(({ title }) => title)).toEqual([])
 })
 
 test('a single value without data is neither green nor red', () => {
-  for (const { fieldConfig } of panelsOfType('stat')) {
-    expect(fieldConfig?.defaults).toMatchObject({
-      mappings: [{ options: { match: 'null+nan', result: { color: 'gray' } } }],
+  for (const { fieldConfig } of ['stat', 'table', 'bargauge'].flatMap(panelsOfType)) {
+    expect(fieldConfig?.defaults.mappings?.at(-1)).toMatchObject({
+      options: { match: 'null+nan', result: { color: 'gray' } },
     })
   }
 })

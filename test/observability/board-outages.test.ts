@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { queriesOf } from '../../scripts/boards/boards.ts'
 import { CLUSTER_BOARD } from '../../scripts/boards/cluster.ts'
+import { SERVING } from '../../scripts/boards/states.ts'
 import { filledIn } from './board-queries.ts'
 import { promtool } from './prometheus.ts'
 import { NAMESPACE } from './scraped-cluster.ts'
@@ -13,6 +14,40 @@ const of = (name: string, pod: number, more = ''): string =>
 
 /** Each series has a value per minute. `shown` is the result after the second one. */
 const CASES = [
+  ...(
+    [
+      ['no node seen', { [of('insi_raft_has_leader', 0)]: '1 stale' }],
+      ['no leader', { [of('insi_raft_has_leader', 0)]: '1 0' }],
+      ['disks full', { [of('insi_raft_has_leader', 0)]: '1 1', [of('insi_disk_writes_rejected', 0)]: '0 1' }],
+      ['yes', { [of('insi_raft_has_leader', 0)]: '1 0', [of('insi_raft_has_leader', 1)]: '1 1' }],
+    ] as const
+  ).map(([text, series]) => ({
+    when: `it should say "${text}"`,
+    title: 'Serving',
+    series,
+    shown: { labels: '{}', value: Object.values(SERVING.look.texts).indexOf(text) },
+  })),
+  {
+    when: 'all nodes are lost',
+    title: 'Restorable up to',
+    series: { [of('insi_backup_restorable_timestamp_seconds', 0)]: '7 stale' },
+    shown: { labels: '{}', value: 7_000 },
+  },
+  {
+    when: 'the backups are lost',
+    title: 'Restorable up to',
+    series: { [of('insi_backup_restorable_timestamp_seconds', 0)]: '7 0' },
+    shown: { labels: '{}', value: 0 },
+  },
+  {
+    when: 'one has expired',
+    title: 'Certificate valid for',
+    series: {
+      [of('insi_tls_certificate_not_after_timestamp_seconds', 0)]: '59 59',
+      [of('insi_tls_certificate_not_after_timestamp_seconds', 1)]: '900 900',
+    },
+    shown: { labels: '{}', value: 0 },
+  },
   {
     when: 'a node leads',
     title: 'Leader',

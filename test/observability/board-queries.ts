@@ -12,10 +12,11 @@ export function filledIn(
   nodeIds: readonly string[],
   rangeSeconds: number,
   rateSeconds = RATE_SECONDS,
+  names = { namespace: NAMESPACE, cluster: RELEASE },
 ): string {
   return expression
-    .replaceAll('$namespace', NAMESPACE)
-    .replaceAll('$cluster', RELEASE)
+    .replaceAll('$namespace', names.namespace)
+    .replaceAll('$cluster', names.cluster)
     .replaceAll('$pod', `(${nodeIds.join('|')})`)
     .replaceAll('$__rate_interval', `${rateSeconds}s`)
     .replaceAll('$__range', `${Math.ceil(rangeSeconds)}s`)

@@ -1,12 +1,15 @@
 // Runs every query of every dashboard against a Prometheus that has scraped three busy nodes.
+import type { Panel } from '../../scripts/boards/board.ts'
 import { BOARDS, queriesOf } from '../../scripts/boards/boards.ts'
+import { OVERVIEW } from '../../scripts/boards/overview.ts'
+import { RECONCILER } from '../../scripts/boards/reconciler.ts'
 import { TENANTS_BOARD } from '../../scripts/boards/tenants.ts'
 import { must } from '../../src/base/assert.ts'
 import { eventually } from '../support/eventually.ts'
 import { choicesOf, filledIn, numbersOf } from './board-queries.ts'
 import { BusyCluster } from './busy-cluster.ts'
 import { SMALL_CACHE_TENANT } from './cluster-load.ts'
-import { linesOf } from './picture/panel-data.ts'
+import { colorNameOf, linesOf, valuesOf } from './picture/panel-data.ts'
 
 const START_TIMEOUT_MS = 150_000
 const CALM_SECONDS = 12
@@ -85,4 +88,68 @@ test('each busy node has fewer than 1,500 series, and the per-key series are sep
     expect([nodeId, lines.length < SERIES_MAX]).toEqual([nodeId, true])
     expect(lines.filter((line) => line.includes('entity='))).toEqual([])
   }
+})
+
+const PANELS = BOARDS.flatMap(({ rows }) => rows.flatMap(({ panels }) => panels))
+
+/** Its rates outlast the test, so that waiting cannot hide a value that lingers. */
+function questionAbout(cluster = 'insi') {
+  const names = { namespace: 'space', cluster }
+  return {
+    prometheus: busy.scraped.prometheus,
+    names,
+    nodeIds: [`${cluster}-.`],
+    range: busy.range(STEP_SECONDS),
+    rateSeconds: 600,
+  }
+}
+
+async function greenAmong(panels: readonly Panel[], cluster?: string): Promise<string[]> {
+  const question = questionAbout(cluster)
+  const green: string[] = []
+  for (const panel of panels) {
+    const { columns = {}, thresholds, title, type } = panel
+    const values = type === 'stat' || type === 'bargauge' ? await valuesOf(panel, question) : []
+    const cells = type === 'table' ? (await linesOf(panel, question)).flatMap((line) => [...line]) : []
+    const colors = [
+      ...values.map(({ value }) => colorNameOf(value, thresholds)),
+      ...cells.map(([key, value]) => colorNameOf(Number(value), columns[key]?.thresholds)),
+    ]
+    if (colors.includes('green')) green.push(title)
+  }
+  return green
+}
+
+test('the first screen shows that the cluster is protected, and up to when', async () => {
+  await eventually('it is protected', async () => (await greenAmong(OVERVIEW)).includes('Backup') || undefined, {
+    timeoutMs: START_TIMEOUT_MS,
+  })
+  const question = questionAbout()
+  const [until] = await valuesOf(
+    must(
+      OVERVIEW.find(({ title }) => title === 'Restorable up to'),
+      'it exists',
+    ),
+    question,
+  )
+  expect(until?.value).toBeGreaterThan(question.range.startSeconds * 1_000)
+})
+
+test('nothing is green for a cluster that was never scraped', async () => {
+  expect(await greenAmong(PANELS, 'unknown')).toEqual([])
+})
+
+// This must be the last test.
+test('nothing about the nodes stays green when they are all gone', async () => {
+  const { cluster } = busy.scraped
+  await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)))
+  const panels = PANELS.filter((panel) => !RECONCILER.includes(panel))
+  await eventually(
+    'nothing is green',
+    async () => {
+      expect(await greenAmong(panels)).toEqual([])
+      return true
+    },
+    { timeoutMs: 60_000 },
+  )
 })

@@ -1,4 +1,6 @@
-// A cluster with a history for dashboards: three nodes under load, a reconciler, and a Prometheus that has scraped all of it.
+// A cluster with a history for dashboards: three nodes under load, an archiver, a reconciler, and a Prometheus that has scraped all of it.
+import { startInsid } from '../cluster/insid-process.ts'
+import type { InsidProcess } from '../cluster/insid-process.ts'
 import { eventually } from '../support/eventually.ts'
 import type { RangeOptions } from '../support/connections/prometheus-api.ts'
 import { ClusterLoad } from './cluster-load.ts'
@@ -11,11 +13,15 @@ const BACK_TIMEOUT_MS = 60_000
 export class BusyCluster {
   readonly scraped: ScrapedCluster
   readonly load: ClusterLoad
+  readonly #archiver: InsidProcess
   readonly #startedSeconds = Date.now() / MS_PER_SECOND
 
   private constructor(scraped: ScrapedCluster, load: ClusterLoad) {
     this.scraped = scraped
     this.load = load
+    const { configPath, layout } = scraped.cluster
+    const words = ['--config', configPath, '--root', 'cluster', 'archive', `${layout.home}/archive/`]
+    this.#archiver = startInsid(words, { cwd: layout.home, program: 'insic' })
   }
 
   /** Resolves when the load has begun. */
@@ -35,6 +41,8 @@ export class BusyCluster {
   }
 
   async stop(): Promise<void> {
+    this.#archiver.kill('SIGKILL')
+    await this.#archiver.ended
     await this.load.stop()
     await this.scraped.stop()
   }

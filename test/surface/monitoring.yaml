@@ -65,6 +65,9 @@ metrics:
     unit: count
     labels:
       listener: any
+  insi_event_loop_busy_seconds_total:
+    type: counter
+    unit: seconds
   insi_client_memory_bytes:
     type: gauge
     unit: bytes
@@ -337,6 +340,9 @@ metrics:
   insi_backup_protected:
     type: gauge
     unit: none
+  insi_backup_restorable_timestamp_seconds:
+    type: gauge
+    unit: seconds
   insi_log_archive_gap_timestamp_seconds:
     type: gauge
     unit: seconds

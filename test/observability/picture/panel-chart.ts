@@ -1,11 +1,11 @@
 // Describes the panels of a dashboard as ECharts charts.
 import type { EChartsOption } from 'echarts'
 import type { Panel, Thresholds } from '../../../scripts/boards/board.ts'
-import { linesOf, seriesOf, valuesOf, withShortUuids } from './panel-data.ts'
+import { colorNameOf, linesOf, seriesOf, valuesOf, withShortUuids } from './panel-data.ts'
 import type { NamedSeries, Question } from './panel-data.ts'
 import { formatted } from './units.ts'
 
-const TABLE_LINES_MAX = 10
+const GRAY = '#5b6470'
 const LEGEND_TEXT_WIDTH = 120
 const SMALL = { fontSize: 10 }
 const COLORS = { green: '#299c46', orange: '#e0752d', red: '#c4162a', blue: '#3274d9' }
@@ -35,19 +35,26 @@ export async function chartOf(panel: Panel, question: Question, marks: readonly 
 }
 
 function colorOf(value: number, thresholds: Thresholds | undefined): string {
-  return COLORS[thresholds?.findLast(([from]) => from === null || value >= from)?.[1] ?? 'blue']
+  const name = colorNameOf(value, thresholds)
+  return name === undefined ? GRAY : COLORS[name]
+}
+
+function noData({ emptyText = 'No data' }: Panel): EChartsOption {
+  return { title: { text: emptyText, left: 'center', top: 32, textStyle: { color: GRAY, fontSize: 13 } } }
 }
 
 async function statChart(panel: Panel, question: Question): Promise<EChartsOption> {
-  const values = await valuesOf(panel, question)
-  const lines = values.map(({ name, value }) => {
-    const number = formatted(value, panel.unit, panel.decimals)
-    if (panel.showsName === true) return name
-    return values.length > 1 ? `${number} ${name}` : number
+  const values = (await valuesOf(panel, question)).filter(({ value }) => !Number.isNaN(value))
+  if (values.length === 0) return noData(panel)
+  const hasNames = panel.queries.length > 1
+  const title = values.map(({ name, value }, at) => {
+    const shown = panel.texts?.[value] ?? formatted(value, panel.unit, panel.decimals, question.range.endSeconds)
+    const fixed = panel.colors?.[name]
+    const color = fixed === undefined ? colorOf(value, panel.thresholds) : COLORS[fixed]
+    const text = panel.showsName === true ? name : hasNames ? `${shown} ${name}` : shown
+    return { text, left: 'center', top: 28 + 20 * at, textStyle: { color, fontSize: hasNames ? 14 : 18 } }
   })
-  const color = colorOf(values[0]?.value ?? 0, panel.thresholds)
-  const textStyle = { color, fontSize: values.length > 1 ? 16 : 22 }
-  return { title: { text: lines.join('\n'), left: 'center', top: 28, textStyle } }
+  return { title }
 }
 
 async function barChart(panel: Panel, question: Question): Promise<EChartsOption> {
@@ -66,13 +73,16 @@ async function barChart(panel: Panel, question: Question): Promise<EChartsOption
 
 async function tableChart(panel: Panel, question: Question): Promise<EChartsOption> {
   const columns = Object.entries(panel.columns ?? {})
-  const lines = (await linesOf(panel, question)).slice(0, TABLE_LINES_MAX)
+  const lines = (await linesOf(panel, question)).slice(0, (panel.height ?? 8) - 2)
+  if (lines.length === 0) return noData(panel)
   const cells = columns.flatMap(([key, { texts, thresholds, title, unit }], column) => [
-    { column, line: 0, text: title, fill: '#5b6470' },
+    { column, line: 0, text: title, fill: GRAY },
     ...lines.map((line, at) => {
       const value = line.get(key) ?? '–'
       const text =
-        typeof value === 'string' ? withShortUuids(value) : (texts?.[String(value)] ?? formatted(value, unit))
+        typeof value === 'string'
+          ? withShortUuids(value)
+          : (texts?.[String(value)] ?? formatted(value, unit, undefined, question.range.endSeconds))
       const fill = thresholds === undefined ? '#22272e' : colorOf(Number(value), thresholds)
       return { column, line: at + 1, text, fill }
     }),
@@ -89,8 +99,10 @@ async function tableChart(panel: Panel, question: Question): Promise<EChartsOpti
 
 async function alertChart(question: Question): Promise<EChartsOption> {
   const alerts = await question.prometheus.query('ALERTS', question.range.endSeconds)
-  const lines = alerts.map(({ metric }) => ['alertname', 'alertstate', 'severity'].map((one) => metric[one]).join(', '))
-  const textStyle = { fontSize: 11, color: alerts.length === 0 ? COLORS.green : COLORS.orange }
+  const lines = alerts.map(({ metric }) =>
+    ['alertname', 'alertstate', 'severity', 'pod', 'tenant'].flatMap((one) => metric[one] ?? []).join(', '),
+  )
+  const textStyle = { fontSize: 11, color: alerts.length === 0 ? GRAY : COLORS.orange }
   return { title: { text: lines.join('\n') || 'No alerts', left: 8, top: 34, textStyle } }
 }
 

@@ -1,6 +1,6 @@
 // Runs the queries of a panel, and names the results like its legend.
 import { REFERENCES } from '../../../scripts/boards/board.ts'
-import type { Annotation, Panel } from '../../../scripts/boards/board.ts'
+import type { Annotation, Color, Panel, Thresholds } from '../../../scripts/boards/board.ts'
 import type { InstantSeries, Labels, PrometheusApi, RangeOptions } from '../../support/connections/prometheus-api.ts'
 import { filledIn } from '../board-queries.ts'
 
@@ -21,6 +21,8 @@ export interface Question {
   readonly nodeIds: readonly string[]
   readonly range: RangeOptions
   readonly rateSeconds: number
+  /** Default: those of the tests. */
+  readonly names?: { readonly namespace: string; readonly cluster: string }
 }
 
 const named = (legend: string, labels: Labels): string =>
@@ -31,8 +33,8 @@ export const withShortUuids = (text: string): string => text.replaceAll(/\b([\da
 
 const lengthOf = ({ endSeconds, startSeconds }: RangeOptions): number => endSeconds - startSeconds
 
-const askedOf = (expression: string, { nodeIds, range, rateSeconds }: Question): string =>
-  filledIn(expression, nodeIds, lengthOf(range), rateSeconds)
+const askedOf = (expression: string, { names, nodeIds, range, rateSeconds }: Question): string =>
+  filledIn(expression, nodeIds, lengthOf(range), rateSeconds, names)
 
 export async function seriesOf(panel: Panel, question: Question): Promise<NamedSeries[]> {
   const { prometheus, range } = question
@@ -55,7 +57,7 @@ export async function valuesOf(panel: Panel, question: Question): Promise<NamedV
   return answers.flat()
 }
 
-/** Returns the rows of a table: one for each value of the label in the first column. Cells are keyed by label or query reference. */
+/** Returns the rows of a table: one for each tenant, or each value in the first column. Cells are keyed by label or query reference. */
 export async function linesOf(panel: Panel, question: Question): Promise<Map<string, string | number>[]> {
   const lines = new Map<string, Map<string, string | number>>()
   const keyLabel = Object.keys(panel.columns ?? {})[0] ?? ''
@@ -65,7 +67,7 @@ export async function linesOf(panel: Panel, question: Question): Promise<Map<str
       question.range.endSeconds,
     )
     for (const { metric, value } of found) {
-      const key = metric[keyLabel] ?? ''
+      const key = metric['entity'] ?? metric[keyLabel] ?? ''
       const cells = lines.get(key) ?? new Map<string, string | number>()
       for (const [label, content] of Object.entries(metric)) cells.set(label, content)
       lines.set(key, cells.set(REFERENCES[at] ?? '', value))
@@ -87,4 +89,10 @@ export async function marksOf({ expression, isValueTime = false }: Annotation, q
       .filter(([time], at) => time - (values[at - 1]?.[0] ?? 0) > 2 * question.range.stepSeconds)
       .map(([time]) => time),
   )
+}
+
+/** Undefined if the value is missing. */
+export function colorNameOf(value: number, thresholds: Thresholds | undefined): Color | undefined {
+  if (Number.isNaN(value)) return undefined
+  return thresholds?.findLast(([from]) => from === null || value >= from)?.[1] ?? 'blue'
 }

@@ -24,6 +24,7 @@ function duration(seconds: number): string {
   if (size === 0) return '0 s'
   if (size < 0.001) return `${digits(seconds * 1e6)} µs`
   if (size < 1) return `${digits(seconds * THOUSAND)} ms`
+  if (size >= 86_400) return `${digits(seconds / 86_400)} days`
   return size < 120 ? `${digits(seconds)} s` : `${digits(seconds / 60)} min`
 }
 
@@ -34,11 +35,11 @@ const FORMATS: Readonly<Record<string, (value: number) => string>> = {
   reqps: (value) => `${scaled(value, THOUSAND, ['', 'k'])} req/s`,
   wps: (value) => `${scaled(value, THOUSAND, ['', 'k'])} wr/s`,
   ops: (value) => `${scaled(value, THOUSAND, ['', 'k'])} ops/s`,
-  dateTimeFromNow: (value) => `${duration((Date.now() - value) / THOUSAND)} ago`,
 }
 
-export function formatted(value: number, unit = 'short', decimals?: number): string {
+export function formatted(value: number, unit = 'short', decimals?: number, nowSeconds = 0): string {
   if (Number.isNaN(value)) return '–'
+  if (unit === 'dateTimeFromNow') return `${duration(nowSeconds - value / THOUSAND)} ago`
   if (unit === 'percentunit') return `${Number((value * 100).toFixed(decimals ?? 1))}%`
   if (unit.startsWith('count:')) return `${scaled(value, THOUSAND, ['', ' K', ' M'])} ${unit.slice('count:'.length)}`
   return (FORMATS[unit] ?? ((plain: number) => scaled(plain, THOUSAND, ['', ' k', ' M', ' G'])))(value)

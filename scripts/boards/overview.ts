@@ -1,0 +1,237 @@
+// The first screen of the cluster dashboard: whether the cluster serves, what it can survive, and what is running out.
+import { PROTOCOLS, availability, serviceLatencies, serviceRequests } from '../alerts/records.ts'
+import type { Protocol } from '../alerts/records.ts'
+import { STRIP_HEIGHT, alertList, stat, table } from './board.ts'
+import type { Panel, PanelOptions, QueryWords, Thresholds } from './board.ts'
+import { cluster, named, quantile, rate, whileScraped } from './promql.ts'
+import { PROTECTION, SERVING } from './states.ts'
+
+const DAY_SECONDS = 86_400
+const LIST_HEIGHT = 7
+
+const tile = (title: string, options: PanelOptions, ...queries: readonly QueryWords[]): Panel =>
+  stat(3, title, { height: STRIP_HEIGHT, ...options }, ...queries)
+const worseFrom = (orange: number, red: number): Thresholds => [
+  [null, 'green'],
+  [orange, 'orange'],
+  [red, 'red'],
+]
+const NEEDS_ONE: Thresholds = [
+  [null, 'red'],
+  [1, 'green'],
+]
+const ALLOWS_NONE: Thresholds = [
+  [null, 'green'],
+  [1, 'red'],
+]
+
+const byProtocol = (query: (protocol: Protocol) => string) => PROTOCOLS.map((one) => [query(one), one.name] as const)
+
+/** Without the rules, there would be no alerts either. A recorded series shows that they are loaded. */
+const NO_ALERTS = whileScraped(`0 * group(${cluster('insi:log_fsync_seconds:p99_5m')})`)
+const alertCount = (state: string): QueryWords => [
+  `count(ALERTS{namespace="$namespace",alertname=~"Insi.+",alertstate="${state}"}) or ${NO_ALERTS}`,
+  state,
+]
+
+const SERVICE: readonly Panel[] = [
+  tile(
+    'Serving',
+    {
+      description: 'Whether clients can read and write now. "With errors": more than 1% of requests fail.',
+      ...SERVING.look,
+    },
+    [SERVING.expression, 'state'],
+  ),
+  tile(
+    'Availability',
+    {
+      description:
+        'Share of the selected time in which the cluster served. Time without a leader or without metrics counts against it, and so do requests that failed because of the cluster.',
+      unit: 'percentunit',
+      decimals: 3,
+      max: 1,
+      thresholds: [
+        [null, 'red'],
+        [0.999, 'orange'],
+        [0.9995, 'green'],
+      ],
+    },
+    ...byProtocol((one) => availability(cluster, one, '$__range')),
+  ),
+  tile(
+    'Latency, p99',
+    {
+      description: 'Excludes files, streams, and delays that clients cause.',
+      unit: 's',
+      thresholds: worseFrom(0.1, 0.5),
+    },
+    ...byProtocol((one) => whileScraped(`${quantile(0.99, cluster(...serviceLatencies(one)))} >= 0`)),
+  ),
+  tile(
+    'Requests',
+    { description: 'User requests per second on all nodes.', unit: 'reqps' },
+    ...byProtocol((one) => whileScraped(`sum(${rate(cluster(...serviceRequests(one)))})`)),
+  ),
+  tile(
+    'Leader',
+    { description: 'If there is none for more than a moment, writes fail.', showsName: true, thresholds: NEEDS_ONE },
+    [
+      `max by (pod) (${cluster('insi_raft_is_leader')} == 1) or on () label_replace(vector(0), "pod", "none", "", "")`,
+      '{{pod}}',
+    ],
+  ),
+  tile(
+    'Nodes that may fail',
+    { description: 'At 0, all writes stop if one more fails. Only a leader reports this.', thresholds: NEEDS_ONE },
+    [`max(${cluster('insi_raft_quorum_margin')})`, 'margin'],
+  ),
+  tile('Nodes down', { description: 'Cluster members that Prometheus cannot reach.', thresholds: ALLOWS_NONE }, [
+    `clamp_min(sum(max by (role) (${cluster('insi_raft_members')})) - count(group by (pod) (${cluster('insi_raft_members')})), 0)` +
+      // If all nodes are down, none reports the members.
+      ` or count(min by (pod) (${cluster('up')}) == 0)`,
+    'away',
+  ]),
+  tile(
+    'Alerts',
+    {
+      description: 'Alerts in this namespace. It has no data unless Prometheus has loaded the rules.',
+      colors: { pending: 'blue' },
+      thresholds: ALLOWS_NONE,
+    },
+    alertCount('firing'),
+    alertCount('pending'),
+  ),
+]
+
+const RESTORABLE = cluster('insi_backup_restorable_timestamp_seconds')
+const CERTIFICATE = cluster('insi_tls_certificate_not_after_timestamp_seconds')
+const CONNECTIONS = cluster('insi_http_connections', 'listener!="raft"')
+
+const RESERVES: readonly Panel[] = [
+  tile(
+    'Backup',
+    {
+      description:
+        'Whether the cluster would be restored after a loss. If not, `insic --root cluster status` says why.',
+      ...PROTECTION.look,
+    },
+    [PROTECTION.expression, 'state'],
+  ),
+  tile(
+    'Restorable up to',
+    {
+      description: 'Later writes are in no backup. If no node knows, this is the last time that one has reported.',
+      unit: 'dateTimeFromNow',
+      texts: { 0: 'nothing' },
+      thresholds: [
+        [null, 'red'],
+        [1, 'blue'],
+      ],
+    },
+    [`1000 * (max(${RESTORABLE} >= 0) or max(last_over_time(${RESTORABLE}[1d]) >= 0))`, 'time'],
+  ),
+  tile(
+    'Capacity used',
+    {
+      description: 'How busy the thread that handles requests is on the busiest node. Near 100%, requests wait.',
+      unit: 'percentunit',
+      decimals: 0,
+      thresholds: worseFrom(0.7, 0.9),
+    },
+    [whileScraped(`max(${rate(cluster('insi_event_loop_busy_seconds_total'))})`), 'busy'],
+  ),
+  tile(
+    'Client memory used',
+    {
+      description:
+        'The fullest of the memory limits for requests, streams and transfers on any node. One tenant can use half.',
+      unit: 'percentunit',
+      decimals: 0,
+      thresholds: worseFrom(0.45, 0.9),
+    },
+    [`max(${cluster('insi_client_memory_bytes')} / (${cluster('insi_client_memory_limit_bytes')} > 0))`, 'used'],
+  ),
+  tile(
+    'Disk used',
+    { description: 'On the fullest disk.', unit: 'percentunit', decimals: 0, thresholds: worseFrom(0.85, 0.95) },
+    [`1 - min(${cluster('insi_disk_free_bytes')} / ${cluster('insi_disk_size_bytes')})`, 'used'],
+  ),
+  tile(
+    'Commit, p99',
+    {
+      description: 'How long it takes until a majority has stored a write on disk.',
+      unit: 's',
+      thresholds: worseFrom(0.1, 0.25),
+    },
+    [
+      `${quantile(0.99, cluster('insi_write_phase_duration_seconds_bucket', 'phase="replicate"'))} and on () ${cluster('insi_raft_has_leader')} == 1`,
+      'p99',
+    ],
+  ),
+  tile(
+    'Certificate valid for',
+    {
+      description: 'Time until the first certificate of a node expires.',
+      unit: 's',
+      texts: { '-1': 'no TLS', 0: 'expired' },
+      thresholds: [
+        [null, 'blue'],
+        [0, 'red'],
+        [DAY_SECONDS, 'orange'],
+        [14 * DAY_SECONDS, 'green'],
+      ],
+    },
+    [`clamp_min(min(${CERTIFICATE} > 0) - time(), 0) or -group(${CERTIFICATE})`, 'left'],
+  ),
+  tile(
+    'Connections',
+    { description: 'Of HTTP and Redis clients: on all nodes, and on the node that has the most.' },
+    [`sum(${CONNECTIONS})`, 'total'],
+    [`max(sum by (pod) (${CONNECTIONS}))`, 'top node'],
+  ),
+]
+
+/** Idle tenants have no such series. */
+const loadOf = (series: string): string =>
+  named(`sum by (entity) (${cluster(series)} or 0 * ${cluster('insi_entity_info', 'entity!="other"')})`)
+const DATA = `max by (entity) (${cluster('insi_entity_disk_bytes')})`
+const OF_TENANTS = { height: LIST_HEIGHT, emptyText: 'No data. This needs the option metrics.entities.' }
+
+const CAUSES: readonly Panel[] = [
+  table(
+    8,
+    'Which tenant causes the load?',
+    {
+      ...OF_TENANTS,
+      description: 'In the last few seconds. A small HTTP request counts as 1, and so do 4 KiB of written data.',
+      columns: {
+        name: { title: 'Tenant' },
+        A: { title: 'Work', unit: 'ops' },
+        B: { title: 'Waiting requests' },
+        entity: { title: 'API key UUID' },
+      },
+    },
+    [`sort_desc(${loadOf('insi_entity_work')})`, ''],
+    [loadOf('insi_entity_waiting_requests'), ''],
+  ),
+  table(
+    8,
+    'Which tenant fills the disk?',
+    {
+      ...OF_TENANTS,
+      description: 'Values and files. `other` is the total of all tenants that are not listed.',
+      columns: {
+        name: { title: 'Tenant' },
+        A: { title: 'Data', unit: 'bytes' },
+        B: { title: 'Share of a disk', unit: 'percentunit' },
+        entity: { title: 'API key UUID' },
+      },
+    },
+    [`sort_desc(${named(DATA)})`, ''],
+    [`${named(DATA)} / scalar(min(${cluster('insi_disk_size_bytes')}))`, ''],
+  ),
+  alertList(8, 'Alerts', { description: 'Firing and pending alerts in this namespace.', height: LIST_HEIGHT }),
+]
+
+export const OVERVIEW: readonly Panel[] = [...SERVICE, ...RESERVES, ...CAUSES]
