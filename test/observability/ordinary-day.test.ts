@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { parse, stringify } from 'yaml'
 import { HTTP, PROTOCOLS, REDIS, STEP_SECONDS, availability, serviceLatencies } from '../../scripts/alerts/records.ts'
 import { ours } from '../../scripts/alerts/rule.ts'
+import { REQUEST_ALERTS } from '../../scripts/alerts/requests.ts'
 import { renderRules } from '../../scripts/generate-chart-rules.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
@@ -16,7 +17,7 @@ import { shortened } from './shortened-rules.ts'
 const IS_LONG = process.env['ALL_CASES'] === 'yes'
 /** The rules about requests run this many times as fast. The others keep their pace, because a restart does too. */
 const FACTOR = IS_LONG ? 15 : 60
-const FAST_GROUPS = ['insi-requests', 'insi-records']
+const isAboutRequests = (alert: string): boolean => REQUEST_ALERTS.some(({ name }) => name === alert)
 const RELEASE_0_5_0 = '42bd35b5'
 /** These depend on the machine that runs the test. */
 const OF_MACHINE = 'InsiDisk(Low|Full|FillsUp)|Insi(Fsync|EventLoop|Peer|Replication)Slow'
@@ -29,9 +30,17 @@ let habits: Awaited<ReturnType<typeof habitsOf>>
 function groupsOf(rules: string, release: string): object[] {
   const labeled = rules.replaceAll(/(?<=release(: |="))insi/g, release)
   const taken = (text: string, isFast: boolean) =>
-    (parse(text) as { groups: { name: string }[] }).groups
-      .filter(({ name }) => FAST_GROUPS.includes(name) === isFast)
-      .map((group) => ({ ...group, name: `${group.name}-${release}`, interval: '1s' }))
+    (parse(text) as { groups: { name: string; rules: { alert?: string }[] }[] }).groups
+      .map((group) => ({
+        name: `${group.name}-${release}-${isFast}`,
+        interval: '1s',
+        rules: group.rules.filter(
+          ({ alert }) =>
+            (alert === undefined ? ['insi-requests', 'insi-records'].includes(group.name) : isAboutRequests(alert)) ===
+            isFast,
+        ),
+      }))
+      .filter((group) => group.rules.length > 0)
   return [...taken(shortened(labeled, FACTOR), true), ...taken(labeled, false)]
 }
 

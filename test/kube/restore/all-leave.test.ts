@@ -35,7 +35,7 @@ test(
     await eventually('the timeouts have passed', () => performance.now() > heldUntilMs || undefined, {
       timeoutMs: TIMEOUT_MS,
     })
-    const left = (await release.kubectl('get', 'pods', SERVERS, '--output=name')).split('\n')
+    const left = (await release.kubectl('get', 'pods', SERVERS, '--output=name')).trim().split('\n')
     expect(left).toHaveLength(2)
     await release.kubectl('exec', left[0] ?? '', '--', 'insic', '--root', 'set', 'held', 'yes')
     await release.kubectl('delete', 'quota', 'no-pods')
