@@ -118,7 +118,7 @@ export function subjectText({ key, script }: SlowRequest): string {
 }
 
 const [BUSY_SHARE_MIN, BUSY_COUNT_MAX] = [0.1, 5]
-/** Less work than this delays nobody. */
+/** Below this rate, a tenant does not slow others down. */
 const BUSY_PER_SECOND_MIN = 150
 
 /** The tenants that cause much of the work, or whose requests wait. `text` follows the name. */

@@ -191,7 +191,7 @@ test('a tenant with one large write is ranked above one with more requests', asy
   await node.stop()
 })
 
-test('the ranking blames nobody for little work, and says if a node has not reported its work', async () => {
+test('the ranking ignores light load, and says if a node has not reported its work', async () => {
   const node = await HttpNode.start({ clock: new VirtualClock() })
   const token = await node.createKey()
   const write = (sizeBytes: number) =>

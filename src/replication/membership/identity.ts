@@ -208,7 +208,7 @@ export class NodeIdentity {
     await this.peers.belongTo(clusterId)
   }
 
-  /** Moves the node to a new cluster of its own. Resolves with the former one, which stays the same until finishLeaving(). */
+  /** Moves the node to a new single-node cluster. Resolves with the previous cluster, which stays the same until finishLeaving(). */
   async leaveForCluster(clusterId: string): Promise<string> {
     assert(this.#content.clusterId !== null && this.#quarantine === null, 'only a healthy member leaves its cluster')
     const formerClusterId = this.#content.formerClusterId ?? this.#content.clusterId

@@ -59,7 +59,7 @@ test('of a removal and a release at the same time, only one succeeds', async () 
   }
 })
 
-test.each([3, 5])('of %i nodes, only a minority is released, whatever is lost and whoever leads', async (count) => {
+test.each([3, 5])('only a minority of %i nodes is released, despite losses and elections', async (count) => {
   for (let seed = 1; seed <= runCount(40); seed++) {
     const cluster = new PlainCluster(seed, count)
     const random = new SimRandom(seed)
