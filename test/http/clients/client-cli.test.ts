@@ -89,7 +89,7 @@ test('blobs', async () => {
   const { headers } = await node.call('public', '/db/api/v1/blob/get?key=photos/1', { method: 'HEAD', token: key })
   expect(headers['content-type']).toBe('image/jpeg')
   expect(await failed(`blob upload photos/1 ${file}`)).toMatch(/^Error: operation failed due to a conflict/)
-  expect(await failed(`-o json blob upload photos/1 ${file}`)).toContain('or replace it with --overwrite.')
+  expect(await failed(`-o json blob upload photos/1 ${file}`)).toContain('To replace the file, set --overwrite.')
   expect(await printed(`blob upload photos/1 ${file} --overwrite`)).toBe('OK\n')
   expect(await failed('blob upload photos/2 /none')).toMatch(/^Error: open \/none: /)
   expect(await failed('blob upload photos/2 /')).toBe('Error: open /: is a directory')
