@@ -340,6 +340,7 @@ export function createServices(given: ServicesDeps) {
         return watches.count + cacheWatches.count
       },
       onApplied: watches.onApplied.bind(watches),
+      peakLengthOf: watches.peakLengthOf,
       async admit(caller: Caller, request: WatchRequest) {
         const isInMemory = request.space === 'cache' && (await cacheGroup.readBarrier())
         return (isInMemory ? cacheWatches : watches).admit(caller, request)

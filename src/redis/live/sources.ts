@@ -7,6 +7,7 @@ import { LIVE_ARGUMENTS_MAX, LIVE_RESULT_BYTES_MAX } from '../../contract/limits
 import type { LiveRequest } from '../../contract/redis-routes.ts'
 import type { LiveCommand, LivePart, LiveResult, LiveSource } from '../../services/changes/live-pages.ts'
 import type { Caller } from '../../services/core/caller.ts'
+import { storedKeyOf } from '../../state/database-keys.ts'
 import { hasFlag, keyNamesOf } from '../commands/command.ts'
 import type { TableEntry } from '../commands/command.ts'
 import { idOf } from '../commands/streams/stream.ts'
@@ -150,6 +151,8 @@ class SharedReads {
       let from = position
       let hasAnchor = true
       let hasGap = wasRemoved
+      // A page that has seen no stream has no mark to compare. This comes before the read, so that later entries do not count.
+      const peakLength = position.startsWith('0-0/0;') ? this.#peakLengthOf(key) : 0
       for (;;) {
         const range = { position: from, countMax, hasAnchor }
         const found = await this.#readRange(key, rangeFrom(key, range), signal)
@@ -162,7 +165,7 @@ class SharedReads {
           countMax = Math.ceil(countMax / 8)
           continue
         }
-        hasGap ||= step.hasGap
+        hasGap ||= step.hasGap || peakLength > (found?.facts?.['entries-added'] ?? 0)
         from = step.position
         if (step.startsOver) continue
         if (sizeBytes < LIVE_RESULT_BYTES_MAX / 4) countMax = Math.min(2 * countMax, ENTRIES_PER_READ_MAX)
@@ -171,6 +174,12 @@ class SharedReads {
         return resultOf(json, { position: from, hasMore: step.hasMore, isEmpty: entries.length === 0 && !hasGap })
       }
     }
+  }
+
+  #peakLengthOf(key: Buffer): number {
+    const { entityId } = this.#caller
+    const database = this.#deps.reader.databaseOf(entityId, this.#db)
+    return this.#deps.services.watches.peakLengthOf(entityId, database.space, storedKeyOf(database, key))
   }
 
   /** Resolves with the text of an error, or with null if the range is too large. */

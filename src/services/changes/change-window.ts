@@ -43,8 +43,7 @@ export class RecordedChange {
   readonly space: WatchedSpace
   readonly expiresAtMs: number
   readonly type: HeadType | undefined
-  /** 0 unless it is a long string. */
-  readonly longBytes: number
+  readonly memberCount: number
   /** Has the value of a string in pieces. */
   readonly version: StringVersion | undefined
   readonly #bytes: Buffer
@@ -57,7 +56,7 @@ export class RecordedChange {
   ) {
     this.version = version
     this.type = collection?.type
-    this.longBytes = collection?.type === 'string' ? collection.memberCount : 0
+    this.memberCount = collection?.memberCount ?? 0
     this.space = space
     this.expiresAtMs = expiresAtMs
     this.#keyBytes = key.length
@@ -66,6 +65,11 @@ export class RecordedChange {
     this.#bytes = slabs.allocate(key.length + (value?.length ?? 0))
     this.#bytes.set(key, 0)
     if (value !== null) this.#bytes.set(value, key.length)
+  }
+
+  /** 0 unless it is a long string. */
+  get longBytes(): number {
+    return this.type === 'string' ? this.memberCount : 0
   }
 
   get key(): Buffer {
@@ -212,6 +216,23 @@ export class ChangeWindow {
   /** The available revisions of an entity, by position. */
   revisions(entityId: EntityId): Fifo<RecordedRevision> | undefined {
     return this.#entities.get(entityId)?.revisions
+  }
+
+  /** The most entries that a stream under this key is known to have had since the key may last have been missing. */
+  peakLengthOf(entityId: EntityId, space: Space, key: Buffer): number {
+    const revisions = this.revisions(entityId) ?? new Fifo()
+    let length = 0
+    for (let position = revisions.endPosition - 1; position >= revisions.firstPosition; position--) {
+      const recorded = revisions.at(position)
+      if (recorded === undefined || recorded.isPacked) break
+      const change = recorded.changes.findLast(
+        (one) => one.space === space && one.hasPrefix(key) && one.key.length === key.length,
+      )
+      if (change === undefined) continue
+      if (change.type !== 'stream' || change.memberCount === 0 || change.expiresAtMs !== 0) break
+      length = Math.max(length, change.memberCount)
+    }
+    return length
   }
 
   /** Marks the entity as watched. */

@@ -107,6 +107,8 @@ export class WatchService {
     this.#window = new ChangeWindow(this.#seenIndex)
   }
 
+  readonly peakLengthOf: ChangeWindow['peakLengthOf'] = (...place) => this.#window.peakLengthOf(...place)
+
   /** Ends the entity's oldest watcher, because another entity needs its seat. Returns false if there is none. */
   endOldest(entityId: EntityId): boolean {
     const [oldest] = this.#audiences.get(entityId)?.all ?? []

@@ -490,6 +490,26 @@ describe('a stream', () => {
     stream?.close(STREAM_ENDS.left)
   })
 
+  test.each<[string, RedisCommand[], boolean]>([
+    ['replaced', [DEL, ...filled([7])], true],
+    ['extended', filled([7]), false],
+  ])(
+    'that was created and %s while a page was away reports a gap only for lost entries',
+    async (_name, changes, gap) => {
+      await add(1, 5)
+      await insi.redis(DEL)
+      const query = 'command=["XREAD","STREAMS","s","$"]'
+      const first = await page(query)
+      await until(() => expect(first.frames()).toHaveLength(1))
+      first.response.destroy()
+      await add(1, 3)
+      await insi.redis(changes, { atomic: true })
+      const second = await page(query, token, { 'last-event-id': first.ids()[0] })
+      await until(() => expect(second.frames()).toHaveLength(1))
+      expect(second.results()).toMatchObject([{ gap }])
+    },
+  )
+
   test('continues after a position from version 0.3.0', async () => {
     await add(1, 3)
     const { results } = await page('command=["XREAD","STREAMS","s","$"]&since=2-0/2')
