@@ -20,6 +20,8 @@ const SPACE_NAMES = { value: 'values', cache: 'the cache', blob: 'files' } as co
 export function ApiKeysPage() {
   const { error, reload, value: keys = [] } = useLoaded((signal) => insi.keys.list({ signal }), [])
   const [created, setCreated] = useState<string | null>(null)
+  const byName = Map.groupBy(keys, ({ kind, name }) => `${kind} ${name}`)
+  const needsId = ({ kind, name }: KeyInfo): boolean => kind === 'alias' || byName.get(`${kind} ${name}`)?.length !== 1
   const remove = async ({ id }: KeyInfo): Promise<void> => {
     await insi.keys.delete(id)
     if (created?.startsWith(id) === true) setCreated(null)
@@ -46,15 +48,16 @@ export function ApiKeysPage() {
           Copy the new API key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
         </p>
       )}
-      <Table label="API keys" columns={['Name', 'May', 'Last used', 'Expires']} hasActions>
+      <Table label="API keys" columns={['Name', 'Permissions', 'Last used', 'Expires']} hasActions>
         {keys.map((key) => (
           <tr key={key.id}>
             <td title={key.id}>
               {key.kind === 'entity' ? (
                 <em>{key.name.startsWith('chosen') ? 'the chosen API key' : 'the tenant’s own API key'}</em>
               ) : (
-                nameText(key.name)
+                nameText(key.name) || <em>an alias</em>
               )}
+              {needsId(key) && <small class="note dim">Key ID {key.id}</small>}
             </td>
             <td>
               {(key.allow ?? [key]).map((rule) => (
@@ -75,7 +78,7 @@ export function ApiKeysPage() {
                 <FormButton
                   label="Delete"
                   class="small secondary outline"
-                  title={`Delete the API key “${key.name}”?`}
+                  title={`Delete the API key “${key.name || key.id}”?`}
                   isDangerous
                   action={() => remove(key)}
                 >

@@ -477,6 +477,8 @@ test('root starts with the cluster, and can tell tenants with the same name apar
 test('the audit log uses plain words', async () => {
   const plain = await root.entities.ensure('plain', { limits: { diskBytes: 2_048, subscribers: null } })
   await root.withKey(plain.key).keys.create('app', { permissions: ['read'], ttlMs: 3_600_000 })
+  await root.entities.rotate('plain')
+  await root.entities.delete('plain')
   const page = await opened('#page=audit&entity=plain', cluster.rootKey)
   await shows(page, 'disk: 2.0 KiB; subscribers: unlimited')
   await shows(page, 'permissions: read; expires after: 1h')
@@ -488,6 +490,23 @@ test('each restriction of an API key says what it restricts', async () => {
   await insi.keys.create('device', { permissions: ['write', 'publish'], ...only })
   const page = await opened('#page=keys')
   await shows(page, 'only keys that start with dev:1:\nonly the topics dev.1.*\nonly files of the types image/*')
+})
+
+test('API keys without a unique name show their IDs', async () => {
+  const old = await insi.keys.create('rotated', { permissions: ['read'] })
+  const all = [old.key, (await insi.keys.rotate(old.id)).key, await insi.aliases.add()]
+  const page = await opened('#page=keys')
+  await shows(page, 'rotated')
+  for (const one of all) expect(await text(page)).toContain(`Key ID ${one.slice(0, 29)}`)
+})
+
+test('the legend of a chart tells lines of the same color apart', async () => {
+  const page = await opened('#page=cluster', cluster.rootKey)
+  await shows(page, 'Writes, median')
+  const [errors, refused] = (await page.run(
+    "return [...document.querySelectorAll('.u-marker')].map((one) => one.style.border)",
+  )) as string[]
+  expect(refused).not.toBe(errors)
 })
 
 test('the toolbars do not wrap next to an open key on a small laptop', async () => {

@@ -338,8 +338,11 @@ test('the state is not green while no node may fail, although all of them work',
 test('root sees when the node of the page itself does not respond', async () => {
   const page = await signedIn(cluster.rootKey)
   await shows(page, 'All nodes are working.')
+  const colorOfNodes = () => page.run("return getComputedStyle(document.querySelector('td .good')).color")
+  const green = await colorOfNodes()
   await cluster.kill('node0')
   await shows(page, 'This node does not respond.')
+  expect(await colorOfNodes()).not.toBe(green)
   cluster.start('node0')
   await cluster.ready()
   await shows(page, 'All nodes are working.')

@@ -4,7 +4,7 @@ import { open, useView } from '../address.ts'
 import { exactTime, nameText } from '../format.ts'
 import { Button, Empty, Filter, Problem, Table, useLoaded } from '../parts.tsx'
 import { insi } from '../session.ts'
-import { actionText, authorText, detailsText } from './audit-text.ts'
+import { actionText, authorText, detailsText, targetText } from './audit-text.ts'
 
 const COLUMNS = ['Time', 'Action', 'Tenant', 'What', 'By', 'Address', 'Details']
 const PAGE_RECORDS = 50
@@ -50,7 +50,7 @@ function Records({ entity }: { readonly entity: string }) {
                   {actionText(record)}
                 </td>
                 <td data-title="Tenant">{nameText(record.entity ?? '–')}</td>
-                <td data-title="What">{nameText(record.target ?? '–')}</td>
+                <td data-title="What">{nameText(targetText(record))}</td>
                 <td data-title="By">{nameText(authorText(record))}</td>
                 <td data-title="Address">{record.address ?? '–'}</td>
                 <td data-title="Details">{nameText(detailsText(record))}</td>

@@ -16,6 +16,7 @@ const DETAIL_NAMES: Names = {
   overlap_ms: 'old API key works for',
   db: 'database',
 }
+const OWN_KEY_NAMES = new Set(['declared', 'chosen', 'chosen, guessable'])
 const CHOSEN_KEY_CHANGES: Names = { set: 'has a chosen API key', none: 'has no chosen API key' }
 
 /** Example: `entity.create` becomes `tenant: create`. */
@@ -24,6 +25,13 @@ export function actionText({ action }: AuditEntry): string {
     .split('.')
     .map((word) => ACTION_WORDS[word] ?? word.replaceAll('-', ' '))
     .join(': ')
+}
+
+/** Shows a tenant's own API keys by their IDs, because their stored names mean nothing to a reader. */
+export function targetText({ details, target }: AuditEntry): string {
+  if (target === null) return '–'
+  const keyId = details['key_id']
+  return typeof keyId === 'string' && OWN_KEY_NAMES.has(target) ? keyId : target
 }
 
 /** The names of a tenant's own API keys only say how they were made. */
@@ -46,7 +54,7 @@ export function detailsText({ action, details }: AuditEntry): string {
 
 function valueText(name: string, value: unknown): string {
   if (value === null) return 'unlimited'
-  if (typeof value === 'string') return value
+  if (typeof value === 'string') return value || 'none'
   if (typeof value === 'boolean') return value ? 'yes' : 'no'
   if (typeof value === 'number' && name.startsWith('bytes_')) return sizeText(value)
   if (typeof value === 'number' && name.endsWith('_ms')) return duration(value)

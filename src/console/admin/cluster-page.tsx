@@ -38,6 +38,7 @@ const STATES = {
   no_spare: ['warn', 'All nodes are working, but if one fails, nothing can be written. Add a node.'],
   full: ['bad', 'The disks are full. You can still read and delete data.'],
   no_quorum: ['bad', 'There is no leader, so nothing can be written. After a failure, this takes a few seconds.'],
+  silent: ['bad stale', 'This node does not respond. The details below are out of date.'],
 } as const
 
 export function ClusterPage({ identity }: PageProps) {
@@ -50,7 +51,7 @@ export function ClusterPage({ identity }: PageProps) {
   const faults = problems.filter(({ check }) => check !== 'tenants')
   const concern = faults.length > 0 ? 'attention' : 'refusing'
   const shown = state === 'ok' && problems.length > 0 ? concern : state === 'degraded' ? weaknessOf(cluster) : state
-  const [className, text] = error === undefined ? STATES[shown] : (['bad', 'This node does not respond.'] as const)
+  const [className, text] = STATES[error === undefined ? shown : 'silent']
   return (
     <>
       <p role="status" class={`state ${className}`}>
@@ -99,9 +100,7 @@ function Problems({ problems }: Pick<Overview, 'problems'>) {
       key={`${nodeId} ${check} ${check === 'tenants' ? text : runbook || text}`}
       class={check === 'tenants' ? 'problem refusal' : 'problem'}
     >
-      <strong>
-        {nodeId}, {check}:
-      </strong>{' '}
+      <strong>{check === 'tenants' ? nodeId : `${nodeId}, ${check}`}:</strong>{' '}
       {check === 'tenants' || check === 'keys' ? nameText(text) : text}
       {since === null ? '' : ` (since ${time(since)})`}
       <small>{inline(cure)}</small>

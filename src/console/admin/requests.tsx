@@ -141,7 +141,7 @@ function Chart<Point>({ label, lines, points, timesMs }: ChartProps<Point>) {
       {
         width: target.clientWidth,
         height: HEIGHT_PX,
-        legend: { live: false },
+        legend: { live: false, markers: { dash: (_chart, at) => (lines[at - 1]?.isDashed ? 'dotted' : 'solid') } },
         cursor: { show: false },
         axes: [
           { ...axis, ...TIMES },
