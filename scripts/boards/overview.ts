@@ -34,11 +34,15 @@ const alertCount = (state: string): QueryWords => [
   state,
 ]
 
+/** Leaves out nodes that have not joined, so that they cannot make up for a missing member. */
+const MEMBER_COUNTS = `sum by (pod) (max by (pod, role) (${cluster('insi_raft_members')})) > 0`
+
 const SERVICE: readonly Panel[] = [
   tile(
     'Serving',
     {
-      description: 'Whether clients can read and write now. "With errors": more than 1% of requests fail.',
+      description:
+        'Whether clients can read and write now. "With errors" means that more than 1% of requests fail, and "failing" that more than half do.',
       ...SERVING.look,
     },
     [SERVING.expression, 'state'],
@@ -82,20 +86,27 @@ const SERVICE: readonly Panel[] = [
     ],
   ),
   tile(
-    'Nodes that may fail',
-    { description: 'At 0, all writes stop if one more fails. Only a leader reports this.', thresholds: NEEDS_ONE },
+    'Failures tolerated',
+    {
+      description: 'How many more nodes can fail without stopping writes. Only a leader reports this.',
+      thresholds: NEEDS_ONE,
+    },
     [`max(${cluster('insi_raft_quorum_margin')})`, 'margin'],
   ),
-  tile('Nodes down', { description: 'Cluster members that Prometheus cannot reach.', thresholds: ALLOWS_NONE }, [
-    `clamp_min(sum(max by (role) (${cluster('insi_raft_members')})) - count(group by (pod) (${cluster('insi_raft_members')})), 0)` +
-      // If all nodes are down, none reports the members.
-      ` or count(min by (pod) (${cluster('up')}) == 0)`,
-    'away',
-  ]),
+  tile(
+    'Nodes down',
+    { description: 'Members that Prometheus cannot reach, or that have lost their data.', thresholds: ALLOWS_NONE },
+    [
+      // If all members are down, none reports how many there are.
+      `clamp_min(max(${MEMBER_COUNTS}) - count(${MEMBER_COUNTS}), 0) or count(group by (pod) (${cluster('up')}))`,
+      'down',
+    ],
+  ),
   tile(
     'Alerts',
     {
-      description: 'Alerts in this namespace. It has no data unless Prometheus has loaded the rules.',
+      description:
+        'Alerts in this namespace. "No data" means that Prometheus has not loaded the rules, or cannot reach any node.',
       colors: { pending: 'blue' },
       thresholds: ALLOWS_NONE,
     },
@@ -107,6 +118,9 @@ const SERVICE: readonly Panel[] = [
 const RESTORABLE = cluster('insi_backup_restorable_timestamp_seconds')
 const CERTIFICATE = cluster('insi_tls_certificate_not_after_timestamp_seconds')
 const CONNECTIONS = cluster('insi_http_connections', 'listener!="raft"')
+const [FREE, SIZE] = [cluster('insi_disk_free_bytes'), cluster('insi_disk_size_bytes')]
+/** A node may be down because its disk is full. */
+const FREE_SHARES = `${FREE} / ${SIZE} or on (pod) (last_over_time(${FREE}[1d]) / last_over_time(${SIZE}[1d]) and ${cluster('up')} == 0)`
 
 const RESERVES: readonly Panel[] = [
   tile(
@@ -121,7 +135,7 @@ const RESERVES: readonly Panel[] = [
   tile(
     'Restorable up to',
     {
-      description: 'Later writes are in no backup. If no node knows, this is the last time that one has reported.',
+      description: 'Later writes are not backed up. During an outage, this shows the last known value.',
       unit: 'dateTimeFromNow',
       texts: { 0: 'nothing' },
       thresholds: [
@@ -134,7 +148,7 @@ const RESERVES: readonly Panel[] = [
   tile(
     'Capacity used',
     {
-      description: 'How busy the thread that handles requests is on the busiest node. Near 100%, requests wait.',
+      description: 'Load of the main thread on the busiest node. Near 100%, requests wait.',
       unit: 'percentunit',
       decimals: 0,
       thresholds: worseFrom(0.7, 0.9),
@@ -145,7 +159,7 @@ const RESERVES: readonly Panel[] = [
     'Client memory used',
     {
       description:
-        'The fullest of the memory limits for requests, streams and transfers on any node. One tenant can use half.',
+        'Highest usage of a memory limit for requests, streams or transfers on any node. It turns orange early, because one tenant can use only half.',
       unit: 'percentunit',
       decimals: 0,
       thresholds: worseFrom(0.45, 0.9),
@@ -154,8 +168,13 @@ const RESERVES: readonly Panel[] = [
   ),
   tile(
     'Disk used',
-    { description: 'On the fullest disk.', unit: 'percentunit', decimals: 0, thresholds: worseFrom(0.85, 0.95) },
-    [`1 - min(${cluster('insi_disk_free_bytes')} / ${cluster('insi_disk_size_bytes')})`, 'used'],
+    {
+      description: 'On the fullest disk. For a node that is down, the last known value is used.',
+      unit: 'percentunit',
+      decimals: 0,
+      thresholds: worseFrom(0.85, 0.95),
+    },
+    [whileScraped(`1 - min(${FREE_SHARES})`), 'used'],
   ),
   tile(
     'Commit, p99',
@@ -172,7 +191,7 @@ const RESERVES: readonly Panel[] = [
   tile(
     'Certificate valid for',
     {
-      description: 'Time until the first certificate of a node expires.',
+      description: 'Time until the next node certificate expires.',
       unit: 's',
       texts: { '-1': 'no TLS', 0: 'expired' },
       thresholds: [
@@ -186,7 +205,7 @@ const RESERVES: readonly Panel[] = [
   ),
   tile(
     'Connections',
-    { description: 'Of HTTP and Redis clients: on all nodes, and on the node that has the most.' },
+    { description: 'Open HTTP and Redis connections, in total and on the node that has the most.' },
     [`sum(${CONNECTIONS})`, 'total'],
     [`max(sum by (pod) (${CONNECTIONS}))`, 'top node'],
   ),
@@ -196,7 +215,10 @@ const RESERVES: readonly Panel[] = [
 const loadOf = (series: string): string =>
   named(`sum by (entity) (${cluster(series)} or 0 * ${cluster('insi_entity_info', 'entity!="other"')})`)
 const DATA = `max by (entity) (${cluster('insi_entity_disk_bytes')})`
-const OF_TENANTS = { height: LIST_HEIGHT, emptyText: 'No data. This needs the option metrics.entities.' }
+const OF_TENANTS = {
+  height: LIST_HEIGHT,
+  emptyText: 'No data. Run "insic --root top", or turn on metrics.entities (Helm: config.metrics.entities=true).',
+}
 
 const CAUSES: readonly Panel[] = [
   table(
@@ -229,7 +251,7 @@ const CAUSES: readonly Panel[] = [
       },
     },
     [`sort_desc(${named(DATA)})`, ''],
-    [`${named(DATA)} / scalar(min(${cluster('insi_disk_size_bytes')}))`, ''],
+    [`${named(DATA)} / scalar(min(${SIZE}))`, ''],
   ),
   alertList(8, 'Alerts', { description: 'Firing and pending alerts in this namespace.', height: LIST_HEIGHT }),
 ]

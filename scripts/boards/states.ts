@@ -15,17 +15,19 @@ function firstOf(states: readonly State[], by = '') {
 }
 
 const HAS_LEADER = cluster('insi_raft_has_leader')
-const FAILING = PROTOCOLS.map(
-  (one) =>
-    `sum(${rate(cluster(...serviceRequests(one, 'failed')))}) > 0.01 * sum(${rate(cluster(...serviceRequests(one)))})`,
-).join(' or ')
+const failsMoreThan = (share: number): string =>
+  PROTOCOLS.map(
+    (one) =>
+      `sum(${rate(cluster(...serviceRequests(one, 'failed')))}) > ${share} * sum(${rate(cluster(...serviceRequests(one)))})`,
+  ).join(' or ')
 
 export const SERVING = firstOf([
   ['no node seen', 'red', `absent(${HAS_LEADER})`],
   ['no leader', 'red', `max(${HAS_LEADER}) == 0`],
   ['disks full', 'red', `${cluster('insi_disk_writes_rejected')} == 1`],
-  ['no cache', 'red', `${cluster('insi_cache_leader_waiting')} == 1`],
-  ['with errors', 'orange', FAILING],
+  ['cache down', 'red', `${cluster('insi_cache_leader_waiting')} == 1`],
+  ['failing', 'red', failsMoreThan(0.5)],
+  ['with errors', 'orange', failsMoreThan(0.01)],
   ['yes', 'green', `${HAS_LEADER} == 1`],
 ])
 
@@ -45,7 +47,7 @@ export const NODE_STATE = firstOf(
     ['disk hangs', 'red', `${cluster('insi_disk_stalled_seconds')} > 2`],
     ['disk almost full', 'red', `${cluster('insi_disk_short')} == 1`],
     ['has no leader', 'red', `${HAS_LEADER} == 0`],
-    ['does not store', 'orange', `${ofPeers('insi_raft_peer_storing')} == 0`],
+    ['does not store data', 'orange', `${ofPeers('insi_raft_peer_storing')} == 0`],
     ['works', 'green', `${HAS_LEADER} == 1`],
   ],
   'pod',

@@ -239,7 +239,7 @@ export const TENANTS_BOARD: Board = {
   rows: [
     { title: 'All tenants', panels: ALL },
     { title: 'Per tenant (needs metrics.entities and a scrape of /metrics/entities)', panels: LARGEST },
-    { title: 'Which queue is backed up?', panels: QUEUES },
-    { title: 'Is the cache of a tenant too small?', panels: CACHES },
+    { title: 'Which queue is backed up? (needs metrics.entities)', panels: QUEUES },
+    { title: 'Is the cache of a tenant too small? (needs metrics.entities)', panels: CACHES },
   ],
 }

@@ -114,6 +114,15 @@ test('the first row of the tenant dashboard needs no per-key series', () => {
   expect(expressions.filter((expression) => expression.includes('insi_entity_disk_bytes'))).toEqual([])
 })
 
+test('each panel that needs the optional metrics of tenants says so, or its row does', () => {
+  const unexplained = BOARDS.flatMap(({ rows }) => rows)
+    .filter(({ title }) => !title.includes('metrics.entities'))
+    .flatMap(({ panels }) => panels)
+    .filter(({ queries }) => queries.some(({ expression }) => expression.includes('insi_entity_info')))
+    .filter(({ emptyText = '' }) => !emptyText.includes('config.metrics.entities=true'))
+  expect(unexplained.map(({ title }) => title)).toEqual([])
+})
+
 test.each([
   ['rate(insi_no_such_total{pod="a"}[5m])', 'insi_no_such_total does not exist'],
   ['up{color="red"}', 'up has no label color'],

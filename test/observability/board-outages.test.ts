@@ -11,6 +11,8 @@ import { NAMESPACE } from './scraped-cluster.ts'
 
 const of = (name: string, pod: number, more = ''): string =>
   `${name}{namespace="${NAMESPACE}",pod="insi-${pod}"${more}}`
+const members = (pod: number, role: string): string => of('insi_raft_members', pod, `,role="${role}"`)
+const requests = (result: string): string => of('insi_service_requests_total', 0, `,protocol="http",result="${result}"`)
 
 /** Each series has a value per minute. `shown` is the result after the second one. */
 const CASES = [
@@ -19,6 +21,11 @@ const CASES = [
       ['no node seen', { [of('insi_raft_has_leader', 0)]: '1 stale' }],
       ['no leader', { [of('insi_raft_has_leader', 0)]: '1 0' }],
       ['disks full', { [of('insi_raft_has_leader', 0)]: '1 1', [of('insi_disk_writes_rejected', 0)]: '0 1' }],
+      ['failing', { [of('insi_raft_has_leader', 0)]: '1 1', [requests('ok')]: '0 0', [requests('failed')]: '0 90' }],
+      [
+        'with errors',
+        { [of('insi_raft_has_leader', 0)]: '1 1', [requests('ok')]: '0 90', [requests('failed')]: '0 9' },
+      ],
       ['yes', { [of('insi_raft_has_leader', 0)]: '1 0', [of('insi_raft_has_leader', 1)]: '1 1' }],
     ] as const
   ).map(([text, series]) => ({
@@ -63,8 +70,52 @@ const CASES = [
   {
     when: 'no node is left to report the members',
     title: 'Nodes down',
-    series: { [of('insi_raft_members', 0, ',role="voter"')]: '2 stale', [of('up', 0)]: '1 0', [of('up', 1)]: '1 0' },
+    series: { [members(0, 'voter')]: '2 stale', [of('up', 0)]: '1 0', [of('up', 1)]: '1 0' },
     shown: { labels: '{}', value: 2 },
+  },
+  {
+    when: 'a member is down while a new node waits to join',
+    title: 'Nodes down',
+    series: { [members(0, 'voter')]: '3 3', [members(1, 'voter')]: '3 3', [members(3, 'voter')]: '0 0' },
+    shown: { labels: '{}', value: 1 },
+  },
+  {
+    when: 'the nodes were scraped before and after a promotion',
+    title: 'Nodes down',
+    series: { [members(0, 'voter')]: '2 2', [members(1, 'voter')]: '1 1', [members(1, 'learner')]: '1 1' },
+    shown: { labels: '{}', value: 0 },
+  },
+  {
+    when: 'the only node that responds has lost its data',
+    title: 'Nodes down',
+    series: { [members(0, 'voter')]: '3 0', [of('up', 0)]: '1 1', [of('up', 1)]: '1 0', [of('up', 2)]: '1 0' },
+    shown: { labels: '{}', value: 3 },
+  },
+  {
+    when: 'the node with the fullest disk has stopped',
+    title: 'Disk used',
+    series: {
+      [of('up', 0)]: '1 0',
+      [of('insi_disk_free_bytes', 0)]: '0 stale',
+      [of('insi_disk_size_bytes', 0)]: '8 stale',
+      [of('insi_disk_free_bytes', 1)]: '6 6',
+      [of('insi_disk_size_bytes', 1)]: '8 8',
+      [of('insi_build_info', 1)]: '1 1',
+    },
+    shown: { labels: '{}', value: 1 },
+  },
+  {
+    when: 'that node is back with a larger disk',
+    title: 'Disk used',
+    series: {
+      [of('up', 0, ',instance="old"')]: '1 0',
+      [of('insi_disk_free_bytes', 0, ',instance="old"')]: '0 stale',
+      [of('insi_disk_size_bytes', 0, ',instance="old"')]: '8 stale',
+      [of('insi_disk_free_bytes', 0, ',instance="new"')]: '_ 8',
+      [of('insi_disk_size_bytes', 0, ',instance="new"')]: '_ 16',
+      [of('insi_build_info', 0)]: '1 1',
+    },
+    shown: { labels: '{}', value: 0.5 },
   },
   {
     when: 'a pod comes back with another address',
