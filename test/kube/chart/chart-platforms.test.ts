@@ -133,11 +133,12 @@ async function notesOf(...values: string[]): Promise<string> {
   return atob(/notes: ['"]?([\w+/=]+)/.exec(await render(values, flags))?.[1] ?? '')
 }
 
-test('the notes say how to check that the nodes are scraped, and warn if the monitors have no labels', async () => {
-  expect(await notesOf('monitoring.enabled=true')).toContain('WARNING: monitoring.labels is empty')
+test('the notes say how to check that the nodes are scraped, and warn if the monitors have no release label', async () => {
+  for (const labels of [[], ['monitoring.labels.team=shop']])
+    expect(await notesOf('monitoring.enabled=true', ...labels)).toContain('WARNING: monitoring.labels has no release')
   const labeled = await notesOf('monitoring.enabled=true', 'monitoring.labels.release=prometheus')
   expect(labeled).toContain('count(insi_build_info{namespace="insi",pod=~"insi-[0-9]+"})')
-  expect(labeled).not.toContain('monitoring.labels is empty')
+  expect(labeled).not.toContain('WARNING: monitoring.labels')
 })
 
 test('the notes of an upgrade say how long it can be rolled back', async () => {
