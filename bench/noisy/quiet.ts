@@ -39,10 +39,12 @@ export async function startQuiet(target: Target) {
     if (isMeasured) seen.latenciesMs.push(performance.now() - startMs)
   }
   const probe = async ({ privateUrl }: { readonly privateUrl: string }): Promise<void> => {
-    const answer = await fetch(`${privateUrl}/readyz`, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).catch(
-      () => null,
-    )
-    if (answer?.ok !== true) seen.failedProbeCount += 1
+    const reason = await fetch(`${privateUrl}/readyz`, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) })
+      .then((answer) => (answer.ok ? null : answer.text()))
+      .catch(String)
+    if (reason === null) return
+    seen.failedProbeCount += 1
+    console.error(`${privateUrl} is not ready: ${reason.replaceAll('\n', ' ')}`)
   }
   const timers = [
     setInterval(() => running.push(send()), REQUEST_INTERVAL_MS),
