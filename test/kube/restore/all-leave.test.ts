@@ -39,7 +39,12 @@ test(
     expect(left).toHaveLength(2)
     await release.kubectl('exec', left[0] ?? '', '--', 'insic', '--root', 'set', 'held', 'yes')
     await release.kubectl('delete', 'quota', 'no-pods')
-    await release.kubectl('wait', '--for=delete', ...left, '--timeout=280s')
+    // `kubectl wait` would take a pod's successor for the pod.
+    const deletions = () => release.kubectl('get', 'pods', SERVERS, '--output=jsonpath={..metadata.deletionTimestamp}')
+    await eventually('both are replaced', async () => (await deletions()) === '' || undefined, {
+      timeoutMs: 280_000,
+      pollMs: 1_000,
+    })
     await release.settled(3)
   },
   TIMEOUT_MS,
