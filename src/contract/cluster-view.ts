@@ -74,7 +74,7 @@ export const CLUSTER_STATUS = object({
       state: choice('possible', 'kept', 'impossible'),
       /** When `kept` ends by itself. Null until all nodes are upgraded. Absent if no end is planned. */
       until: optional(nullable(time)),
-      /** The responding node was created with today's formats. */
+      /** The responding node was created by this release. */
       neverUpgraded: optional(boolean()),
     }),
   ),

@@ -355,7 +355,7 @@ async function openDisk(
 }
 
 async function openReplica(
-  { config, socketsMax, damage = null, node, nodeId, log, parts }: StartContext,
+  { config, socketsMax, damage = null, node, nodeId, log, parts, version }: StartContext,
   { directory, disk, replacer, reserve }: { directory: string; disk: Disk; replacer: Replacer; reserve: DiskReserve },
   observer: ReplicaObserver,
   { onFatal, restart }: { onFatal: (error: Error) => void; restart: () => void },
@@ -384,6 +384,7 @@ async function openReplica(
   const formats = new FormatHold({
     identity,
     log,
+    release: version,
     supported: COMMAND_VERSION,
     wanted: config.keptCommandVersion ?? COMMAND_VERSION,
     hasFormatsOf: (version) => state.reader.hasFormatsOf(version),

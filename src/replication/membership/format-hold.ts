@@ -23,6 +23,7 @@ type Report = PeerMessageOf<'FormatReport'>
 export interface FormatHoldDeps {
   readonly identity: Pick<NodeIdentity, 'formats' | 'hasRun' | 'rememberFormats'>
   readonly log: Log
+  readonly release: string
   /** The newest command version of this release. */
   readonly supported: number
   /** The version that the operator has chosen to keep, or `auto`. */
@@ -51,7 +52,7 @@ export class FormatHold {
 
   /** Call this before the node records its start. */
   constructor(deps: FormatHoldDeps) {
-    const { hasFormatsOf, identity, log, supported, wanted } = deps
+    const { hasFormatsOf, identity, log, release, supported, wanted } = deps
     const { formats, hasRun } = identity
     this.#deps = deps
     this.#isNew = !hasRun
@@ -60,8 +61,9 @@ export class FormatHold {
       log.warn({}, 'keepFormatsOf has no effect, because the data already has a newer format')
     const before = formats?.kept ?? (hasRun ? UNRECORDED_VERSION : supported)
     if (wanted !== 'auto') this.#record = { supported, kept: supported, untilMs: 0 }
-    else if (formats?.supported === supported) this.#record = formats
-    else this.#record = { supported, kept: Math.min(before, supported), untilMs: null, isOriginal: !hasRun }
+    else if (formats?.supported === supported)
+      this.#record = formats.release === release ? formats : { ...formats, isOriginal: false }
+    else this.#record = { supported, kept: Math.min(before, supported), untilMs: null, isOriginal: !hasRun, release }
   }
 
   /** Must be stored with the node's start. */

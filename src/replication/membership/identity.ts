@@ -42,8 +42,9 @@ export interface FormatRecord {
   readonly untilMs: number | null
   /** A recent time of the cluster. */
   readonly seenMs?: number
-  /** The node was created with the `supported` version, and not in a cluster with an older one. */
+  /** The node was created by `release`, and not in a cluster with older formats. */
   readonly isOriginal?: boolean
+  readonly release?: string
 }
 
 /** Number of starts that the node remembers. A peer that has missed more starts cannot tell whether the disk was rolled back. */

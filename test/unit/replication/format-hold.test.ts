@@ -23,6 +23,7 @@ interface Node {
 }
 
 let home: string
+let release: string
 let timeMs: number
 let newestInData: number
 const members = new Map<string, Node>()
@@ -31,6 +32,7 @@ beforeEach(async () => {
   home = await mkdtemp(path.join(tmpdir(), 'insi-hold-'))
   timeMs = 1_800_000_000_000
   newestInData = 0
+  release = '1.0.0'
   members.clear()
 })
 afterEach(async () => {
@@ -57,7 +59,9 @@ async function start(nodeIds: readonly string[], supported: number, wanted: numb
     const identity = await NodeIdentity.open({ disk, nodeId, random: systemRandom })
     const hasFormatsOf = (version: number): boolean => version >= newestInData
     const hold =
-      supported === SILENT ? null : new FormatHold({ identity, log: silentLog, supported, wanted, hasFormatsOf })
+      supported === SILENT
+        ? null
+        : new FormatHold({ identity, log: silentLog, release, supported, wanted, hasFormatsOf })
     await identity.beginRun(systemRandom.uuid(), { term: 0, index: 0, lastTerm: 0 }, hold?.record)
     hold?.begin(clusterVersion())
     members.set(nodeId, { supported, hold, isRunning: true })
@@ -195,4 +199,11 @@ test('a node knows whether its cluster has ever run an earlier release', async (
   expect(areOriginal()).toEqual([true, true, true])
   await start([...ALL, 'd'], NEW)
   expect(areOriginal()).toEqual([false, false, false, false])
+})
+
+test('a release with the same formats counts as an upgrade', async () => {
+  await start(ALL, OLD)
+  release = '1.1.0'
+  await start(['a'], OLD)
+  expect(ALL.map((nodeId) => members.get(nodeId)?.hold?.record.isOriginal)).toEqual([false, true, true])
 })
