@@ -84,11 +84,11 @@ export class Refusals {
     const limit = this.#limitFor(cause, entity)
     if (limit === undefined) return text
     const start = text.replace(/\.$/, '')
-    if (!mayKnow(caller, limit))
-      return `${start}. The ${limit.name} ${isAboutSize(limit) ? 'would be exceeded' : 'has been reached'}.`
+    const words = wordsFor(limit)
+    if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} ${words.ofLimit}.`
     const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
     const size = this.#sizeOf(limit, cause, entity)
-    return `${start}. ${who} ${isAboutSize(limit) ? 'would exceed' : 'has reached'} the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
+    return `${start}. ${who} ${words.ofTenant} the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
   }
 
   /** Returns false, and does nothing, for an error that is not a refusal. */
@@ -107,10 +107,7 @@ export class Refusals {
     shown.loggedMs = nowMs
     const { isProblem = limit !== undefined, runbook = 'InsiTenantRefused', text }: About = REASONS[reason]
     const size = limit && this.#sizeOf(limit, cause, entity)
-    const because =
-      limit === undefined
-        ? text
-        : `${isAboutSize(limit) ? 'they would have exceeded' : 'it has reached'} the ${limit.name}`
+    const because = limit === undefined ? text : `${wordsFor(limit).ofRequests} the ${limit.name}`
     const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, entity)
     const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
     // Anyone can send a bad request, and a limit from which clients recover only matters if they reach it again.
@@ -213,8 +210,12 @@ export class Refusals {
   }
 }
 
-/** One large request can exceed such a limit, even if its tenant uses almost nothing. */
-const isAboutSize = ({ reason }: Limit): boolean => reason === 'disk' || reason === 'memory' || reason === 'size'
+const EXCEEDED = { ofLimit: 'would be exceeded', ofTenant: 'would exceed', ofRequests: 'they would have exceeded' }
+const REACHED = { ofLimit: 'has been reached', ofTenant: 'has reached', ofRequests: 'it has reached' }
+
+/** One large request can exceed a limit on size, even if its tenant uses almost nothing. */
+const wordsFor = ({ reason }: Limit) =>
+  reason === 'disk' || reason === 'memory' || reason === 'size' ? EXCEEDED : REACHED
 
 /** Strangers and the users of an application learn nothing about the setup. A quota is only for those who can ask for it. */
 function mayKnow(caller: Caller | null, { remedy }: Limit): boolean {
