@@ -84,7 +84,7 @@ export interface Route extends Input {
   readonly kind: 'read' | 'write' | 'node'
   /** The kind of data that the route uses, if it is always the same. */
   readonly space?: GrantSpace
-  /** It ends after one commit or read barrier. Other routes depend on the client, or on the amount of data. */
+  /** It ends after one commit or read barrier, so the service level times it. Other routes depend on the client, or on the amount of data. */
   readonly brief?: true
   /** The write does not go through the replicated state, so it cannot honor an Idempotency-Key. */
   readonly unreplicated?: true

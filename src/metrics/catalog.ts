@@ -35,7 +35,7 @@ export const HTTP_SERIES = seriesTable({
   insi_service_latency_seconds: {
     labels: ['protocol'],
     buckets: SERVICE_BUCKETS_SECONDS,
-    help: "Time that the cluster needed for these requests. Excludes file transfers, streams, and the time that a client or its tenant's own backlog adds.",
+    help: "Time that the cluster needed for these requests. Excludes files, streams, ranges of keys, and the time that a client or its tenant's own scripts and backlog add.",
   },
   insi_http_requests_total: {
     labels: ['route', 'status'],

@@ -125,17 +125,38 @@ export class ServiceReports {
   readonly counts = { ok: 0, failed: 0 }
   readonly latencies = new PlainHistogram(SERIES.insi_service_latency_seconds.buckets)
   readonly #hasCluster: () => boolean
+  /** The longest recent wait for the cluster. */
+  readonly #delay = { startMs: 0, endMs: 0 }
 
   constructor(hasCluster: () => boolean) {
     this.#hasCluster = hasCluster
   }
 
-  /** `latencyMs` is null if it depends on the client. */
-  onAnswer(fault: Fault, latencyMs: number | null): void {
+  /** Returns whether the request counts. */
+  onAnswer(fault: Fault): boolean {
     if (fault === 'none') this.counts.ok += 1
     else if (fault === 'cluster' && this.#hasCluster()) this.counts.failed += 1
-    else return
-    if (latencyMs !== null) this.latencies.observe(latencyMs)
+    else return false
+    return true
+  }
+
+  /**
+   * The cluster has worked on a request from `startMs` to `endMs`. Before that, it has queued behind others of its tenant. Of that wait, only
+   * the part during one delay counts, so a stall shows in every request that it holds up, and a backlog of fast requests does not.
+   */
+  onTimed(arrivedMs: number, startMs: number, endMs: number): void {
+    const delay = this.#delay
+    const heldUpMs = Math.min(startMs, delay.endMs) - Math.max(arrivedMs, delay.startMs)
+    this.latencies.observe(endMs - startMs + Math.max(0, heldUpMs))
+    this.onDelay(startMs, endMs)
+  }
+
+  /** A delay is remembered for as long as it has lasted, while the requests behind it catch up. */
+  onDelay(startMs: number, endMs: number): void {
+    const delay = this.#delay
+    if (endMs - Math.min(startMs, delay.endMs) < delay.endMs - delay.startMs) return
+    delay.startMs = startMs
+    delay.endMs = endMs
   }
 }
 

@@ -1,7 +1,12 @@
 // What operators see of Redis clients.
 import { LimitError } from '../../src/base/errors.ts'
 import { insiError } from '../../src/contract/errors.ts'
+import { Attempt } from '../../src/redis/executor/attempt.ts'
+import { reportOfStopped } from '../../src/redis/executor/command-reports.ts'
+import { Executor } from '../../src/redis/executor/executor.ts'
+import { SourceFailed } from '../../src/services/blobs/content-exchange.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../src/services/observe/request-history.ts'
+import { replaceMethod } from '../sim/replace-method.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { RecordingLog } from '../support/memory/recording-log.ts'
@@ -116,23 +121,144 @@ test.each([
   for (const { counts } of [service, redis.service]) expect(counts).toEqual({ ok: 1, failed: count })
 })
 
-test("the latency of the service includes commits, but not the wait in a tenant's own line", async () => {
+test('failures of the cluster count even if the status is 200, or a limit of clients is named', async () => {
   await start()
-  const { parts, replicator, services } = node.http
-  let nowMs = parts.clock.monotonicMs()
-  const { monotonicMs } = parts.clock
-  const [enter, propose] = [services.lines.enter.bind(services.lines), replicator.propose.bind(replicator)]
-  parts.clock.monotonicMs = () => nowMs
-  services.lines.enter = (...args) => Promise.resolve(enter(...args)).finally(() => (nowMs += 100))
-  replicator.propose = (command) => propose(command).finally(() => (nowMs += 10))
-  try {
-    await post('set', { key: 'a', value: '1' })
+  const { metrics, services } = node.http
+  await post('blob/set?key=file', {})
+  services.blobs.read = (_caller, _blob, _range, send) =>
+    send({ [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(new SourceFailed()) }) }).then(() => true)
+  await expect(node.http.call('public', '/db/api/v1/blob/get?key=file', { token })).rejects.toThrow()
+  services.transactions.batch = async () => [{ ok: false, code: 'CACHE_FULL' }]
+  await post('batch', { operations: [{ op: 'set', key: 'a', value: '1' }] })
+  Object.defineProperty(services.authenticator, 'hasLease', { value: false })
+  services.authenticator.authenticateAnyone = () => new Promise(() => {})
+  const held = services.memory.requests.begin(null)
+  while (held.add(4_096));
+  expect((await post('get', { key: 'a' })).status).toBe(503)
+  held.release()
+  expect(metrics.service.counts).toEqual({ ok: 1, failed: 3 })
+})
+
+describe('the latency of the service', () => {
+  let nowMs: number
+  let monotonicMs: () => number
+  beforeEach(async () => {
+    await start()
+    const { clock } = node.http.parts
+    ;({ monotonicMs } = clock)
+    nowMs = Math.ceil(monotonicMs())
+    clock.monotonicMs = () => nowMs
+  })
+  afterEach(() => void (node.http.parts.clock.monotonicMs = monotonicMs))
+
+  const totalMs = async () => Math.round(1000 * (await sumOf('insi_service_latency_seconds_sum')))
+  const set = () => post('set', { key: 'a', value: '1' })
+  function afterCommits(wait: () => unknown): void {
+    const { replicator } = node.http
+    const propose = replicator.propose.bind(replicator)
+    replicator.propose = (command) => propose(command).finally(wait)
+  }
+
+  test("includes commits, but not the wait in a tenant's own line", async () => {
+    const { lines } = node.http.services
+    const enter = lines.enter.bind(lines)
+    lines.enter = (...args) => Promise.resolve(enter(...args)).finally(() => (nowMs += 100))
+    afterCommits(() => (nowMs += 10))
+    await set()
     await post('batch', { operations: [{ op: 'set', key: 'a', value: '1' }] })
     await client.line('SET a 1')
-  } finally {
-    parts.clock.monotonicMs = monotonicMs
-  }
-  expect(await sumOf('insi_service_latency_seconds_sum')).toBeCloseTo(0.03, 5)
+    expect(await totalMs()).toBe(30)
+  })
+
+  test('includes a stall for the requests that it holds up in their line', async () => {
+    const { lines } = node.http.services
+    const enter = lines.enter.bind(lines)
+    const waiting: (() => void)[] = []
+    lines.enter = (...args) => new Promise<void>((begin) => waiting.push(begin)).then(() => enter(...args))
+    const answers = [set(), set()]
+    await eventually('both wait', () => waiting[1])
+    const endMs = nowMs + 100
+    afterCommits(() => (nowMs = endMs))
+    waiting[0]!()
+    await Promise.race(answers)
+    waiting[1]!()
+    await Promise.all(answers)
+    expect(await totalMs()).toBe(200)
+  })
+
+  test('includes one earlier commit of a pipeline, however long that is', async () => {
+    afterCommits(() => (nowMs += 10))
+    await sendLines(...Array.from({ length: 5 }, () => ['MULTI', 'SET a 1', 'EXEC']).flat())
+    await client.line('GET a')
+    expect(await totalMs()).toBe(10 + 4 * 20)
+  })
+
+  test('includes the check of the API key', async () => {
+    const { authenticator } = node.http.services
+    const authenticate = authenticator.authenticate.bind(authenticator)
+    authenticator.authenticate = (key) => Promise.resolve(authenticate(key)).finally(() => (nowMs += 100))
+    await client.line('GET a')
+    await sendLines('MULTI', 'GET a', 'EXEC')
+    expect(await totalMs()).toBe(200)
+  })
+
+  test('excludes ranges of keys', async () => {
+    await sendLines('KEYS *', 'SCAN 0', 'FLUSHDB')
+    for (const path of ['count', 'iterate/entries', 'delete/range']) await post(path, { prefix: 'a' })
+    expect(await sumOf('insi_service_requests_total')).toBe(6)
+    expect(await sumOf('insi_service_latency_seconds_count')).toBe(0)
+  })
+
+  test("excludes requests that have waited for their tenant's large command", async () => {
+    const { authenticator, locks } = node.http.services
+    const { entityId } = await authenticator.authenticate(token)
+    const neighbor = await node.connect()
+    afterCommits(() => locks.excusing(entityId, Promise.resolve((nowMs += 100))))
+    await set()
+    await client.line('SET a 1')
+    await neighbor.line('SET a 1')
+    expect(await totalMs()).toBe(100)
+  })
+
+  test("excludes the time in which the tenant's scripts run, also for the commands behind them", async () => {
+    const { key } = (await post('keys/create', { name: 'other', permissions: ['read', 'write'] })).json() as {
+      key: string
+    }
+    const others = [await node.connect(token), await node.connect(key)]
+    const behind: Promise<unknown>[] = []
+    let requestCount = 0
+    const restores = [
+      replaceMethod(
+        Executor.prototype,
+        'run',
+        (run) =>
+          function (this: Executor, ...args) {
+            requestCount += 1
+            return run.apply(this, args)
+          },
+      ),
+      replaceMethod(
+        Attempt.prototype,
+        'run',
+        (run) =>
+          async function (this: Attempt, ...args) {
+            const effects = await run.apply(this, args)
+            if (behind.length > 0) return { ...effects, reports: [] }
+            behind.push(...others.map((one) => one.line('HSET hash field 1')))
+            await eventually('one waits in its lane, and one in the executor', () => requestCount === 2 || undefined)
+            nowMs += 510
+            return { ...effects, reports: [[reportOfStopped(500)]] }
+          },
+      ),
+    ]
+    try {
+      await client.send('EVAL', 'return 1', 0)
+      await Promise.all(behind)
+    } finally {
+      for (const restore of restores) restore()
+    }
+    expect(await totalMs()).toBe(30)
+  })
 })
 
 test('a command that waits for its rate limit is timed separately', async () => {

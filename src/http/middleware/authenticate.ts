@@ -37,6 +37,7 @@ export function authenticate({ services }: HttpDeps): Middleware {
           'requestMemory',
           'OVERLOADED',
           'Too many requests are waiting for their API keys to be checked',
+          { fault: 'cluster' },
         )
       }
       return caller

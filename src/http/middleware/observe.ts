@@ -68,8 +68,7 @@ export function observeRequests(deps: AppDeps): Middleware {
     metrics.onRequest(endpoint?.route.countedAs ?? endpoint?.route.name ?? NO_ROUTE, status, durationMs)
     if (endpoint !== null) {
       const { route } = endpoint
-      if (isOfService(route))
-        metrics.service.onAnswer(fault, trace !== null && isTimed(route) ? trace.msOutside(OWN_PHASES, nowMs) : null)
+      if (isOfService(route) && metrics.service.onAnswer(fault) && route.brief) noteLatency(ctx, deps, nowMs)
       if (caller !== null) noteTraffic(ctx, deps, caller, route, nowMs)
       const slow = durationMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, durationMs) : undefined
       services.admission.done(route, { status, fault, requestId, durationMs, caller, trace, slow })
@@ -82,12 +81,21 @@ export function observeRequests(deps: AppDeps): Middleware {
 const isOfService = ({ kind, listener, stream }: Route): boolean =>
   listener === 'public' && (kind !== 'node' || stream === true)
 
-/** In these phases, a request waits for earlier ones on its connection, for its client, or for its own tenant's backlog. */
-const OWN_PHASES = ['route', 'body', 'line', 'send']
+/** In these phases, a request waits for its client. */
+const CLIENT_PHASES = ['body', 'send']
+/** In the others, it waits for earlier requests of its connection or tenant. */
+const OWN_PHASES = [...CLIENT_PHASES, 'route', 'line']
 
-/** False if the duration depends on the client or on the size of a file. Redis commands are timed one by one. */
-const isTimed = ({ commands, linkable, name, stream, upload }: Route): boolean =>
-  !(commands ?? linkable ?? stream ?? upload) && name !== 'blob.commit' && name !== 'blob.copy'
+function noteLatency(
+  { state: { caller, trace } }: RequestContext,
+  { metrics, services }: HttpDeps,
+  nowMs: number,
+): void {
+  if (trace === null) return
+  const startMs = nowMs - trace.msOutside(OWN_PHASES, nowMs)
+  if (!services.locks.hasDelayed(caller, startMs, nowMs))
+    metrics.service.onTimed(nowMs - trace.msOutside(CLIENT_PHASES, nowMs), startMs, nowMs)
+}
 
 function isSane(id: string): boolean {
   return id.length <= REQUEST_ID_CHARS_MAX && SANE_REQUEST_ID.test(id)

@@ -8,6 +8,7 @@ import { plainName } from '../../contract/restriction-names.ts'
 import { REVISION_HEADER } from '../../contract/route.ts'
 import { requireAccess, requireKeys, requireUpload } from '../../services/authorization/grants.ts'
 import type { KnownFile } from '../../services/authorization/grants.ts'
+import { SourceFailed } from '../../services/blobs/content-exchange.ts'
 import { idOfClient } from '../../services/blobs/staged-uploads.ts'
 import type { FileUpload, UploadTarget } from '../../services/blobs/upload.ts'
 import type { Caller } from '../../services/core/caller.ts'
@@ -351,7 +352,10 @@ async function download(ctx: RequestContext, deps: HttpDeps): Promise<void> {
   const isSent = await blobs.read(callerOf(ctx), blob, { start, end }, async (chunks) => {
     ctx.res.writeHead(status, headers)
     // If the content ends early, breaking the connection is the only way to tell the client.
-    await pipeline(chunks, ctx.res).catch(() => ctx.res.destroy())
+    await pipeline(chunks, ctx.res).catch((error: unknown) => {
+      if (error instanceof SourceFailed) ctx.state.fault = 'cluster'
+      ctx.res.destroy()
+    })
   })
   if (!isSent) await download(ctx, deps)
 }

@@ -46,6 +46,7 @@ export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
           const one = resultOf(result, operations[at])
           if (result.ok) return one
           const failure = { code: result.code, text: '' }
+          if (ERRORS[result.code].fault === 'cluster') ctx.state.fault = 'cluster'
           services.refusals.note(caller, failure, TRANSACTIONS.batch.name)
           return { ...one, hint: services.refusals.explained(ERRORS[result.code].hint, caller, failure) }
         })

@@ -79,6 +79,7 @@ export class Dispatcher implements Dispatching {
 
   #answer(received: Args | Error, mayGroup: boolean): Promise<void> {
     const connection = this.#connection
+    this.#meter.arrivedMs = connection.arrivedMs
     if (connection.deps.services.health.isLeaderless) this.#turnAway(insiError('NO_LEADER'))
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
     if (received instanceof Error || !mayGroup || !isOrdinary || !isGroupable(received))
@@ -103,7 +104,7 @@ export class Dispatcher implements Dispatching {
     try {
       if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
       if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
-      await this.#despiteLoad(() => connection.authenticated())
+      await this.#meter.checkingKey(this.#despiteLoad(() => connection.authenticated()))
       const requests = await prepareTransaction(connection)
       await this.#enterLine(requests)
       this.#meter.onAdmitted()
@@ -170,7 +171,7 @@ export class Dispatcher implements Dispatching {
     const connection = this.#connection
     const meter = this.#meter
     const checked = needsCaller ? this.#checkCaller() : null
-    const refusal = checked instanceof Promise ? await checked : checked
+    const refusal = checked instanceof Promise ? await meter.checkingKey(checked) : checked
     const context = contextOf(connection)
     const requests = all.map((args) => prepare(connection, args, context))
     if (connection.tracker !== null) await track(connection.tracker, requests)
@@ -309,7 +310,7 @@ export class Dispatcher implements Dispatching {
     const wait = waitOf(command, args)
     if (wait !== null) this.#meter.onBlocking(first)
     // The time that a client has blocked is not latency.
-    if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.restart())
+    if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.onWake())
     if (group.every(onlyReads)) return this.#meter.traced(() => readLocally(errand, group))
     if (!group.every(isDirect)) return this.#runJobs(errand, group)
     return this.#meter

@@ -60,7 +60,7 @@ export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[],
   const isWanted = (): boolean => connection.mayRun
   const onSent = connection.tracker?.ownWrites?.expect
   const { closeIfAbandoned: checkClient, hasMoved, id: connectionId } = connection
-  return { caller, connectionId, checkClient, hasMoved, isWanted, onSent, hints, job }
+  return { caller, connectionId, checkClient, hasMoved, isWanted, onSent, client: connection, hints, job }
 }
 
 export function partOf({ args, places, plan }: Request): JobPart {

@@ -26,6 +26,8 @@ interface Failure {
 }
 
 export class Meter {
+  /** When the first of the current commands has arrived. */
+  arrivedMs = Infinity
   startedMs = 0
   readonly #connection: RedisConnection
   readonly #failures = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
@@ -52,10 +54,26 @@ export class Meter {
     this.#groupCount += 1
     this.#trace = null
     this.#isBlocking = this.#connection.hasWaited = false
-    this.restart()
+    this.#restart()
   }
 
-  restart(): void {
+  /** Call this when a command has stopped blocking. */
+  onWake(): void {
+    this.#restart()
+    this.arrivedMs = this.startedMs
+  }
+
+  /** Checking an API key can need the leader. */
+  async checkingKey<Result>(check: Promise<Result>): Promise<Result> {
+    const { clock, metrics } = this.#connection.deps
+    const startMs = clock.monotonicMs()
+    const result = await check
+    metrics.service.onDelay(startMs, clock.monotonicMs())
+    return result
+  }
+
+  #restart(): void {
+    this.#connection.tenantRunningMs = 0
     this.startedMs = this.#admittedMs = this.#connection.deps.clock.monotonicMs()
   }
 
@@ -104,10 +122,9 @@ export class Meter {
     this.#runningMs = Math.min(runningMs, durationMs)
     if (!this.#isBlocking) noteTraffic(this.#connection, request, nowMs, report)
     deps.metrics.onCommand(command.name, error === undefined ? 'ok' : 'error', this.#durationMs, hasWaited)
-    const latencyMs = hasWaited ? null : nowMs - this.#admittedMs
-    if (error !== undefined) return this.#countFailed(request, error, latencyMs)
+    if (error !== undefined) return this.#countFailed(request, error, nowMs)
     // Commands such as PING would hide the failures of those that use data.
-    if (command.access !== null) deps.metrics.service.onAnswer('none', latencyMs)
+    if (command.access !== null && deps.metrics.service.onAnswer('none')) this.#noteLatency(command, nowMs)
     tenant.stats.countCall(command.fullName, 'ok', this.#durationMs)
     if (this.#succeeded === null || !followsSlow) this.#succeeded = request
     this.#succeededCount += 1
@@ -144,18 +161,22 @@ export class Meter {
     return source !== undefined && this.#succeeded.args[1]?.equals(source) === true
   }
 
-  #countFailed(request: Request, error: Error | Buffer, latencyMs: number | null): void {
+  #noteLatency({ access, list }: TableEntry, nowMs: number): void {
+    const { deps, hasWaited, owner, tenantRunningMs } = this.#connection
+    // The time for a range depends on the number of its keys.
+    if (hasWaited || list !== undefined || access === 'deleteRange') return
+    const startMs = this.#admittedMs + tenantRunningMs
+    if (startMs <= nowMs && !deps.services.locks.hasDelayed(owner, this.#admittedMs, nowMs))
+      deps.metrics.service.onTimed(this.arrivedMs, startMs, nowMs)
+  }
+
+  #countFailed(request: Request, error: Error | Buffer, nowMs: number): void {
     const { args, command } = request
     const transaction = this.#failedTransaction
     this.#failedTransaction = null
     if (transaction !== null) this.#runningMs = Math.min(transaction.runningMs, this.#durationMs)
     // A blocking command can fail in the middle of its wait.
-    const failure = this.#countError(
-      command,
-      error,
-      !isArityMet(command.arity, args),
-      this.#isBlocking ? null : latencyMs,
-    )
+    const failure = this.#countError(command, error, !isArityMet(command.arity, args), this.#isBlocking ? null : nowMs)
     this.#note(request, 1, failure, transaction?.script)
   }
 
@@ -163,7 +184,7 @@ export class Meter {
     command: TableEntry | undefined,
     error: Error | Buffer,
     isRejected: boolean,
-    latencyMs: number | null,
+    timedUntilMs: number | null,
   ): Failure {
     const connection = this.#connection
     const { clock, log, metrics, services } = connection.deps
@@ -189,7 +210,8 @@ export class Meter {
     const { code, details } = error instanceof InsiError ? error : { code: isOwnFault ? 'INTERNAL' : 'COMMAND_FAILED' }
     const fault = faultOf({ ...failure, code, details }, services.memory)
     // An error is how SENTINEL sends a client to a better node.
-    if (name !== 'SENTINEL') metrics.service.onAnswer(fault, latencyMs)
+    const counts = name !== 'SENTINEL' && metrics.service.onAnswer(fault)
+    if (counts && command !== undefined && timedUntilMs !== null) this.#noteLatency(command, timedUntilMs)
     return { fault, status: isErrorCode(code) ? ERRORS[code].status : 500, word }
   }
 

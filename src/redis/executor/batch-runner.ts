@@ -38,6 +38,8 @@ export interface BatchResult {
   readonly endings: ReadonlyMap<Pending, Ending>
   /** Resolves when the sender has fetched a large reply, which takes up memory until then. */
   readonly delivered: Promise<unknown> | undefined
+  /** What the commands of an ordinary batch have reported, in all attempts. */
+  readonly runningMs: number
 }
 
 /** A batch while it runs. */
@@ -49,6 +51,7 @@ interface Run {
   /** Of the requests whose ending differs from that of the batch. */
   readonly endings: Map<Pending, Ending>
   delivered?: Promise<unknown>
+  runningMs: number
 }
 
 export class BatchRunner {
@@ -75,11 +78,11 @@ export class BatchRunner {
     const [{ isLocal, request }] = batch
     if (space !== undefined) return this.#owners[space].run(request.entityId, () => this.#asOwner(batch, state, others))
     const claim = isLocal ? null : new BatchClaim(this.#deps, request.entityId, request.term, state.spaces)
-    const run: Run = { batch, state, claim, endings: new Map() }
+    const run: Run = { batch, state, claim, endings: new Map(), runningMs: 0 }
     const ending = await this.#attempts(run).catch((error: unknown) => this.#endingAfter(run, error))
     claim?.end()
     for (const one of batch) if (!run.endings.has(one)) run.endings.set(one, ending)
-    return { endings: run.endings, delivered: run.delivered }
+    return { endings: run.endings, delivered: run.delivered, runningMs: run.runningMs }
   }
 
   /** A thread cannot be paused, so whatever it finds out halfway arrives as an error. */
@@ -122,6 +125,7 @@ export class BatchRunner {
         time: first.time,
       })
       for (const [at, one] of open.entries()) one.reports = effects.reports[at]
+      for (const reports of effects.reports) for (const { runningMs } of reports) run.runningMs += runningMs
       if (effects.hasNoRoom) {
         endings.set(open[0], { type: 'no-room' })
         return NOT_RUN

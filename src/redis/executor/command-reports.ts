@@ -36,6 +36,15 @@ export const reportOfStopped = (runningMs: number): CommandReport => ({
   skippedCallCount: 0,
 })
 
+/** No job has this position, so earlier releases ignore such a report. */
+export const WHOLE_QUEUE = 0xffff
+
+/** For all commands of the tenant that have run while a request was in their queue. */
+export const reportOfQueue = (runningMs: number): CommandReport => ({
+  ...reportOfStopped(runningMs),
+  jobAt: WHOLE_QUEUE,
+})
+
 /** Makes the reports of one batch. */
 export class Reporter {
   /** For each request that has begun. */

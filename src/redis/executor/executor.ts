@@ -13,7 +13,7 @@ import { MISSING_TEXT, withAllTexts } from './sending/script-texts.ts'
 import { Shortage } from '../protocol/errors.ts'
 import { BatchRunner } from './batch-runner.ts'
 import type { RunnerDeps } from './batch-runner.ts'
-import { reportOfStopped, reportsFormat } from './command-reports.ts'
+import { reportOfQueue, reportOfStopped, reportsFormat } from './command-reports.ts'
 import { SEED_COUNT, workFormat } from './formats.ts'
 import type { Work } from './formats.ts'
 import { LargeTurns } from './large-turns.ts'
@@ -97,6 +97,7 @@ export class Executor {
       done: Promise.withResolvers(),
       state: firstState(work, isLocal || work.isReader ? [] : [request.space]),
       reports: undefined,
+      queueRunningMs: 0,
     }
     this.#serve(one).catch((error: unknown) => one.done.reject(error))
     return one.done.promise
@@ -146,7 +147,7 @@ export class Executor {
     this.#queues.set(id, queue)
     for (let next = queue[0]; next !== undefined;) {
       const first: Pending = next.one
-      await this.#runBatch(batchOf(first, queue))
+      await this.#runBatch(batchOf(first, queue), queue)
       for (const queued of queue.splice(0)) {
         if (queued.one.state?.turn === queued.turn && !this.#pace.isCoolingDown(queued.one)) queue.push(queued)
         else queued.leave()
@@ -158,18 +159,20 @@ export class Executor {
   }
 
   /** Signed tokens pay for their time in a thread. A large job also delays its entity while it commits. */
-  async #runBatch(batch: Batch): Promise<void> {
+  async #runBatch(batch: Batch, queue: readonly Queued[]): Promise<void> {
     const [first] = batch
     const { state, time } = first
     const { clock } = this.#deps
     const startMs = clock.monotonicMs()
     const startUsedMs = time?.usedMs ?? 0
-    const { delivered, endings } = await this.#runner.run(batch)
-    if (time !== undefined)
-      this.#pace.charge(first, state?.turn === 'held' ? clock.monotonicMs() - startMs : time.usedMs - startUsedMs)
+    const { delivered, endings, runningMs } = await this.#runner.run(batch)
+    const durationMs = clock.monotonicMs() - startMs
+    const isLarge = state?.turn === 'held'
+    if (time !== undefined) this.#pace.charge(first, isLarge ? durationMs : time.usedMs - startUsedMs)
+    for (const { one } of queue)
+      one.queueRunningMs += isLarge || wasStopped(endings.get(first)) ? durationMs : runningMs
     for (const [one, ending] of endings) {
-      const wasStopped = ending.type === 'failed' && ending.error instanceof Shortage
-      if (wasStopped) one.reports = [reportOfStopped(clock.monotonicMs() - startMs)]
+      if (wasStopped(ending)) one.reports = [reportOfStopped(durationMs)]
       advance(one, ending)
     }
     if (delivered !== undefined) await delivered
@@ -191,8 +194,12 @@ function advance(one: Pending, ending: Ending): void {
   else if (one.time !== undefined && ending.type === 'failed' && step.state.size === state.size) one.time.usedMs = 0
 }
 
-const reportsOf = ({ reports, wantsReports }: Pending): Buffer | null =>
-  wantsReports && reports?.length ? reportsFormat.encode(reports) : null
+const wasStopped = (ending?: Ending): boolean => ending?.type === 'failed' && ending.error instanceof Shortage
+
+function reportsOf({ queueRunningMs, reports = [], wantsReports }: Pending): Buffer | null {
+  const all = queueRunningMs > 0 ? [...reports, reportOfQueue(queueRunningMs)] : reports
+  return wantsReports && all.length > 0 ? reportsFormat.encode(all) : null
+}
 
 /** A commit is checked against one API key. The slow jobs of tokens each have their own time. */
 function batchOf(first: Pending, queue: readonly Queued[]): Batch {

@@ -152,6 +152,8 @@ export interface Submitted {
   readonly hasMoved?: () => boolean
   /** If there is one, it is called at once, and the outcome says which keys the job has changed. */
   readonly onSent?: ((running: Promise<Outcome>) => void) | undefined
+  /** Learns how much of its wait was caused by its own tenant. */
+  readonly client?: { tenantRunningMs: number }
   /** See `workFormat`. */
   readonly auditOrigin?: string
 }

@@ -29,6 +29,8 @@ export interface Pending extends Work {
   state: RequestState | null
   /** Of its latest attempt. */
   reports: readonly CommandReport[] | undefined
+  /** How long the commands in its queue have run since it arrived, including its own. */
+  queueRunningMs: number
 }
 
 /** They are of the same entity and API key. The state of the first one applies to all. */

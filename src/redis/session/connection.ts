@@ -118,6 +118,10 @@ export class RedisConnection {
   hasDatabase = true
   /** The client itself has delayed the current command, so its duration says nothing about the server. */
   hasWaited = false
+  /** How long the current commands have run in the executor, or waited there while others of the tenant ran. */
+  tenantRunningMs = 0
+  /** When the first of the commands in the parser has arrived. */
+  arrivedMs = 0
   /** Null unless a command blocks. `end` is how another client has ended that. */
   blocked: {
     readonly waiter: Waiter
@@ -154,6 +158,8 @@ export class RedisConnection {
   #countedOutputBytes = 0
   /** Set while a group waits for more commands. */
   #onMoreData: ((hasArrived: true) => void) | undefined
+  /** All complete commands have been taken from the parser. */
+  #isDrained = true
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -510,6 +516,8 @@ export class RedisConnection {
   #onData(chunk: Buffer): void {
     this.activeMs = this.deps.clock.monotonicMs()
     if (this.#isEnding || this.activeMs > this.#acceptsUntilMs) return
+    if (this.#isDrained) this.arrivedMs = this.activeMs
+    this.#isDrained = false
     this.#parser.push(chunk)
     this.#onMoreData?.(true)
     if (!this.#isBusy) void this.#process()
@@ -573,7 +581,9 @@ export class RedisConnection {
     this.#next = undefined
     if (next !== undefined || this.#protocolError !== null) return next
     try {
-      return this.#parser.next()
+      const command = this.#parser.next()
+      this.#isDrained = command === undefined
+      return command
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
       // Everything before it is answered first.

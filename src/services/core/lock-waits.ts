@@ -12,6 +12,8 @@ import { HalfApplied } from '../../state/tables/lock-table.ts'
 /** How often a wait checks whether it has taken too long. */
 const TIMEOUT_CHECK_MS = 100
 const ENTITIES_MAX = 10_000
+/** Faster requests are not worth a lookup. */
+const DELAYED_MS_MIN = 5
 
 interface LockWaitsDeps {
   readonly clock: Clock
@@ -74,6 +76,11 @@ export class LockWaits {
     this.#delayedCounts.has(entityId) || this.isLocked(entityId, ['value', 'cache'])
       ? this.#deps.clock.monotonicMs()
       : (this.#delayedUntilMs.get(entityId) ?? -Infinity)
+
+  /** Whether a request may have waited for a large command of its own entity. */
+  hasDelayed(owner: { readonly entityId: EntityId } | null, startMs: number, nowMs: number): boolean {
+    return nowMs - startMs >= DELAYED_MS_MIN && owner !== null && this.excusedUntilMs(owner.entityId) > startMs
+  }
 
   #wait(entityId: EntityId, spaces: readonly Space[]): Promise<void> {
     const { clock, replicator } = this.#deps

@@ -24,7 +24,7 @@ import { hasFlag } from '../../commands/command.ts'
 import { COMMANDS } from '../../commands/table.ts'
 import { word } from '../../protocol/arguments.ts'
 import { NO_FIELD_TTLS, Refusal } from '../../protocol/errors.ts'
-import { reportsFormat } from '../command-reports.ts'
+import { WHOLE_QUEUE, reportsFormat } from '../command-reports.ts'
 import { Executor } from '../executor.ts'
 import type { ExecutorDeps } from '../executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from '../formats.ts'
@@ -172,12 +172,14 @@ export class JobSender {
 
   /** The slow jobs of an entity's tokens wait here instead of on the leader, so that tokens take turns, and clients can give up. */
   #inSlowTurn<Result>(
-    { caller, checkClient }: Submitted,
+    { caller, checkClient, client }: Submitted,
     destination: 'here' | 'leader',
     work: () => Promise<Result>,
   ): Promise<Result> {
     const { entityId, tokenId } = caller
     if (tokenId === undefined) return work()
+    // The turns and cooldowns of tokens are not measured.
+    if (client !== undefined) client.tenantRunningMs = Infinity
     const [own, shared] = [`${destination} ${tokenId}`, `${destination} ${entityId} ${mayWriteKeys(caller)}`]
     const mustWait = !this.#slowTurns.isFree(own) || !this.#slowTurns.isFree(shared)
     return this.#slowTurns.run(own, () =>
@@ -194,7 +196,9 @@ export class JobSender {
     const isSlow = !lane.isShared && queue[0]?.caller.tokenId !== undefined
     const taken = queue.splice(0, isSlow ? 1 : countWithRoom(queue)).filter((one) => this.#isWanted(one))
     if (taken.length === 0) return true
-    const outcomes = await this.#outcomesOf(lane, taken).catch((error: unknown) => taken.map(() => asError(error)))
+    const outcomes = await this.#outcomesOf(lane, taken, queue).catch((error: unknown) =>
+      taken.map(() => asError(error)),
+    )
     for (const [at, outcome] of outcomes.entries()) {
       if (outcome instanceof Error) taken[at]?.done.reject(outcome)
       else if (taken[at]?.withdrawal !== undefined && outcome.replies?.length === 0)
@@ -215,8 +219,14 @@ export class JobSender {
   }
 
   /** Those of the first jobs. */
-  async #outcomesOf(lane: Lane, taken: readonly Waiting[]): Promise<readonly (Outcome | Error)[]> {
-    const { isAlone, outcomes } = await this.#withRequest(lane, taken, (request) => this.#fetchAnswer(request, taken))
+  async #outcomesOf(
+    lane: Lane,
+    taken: readonly Waiting[],
+    behind: readonly Waiting[],
+  ): Promise<readonly (Outcome | Error)[]> {
+    const { isAlone, outcomes } = await this.#withRequest(lane, taken, (request) =>
+      this.#fetchAnswer(request, taken, behind),
+    )
     for (const one of taken) one.isAlone ||= isAlone
     return outcomes
   }
@@ -224,6 +234,7 @@ export class JobSender {
   async #fetchAnswer(
     request: JobsRequest,
     taken: readonly Waiting[],
+    behind: readonly Waiting[],
   ): Promise<{ readonly isAlone: boolean; readonly outcomes: (Outcome | Error)[] }> {
     const { parcels } = this.#deps
     for (let count = 1; count <= FETCHES_MAX; count += 1) {
@@ -231,7 +242,7 @@ export class JobSender {
         ? this.#askLeader(request, taken)
         : this.#askLeader({ ...request, isRepeated: true }, taken).catch(() => null))
       if (answer === null) break
-      handOutReports(answer, taken)
+      handOutReports(answer, taken, behind)
       const outcomes = answer.outcomes.map(outcomeOf)
       const [first] = outcomes
       if (first === undefined || first instanceof Error || first.parcelId === 0) return { ...answer, outcomes }
@@ -375,12 +386,19 @@ async function withoutWithdrawn(request: JobsRequest, all: readonly Job[]): Prom
   return { ...request, work: workFormat.encode(work) }
 }
 
-/** A job without an outcome runs again, and gets new reports then. */
-function handOutReports({ outcomes, reports }: JobsAnswer, jobs: readonly Submitted[]): void {
+/** A job without an outcome runs again, and gets new reports then. The jobs `behind` have waited for this answer. */
+function handOutReports(
+  { outcomes, reports }: JobsAnswer,
+  jobs: readonly Submitted[],
+  behind: readonly Submitted[] = [],
+): void {
   if (reports === null) return
   for (const report of reportsFormat.decode(Buffer.from(reports))) {
     const command = jobs[report.jobAt]?.job.commands[report.commandAt]
     if (command !== undefined && report.jobAt < outcomes.length) command.report = report
+    if (report.jobAt !== WHOLE_QUEUE) continue
+    for (const client of new Set([...jobs, ...behind].map((one) => one.client)))
+      if (client !== undefined) client.tenantRunningMs += report.runningMs
   }
 }
 
