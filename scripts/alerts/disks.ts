@@ -6,10 +6,18 @@ import type { AlertRule } from './rule.ts'
 const FREE = ours('insi_disk_free_bytes')
 const SIZE = ours('insi_disk_size_bytes')
 const freeRatio = `max by (pod) (${FREE}) / max by (pod) (${SIZE})`
+/** On a small disk, the node's reserve is a larger share than the thresholds of the alerts. */
+const IS_SHORT = `${ours('insi_disk_short')} == 1`
+const STORES_NOTHING = `label_replace(${ours('insi_raft_peer_storing')} == 0, "pod", "$1", "peer", "(.+)")`
 const LOW = 'The disk of RELEASE-0 is low on space, or lacks room for a copy of the data'
 const GIB = 1_073_741_824
 const sizes = onNodes('insi_disk_size_bytes', [`${10 * GIB}x500`])
 const free = (values: string): typeof sizes => [...sizes, ...onNodes('insi_disk_free_bytes', [values])]
+const atReserve = (isStoring: number): typeof sizes => [
+  ...free(`${2 * GIB}x20`),
+  ...onNodes('insi_disk_short', ['1x20']),
+  onPod('insi_raft_peer_storing', 'RELEASE-1', `${isStoring}x20`, 'peer="RELEASE-0"'),
+]
 
 /** A histogram in which every sync takes longer than `above` seconds, and at most as long as the next bound. */
 const fsyncs = (above: number): typeof sizes =>
@@ -27,7 +35,7 @@ export const DISK_ALERTS: readonly AlertRule[] = [
     name: 'InsiDiskLow',
     severity: 'warning',
     for: '5m',
-    expression: `${freeRatio} < 0.15 or (${freeRatio} and on (pod) ${ours('insi_copy_lacks_room')} == 1)`,
+    expression: `${freeRatio} < 0.15 or (${freeRatio} and on (pod) (${IS_SHORT} or ${ours('insi_copy_lacks_room')} == 1))`,
     summary:
       'The disk of {{ $labels.pod }} is low on space, or lacks room for a copy of the data: {{ $value | humanizePercentage }} is free.',
     advice: CURES.InsiDiskLow,
@@ -39,6 +47,12 @@ export const DISK_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 3,
         atMinute: 10,
         fires: [{ labels: { pod: 'RELEASE-0' }, summary: `${LOW}: 10% is free.` }],
+      },
+      {
+        when: 'a fifth is free, but the node reserves it',
+        series: atReserve(1),
+        atMinute: 10,
+        fires: [{ labels: { pod: 'RELEASE-0' }, summary: `${LOW}: 20% is free.` }],
       },
       { when: 'half is free', series: free(`${5 * GIB}x20`), atMinute: 10, fires: [] },
       {
@@ -62,7 +76,7 @@ export const DISK_ALERTS: readonly AlertRule[] = [
     name: 'InsiDiskFull',
     severity: 'critical',
     for: '1m',
-    expression: `${freeRatio} < 0.05`,
+    expression: `${freeRatio} < 0.05 or (${freeRatio} and on (pod) ${IS_SHORT} and on (pod) ${STORES_NOTHING})`,
     summary: 'The disk of {{ $labels.pod }} is almost full.',
     advice: CURES.InsiDiskFull,
     companions: ['InsiWritesRejected', 'InsiDiskLow', 'InsiDiskFillsUp', 'InsiRestartLoop', 'InsiNodeDown'],
@@ -79,6 +93,13 @@ export const DISK_ALERTS: readonly AlertRule[] = [
           },
         ],
       },
+      {
+        when: 'a fifth is free, but that is too little for the node to store anything',
+        series: atReserve(0),
+        atMinute: 5,
+        fires: [{ labels: { pod: 'RELEASE-0' }, summary: 'The disk of RELEASE-0 is almost full.' }],
+      },
+      { when: 'the node is low on space, but still stores', series: atReserve(1), atMinute: 5, fires: [] },
       { when: 'a tenth is free', series: free(`${GIB}x20`), atMinute: 10, fires: [] },
     ],
   },
@@ -177,7 +198,8 @@ export const DISK_ALERTS: readonly AlertRule[] = [
     for: '0m',
     // The liveness probe restarts a stalled node before a `for` would be over, so this looks at the last five minutes instead.
     expression: `max by (pod) (max_over_time(${ours('insi_disk_stalled_seconds')}[5m])) > 10`,
-    summary: 'The disk of {{ $labels.pod }} did not respond for {{ $value }} s within the last five minutes.',
+    summary:
+      'The disk of {{ $labels.pod }} did not respond for {{ $value | humanize }} s within the last five minutes.',
     advice: CURES.InsiDiskStalled,
     companions: ['InsiQuorumMarginZero', 'InsiNodeDown', 'InsiRestartLoop', 'InsiErrorBudgetFast', 'InsiNodeIsolated'],
     cases: [

@@ -1,5 +1,6 @@
 // Which alert stays silent while another one fires, so that one incident pages once. An alert yields only to one that really fires, so
 // it takes over if the other one is disabled.
+import { FAST_BURN } from './requests.ts'
 import { ours } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 
@@ -17,9 +18,20 @@ const firing = (names: readonly string[]): string =>
 
 const OUTAGE = ['InsiScaledBelowQuorum', 'InsiNoLeader']
 const OUTAGE_OR_DEADLINE = [...OUTAGE, 'InsiStopBlocked']
-const NODE_FAULTS = ['InsiDiskStalled', 'InsiDiskFull', 'InsiNodeQuarantined', 'InsiBootstrapRefused']
+/** These can keep a node from answering the leader. A node with a full disk still answers. */
+const ABSENCES = ['InsiDiskStalled', 'InsiNodeQuarantined', 'InsiBootstrapRefused']
+const NODE_FAULTS = [...ABSENCES, 'InsiDiskFull']
 const FAULTS = [...NODE_FAULTS, 'InsiWritesRejected']
-const ANOTHER_NODE_IS_AWAY = `${ours('insi_raft_peer_active')} == 0 unless on (peer) label_replace(${firing(NODE_FAULTS)}, "peer", "$1", "pod", "(.+)")`
+const UNEXPLAINED_ABSENCE = `${ours('insi_raft_peer_active')} == 0 unless on (peer) label_replace(${firing(ABSENCES)}, "peer", "$1", "pod", "(.+)")`
+const STALLED_SECONDS = ours('insi_disk_stalled_seconds')
+
+const FAULTY_NODES = `max_over_time(${firing(NODE_FAULTS)}[5m]) or min_over_time(${ours('insi_raft_has_leader')}[5m]) == 0`
+/** Looks back only half as long as InsiErrorBudgetFast waits, so that a failover does not fire it. `irate` covers long scrape intervals. */
+function onHealthyNodes(matchers = ''): string {
+  const requests = ours('insi_service_requests_total', matchers)
+  return `sum by (protocol) ((rate(${requests}[1m]) or irate(${requests}[2m])) unless on (pod) (${FAULTY_NODES}))`
+}
+const HEALTHY_NODES_FAIL = `${onHealthyNodes('result="failed"')} / ${onHealthyNodes()} > ${FAST_BURN}`
 
 /** In the order of evaluation: the rows of an alert come before those that yield to it. */
 const PRECEDENCE: readonly Precedence[] = [
@@ -28,15 +40,23 @@ const PRECEDENCE: readonly Precedence[] = [
   { alerts: ['InsiMetricsAbsent', 'InsiStopBlocked', 'InsiWritesRejected'], yieldTo: OUTAGE },
   { alerts: ['InsiNodeQuarantined', 'InsiBootstrapRefused'], yieldTo: OUTAGE_OR_DEADLINE },
   { alerts: ['InsiDiskFull'], yieldTo: [...OUTAGE_OR_DEADLINE, 'InsiWritesRejected'] },
-  { alerts: ['InsiDiskStalled'], yieldTo: OUTAGE_OR_DEADLINE, aftermath: '5m' },
+  // Until its next scrape, a disk that has recovered still seems to hang.
+  { alerts: ['InsiDiskStalled'], yieldTo: OUTAGE_OR_DEADLINE, aftermath: '1m' },
+  { alerts: ['InsiDiskStalled'], yieldTo: OUTAGE_OR_DEADLINE, aftermath: '5m', except: `${STALLED_SECONDS} > 10` },
   { alerts: ['InsiQuorumMarginZero'], yieldTo: OUTAGE_OR_DEADLINE },
-  { alerts: ['InsiQuorumMarginZero'], yieldTo: FAULTS, except: ANOTHER_NODE_IS_AWAY },
+  { alerts: ['InsiQuorumMarginZero'], yieldTo: FAULTS, except: UNEXPLAINED_ABSENCE },
   // A new leader waits up to a minute for a copy of the cache.
   { alerts: ['InsiCacheNoLeader'], yieldTo: [...OUTAGE, 'InsiDiskStalled'], aftermath: '2m' },
   {
     alerts: ['InsiErrorBudgetFast'],
-    yieldTo: [...OUTAGE_OR_DEADLINE, ...FAULTS, 'InsiQuorumMarginZero', 'InsiCacheNoLeader', 'InsiMetricsAbsent'],
+    yieldTo: [...OUTAGE_OR_DEADLINE, 'InsiWritesRejected', 'InsiCacheNoLeader', 'InsiMetricsAbsent'],
     aftermath: '5m',
+  },
+  {
+    alerts: ['InsiErrorBudgetFast'],
+    yieldTo: [...NODE_FAULTS, 'InsiQuorumMarginZero'],
+    aftermath: '5m',
+    except: HEALTHY_NODES_FAIL,
   },
   {
     alerts: [
@@ -51,14 +71,31 @@ const PRECEDENCE: readonly Precedence[] = [
 ]
 
 /** These alerts report an effect. Their summaries also say what is wrong with each node. */
-const EFFECTS = new Set(['InsiNoLeader', 'InsiStopBlocked', 'InsiQuorumMarginZero'])
+const EFFECTS = new Set(['InsiNoLeader', 'InsiStopBlocked', 'InsiQuorumMarginZero', 'InsiErrorBudgetFast'])
 const CAUSES = new Set([...NODE_FAULTS, 'InsiNodeDown', 'InsiNodeIsolated'])
+
+const lastOf = (series: string): string => `max by (pod) (last_over_time(${series}[1h]))`
+/** What is known about nodes that no longer report anything. */
+const LAST_SIGNS: readonly Pick<AlertRule, 'expression' | 'summary'>[] = [
+  {
+    expression: `${lastOf(ours('up'))} unless on (pod) ${ours('up')}`,
+    summary: '{{ $labels.pod }} has disappeared within the last hour.',
+  },
+  {
+    expression: `${lastOf(ours('insi_disk_short'))} == 1 unless on (pod) ${ours('up')} == 1`,
+    summary: 'The disk of {{ $labels.pod }} was almost full when the node last responded.',
+  },
+  {
+    expression: `${lastOf(STALLED_SECONDS)} > 10 unless on (pod) ${ours('up')} == 1`,
+    summary: 'The disk of {{ $labels.pod }} was hanging when the node last responded.',
+  },
+]
 
 const rowsOf = (name: string): Precedence[] => PRECEDENCE.filter(({ alerts }) => alerts.includes(name))
 const rankOf = ({ name }: AlertRule): number => PRECEDENCE.findLastIndex(({ alerts }) => alerts.includes(name))
 
 /** The alerts that can keep this one silent. */
-export const yieldsTo = (name: string): string[] => rowsOf(name).flatMap(({ yieldTo }) => yieldTo)
+export const yieldsTo = (name: string): string[] => [...new Set(rowsOf(name).flatMap(({ yieldTo }) => yieldTo))]
 
 /** Prometheus evaluates a group from top to bottom. In this order, an alert ends in the same moment in which another replaces it. */
 export const inOrderOfPrecedence = (rules: readonly AlertRule[]): AlertRule[] =>
@@ -77,8 +114,7 @@ export function silencesOf({ name, severity }: AlertRule): string[] {
 /** Returns a template that follows the alert's own summary. It repeats the summaries of the causes among `rules` that are present. */
 export function causesOf({ name }: AlertRule, rules: readonly AlertRule[]): string {
   if (!EFFECTS.has(name)) return ''
-  return rules
-    .filter((rule) => CAUSES.has(rule.name))
+  return [...rules.filter((rule) => CAUSES.has(rule.name)), ...LAST_SIGNS]
     .map(({ expression, summary }) => {
       const sentence = summary.replaceAll('$labels', '.Labels').replaceAll('$value', '.Value')
       return `{{ range query \`${expression}\` | sortByLabel "pod" }} ${sentence}{{ end }}`

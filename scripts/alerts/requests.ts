@@ -9,7 +9,7 @@ import type { AlertRule, InputSeries } from './rule.ts'
  * Error ratios at which the alerts fire. The error budget is 0.1% of the requests in a month. FAST_BURN uses it up 14.4 times too
  * fast, SLOW_BURN 6 times.
  */
-const FAST_BURN = 0.0144
+export const FAST_BURN = 0.0144
 const SLOW_BURN = 0.006
 
 /** True if the condition is true for any protocol. */

@@ -6,7 +6,7 @@ import { parse, stringify } from 'yaml'
 import { ALERT_GROUPS } from '../../scripts/chart-alerts.ts'
 import type { Platform } from '../../scripts/chart-alerts.ts'
 import { namedRules, withNames } from './alert-rules.ts'
-import { INCIDENTS, INCIDENT_MINUTES, type Incident, seriesOf } from './incidents.ts'
+import { INCIDENTS, INCIDENT_MINUTES, type Incident, OVERLAPS, seriesOf } from './incidents.ts'
 import { promtool, requirePrometheus } from './prometheus.ts'
 
 const PAGES = 'ALERTS{alertstate="firing",severity="critical"}'
@@ -65,9 +65,9 @@ describe.each(['kubernetes', 'machines'] as const)('on %s', (platform) => {
     expect(await run(platform, test, disabled)).toContain('SUCCESS')
   })
 
-  test('the full disk of one node does not hide that another node is down', async () => {
-    const input_series = seriesOf({ full: [[0, 20]], down: [null, [5, 20]] })
-    const promql_expr_test = [finds(PAGES, ['InsiDiskFull', 'InsiQuorumMarginZero'], 10)]
+  test.each(OVERLAPS)('two alerts page when %s', async (_, faults, pages) => {
+    const input_series = seriesOf(faults)
+    const promql_expr_test = [finds(PAGES, pages, 19)]
     expect(await run(platform, { input_series, promql_expr_test })).toContain('SUCCESS')
   })
 })

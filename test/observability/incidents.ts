@@ -14,12 +14,17 @@ type NodeSpans = readonly (Span | null)[]
 
 interface Faults {
   readonly down?: NodeSpans
+  /** Nodes that are down are no scrape targets, like pods without a machine. */
+  readonly dropsTargets?: boolean
+  readonly isolated?: NodeSpans
   readonly stalled?: NodeSpans
   readonly full?: NodeSpans
   readonly quarantined?: NodeSpans
   readonly leaderless?: Span
   readonly rejecting?: Span
   readonly failing?: Span
+  /** Requests fail only on this node. */
+  readonly failingNode?: number
   readonly cacheWaiting?: Span
   readonly stopWaiting?: Span
   readonly scaledDown?: Span
@@ -48,7 +53,7 @@ const samples = (valueAt: (minute: number) => number | boolean | 'stale'): strin
     .join(' ')
 
 export function seriesOf(faults: Faults): InputSeries[] {
-  const { down = [], failing, full = [], leaderless, quarantined = [], stalled = [] } = faults
+  const { down = [], failing, full = [], isolated = [], leaderless, quarantined = [], stalled = [] } = faults
   const nodes = [0, 1, 2]
   const ofNodes = (name: string, valueAt: (minute: number, node: number) => number | boolean, labels = '') =>
     onNodes(
@@ -61,21 +66,24 @@ export function seriesOf(faults: Faults): InputSeries[] {
   const ofReconciler = (name: string, valueAt: (minute: number) => number | boolean) =>
     onPod(`insi_reconciler_${name}`, 'RELEASE-reconciler-x', samples(valueAt))
   const lastLedSeconds = (at: number): number => 60 * (isIn(leaderless, at) ? (leaderless?.[0] ?? 0) : at)
-  const failures = (at: number): number => 500 * MINUTES.filter((one) => one < at && isIn(failing, one)).length
-  const isActive = (node: number, at: number): boolean => !isIn(down[node], at) && !isIn(quarantined[node], at)
+  const failures = (at: number, node: number): number =>
+    node === (faults.failingNode ?? node) ? 500 * MINUTES.filter((one) => one < at && isIn(failing, one)).length : 0
+  const isActive = (node: number, at: number): boolean =>
+    ![down, isolated, quarantined].some((spans) => isIn(spans[node], at))
   return [
     ...onNodes(
       'up',
-      nodes.map((node) => samples((at) => !isIn(down[node], at))),
+      nodes.map((node) => samples((at) => !isIn(down[node], at) || (faults.dropsTargets === true && 'stale'))),
     ),
     ...ofNodes('insi_build_info', () => 1),
     ...ofNodes('insi_raft_term', () => 3),
     ...ofNodes('insi_raft_members', () => 3, 'role="voter"'),
-    ...ofNodes('insi_raft_has_leader', (at) => !isIn(leaderless, at)),
+    ...ofNodes('insi_raft_has_leader', (at, node) => !isIn(leaderless, at) && !isIn(isolated[node], at)),
     ...ofNodes('insi_raft_quarantined', (at, node) => isIn(quarantined[node], at)),
-    ...ofNodes('insi_disk_stalled_seconds', (at, node) => (isIn(stalled[node], at) ? 30 : 0)),
+    ...ofNodes('insi_disk_stalled_seconds', (at, node) => (isIn(stalled[node], at) ? 30.0001 : 0)),
     ...ofNodes('insi_disk_size_bytes', () => 100),
     ...ofNodes('insi_disk_free_bytes', (at, node) => (isIn(full[node], at) ? 1 : 80)),
+    ...ofNodes('insi_disk_short', (at, node) => isIn(full[node], at)),
     ...ofNodes('insi_disk_writes_rejected', (at) => isIn(faults.rejecting, at)),
     ...ofNodes('insi_backup_protected', (at) => !isIn(faults.unprotected ?? leaderless, at)),
     ...ofNodes('insi_log_archived_timestamp_seconds', lastLedSeconds),
@@ -84,7 +92,7 @@ export function seriesOf(faults: Faults): InputSeries[] {
     ...ofLeader('insi_cache_leader_waiting', (at) => isIn(faults.cacheWaiting, at)),
     ...ofLeader(
       'insi_raft_quorum_margin',
-      (at) => ![down, stalled, full, quarantined].flat().some((span) => isIn(span, at)),
+      (at) => ![down, isolated, stalled, full, quarantined].flat().some((span) => isIn(span, at)),
     ),
     ...[1, 2].flatMap((node) =>
       ofLeader('insi_raft_peer_active', (at) => isActive(node, at), `peer="RELEASE-${node}"`),
@@ -102,6 +110,7 @@ const LATER: Span = [12, END]
 const OUTAGE: Faults = { leaderless: FAULT, failing: FAULT, cacheWaiting: [END, END + 1] }
 const LOST_QUORUM: Faults = { ...OUTAGE, down: [null, FAULT, FAULT] }
 const NO_LEADER = 'No write can succeed: there is no leader, or no node responds.'
+const NO_MARGIN = 'If one more node fails, all writes stop.'
 const stall = (node: number): string =>
   `The disk of RELEASE-${node} did not respond for 30 s within the last five minutes.`
 
@@ -145,7 +154,20 @@ export const INCIDENTS: readonly Incident[] = [
     when: 'a machine dies',
     faults: { down: [null, null, FAULT] },
     pages: { 9: 'InsiQuorumMarginZero', 19: 'InsiQuorumMarginZero' },
-    summary: 'If one more node fails, all writes stop. RELEASE-2 is not responding.',
+    summary: `${NO_MARGIN} RELEASE-2 is not responding.`,
+  },
+  {
+    when: 'a machine dies, and its pod finds no other',
+    faults: { down: [null, null, FAULT], dropsTargets: true },
+    pages: { 9: 'InsiQuorumMarginZero', 19: 'InsiQuorumMarginZero' },
+    summary: `${NO_MARGIN} RELEASE-2 has disappeared within the last hour.`,
+  },
+  {
+    when: 'clients keep using a node that is cut off',
+    faults: { isolated: [null, FAULT], failing: [0, END], failingNode: 1 },
+    pages: { 8: 'InsiErrorBudgetFast', 9: 'InsiQuorumMarginZero', 19: 'InsiQuorumMarginZero' },
+    summary:
+      '25% of the requests in the last hour failed, and requests are still failing. RELEASE-1 is running but does not know who the leader is, although other nodes do.',
   },
   {
     when: 'a machine dies, a rollout waits for it, and the wait ends',
@@ -155,7 +177,7 @@ export const INCIDENTS: readonly Incident[] = [
   },
   {
     when: 'one disk is full',
-    faults: { full: [null, FAULT], failing: FAULT },
+    faults: { full: [null, FAULT], failing: FAULT, failingNode: 1 },
     pages: { 5: 'InsiDiskFull', 19: 'InsiDiskFull' },
   },
   {
@@ -170,8 +192,25 @@ export const INCIDENTS: readonly Incident[] = [
     summary: `${NO_LEADER} The disk of RELEASE-0 is almost full. The disk of RELEASE-1 is almost full.`,
   },
   {
+    when: 'a node cannot start on its full disk',
+    faults: { full: [null, FAULT], down: [null, [START + 1, END]] },
+    pages: { 10: 'InsiQuorumMarginZero', 19: 'InsiQuorumMarginZero' },
+    summary: `${NO_MARGIN} RELEASE-1 is not responding. The disk of RELEASE-1 was almost full when the node last responded.`,
+  },
+  {
+    when: 'a node cannot start on its hanging disk, and the quorum is lost',
+    faults: { leaderless: [2, END], stalled: [null, FAULT], down: [null, [START + 1, END]] },
+    pages: { 19: 'InsiNoLeader' },
+    summary: `${NO_LEADER} RELEASE-1 is not responding. The disk of RELEASE-1 was hanging when the node last responded.`,
+  },
+  {
+    when: 'a disk still hangs after an outage',
+    faults: { leaderless: [2, 12], stalled: [null, FAULT] },
+    pages: { 11: 'InsiNoLeader', 14: 'InsiDiskStalled', 23: 'InsiDiskStalled' },
+  },
+  {
     when: 'one disk hangs',
-    faults: { stalled: [null, FAULT], failing: FAULT, cacheWaiting: [START, START + 1] },
+    faults: { stalled: [null, FAULT], failing: FAULT, failingNode: 1, cacheWaiting: [START, START + 1] },
     pages: { 4: 'InsiDiskStalled', 23: 'InsiDiskStalled' },
   },
   {
@@ -188,7 +227,37 @@ export const INCIDENTS: readonly Incident[] = [
   },
   {
     when: 'a node is quarantined, and then the quorum is lost',
-    faults: { quarantined: [null, FAULT], down: [null, null, LATER], leaderless: LATER, failing: FAULT },
+    faults: {
+      quarantined: [null, FAULT],
+      down: [null, null, LATER],
+      leaderless: LATER,
+      failing: FAULT,
+      failingNode: 1,
+    },
     pages: { 11: 'InsiNodeQuarantined', 13: 'InsiNoLeader', 19: 'InsiNoLeader' },
   },
+]
+
+/** Two incidents that overlap, and the alerts that page together at minute 19. */
+export const OVERLAPS: readonly (readonly [when: string, faults: Faults, pages: readonly string[]])[] = [
+  [
+    'a disk is full, and another node is down',
+    { full: [FAULT], down: [null, LATER] },
+    ['InsiDiskFull', 'InsiQuorumMarginZero'],
+  ],
+  [
+    'a disk is full, and its node is cut off',
+    { full: [null, FAULT], isolated: [null, LATER] },
+    ['InsiDiskFull', 'InsiQuorumMarginZero'],
+  ],
+  [
+    'a disk is full, and requests fail on the other nodes',
+    { full: [null, FAULT], failing: LATER },
+    ['InsiDiskFull', 'InsiErrorBudgetFast'],
+  ],
+  [
+    'a node is down, and requests fail on the other nodes',
+    { down: [null, FAULT], failing: LATER },
+    ['InsiQuorumMarginZero', 'InsiErrorBudgetFast'],
+  ],
 ]
