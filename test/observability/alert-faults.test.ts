@@ -7,7 +7,7 @@ import { must } from '../../src/base/assert.ts'
 import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../../src/state/meta-records.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
-import { FaultCluster, type Fault, type Outcome } from './fault-cluster.ts'
+import { FaultCluster, type Fault, type Outcome, longWithoutMargin } from './fault-cluster.ts'
 import { requirePrometheus } from './prometheus.ts'
 import { shortened } from './shortened-rules.ts'
 import { LoopDisk } from '../support/nodes/loop-disk.ts'
@@ -19,8 +19,6 @@ const START_TIMEOUT_MS = 90_000
 const FAULT_TIMEOUT_MS = 180_000
 const NEXT_VERSION = '0.2.999'
 const QUOTA_BYTES = 100_000
-/** Longer than InsiQuorumMarginZero waits. */
-const LONG_WITHOUT_MARGIN = shortened('max(max_over_time(insi_raft_quorum_margin[7m])) == 0', FACTOR)
 
 const outcomes: Outcome[] = []
 let faults: FaultCluster
@@ -114,7 +112,7 @@ test(
     suffer({
       name: 'the disk of one node hangs',
       alerts: { InsiDiskStalled: 'insi-2' },
-      until: LONG_WITHOUT_MARGIN,
+      until: longWithoutMargin(FACTOR),
       unused: ['insi-2'],
       inject: () => must(disk, 'it is mounted').freeze(),
       cure: async () => disk?.thaw(),
@@ -142,7 +140,7 @@ test(
     await suffer({
       name: 'the state of one node differs',
       alerts: { InsiNodeQuarantined: 'insi-1' },
-      until: LONG_WITHOUT_MARGIN,
+      until: longWithoutMargin(FACTOR),
       unused: ['insi-1'],
       inject: async () => {
         await faults.cluster.end('insi-1', 'SIGTERM')

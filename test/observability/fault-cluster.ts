@@ -18,6 +18,10 @@ const FIRING_TIMEOUT_MS = 120_000
 const MOST_PAGES_AT_ONCE =
   'max_over_time(count(group by (alertname) (ALERTS{alertstate="firing",severity="critical"}))[10m:1s] offset 1s) or vector(0)'
 
+/** PromQL that has a result once the margin has been 0 for longer than InsiQuorumMarginZero waits. */
+export const longWithoutMargin = (factor: number): string =>
+  shortened('max(max_over_time(insi_raft_quorum_margin[7m])) == 0', factor)
+
 const execute = promisify(execFile)
 const companionsOf = new Map(
   Object.values(ALERT_GROUPS)
@@ -49,18 +53,20 @@ export interface Outcome {
 export class FaultCluster {
   readonly cluster: ProcessCluster
   readonly network: CutNetwork
+  readonly #watchesDiskSpace: boolean
   readonly #stopping = new AbortController()
   #prometheus: Prometheus | undefined
   #unused: readonly string[] = []
   #load: Promise<void> = Promise.resolve()
 
-  private constructor(cluster: ProcessCluster, network: CutNetwork) {
+  private constructor(cluster: ProcessCluster, network: CutNetwork, watchesDiskSpace: boolean) {
     this.cluster = cluster
     this.network = network
+    this.#watchesDiskSpace = watchesDiskSpace
   }
 
-  /** Prepares the cluster and its network, but does not start the nodes. */
-  static async create(): Promise<FaultCluster> {
+  /** Prepares the cluster and its network, but does not start the nodes. With `watchesDiskSpace`, each node needs its own disk. */
+  static async create({ watchesDiskSpace = false } = {}): Promise<FaultCluster> {
     const network = await CutNetwork.start(NODE_IDS)
     const cluster = await ProcessCluster.create({
       nodeCount: NODE_IDS.length,
@@ -69,7 +75,7 @@ export class FaultCluster {
       render: (layout) => render(layout, network),
     })
     for (const { id, raftPort } of cluster.layout.nodes) network.setTarget(id, raftPort)
-    return new FaultCluster(cluster, network)
+    return new FaultCluster(cluster, network, watchesDiskSpace)
   }
 
   async start(): Promise<void> {
@@ -103,7 +109,7 @@ export class FaultCluster {
 
   /** Returns the firing alerts, each with the pod or resource in its labels. */
   async firing(): Promise<{ readonly name: string; readonly about: string | null }[]> {
-    const alerts = (await this.#prometheus?.firing()) ?? []
+    const alerts = (await this.#prometheus?.firing(this.#watchesDiskSpace ? [] : undefined)) ?? []
     return alerts.map(({ labels }) => ({
       name: labels['alertname'] ?? '',
       about: labels['pod'] ?? labels['resource'] ?? null,

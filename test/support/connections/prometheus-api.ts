@@ -96,12 +96,10 @@ export class PrometheusApi {
     return (await this.get<{ alerts: FiringAlert[] }>('alerts')).alerts
   }
 
-  /** Returns the firing alerts, except those about the free disk space of the machine that runs the tests. */
-  async firing(): Promise<FiringAlert[]> {
+  /** Returns the firing alerts. By default, it ignores those about the free disk space of the machine that runs the tests. */
+  async firing(ignored = DISK_SPACE_ALERTS): Promise<FiringAlert[]> {
     const found = await this.alerts()
-    return found.filter(
-      ({ labels, state }) => state === 'firing' && !DISK_SPACE_ALERTS.includes(labels['alertname'] ?? ''),
-    )
+    return found.filter(({ labels, state }) => state === 'firing' && !ignored.includes(labels['alertname'] ?? ''))
   }
 
   async rules(): Promise<RuleState[]> {
