@@ -95,14 +95,17 @@ test(
 
 test(
   'the network of one node is cut',
-  () =>
-    suffer({
+  async () => {
+    // A new Prometheus, because the previous outage would raise InsiErrorBudgetSlow during a later fault.
+    await faults.watch(FACTOR)
+    await suffer({
       name: 'the raft network of one node is cut',
       alerts: { InsiNodeIsolated: 'insi-2', InsiQuorumMarginZero: null },
       unused: ['insi-2'],
       inject: () => faults.network.cut('insi-2', faults.cluster.process('insi-2')?.pid ?? 0),
       cure: async () => faults.network.mend(),
-    }),
+    })
+  },
   FAULT_TIMEOUT_MS,
 )
 
