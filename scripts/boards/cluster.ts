@@ -3,7 +3,7 @@ import { HTTP, PROTOCOLS, REDIS, serviceLatencies } from '../alerts/records.ts'
 import { graph, table, timeline } from './board.ts'
 import type { Board, Panel } from './board.ts'
 import { OVERVIEW } from './overview.ts'
-import { cluster, hitRatio, quantile, rate, recently } from './promql.ts'
+import { cluster, freeShares, hitRatio, quantile, rate, recently } from './promql.ts'
 import { RECONCILER } from './reconciler.ts'
 import { NODE_STATE, ofPeers } from './states.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES } from './variables.ts'
@@ -57,7 +57,7 @@ const MEMBERS: readonly Panel[] = [
       '',
     ],
     [`max by (pod) (${cluster('process_start_time_seconds')}) * 1000`, ''],
-    [`max by (pod) (${cluster('insi_disk_free_bytes')} / ${cluster('insi_disk_size_bytes')})`, ''],
+    [`max by (pod) (${freeShares()})`, ''],
     [NODE_STATE.expression, ''],
   ),
 ]
@@ -89,7 +89,8 @@ const REPLICATION: readonly Panel[] = [
     12,
     'Writes by outcome',
     {
-      description: 'All nodes. In normal operation, there is only `applied`.',
+      description:
+        'All nodes. In normal operation, there is only `applied`, which includes writes that a quota or full disks have rejected.',
       unit: 'wps',
       min: 0,
       isStacked: true,

@@ -2,7 +2,7 @@
 import { HTTP, REDIS } from '../alerts/records.ts'
 import { STRIP_HEIGHT, graph, stat } from './board.ts'
 import type { Board, Panel } from './board.ts'
-import { nodes, quantile, rate, recently, whileScraped } from './promql.ts'
+import { freeShares, nodes, quantile, rate, recently, whileScraped } from './promql.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES, NODE_VARIABLE } from './variables.ts'
 
 const LATENCIES = nodes(...HTTP.latencies)
@@ -52,7 +52,7 @@ const NOW: readonly Panel[] = [
     4,
     'Free disk',
     {
-      description: 'Free space on the fullest disk.',
+      description: 'Free space on the fullest disk, or 0 if only its reserve is left.',
       unit: 'percentunit',
       height: STRIP_HEIGHT,
       thresholds: [
@@ -61,7 +61,7 @@ const NOW: readonly Panel[] = [
         [0.15, 'green'],
       ],
     },
-    [`min(${nodes('insi_disk_free_bytes')} / ${nodes('insi_disk_size_bytes')})`, 'free'],
+    [`min(${freeShares(nodes)})`, 'free'],
   ),
   stat(
     4,

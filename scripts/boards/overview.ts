@@ -3,7 +3,7 @@ import { PROTOCOLS, availability, serviceLatencies, serviceRequests } from '../a
 import type { Protocol } from '../alerts/records.ts'
 import { STRIP_HEIGHT, alertList, stat, table } from './board.ts'
 import type { Panel, PanelOptions, QueryWords, Thresholds } from './board.ts'
-import { cluster, named, quantile, rate, whileScraped } from './promql.ts'
+import { cluster, freeShares, named, quantile, rate, whileScraped } from './promql.ts'
 import { PROTECTION, SERVING } from './states.ts'
 
 const DAY_SECONDS = 86_400
@@ -118,9 +118,9 @@ const SERVICE: readonly Panel[] = [
 const RESTORABLE = cluster('insi_backup_restorable_timestamp_seconds')
 const CERTIFICATE = cluster('insi_tls_certificate_not_after_timestamp_seconds')
 const CONNECTIONS = cluster('insi_http_connections', 'listener!="raft"')
-const [FREE, SIZE] = [cluster('insi_disk_free_bytes'), cluster('insi_disk_size_bytes')]
+const lastKnown = (name: string): string => `last_over_time(${cluster(name)}[1d])`
 /** A node may be down because its disk is full. */
-const FREE_SHARES = `${FREE} / ${SIZE} or on (pod) (last_over_time(${FREE}[1d]) / last_over_time(${SIZE}[1d]) and ${cluster('up')} == 0)`
+const FREE_SHARES = `(${freeShares()}) or on (pod) ((${freeShares(lastKnown)}) and ${cluster('up')} == 0)`
 
 const RESERVES: readonly Panel[] = [
   tile(
@@ -169,7 +169,8 @@ const RESERVES: readonly Panel[] = [
   tile(
     'Disk used',
     {
-      description: 'On the fullest disk. For a node that is down, the last known value is used.',
+      description:
+        'On the fullest disk, or 100% if only its reserve is left. For a node that is down, the last known value is used.',
       unit: 'percentunit',
       decimals: 0,
       thresholds: worseFrom(0.85, 0.95),
@@ -251,7 +252,7 @@ const CAUSES: readonly Panel[] = [
       },
     },
     [`sort_desc(${named(DATA)})`, ''],
-    [`${named(DATA)} / scalar(min(${SIZE}))`, ''],
+    [`${named(DATA)} / scalar(min(${cluster('insi_disk_size_bytes')}))`, ''],
   ),
   alertList(8, 'Alerts', { description: 'Firing and pending alerts in this namespace.', height: LIST_HEIGHT }),
 ]

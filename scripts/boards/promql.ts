@@ -40,3 +40,7 @@ export const named = (expression: string): string => `${expression} * on (entity
 /** A rate outlasts its series by the length of its window. This ends it as soon as none of the nodes reports. */
 export const whileScraped = (expression: string, select = cluster): string =>
   `(${expression}) and on () ${select('insi_build_info')}`
+
+/** The free share of each disk. It is 0 once only the reserve is left, which can be much of a small disk. */
+export const freeShares = (select = cluster): string =>
+  `(${select('insi_disk_short')} == 1) * 0 or ${select('insi_disk_free_bytes')} / ${select('insi_disk_size_bytes')}`

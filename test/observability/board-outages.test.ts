@@ -105,7 +105,18 @@ const CASES = [
     shown: { labels: '{}', value: 1 },
   },
   {
-    when: 'that node is back with a larger disk',
+    when: 'only the reserve of a small disk is free',
+    title: 'Disk used',
+    series: {
+      [of('insi_disk_free_bytes', 0)]: '3 3',
+      [of('insi_disk_size_bytes', 0)]: '8 8',
+      [of('insi_disk_short', 0)]: '1 1',
+      [of('insi_build_info', 0)]: '1 1',
+    },
+    shown: { labels: '{}', value: 1 },
+  },
+  {
+    when: 'a node is back with a larger disk',
     title: 'Disk used',
     series: {
       [of('up', 0, ',instance="old"')]: '1 0',
