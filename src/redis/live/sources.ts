@@ -151,8 +151,7 @@ class SharedReads {
       let from = position
       let hasAnchor = true
       let hasGap = wasRemoved
-      // A page that has seen no stream has no mark to compare. This comes before the read, so that later entries do not count.
-      const peakLength = position.startsWith('0-0/0;') ? this.#peakLengthOf(key) : 0
+      const { appliedIndex } = this.#deps.reader
       for (;;) {
         const range = { position: from, countMax, hasAnchor }
         const found = await this.#readRange(key, rangeFrom(key, range), signal)
@@ -165,7 +164,11 @@ class SharedReads {
           countMax = Math.ceil(countMax / 8)
           continue
         }
-        hasGap ||= step.hasGap || peakLength > (found?.facts?.['entries-added'] ?? 0)
+        hasGap ||= step.hasGap
+        const addedCount = found?.facts?.['entries-added'] ?? 0
+        // A page that has seen no stream has no mark to compare. Only after the read does this node know of all earlier deletions.
+        if (addedCount > 0 && position.startsWith('0-0/0;'))
+          hasGap ||= this.#peakLengthOf(key, appliedIndex) > addedCount
         from = step.position
         if (step.startsOver) continue
         if (sizeBytes < LIVE_RESULT_BYTES_MAX / 4) countMax = Math.min(2 * countMax, ENTRIES_PER_READ_MAX)
@@ -176,10 +179,10 @@ class SharedReads {
     }
   }
 
-  #peakLengthOf(key: Buffer): number {
+  #peakLengthOf(key: Buffer, untilRevision: number): number {
     const { entityId } = this.#caller
     const database = this.#deps.reader.databaseOf(entityId, this.#db)
-    return this.#deps.services.watches.peakLengthOf(entityId, database.space, storedKeyOf(database, key))
+    return this.#deps.services.watches.peakLengthOf(entityId, database.space, storedKeyOf(database, key), untilRevision)
   }
 
   /** Resolves with the text of an error, or with null if the range is too large. */

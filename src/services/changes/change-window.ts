@@ -218,8 +218,8 @@ export class ChangeWindow {
     return this.#entities.get(entityId)?.revisions
   }
 
-  /** The most entries that a stream under this key is known to have had since the key may last have been missing. */
-  peakLengthOf(entityId: EntityId, space: Space, key: Buffer): number {
+  /** The greatest known length of a stream under this key, from the last time that it may have been missing up to `untilRevision`. */
+  peakLengthOf(entityId: EntityId, space: Space, key: Buffer, untilRevision: number): number {
     const revisions = this.revisions(entityId) ?? new Fifo()
     let length = 0
     for (let position = revisions.endPosition - 1; position >= revisions.firstPosition; position--) {
@@ -230,7 +230,7 @@ export class ChangeWindow {
       )
       if (change === undefined) continue
       if (change.type !== 'stream' || change.memberCount === 0 || change.expiresAtMs !== 0) break
-      length = Math.max(length, change.memberCount)
+      if (recorded.revision <= untilRevision) length = Math.max(length, change.memberCount)
     }
     return length
   }

@@ -9,6 +9,7 @@ import type { RedisCommand } from '../../../src/client/redis.ts'
 import { LIVE_RESULT_BYTES_MAX } from '../../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
 import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
+import type { LivePart } from '../../../src/services/changes/live-pages.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { HAS_ALL_CASES } from '../../support/run-count.ts'
@@ -509,6 +510,33 @@ describe('a stream', () => {
       expect(second.results()).toMatchObject([{ gap }])
     },
   )
+
+  test.each<[string, RedisCommand[], number]>([
+    ['is still missing', [], 0],
+    ['has been created', filled([7]), 1],
+  ])('that %s has no gap on a node that learns late of an earlier deletion', async (_name, changes, searchCount) => {
+    const { services } = node
+    const caller = await services.authenticator.authenticate(token)
+    const commands = [['XREAD', 'STREAMS', 's', '$'].map((word) => Buffer.from(word))]
+    const [parts] = await liveCommandsOf(node.connectionDeps, caller, { commands, db: 0, isRaw: false, since: '' })
+    const { source } = (parts as LivePart[])[0]!
+    const { progress } = await source.read('$', ending.signal, false)
+    await add(1, 5)
+    const { peakLengthOf } = services.watches
+    let count = 0
+    services.watches.peakLengthOf = (...args) => ((count += 1), peakLengthOf(...args))
+    // These writes are applied after the read has begun, as on a follower that is behind.
+    const enter = services.lines.enter.bind(services.lines)
+    services.lines.enter = async (...args) => {
+      services.lines.enter = enter
+      for (const command of [DEL, ...changes]) await insi.redis(command)
+      return enter(...args)
+    }
+    const { json } = await source.read(progress!.position, ending.signal, false)
+    services.watches.peakLengthOf = peakLengthOf
+    expect(JSON.parse(`{${String(json)}`)).toMatchObject({ result: { entries: changes.map(() => ({})), gap: false } })
+    expect(count).toBe(searchCount)
+  })
 
   test('continues after a position from version 0.3.0', async () => {
     await add(1, 3)
