@@ -109,7 +109,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     expression: `${BURNING_SLOWLY} unless max(${REPLICAS}) == 0`,
     expressionOnMachines: BURNING_SLOWLY,
     summary:
-      '{{ $value | humanizePercentage }} of the requests or of the time in the last six hours was lost to failures.',
+      'Failed requests or downtime reduced availability by {{ $value | humanizePercentage }} over the last six hours.',
     advice:
       'At this rate, the monthly error budget will be used up in five days. The logs contain the error of each request.',
     companions: ['InsiErrorBudgetFast', 'InsiNoLeader', 'InsiOverloaded'],
@@ -120,7 +120,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         pendingAtMinute: 12,
         atMinute: 120,
         fires: [
-          { labels: {}, summary: '1% of the requests or of the time in the last six hours was lost to failures.' },
+          { labels: {}, summary: 'Failed requests or downtime reduced availability by 1% over the last six hours.' },
         ],
       },
       {
@@ -128,7 +128,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         series: commands(growing(990, 40), growing(10, 40)),
         atMinute: 30,
         fires: [
-          { labels: {}, summary: '1% of the requests or of the time in the last six hours was lost to failures.' },
+          { labels: {}, summary: 'Failed requests or downtime reduced availability by 1% over the last six hours.' },
         ],
       },
       {
@@ -142,7 +142,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         series: onNodes('insi_raft_has_leader', [`1 1 stale ${lasting('_', 17)} 1x20`]),
         atMinute: 30,
         fires: [
-          { labels: {}, summary: '5% of the requests or of the time in the last six hours was lost to failures.' },
+          { labels: {}, summary: 'Failed requests or downtime reduced availability by 5% over the last six hours.' },
         ],
       },
       {
@@ -276,7 +276,8 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     severity: 'critical',
     for: '3m',
     expression: refused('disk|memory|events|subscribers', '2m'),
-    summary: 'Requests of {{ $labels.tenant }} are refused, because it has reached a quota ({{ $labels.reason }}).',
+    summary:
+      'Requests of {{ $labels.tenant }} are refused, because they would exceed its quota ({{ $labels.reason }}).',
     advice: CURES.InsiQuotaReached,
     companions: ['InsiQuotaNear'],
     cases: [
@@ -288,7 +289,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
         fires: [
           {
             labels: { tenant: 'shop', reason: 'disk' },
-            summary: 'Requests of shop are refused, because it has reached a quota (disk).',
+            summary: 'Requests of shop are refused, because they would exceed its quota (disk).',
           },
         ],
       },

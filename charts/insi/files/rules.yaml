@@ -55,7 +55,7 @@ groups:
           namespace: NAMESPACE
           release: RELEASE
         annotations:
-          summary: Requests of {{ $labels.tenant }} are refused, because it has reached a quota ({{ $labels.reason }}).
+          summary: Requests of {{ $labels.tenant }} are refused, because they would exceed its quota ({{ $labels.reason }}).
           description: Raise the quota, or let the application use less. The log and `insic --root top` show its size, and the command or chart value that raises it.
           runbook: docs/runbooks/InsiQuotaReached.md
       - alert: InsiTwoLeaders
@@ -404,7 +404,7 @@ groups:
           namespace: NAMESPACE
           release: RELEASE
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the requests or of the time in the last six hours was lost to failures.'
+          summary: Failed requests or downtime reduced availability by {{ $value | humanizePercentage }} over the last six hours.
           description: At this rate, the monthly error budget will be used up in five days. The logs contain the error of each request.
           runbook: docs/runbooks/InsiErrorBudgetSlow.md
       - alert: InsiLatencyHigh
