@@ -45,6 +45,8 @@ test(
       timeoutMs: 280_000,
       pollMs: 1_000,
     })
+    // After so many refusals, Kubernetes would wait for minutes before it creates that pod.
+    await release.kubectl('rollout', 'restart', 'deployment/insi-reconciler')
     await release.settled(3)
   },
   TIMEOUT_MS,
