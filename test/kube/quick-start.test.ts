@@ -57,8 +57,7 @@ test(
   'the commands for an upgrade replace the image and roll it back',
   async () => {
     await older.create(...imageValues(previousImage()))
-    const [, upgrade = ''] = documentedCommands('Upgrade and change options', older.namespace)
-    const [forth = '', back = ''] = upgrade.split(/^(?=helm rollback)/m)
+    const [, forth = '', back = ''] = documentedCommands('Upgrade and change options', older.namespace)
     const images = (): Promise<string[]> =>
       Promise.all(pods(3).map((pod) => older.field(`pod/${pod}`, '.spec.containers[0].image')))
     await bash(forth.replace(/image\.tag=\S+/, imageValues(IMAGE).join()))
