@@ -40,7 +40,7 @@ export interface CacheListener extends ChangeListener {
 }
 
 /** The entries that a read uses. Without `keys`, any of the entity. */
-export interface CacheRead {
+interface CacheRead {
   readonly entityId: EntityId
   readonly keys?: readonly Uint8Array[] | undefined
 }

@@ -80,9 +80,9 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   return app
 }
 
-const handle: Middleware = async (ctx) => {
+const handle: Middleware = (ctx) => {
   ctx.state.trace?.enter('parse')
   const { endpoint } = ctx.state
   if (endpoint?.route.stream === true) checkIgnored(ctx, queryFields(ctx.req), endpoint.route)
-  await endpoint?.handle(ctx)
+  return Promise.resolve(endpoint?.handle(ctx))
 }

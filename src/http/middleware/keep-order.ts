@@ -14,9 +14,9 @@ interface Turn {
 
 /** A write waits for all earlier requests, and a read only for earlier writes. */
 export function keepOrder(): Middleware {
-  const lines = new WeakMap<Socket, Set<Turn>>()
-  const newLine = (socket: Socket): Set<Turn> => {
-    const line = new Set<Turn>()
+  const lines = new WeakMap<Socket, Turn[]>()
+  const newLine = (socket: Socket): Turn[] => {
+    const line: Turn[] = []
     lines.set(socket, line)
     // Abort waiting requests, because their memory is no longer counted once the socket closes.
     socket.once('close', () => line.forEach(({ begin }) => begin?.()))
@@ -27,8 +27,8 @@ export function keepOrder(): Middleware {
     const route = ctx.state.endpoint?.route
     const line = lines.get(socket) ?? newLine(socket)
     const turn: Turn = { isWrite: route?.kind === 'write', isStream: route?.stream === true, begin: null }
-    const mustWait = line.size > 0 && [...line].some((one) => !one.isStream && (turn.isWrite || one.isWrite))
-    line.add(turn)
+    const mustWait = line.some((one) => !one.isStream && (turn.isWrite || one.isWrite))
+    line.push(turn)
     try {
       if (mustWait) {
         await new Promise<void>((begin) => (turn.begin = begin))
@@ -36,13 +36,14 @@ export function keepOrder(): Middleware {
       }
       await next()
     } finally {
-      line.delete(turn)
+      if (line[0] === turn) line.shift()
+      else line.splice(line.indexOf(turn), 1)
       beginNext(line)
     }
   }
 }
 
-function beginNext(line: ReadonlySet<Turn>): void {
+function beginNext(line: readonly Turn[]): void {
   let isFirst = true
   for (const turn of line) {
     if (isFirst || !turn.isWrite) {

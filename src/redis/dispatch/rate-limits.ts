@@ -30,8 +30,8 @@ export function admit(
     if (rules.keyLimiter === 'data') dataCount += count
     else if (rules.keyLimiter === 'events') eventCount += count
   }
-  if (addresses.isOff) return charge(connection, dataCount, eventCount)
-  return admitAddress(connection, requests).then(() => charge(connection, dataCount, eventCount))
+  const admitted = addresses.isOff ? undefined : admitAddress(connection, requests)
+  return admitted?.then(() => charge(connection, dataCount, eventCount)) ?? charge(connection, dataCount, eventCount)
 }
 
 /** The same for numbers of operations. */
@@ -53,13 +53,22 @@ export function hasZeroRate(connection: RedisConnection): boolean {
   return ratePerSecondOf(connection) === 0 || deps.reader.entity(caller.entityId)?.limits.eventRequestsPerSecond === 0
 }
 
-async function admitAddress(connection: RedisConnection, requests: readonly Request[]): Promise<void> {
+function admitAddress(connection: RedisConnection, requests: readonly Request[]): Promise<void> | undefined {
   const isRoot = (): boolean => connection.caller.kind === 'root'
-  for (const { rules } of requests) {
-    const ask = (): RateVerdict =>
-      rules && connection.deps.services.admission.limitAddress(rules, connection.address, isRoot)
-    for (let denial = ask(); denial !== null; denial = ask()) await wait(connection, denial)
+  let at = 0
+  const nextDenial = (): RateVerdict => {
+    for (; at < requests.length; at += 1) {
+      const rules = requests[at]?.rules
+      const denial = rules && connection.deps.services.admission.limitAddress(rules, connection.address, isRoot)
+      if (denial) return denial
+    }
+    return null
   }
+  const waitFrom = async (first: RateVerdict): Promise<void> => {
+    for (let denial = first; denial !== null; denial = nextDenial()) await wait(connection, denial)
+  }
+  const denial = nextDenial()
+  return denial === null ? undefined : waitFrom(denial)
 }
 
 function take(connection: RedisConnection, rateClass: RateClass, count: number): Promise<void> | undefined {

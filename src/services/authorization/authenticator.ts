@@ -305,7 +305,7 @@ export class Authenticator {
   #lookUp({ kind, keyUuid }: TokenContent): ResolvedApiKey | undefined {
     const key = this.#deps.reader.key(keyUuid)
     if (key === undefined || key.kind !== kind) return undefined
-    if (isExpired(key.expiresAtMs, this.#deps.clock.nowMs())) return undefined
+    if (key.expiresAtMs !== 0 && isExpired(key.expiresAtMs, this.#deps.clock.nowMs())) return undefined
     const entity = this.#deps.reader.entity(key.entityId)
     return entity?.status === 'active' ? { key, entity } : undefined
   }

@@ -1,7 +1,7 @@
 // Makes a read wait until it may access the state of this node.
 import type { Clock } from '../../base/clock.ts'
 import { currentTrace } from '../../base/request-trace.ts'
-import type { CacheGroup, CacheRead } from '../../cache/cache-group.ts'
+import type { CacheGroup } from '../../cache/cache-group.ts'
 import { ForwardedReads } from '../../cache/forwarded-reads.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Consistency } from '../../contract/route.ts'
@@ -182,11 +182,15 @@ export class ReadGate {
     spaces: readonly Space[] = ['value'],
     keys?: readonly Uint8Array[],
   ): Promise<void> {
-    const { replicator } = this.#deps
+    const { cacheGroup, replicator } = this.#deps
     if (consistency === 'local' && !replicator.isRepairing) return
     const trace = currentTrace()
     trace?.enter('barrier')
-    await this.#barrier(spaces, { entityId: caller.entityId, keys })
+    const usesCache = spaces.includes('cache')
+    // The leader's copy of the cache also proves that there is no later leader.
+    if (!usesCache || spaces.length > 1 || !cacheGroup.isLeading) await replicator.readBarrier()
+    if (usesCache && !(await cacheGroup.readBarrier({ entityId: caller.entityId, keys })))
+      await replicator.readBarrier()
     trace?.enter('read')
     // The key was looked up before the barrier. On a follower, its deletion may have been applied during the barrier.
     this.requireAccess(caller)
@@ -219,13 +223,5 @@ export class ReadGate {
   #isCurrent({ entityId }: Caller, keys: readonly Uint8Array[]): boolean {
     const { cacheGroup, replicator } = this.#deps
     return !replicator.isRepairing && cacheGroup.isCurrent(entityId, keys)
-  }
-
-  async #barrier(spaces: readonly Space[], read: CacheRead): Promise<void> {
-    const { cacheGroup, replicator } = this.#deps
-    const isOnlyCache = spaces.length === 1 && spaces[0] === 'cache'
-    // The leader's copy of the cache also proves that there is no later leader.
-    if (!isOnlyCache || !cacheGroup.isLeading) await replicator.readBarrier()
-    if (spaces.includes('cache') && !(await cacheGroup.readBarrier(read))) await replicator.readBarrier()
   }
 }
