@@ -13,7 +13,7 @@ import { ConfigError } from './faults.ts'
 import type { Fault } from './faults.ts'
 import { readFileValues } from './file-values.ts'
 import type { RawConfig } from './file-values.ts'
-import { oddCharactersIn } from './odd-characters.ts'
+import { leftoversIn, oddCharactersIn } from './odd-characters.ts'
 import {
   SECRET_VARIABLES,
   applyEnvironment,
@@ -91,7 +91,7 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
   checkDraft(draft, { nodeId, oneMachine, hasCluster: isExisting }, faults, warnings)
   checkKeyStrength(draft, keys, faults, warnings)
   const odd = oddCharactersIn(text, faults)
-  if (faults.length > 0) throw new ConfigError(options.path, [...odd, ...faults])
+  if (faults.length > 0) throw new ConfigError(options.path, [...leftoversIn(text), ...odd, ...faults])
   for (const { location, message } of odd) {
     // It may be part of a secret, which must not change.
     const [finding] = message.split('. ')

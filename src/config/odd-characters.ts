@@ -1,4 +1,4 @@
-// Finds characters that are invisible or look like others, as text from a web page or a word processor has them.
+// Finds characters that are invisible or look like others, as text from a web page or a word processor has them, and other remains of copying.
 import type { Fault } from './faults.ts'
 
 /** A file that is not text would have thousands. */
@@ -45,4 +45,20 @@ export function oddCharactersIn(text: string, faults: readonly Fault[]): OddChar
     if (found.push({ location, message: `there is ${name} (U+${code}) here. ${advice}` }) === FOUND_MAX) break
   }
   return found
+}
+
+const LEFTOVERS: readonly (readonly [pattern: RegExp, message: string])[] = [
+  [/(?:```|~~~)(?<=^\s*...)/, 'this line is a Markdown code fence. Remove it'],
+  [/\r(?!$)/, 'this line ends with a carriage return (CR) alone. Save the file with LF or CRLF line endings'],
+]
+
+/** Likely causes of the errors in an invalid file. In a valid one, they can be part of a value. */
+export function leftoversIn(text: string): Fault[] {
+  const found = text.split('\n').flatMap((line, at) =>
+    LEFTOVERS.flatMap(([pattern, message]): Fault[] => {
+      const column = line.search(pattern) + 1
+      return column === 0 ? [] : [{ location: { type: 'file', line: at + 1, column }, message }]
+    }),
+  )
+  return found.slice(0, FOUND_MAX)
 }

@@ -2,7 +2,7 @@
 import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml'
 import type { Document, Node, Pair } from 'yaml'
 import type { Fault, Location } from './faults.ts'
-import { oddCharactersIn } from './odd-characters.ts'
+import { leftoversIn, oddCharactersIn } from './odd-characters.ts'
 
 export interface SourceMap {
   readonly type: 'map'
@@ -51,7 +51,7 @@ export function readSource(text: string): { readonly root: SourceNode | null; re
       const reason = isAddress ? UNQUOTED_ADDRESS : (SYNTAX_FAULTS[code] ?? 'this is not valid YAML')
       return { location: fileLocation(line, col), message: `config file is unmarshallable: ${reason}` }
     })
-    return { root: null, faults: [...oddCharactersIn(text, faults), ...faults] }
+    return { root: null, faults: [...leftoversIn(text), ...oddCharactersIn(text, faults), ...faults] }
   }
   const faults: Fault[] = []
   const reader: Reader = { document, lineCounter, faults }

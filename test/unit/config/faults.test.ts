@@ -279,6 +279,22 @@ describe('characters that are invisible or look like others', () => {
 })
 
 describe('text that is not valid YAML', () => {
+  const file = singleNodeFile(SECRET_LINE)
+  test.each([
+    [`\`\`\`yaml\n${file}\`\`\`\n`, '1:1 this line is a Markdown code fence'],
+    [`${file}\`\`\``, '7:1 this line is a Markdown code fence'],
+    [`  ~~~\r\n${file}`, '1:3 this line is a Markdown code fence'],
+    [file.replaceAll('\n', '\r'), '1:60 this line ends with a carriage return'],
+    [`# Insi\n${file}`.replaceAll('\n', '\r'), '1:7 this line ends with a carriage return'],
+  ])('the cause is named for %j', (text, fault) => {
+    expect(faultsOf(text)).toContainEqual(expect.stringContaining(fault))
+    expect(errorOf(text).message).not.toContain(STRONG_SECRET)
+  })
+
+  test('CRLF is not blamed', () => {
+    expect(errorOf('a: 1\r\na: 2\r\n').message).not.toContain('carriage return')
+  })
+
   test.each([
     ['a: b: c', '1:4'],
     ['a: 1\na: 2', '2:1'],
