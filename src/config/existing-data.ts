@@ -1,5 +1,5 @@
 // Whether a cluster existed before this start. What its data depends on must keep working.
-import { statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import path from 'node:path'
 
 interface DataPaths {
@@ -16,6 +16,18 @@ export function hasCluster({ identityMarkerFile, insiHome, nodeIds }: DataPaths)
   const own = nodeIds.flatMap((nodeId) => [`${nodeId}/identity.json`, `${nodeId}.cluster-id`])
   const files = own.map((name) => path.join(insiHome, name))
   return (identityMarkerFile === null ? files : [...files, identityMarkerFile]).some(hasContent)
+}
+
+/** The data directories in `insiHome` that belong to none of `nodeIds`. */
+export function unlistedDirectories(insiHome: string, nodeIds: readonly string[]): string[] {
+  try {
+    return readdirSync(insiHome)
+      .filter((name) => !nodeIds.includes(name))
+      .map((name) => path.resolve(insiHome, name))
+      .filter((directory) => hasContent(path.join(directory, 'identity.json')))
+  } catch {
+    return []
+  }
 }
 
 function hasContent(file: string): boolean {

@@ -17,6 +17,7 @@ import type { Log, LogLevelControl } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { openCacheState } from '../cache/cache-state.ts'
 import type { Config, NodeConfig } from '../config/config.ts'
+import { unlistedDirectories } from '../config/existing-data.ts'
 import { isInKubernetes } from '../config/environment.ts'
 import { heapBytesMax } from '../config/heap-size.ts'
 import { createHttp } from '../http/create-http.ts'
@@ -377,6 +378,7 @@ async function openReplica(
   })
   parts.add('log', () => durableLog.close())
   parts.add('state', () => state.close())
+  if (identity.clusterId === null && nodeId === config.defaultLeader) warnOfUnlistedData(config, log)
   const reclaiming = reclaimSpace({ clock: systemClock, log, reserve, state })
   parts.add('space reclaimer', async () => reclaiming.cancel())
   const { instanceSecret, previousInstanceSecret: previous } = config
@@ -437,6 +439,15 @@ async function openReplica(
     { ...replicaOptions(config, nodeId, node, space), commandVersion: COMMAND_VERSION },
   )
   return { firstStart, replica, state, transport }
+}
+
+function warnOfUnlistedData({ insiHome, nodes }: Config, log: Log): void {
+  for (const directory of unlistedDirectories(insiHome, Object.keys(nodes))) {
+    log.warn(
+      { directory },
+      'found the data of a node that the configuration does not list. A new cluster will not contain it. If you renamed this node, stop it and restore its old name',
+    )
+  }
 }
 
 /** Forwards the replica's reports to the metrics and the history. The caller adds onJoin(), which needs the services. */
