@@ -24,12 +24,17 @@ import {
   wantsHeartbeats,
   wantsParts,
 } from './event-handshake.ts'
-import { FREQUENT_HEARTBEAT_MS, closeMessage, heartbeatOf, heartbeatsPromise } from './event-stream.ts'
+import {
+  FREQUENT_HEARTBEAT_MS,
+  STREAM_HEARTBEAT_MS,
+  closeMessage,
+  heartbeatOf,
+  heartbeatsPromise,
+} from './event-stream.ts'
 
 /** Longest message that a subscriber can send. Its content is ignored. */
 const SUBSCRIBER_MESSAGE_BYTES_MAX = 512
-/** A WebSocket is pinged this often and after this many bytes, because slow clients answer only after reading everything before it. */
-const SOCKET_PING_INTERVAL_MS = 25_000
+/** A WebSocket is also pinged after this many bytes, because slow clients answer only after reading everything before it. */
 const SOCKET_PING_INTERVAL_BYTES = 128 * 1024
 /** How long a WebSocket can be silent before it is closed, and how often the node checks this. */
 const SOCKET_SILENCE_MAX_MS = 60_000
@@ -138,21 +143,21 @@ function connect(
   if (webSocket.protocol === STREAM_PROTOCOL) sink.sendPosition(beginsAfter ?? null)
   const subscriber = attach(sink)
   let heardMs = clock.monotonicMs()
-  let pingedMs = heardMs
+  const sweepMs = hasHeartbeats ? FREQUENT_HEARTBEAT_MS : SOCKET_SWEEP_INTERVAL_MS
+  let sweepCount = 0
   const sweep = (): void => {
     const nowMs = clock.monotonicMs()
     if (nowMs - heardMs >= SOCKET_SILENCE_MAX_MS) {
       subscriber?.close(STREAM_ENDS.silent)
       return
     }
-    const isPingDue = nowMs - pingedMs >= SOCKET_PING_INTERVAL_MS
-    if (isPingDue) {
-      pingedMs = nowMs
-      sink.ping()
-    }
+    // By the clock, a timer that fires a little early would delay the ping until the next sweep.
+    sweepCount += 1
+    const isPingDue = sweepCount % Math.floor(STREAM_HEARTBEAT_MS / sweepMs) === 0
+    if (isPingDue) sink.ping()
     if (isPingDue || hasHeartbeats) sink.sendPosition(subscriber?.caughtUpTo?.() ?? null)
   }
-  const sweeps = clock.every(hasHeartbeats ? FREQUENT_HEARTBEAT_MS : SOCKET_SWEEP_INTERVAL_MS, sweep, { unref: true })
+  const sweeps = clock.every(sweepMs, sweep, { unref: true })
   const heard = (): void => {
     heardMs = clock.monotonicMs()
   }

@@ -12,7 +12,7 @@ import { streamHeaders } from './answers.ts'
 import type { RequestContext } from './context.ts'
 import { SINCE_HEADER, isEventSource, isSocketRequest, wantsHeartbeats } from './event-handshake.ts'
 
-/** Interval of the messages that keep an event stream alive through proxies. */
+/** Interval of the messages that keep an event stream or a WebSocket alive through proxies. */
 export const STREAM_HEARTBEAT_MS = 15_000
 /** For clients that have asked for frequent heartbeats. */
 export const FREQUENT_HEARTBEAT_MS = 3_000

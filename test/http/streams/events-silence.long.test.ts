@@ -51,6 +51,24 @@ test('a peer that does not respond to pings is closed after a minute, one that r
   await stop(node, clock)
 })
 
+test('a WebSocket is pinged every 15 seconds, even if a timer fires early', async () => {
+  const clock = new VirtualClock()
+  const node = await HttpNode.start({ clock })
+  const headers = { authorization: ROOT_KEY }
+  const socket = new WebSocket(`ws://127.0.0.1:${node.port('public')}${SUBSCRIBE}`, { headers })
+  let pingCount = 0
+  socket.on('ping', () => (pingCount += 1))
+  await once(socket, 'open')
+  const exactMs = clock.monotonicMs.bind(clock)
+  clock.monotonicMs = () => exactMs() - 1
+  clock.advance(45_000)
+  socket.ping()
+  await once(socket, 'pong')
+  socket.terminate()
+  await stop(node, clock)
+  expect(pingCount).toBe(3)
+})
+
 test('a slow WebSocket client that reads steadily is not cut off', async () => {
   const clock = new VirtualClock()
   const node = await HttpNode.start({ clock })
