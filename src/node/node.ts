@@ -74,6 +74,7 @@ import { machineLoadOf, metricsSources } from './node-metrics.ts'
 import { processMemory } from './process-memory.ts'
 import { Replacer } from './replacer.ts'
 import { keepSpans } from './span-file.ts'
+import { closeVanishedClients } from './vanished-clients.ts'
 
 export interface StartOptions {
   readonly log: Log
@@ -270,6 +271,9 @@ async function start(context: StartContext): Promise<RunningNode> {
   })
   const { redisBinding } = node
   const redis = redisBinding === null ? null : new RedisServer(redisDeps, redisBinding, tls)
+  const servers = [http.public, http.private, redis].flatMap((listener) => listener?.server ?? [])
+  const clientChecks = closeVanishedClients(servers, systemClock)
+  parts.add('client checks', async () => clientChecks.cancel())
   if (tls !== null) followCertificate(context, tls, { http, redis }, { metrics, health: services.health })
   metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))
   // After the listeners are closed, so that nothing arrives anymore.

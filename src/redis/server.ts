@@ -23,7 +23,7 @@ const TURNED_AWAY_MAX = 16
 export class RedisServer {
   readonly #deps: ConnectionDeps
   readonly #address: Address
-  readonly #server: Server
+  readonly server: Server
   readonly #permitted: NetworkList
   readonly #connections = new Set<RedisConnection>()
   #checks: Timer | undefined
@@ -38,14 +38,14 @@ export class RedisServer {
     // A client that sends no more can still receive replies.
     const settings = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
     const { headersTimeoutMs: handshakeTimeout } = deps.config.limits
-    this.#server =
+    this.server =
       certificate === null
         ? net.createServer(settings, accept)
         : tls.createServer({ ...settings, ...certificate, ...TLS_SETTINGS, handshakeTimeout }, accept)
-    acceptInBatches(this.#server, deps.services.rooms.redis, TURNED_AWAY_MAX)
-    this.#server.on('drop', () => this.#noteFull())
+    acceptInBatches(this.server, deps.services.rooms.redis, TURNED_AWAY_MAX)
+    this.server.on('drop', () => this.#noteFull())
     // For example, a client that does not use TLS.
-    this.#server.on('tlsClientError', (_error, socket: Socket) => socket.destroy())
+    this.server.on('tlsClientError', (_error, socket: Socket) => socket.destroy())
   }
 
   get connectionCount(): number {
@@ -54,13 +54,11 @@ export class RedisServer {
 
   /** Resolves with the port. Rejects if it is in use. */
   async start(): Promise<number> {
-    await once(this.#server.listen({ ...this.#address, backlog: LISTEN_BACKLOG }), 'listening')
-    this.#server.on('error', (error) =>
-      this.#deps.log.error({ reason: error.message }, 'failed to accept a connection'),
-    )
+    await once(this.server.listen({ ...this.#address, backlog: LISTEN_BACKLOG }), 'listening')
+    this.server.on('error', (error) => this.#deps.log.error({ reason: error.message }, 'failed to accept a connection'))
     this.#checks = this.#deps.clock.every(SESSION_CHECK_INTERVAL_MS, () => this.#check(), { unref: true })
     this.#deps.stalls.tick()
-    const { port } = this.#server.address() as AddressInfo
+    const { port } = this.server.address() as AddressInfo
     this.#deps.sentinel.start({ host: this.#hostForClients(), port }, (change) => {
       for (const one of this.#connections) if (one.subscriptions.count > 0) announce(one, change)
     })
@@ -76,15 +74,15 @@ export class RedisServer {
 
   /** Uses another certificate for new connections. */
   useCertificate(certificate: TlsMaterial): void {
-    if (this.#server instanceof tls.Server) this.#server.setSecureContext({ ...certificate, ...TLS_SETTINGS })
+    if (this.server instanceof tls.Server) this.server.setSecureContext({ ...certificate, ...TLS_SETTINGS })
   }
 
   /** Answers every command that has been received, and closes the connections. */
   async stop(): Promise<void> {
-    if (!this.#server.listening) return
+    if (!this.server.listening) return
     this.#checks?.cancel()
     this.#deps.sentinel.stop()
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
+    const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
     const emptied = this.#connections.size > 0 && new Promise<void>((resolve) => (this.#onEmpty = resolve))
     for (const connection of this.#connections) connection.finish()
     const { clock, config, log } = this.#deps
