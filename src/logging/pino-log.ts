@@ -1,8 +1,8 @@
-// Implements the log interface with pino. Writes JSON lines, or colored text for a terminal. Lines are written synchronously, so that
-// the last ones before a crash are not lost.
+// Implements the log interface with pino. Writes JSON lines, or colored text for a terminal.
 import { pino } from 'pino'
 import type { DestinationStream, Logger } from 'pino'
 import type { AdjustableLog, Log, LogFields, LogLevel } from '../base/log.ts'
+import { stderrLines } from './line-output.ts'
 import { createRedactor } from './redact.ts'
 import type { Redactor } from './redact.ts'
 
@@ -14,13 +14,14 @@ export interface LogOptions {
   readonly secrets: readonly string[]
   /** Where to write the log. Default: stderr. */
   readonly destination?: DestinationStream
+  /** The file for the lines that stderr has not accepted when the process exits. Default: none. */
+  readonly unreadPath?: string
 }
 
-const STDERR = 2
 const SEVERITY: Readonly<Record<LogLevel, number>> = { debug: 20, info: 30, warn: 40, error: 50 }
 
 export async function createLog(options: LogOptions): Promise<AdjustableLog> {
-  const destination = options.destination ?? stderrSink()
+  const destination = options.destination ?? stderrLines
   const sink = options.format === 'pretty' ? await prettySink(destination, options.color) : destination
   const logger = pino(
     {
@@ -37,18 +38,13 @@ export async function createLog(options: LogOptions): Promise<AdjustableLog> {
       control.level = level
     },
   }
-  return Object.assign(control, logOf(logger, control, createRedactor(options.secrets)))
-}
-
-/** Drops lines that cannot be written, for example because the disk is full or the terminal was closed. A node must not stop for that. */
-function stderrSink(): DestinationStream {
-  const open = (): DestinationStream =>
-    pino.destination({ fd: STDERR, sync: true }).on('error', () => {
-      // The old one would keep all lines in memory.
-      sink = open()
-    })
-  let sink = open()
-  return { write: (line) => sink.write(line) }
+  const log = Object.assign(control, logOf(logger, control, createRedactor(options.secrets)))
+  if (destination === stderrLines) {
+    stderrLines.unreadPath = options.unreadPath
+    stderrLines.onRecovered = (droppedCount) =>
+      log.warn({ droppedCount }, 'dropped log lines that stderr did not accept')
+  }
+  return log
 }
 
 async function prettySink(destination: DestinationStream, colorize: boolean): Promise<DestinationStream> {

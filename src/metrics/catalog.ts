@@ -73,6 +73,10 @@ export const HTTP_SERIES = seriesTable({
   insi_event_loop_busy_seconds_total: {
     help: 'Time in which the thread that handles requests was not idle. At a rate of 1, the node has no capacity left.',
   },
+  insi_logging_dropped_lines_total: {
+    unit: 'count',
+    help: 'Log lines that were dropped because stderr was not read or could not be written.',
+  },
   insi_client_memory_bytes: {
     labels: ['kind'],
     help: 'Memory that clients make this node hold: for `requests` and connections, for `streams`, for the `transfers` of files, for `arriving` bodies, for `unread` responses, and for the unread `messages` of Redis clients.',

@@ -2,6 +2,7 @@
 import { performance } from 'node:perf_hooks'
 import type { Clock } from '../base/clock.ts'
 import type { HttpListeners } from '../http/create-http.ts'
+import { stderrLines } from '../logging/line-output.ts'
 import { QUOTA_RESOURCES, ROLES } from '../metrics/catalog.ts'
 import { keyLabelOf } from '../metrics/key-label.ts'
 import { by } from '../metrics/metrics.ts'
@@ -46,6 +47,7 @@ export function metricsSources(parts: NodeParts): MetricsSources {
       ...storeReadings(parts),
       ...memoryReadings(parts),
       insi_event_loop_busy_seconds_total: performance.eventLoopUtilization().active / MS_PER_SECOND,
+      insi_logging_dropped_lines_total: stderrLines.droppedCount,
       ...(await tenantReadings(parts)),
       ...(await diskReadings(parts)),
     }),

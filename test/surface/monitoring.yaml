@@ -68,6 +68,9 @@ metrics:
   insi_event_loop_busy_seconds_total:
     type: counter
     unit: seconds
+  insi_logging_dropped_lines_total:
+    type: counter
+    unit: count
   insi_client_memory_bytes:
     type: gauge
     unit: bytes

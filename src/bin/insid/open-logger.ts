@@ -1,4 +1,5 @@
 // Creates the log of a process. Selects the format based on stderr, and sets the secrets that must never be logged.
+import path from 'node:path'
 import type { Config } from '../../config/config.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
@@ -16,7 +17,8 @@ export function levelOf(config: Config): LogLevel {
   return config.logging.level ?? (formatOf(config) === 'pretty' ? 'warn' : 'info')
 }
 
-export function openLogger(config: Config): Promise<AdjustableLog> {
+/** `nodeId` is omitted for the parent process of several nodes. */
+export function openLogger(config: Config, nodeId?: string): Promise<AdjustableLog> {
   const instanceSecrets = [config.instanceSecret, config.previousInstanceSecret].filter((secret) => secret !== null)
   const nodeSecrets = Object.values(config.nodes).flatMap(({ nodeSecret }) => (nodeSecret === null ? [] : [nodeSecret]))
   const chosenKeys = config.entities.flatMap(({ apiKey }) => apiKey ?? [])
@@ -25,5 +27,6 @@ export function openLogger(config: Config): Promise<AdjustableLog> {
     format: formatOf(config),
     color: mayColor(processEnvironment(), process.stderr),
     secrets: [...instanceSecrets, ...instanceSecrets.map(rootKeyOf), ...nodeSecrets, ...chosenKeys],
+    unreadPath: path.join(config.insiHome, nodeId === undefined ? 'unread.log' : `${nodeId}.unread.log`),
   })
 }

@@ -2,12 +2,14 @@
 // node exits on its own, this is logged, and the others keep running.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { createInterface } from 'node:readline'
-import type { Readable, Writable } from 'node:stream'
+import type { Readable } from 'node:stream'
+import { delay, systemClock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
 import type { LoadedConfig } from '../../config/load.ts'
+import { OUTPUT_RETRY_MS, stderrLines, stdoutLines } from '../../logging/line-output.ts'
+import type { LineOutput } from '../../logging/line-output.ts'
 import { bannerOf } from './banner.ts'
 import type { BannerContext, ListeningNode } from './banner.ts'
 import { formatOf, openLogger } from './open-logger.ts'
@@ -61,7 +63,7 @@ function announceWhenAllListen(children: readonly Child[], banner: BannerContext
       listening.set(child.nodeId, message.node)
       if (listening.size !== children.length) return
       const nodes = children.flatMap(({ nodeId }) => listening.get(nodeId) ?? [])
-      process.stdout.write(bannerOf(nodes, banner))
+      stdoutLines.write(bannerOf(nodes, banner))
     })
   }
 }
@@ -79,9 +81,10 @@ function startChild(
   const child = spawn(program, words, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true })
   state.runningCount++
   const prefix = format === 'json' ? '' : prefixOf(nodeId, at)
+  const isRunning = (): boolean => child.exitCode === null && child.signalCode === null
   const output = Promise.all([
-    child.stdout === null ? undefined : relayLines(child.stdout, process.stdout, prefix),
-    child.stderr === null ? undefined : relayLines(child.stderr, process.stderr, prefix),
+    child.stdout === null ? undefined : relayLines(child.stdout, stdoutLines, prefix, isRunning),
+    child.stderr === null ? undefined : relayLines(child.stderr, stderrLines, prefix, isRunning),
   ])
   const ended = new Promise<boolean>((resolve) => {
     child.on('error', (error) => {
@@ -110,11 +113,20 @@ function prefixOf(nodeId: string, at: number): string {
 
 /**
  * Forwards the output of a child process line by line, so that lines of different processes are not mixed up. Resolves at the end of `source`.
- * Respects the backpressure of `target`, and skips lines that it cannot write.
+ * While the child runs, this waits for `target`, so that the child drops and counts its own lines.
  */
-export async function relayLines(source: Readable, target: Writable, prefix: string): Promise<void> {
-  for await (const line of createInterface({ input: source, crlfDelay: Infinity })) {
-    // The callback is also called if this fails.
-    await new Promise<void>((resolve) => target.write(`${prefix}${line}\n`, () => resolve()))
+export async function relayLines(
+  source: Readable,
+  target: Pick<LineOutput, 'isBehind' | 'write'>,
+  prefix: string,
+  isRunning: () => boolean,
+): Promise<void> {
+  let rest = ''
+  for await (const text of source.setEncoding('utf8') as AsyncIterable<string>) {
+    const lines = (rest + text).split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines) target.write(`${prefix}${line}\n`)
+    while (target.isBehind && isRunning()) await delay(systemClock, OUTPUT_RETRY_MS)
   }
+  if (rest !== '') target.write(`${prefix}${rest}\n`)
 }

@@ -8,6 +8,7 @@ import type { AdjustableLog, Log } from '../../base/log.ts'
 import type { Config } from '../../config/config.ts'
 import { allowGarbage, keepNewObjectsYoung } from '../../config/heap-size.ts'
 import type { LoadedConfig } from '../../config/load.ts'
+import { stderrLines, stdoutLines } from '../../logging/line-output.ts'
 import type { RunningNode } from '../../node/node.ts'
 import { diskSpaceOf } from '../../storage/disk-space.ts'
 import { isNoSpace, isOutOfFiles } from '../../storage/shortage.ts'
@@ -58,7 +59,7 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   const node = must(config.nodes[nodeId], 'the node is configured')
   const dataDirectory = path.join(config.insiHome, nodeId)
   const context: StartContext = { nodeId, node, configPath, dataDirectory }
-  const log = await openLogger(config)
+  const log = await openLogger(config, nodeId)
   const nodeLog = log.child({ node: nodeId })
   process.on('uncaughtException', (error) => {
     nodeLog.error({ error }, 'uncaught error, the process will exit')
@@ -98,7 +99,7 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
     }
   } catch (error) {
     nodeLog.debug({ error }, 'the node failed to start')
-    process.stderr.write(`insid: ${describeStartError(error, context)}\n`)
+    stderrLines.write(`insid: ${describeStartError(error, context)}\n`)
     return 1
   }
 }
@@ -156,7 +157,7 @@ async function start(config: Config, nodeId: string, log: AdjustableLog, damage:
 function announce(node: ListeningNode, options: RunNodeOptions): void {
   const { nodeId, publicUrl, privateUrl, opsUrl, raftAddress, redisAddress } = node
   const listening: ListeningNode = { nodeId, publicUrl, privateUrl, opsUrl, raftAddress, redisAddress }
-  if (!options.isSupervised) process.stdout.write(bannerOf([listening], options.banner))
+  if (!options.isSupervised) stdoutLines.write(bannerOf([listening], options.banner))
   else process.send?.({ type: 'listening', node: listening } satisfies ListeningMessage)
 }
 

@@ -1,6 +1,7 @@
 // The command line of insi-reconciler.
 import { CommanderError } from 'commander'
 import { messageOf } from '../../base/errors.ts'
+import { stderrLines } from '../../logging/line-output.ts'
 import { EXIT, buildProgram } from './flags.ts'
 
 /** Resolves with the exit code. */
@@ -15,7 +16,7 @@ export async function main(words: readonly string[]): Promise<number> {
     return exitCode
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.success : EXIT.invalidFlags
-    process.stderr.write(`insi-reconciler: ${messageOf(error)}\n`)
+    stderrLines.write(`insi-reconciler: ${messageOf(error)}\n`)
     return EXIT.failure
   }
 }

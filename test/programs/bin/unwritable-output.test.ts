@@ -16,11 +16,10 @@ test.each([
   ],
   [
     'the output of its nodes',
-    `const { ignoreClosedOutput } = await import('./bin/program.ts')
+    `const { stdoutLines } = await import('./logging/line-output.ts')
      const { relayLines } = await import('./bin/insid/run-every-node.ts')
      const { Readable } = await import('node:stream')
-     ignoreClosedOutput()
-     await relayLines(Readable.from('a line\\n'.repeat(3)), process.stdout, 'node1 | ')`,
+     await relayLines(Readable.from('a line\\n'.repeat(3)), stdoutLines, 'node1 | ', () => true)`,
   ],
 ])('%s', async (_name, code) => {
   const full = await open('/dev/full', 'w')

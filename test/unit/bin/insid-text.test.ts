@@ -1,5 +1,5 @@
 // Output of insid that can be tested without a process: Go-style flags, the banner and startup errors.
-import { Readable, Writable } from 'node:stream'
+import { Readable } from 'node:stream'
 import { InsiError } from '../../../src/base/errors.ts'
 import { bannerOf } from '../../../src/bin/insid/banner.ts'
 import type { ListeningNode } from '../../../src/bin/insid/banner.ts'
@@ -84,18 +84,11 @@ test('the banner shows how to use redis-cli if it works without further options'
   }
 })
 
-test('relaying output to a slow reader leaves no listeners behind', async () => {
+test('the output of a node that has ended is relayed in whole lines, even to a reader that is behind', async () => {
   const lines: string[] = []
-  const reader = new Writable({
-    highWaterMark: 1,
-    write(line: Buffer, _encoding, done) {
-      lines.push(String(line))
-      setImmediate(done)
-    },
-  })
-  await relayLines(Readable.from(['one\n', 'two\n']), reader, 'node1 | ')
+  const reader = { isBehind: true, write: (line: string) => void lines.push(line) }
+  await relayLines(Readable.from(['one\nt', 'wo']), reader, 'node1 | ', () => false)
   expect(lines).toEqual(['node1 | one\n', 'node1 | two\n'])
-  expect([reader.listenerCount('close'), reader.listenerCount('error')]).toEqual([0, 0])
 })
 
 describe('a startup error', () => {
