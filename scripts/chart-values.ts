@@ -121,6 +121,7 @@ const alertNames = (): string[] =>
 
 /** Every object that the chart can create: its kind, and the part of its name that follows the release name. */
 export const PATCHED_OBJECTS = [
+  'BackendTLSPolicy',
   'Certificate',
   'ConfigMap',
   'ConfigMap-dashboards',
@@ -129,6 +130,7 @@ export const PATCHED_OBJECTS = [
   'CronJob-backup',
   'Deployment-archive',
   'Deployment-reconciler',
+  'HTTPRoute',
   'Ingress',
   'Job-backup-check',
   'Job-secret',
@@ -264,6 +266,30 @@ export const CHART_VALUES: ValueTree = {
       'Also include the port in a service of type NodePort or LoadBalancer. Enable TLS before you expose it to other networks. Inside the cluster, the service RELEASE-internal always has the port.',
     ),
   }),
+  httpRoute: group(
+    'An HTTPRoute of the Gateway API for tenant requests. The administration port is never reachable through it.',
+    {
+      enabled: boolean(
+        false,
+        'Create the HTTPRoute. With tls.enabled, also create a BackendTLSPolicy, which needs Gateway API 1.4.',
+      ),
+      parentRefs: list('Gateways that serve the route: [{name: ..., namespace: ..., sectionName: ...}].', {
+        type: 'object',
+        required: ['name'],
+      }),
+      hostnames: list('Host names, such as insi.example.org. Empty: those of the Gateway.', { type: 'string' }),
+      requestTimeout: string(
+        '0s',
+        'Time limit for a request, which also ends streams and file transfers. 0s: no limit. Empty: for gateways that do not support timeouts in a route.',
+        { pattern: '^([0-9]{1,5}(h|m|s|ms)){0,4}$' },
+      ),
+      caConfigMap: string(
+        '',
+        "With tls.enabled: ConfigMap whose ca.crt verifies the nodes' certificate. Empty: the gateway's system CAs.",
+      ),
+      annotations: strings('Annotations.'),
+    },
+  ),
   ingress: group('An Ingress for tenant requests. The administration port is never reachable through it.', {
     enabled: boolean(false, 'Create the Ingress.'),
     className: string('', 'Ingress class. Empty: the default class.'),

@@ -18,6 +18,6 @@ annotations:
     - kind: added
       description: A cluster of one, three or five nodes that you can scale up and down
     - kind: added
-      description: An Ingress, TLS with cert-manager, backups, and patches for any object (objectPatches)
+      description: An HTTPRoute, an Ingress, TLS with cert-manager, backups, and patches for any object (objectPatches)
     - kind: added
       description: Alerts, dashboards and monitors, and a Job that creates the instance secret

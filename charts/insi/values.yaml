@@ -98,6 +98,22 @@ redis:
   # networks. Inside the cluster, the service RELEASE-internal always has the port.
   external: false
 
+# An HTTPRoute of the Gateway API for tenant requests. The administration port is never reachable through it.
+httpRoute:
+  # Create the HTTPRoute. With tls.enabled, also create a BackendTLSPolicy, which needs Gateway API 1.4.
+  enabled: false
+  # Gateways that serve the route: [{name: ..., namespace: ..., sectionName: ...}].
+  parentRefs: []
+  # Host names, such as insi.example.org. Empty: those of the Gateway.
+  hostnames: []
+  # Time limit for a request, which also ends streams and file transfers. 0s: no limit. Empty: for gateways that do
+  # not support timeouts in a route.
+  requestTimeout: 0s
+  # With tls.enabled: ConfigMap whose ca.crt verifies the nodes' certificate. Empty: the gateway's system CAs.
+  caConfigMap: ''
+  # Annotations.
+  annotations: {}
+
 # An Ingress for tenant requests. The administration port is never reachable through it.
 ingress:
   # Create the Ingress.

@@ -229,6 +229,26 @@ redis:
   external:
     type: boolean
     default: 'false'
+httpRoute:
+  enabled:
+    type: boolean
+    default: 'false'
+  parentRefs:
+    type: array of object
+    default: '[]'
+  hostnames:
+    type: array of string
+    default: '[]'
+  requestTimeout:
+    type: string
+    default: 0s
+  caConfigMap:
+    type: string
+    default: ''
+  annotations:
+    type:
+      any name: string
+    default: '{}'
 ingress:
   enabled:
     type: boolean
@@ -509,6 +529,7 @@ commonLabels:
   default: '{}'
 objectPatches:
   type:
+    BackendTLSPolicy?: object
     Certificate?: object
     ConfigMap?: object
     ConfigMap-dashboards?: object
@@ -517,6 +538,7 @@ objectPatches:
     CronJob-backup?: object
     Deployment-archive?: object
     Deployment-reconciler?: object
+    HTTPRoute?: object
     Ingress?: object
     Job-backup-check?: object
     Job-secret?: object

@@ -24,6 +24,12 @@
 {{- if and .Values.reconciler.enabled (lt (int .Values.pod.terminationGracePeriodSeconds) 30) -}}
 {{- fail "pod.terminationGracePeriodSeconds must be at least 30: when scaling down, a pod waits to be removed from the cluster." -}}
 {{- end -}}
+{{- if and .Values.httpRoute.enabled (not .Values.httpRoute.parentRefs) -}}
+{{- fail "httpRoute.enabled needs a Gateway: set httpRoute.parentRefs[0].name, and its namespace if it differs." -}}
+{{- end -}}
+{{- if and .Values.httpRoute.enabled (eq (include "insi.usesTls" .) "true") (not .Values.tls.enabled) -}}
+{{- fail "a gateway cannot verify the self-signed certificates of config.serverMustUseTLS: with httpRoute.enabled, set tls.enabled and provide a certificate." -}}
+{{- end -}}
 {{- if and .Values.backup.archiveLog (not .Values.backup.enabled) -}}
 {{- fail "backup.archiveLog stores the log next to the backups: set backup.enabled too." -}}
 {{- end -}}

@@ -14,6 +14,8 @@ interface Manifest {
 const OPERATOR = ['--api-versions', 'monitoring.coreos.com/v1']
 /** With these values, the chart creates every object that it can create, except those for a claim. */
 const EVERYTHING = [
+  'httpRoute.enabled=true',
+  'httpRoute.parentRefs[0].name=public',
   'ingress.enabled=true',
   'reconciler.replicas=2',
   'backup.enabled=true',

@@ -146,3 +146,11 @@ test('the notes of an upgrade say how long it can be rolled back', async () => {
   expect(await notesOf('config.keepFormatsOf=0.2.0')).toContain('The formats of 0.2.0 are kept until you change')
   expect(await notesOf('config.keepFormatsOf=none')).toContain('WARNING: with config.keepFormatsOf=none')
 })
+
+test('the notes say what a gateway or an ingress controller still needs', async () => {
+  const route = ['httpRoute.enabled=true', 'httpRoute.parentRefs[0].name=public']
+  const strict = ['networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8', 'tls.enabled=true', 'tls.existingSecret=given']
+  expect(await notesOf(...route, ...strict)).toMatch(/trustedProxies.*networkPolicy\.clients.*caConfigMap/s)
+  expect(await notesOf(...route, 'config.trustedProxies={10.0.0.0/8}')).not.toContain('gateway')
+  expect(await notesOf('ingress.enabled=true')).toContain('config.trustedProxies')
+})
