@@ -97,6 +97,17 @@ test('a line identifies the request and its entity, so that the caller can be to
   await node.stop()
 })
 
+test.each([
+  ['trustedProxies: [127.0.0.1]', '203.0.113.7'],
+  ['', '127.0.0.1'],
+])('with "%s", the client of a forwarded request is %s', async (config, client) => {
+  const { lines, log } = await logAt('info')
+  const node = await HttpNode.start({ config, log, logLevel: log })
+  await node.call('public', '/db/api/v1/get?key=a', { headers: { 'x-forwarded-for': '203.0.113.7' } })
+  await node.stop()
+  expect(lines().find(({ msg }) => msg === 'request')).toMatchObject({ client })
+})
+
 test('at a high request rate only some requests are logged, and the next line says how many were not', async () => {
   const clock = new VirtualClock()
   const { lines, node } = await startAt('info', clock)

@@ -10,6 +10,7 @@ import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
 import { describeSlow, noteTraffic } from '../request-traffic.ts'
+import { clientAddressOf } from './filter-address.ts'
 
 /** Longest X-Request-Id accepted from a client. */
 const REQUEST_ID_CHARS_MAX = 128
@@ -179,7 +180,7 @@ function fieldsOf(ctx: RequestContext, durationMs: number) {
     path: loggedPathOf(ctx).slice(0, LOGGED_PATH_CHARS_MAX),
     status: ctx.res.statusCode,
     durationMs: Math.round(durationMs * 1000) / 1000,
-    client: ctx.req.socket.remoteAddress,
+    client: clientAddressOf(ctx, ctx.state.node.trustedProxies) || undefined,
     entity: caller === null ? undefined : caller.kind === 'root' ? 'root' : (caller.role ?? caller.keyUuid),
   }
 }
