@@ -12,6 +12,9 @@ import {
 } from './route.ts'
 import { count, listOf, memberOf, nullable, object, optional, string, time } from './shape.ts'
 
+/** A proxy that compresses a download removes its `Content-Length`. */
+export const FILE_SIZE_HEADER = 'X-Blob-Size'
+
 const OVERWRITE = optionalField('overwrite', 'boolean', 'If true, replace an existing file.')
 const UPLOAD = requiredField(
   'upload',

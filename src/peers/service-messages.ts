@@ -173,6 +173,8 @@ export const SERVICE_REQUESTS = {
   work: struct({}),
   /** Tells a member that load may make the sender pause. See services/fairness/strain.ts. */
   strained: struct({}),
+  /** Adds `data` to a member's upload if that ends at `offset`. Without data, only asks. See services/blobs/part-relay.ts. */
+  'upload-piece': struct({ entityId: uint, upload: string, offset: uint, size: uint, data: bytes }),
 }
 
 /** The response to each type of request, in the same order. */
@@ -252,6 +254,8 @@ export const SERVICE_RESPONSES = {
     ),
   }),
   strained: struct({}),
+  /** Null if the member does not have the upload, or could not store the piece. */
+  'upload-piece': struct({ receivedBytes: nullable(uint) }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

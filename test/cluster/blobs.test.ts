@@ -148,6 +148,26 @@ test('an upload can continue after a planned restart, on another node, and be co
   await isCopied('moved', content)
 })
 
+test('parts that go to the nodes in turn are added to the first one, which is not copied again', async () => {
+  const content = randomBytes(3 * MIB)
+  const contentNames = (): Promise<string[]> => readdir(cluster.dataOf('node0', 'blob-content'))
+  const append = async (nodeId: string, offset: number, end = offset + MIB / 2): Promise<unknown> => {
+    const url = `${urlOf(nodeId, 'spread', 'append')}&upload=u&offset=${offset}&size=${content.length}`
+    return (await fetch(url, { method: 'PUT', headers: headers(), body: content.subarray(offset, end) })).json()
+  }
+  const earlier = await contentNames()
+  await append('node0', 0, MIB)
+  const first = (await contentNames()).find((name) => !earlier.includes(name))
+  for (const [at, nodeId] of ['node1', 'node2', 'node0', 'node1'].entries()) {
+    const offset = MIB + (at * MIB) / 2
+    for (const one of [nodeId, 'node2']) expect(await append(one, offset)).toEqual({ received_bytes: offset + MIB / 2 })
+  }
+  await cluster.call('node2', '/db/api/v1/blob/commit', { body: { key: 'spread', upload: 'u' } })
+  await isCopied('spread', content)
+  await isTidy()
+  expect(await contentNames()).toContain(first?.replace(/\..*/, ''))
+})
+
 test('a node with a damaged copy responds with that of another one, and repairs its own', async () => {
   const content = randomBytes(2 * MIB)
   expect(await upload('node0', 'rotten', content)).toBe(200)

@@ -108,7 +108,9 @@ class BlobRun {
       const length = 1 + this.#random.int(2 * PIECE_BYTES_MAX)
       const chunks = this.#arriving([content.subarray(offset, offset + length)])
       const part = { upload, offset, size: content.length, contentType: '', target, chunks, interrupt: () => {} }
-      await blobs.append(ROOT_CALLER, part).catch(() => {})
+      await blobs
+        .append(ROOT_CALLER, { ...part, lengthBytes: Math.min(length, content.length - offset) })
+        .catch(() => {})
     }
     throw new Error('there were too many faults')
   }

@@ -88,9 +88,12 @@ export function fileAnswer(headers: IncomingHttpHeaders, facts: FileFacts): File
   return rangeOf(headers.range, facts.sizeBytes) ?? whole
 }
 
+/** A proxy that compresses a file marks its ETag as weak. It is still the hash of the content. */
+export const strongEtag = (text: string): string => text.trim().replace(/^W\//, '')
+
 /** Whether a list of ETags contains `etag`. `*` matches every file. */
 function matches(list: string, etag: string): boolean {
-  return list.split(',', ETAGS_MAX).some((one) => ['*', etag].includes(one.trim().replace(/^W\//, '')))
+  return list.split(',', ETAGS_MAX).some((one) => ['*', etag].includes(strongEtag(one)))
 }
 
 /** Multiple ranges and other units are ignored, which the standard allows. */

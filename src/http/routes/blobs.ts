@@ -1,7 +1,7 @@
 // The blob routes. They never hold a whole file in memory.
 import { pipeline } from 'node:stream/promises'
 import { InsiError } from '../../base/errors.ts'
-import { BLOBS } from '../../contract/blob-routes.ts'
+import { BLOBS, FILE_SIZE_HEADER } from '../../contract/blob-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
 import { plainName } from '../../contract/restriction-names.ts'
@@ -13,7 +13,15 @@ import { idOfClient } from '../../services/blobs/staged-uploads.ts'
 import type { FileUpload, UploadTarget } from '../../services/blobs/upload.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { fileHeaders, sendEmpty, sendJson } from '../answers.ts'
-import { contentHeaders, fileAnswer, isMediaType, typeOf, typeOfBody, typeOfCopy } from '../blobs/blob-headers.ts'
+import {
+  contentHeaders,
+  fileAnswer,
+  isMediaType,
+  strongEtag,
+  typeOf,
+  typeOfBody,
+  typeOfCopy,
+} from '../blobs/blob-headers.ts'
 import { cacheHeaders, headersToKeep, presentationHeaders } from '../blobs/served-headers.ts'
 import { readForm } from '../blobs/upload-form.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -185,6 +193,7 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
     upload: id,
     offset,
     size,
+    lengthBytes: Number(req.headers['content-length'] ?? size - offset),
     contentType,
     headers: headersOf(ctx),
     target: { key, expected: expectedOf(ctx, key, overwrite) },
@@ -312,7 +321,7 @@ function expectedOf(ctx: RequestContext, key: Buffer, overwrites: boolean): Uplo
     return overwrites ? 'anything' : 'nothing'
   }
   if (header.trim() === '*') return 'blob'
-  const sha256 = /^"([\da-f]{64})"$/.exec(header.trim())?.[1]
+  const sha256 = /^"([\da-f]{64})"$/.exec(strongEtag(header))?.[1]
   if (sha256 === undefined) throw insiError('BLOB_CHANGED', 'If-Match must be * or one ETag of a file')
   // Otherwise, the caller could guess the content.
   requireKeys(requireAccess(callerOf(ctx), BLOBS.get), key)
@@ -344,6 +353,7 @@ async function download(ctx: RequestContext, deps: HttpDeps): Promise<void> {
   }
   const { end, start, status } = answer
   headers.push('Content-Length', String(end - start), ...contentHeaders(blob), ...presentationHeaders(blob, asked))
+  headers.push(FILE_SIZE_HEADER, String(sizeBytes))
   if (status === 206) headers.push('Content-Range', `bytes ${start}-${end - 1}/${sizeBytes}`)
   if (ctx.req.method === 'HEAD') {
     ctx.res.writeHead(status, headers).end()

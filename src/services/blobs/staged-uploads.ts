@@ -21,6 +21,7 @@ import { requireUpload } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import { isRepeated } from '../core/idempotency.ts'
+import { PartRelay } from './part-relay.ts'
 import { tooManyTransfers } from './transfers.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
 import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
@@ -35,6 +36,8 @@ export interface FilePart {
   readonly offset: number
   /** Of the whole file. */
   readonly size: number
+  /** Of this part. Default: the rest of the file. */
+  readonly lengthBytes?: number
   /** The media type of the file. Guessed if it is empty. */
   readonly contentType: string
   /** See UploadTarget. */
@@ -62,8 +65,8 @@ interface Staged {
   readonly contentType: string
   readonly headers: string
   readonly key: Buffer
-  /** Of the whole file. */
-  readonly sizeBytes: number
+  /** Of the whole file. That of a stream grows with each part. */
+  sizeBytes: number
   /** Ends the request that is sending a part. */
   interrupt: () => void
   /** The latest operation on the content. */
@@ -75,16 +78,29 @@ interface Staged {
   commitId: string | null
 }
 
+/** A piece from another node has no target, because that node has checked it. */
+type Addition = Pick<FilePart, 'chunks' | 'interrupt' | 'offset' | 'size' | 'upload'> &
+  Partial<Pick<FilePart, 'target'>>
+
 type Found = ServiceResponseTo<'upload-find'> & { readonly address: string }
 
 export class StagedUploads {
   readonly #deps: BlobDeps
+  readonly #relay: PartRelay
   readonly #staged = new Map<string, Staged>()
   /** A list can take up several MiB. */
   readonly #lists = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
 
   constructor(deps: BlobDeps) {
     this.#deps = deps
+    this.#relay = new PartRelay(deps)
+    deps.channel.respond('upload-piece', async ({ data, entityId, ...place }) => {
+      const staged = this.#staged.get(idOf(entityId, place.upload))
+      if (staged === undefined || data.length === 0)
+        return { type: 'upload-piece', receivedBytes: staged?.upload.receivedBytes ?? null }
+      const piece = { ...place, chunks: copyOf(data), interrupt: () => {} }
+      return { type: 'upload-piece', receivedBytes: await this.#add(staged, piece).catch(() => null) }
+    })
     deps.channel.respond('upload-find', async ({ entityId, isOver, upload, commitId }) => {
       const staged = this.#staged.get(idOf(entityId, upload))
       if (staged === undefined) return { type: 'upload-find', contentId: '', receivedBytes: 0, content: null }
@@ -195,9 +211,36 @@ export class StagedUploads {
    */
   async append(caller: Caller, sent: FilePart): Promise<number> {
     const part = { ...sent, upload: ownUpload(caller, sent.upload, sent.target.key) }
+    const { offset, size, lengthBytes = size - offset } = part
+    const ownBytes = this.#staged.get(idOf(caller.entityId, part.upload))?.upload.receivedBytes ?? 0
+    // The part goes to the earlier ones unless they are less to copy, or if this node has an outdated beginning.
+    if (offset > ownBytes && lengthBytes > 0 && (lengthBytes <= offset || ownBytes > 0)) {
+      const receivedBytes = await this.#passOn(caller, sent)
+      if (receivedBytes !== null) return receivedBytes
+    }
     const staged = this.#staged.get(idOf(caller.entityId, part.upload)) ?? this.#begin(caller, part)
     // The file keeps the type and the headers of its first part.
     requireUpload(caller, { key: staged.key, contentType: staged.contentType, sizeBytes: part.size })
+    return this.#add(staged, part)
+  }
+
+  /** Null if no other node takes the part. It has not been read then. */
+  async #passOn(caller: Caller, { chunks, offset, size, target, upload: id }: FilePart): Promise<number | null> {
+    const own = { entityId: caller.entityId, upload: ownUpload(caller, id, target.key) }
+    const place = { ...own, offset, size }
+    const found = await this.#relay.find(place)
+    if (found === null) return null
+    try {
+      await this.check(caller, id, target, size)
+      if (found.receivedBytes > offset) return found.receivedBytes
+      return await this.#relay.send(found.address, place, upTo(untilInterrupted(chunks), size - offset))
+    } catch (error) {
+      if (isFinal(error)) void this.#tellOthers({ ...own, commitId: null })
+      throw error
+    }
+  }
+
+  async #add(staged: Staged, part: Addition): Promise<number> {
     if (staged.commitId !== null) return staged.upload.receivedBytes
     const work = pause(staged).then(() => this.#receive(staged, part))
     staged.work = work
@@ -326,14 +369,15 @@ export class StagedUploads {
     void this.#end(oldest)
   }
 
-  async #receive(staged: Staged, { chunks, offset, size, target, upload: id }: FilePart): Promise<void> {
+  async #receive(staged: Staged, { chunks, offset, size, target, upload: id }: Addition): Promise<void> {
     const { caller, upload } = staged
     if (this.#staged.get(staged.id) !== staged) throw insiError('UPLOAD_EXPIRED')
     staged.timer?.cancel()
     staged.idleSinceMs = Number.POSITIVE_INFINITY
-    await requireRoom(upload, target, size)
+    if (target !== undefined) await requireRoom(upload, target, size)
     if (offset > 0 && upload.receivedBytes === 0) await this.#takeOver(caller.entityId, id, upload)
     if (upload.isComplete) return
+    staged.sizeBytes = Math.max(staged.sizeBytes, size)
     if (offset === upload.receivedBytes) await upload.append(upTo(untilInterrupted(chunks), size - offset))
     // If the other node had everything, this part is not needed.
     else if (upload.receivedBytes !== size || size === 0) return
@@ -498,6 +542,11 @@ async function* upTo(chunks: AsyncIterable<Buffer>, bytesMax: number): AsyncGene
     if (sizeBytes > bytesMax) throw tooLarge()
     yield chunk
   }
+}
+
+/** An upload frees the buffers that it receives. */
+async function* copyOf(data: Uint8Array): AsyncGenerator<Buffer> {
+  yield Buffer.from(data)
 }
 
 /** What arrives before a connection is lost. */
