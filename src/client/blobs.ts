@@ -1,10 +1,9 @@
 // Blobs: files of any size. They are sent and received as streams.
-import { BLOBS, BLOB_WATCH_FRAME } from '../contract/blob-routes.ts'
+import { BLOBS, BLOB_WATCH_FRAME, FILE_SIZE_HEADER } from '../contract/blob-routes.ts'
 import { PING } from '../contract/entity-routes.ts'
 import { LINK_TOKEN_TYPE, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import type { OutputOf } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
-import type { ClientError } from './errors.ts'
 import { listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
@@ -15,9 +14,9 @@ import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { claimsIn } from './transport/api-key.ts'
 import { Resource } from './transport/http.ts'
-import { newIdempotencyKey } from './transport/idempotency-key.ts'
 import { chunksOf, streamOf } from './transport/transport.ts'
 import type { FileBody, StreamBody, Answer } from './transport/transport.ts'
+import { uploadFile, uploadStream } from './uploads/upload.ts'
 import { FileWatch } from './watch.ts'
 import type { WatchOptions } from './watch.ts'
 
@@ -68,14 +67,8 @@ export type FileContent =
   | FileBody
   | StreamBody
 
-/** Smaller files are sent in one request, which must arrive within two minutes, even on a slow connection. */
-const RESUMABLE_BYTES_MIN = 1024 * 1024
 /** Copying a larger file may take longer than an idempotency key lasts. */
 const REPEATED_COPY_BYTES_MAX = 2 ** 30
-const ATTEMPTS_MAX = 100
-/** fetch does not report progress, so a file is sent in parts if that is needed. */
-const PROGRESS_STEPS = 20
-const PART_BYTES_MIN = 256 * 1024
 /** A token that expires sooner is replaced before it is put in a link. */
 const LINK_MS_MIN = 60_000
 
@@ -142,33 +135,11 @@ export class Blobs extends Resource {
     const isFile = typeof content === 'string' || FILE_PROPERTIES.some((name) => name in (Object(content) as object))
     requireArgument(isFile, 'the content must be text, bytes, a file or a stream')
     const type = contentType ?? (content as Partial<Blob>).type
-    const sent = { timeoutMs: BLOB_TIMEOUT_MS_DEFAULT, ...options, contentType: type || BINARY }
+    const fields = { key, overwrite, cacheControl, contentDisposition, contentLanguage }
+    const request = { http: this.http, fields, options, contentType: type || BINARY }
     const file = bodyOf(content, size)
-    const headers = { cacheControl, contentDisposition, contentLanguage }
-    if (!('slice' in file) || file.size < RESUMABLE_BYTES_MIN) {
-      return (await this.http.ask(BLOBS.set, { key, overwrite, ...headers }, { ...sent, content: file })).revision
-    }
-    const target = { key, overwrite, upload: upload ?? newIdempotencyKey(this.http.clock.nowMs()) }
-    const whole = { ...target, size: file.size }
-    const partBytes = onProgress ? Math.max(PART_BYTES_MIN, Math.ceil(file.size / PROGRESS_STEPS)) : file.size
-    try {
-      for (let attempt = 1; ; attempt++) {
-        const { receivedBytes: offset } = await this.http.ask(BLOBS.received, whole, options)
-        onProgress?.(offset)
-        if (offset === file.size) break
-        const part = { ...whole, offset, ...headers }
-        await this.http
-          .ask(BLOBS.append, part, { ...sent, content: file.slice(offset, offset + partBytes) })
-          .catch((error: unknown) => {
-            if ((error as ClientError).code !== 'OUTCOME_UNKNOWN' || attempt >= ATTEMPTS_MAX) throw error
-          })
-      }
-      return (await this.http.ask(BLOBS.commit, target, options)).revision
-    } catch (error) {
-      // An upload with the caller's own ID can be continued later.
-      if (options.signal?.aborted === true && upload === undefined) this.http.ask(BLOBS.cancel, target).catch(() => {})
-      throw error
-    }
+    if ('slice' in file) return uploadFile(request, file, upload, onProgress)
+    return this.http.withStreamSlot(() => uploadStream(request, file), options.signal)
   }
 
   /** Gives a file another key, in one step, and returns the revision. KEY_NOT_FOUND, or BLOB_EXISTS if `overwrite` is false. */
@@ -262,7 +233,7 @@ export class StoredFile implements AsyncIterable<Uint8Array> {
 
   constructor(chunks: AsyncIterable<Uint8Array>, headers: Answer['headers']) {
     this.type = String(headers['content-type'] ?? '')
-    this.size = Number(headers['content-length'])
+    this.size = Number(headers[FILE_SIZE_HEADER.toLowerCase()] ?? headers['content-length'])
     this.headers = headers
     this.#chunks = chunks
   }

@@ -50,6 +50,11 @@ export class ClientError extends InsiError {
   }
 }
 
+/** Whether a proxy has refused a request because of its size. Nothing was changed, and smaller requests may pass. */
+export function isTooLargeForProxy(error: unknown): boolean {
+  return error instanceof ClientError && error.code === 'UNEXPECTED_ANSWER' && error.facts.status === 413
+}
+
 /** Redis replies have no codes, and the server may be another product or release. So this is the only place that reads their text. */
 const REPLY_KINDS = {
   wrongType: /^WRONGTYPE/,

@@ -3,7 +3,7 @@ import { delay } from '../base/clock.ts'
 import { STANDARD_DATABASE } from '../contract/limits.ts'
 import type { Space } from '../contract/limits.ts'
 import { bytesOf, bytesOfKey } from './bytes.ts'
-import { ClientError, isErrorReply } from './errors.ts'
+import { ClientError, isErrorReply, isTooLargeForProxy } from './errors.ts'
 import { TOTAL_TIMEOUT_MS_DEFAULT } from './options.ts'
 import type { ReadOptions } from './options.ts'
 import { runRedis } from './redis.ts'
@@ -53,6 +53,7 @@ export class HashReader {
         return await this.#ask(keys, options)
       } catch (error) {
         if (!(error instanceof ClientError)) throw error
+        if (isTooLargeForProxy(error) && keys.length > 1) break
         if (isErrorReply(error, 'tooLarge')) {
           if (keys.length > 1) break
           throw new ClientError(

@@ -4,6 +4,7 @@ import { wireNameOf } from '../contract/shape.ts'
 import type { ValueOf } from '../contract/shape.ts'
 import { TRANSACTIONS } from '../contract/transaction-routes.ts'
 import type { COMPARISONS, OPERATIONS, OPERATION_RESULT } from '../contract/transaction-routes.ts'
+import { isTooLargeForProxy } from './errors.ts'
 import type { CallOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 
@@ -48,4 +49,20 @@ function wireOf(operations: readonly Operation[]): readonly Operation[] {
     const members = Object.entries(operation).map(([name, value]) => [wireNameOf(name), value] as const)
     return Object.fromEntries(members) as unknown as Operation
   })
+}
+
+/** @internal For operations that do not have to be in one request. */
+export async function batchInParts(
+  transactions: Transactions,
+  operations: readonly Operation[],
+  options: CallOptions = {},
+): Promise<readonly OperationResult[]> {
+  try {
+    return await transactions.batch(operations, options)
+  } catch (error) {
+    if (!isTooLargeForProxy(error) || operations.length < 2) throw error
+    const middle = operations.length >> 1
+    const results = await batchInParts(transactions, operations.slice(0, middle), options)
+    return [...results, ...(await batchInParts(transactions, operations.slice(middle), options))]
+  }
 }

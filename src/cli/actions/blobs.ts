@@ -222,7 +222,8 @@ async function* withProgress(
   { fileBytes, startBytes }: { readonly fileBytes?: number; readonly startBytes: number } = { startBytes: 0 },
 ): AsyncGenerator<Uint8Array> {
   let doneBytes = startBytes
-  let shownAtMs = systemClock.monotonicMs()
+  // Each part of an upload may take less than the interval.
+  let shownAtMs = startBytes > 0 ? -Infinity : systemClock.monotonicMs()
   try {
     for await (const chunk of source) {
       yield chunk

@@ -5,6 +5,8 @@ import type { ClientErrorCode, ErrorFacts } from '../errors.ts'
 import type { Answer } from './transport.ts'
 
 const RETRY_AFTER_MS_DEFAULT = 1_000
+const PAGE_CHARS_MAX = 8_192
+const REASON_CHARS_MAX = 200
 
 /** If a proxy responds with this status or higher, the server may still have received the request. */
 const PROXY_ERROR_STATUS_MIN = 500
@@ -45,7 +47,7 @@ export function parseSuccess(answer: Answer, asked: AskedFor): unknown {
 /** Creates the error for an unsuccessful response. */
 export function errorOfAnswer(answer: Answer, asked: AskedFor): ClientError {
   const body = parseObject(answer.text)
-  const message = textMember(body, 'message') ?? answer.text.trim()
+  const message = textMember(body, 'message') ?? foreignMessage(answer)
   const quota = quotaOf(answer)
   const named = textMember(body, 'error_type')
   const isApiAnswer = named !== undefined
@@ -62,6 +64,27 @@ export function errorOfAnswer(answer: Answer, asked: AskedFor): ClientError {
     ...retryFacts(answer, code),
   })
 }
+
+/** A node does not name itself in these headers, and proxies must remove its `Keep-Alive`. */
+export const hasPassedProxy = ({ headers }: Answer): boolean =>
+  'server' in headers || 'via' in headers || !('keep-alive' in headers)
+
+/** Describes a response that is not from Insi. Of an error page, only the title is left. */
+function foreignMessage({ headers, status, text }: Answer): string {
+  const start = text.slice(0, PAGE_CHARS_MAX).trim()
+  const summary = start.startsWith('<') ? (/<(?:title|h1)[^<>]*>([^<]+)/i.exec(start)?.[1] ?? '') : start
+  const reason = oneLine(summary) || `Status ${status}`
+  const name = headerText(headers, 'server') ?? headerText(headers, 'via')
+  const sender = name === undefined ? 'a proxy or another program' : `the proxy ${oneLine(name)}`
+  const advice = status === 413 ? '. Raise its limit for request bodies' : ''
+  return `${reason} (from ${sender})${advice}`
+}
+
+const oneLine = (text: string): string =>
+  text
+    .replaceAll(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+    .slice(0, REASON_CHARS_MAX)
 
 export function factsOf({ headers, status }: Answer, asked: AskedFor): ErrorFacts {
   const requestId = headerText(headers, 'x-request-id')

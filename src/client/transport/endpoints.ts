@@ -20,9 +20,13 @@ export const LOCK_RENEWAL = { ...VALUES.cas }
 export class EndpointList {
   /** Whether any endpoint has responded to this client yet. */
   hasResponded = false
+  /** Whether any response looked as if it had passed a proxy. */
+  hasProxy = false
   readonly #slots = new Slots(REQUESTS_MAX)
   /** Uploads can take a long time, so they do not take up the connections of other requests. */
   readonly #uploadSlots = new Slots(UPLOADS_MAX)
+  /** Each stream that is being uploaded has a part in memory. */
+  readonly streamSlots = new Slots(UPLOADS_MAX)
   /** A pause of the cache does not hold up values and locks. */
   readonly #cacheSlots = new Slots(REQUESTS_MAX)
   readonly #renewalSlots = new Slots(REQUESTS_MAX)

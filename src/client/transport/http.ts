@@ -19,7 +19,7 @@ import {
   checked,
 } from '../options.ts'
 import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryListener, RetryPolicy } from '../options.ts'
-import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
+import { errorOfAnswer, factsOf, hasPassedProxy, parseSuccess, printableUrl } from './answer.ts'
 import type { AskedFor } from './answer.ts'
 import { ApiKeySource, authorizationOf } from './api-key.ts'
 import type { Credential } from './api-key.ts'
@@ -95,6 +95,11 @@ export class HttpClient {
 
   get apiKey(): ApiKey {
     return this.#options.apiKey
+  }
+
+  /** @internal */
+  get hasProxy(): boolean {
+    return this.#endpoints.hasProxy
   }
 
   get clock(): Clock {
@@ -227,6 +232,21 @@ export class HttpClient {
   async tokenAfter({ callCount, credential }: Authorized, signal?: AbortSignal): Promise<Credential | undefined> {
     const newer = await this.#apiKey.newerThan(callCount, signal).catch(() => credential)
     return newer.text === credential.text ? undefined : newer
+  }
+
+  /** @internal Starts the upload of a stream when few others are in progress. */
+  async withStreamSlot(upload: () => Promise<number>, signal: AbortSignal | undefined): Promise<number> {
+    signal?.throwIfAborted()
+    const slots = this.#endpoints.streamSlots
+    const { promise, reject, resolve } = Promise.withResolvers<number>()
+    const onAbort = (): void => reject(signal?.reason)
+    signal?.addEventListener('abort', onAbort)
+    void slots
+      .take()
+      .then(upload)
+      .then(resolve, reject)
+      .finally(() => slots.release())
+    return promise.finally(() => signal?.removeEventListener('abort', onAbort))
   }
 
   /** Waits until the rate limit allows requests to `route`, and until a connection is free. */
@@ -416,6 +436,7 @@ export class HttpClient {
         isStream: options.isStream === true,
       })
       this.#endpoints.hasResponded = true
+      this.#endpoints.hasProxy ||= hasPassedProxy(answer)
       if (this.#apiKey.hasTokens) this.#apiKey.learnServerTime(Date.parse(String(answer.headers.date)) + DATE_STEP_MS)
       const serverTiming = answer.headers['server-timing']
       if (serverTiming !== undefined) onServerTiming?.(String(serverTiming))

@@ -1,4 +1,5 @@
 // Files as a page or a server has them, stored and read with the client.
+import { randomBytes } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
 import type { ApiKey } from '../../../src/client/options.ts'
@@ -64,6 +65,34 @@ describe.each([
     await client.blobs.delete('a')
     await client.blobs.set('a', 'new')
     expect(await (await client.blobs.get('a'))?.text()).toBe('new')
+  })
+
+  const large = randomBytes(1_200_000)
+  test.each([
+    ['bytes', () => large, {}],
+    ['a ReadableStream', () => new Blob([large]).stream(), {}],
+    ['a Node.js stream with its size', () => Readable.from([large]), { size: large.length }],
+  ])('more than 1 MiB can be stored as %s', async (_kind, contentOf, options) => {
+    await client.blobs.set('large', contentOf(), options)
+    expect(Buffer.concat(await Readable.from((await client.blobs.get('large')) ?? []).toArray())).toEqual(large)
+  })
+
+  test('a file that a proxy may compress has its size, and an ETag for a conditional write', async () => {
+    const text = JSON.stringify('x'.repeat(32_000))
+    await client.blobs.set('long.json', text)
+    const file = await client.blobs.get('long.json')
+    expect([file?.size, await file?.text()]).toEqual([text.length, text])
+    const etag = String(file?.headers['etag'])
+    const replace = async (tag: string, body: string): Promise<number> =>
+      (
+        await node.call('public', '/db/api/v1/blob/set?key=long.json', {
+          token: key,
+          body,
+          headers: { 'If-Match': tag },
+        })
+      ).status
+    const weak = etag.replace(/^"/, 'W/"')
+    expect([await replace(etag, text), await replace(weak, '1'), await replace(weak, '2')]).toEqual([200, 200, 412])
   })
 
   test('a file is read with its media type, and can be copied', async () => {

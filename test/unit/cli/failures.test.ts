@@ -185,14 +185,18 @@ test.each([
   [
     '502 from a proxy',
     { status: 502, text: 'Bad Gateway\n' },
-    /^server returned status 502 for POST http:\/\/[^ ]+\/set: Bad Gateway$/,
+    /^server returned status 502 for POST http:\/\/[^ ]+\/set: Bad Gateway \(from a proxy or another program\)$/,
   ],
   [
     '404 from another program',
     { status: 404, text: 'nope\n' },
-    /^endpoint not found \(404\) at http:\/\/[^ ]+\/set: nope$/,
+    /^endpoint not found \(404\) at http:\/\/[^ ]+\/set: nope \(from a proxy or another program\)$/,
   ],
-  ['400 from another program', { status: 400, text: 'what?' }, /^server returned status 400 Bad Request: what\?$/],
+  [
+    '400 from another program',
+    { status: 400, text: 'what?' },
+    /^server returned status 400 Bad Request: what\? \(from a proxy or another program\)$/,
+  ],
   ['an HTML page', { status: 200, text: '<html>' }, /is not JSON: the address may belong to another program$/],
   [
     'a redirect',

@@ -1,0 +1,135 @@
+// How the client divides an upload if its requests are refused or lost, or if its stream fails.
+import { randomBytes } from 'node:crypto'
+import { Readable } from 'node:stream'
+import { systemClock } from '../../../src/base/clock.ts'
+import { connect } from '../../../src/client/client.ts'
+import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
+import { TransportFailure } from '../../../src/client/transport/transport.ts'
+import type { Answer, Exchange } from '../../../src/client/transport/transport.ts'
+import { HttpNode } from '../../support/nodes/http-node.ts'
+
+const KIB = 1024
+const CONTENT = randomBytes(2048 * KIB)
+const PAGE = '<html>\r\n<head><title>413 Too Large</title></head>\r\n<body><hr></body></html>'
+
+let node: HttpNode
+let token: string
+let skippedMs = 0
+beforeAll(async () => {
+  node = await HttpNode.start()
+})
+beforeEach(async () => {
+  token = await node.createKey()
+})
+afterAll(() => node.stop())
+
+/** `intercept` can respond in place of the node. */
+function clientWith(
+  intercept: (sizeKib: number, count: number) => Answer | void | Promise<void> = () => {},
+  proxyHeaders: object = { server: 'nginx' },
+) {
+  const real = new FetchTransport(systemClock)
+  const sizesKib: number[] = []
+  const exchange = async (request: Exchange): Promise<Answer> => {
+    if (typeof request.body !== 'object') {
+      const answer = await real.exchange(request)
+      return { ...answer, headers: { ...answer.headers, ...proxyHeaders } }
+    }
+    const sizeKib = Math.round(Number(request.body.size) / KIB)
+    return (await intercept(sizeKib, sizesKib.push(sizeKib))) ?? real.exchange(request)
+  }
+  const { blobs } = connect(`http://127.0.0.1:${node.port('public')}`, token, {
+    transport: { exchange, close: () => {} },
+    retry: { backoffMinMs: 1, backoffMaxMs: 1 },
+    clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs },
+  })
+  const stored = async (): Promise<Buffer> => Buffer.concat(await Readable.from((await blobs.get('a')) ?? []).toArray())
+  return { blobs, sizesKib, stored }
+}
+
+const refuse = (): Answer => ({ status: 413, headers: { server: 'nginx' }, text: PAGE })
+function hide(): never {
+  throw new TransportFailure('lost', 'Failed to fetch')
+}
+const unfinished = async (): Promise<unknown> =>
+  (await node.call('public', '/db/api/v1/blob/uploads', { token })).json()
+
+/** It uses one buffer for all chunks. */
+async function* slowStream(atEnd = async (): Promise<void> => {}): AsyncGenerator<Buffer> {
+  const chunk = Buffer.alloc(512 * KIB)
+  for (let at = 0; at < CONTENT.length; at += chunk.length) {
+    skippedMs += 60_000
+    CONTENT.copy(chunk, 0, at)
+    yield chunk
+  }
+  await atEnd()
+}
+
+test.each([
+  ['nothing refuses it', () => {}, [2048]],
+  ['a proxy refuses it', refuse, [2048, 1024, 1024]],
+  ['a browser hides the refusal', hide, [2048, 1024, 1024]],
+])('a file arrives in few parts if %s', async (_name, fail, expected) => {
+  const { blobs, sizesKib, stored } = clientWith((sizeKib) => (sizeKib > 1024 ? fail() : undefined))
+  await blobs.set('a', CONTENT)
+  expect([sizesKib, await stored()]).toEqual([expected, CONTENT])
+})
+
+test('a small file is divided, too', async () => {
+  const { blobs, stored } = clientWith((sizeKib) => (sizeKib > 100 ? refuse() : undefined))
+  await blobs.set('a', CONTENT.subarray(0, 200 * KIB))
+  expect(await stored()).toEqual(CONTENT.subarray(0, 200 * KIB))
+})
+
+test.each([
+  ['UNEXPECTED_ANSWER', '413 Too Large (from the proxy nginx). Raise its limit for request bodies', refuse, 4],
+  ['OUTCOME_UNKNOWN', expect.stringContaining('Failed to fetch'), hide, 8],
+  [
+    'OUTCOME_UNKNOWN',
+    '504 Time-out (from a proxy or another program)',
+    () => ({ status: 504, headers: {}, text: '<html><body><h1>504 Time-out</h1>\nMore</body></html>' }),
+    8,
+  ],
+])('attempts without progress soon end with %s', async (code, message, fail, count) => {
+  const { blobs, sizesKib } = clientWith(fail)
+  await expect(blobs.set('a', CONTENT)).rejects.toMatchObject({ code, message })
+  expect(sizesKib).toHaveLength(count)
+})
+
+test('without a proxy, a stream takes one request', async () => {
+  const { blobs, sizesKib, stored } = clientWith(undefined, {})
+  await blobs.set('a', new Blob([CONTENT]).stream(), { size: CONTENT.length })
+  await blobs.set('a', new Blob([CONTENT, CONTENT, CONTENT, CONTENT, CONTENT]).stream())
+  expect([sizesKib.length, await stored()]).toEqual([2, Buffer.concat(Array(5).fill(CONTENT))])
+})
+
+test('a slow stream is sent as it arrives, and survives a lost request', async () => {
+  const { blobs, sizesKib, stored } = clientWith((_, count) => (count === 2 ? hide() : undefined))
+  await blobs.set('a', slowStream())
+  expect([sizesKib[0], await stored()]).toEqual([1024, CONTENT])
+})
+
+test('if the earlier parts are lost, a stream is stored only if it can be read again', async () => {
+  const lose = async (_: number, count: number): Promise<void> => {
+    if (count === 2) await node.call('public', '/db/api/v1/blob/cancel', { token, body: { key: 'a' } })
+  }
+  await expect(clientWith(lose).blobs.set('a', slowStream())).rejects.toMatchObject({ code: 'UPLOAD_EXPIRED' })
+  const { blobs, stored } = clientWith(lose)
+  expect(await blobs.keys('')).toEqual([])
+  await blobs.set('a', { size: CONTENT.length, stream: slowStream })
+  expect(await stored()).toEqual(CONTENT)
+})
+
+test('nothing remains of a stream that fails, stays silent, or has the wrong size', async () => {
+  const { blobs } = clientWith()
+  await expect(
+    blobs.set(
+      'a',
+      slowStream(() => Promise.reject(new Error('broken'))),
+    ),
+  ).rejects.toThrow('broken')
+  for (const size of [1536 * KIB, CONTENT.length + 1])
+    await expect(blobs.set('a', slowStream(), { size })).rejects.toThrow('The file changed')
+  await expect(blobs.set('a', new ReadableStream(), { timeoutMs: 1 })).rejects.toThrow('did not continue')
+  expect([await blobs.keys(''), await unfinished()]).toEqual([[], { uploads: [] }])
+})
