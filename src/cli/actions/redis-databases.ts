@@ -1,5 +1,6 @@
 // The databases of an entity as Redis commands reach them over HTTP. Each number is either durable or a cache.
-import { ClientError, TooLargeReply, isErrorReply } from '../../client/errors.ts'
+import { messageOf } from '../../base/errors.ts'
+import { ClientError, TooLargeReply, isErrorReply, isTooLargeForProxy } from '../../client/errors.ts'
 import { runRedis } from '../../client/redis.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
 import type { Space } from '../../contract/limits.ts'
@@ -14,11 +15,17 @@ export class RedisDatabases {
     this.#http = http
   }
 
-  /** Returns a reply or an error for each command. If the request or its replies are too large, all commands fail. */
+  /** Returns a reply or an error for each command. If the request or its replies are too large for the server, all commands fail. */
   async ask(db: number, commands: readonly Row[], signal: AbortSignal): Promise<readonly SourceReply[]> {
     try {
       return await runRedis(this.#http, commands, { db, signal })
     } catch (error) {
+      if (isTooLargeForProxy(error)) {
+        if (commands.length === 1) return [new TooLargeReply(messageOf(error))]
+        const middle = middleOf(commands)
+        const replies = await this.ask(db, commands.slice(0, middle), signal)
+        return [...replies, ...(await this.ask(db, commands.slice(middle), signal))]
+      }
       const isTooLarge = error instanceof ClientError && (error.facts.status === 413 || isErrorReply(error, 'tooLarge'))
       if (!isTooLarge) throw error
       return commands.map(() => new TooLargeReply('too large'))
@@ -44,4 +51,11 @@ export class RedisDatabases {
     if (actual === undefined) return 'server_too_old_for_collections'
     return actual === space ? undefined : `collection_in_a_${actual === 'cache' ? 'cache' : 'durable'}_database`
   }
+}
+
+/** Where to split a request. If possible, the commands of a key stay together, so that it never remains without its TTL. */
+function middleOf(commands: readonly Row[]): number {
+  const keys = commands.map((words) => words[words[0] === 'XGROUP' ? 2 : 1])
+  const starts = [...keys.keys()].filter((at) => at > 0 && keys[at] !== keys[at - 1])
+  return starts[starts.length >> 1] ?? commands.length >> 1
 }

@@ -2,6 +2,7 @@
 import { must } from '../../base/assert.ts'
 import { systemRandom } from '../../base/random.ts'
 import { ClientError, isErrorReply } from '../../client/errors.ts'
+import { wordsOf } from '../../client/redis.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
@@ -16,6 +17,8 @@ import type { RedisDatabases } from '../actions/redis-databases.ts'
 const DRAFT_TTL_SECONDS = '3600'
 const CLEANUP_MS_MAX = 5_000
 const REQUEST_SIZE_MAX = 1024 * 1024
+/** Many proxies refuse requests above 1 MiB, and a command cannot be split afterward. */
+const COMMAND_BYTES_MAX = 512 * 1024
 /** Keeps a temporary hash alive if all fields so far expire. */
 const PLACEHOLDER = `insic-import-${systemRandom.uuid()}`
 
@@ -219,11 +222,17 @@ function fieldCommandsOf(name: Word, rows: readonly Row[]): Row[] {
   ]
 }
 
+/** In JSON, a character can take six bytes. */
+const commandRowsOf = (rows: readonly Row[]): Row[][] =>
+  chunksOf(rows).flatMap((chunk) =>
+    runsOf(chunk, COMMAND_BYTES_MAX, (row) => Buffer.byteLength(JSON.stringify(wordsOf(row)))),
+  )
+
 function additionsOf(name: Word, { rows, section, type }: Part): Row[] {
-  if (type === 'hash') return chunksOf(rows).flatMap((chunk) => fieldCommandsOf(name, chunk))
+  if (type === 'hash') return commandRowsOf(rows).flatMap((chunk) => fieldCommandsOf(name, chunk))
   if (type !== 'stream') {
     const command = { list: 'RPUSH', set: 'SADD', zset: 'ZADD' }[type]
-    return chunksOf(rows).map((chunk) => [
+    return commandRowsOf(rows).map((chunk) => [
       command,
       name,
       ...chunk.flatMap((row) => (type === 'zset' ? row.toReversed() : row)),

@@ -1,5 +1,6 @@
 // Finds out which keys `import` replaces, and which of those that it has put into the cache were evicted.
 import { deflateSync, inflateSync } from 'node:zlib'
+import { batchInParts } from '../../client/transactions.ts'
 import type { Transactions } from '../../client/transactions.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { BATCH_COMMANDS_MAX } from '../../contract/limits.ts'
@@ -55,7 +56,7 @@ export async function missingOf<Key extends Pick<ImportedEntry, 'db' | 'key' | '
     const operations = keys.map(
       ({ db, key, keyEncoding, space }) => ({ op: 'get', space, key, keyEncoding, db }) as const,
     )
-    const results = await transactions.batch(operations, { signal })
+    const results = await batchInParts(transactions, operations, { signal })
     // A collection is there if reading it fails.
     missing.push(...keys.filter((_, at) => results[at]?.ok === true && (results[at].data ?? null) === null))
     // A batch can only read a few MiB.
