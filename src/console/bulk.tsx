@@ -1,6 +1,8 @@
 // Deletes, exports or expires many keys at once. Says first how many there are, and then how far it is.
 import { useRef, useState } from 'preact/hooks'
+import { isTooLargeForProxy } from '../client/errors.ts'
 import type { StoredEntry } from '../client/stored-entry.ts'
+import { batchInParts } from '../client/transactions.ts'
 import type { Operation } from '../client/transactions.ts'
 import { BATCH_COMMANDS_MAX, TXN_OPERATIONS_MAX } from '../contract/limits.ts'
 import { useView } from './address.ts'
@@ -133,7 +135,11 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
     const outcome =
       keys.length > TXN_OPERATIONS_MAX
         ? undefined
-        : await insi.transactions.txn({ compare, then }).catch(unless('TOO_MUCH_STORED_DATA'))
+        : await insi.transactions
+            .txn({ compare, then })
+            .catch((error: unknown) =>
+              isTooLargeForProxy(error) && keys.length > 1 ? undefined : unless('TOO_MUCH_STORED_DATA')(error),
+            )
     if (outcome?.succeeded === true) counts.deleted += keys.length
     else if (keys.length === 1) counts.skipped += 1
     else for (const half of [keys.slice(0, keys.length >> 1), keys.slice(keys.length >> 1)]) await deleteUnchanged(half)
@@ -202,7 +208,7 @@ export function StoreActions({ db, mayWrite, page, ...props }: StoreActionsProps
 /** Repeats the operations that did not fit into a batch. Throws if one fails, unless its key is gone. */
 async function runAll(operations: readonly Operation[]): Promise<void> {
   if (operations.length === 0) return
-  const results = await insi.transactions.batch(operations)
+  const results = await batchInParts(insi.transactions, operations)
   const rest = operations.filter((_, at) => results[at]?.ok !== true && results[at]?.errorType !== 'KEY_NOT_FOUND')
   if (rest.length === operations.length) throw new Error(results[0]?.message)
   await runAll(rest)

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { ClientError } from '../client/errors.ts'
 import { sizeText } from '../client/monitoring.ts'
-import { BLOBS } from '../contract/blob-routes.ts'
+import { BLOBS, FILE_SIZE_HEADER } from '../contract/blob-routes.ts'
 import { linkTo, open, useView } from './address.ts'
 import { BulkAction } from './bulk.tsx'
 import { Editor } from './editor.tsx'
@@ -12,7 +12,7 @@ import { KeyBrowser, useLevel, useSizes } from './key-list.tsx'
 import { folderOf } from './key-tree.ts'
 import type { ListKeys, ListRows } from './key-tree.ts'
 import { Button, Empty, FormButton, Problem, useLoaded, saveFile } from './parts.tsx'
-import { consoleKey, insi, may } from './session.ts'
+import { BASE_URL, consoleKey, insi, may } from './session.ts'
 import type { Identity } from './session.ts'
 import { BinaryValue } from './value-field.tsx'
 
@@ -228,13 +228,13 @@ function previewText(bytes: Uint8Array): string | null {
 
 /** The content of a file, with the media type that was stored with it. Null if it is larger than `sizeBytesMax`. */
 async function contentOf(name: string, sizeBytesMax: number, signal: AbortSignal | null = null): Promise<Blob | null> {
-  const response = await fetch(`${BLOBS.get.path}?key=${encodeURIComponent(name)}`, {
+  const response = await fetch(`${BASE_URL}${BLOBS.get.path}?key=${encodeURIComponent(name)}`, {
     headers: { authorization: consoleKey() },
     signal,
   })
   if (response.status === 404) throw new Error('This file does not exist. It may have been deleted.')
   if (!response.ok) throw new Error('The file could not be read. Try again in a moment.')
-  if (Number(response.headers.get('content-length')) > sizeBytesMax) {
+  if (Number(response.headers.get(FILE_SIZE_HEADER) ?? response.headers.get('content-length')) > sizeBytesMax) {
     await response.body?.cancel()
     return null
   }

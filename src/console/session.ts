@@ -1,15 +1,32 @@
 // Signing in and out, and the client that all pages use. The API key is in a cookie that this code cannot read.
+import { systemClock } from '../base/clock.ts'
 import { AdminClient } from '../client/admin-client.ts'
 import { ClientError } from '../client/errors.ts'
+import { FetchTransport } from '../client/transport/fetch-transport.ts'
 import { HttpClient } from '../client/transport/http.ts'
+import type { Answer, Exchange } from '../client/transport/transport.ts'
 import type { GrantSpace, Permission } from '../contract/grant.ts'
 import { CONSOLE } from '../contract/node-routes.ts'
-import { CONSOLE_API_KEY, isOpenTo } from '../contract/route.ts'
+import { CONSOLE_API_KEY, CONSOLE_PATH, CONSOLE_PATH_HEADER, isOpenTo } from '../contract/route.ts'
 import type { Route } from '../contract/route.ts'
 
 const SIGN_OUT_TIMEOUT_MS = 6_000
 
-const OPTIONS = { endpoints: [{ publicUrl: location.origin }], apiKey: CONSOLE_API_KEY }
+/** Empty unless a proxy serves the console under a path. */
+const BASE_PATH = location.pathname.replace(/\/+$/, '')
+export const BASE_URL = location.origin + BASE_PATH
+
+class ConsoleTransport extends FetchTransport {
+  override exchange(exchange: Exchange): Promise<Answer> {
+    return super.exchange({ ...exchange, headers: { ...exchange.headers, [CONSOLE_PATH_HEADER]: BASE_PATH } })
+  }
+}
+
+const OPTIONS = {
+  endpoints: [{ publicUrl: BASE_URL }],
+  transport: new ConsoleTransport(systemClock),
+  apiKey: CONSOLE_API_KEY,
+}
 export const http = new HttpClient(OPTIONS)
 /** The data on the page. Usually that of the API key. Root can look at the data of each entity. */
 export let insi = new AdminClient(http)
@@ -36,7 +53,10 @@ export const API_URL = apiUrl()
 
 function apiUrl(): string {
   const url = new URL(location.origin)
-  url.port = document.documentElement.dataset['apiPort'] ?? url.port
+  const { apiPort } = document.documentElement.dataset
+  // The path ends up in code that people copy.
+  if (apiPort === undefined) return CONSOLE_PATH.test(BASE_PATH) ? BASE_URL : url.origin
+  url.port = apiPort
   return url.origin
 }
 

@@ -7,6 +7,10 @@ import type { Shape, ValueOf } from './shape.ts'
 
 export const API_PREFIX = '/db/api/v1'
 
+/** The path under which a proxy serves the console. Only the page knows it, and its cookie needs it. */
+export const CONSOLE_PATH_HEADER = 'x-insi-console-path'
+export const CONSOLE_PATH = /^\/[\w.~%:@+/-]{1,500}$/
+
 /** What the console sends as its API key. The actual one is in a cookie. */
 export const CONSOLE_API_KEY = 'session'
 

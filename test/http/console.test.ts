@@ -102,6 +102,20 @@ test('after signing in, the page can use the data with a cookie that scripts can
   expect((await ask(await signIn(ROOT_KEY), '/db/api/v1/admin/overview')).status).toBe(200)
 })
 
+test.each([
+  ['/tools/insi', '/tools/insi/db/api/v1'],
+  ['/a; Domain=example.com', '/db/api/v1'],
+])('the cookie of a page at %s is set and deleted for %s', async (pagePath, cookiePath) => {
+  for (const method of ['POST', 'DELETE']) {
+    const { headers } = await node.call('private', SESSION, {
+      token: key,
+      method,
+      headers: { 'x-insi-console-path': pagePath },
+    })
+    expect(String(headers['set-cookie'])).toContain(`; Path=${cookiePath}; HttpOnly`)
+  }
+})
+
 test('root can act for an entity, but only while the session of root lasts', async () => {
   const forEntity = { authorization: `session:${key}` }
   const cookie = await signIn(ROOT_KEY)

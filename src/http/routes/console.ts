@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { insiError } from '../../contract/errors.ts'
 import { CONSOLE_SESSION_LIFETIME_MS } from '../../contract/limits.ts'
-import { API_PREFIX } from '../../contract/route.ts'
+import { API_PREFIX, CONSOLE_PATH, CONSOLE_PATH_HEADER } from '../../contract/route.ts'
 import { sendEmpty, sendPage } from '../answers.ts'
 import { sessionCookieName } from '../console-session.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -16,7 +16,8 @@ export function consoleHandlers({ config, nodeId, services, tls }: HttpDeps): Ha
   const apiPort = config.nodes[nodeId]?.publicBinding.port
   const setCookie = (ctx: RequestContext, value: string, maxAgeMs: number): void => {
     const age = `Max-Age=${Math.floor(maxAgeMs / 1000)}`
-    const scope = `Path=${API_PREFIX}; HttpOnly; SameSite=Strict${tls === null ? '' : '; Secure'}`
+    const [basePath = ''] = CONSOLE_PATH.exec(String(ctx.req.headers[CONSOLE_PATH_HEADER])) ?? []
+    const scope = `Path=${basePath}${API_PREFIX}; HttpOnly; SameSite=Strict${tls === null ? '' : '; Secure'}`
     sendEmpty(ctx, NO_CONTENT, ['Set-Cookie', `${sessionCookieName(ctx)}=${value}; ${age}; ${scope}`])
   }
   return {
