@@ -4,6 +4,8 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { startChosenProxy } from '../support/connections/chosen-proxy.ts'
+import type { ReverseProxy } from '../support/connections/reverse-proxy.ts'
 import { eventually } from '../support/eventually.ts'
 import { withExampleApp } from '../support/examples/example-app.ts'
 import { javascriptExample } from '../support/examples/javascript-example.ts'
@@ -15,6 +17,7 @@ const CLIENT = new URL('../../build/client/index.js', import.meta.url)
 
 let cluster: ProcessCluster
 let chromium: Chromium
+let proxy: ReverseProxy
 let url: string
 let otherOrigin: string
 const otherServer = createServer((request, response) => {
@@ -27,16 +30,19 @@ beforeAll(async () => {
   cluster = await ProcessCluster.create({ nodeCount: 1 })
   cluster.startAll()
   await cluster.ready()
-  url = cluster.publicUrl('node0')
+  proxy = await startChosenProxy([cluster.node('node0')], 'publicPort', '')
+  url = proxy.url
   key = await cluster.createKey()
   await new Promise<void>((resolve) => otherServer.listen(0, '127.0.0.1', resolve))
   otherOrigin = `http://127.0.0.1:${(otherServer.address() as AddressInfo).port}/`
+  execFileSync(process.execPath, ['scripts/build-client.ts'])
   chromium = await Chromium.start()
 }, 60_000)
 afterAll(async () => {
   await chromium?.stop()
   otherServer.closeAllConnections()
   otherServer.close()
+  await proxy?.stop()
   await cluster?.destroy()
 })
 
@@ -76,7 +82,6 @@ test('a page from another origin can use fetch with a key', async () => {
 })
 
 test('the client works on a page from another origin, and continues after its node is killed', async () => {
-  execFileSync(process.execPath, ['scripts/build-client.ts'])
   const page = await chromium.open(otherOrigin)
   await page.run(`
     const { connect } = await import('/client.js')
@@ -99,6 +104,17 @@ test('the client works on a page from another origin, and continues after its no
   await page.run(`await insi.values.set('page:2', 'two')`)
   await seen('one,two')
 }, 90_000)
+
+test('a page from another origin uploads a large file and a large stream', async () => {
+  const page = await chromium.open(otherOrigin)
+  const sizes = await page.run(`
+    const { blobs } = (await import('/client.js')).connect('${url}', '${key}')
+    const file = new Blob(['x'.repeat(2_000_000)], { type: 'text/plain' })
+    await blobs.set('file', file)
+    await blobs.set('stream', file.stream())
+    return [(await blobs.get('file')).size, (await (await blobs.get('stream')).blob()).size]`)
+  expect(sizes).toEqual([2_000_000, 2_000_000])
+})
 
 test('more live views than a browser has connections do not block other requests', async () => {
   const page = await chromium.open(otherOrigin)

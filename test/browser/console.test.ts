@@ -3,6 +3,8 @@ import { readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
+import { startChosenProxy } from '../support/connections/chosen-proxy.ts'
+import type { ReverseProxy } from '../support/connections/reverse-proxy.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { Chromium } from './chromium.ts'
@@ -16,6 +18,7 @@ const RETRIES_MS_MAX = 12_000
 
 let cluster: ProcessCluster
 let chromium: Chromium
+let proxy: ReverseProxy
 let key: string
 let insi: InsiClient
 beforeAll(async () => {
@@ -29,11 +32,13 @@ beforeAll(async () => {
   )
   ;({ key } = await insi.entities.create('shop'))
   insi = insi.withKey(key)
+  proxy = await startChosenProxy([cluster.node('node0')], 'privatePort')
   chromium = await Chromium.start()
 })
 afterAll(async () => {
   insi?.close()
   await chromium?.stop()
+  await proxy?.stop()
   await cluster?.destroy()
 })
 
@@ -41,7 +46,7 @@ const urlOf = (nodeId: string, port: 'publicPort' | 'privatePort'): string =>
   `http://127.0.0.1:${cluster.node(nodeId)[port]}`
 
 async function signedIn(token = key, nodeId = 'node0', hash = ''): Promise<Page> {
-  const page = await chromium.open(`${urlOf(nodeId, 'privatePort')}/${hash}`)
+  const page = await chromium.open(`${nodeId === 'node0' ? proxy.url : urlOf(nodeId, 'privatePort')}/${hash}`)
   await shows(page, 'Sign in')
   await submit(page, { key: token })
   await shows(page, 'Sign out')
@@ -243,6 +248,7 @@ test('a file that is dropped on the page can be seen there', async () => {
   await page.run(`
     const input = document.querySelector('input[type=file]')
     const chosen = new DataTransfer()
+    chosen.items.add(new File([new Uint8Array(2_000_000)], 'large.bin'))
     chosen.items.add(new File(['{"hello":"world"}'], 'hello.json'))
     input.files = chosen.files
     input.dispatchEvent(new Event('change', { bubbles: true }))`)
@@ -253,6 +259,7 @@ test('a file that is dropped on the page can be seen there', async () => {
   )
   await page.run("location.hash = '#page=files&key=hello.json'")
   await shows(page, '"hello": "world"')
+  expect((await insi.blobs.entries('large.bin')).blobs).toMatchObject([{ size: 2_000_000 }])
   await signOut(page)
 })
 

@@ -33,6 +33,8 @@ import { BlobFiles } from '../../../src/storage/blob-files.ts'
 import { ReplaceableMemoryStore } from '../memory/replaceable-memory-store.ts'
 import { checkAnswer } from '../answer-check.ts'
 import { SECRET, configOf } from './config-of.ts'
+import { startChosenProxy } from '../connections/chosen-proxy.ts'
+import type { ReverseProxy } from '../connections/reverse-proxy.ts'
 import { sendRequest } from '../connections/http-call.ts'
 import type { Answer } from '../connections/http-call.ts'
 import { reusedThreads } from './reused-threads.ts'
@@ -97,6 +99,7 @@ export class HttpNode {
   readonly directory: string
   readonly #agent = new Agent({ keepAlive: true })
   #ports = { public: 0, private: 0, ops: 0 }
+  #proxy: ReverseProxy | undefined
 
   private constructor(
     state: StateMachine,
@@ -183,6 +186,11 @@ export class HttpNode {
       private: await listeners.private.start(),
       ops: (await listeners.ops?.start()) ?? 0,
     }
+    if (options.tls === undefined) {
+      const ports = { publicPort: node.#ports.public, privatePort: node.#ports.private }
+      node.#proxy = await startChosenProxy([ports], 'publicPort', '')
+      node.#ports.public = Number(new URL(node.#proxy.url).port)
+    }
     return node
   }
 
@@ -212,6 +220,7 @@ export class HttpNode {
   }
 
   async stop(): Promise<void> {
+    await this.#proxy?.stop()
     await this.services.cacheGroup.stop()
     this.#agent.destroy()
     this.services.health.stop()
