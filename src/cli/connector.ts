@@ -46,6 +46,7 @@ export class Connector {
   readonly #environment: Environment
   readonly #options: ConnectorOptions
   #isOperator = false
+  #endpoints: readonly EndpointOptions[] = []
   #file: ConfiguredCluster | undefined
   #transport: Promise<Transport> | undefined
 
@@ -81,6 +82,7 @@ export class Connector {
     const { isPatient, onServerTiming } = this.#options
     const destination = this.#isDirect() ? this.#directDestination() : await this.#configuredDestination()
     await this.#checkRecipients(destination.endpoints, apiKey)
+    this.#endpoints = destination.endpoints
     try {
       return new HttpClient({
         ...destination,
@@ -161,10 +163,18 @@ export class Connector {
     return [...ifClosed, scheme].join('. Also, ')
   }
 
-  /** Undefined unless a file that insic has found by itself is used instead of INSI_URL. */
+  /** Undefined unless a file or context that insic has found by itself leads to other nodes than INSI_URL. */
   unusedUrlHint(): string | undefined {
-    if (!this.#environment.INSI_URL || this.#isDirect() || this.#globals.configPath !== undefined) return undefined
-    return `${findConfig()} takes precedence over INSI_URL. To use that URL, set INSI_PUBLIC_ADDRESS to it`
+    const { configPath, contextName } = this.#globals
+    const urls = this.#environment.INSI_URL
+    const isChosen = this.hasContext ? contextName !== '' : this.#isDirect() || configPath !== undefined
+    if (!urls || isChosen) return undefined
+    const used = [...(this.#file?.endpoints.values() ?? this.#endpoints)].map(({ publicUrl }) =>
+      hostAndPortOf(publicUrl),
+    )
+    if (urls.split(',').some((url) => used.includes(hostAndPortOf(url)))) return undefined
+    const source = this.hasContext ? 'The current context' : findConfig()
+    return `${source} takes precedence over INSI_URL. To use that URL, set INSI_PUBLIC_ADDRESS to it`
   }
 
   #isDirect(): boolean {
@@ -304,6 +314,13 @@ export function urlOf(address: string, options: { readonly skipVerify: boolean }
   const hasPlainPort = /:\d+$/.test(address) && url.port !== ''
   if (hasPlainPort && isLoopbackHost(hostOf(url)) && !options.skipVerify) return `http://${address}`
   return `https://${address}`
+}
+
+/** The same for all names of this machine. */
+function hostAndPortOf(address: string): string {
+  const url = URL.parse(urlOf(address.trim(), { skipVerify: false }))
+  if (url === null) return address
+  return isLoopbackHost(hostOf(url)) ? `localhost:${url.port}` : url.host
 }
 
 function hostOf(url: URL): string {

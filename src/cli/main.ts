@@ -142,7 +142,10 @@ class Call {
       const { args, flags } = withPaths(this.#command, parsed)
       const context = await this.#context(args, flags, parsed.givenFlags)
       const run = await loading
+      // Programs parse stderr after a failure with JSON output.
+      if (this.#format !== 'json') this.#warnOfUnusedUrl()
       await run(context)
+      if (this.#format === 'json') this.#warnOfUnusedUrl()
       return this.#exitCode
     } catch (error) {
       await this.#complain(error)
@@ -204,6 +207,11 @@ class Call {
       hasContext: environment !== this.#process.environment,
       onServerTiming: this.#globals.isExplained ? showPhases : undefined,
     })
+  }
+
+  #warnOfUnusedUrl(): void {
+    const hint = this.#clients.length === 0 ? undefined : this.#connector?.unusedUrlHint()
+    if (hint !== undefined) this.#output.warn(`${hint}.`)
   }
 
   #keep(client: HttpClient): HttpClient {

@@ -210,7 +210,7 @@ export const BLOBS = {
     path: '/blob/iterate/prefix',
     fields: [PREFIX, AFTER_KEY, OFFSET, COUNT],
     output: memberOf('data', listOf(string('<key>'))),
-    meaning: 'Lists file keys in byte order. A page ends early at 4 MiB, as for values.',
+    meaning: 'Lists file keys in byte order. Pages work as for values.',
   }),
   entries: route('read', group('blob', 'read'), {
     name: 'blob.entries',

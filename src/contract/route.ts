@@ -182,6 +182,11 @@ export const STREAM_ANSWER = 'a WebSocket, or an event stream with Accept: text/
 /** The revision of a write. */
 export const REVISION_HEADER = { name: 'X-Insi-Revision', member: 'revision' } as const
 
+/** Present if a list of keys has another page. */
+export const NEXT_OFFSET_HEADER = 'X-Insi-Next-Offset'
+/** Present if a ranking has left out rows. Rankings have no pages. */
+export const TRUNCATED_HEADER = 'X-Insi-Truncated'
+
 export const OFFSET = optionalField('offset', 'offset', 'How many to skip. Default 0.')
 export const COUNT = optionalField(
   'limit',

@@ -57,6 +57,8 @@ interface NodeFacts {
   appliedIndex(): number
   /** The newest revision of the cache. */
   cacheRevision(): number
+  /** Whether this database is a cache for the caller's Redis clients. */
+  isCache(caller: Caller, db: number): boolean
   /** For the Date header. Clients create idempotency keys from it, so it follows the cluster's time and not this node's clock. */
   date(): string
   /** How long a client of an event stream should wait before it reconnects. Random, so that they do not all return at once. */

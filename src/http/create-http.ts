@@ -7,6 +7,7 @@ import { CONSOLE_ROUTES } from '../contract/node-routes.ts'
 import { REDIS } from '../contract/redis-routes.ts'
 import type { Listener, Route } from '../contract/route.ts'
 import { ROUTES } from '../contract/routes.ts'
+import { DEFAULT_CACHE_BITS } from '../state/database-keys.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import type { GuardOptions } from './connection-guard.ts'
 import { createApp } from './app.ts'
@@ -67,6 +68,8 @@ export function createHttp(deps: HttpDeps): HttpListeners {
       term: () => deps.replicator.term,
       appliedIndex: () => deps.reader.appliedIndex,
       cacheRevision: () => deps.reader.revisionIn('cache'),
+      isCache: ({ entityId }, db) =>
+        ((deps.reader.entity(entityId)?.cacheBits ?? DEFAULT_CACHE_BITS) & (1 << db)) !== 0,
       date: dateHeader(deps.services.clock),
       streamRetryMs: () => STREAM_RETRY_MS_MIN + deps.random.int(STREAM_RETRY_SPREAD_MS),
       valueSizeBytesMax: deps.config.limits.valueSizeBytesMax,

@@ -19,6 +19,7 @@ import { COMMON_NAMES } from './input.ts'
 import { queryOf } from './query.ts'
 import { invalidField, queryFields } from './request-fields.ts'
 import type { Fields } from './request-fields.ts'
+import { warnOfDatabase } from './routes/warnings.ts'
 
 const ALL_SUBSCRIPTIONS = 'The request ends all subscriptions of the tenant'
 const IN_BODY = 'must be in the body, like the other fields'
@@ -116,7 +117,8 @@ const FOREIGN: readonly Foreign[] = [
 export function checkIgnored(ctx: RequestContext, source: Fields, route: Route): void {
   const { headers, method, url = '' } = ctx.req
   const [isWrite, hasQuery] = [route.kind === 'write', queryOf(url) !== '']
-  if (route.isExact !== true && (hasQuery || source.source === 'body')) checkNames(ctx, source, route)
+  if (route.isExact === true) warnOfDatabase(ctx, route.space, source.get('db'))
+  else if (hasQuery || source.source === 'body') checkNames(ctx, source, route)
   if (isWrite && route.space !== 'blob' && (headers['if-match'] ?? headers['if-none-match']) !== undefined) {
     const text = `If-Match and If-None-Match have no effect here. ${CONDITIONS}`
     if (DELETIONS.includes(route)) throw insiError('INVALID_PARAMETER', text)
@@ -151,10 +153,11 @@ export function checkNames(ctx: RequestContext, fields: Fields, route: Route): v
   const names = namesOf(route)
   const sent = fields.names()
   // Most requests have the first fields of their route, in order.
-  if (sent.every((name, at) => name === names[at] && name !== 'limit')) return
+  if (sent.every((name, at) => name === names[at] && name !== 'limit' && name !== 'db')) return
   const isBody = fields.source === 'body'
   const source = sent.length > names.length ? memoized(fields) : fields
   for (const [at, name] of sent.entries()) {
+    if (/^db$/i.test(name) && names.includes('db')) warnOfDatabase(ctx, route.space, source.get('db'))
     if (names.includes(name)) {
       if (!isBody && at > 0 && route.stream !== true && sent.lastIndexOf(name, at - 1) !== -1)
         warn(ctx, `Only the first "${name}" was used.`)

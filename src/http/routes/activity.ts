@@ -11,6 +11,7 @@ import {
   ITERATE_LIMIT_DEFAULT,
   WAITING_MS_MAX,
 } from '../../contract/limits.ts'
+import { TRUNCATED_HEADER } from '../../contract/route.ts'
 import { requireEverything } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { Turns } from '../../services/fairness/turns.ts'
@@ -21,6 +22,8 @@ import { callerOf, presentedToken } from '../middleware/authenticate.ts'
 import { clientAddressOf } from '../middleware/filter-address.ts'
 import { routeHandler } from '../route-handler.ts'
 import { serveSubscription } from './redis-subscriptions.ts'
+
+const TRUNCATED = [TRUNCATED_HEADER, 'true']
 
 const rowsOf = (limit: number | null): number => Math.min(limit || ITERATE_LIMIT_DEFAULT, ACTIVITY_ROWS_MAX)
 
@@ -35,26 +38,35 @@ export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): H
   }
   const reportsFor = (caller: Caller, report: string) => begin(caller, report).then(() => deps.activityOf(caller))
   return {
-    ...routeHandler(COLLECTIONS, async (input, { caller, consistency, signal }) => {
+    ...routeHandler(COLLECTIONS, async (input, { caller, consistency, headers, signal }) => {
       await begin(caller, 'collections')
       const limit = Math.min(rowsOf(input.limit), ACTIVITY_COLLECTIONS_MAX)
-      const all = await deps.services.collections.list(caller, {
+      const { all, mayHaveMore } = await deps.services.collections.list(caller, {
         limit,
         consistency,
         signal,
         readGroups: deps.readGroups,
       })
+      if (mayHaveMore) headers.push(...TRUNCATED)
       return { collections: all.map((one) => ({ ...one, ...keyFields(one.name) })) }
     }),
-    ...routeHandler(TRAFFIC.clients, async ({ limit }, { caller }) =>
-      (await reportsFor(caller, 'clients')).clients(rowsOf(limit)),
-    ),
-    ...routeHandler(TRAFFIC.slow, async ({ limit }, { caller }) =>
-      (await reportsFor(caller, 'slow')).slow(rowsOf(limit)),
-    ),
-    ...routeHandler(TRAFFIC.hotKeys, async ({ limit }, { caller }) =>
-      (await reportsFor(caller, 'hotKeys')).hotKeys(rowsOf(limit)),
-    ),
+    ...routeHandler(TRAFFIC.clients, async ({ limit }, { caller, headers }) => {
+      const report = await (await reportsFor(caller, 'clients')).clients(rowsOf(limit))
+      if (report.count > report.clients.length) headers.push(...TRUNCATED)
+      return report
+    }),
+    ...routeHandler(TRAFFIC.slow, async ({ limit }, { caller, headers }) => {
+      const count = rowsOf(limit)
+      const { commands, groups = [], silentNodes } = await (await reportsFor(caller, 'slow')).slow(count + 1)
+      if (Math.max(commands.length, groups.length) > count) headers.push(...TRUNCATED)
+      return { commands: commands.slice(0, count), groups: groups.slice(0, count), silentNodes }
+    }),
+    ...routeHandler(TRAFFIC.hotKeys, async ({ limit }, { caller, headers }) => {
+      const count = rowsOf(limit)
+      const report = await (await reportsFor(caller, 'hotKeys')).hotKeys(count + 1)
+      if (report.keys.length > count) headers.push(...TRUNCATED)
+      return { ...report, keys: report.keys.slice(0, count) }
+    }),
     [MONITOR.name]: (ctx) => {
       requireEverything(callerOf(ctx))
       if (ctx.req.method === 'HEAD') return sendStreamHead(ctx)

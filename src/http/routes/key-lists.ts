@@ -4,6 +4,7 @@ import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import { NEXT_OFFSET_HEADER } from '../../contract/route.ts'
 import { mayList, requireAccess } from '../../services/authorization/grants.ts'
 import type { HeadReaders, KeyValueService } from '../../services/keys/key-values.ts'
 import { TEXT_END_BYTE, isMarked, nameOf, storedKeyOf } from '../../state/database-keys.ts'
@@ -146,11 +147,19 @@ export function keysHandler(
       }
       const pages = []
       for (const range of rangesOf(scope, prefix, after)) {
-        const { keys, nextOffset } = await store.list(caller, { ...range, offset, limit, signal }, consistency)
-        pages.push({ records: keys.map((key) => ({ key })), hasMore: nextOffset !== null })
+        // The additional key shows whether there is another page.
+        const { keys, nextOffset } = await store.list(
+          caller,
+          { ...range, offset, limit: limit + 1, signal },
+          consistency,
+        )
+        pages.push({
+          records: keys.slice(0, limit).map((key) => ({ key })),
+          hasMore: nextOffset !== null || keys.length > limit,
+        })
       }
       const { hasMore, records } = merged(pages, limit, false)
-      if (hasMore && records.length < limit) headers.push('X-Insi-Next-Offset', String(offset + records.length))
+      if (hasMore) headers.push(NEXT_OFFSET_HEADER, String(offset + records.length))
       return records.map(({ key }) => scope.shown(key))
     },
     PARAMETER_WORDS,

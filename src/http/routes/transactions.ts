@@ -11,14 +11,16 @@ import type { Caller } from '../../services/core/caller.ts'
 import { UNITS, workKindOf } from '../../services/fairness/work.ts'
 import { rejectionText } from '../../services/keys/key-values.ts'
 import type { ParsedOperation } from '../../services/core/operation-commands.ts'
-import type { CommandResult } from '../../state/commands/commands.ts'
+import type { CommandResult, Space } from '../../state/commands/commands.ts'
+import { databaseOfKey } from '../../state/database-keys.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
+import { callerOf } from '../middleware/authenticate.ts'
 import { limitOperations } from '../middleware/limit-rates.ts'
 import { waitInLine } from '../middleware/wait-in-line.ts'
 import { payloadWords } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
-import { warnOfEvent, warnOfFloor } from './warnings.ts'
+import { warnOfDatabase, warnOfEvent, warnOfFloor } from './warnings.ts'
 
 const BATCH = payloadWords('batch')
 
@@ -61,6 +63,7 @@ export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
         await wait(ctx, [...request.compare, ...request.then, ...request.else], false)
         const { succeeded, revision, results } = await transactions.txn(caller, request, signal)
         const branch = succeeded ? 'then' : 'else'
+        warnOfDatabases(ctx, fields, 'compare', request.compare)
         warnOfAll(ctx, fields, branch, request[branch], results)
         headers.push(REVISION_HEADER.name, String(revision))
         return { succeeded, revision, results: results.map((result) => resultOf(result)) }
@@ -87,12 +90,28 @@ function warnOfAll(
   operations: readonly ParsedOperation[],
   results: readonly CommandResult[],
 ): void {
+  warnOfDatabases(ctx, fields, list, operations)
   const sent = fields.get(list) as readonly Record<string, unknown>[]
   operations.forEach((one, at) => {
     const result = results[at]
     if (result?.ok !== true) return
     if (one.op === 'publish') warnOfEvent(ctx, { get: memberFinder(sent[at] ?? {}) }, `${list}[${at}]: `)
     if (one.op === 'bump') warnOfFloor(ctx, one.min, String(result.value), result.isFloored, `${list}[${at}]: `)
+  })
+}
+
+function warnOfDatabases(
+  ctx: RequestContext,
+  fields: Fields,
+  list: string,
+  operations: readonly { readonly op: string; readonly key?: Buffer; readonly space?: Space }[],
+): void {
+  const sent = fields.get(list) as readonly Record<string, unknown>[]
+  operations.forEach(({ key, space }, at) => {
+    if (key === undefined || space === undefined) return
+    // This is faster than searching each operation for a field that few have.
+    if (ctx.state.node.isCache(callerOf(ctx), databaseOfKey(space, key).number) === (space === 'cache')) return
+    warnOfDatabase(ctx, space, memberFinder(sent[at] ?? {})('db'))
   })
 }
 

@@ -1,6 +1,8 @@
 // Warns about operations whose result may be a surprise. `place` is where the operation is in a list, such as `then[0]: `.
+import type { GrantSpace } from '../../contract/grant.ts'
 import { warn } from '../answers.ts'
 import type { RequestContext } from '../context.ts'
+import { callerOf } from '../middleware/authenticate.ts'
 import type { Fields } from '../request-fields.ts'
 
 export function warnOfEvent(ctx: RequestContext, sent: Pick<Fields, 'get'>, place = ''): void {
@@ -18,4 +20,17 @@ export function warnOfFloor(
   if (isFloored === false || sum !== String(min)) return
   const verb = isFloored ? 'was' : 'may have been'
   warn(ctx, `${place}The result ${verb} raised to ${min}. To allow lower results, send "min": null.`)
+}
+
+const DATABASE_NUMBER = /^(\d|1[0-5])$/
+
+/** Each number names a database of values and one of the cache, and Redis clients see only one of them. `db` has not been validated. */
+export function warnOfDatabase(ctx: RequestContext, space: GrantSpace | undefined, db: unknown): void {
+  if (space !== 'value' && space !== 'cache') return
+  if ((typeof db !== 'number' && typeof db !== 'string') || !DATABASE_NUMBER.test(String(db))) return
+  const isCache = ctx.state.node.isCache(callerOf(ctx), Number(db))
+  if (isCache === (space === 'cache')) return
+  const [kind, verb] = isCache ? ['a cache', 'add'] : ['durable', 'leave out']
+  const advice = `To share keys with them, ${verb} cache/ in the path, or "space": "cache" in an operation.`
+  warn(ctx, `Database ${db} is ${kind} for Redis clients, so they see other keys than this request. ${advice}`)
 }

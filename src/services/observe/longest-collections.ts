@@ -52,6 +52,11 @@ interface ListOptions extends Pick<HeadReaders, 'readGroups'> {
 
 export type MeasuredKey = ReturnType<typeof describe>
 
+interface CollectionList {
+  readonly all: readonly (MeasuredKey & ConsumerGroups)[]
+  readonly mayHaveMore: boolean
+}
+
 interface Tracked {
   readonly entityId: EntityId
   readonly space: Space
@@ -97,11 +102,11 @@ export class LongestCollections {
   }
 
   /** Longest first. */
-  list(caller: Caller, options: ListOptions): Promise<(MeasuredKey & ConsumerGroups)[]> {
+  list(caller: Caller, options: ListOptions): Promise<CollectionList> {
     return this.#turns.run(caller.entityId, () => this.#list(caller, options))
   }
 
-  async #list(caller: Caller, options: ListOptions): Promise<(MeasuredKey & ConsumerGroups)[]> {
+  async #list(caller: Caller, options: ListOptions): Promise<CollectionList> {
     const { clock, locks, readGate } = this.#deps
     const { consistency, limit, readGroups, signal } = options
     const { entityId } = caller
@@ -137,7 +142,7 @@ export class LongestCollections {
         ...(isStream ? await readGate.read(caller, 'local', [space], groupsIn, [storedKey]) : NO_GROUPS),
       })
     }
-    return all
+    return { all, mayHaveMore: found.mayHaveMore }
   }
 
   /** For a scrape, which cannot wait long. The lengths are right, but collections can be missing until a scan has ended. */
@@ -226,7 +231,8 @@ export class LongestCollections {
       if (isOpen && one.ranking.missingMax > (doubted?.ranking.missingMax ?? shortest)) doubted = one
     }
     const missingMax = doubted?.ranking.missingMax ?? NONE
-    return { rows, doubted, sureCount: rows.filter(({ ranked }) => ranked.members >= missingMax).length }
+    const mayHaveMore = rows.length < sorted.length || both.some(({ ranking }) => ranking.missingMax !== NONE)
+    return { rows, doubted, mayHaveMore, sureCount: rows.filter(({ ranked }) => ranked.members >= missingMax).length }
   }
 
   /** Continues the scan, or begins one. Each page has its own iterator, so that a slow scan keeps no old files. */

@@ -171,6 +171,19 @@ describe('with a cluster.yaml that happens to be in the current directory', () =
     for (const text of errors) expect(text).toContain('cluster.yaml takes precedence over INSI_URL')
   })
 
+  test('a command that succeeds warns if INSI_URL names another node than the file', async () => {
+    const [first = '', second] = servers.map(({ address }) => address)
+    await writeFile('cluster.yaml', `nodes: { node0: { publicBinding: "${first}", privateBinding: "${first}" } }`)
+    const ping = (address = second, ...flags: string[]) =>
+      run([...flags, 'ping'], { INSI_API_KEY: 'insi_k', INSI_URL: `http://${address}` })
+    const warning = 'cluster.yaml takes precedence over INSI_URL'
+    for (const flags of [[], ['-o', 'json']])
+      expect(await ping(second, ...flags)).toMatchObject({ code: 0, stderr: expect.stringContaining(warning) })
+    expect(requestCounts()).toEqual([2, 0])
+    expect((await ping(first.replace('127.0.0.1', 'localhost'))).stderr).not.toContain(warning)
+    expect((await ping(second, '--config', 'cluster.yaml')).stderr).not.toContain(warning)
+  })
+
   test('the default ports are used only without the file', async () => {
     const addresses = () => applyDefaultAddress(globalOptionsOf({}), {}, 'key')
     expect(addresses()).toEqual({ INSI_PUBLIC_ADDRESS: 'localhost:8080', INSI_PRIVATE_ADDRESS: 'localhost:8081' })
