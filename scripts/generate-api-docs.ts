@@ -5,7 +5,8 @@ import path from 'node:path'
 import { ERRORS } from '../src/contract/errors.ts'
 import type { JsonObject } from '../src/contract/shape.ts'
 import { FIELD_SCHEMAS } from '../src/contract/field-schemas.ts'
-import { successStatus } from '../src/contract/openapi.ts'
+import { successStatus } from '../src/contract/openapi/document.ts'
+import { RESPONSE_HEADERS } from '../src/contract/openapi/headers.ts'
 import { COMPARISONS, OPERATIONS } from '../src/contract/transaction-routes.ts'
 import type { RequestField, Input, Route, Variants } from '../src/contract/route.ts'
 import { ROUTES } from '../src/contract/routes.ts'
@@ -13,8 +14,6 @@ import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
 const FILE = 'docs/API-REFERENCE.md'
-/** The pages whose sections the descriptions in the contract can name. */
-const PAGES = ['API-REFERENCE.md', 'API.md', 'FILES.md', 'EVENTS.md']
 /** The section "Databases and binary keys" explains these for all routes that have `key_encoding`. */
 const KEY_FIELDS = ['db', 'key_encoding']
 
@@ -23,9 +22,13 @@ const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8
 /** Returns the current content of the reference. */
 export function renderApiDocs(): Promise<GeneratedFile> {
   const sections = {
+    headers: tableOf(
+      ['Header', 'Meaning'],
+      Object.entries(RESPONSE_HEADERS).map(([name, meaning]) => [code(name), meaning]),
+    ),
     operations: variantTable(OPERATIONS),
     comparisons: variantTable(COMPARISONS),
-    routes: withLinks([accessTable(), ...ROUTES.map(routeSection)].join('\n\n')),
+    routes: [accessTable(), ...ROUTES.map(routeSection)].join('\n\n'),
     errors: errorTable(),
   }
   let document = read(FILE)
@@ -36,23 +39,6 @@ export function renderApiDocs(): Promise<GeneratedFile> {
 }
 
 const anchorOf = (title: string): string => title.toLowerCase().replaceAll(' ', '-')
-
-function linkTo(anchor: string): string {
-  const page = PAGES.find((name) =>
-    read(`docs/${name}`)
-      .match(/(?<=^#+ ).*/gm)
-      ?.some((title) => anchorOf(title) === anchor),
-  )
-  if (page === undefined)
-    throw new Error(`the contract names the section ${anchor}, but none of ${PAGES.join(', ')} has it`)
-  return `${FILE.endsWith(`/${page}`) ? '' : page}#${anchor}`
-}
-
-/** Descriptions in the contract refer to sections with a link or by their title. */
-const withLinks = (text: string): string =>
-  text
-    .replaceAll(/(?<=\]\()#([\w-]+)/g, (_, anchor: string) => linkTo(anchor))
-    .replaceAll(/(?<=[Ss]ee )"([^"]+)"/g, (_, title: string) => `[${title}](${linkTo(anchorOf(title))})`)
 
 const OPERATORS = { none: '', viewer: ' or an operator key', admin: " or an admin's key" }
 
@@ -83,7 +69,7 @@ function fieldsOf(route: Route): string[] {
 function ownFieldsOf(route: Route): string[] {
   const hasKeyFields = route.fields.some(({ name }) => name === 'key_encoding')
   const keyFields = route.fields.filter(({ name }) => hasKeyFields && KEY_FIELDS.includes(name))
-  const ownFields = route.fields.filter((field) => !keyFields.includes(field))
+  const ownFields = [...route.fields, ...(route.conditions ?? [])].filter((field) => !keyFields.includes(field))
   const keyNames = keyFields.map(({ name }) => code(name)).join(' and ')
   return [
     ...(ownFields.length === 0 ? [] : [fieldTable(ownFields)]),

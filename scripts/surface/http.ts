@@ -2,7 +2,7 @@
 import { ERRORS } from '../../src/contract/errors.ts'
 import type { ErrorEntry } from '../../src/contract/errors.ts'
 import { FIELD_SCHEMAS } from '../../src/contract/field-schemas.ts'
-import { successStatus } from '../../src/contract/openapi.ts'
+import { successStatus } from '../../src/contract/openapi/document.ts'
 import { takesIdempotencyKey } from '../../src/contract/route.ts'
 import type { RequestField, Input, Route } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
@@ -27,7 +27,7 @@ function routeSurface(route: Route): SurfaceMap {
     methods,
     listener,
     'API key': auth,
-    ...inputSurface(route),
+    ...inputSurface({ ...route, fields: [...route.fields, ...(route.conditions ?? [])] }),
     ...(takesIdempotencyKey(route) ? { 'Idempotency-Key': 'accepted' } : {}),
     status: String(successStatus(route)),
     ...(header === undefined ? {} : { header: header.name }),

@@ -88,7 +88,7 @@ export const PING = route('node', TENANT, {
     uptime: string('2m53.8s'),
   }),
   meaning:
-    'Checks that an API key is valid and shows which node answered. All values are strings. `leader` is empty if there is no leader, and in responses to [API keys with permissions](#api-keys-with-permissions).',
+    'Checks that an API key is valid and shows which node answered. All values are strings. `leader` is empty if there is no leader, and in responses to [API keys with permissions](API.md#api-keys-with-permissions).',
 })
 
 export const ALIASES = {

@@ -139,7 +139,7 @@ export const AUDIT = route('read', VIEWER, {
   ],
   output: object({ records: listOf(AUDIT_RECORD), next: nullable(count(1234)) }),
   meaning:
-    'Lists administrative changes and who made them, newest first. `next` is null on the last page. See "Audit log".',
+    'Lists administrative changes and who made them, newest first. `next` is null on the last page. See [Audit log](API-REFERENCE.md#audit-log).',
 })
 
 /** Their handlers also call requireEverything(). They work while a tenant is at its rate limit. */

@@ -266,8 +266,13 @@ function writes(noun: Noun) {
       path: `${base}/delete`,
       header: REVISION_HEADER,
       fields: [KEY, ...SCOPE],
+      conditions: [
+        optionalField('value', 'value', 'Only delete the key if it has this value. Ignored if it is empty.'),
+        optionalField('revision', 'revision', 'Only delete the key if it has this revision. Ignored if it is 0.'),
+        ENCODING,
+      ],
       meaning:
-        'Deletes a key. Succeeds even if the key does not exist. If the body also has a `value` that is not empty, or a `revision` other than 0, it only deletes a key that matches. That needs `read`, too.',
+        'Deletes a key. Succeeds even if the key does not exist. With `value` or `revision`, it also needs `read`.',
       errors: ['CAS_MISMATCH', 'REVISION_MISMATCH', 'WRONG_TYPE'],
     }),
   } as const
@@ -337,7 +342,7 @@ function watch(noun: Noun) {
     fields: [...WATCHED, ...SCOPE],
     answer: STREAM_ANSWER,
     errors: ['WATCH_TOO_OLD', 'UPGRADE_REQUIRED', 'ORIGIN_NOT_ALLOWED', 'TOO_MANY_CONNECTIONS'],
-    meaning: 'Streams changes to keys as they are applied. See "Watch keys".',
+    meaning: 'Streams changes to keys as they are applied. See [Watch keys](EVENTS.md#watch-keys).',
   })
 }
 

@@ -182,7 +182,7 @@ export const REQUESTS = route('node', VIEWER, {
     'streams. `other` covers routes that neither read nor write data, and the content of files. `slowest` has up to 50 reads and writes that took ' +
     'at least 100 ms, with their first `key` (only for root) and their `script`. `running_ms` is the part in which a Redis command has not waited, and counts ' +
     `${RUNNING_WEIGHT} times for the order. ` +
-    'For writes, it also has how long each part took (see "Find out why a request is slow"). ' +
+    'For writes, it also has how long each part took (see [Find out why a request is slow](API-REFERENCE.md#find-out-why-a-request-is-slow)). ' +
     '`refused` counts what a quota, a limit or a missing permission has refused. The `route` of a Redis command is its name. ' +
     '`cpu_cores` is how many processor cores the node has used since it was last asked. Nodes that do not respond are left out.',
 })

@@ -108,6 +108,8 @@ export interface Route extends Input {
   readonly commands?: true
   /** A GET can have a signed token in its query, so that it can be used as a link. */
   readonly linkable?: true
+  /** Further fields, which the handler parses itself. The operation with the same name does not have them. */
+  readonly conditions?: readonly RequestField[]
   /** The JSON of the response. */
   readonly output?: Shape
   /** Describes the body of a response that is not JSON. Without this and `output`, the body is empty. */

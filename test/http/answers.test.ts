@@ -138,6 +138,9 @@ test('a missing member, an extra member and a member of the wrong type are all d
   expect(check('count', '{"count":1}')).not.toThrow()
   for (const text of ['{"count":"1"}', '{"count":1,"more":2}', '{}', '[]', 'null'])
     expect(check('count', text)).toThrow()
+  const path = `${API_PREFIX}/set`
+  expect(() => checkAnswer('POST', path, { status: 201, text: '' })).toThrow('no status')
+  expect(() => checkAnswer('POST', path, { status: 200, text: '', headers: { etag: '' } })).toThrow('no header')
   expect(check('set', '{}', 'POST')).toThrow('returned a body')
   expect(check('iterate/prefix', '{"data":[]}')).toThrow()
 })

@@ -292,6 +292,10 @@ routes:
       key_encoding:
         - base64
         - escaped
+      value: string
+      revision: integer
+      encoding:
+        - base64
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -667,6 +671,10 @@ routes:
       key_encoding:
         - base64
         - escaped
+      value: string
+      revision: integer
+      encoding:
+        - base64
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision

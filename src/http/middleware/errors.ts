@@ -2,7 +2,7 @@
 import { HintedError, InsiError, limitNameOf } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
-import { ERRORS, isErrorCode } from '../../contract/errors.ts'
+import { DETAIL_HEADERS, ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { faultOf } from '../../services/observe/limit-list.ts'
@@ -15,17 +15,6 @@ import { hintOf } from './hints.ts'
 
 const INTERNAL_ERROR = 500
 const CLIENT_CLOSED_REQUEST = 499
-
-/** Headers for the details of an error. Maps the name of the detail to the name of the header. */
-const DETAIL_HEADERS: Partial<Record<ErrorCode, Readonly<Record<string, string>>>> = {
-  DISK_LIMIT_EXCEEDED: { current: 'X-Current-Disk-Usage', limit: 'X-Disk-Usage-Limit' },
-  MEMORY_LIMIT_EXCEEDED: { current: 'X-Current-Memory-Usage', limit: 'X-Memory-Usage-Limit' },
-  EVENTS_LIMIT_EXCEEDED: { current: 'X-Current-Events', limit: 'X-Events-Limit' },
-  UPGRADE_REQUIRED: { version: 'Sec-WebSocket-Version' },
-  REVISION_MISMATCH: { current: 'X-Insi-Revision' },
-  METHOD_NOT_ALLOWED: { allow: 'Allow' },
-  RATE_LIMITED: { retryAfterSeconds: 'Retry-After', limit: 'X-RateLimit-Limit', burst: 'X-RateLimit-Burst' },
-}
 
 /** Retry-After value if the node is temporarily unable to serve the request. */
 const UNAVAILABLE_RETRY_SECONDS = '1'

@@ -95,7 +95,7 @@ function firstFault({ checks }: Readiness): string {
 function openApiHandler(listener: 'public' | 'all', version: string): Handler {
   let document: Promise<string> | undefined
   const describe = async (): Promise<string> => {
-    const { openApiOf } = await import('../../contract/openapi.ts')
+    const { openApiOf } = await import('../../contract/openapi/document.ts')
     const routes = ROUTES.filter((route) => listener === 'all' || route.listener === listener)
     return JSON.stringify(openApiOf(routes, { version }))
   }

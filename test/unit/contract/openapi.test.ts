@@ -1,7 +1,7 @@
 // The OpenAPI description is valid, contains everything in the route table, and is served without a key.
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { ERRORS } from '../../../src/contract/errors.ts'
-import { openApiOf } from '../../../src/contract/openapi.ts'
+import { openApiOf } from '../../../src/contract/openapi/document.ts'
 import { methodOf } from '../../../src/contract/route.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
@@ -53,7 +53,9 @@ test('it contains each route once, with its fields, responses and errors', () =>
     if (route.upload === true) expect(content).toHaveProperty('application/octet-stream')
     if (isQuery) expect(operation?.parameters.map(({ name }) => name)).toEqual(expect.arrayContaining(names))
     else if (names.length > 0) {
-      expect(Object.keys(body?.properties ?? {})).toEqual(names)
+      expect(Object.keys(body?.properties ?? {})).toEqual(
+        /^(value|cache)\.(delete|getdel)$/.test(route.name) ? [...names, 'value', 'revision', 'encoding'] : names,
+      )
       expect(body?.required ?? []).toEqual(route.fields.flatMap((field) => (field.required ? [field.name] : [])))
     }
     expect(Object.keys(operation?.responses ?? {})).toContain(
@@ -94,6 +96,10 @@ test('all JSON responses have a schema that allows additional members', () => {
     required: ['data'],
     properties: { data: { type: 'string' }, revision: { type: 'integer', minimum: 0 } },
   })
+})
+
+test('descriptions link to the sections that they name', () => {
+  expect(JSON.stringify(document)).not.toMatch(/see \\"|\]\(#/i)
 })
 
 test('all operations have unique IDs', () => {

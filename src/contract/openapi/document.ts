@@ -1,15 +1,29 @@
 // Builds the OpenAPI 3.1 description of the API from the route table. It is the machine-readable version of docs/API-REFERENCE.md.
-import { ERRORS } from './errors.ts'
-import type { ErrorCode } from './errors.ts'
-import type { JsonObject } from './shape.ts'
-import { FIELD_SCHEMAS } from './field-schemas.ts'
-import type { FieldType } from './field-schemas.ts'
-import { CONSISTENCY_MODES, methodOf, takesIdempotencyKey } from './route.ts'
-import type { RequestField, Route } from './route.ts'
+import { BLOBS } from '../blob-routes.ts'
+import { ERRORS } from '../errors.ts'
+import type { ErrorCode } from '../errors.ts'
+import type { JsonObject } from '../shape.ts'
+import { FIELD_SCHEMAS } from '../field-schemas.ts'
+import type { FieldType } from '../field-schemas.ts'
+import { VALUES } from '../key-value-routes.ts'
+import { CONSISTENCY_MODES, methodOf, takesIdempotencyKey } from '../route.ts'
+import type { RequestField, Route } from '../route.ts'
+import {
+  GENERAL_HEADERS,
+  RESPONSE_HEADERS,
+  SHARED_PARAMETERS,
+  errorHeadersOf,
+  requestHeadersOf,
+  successHeadersOf,
+} from './headers.ts'
+import { BODIES, RESPONSES, Schemas, nameIn, typeNameOf } from './schemas.ts'
+import { FRAMES, frameNamesOf } from './stream-frames.ts'
 
+const PROBES = ['/livez', '/readyz', '/startupz']
 const TEXT: JsonObject = { type: 'string' }
 
 const FILE_BODY: JsonObject = {
+  description: 'The content, with its own `Content-Type`. `blob/set` also takes a form with the file in `blob`.',
   required: true,
   content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
 }
@@ -19,23 +33,23 @@ const COMMANDS_BODY: JsonObject = {
   content: { 'application/json': { schema: { type: 'array', items: {} } } },
 }
 
-const IDEMPOTENCY_KEY: JsonObject = {
-  name: 'Idempotency-Key',
-  in: 'header',
-  description:
-    'A new UUID version 7 for each write. If you repeat the request with the same key, it is applied only once.',
-  // With the format `uuid`, the generated Python client could not send it.
-  schema: TEXT,
-}
+const INTRODUCTION =
+  'Links lead to the manual, which is in the `docs` directory of Insi. Reads also accept their fields as a JSON body with POST. ' +
+  '`components.parameters` has further optional headers and query parameters. Errors also have the headers of the `default` response.'
 
 const ERROR: JsonObject = {
   type: 'object',
+  description: `The status of each error: ${Object.entries(ERRORS)
+    .map(([code, { status }]) => `${status} ${code}`)
+    .sort()
+    .join(', ')}.`,
   required: ['error_type', 'message', 'hint', 'request_id'],
   properties: {
     error_type: { type: 'string', enum: Object.keys(ERRORS) },
     message: TEXT,
     hint: TEXT,
     request_id: TEXT,
+    error: { ...TEXT, description: 'Only for Redis commands: the message, for the libraries of Upstash.' },
   },
 }
 
@@ -67,13 +81,25 @@ export function openApiOf(routes: readonly Route[], { version }: { readonly vers
   const paths: Record<string, JsonObject> = {}
   const schemas = new Schemas()
   for (const route of routes) paths[route.path] = { ...paths[route.path], ...operationOf(route, schemas) }
+  // These come last, so that they take no name from another schema.
+  for (const [name, schema] of Object.entries(FRAMES)) schemas.add(schema, name)
+  const shared = Object.entries(SHARED_PARAMETERS).flatMap(([place, meanings]) => textParameters(place, meanings))
   return {
     openapi: '3.1.0',
-    info: { title: 'Insi', version, license: { name: 'Apache-2.0', identifier: 'Apache-2.0' } },
+    info: {
+      title: 'Insi',
+      version,
+      description: INTRODUCTION,
+      license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
+    },
     paths,
     components: {
       securitySchemes: { key: { type: 'http', scheme: 'bearer', description: 'A tenant, alias or root key.' } },
       schemas: schemas.all,
+      parameters: Object.fromEntries(shared.map((one) => [one.name, one])),
+      headers: Object.fromEntries(
+        Object.entries(RESPONSE_HEADERS).map(([name, description]) => [name, { description, schema: TEXT }]),
+      ),
     },
   }
 }
@@ -97,13 +123,17 @@ function operationOf(route: Route, schemas: Schemas): JsonObject {
   }
 }
 
+/** All are plain text. With a format such as `uuid`, the generated Python client could not send a header. */
+const textParameters = (place: string, meanings: Readonly<Record<string, string>>) =>
+  Object.entries(meanings).map(([name, description]) => ({ name, in: place, description, schema: TEXT }))
+
 function parametersOf(route: Route, hasBody: boolean, schemas: Schemas): JsonObject[] {
   const fields = hasBody ? [] : route.fields.map((field) => queryParameter(field, schemas))
-  if (takesIdempotencyKey(route)) return [...fields, IDEMPOTENCY_KEY]
-  if (route.kind !== 'read') return fields
+  const headers = textParameters('header', requestHeadersOf(route))
+  if (route.kind !== 'read') return [...fields, ...headers]
   const description = 'Use `local` to read the current state of this node without contacting the other nodes.'
   const schema = schemas.add({ type: 'string', enum: CONSISTENCY_MODES }, 'Consistency')
-  return [...fields, { name: 'consistency', in: 'query', description, schema }]
+  return [...fields, { name: 'consistency', in: 'query', description, schema }, ...headers]
 }
 
 function queryParameter({ name, type, required, meaning }: RequestField, schemas: Schemas): JsonObject {
@@ -114,7 +144,14 @@ function queryParameter({ name, type, required, meaning }: RequestField, schemas
 const schemaOfType = (type: FieldType, schemas: Schemas): JsonObject =>
   type === 'keyEncoding' ? schemas.add(FIELD_SCHEMAS[type], 'KeyEncoding') : FIELD_SCHEMAS[type]
 
-function bodyOf({ fields, kind, name }: Route, schemas: Schemas): JsonObject {
+/** Programs pass the same type to `delete` and `getdel`, so both need the same schema. */
+const DELETE_CONDITIONS = VALUES.delete.conditions.map((field) => ({
+  ...field,
+  meaning: `${field.meaning} Not for \`getdel\`.`,
+}))
+
+function bodyOf({ fields: own, kind, name }: Route, schemas: Schemas): JsonObject {
+  const fields = nameIn(BODIES, name) === 'ExistingKey' ? [...own, ...DELETE_CONDITIONS] : own
   const required = requiredNames(fields)
   const properties = fields.map(
     (field) => [field.name, { ...schemaOf(field, schemas), description: field.meaning }] as const,
@@ -143,15 +180,61 @@ function schemaOf({ countMax = 0, name, shape, type, variants }: RequestField, s
   return { ...FIELD_SCHEMAS[type], maxItems: countMax, items: { oneOf } }
 }
 
+const headersOf = (names: readonly string[]): JsonObject =>
+  Object.fromEntries(names.map((name) => [name, { $ref: `#/components/headers/${name}` }]))
+
 function responsesOf(route: Route, hasBody: boolean, schemas: Schemas): JsonObject {
-  const responses: Record<string, JsonObject> = { [successStatus(route)]: successOf(route, schemas) }
+  const responses: Record<string, JsonObject> = {}
+  for (const [status, response] of Object.entries(resultsOf(route, schemas)))
+    responses[status] = { ...response, headers: headersOf(successHeadersOf(route)) }
   // One schema for all errors. With a type for each response, generated clients would have hundreds of files.
   const content = { 'application/json': { schema: schemas.add(ERROR, 'Error') } }
-  for (const [errorStatus, codes] of codesByStatus(route, hasBody)) {
+  for (const [status, codes] of codesByStatus(route, hasBody)) {
     const description = [...codes].map((code) => `${code}: ${ERRORS[code].meaning}`).join('\n')
-    responses[errorStatus] = { description, content }
+    responses[status] = { description, content, headers: headersOf(errorHeadersOf(route, status, [...codes])) }
   }
-  return { ...responses, default: { description: 'Any other error in the catalog.', content } }
+  // Programs in Go read these from `JSONDefault`, which would be nil if their status had its own response.
+  const description = 'Any other error, such as 403 PERMISSION_DENIED. The schema lists all statuses.'
+  const headers = headersOf([
+    ...Object.keys(GENERAL_HEADERS),
+    'Retry-After',
+    ...errorHeadersOf(route, 401, ['METHOD_NOT_ALLOWED']),
+  ])
+  return { ...responses, default: { description, content, headers } }
+}
+
+/** The responses that are not errors of the catalog, by status. */
+function resultsOf(route: Route, schemas: Schemas): Record<number, JsonObject> {
+  if (route.stream === true) return streamResponses(frameNamesOf(route.name))
+  const success = successOf(route, schemas)
+  return {
+    [successStatus(route)]: success,
+    ...(route === BLOBS.get && {
+      206: { ...success, description: 'The part of the file that `Range` asks for.' },
+      304: { description: 'The file has not changed.' },
+    }),
+    ...(PROBES.includes(route.path) && { 503: { ...success, description: 'The check that has failed.' } }),
+  }
+}
+
+/** Generated clients would try to parse a whole event stream as one frame, so its schema is text. */
+function streamResponses(frameNames: readonly string[]): Record<number, JsonObject> {
+  const frames = { anyOf: frameNames.map((name) => ({ $ref: `#/components/schemas/${name}` })) }
+  return {
+    101: {
+      description: 'A WebSocket. Each message is a frame.',
+      content: { 'text/plain': { schema: TEXT }, 'application/json': { schema: frames } },
+    },
+    200: {
+      description: `With \`Accept: text/event-stream\`: Server-Sent Events. Their data is a frame: ${frameNames[0]}, or CloseFrame at the end.`,
+      content: { 'text/event-stream': { schema: TEXT } },
+    },
+  }
+}
+
+function withWarning(schema: JsonObject): JsonObject {
+  const properties = schema['properties'] as JsonObject | undefined
+  return properties === undefined ? schema : { ...schema, properties: { ...properties, warning: TEXT } }
 }
 
 /** The status of a successful response. */
@@ -159,10 +242,11 @@ export const successStatus = ({ status, stream }: Route): number => status ?? (s
 
 function successOf({ answer, name, output, produces }: Route, schemas: Schemas): JsonObject {
   if (output !== undefined) {
-    const schema = schemas.add(output.schema, nameIn(RESPONSES, name) ?? typeNameOf(name))
+    const schema = schemas.add(withWarning(output.schema), nameIn(RESPONSES, name) ?? typeNameOf(name))
     return { description: 'Done.', content: { 'application/json': { schema } } }
   }
-  if (answer === undefined) return { description: 'Done; the body is empty.' }
+  // With a schema for the warning, generated clients would fail to parse the empty body.
+  if (answer === undefined) return { description: 'Done. The body is empty, unless it has a `warning`.' }
   const schema = produces === undefined ? TEXT : { ...TEXT, format: 'binary' }
   return { description: answer, content: { [produces ?? 'text/plain']: { schema } } }
 }
@@ -186,118 +270,4 @@ function codesByStatus(route: Route, hasBody: boolean): Map<number, Set<ErrorCod
     byStatus.set(status, (byStatus.get(status) ?? new Set()).add(code))
   }
   return byStatus
-}
-
-interface Schema {
-  readonly anyOf?: readonly JsonObject[]
-  readonly oneOf?: readonly JsonObject[]
-  readonly enum?: readonly string[]
-  readonly items?: JsonObject
-  readonly properties?: Readonly<Record<string, JsonObject>>
-  readonly additionalProperties?: JsonObject
-}
-
-/** The names of request bodies and responses, by route. The first word can be left out. All others are named after their route. */
-const BODIES: Readonly<Record<string, string>> = {
-  set: 'NewValue',
-  setnx: 'NewValue',
-  cas: 'ValueChange',
-  bump: 'Increment',
-  expire: 'Expiration',
-  getdel: 'ExistingKey',
-  delete: 'ExistingKey',
-  deleteRange: 'KeyRange',
-  batch: 'Batch',
-  txn: 'Transaction',
-  'event.publish': 'Event',
-  'blob.commit': 'Upload',
-  'blob.copy': 'BlobCopy',
-  'blob.move': 'BlobMove',
-  'blob.delete': 'ExistingBlob',
-  'blob.deleteRange': 'BlobRange',
-  'alias.delete': 'ExistingAlias',
-  'settings.set': 'NewSettings',
-  'key.create': 'KeyOptions',
-  'key.delete': 'ExistingApiKey',
-}
-const RESPONSES: Readonly<Record<string, string>> = {
-  get: 'Value',
-  getdel: 'DeletedValue',
-  iterate: 'KeyPage',
-  entries: 'EntryPage',
-  count: 'KeyCount',
-  databases: 'DatabaseList',
-  deleteRange: 'DeletedRange',
-  batch: 'BatchResult',
-  txn: 'TransactionResult',
-  'value.bump': 'Sum',
-  'blob.append': 'UploadProgress',
-  'blob.received': 'UploadProgress',
-  'blob.iterate': 'BlobPage',
-  'blob.entries': 'FilePage',
-  'blob.groups': 'ValueGroups',
-  'alias.set': 'Alias',
-  'alias.delete': 'Done',
-  'key.delete': 'Done',
-  'limits.set': 'Done',
-  'settings.get': 'Settings',
-  'settings.set': 'Done',
-  'key.create': 'NewKey',
-  'key.rotate': 'NewKey',
-  limits: 'UsageAndLimits',
-  'key.list': 'KeyList',
-  'key.own': 'OwnKey',
-}
-
-/** Converts `max_limits` to MaxLimits. */
-const typeNameOf = (words: string): string =>
-  words
-    .split(/[^A-Za-z0-9]/)
-    .map((word) => word.charAt(0).toUpperCase() + word.slice(1))
-    .join('')
-/** Generated clients have their own `Client`. */
-const singularOf = (name: string): string =>
-  name === 'Clients' ? 'ConnectedClient' : name.replace(/ies$/, 'y').replace(/(?<!s)s$/, '')
-
-/** Collects the schemas under names that make sense in generated clients, such as `Value` and `Batch`. */
-class Schemas {
-  readonly all: Record<string, JsonObject> = {}
-
-  /**
-   * Returns a reference to an object or a list of words, which gets this name. If another schema already has it, `owner` is put in front.
-   * Other schemas stay where they are.
-   */
-  add(schema: JsonObject, name: string, owner = ''): JsonObject {
-    const { additionalProperties, anyOf, enum: words = [], items, oneOf, properties = {} } = schema as Schema
-    const addAll = (schemas: readonly JsonObject[]): JsonObject[] => schemas.map((one) => this.add(one, name, owner))
-    const members = Object.entries(properties).map(
-      ([member, one]) => [member, this.add(one, typeNameOf(member), name)] as const,
-    )
-    const own: JsonObject = {
-      ...schema,
-      ...(anyOf && { anyOf: addAll(anyOf) }),
-      ...(oneOf && { oneOf: addAll(oneOf) }),
-      ...(items && { items: this.add(items, singularOf(name), owner) }),
-      ...(typeof additionalProperties === 'object' && {
-        additionalProperties: this.add(additionalProperties, singularOf(name), owner),
-      }),
-      ...(members.length > 0 && { properties: Object.fromEntries(members) }),
-    }
-    // Generators create a separate type for each enum.
-    const [word] = words
-    if (word !== undefined && words.length === 1) {
-      const { enum: _, ...rest } = own
-      return { ...rest, const: word }
-    }
-    if (members.length === 0 && words.length === 0) return own
-    const text = JSON.stringify(own)
-    const free = [name, owner + name].find((one) => JSON.stringify(this.all[one] ?? own) === text)
-    if (free === undefined) throw new Error(`different schemas are called ${name}: ${text}`)
-    this.all[free] = own
-    return { $ref: `#/components/schemas/${free}` }
-  }
-}
-
-function nameIn(names: Readonly<Record<string, string>>, routeName: string): string | undefined {
-  return names[routeName] ?? names[routeName.slice(routeName.indexOf('.') + 1)]
 }
