@@ -1,4 +1,4 @@
-// The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/API.md).
+// The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/GO.md).
 //
 //	go run . add 'Buy milk'
 //	go run . list
@@ -108,16 +108,11 @@ func follow(revision int) {
 	for {
 		line, err := stream.ReadString('\n')
 		if err == io.EOF {
-			return
+			log.Fatal("The node has closed the stream.")
 		}
 		check(err)
 		if data, found := strings.CutPrefix(line, "data:"); found {
-			var frame struct {
-				Changes []struct {
-					Key   string
-					Value *string
-				}
-			}
+			var frame insi.WatchFrame
 			check(json.Unmarshal([]byte(data), &frame))
 			for _, change := range frame.Changes {
 				show(change.Key, change.Value)

@@ -1,4 +1,4 @@
-"""The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/API.md).
+"""The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/PYTHON.md).
 
 python3 examples/python/todo.py add 'Buy milk'
 python3 examples/python/todo.py list
@@ -58,10 +58,13 @@ def follow(revision):
     query = {"prefix": "todo:", "since": revision}
     headers = {"Accept": "text/event-stream"}
     with client.get_httpx_client().stream("GET", "/db/api/v1/watch", params=query, headers=headers) as stream:
+        if stream.is_error:
+            sys.exit(json.loads(stream.read())["message"])
         for line in stream.iter_lines():
             if line.startswith("data:"):
                 for change in json.loads(line.removeprefix("data:")).get("changes", []):
                     show(change["key"], change["value"])
+    sys.exit("The node has closed the stream.")
 
 
 def show(key, value):

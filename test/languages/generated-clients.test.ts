@@ -1,30 +1,42 @@
-// Clients that are generated from the OpenAPI description. Runs the commands and programs from docs/API.md, and the to-do lists in
+// Clients that are generated from the OpenAPI description. Runs the commands and programs from the guides, and the to-do lists in
 // examples/python and examples/go, which do the same thing.
 import { execFile } from 'node:child_process'
-import { copyFileSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { promisify } from 'node:util'
-import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
 import { eventually } from '../support/eventually.ts'
 import { ExampleProgram } from '../support/examples/example-program.ts'
+import { examplesOf, startLossyProxy } from '../support/examples/http-guides.ts'
 import { HttpNode } from '../support/nodes/http-node.ts'
+import { sourceOf } from '../support/released-source.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../..')
-const MANUAL = readFileSync(path.join(ROOT, 'docs/API.md'), 'utf8')
+/** 0.5.0. */
+const RELEASE = '42bd35b5195683e69ca33134b282e28c1693207d'
 const INSTALLATION_MS_MAX = 600_000
 
 const directory = mkdtempSync(path.join(tmpdir(), 'insi-generated-'))
 let node: HttpNode
+let proxy: Awaited<ReturnType<typeof startLossyProxy>>
 let key: string
 
 beforeAll(async () => {
   node = await HttpNode.start()
+  proxy = await startLossyProxy(node.port('public'))
+  const source = await sourceOf(RELEASE)
+  const script = `const { ROUTES } = require('./src/contract/routes.ts'), { openApiOf } = require('./src/contract/openapi.ts')
+  JSON.stringify(openApiOf(ROUTES.filter(({ listener }) => listener === 'public'), { version: '0' }))`
+  const { stdout } = await promisify(execFile)(process.execPath, ['-p', script], { cwd: source })
+  rmSync(source, { recursive: true })
+  mkdirSync(path.join(directory, 'released'))
+  writeFileSync(path.join(directory, 'released/openapi.json'), stdout)
 })
 beforeEach(async () => {
   key = await node.createKey()
 })
 afterAll(async () => {
+  proxy.stop()
   await node.stop()
   rmSync(directory, { recursive: true })
 })
@@ -40,11 +52,35 @@ async function run(command: string): Promise<string> {
   return (await promisify(execFile)('bash', ['-ec', command], { cwd: directory, env: environment() })).stdout
 }
 
-/** Returns the first example in `language` after `start`, which then uses our node. */
-function exampleOf(start: string, language: string): string {
-  const text = MANUAL.slice(MANUAL.indexOf(start, MANUAL.indexOf('\n## Generate a client\n')))
-  const [, example = ''] = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'ms').exec(text) ?? []
-  return example.replaceAll('http://localhost:8080', `http://127.0.0.1:${node.port('public')}`)
+const exampleOf = (guide: string, language: string): string => examplesOf(guide, language, proxy.url).join('\n')
+
+/** Fails if the output of a command in `released` has a line that it lacks here. */
+async function expectNothingLost(command: string): Promise<void> {
+  const [before, now] = [(await run(`cd released; ${command}`)).split('\n'), new Set((await run(command)).split('\n'))]
+  expect(before.length).toBeGreaterThan(500)
+  expect(before.filter((line) => !now.has(line))).toEqual([])
+}
+
+function testGuide(command: string): void {
+  test('the guide pages, applies a retried write once, and resumes a subscription', async () => {
+    const users = Array.from({ length: 101 }, (_, at) => `user:${100 + at}`)
+    await call('batch', { operations: users.map((user) => ({ op: 'set', key: user, value: 'x' })) })
+    await using program = new ExampleProgram(['bash', '-c', `cd ${directory}; exec ${command} 2>log`], environment())
+    const prints = (text: string) => eventually(text, () => program.output.includes(text) || undefined)
+    await eventually('it subscribes', () => proxy.streams.size > 0 || undefined)
+    await call('events', { topic: 'orders', data: 'first' })
+    await prints('first')
+    for (const stream of proxy.streams) stream.destroy()
+    await call('events', { topic: 'orders', data: 'second\u2028line' })
+    await prints('second')
+    await call('events/purge', {})
+    const lines = ['Alice', ...users.map((user) => `${user} x`), '1', 'first', 'second\u2028line', '']
+    expect(await program.ended()).toBe(lines.join('\n'))
+  }, 60_000)
+
+  test('the guide fails with a wrong API key', async () => {
+    await expect(run(`INSI_API_KEY=wrong ${command}`)).rejects.toThrow('AUTHENTICATION_FAILED')
+  })
 }
 
 const call = (route: string, body: unknown) => node.call('public', `/db/api/v1/${route}`, { token: key, body })
@@ -91,41 +127,75 @@ function testTodoList(command: readonly [string, ...string[]]): void {
   })
 }
 
+test('no error has moved out of the default response, where programs in Go look for it', async () => {
+  type Description = { readonly paths: Record<string, Record<string, { readonly responses: object }>> }
+  const errorsIn = ({ paths }: Description) =>
+    Object.entries(paths).flatMap(([route, operations]) =>
+      Object.values(operations).map(({ responses }) => `${route} ${Object.keys(responses).filter((status) => Number(status) >= 400).join()}`))
+  const now = errorsIn((await node.call('public', '/openapi.json')).json() as Description)
+  const before = errorsIn(JSON.parse(await run('cat released/openapi.json')) as Description)
+  expect(before.filter((one) => !now.includes(one))).toEqual([])
+})
+
 describe('in Python', () => {
   beforeAll(async () => {
     await run('python3 -m venv python')
-    await run(exampleOf('In Python:', 'sh'))
+    await run(exampleOf('PYTHON.md', 'sh'))
+    writeFileSync(path.join(directory, 'app.py'), exampleOf('PYTHON.md', 'python'))
     copyFileSync(path.join(ROOT, 'examples/python/todo.py'), path.join(directory, 'todo.py'))
   }, INSTALLATION_MS_MAX)
 
-  test('the client has few files, whose names say what they are for, and can send an idempotency key', async () => {
+  test('the client has few files, whose names say what they are for', () => {
     const models = readdirSync(path.join(directory, 'insi/models'))
     expect(models).toEqual(expect.arrayContaining(['value.py', 'batch.py', 'transaction.py']))
     expect(models.length).toBeLessThan(200)
-    const program = exampleOf('In Python:', 'python')
-    const retry = program.replace(
-      'value="Alice")',
-      `value="Alice"), idempotency_key="${newIdempotencyKey(Date.now())}"`,
-    )
-    writeFileSync(path.join(directory, 'app.py'), program + retry)
-    expect(await run('python3 app.py')).toBe('Alice\nAlice\n')
   })
 
+  test(
+    'the client has all names and arguments of the released one',
+    async () => {
+      await run('cd released; openapi-python-client generate --path openapi.json --meta none --output-path insi')
+      await expectNothingLost(
+        String.raw`grep -roE --include='*.py' '^(class \w+|def \w+|    \w+: .*)' insi | grep -v ' _\?\(kwargs\|headers\|params\):'`,
+      )
+    },
+    INSTALLATION_MS_MAX,
+  )
+
+  test('the client has conditions and ranges', async () => {
+    copyFileSync(path.join(import.meta.dirname, 'conditions.py'), path.join(directory, 'conditions.py'))
+    expect(await run('python3 conditions.py')).toBe("CAS_MISMATCH\nREVISION_MISMATCH\nNone\nKEY_NOT_FOUND\nb'on'\n")
+  })
+
+  testGuide('python3 app.py')
   testTodoList([path.join(directory, 'python/bin/python3'), path.join(directory, 'todo.py')])
 })
 
 describe('in Go', () => {
   beforeAll(async () => {
     rmSync(path.join(directory, 'insi'), { recursive: true, force: true })
-    writeFileSync(path.join(directory, 'main.go'), exampleOf('In Go:', 'go'))
-    await run(exampleOf('In Go:', 'sh'))
+    writeFileSync(path.join(directory, 'main.go'), exampleOf('GO.md', 'go'))
+    await run(exampleOf('GO.md', 'sh'))
     copyFileSync(path.join(ROOT, 'examples/go/todo.go'), path.join(directory, 'todo.go'))
-    await run('go build -o todo todo.go')
+    await run('go build -o todo todo.go; go build -o app main.go')
   }, INSTALLATION_MS_MAX)
 
-  test('the client stores and reads a value', async () => {
-    expect(await run('go run main.go')).toBe('Alice\n')
-  }, 60_000)
+  test(
+    'the client has all declarations of the released one, and its programs work',
+    async () => {
+      await run(`cd released; mkdir -p insi; ${/^go run .*/m.exec(exampleOf('GO.md', 'sh'))?.[0]}`)
+      // Each field is printed with the name of its type.
+      await expectNothingLost(
+        String.raw`awk '/^(type|const|func) /{ owner = $1 == "func" ? "" : $2; print } /^\t[A-Z]/ && owner { $1 = $1; print owner, $0 }' insi/insi.go`,
+      )
+      await run(
+        `git -C ${ROOT} show ${RELEASE}:examples/go/todo.go > released/todo.go; go build -o old released/todo.go`,
+      )
+      expect(await run('./old add milk; ./old list')).toContain('[ ] milk')
+    },
+    INSTALLATION_MS_MAX,
+  )
 
+  testGuide('./app')
   testTodoList([path.join(directory, 'todo')])
 })
