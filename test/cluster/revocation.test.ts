@@ -94,6 +94,8 @@ test('a node that hears from no leader stops accepting tenant keys after a while
     })
     expect([refused.status, refused.json()]).toEqual([503, expect.objectContaining({ error_type: 'NO_LEADER' })])
     expect((await ping(alone, cluster.rootKey)).status).toBe(200)
+    const read = (key: string) => cluster.call(alone, '/db/api/v1/count?consistency=local', { token: key })
+    expect([(await read(token)).status, (await read(cluster.rootKey)).status]).toEqual([503, 200])
   } finally {
     for (const nodeId of [leader, other]) cluster.process(nodeId)?.kill('SIGCONT')
   }

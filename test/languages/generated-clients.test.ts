@@ -131,7 +131,13 @@ test('no error has moved out of the default response, where programs in Go look 
   type Description = { readonly paths: Record<string, Record<string, { readonly responses: object }>> }
   const errorsIn = ({ paths }: Description) =>
     Object.entries(paths).flatMap(([route, operations]) =>
-      Object.values(operations).map(({ responses }) => `${route} ${Object.keys(responses).filter((status) => Number(status) >= 400).join()}`))
+      Object.values(operations).map(
+        ({ responses }) =>
+          `${route} ${Object.keys(responses)
+            .filter((status) => Number(status) >= 400)
+            .join()}`,
+      ),
+    )
   const now = errorsIn((await node.call('public', '/openapi.json')).json() as Description)
   const before = errorsIn(JSON.parse(await run('cat released/openapi.json')) as Description)
   expect(before.filter((one) => !now.includes(one))).toEqual([])

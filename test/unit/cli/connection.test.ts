@@ -184,6 +184,15 @@ describe('with a cluster.yaml that happens to be in the current directory', () =
     expect((await ping(second, '--config', 'cluster.yaml')).stderr).not.toContain(warning)
   })
 
+  test('it also warns if the current context is used instead of INSI_URL', async () => {
+    const [first = '', second] = servers.map(({ address }) => address)
+    const environment = { HOME: process.cwd(), XDG_CONFIG_HOME: process.cwd(), INSI_URL: `http://${second}` }
+    await run(['context', 'add', 'saved', first], environment, { stdin: 'a chosen key' })
+    expect((await run(['ping'], environment)).stderr).toContain('The current context takes precedence over INSI_URL')
+    expect((await run(['--context', 'saved', 'ping'], environment)).stderr).not.toContain('INSI_URL')
+    expect(requestCounts()).toEqual([2, 0])
+  })
+
   test('the default ports are used only without the file', async () => {
     const addresses = () => applyDefaultAddress(globalOptionsOf({}), {}, 'key')
     expect(addresses()).toEqual({ INSI_PUBLIC_ADDRESS: 'localhost:8080', INSI_PRIVATE_ADDRESS: 'localhost:8081' })
