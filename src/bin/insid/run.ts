@@ -1,8 +1,10 @@
 // Runs insid and ends the process with its exit code.
 import { enlargeThreadPool } from '../../config/environment.ts'
+import { watchHangup } from '../hangup.ts'
 
 export async function runInsid(words: readonly string[]): Promise<never> {
   enlargeThreadPool()
+  watchHangup()
   // Until the node is running, a stop signal ends the process immediately. After that, stopRequested() handles it. A command, such as
   // verify-backup, must not look successful then.
   const isCommand = /^[a-z]/.test(words[0] ?? '')
