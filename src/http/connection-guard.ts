@@ -169,9 +169,9 @@ export class ConnectionGuard {
   }
 
   /** Closes the connections that are between two requests. */
-  closeIdle(): void {
+  closeIdle(isSpared: (socket: Socket) => boolean): void {
     for (const [socket, { bytesBefore, underWay }] of this.#sockets) {
-      if (underWay.size === 0 && socket.bytesRead === bytesBefore) socket.destroy()
+      if (underWay.size === 0 && socket.bytesRead === bytesBefore && !isSpared(socket)) socket.destroy()
     }
   }
 

@@ -81,8 +81,8 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const isPublic = name === 'public'
     const hasConsole = console === 'public' ? name !== 'ops' : console === 'private' && name === 'private'
     // Load balancers send no new connections to a node that is not ready. Clients with an open one have to leave as well.
-    const { cluster, health, heapBytes, refusals, rooms } = deps.services
-    const isLeaving = isPublic ? () => cluster.isLeaving || health.isWorseThanOthers : () => false
+    const { health, heapBytes, leaving, refusals, rooms } = deps.services
+    const isLeaving = isPublic ? () => health.sendsClientsAway : () => false
     const upgrades = isPublic ? isSocketRequest : () => false
     const routes = routesOf(name, hasConsole)
     const app = createApp(appDeps, { name, hasConsole, findEndpoint: findEndpoint(routes, handlers, deps) })
@@ -90,7 +90,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const room = rooms[name]
     const onFull = (): void => void refusals.note(null, room.refusal(room.countMax), 'connection')
     const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, room, onFull }
-    const server = new HttpServer(app.listener(), deps, options)
+    const server = new HttpServer(app.listener(), deps, { ...options, onForwarded: () => leaving.noteProxy() })
     if (isPublic) serveSockets(app, server.server, deps.clock)
     return server
   }

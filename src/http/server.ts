@@ -4,6 +4,7 @@ import http from 'node:http'
 import https from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { assert } from '../base/assert.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
@@ -33,6 +34,8 @@ export interface HttpServerOptions extends GuardOptions {
   readonly drainTimeoutMs: number
   /** True while the node is about to stop. Each response then closes its connection, so that clients send no more requests on it. */
   readonly isLeaving: () => boolean
+  /** Called for each request that has come through a proxy. */
+  readonly onForwarded?: () => void
   /** Selects the requests for which the server emits `upgrade`. All others are handled as ordinary requests. Default: none. */
   readonly upgrades?: (request: http.IncomingMessage) => boolean
 }
@@ -52,6 +55,10 @@ const LINGER_MS = 1_000
 
 /** How often a stopping listener looks for connections that have become idle. */
 const IDLE_SWEEP_INTERVAL_MS = 20
+
+/** A stopping listener closes its port after two turns of the event loop that are this short together, and bring no connection. */
+const LULL_MS = 0.1
+const LULL_WAIT_MS_MAX = 500
 
 /** Sockets that are receiving a file. There is no time limit as long as data keeps arriving. */
 const receiving = new WeakSet<Duplex>()
@@ -95,6 +102,7 @@ export class HttpServer {
     this.server = createServer(
       (request, response) => {
         if (this.#silent.size > 0) this.#silent.delete(peerOf(request.socket))
+        if (request.headers['x-forwarded-for'] !== undefined) options.onForwarded?.()
         if (options.isLeaving()) response.shouldKeepAlive = false
         if (guard.admit(request, response)) callback(request, response)
       },
@@ -103,8 +111,8 @@ export class HttpServer {
       { ...options, upgrades: (request) => upgrades(request) && !hasBody(request) && !guard.isBusy(request.socket) },
     )
     this.server.on('drop', () => options.onFull?.())
-    // Node.js calls this when the server stops. Its own method also closes connections that are still sending a response.
-    this.server.closeIdleConnections = () => guard.closeIdle()
+    // Node.js calls this before it closes the port. Its own method also closes connections that are still sending a response.
+    this.server.closeIdleConnections = () => {}
     // Node.js would answer these itself, and the guard would not count them.
     this.server.on('checkExpectation', (request: http.IncomingMessage, response: http.ServerResponse) => {
       if (guard.admit(request, response)) response.writeHead(EXPECTATION_FAILED).end()
@@ -161,15 +169,37 @@ export class HttpServer {
     for (const socket of this.#guard.idleSince(latestMs).slice(0, excessCount - silent.length)) socket.destroy()
   }
 
+  /** Its first request may be on its way, and the client could not tell whether it was applied. */
+  #isNew(socket: Socket): boolean {
+    const silent = this.#silent.get(peerOf(socket))
+    return silent !== undefined && this.#clock.monotonicMs() - silent.sinceMs < SILENCE_MS_MAX
+  }
+
+  /** Closing a port resets the connections that wait to be accepted, although their clients have already sent requests. */
+  async #acceptWaiting(): Promise<void> {
+    let arrivedCount = 0
+    this.server.on('connection', () => (arrivedCount += 1))
+    for (const endMs = this.#clock.monotonicMs() + LULL_WAIT_MS_MAX; ;) {
+      const [countBefore, startMs] = [arrivedCount, this.#clock.monotonicMs()]
+      await nextTurn()
+      await nextTurn()
+      const nowMs = this.#clock.monotonicMs()
+      if ((arrivedCount === countBefore && nowMs - startMs < LULL_MS) || nowMs >= endMs) return
+    }
+  }
+
   /** Stops accepting connections, gives running requests a limited time to finish, and then closes the remaining connections. */
   async stop(): Promise<void> {
     if (!this.server.listening) return
     this.server.prependListener('request', (_request, response: http.ServerResponse) => {
       response.shouldKeepAlive = false
     })
+    const isLeaving = this.#options.isLeaving()
+    if (isLeaving) await this.#acceptWaiting()
     const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
-    // close() only closes connections that are idle now. Those that become idle later must be closed here.
-    const sweep = this.#clock.every(IDLE_SWEEP_INTERVAL_MS, () => this.server.closeIdleConnections())
+    const closeIdle = (): void => this.#guard.closeIdle((socket) => isLeaving && this.#isNew(socket))
+    closeIdle()
+    const sweep = this.#clock.every(IDLE_SWEEP_INTERVAL_MS, closeIdle)
     const cut = this.#clock.after(this.#options.drainTimeoutMs, () => {
       for (const socket of this.#sockets) socket.destroy()
     })

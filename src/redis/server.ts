@@ -126,7 +126,8 @@ export class RedisServer {
 
   #check(): void {
     const { config, services } = this.#deps
-    const isLeaving = services.cluster.isLeaving || services.health.isWorseThanOthers
+    // Until a load balancer has noticed, it would send the clients back here.
+    const isLeaving = services.health.sendsClientsAway && !services.leaving.isLingering
     const { isLeaderless } = services.health
     this.#deps.tenants.sample()
     this.#deps.stalls.tick()

@@ -21,6 +21,7 @@ import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './core/caller.ts'
 import { ClusterService } from './cluster/cluster.ts'
 import type { ClusterAdmin } from './cluster/cluster.ts'
+import { Leaving } from './cluster/leaving.ts'
 import { createAdminTenants } from './entities/admin-tenants.ts'
 import { Creators } from './entities/creators.ts'
 import { createAliases, createApiKeys } from './entities/api-keys.ts'
@@ -188,7 +189,8 @@ export function createServices(given: ServicesDeps) {
       kind === 'base' ? snapshots.openSnapshot() : openWholeSnapshot(snapshots, given.cacheState, barrier, waitFor),
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
-  const health = new HealthService({ clock, replicator, scrubber, cacheGroup, declared })
+  const leaving = new Leaving(clock)
+  const health = new HealthService({ clock, leaving, replicator, scrubber, cacheGroup, declared })
   const reports = createReports({
     ...shared,
     health,
@@ -198,7 +200,7 @@ export function createServices(given: ServicesDeps) {
     nodeBytesMax: nodeMemory.bytesMax,
   })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
-  const cluster = new ClusterService({ clock, admin, blobs, reader, replicator, scrubber })
+  const cluster = new ClusterService({ clock, admin, blobs, leaving, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
   const rooms = createConnectionRooms({ socketsMax: Number.POSITIVE_INFINITY, ...given, ...config.limits })
   const onLimit = (entityId: EntityId, cause: Cause): void => void reports.refusals.note({ entityId }, cause, 'stream')
@@ -256,6 +258,7 @@ export function createServices(given: ServicesDeps) {
     memory,
     /** For the connections of each listener. */
     rooms,
+    leaving,
     nodeMemory,
     lines,
     shares,

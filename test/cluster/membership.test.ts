@@ -115,6 +115,12 @@ test('the leave gate moves the leadership away, and allows the next node to leav
   expect(first.leader).not.toBe(leader)
   const [second] = followers.filter((nodeId) => nodeId !== first.leader)
   expect((await leave(second ?? '', 300)).safe).toBe(false)
+  const readinessOf = async (nodeId = '') => (await cluster.call(nodeId, '/readyz', { private: true })).status
+  expect([await readinessOf(leader), await readinessOf(second)]).toEqual([503, 200])
+  expect(await cluster.set(leader, 'released', 'serves')).toMatchObject({
+    status: 200,
+    headers: { connection: 'close' },
+  })
 })
 
 test('nodes that all want to leave do not pass the leadership around while they wait', async () => {

@@ -152,7 +152,7 @@ test('a stopping node is not ready, and lists each check on request', async () =
     text: expect.stringContaining('[+] disk: the disk is almost full; the cluster rejects writes that add data'),
   })
   node.replicator.changeStatus({})
-  node.services.health.beginStop()
+  node.services.cluster.beginStop()
   const answer = await get('/readyz?verbose=1')
   expect([answer.status, answer.text]).toEqual([503, expect.stringContaining('[-] serving: the node is stopping\n')])
 })

@@ -83,6 +83,8 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
       const ending: Error | string | null = await Promise.race([stop, running.fatal, running.renewal])
       if (typeof ending === 'string') {
         nodeLog.info({ signal: ending }, 'stopping')
+        // Other signals come from a person at a terminal.
+        if (ending === 'SIGTERM') await Promise.race([running.linger(), running.fatal])
         await running.stop()
         nodeLog.info({}, 'stopped')
         return 0

@@ -39,8 +39,10 @@ export async function leaveGate(context: CommandContext): Promise<void> {
   const gate = new Gate(context, nodeId, await context.nodeClient(nodeId), reconciler)
   const outcome = await gate.pass(decision)
   const { leader, reason, safe } = outcome
+  // Kubernetes stops using a pod when it is deleted. Other load balancers only notice the release.
+  const afterReleaseMs = safe && reconciler === '' ? Math.min(gate.elapsedMs + Number(lingerMs), Number(timeoutMs)) : 0
   // If all nodes stop, load balancers have no other node to turn to.
-  if (outcome !== STOPPING) await gate.linger(Number(lingerMs))
+  if (outcome !== STOPPING) await gate.linger(Math.max(Number(lingerMs), afterReleaseMs))
   const line: Line = safe
     ? { text: `${nodeId} may stop: ${reason}`, color: 'bright-green' }
     : { text: `${nodeId} is still needed: ${reason}`, color: 'yellow' }
@@ -87,40 +89,40 @@ class Gate {
   }
 
   async pass(decision: StopDecision): Promise<LeaveOutcome> {
-    decision.hear(await this.#firstAnswer(decision.deadlineMs), this.#elapsedMs)
-    for (let askedAtMs = this.#elapsedMs; ;) {
+    decision.hear(await this.#firstAnswer(decision.deadlineMs), this.elapsedMs)
+    for (let askedAtMs = this.elapsedMs; ;) {
       if (decision.verdict === 'silent')
         decision.nodeCount = await this.#context.countNodes().catch(() => decision.nodeCount)
       const attempt = await this.#attempt(decision).catch((error: unknown): Attempt => {
-        if (!decision.isHeld(this.#elapsedMs)) throw error
+        if (!decision.isHeld(this.elapsedMs)) throw error
         return { safe: false, leader: null, reason: messageOf(error) }
       })
-      if (!attempt.safe && this.#elapsedMs - askedAtMs >= ASK_AGAIN_MS) {
-        decision.hear(await this.#answer(), this.#elapsedMs)
-        askedAtMs = this.#elapsedMs
+      if (!attempt.safe && this.elapsedMs - askedAtMs >= ASK_AGAIN_MS) {
+        decision.hear(await this.#answer(), this.elapsedMs)
+        askedAtMs = this.elapsedMs
       }
-      const ruling = decision.decide(factsOf(attempt), this.#elapsedMs)
+      const ruling = decision.decide(factsOf(attempt), this.elapsedMs)
       if (ruling !== 'wait') return ruling === 'stopAll' ? STOPPING : attempt
       await sleep(POLL_MS)
     }
   }
 
   async linger(untilMs: number): Promise<void> {
-    while (untilMs - this.#elapsedMs > RENEW_MS) {
+    while (untilMs - this.elapsedMs > RENEW_MS) {
       await sleep(RENEW_MS)
       await new Cluster(this.#http).leave(0).catch(() => undefined)
     }
-    await sleep(untilMs - this.#elapsedMs)
+    await sleep(untilMs - this.elapsedMs)
   }
 
-  get #elapsedMs(): number {
+  get elapsedMs(): number {
     return systemClock.monotonicMs() - this.#startedAtMs
   }
 
   async #attempt({ deadlineMs, verdict }: StopDecision): Promise<Attempt> {
     if (verdict === 'asleep') return STOPPING
     if (verdict === 'condemned') return this.#awaitRemoval()
-    return this.#awaitQuorum(Math.max(0, Math.round(deadlineMs - this.#elapsedMs)))
+    return this.#awaitQuorum(Math.max(0, Math.round(deadlineMs - this.elapsedMs)))
   }
 
   async #awaitRemoval(): Promise<Attempt> {
@@ -142,7 +144,7 @@ class Gate {
   async #firstAnswer(deadlineMs: number): Promise<Answer | null> {
     for (;;) {
       const answer = await this.#answer()
-      if (answer !== null || this.#elapsedMs >= Math.min(deadlineMs, RECONCILER_WAIT_MS)) return answer
+      if (answer !== null || this.elapsedMs >= Math.min(deadlineMs, RECONCILER_WAIT_MS)) return answer
       await sleep(POLL_MS)
     }
   }

@@ -185,7 +185,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
       }),
       flag(
         '--linger-ms <n>',
-        'Wait at least this long, so that load balancers stop using the node, unless all nodes stop.',
+        'Wait at least this long, so that load balancers stop using the node, unless all nodes stop. Without --reconciler, it counts from the release, as far as --timeout-ms allows.',
         {
           type: 'integer',
           defaultText: '0',

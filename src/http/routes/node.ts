@@ -35,10 +35,13 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       else sendText(ctx, UNAVAILABLE, `disk: ${stall}\nnot alive\n`)
     },
     'ops.readyz': (ctx) => {
-      if (services.cluster.isMakingWay && queryText(ctx.req, 'rollout') !== undefined)
+      const isForRollout = queryText(ctx.req, 'rollout') !== undefined
+      if (services.cluster.isMakingWay && isForRollout)
         return sendText(ctx, 200, 'not ready, but the next pod can be replaced\n')
       const readiness = health.readiness()
       const verbose = queryText(ctx.req, 'verbose') !== undefined
+      // Details are for people, and Kubernetes stops using a deleted pod without a check.
+      if (readiness.ready && !verbose && !isForRollout) services.leaving.noteProbe()
       sendHealth(ctx, readiness.ready, verbose ? checkLines(readiness) : firstFault(readiness))
     },
     'ops.startupz': (ctx) => {

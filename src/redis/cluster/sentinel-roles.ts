@@ -71,8 +71,8 @@ export class SentinelRoles {
   /** Null unless this node is ready. Earlier releases always answer null, so they get no role. */
   report(): Report | null {
     const { nodeId: id, services } = this.#deps
-    const { cluster, health } = services
-    if (this.#own === null || cluster.isLeaving || health.isWorseThanOthers || !health.started()) return null
+    const { health } = services
+    if (this.#own === null || health.sendsClientsAway || !health.started()) return null
     return { id, ...this.#own, master: this.master?.id ?? null, partners: [...this.#named].filter((one) => one !== id) }
   }
 

@@ -46,7 +46,7 @@ class Monitor {
     const { clock, monitors, services } = connection.deps
     const checks = clock.every(
       POLL_MS,
-      () => (services.health.isStopping ? connection.finish() : void this.#followNewNodes()),
+      () => (services.leaving.state === 'released' ? connection.finish() : void this.#followNewNodes()),
       { unref: true },
     )
     monitors.set(this, this.#entityId)

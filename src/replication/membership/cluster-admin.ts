@@ -115,9 +115,16 @@ export class ReplicaAdmin {
     return this.#departure.ask(this.#deps.identity.memberId, holdMs)
   }
 
-  /** From now on, other nodes that want to stop cannot count on this one. */
   beginStop(): void {
     this.#departure.beginStop()
+  }
+
+  async isSpare(): Promise<boolean> {
+    const { identity, raft } = this.#deps
+    const voters = raft()?.membership.members.filter(({ role }) => role === 'voter') ?? []
+    const others = voters.filter(({ id }) => id !== identity.memberId)
+    const marks = await Promise.all(others.map(({ id }) => this.#markOf(id)))
+    return marks.filter((mark) => mark !== 'released').length > voters.length / 2
   }
 
   async #markOf(memberId: MemberId): Promise<Mark> {

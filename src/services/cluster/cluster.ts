@@ -9,13 +9,14 @@ import { releaseWith } from '../../config/previous-release.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import type { AuditChange, AuditTrail } from '../core/audit-note.ts'
 import type { Parts } from '../core/parts.ts'
+import { LEAVE_HOLD_MS } from './leaving.ts'
+import type { Leaving } from './leaving.ts'
 import type { Scrubber } from './scrubber.ts'
 
 const JOIN_POLL_INTERVAL_MS = 100
-/** The leave gate: how long it waits, how often it checks, and how long permission to leave is valid. */
+/** The leave gate: how long it waits, and how often it checks. */
 const LEAVE_TIMEOUT_MS_DEFAULT = 10_000
 const LEAVE_POLL_INTERVAL_MS = 200
-export const LEAVE_HOLD_MS = 30_000
 
 /** Views and changes the membership. Implemented by replication/membership/cluster-admin.ts. */
 export interface ClusterAdmin {
@@ -29,6 +30,10 @@ export interface ClusterAdmin {
   step(step: MembershipStep, planOnly: boolean): Promise<StepOutcome>
   /** Asks whether the cluster can keep its quorum without this node. If so, it hands over its leadership, and is released for `holdMs`. */
   leave(holdMs: number): Promise<LeaveAnswer>
+  /** From now on, other nodes that want to stop cannot count on this one. */
+  beginStop(): void
+  /** Whether the other voters that respond and are not released form a quorum. */
+  isSpare(): Promise<boolean>
 }
 
 export interface LeaveAnswer {
@@ -42,6 +47,7 @@ export interface LeaveAnswer {
 
 interface ClusterServiceDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   readonly admin: ClusterAdmin
+  readonly leaving: Leaving
   readonly scrubber: Pick<Scrubber, 'status'>
   readonly blobs: { readonly hasAllFiles: boolean }
 }
@@ -51,8 +57,6 @@ const PASSING = new Set(['CHANGE_PENDING', 'NO_LEADER', 'MEMBER_EXISTS', 'OUTCOM
 
 export class ClusterService {
   readonly #deps: ClusterServiceDeps
-  /** Monotonic time of the last request to the leave gate. */
-  #askedToLeaveAtMs = Number.NEGATIVE_INFINITY
   #makesWayUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: ClusterServiceDeps) {
@@ -69,9 +73,21 @@ export class ClusterService {
     this.#makesWayUntilMs = this.#deps.clock.monotonicMs() + durationMs
   }
 
-  /** Whether this node is about to stop. True if a request is waiting at the leave gate, or just was. */
-  get isLeaving(): boolean {
-    return this.#deps.clock.monotonicMs() - this.#askedToLeaveAtMs < LEAVE_HOLD_MS
+  beginStop(): void {
+    this.#deps.leaving.beginStop()
+    this.#deps.admin.beginStop()
+  }
+
+  /**
+   * Begins the stop, and resolves once load balancers have had time to turn to other nodes. If those have no quorum without this node,
+   * waiting helps no one, and the node needs its time to store the last writes.
+   */
+  async linger(): Promise<void> {
+    const { admin, clock, leaving } = this.#deps
+    this.beginStop()
+    // A busy node can miss one question.
+    while (leaving.isLingering && ((await admin.isSpare()) || (await admin.isSpare())))
+      await delay(clock, LEAVE_POLL_INTERVAL_MS)
   }
 
   /** Rejects with NO_LEADER if this node is not a member and cannot find a leader. */
@@ -145,7 +161,7 @@ export class ClusterService {
   async leaveGate(waitMs: number | null): Promise<OutputOf<typeof CLUSTER.leave>> {
     const deadlineMs = this.#deps.clock.monotonicMs() + (waitMs ?? LEAVE_TIMEOUT_MS_DEFAULT)
     for (let allLeave = false; ;) {
-      this.#askedToLeaveAtMs = this.#deps.clock.monotonicMs()
+      this.#deps.leaving.noteGate()
       const answer = await this.#tryToLeave()
       // The leader may be the first to stop.
       allLeave = answer.allLeave ?? allLeave
@@ -168,7 +184,9 @@ export class ClusterService {
     if (this.#deps.replicator.status().clusterId === null)
       return { granted: true, possible: true, reason: 'the node has no cluster' }
     try {
-      return await this.#deps.admin.leave(LEAVE_HOLD_MS)
+      const answer = await this.#deps.admin.leave(LEAVE_HOLD_MS)
+      this.#deps.leaving.noteGate(answer.granted)
+      return answer
     } catch (error) {
       if (!(error instanceof InsiError)) throw error
       return { granted: false, possible: true, reason: error.message }

@@ -3,6 +3,7 @@ import type { Timer } from '../../base/clock.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { Parts } from '../core/parts.ts'
+import type { Leaving } from '../cluster/leaving.ts'
 import type { ScrubStatus, Scrubber } from '../cluster/scrubber.ts'
 
 /** How long one disk operation can take before the node is no longer ready, and before it is no longer live. */
@@ -22,6 +23,7 @@ const READINESS_SAMPLE_INTERVAL_MS = 500
 const READINESS_GRACE_MS = 5_000
 
 interface HealthServiceDeps extends Parts<'clock' | 'replicator'> {
+  readonly leaving: Pick<Leaving, 'state'>
   readonly scrubber: Pick<Scrubber, 'status'>
   /** `isReady` is false while the node is getting its copy of the cache. */
   readonly cacheGroup: { readonly isReady: boolean }
@@ -55,8 +57,7 @@ export interface Readiness {
 export class HealthService {
   readonly #deps: HealthServiceDeps
   #started = false
-  #stopping = false
-  /** Whether the node was unready at the last sample although others may be ready. Without a leader, none of them is. */
+  /** Whether the node had a problem at the last sample that others may not have. Without a leader, none of them is ready. */
   isWorseThanOthers = false
   #leaderSeenMs = Number.NEGATIVE_INFINITY
   #startedMs = Number.POSITIVE_INFINITY
@@ -96,13 +97,9 @@ export class HealthService {
     this.#certificateEndMs = endMs
   }
 
-  /** Marks the node as not ready because it is about to stop. */
-  get isStopping(): boolean {
-    return this.#stopping
-  }
-
-  beginStop(): void {
-    this.#stopping = true
+  /** Whether clients with an open connection should move to another node. */
+  get sendsClientsAway(): boolean {
+    return this.isWorseThanOthers || this.#deps.leaving.state !== 'stays'
   }
 
   readiness(): Readiness {
@@ -122,7 +119,8 @@ export class HealthService {
     const ready = checks.every((check) => check.ok)
     if (ready) this.#started = true
     this.#wasReady = ready
-    this.isWorseThanOthers = this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader')
+    this.isWorseThanOthers =
+      this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader' && name !== 'serving')
     for (const { name, runbook } of checks) {
       if (runbook === undefined) this.#problemsSinceMs.delete(name)
       else if (!this.#problemsSinceMs.has(name)) this.#problemsSinceMs.set(name, this.#deps.clock.nowMs())
@@ -151,7 +149,7 @@ export class HealthService {
   }
 
   #serving(): HealthCheck {
-    if (!this.#stopping) return { name: 'serving', ok: true, text: '' }
+    if (this.#deps.leaving.state !== 'released') return { name: 'serving', ok: true, text: '' }
     return { name: 'serving', ok: false, text: 'the node is stopping', runbook: 'InsiNodeDown' }
   }
 

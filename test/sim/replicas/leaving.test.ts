@@ -80,3 +80,16 @@ test.each([3, 5])('only a minority of %i nodes is released, despite losses and e
     expect({ seed, isMinority: released.length < count / 2 }).toEqual({ seed, isMinority: true })
   }
 })
+
+test.each([
+  [1, true],
+  [2, false],
+  [3, false],
+])('if %d of three nodes stop, they wait for load balancers: %s', async (stoppingCount, waits) => {
+  const cluster = new ScenarioCluster(3)
+  const stopping = (await cluster.settled()).slice(0, stoppingCount).map((node) => must(node.services, 'it runs'))
+  for (const { leaving } of stopping) leaving.noteProxy()
+  await cluster.finish(Promise.all(stopping.map((services) => services.cluster.linger())))
+  for (const { health, leaving } of stopping)
+    expect([health.readiness().ready, leaving.isLingering]).toEqual([false, !waits])
+})

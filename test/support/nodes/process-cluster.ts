@@ -299,11 +299,11 @@ export class ProcessCluster {
     return answer.json() as ClusterStatus
   }
 
-  /** Waits until all these nodes are ready. */
+  /** Waits until all these nodes are ready. Without `verbose`, they would take this for a load balancer, and stop slowly. */
   async ready(nodeIds: readonly string[] = this.nodeIds, timeoutMs = READY_TIMEOUT_MS): Promise<void> {
     for (const nodeId of nodeIds) {
       const isReady = async (): Promise<true | undefined> =>
-        (await this.call(nodeId, '/readyz', { private: true, token: null })).status === 200 ? true : undefined
+        (await this.call(nodeId, '/readyz?verbose', { private: true, token: null })).status === 200 ? true : undefined
       await eventually(`${nodeId} is ready`, isReady, { timeoutMs }).catch((error: unknown) => {
         throw new Error(`${nodeId} is not ready. Its output:\n${this.output(nodeId).slice(-4000)}`, { cause: error })
       })

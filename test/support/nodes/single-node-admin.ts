@@ -28,6 +28,12 @@ export class SingleNodeAdmin implements ClusterAdmin {
     return Promise.resolve({ granted: false, possible: false, reason: 'the only voter' })
   }
 
+  beginStop(): void {}
+
+  isSpare(): Promise<boolean> {
+    return Promise.resolve(false)
+  }
+
   #view(): ReturnType<typeof clusterViewOf> {
     return clusterViewOf(
       {

@@ -1,4 +1,5 @@
-import { LEAVE_HOLD_MS, ClusterService } from '../../../src/services/cluster/cluster.ts'
+import { LEAVE_HOLD_MS, Leaving } from '../../../src/services/cluster/leaving.ts'
+import { ClusterService } from '../../../src/services/cluster/cluster.ts'
 import type { ClusterMember, ClusterView } from '../../../src/contract/cluster-view.ts'
 import type { ClusterAdmin, LeaveAnswer } from '../../../src/services/cluster/cluster.ts'
 import { insiError } from '../../../src/contract/errors.ts'
@@ -56,15 +57,19 @@ async function clusterOf(clock: Clock = systemClock): Promise<{
   admin: ScriptedAdmin
   cluster: ClusterService
   replicator: SingleNodeReplicator
+  leaving: Leaving
 }> {
   const admin = new ScriptedAdmin()
   const state = await StateMachine.open(new ReplaceableMemoryStore())
   const replicator = new SingleNodeReplicator(state)
+  const leaving = new Leaving(clock)
   return {
     admin,
+    leaving,
     replicator,
     cluster: new ClusterService({
       clock,
+      leaving,
       admin,
       reader: state.reader,
       replicator,
@@ -130,13 +135,46 @@ test('the leave gate of a follower keeps asking until the node may leave', async
 
 test('a node counts as leaving from the first request to the leave gate until there have been none for a while', async () => {
   const clock = new VirtualClock()
-  const { admin, cluster } = await clusterOf(clock)
-  expect(cluster.isLeaving).toBe(false)
+  const { admin, cluster, leaving } = await clusterOf(clock)
+  expect(leaving.state).toBe('stays')
   admin.leaves.push({ granted: false, possible: false, reason: 'the only voter' })
   await cluster.leaveGate(0)
-  expect(cluster.isLeaving).toBe(true)
+  expect(leaving.state).toBe('waits')
+  await cluster.leaveGate(0)
+  expect(leaving.state).toBe('released')
   clock.advance(LEAVE_HOLD_MS)
-  expect(cluster.isLeaving).toBe(false)
+  expect(leaving.state).toBe('stays')
+})
+
+test.each([
+  ['nothing uses it', 0, []],
+  ['a script has waited for it', 0, ['probe']],
+  ['the checks have ended', 0, ['probe', 'probe', 61_000]],
+  ['a proxy uses it', 2_000, ['proxy']],
+  ['a load balancer checks it', 7_000, ['probe', 2_000, 'probe', 'proxy']],
+  ['it was released before', 2_000, ['probe', 'probe', 'gate', 3_000, 'gate', 2_000]],
+  ['it has lingered in the hook of a pod', 0, ['proxy', 'gate', 5_000]],
+  ['its release has expired', 2_000, ['proxy', 'gate', LEAVE_HOLD_MS]],
+  ['the others stop too', 0, ['probe', 'probe', 'othersStop']],
+] as const)('if %s, a stopping node lingers for %d ms', async (_, expectedMs, story) => {
+  const clock = new VirtualClock()
+  const { admin, cluster, leaving } = await clusterOf(clock)
+  admin.isSpare = async () => true
+  for (const step of story) {
+    if (step === 'probe') leaving.noteProbe()
+    else if (step === 'proxy') leaving.noteProxy()
+    else if (step === 'gate') await cluster.leaveGate(0)
+    else if (step === 'othersStop') admin.isSpare = async () => false
+    else clock.advance(step)
+  }
+  const startMs = clock.monotonicMs()
+  const lingered = cluster.linger()
+  do await new Promise(setImmediate)
+  while (clock.step())
+  await lingered
+  expect(clock.monotonicMs() - startMs).toBe(expectedMs)
+  leaving.noteGate(false)
+  expect(leaving.state).toBe('released')
 })
 
 test('the leave gate does not wait for something impossible', async () => {

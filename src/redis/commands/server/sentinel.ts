@@ -13,8 +13,8 @@ const NAME_BYTES_MAX = 256
 
 const asking = (arity: number, reply: (out: ReplyWriter, roles: Roles, connection: RedisConnection) => void): Command =>
   served(arity, (connection, [, , asked]) => {
-    const { cluster, health } = connection.deps.services
-    if (cluster.isLeaving || health.isWorseThanOthers) throw insiError('OVERLOADED', 'This node is not ready')
+    const { health } = connection.deps.services
+    if (health.sendsClientsAway) throw insiError('OVERLOADED', 'This node is not ready')
     const name = asked?.toString('utf8', 0, NAME_BYTES_MAX) ?? ''
     const roles = rolesFor(connection, name)
     if (name !== '') onAsked(connection, roles)

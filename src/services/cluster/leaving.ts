@@ -1,0 +1,67 @@
+// Whether this node is about to stop, by the leave gate or by a signal, and how long load balancers need to turn to other nodes.
+import type { Clock } from '../../base/clock.ts'
+
+/** How long a request to the leave gate, and its permission, are valid. */
+export const LEAVE_HOLD_MS = 30_000
+
+/** By default, HAProxy needs three failed checks, two seconds apart. Docker kills a container after ten seconds. */
+const PROBED_LINGER_MS = 7_000
+/** A proxy without checks only has to use up its open connections. */
+const PROXIED_LINGER_MS = 2_000
+const PROBE_INTERVAL_MS_MAX = 60_000
+
+export class Leaving {
+  readonly #clock: Clock
+  #untilMs = Number.NEGATIVE_INFINITY
+  #releasedAtMs: number | null = null
+  #probedAtMs = Number.NEGATIVE_INFINITY
+  #isProbedAgain = false
+  #isProxied = false
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** A node that `waits` for the quorum closes connections, but is ready. One that is `released` is not ready. Both still serve. */
+  get state(): 'stays' | 'waits' | 'released' {
+    if (this.#clock.monotonicMs() >= this.#untilMs) return 'stays'
+    return this.#releasedAtMs === null ? 'waits' : 'released'
+  }
+
+  /** Whether the node is released, but a load balancer may not have noticed yet. */
+  get isLingering(): boolean {
+    if (this.state === 'stays' || this.#releasedAtMs === null) return false
+    const isProbed = this.#isProbedAgain && this.#releasedAtMs - this.#probedAtMs <= PROBE_INTERVAL_MS_MAX
+    const elapsedMs = this.#clock.monotonicMs() - this.#releasedAtMs
+    return isProbed ? elapsedMs < PROBED_LINGER_MS : this.#isProxied && elapsedMs < PROXIED_LINGER_MS
+  }
+
+  /** Call this for each successful readiness check. A script that waits for the node ends after the first one. */
+  noteProbe(): void {
+    const nowMs = this.#clock.monotonicMs()
+    this.#isProbedAgain = nowMs - this.#probedAtMs <= PROBE_INTERVAL_MS_MAX
+    this.#probedAtMs = nowMs
+  }
+
+  noteProxy(): void {
+    this.#isProxied = true
+  }
+
+  /** The leave gate was asked, or has answered. */
+  noteGate(isReleased = this.state === 'released'): void {
+    this.#enter(isReleased, LEAVE_HOLD_MS)
+  }
+
+  /** This is final. */
+  beginStop(): void {
+    this.#enter(true, Number.POSITIVE_INFINITY)
+  }
+
+  #enter(isReleased: boolean, holdMs: number): void {
+    if (this.#untilMs === Number.POSITIVE_INFINITY) return
+    const nowMs = this.#clock.monotonicMs()
+    if (!isReleased) this.#releasedAtMs = null
+    else if (this.state !== 'released') this.#releasedAtMs = nowMs
+    this.#untilMs = nowMs + holdMs
+  }
+}
