@@ -1,5 +1,5 @@
 // Describes the headers of requests and responses. They are not in the route table, because the client would have to ship them.
-import { BLOBS } from '../blob-routes.ts'
+import { BLOBS, FILE_SIZE_HEADER } from '../blob-routes.ts'
 import { DETAIL_HEADERS } from '../errors.ts'
 import type { ErrorCode } from '../errors.ts'
 import { EVENTS } from '../event-routes.ts'
@@ -29,6 +29,7 @@ const DOWNLOAD_HEADERS: Meanings = {
   ETag: 'The SHA-256 of the file, in quotes.',
   'Last-Modified': 'When the file was uploaded.',
   'Accept-Ranges': '`bytes`.',
+  [FILE_SIZE_HEADER]: 'The size of the whole file in bytes, even if a proxy compresses it.',
   'Content-Range': 'After a `Range` request: the part that was sent, and the size of the file.',
   'Content-Disposition': 'Whether browsers show or save the file, and its name.',
   'Content-Encoding': '`gzip` or `br`, if the file was uploaded with it.',
