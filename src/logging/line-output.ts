@@ -1,11 +1,12 @@
 // Writes lines to stderr or stdout without waiting for the reader. A line is written at once if possible, so that a crash does not lose
 // it. Otherwise it waits in a limited queue, which drops its oldest lines.
-import { writeFileSync, writeSync } from 'node:fs'
+import { statSync, writeFileSync, writeSync } from 'node:fs'
 import { systemClock } from '../base/clock.ts'
 import type { Timer } from '../base/clock.ts'
 import { Fifo, Slabs } from '../base/fifo.ts'
 
 const WAITING_BYTES_MAX = 1024 * 1024
+const UNREAD_FILE_BYTES_MAX = 8 * WAITING_BYTES_MAX
 export const OUTPUT_RETRY_MS = 10
 /** How long an exiting process waits for the reader. */
 const EXIT_WAIT_MS = 2_000
@@ -91,7 +92,10 @@ export class LineOutput {
     const lines = [this.#current]
     for (let line; (line = this.#waiting.shift()) !== undefined;) lines.push(line)
     try {
-      writeFileSync(this.unreadPath, Buffer.concat(lines), { mode: 0o600 })
+      // After several restarts, the first error is often the one that explains the others.
+      const sizeBytes = (statSync(this.unreadPath, { throwIfNoEntry: false })?.size ?? 0) + this.#waitingBytes
+      const flag = sizeBytes > UNREAD_FILE_BYTES_MAX ? 'w' : 'a'
+      writeFileSync(this.unreadPath, Buffer.concat(lines), { flag, mode: 0o600 })
     } catch {
       // There is no other place to report this.
     }

@@ -1,4 +1,5 @@
 // Implements the log interface with pino. Writes JSON lines, or colored text for a terminal.
+import { existsSync } from 'node:fs'
 import { pino } from 'pino'
 import type { DestinationStream, Logger } from 'pino'
 import type { AdjustableLog, Log, LogFields, LogLevel } from '../base/log.ts'
@@ -16,6 +17,8 @@ export interface LogOptions {
   readonly destination?: DestinationStream
   /** The file for the lines that stderr has not accepted when the process exits. Default: none. */
   readonly unreadPath?: string
+  /** For warnings about the log itself, because several nodes can share one output. */
+  readonly nodeId?: string | undefined
 }
 
 const SEVERITY: Readonly<Record<LogLevel, number>> = { debug: 20, info: 30, warn: 40, error: 50 }
@@ -40,9 +43,12 @@ export async function createLog(options: LogOptions): Promise<AdjustableLog> {
   }
   const log = Object.assign(control, logOf(logger, control, createRedactor(options.secrets)))
   if (destination === stderrLines) {
-    stderrLines.unreadPath = options.unreadPath
+    const { nodeId: node, unreadPath: file } = options
+    stderrLines.unreadPath = file
     stderrLines.onRecovered = (droppedCount) =>
-      log.warn({ droppedCount }, 'dropped log lines that stderr did not accept')
+      log.warn({ node, droppedCount }, 'dropped log lines that stderr did not accept')
+    if (file !== undefined && existsSync(file))
+      log.warn({ node, file }, 'an earlier process saved its last log lines in a file. Read it, then delete it')
   }
   return log
 }

@@ -27,6 +27,7 @@ export function openLogger(config: Config, nodeId?: string): Promise<AdjustableL
     format: formatOf(config),
     color: mayColor(processEnvironment(), process.stderr),
     secrets: [...instanceSecrets, ...instanceSecrets.map(rootKeyOf), ...nodeSecrets, ...chosenKeys],
+    nodeId,
     unreadPath: path.join(config.insiHome, nodeId === undefined ? 'unread.log' : `${nodeId}.unread.log`),
   })
 }

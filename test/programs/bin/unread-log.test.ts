@@ -1,7 +1,7 @@
 // A process whose log is not read keeps working, and can exit.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, existsSync, mkdtempDisposableSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, mkdtempDisposableSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { text } from 'node:stream/consumers'
 import { spawn as spawnInTerminal } from '@lydell/node-pty'
@@ -17,7 +17,7 @@ const flood = (before = '', after = ''): string[] => [
   '--input-type=module',
   '--eval',
   `const { createLog } = await import('${ROOT}/src/logging/pino-log.ts')
-   const log = await createLog({ level: 'info', format: 'json', color: false, secrets: [], unreadPath: 'unread.log' })
+   const log = await createLog({ level: 'info', format: 'json', color: false, secrets: [], unreadPath: 'unread.log', nodeId: 'node0' })
    ${before}
    for (let line = 0; line < ${LINE_COUNT}; line++) log.info({ line }, 'é'.repeat(500))
    ${after}
@@ -50,6 +50,22 @@ test.concurrent.each(Object.entries(STALLED))('with %s, a fatal error goes to a 
   expect(unread.length).toBeLessThanOrEqual(2 ** 20)
 })
 
+test.concurrent.each([
+  ['keeps its lines', 1, true],
+  ['replaces it if it is full', 2 ** 20, false],
+])('the next process names the file, and %s', async (_name, lineCount, isKept) => {
+  using directory = mkdtempDisposableSync(`${tmpdir()}/insi-log-`)
+  writeFileSync(`${directory.path}/unread.log`, 'earlier\n'.repeat(lineCount))
+  const child = spawn(process.execPath, flood(), { cwd: directory.path })
+  const [output] = await Promise.all([
+    once(child.stderr, 'readable').then(() => String(child.stderr.read())),
+    once(child, 'exit'),
+  ])
+  expect(output.split('\n')[0]).toMatch(/"warn".*"file":"unread.log"/)
+  const unread = readFileSync(`${directory.path}/unread.log`, 'utf8')
+  expect([unread.startsWith('earlier'), unread.endsWith('"fatal"}\n')]).toEqual([isKept, true])
+})
+
 test('a reader that returns gets whole lines in order, the last ones, and the number of missing ones', async () => {
   using directory = mkdtempDisposableSync(`${tmpdir()}/insi-log-`)
   const child = spawn(process.execPath, flood('', `console.log('done')`), { cwd: directory.path })
@@ -63,7 +79,7 @@ test('a reader that returns gets whole lines in order, the last ones, and the nu
   expect(lines.slice(-3)).toMatchObject([
     { line: LINE_COUNT - 1 },
     { msg: 'fatal' },
-    { droppedCount: LINE_COUNT - numbers.length },
+    { node: 'node0', droppedCount: LINE_COUNT - numbers.length },
   ])
   expect(existsSync(`${directory.path}/unread.log`)).toBe(false)
 })
