@@ -168,6 +168,13 @@ describe('in Python', () => {
     INSTALLATION_MS_MAX,
   )
 
+  test('programs read `warning` and `error` by their keys', async () => {
+    const program = `from insi.models import Error, Value
+print(Value.from_dict(dict(data="", warning="a"))["warning"])
+print(Error.from_dict(dict(error_type="NO_LEADER", message="", hint="", request_id="", error="b"))["error"])`
+    expect(await run(`python3 -c '${program}'`)).toBe('a\nb\n')
+  })
+
   test('the client has conditions and ranges', async () => {
     copyFileSync(path.join(import.meta.dirname, 'conditions.py'), path.join(directory, 'conditions.py'))
     expect(await run('python3 conditions.py')).toBe("CAS_MISMATCH\nREVISION_MISMATCH\nNone\nKEY_NOT_FOUND\nb'on'\n")

@@ -72,5 +72,9 @@ export function exact(schema: unknown): unknown {
   if (typeof schema !== 'object' || schema === null) return schema
   if ('$ref' in schema) return exact(described().components.schemas[String(schema.$ref).replace(/.*\//, '')])
   const inner = Object.fromEntries(Object.entries(schema).map(([name, one]) => [name, exact(one)]))
-  return 'properties' in inner ? { additionalProperties: false, ...inner } : inner
+  if (!('properties' in inner)) return inner
+  // Each pattern matches a single name.
+  const { patternProperties = {}, properties, ...rest } = inner as Record<string, object>
+  const extras = Object.entries(patternProperties).map(([pattern, one]) => [pattern.slice(1, -1), one] as const)
+  return { additionalProperties: false, ...rest, properties: { ...properties, ...Object.fromEntries(extras) } }
 }

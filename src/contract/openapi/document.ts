@@ -37,6 +37,11 @@ const INTRODUCTION =
   'Links lead to the manual, which is in the `docs` directory of Insi. Reads also accept their fields as a JSON body with POST. ' +
   '`components.parameters` has further optional headers and query parameters. Errors also have the headers of the `default` response.'
 
+/** Programs in Python read such a member by its key. In `properties`, it would become an attribute instead. */
+const extraMember = (name: string, description: string): JsonObject => ({
+  patternProperties: { [`^${name}$`]: { ...TEXT, description } },
+})
+
 const ERROR: JsonObject = {
   type: 'object',
   description: `The status of each error: ${Object.entries(ERRORS)
@@ -49,8 +54,8 @@ const ERROR: JsonObject = {
     message: TEXT,
     hint: TEXT,
     request_id: TEXT,
-    error: { ...TEXT, description: 'Only for Redis commands: the message, for the libraries of Upstash.' },
   },
+  ...extraMember('error', 'Only for Redis commands: the message, for the libraries of Upstash.'),
 }
 
 const BODY_ERRORS: readonly ErrorCode[] = [
@@ -234,7 +239,8 @@ function streamResponses(frameNames: readonly string[]): Record<number, JsonObje
 
 function withWarning(schema: JsonObject): JsonObject {
   const properties = schema['properties'] as JsonObject | undefined
-  return properties === undefined ? schema : { ...schema, properties: { ...properties, warning: TEXT } }
+  if (properties === undefined || 'warning' in properties) return schema
+  return { ...schema, ...extraMember('warning', 'What was ignored or changed, if anything.') }
 }
 
 /** The status of a successful response. */
