@@ -207,7 +207,7 @@ async function bump(context: CommandContext): Promise<void> {
   const { data, warning } = await context.http().ask(VALUES.bump, { ...scopeFlags(context), key, value, min })
   // Scripts expect OK, and nothing else.
   context.result([context.output.isTerminal ? data : OK_LINE], { key, value: data, warning })
-  if (warning?.includes('"min"') === true && context.output.isWatched)
+  if (warning !== undefined && context.output.isWatched)
     context.output.warn(`The result stops at ${data}. To allow lower results, use --min none.`)
 }
 

@@ -1,5 +1,6 @@
 // Warns about operations whose result may be a surprise. `place` is where the operation is in a list, such as `then[0]: `.
 import type { GrantSpace } from '../../contract/grant.ts'
+import { VALUES } from '../../contract/key-value-routes.ts'
 import { warn } from '../answers.ts'
 import type { RequestContext } from '../context.ts'
 import { callerOf } from '../middleware/authenticate.ts'
@@ -32,5 +33,8 @@ export function warnOfDatabase(ctx: RequestContext, space: GrantSpace | undefine
   if (isCache === (space === 'cache')) return
   const [kind, verb] = isCache ? ['a cache', 'add'] : ['durable', 'leave out']
   const advice = `To share keys with them, ${verb} cache/ in the path, or "space": "cache" in an operation.`
-  warn(ctx, `Database ${db} is ${kind} for Redis clients, so they see other keys than this request. ${advice}`)
+  const text = `Database ${db} is ${kind} for Redis clients, so they see other keys than this request. ${advice}`
+  // Programs take a `warning` from bump to mean that the result was raised.
+  if (ctx.state.endpoint?.route === VALUES.bump) ctx.res.setHeader('X-Insi-Warning', text)
+  else warn(ctx, text)
 }

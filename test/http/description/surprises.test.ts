@@ -62,6 +62,12 @@ describe('a database that is something else for Redis clients', () => {
     expect(await warningOf(route, body)).toContain('Database 1 is a cache')
   })
 
+  test('does not make a counter look as if it had reached its minimum', async () => {
+    const answer = await call('bump', { key: 'k', value: '1', db: 1 })
+    expect(answer.json()).toEqual({ data: '1' })
+    expect(answer.headers['x-insi-warning']).toContain('Database 1 is a cache')
+  })
+
   test('still stores the value', async () => {
     await call('set', { ...entry, db: 1 })
     expect((await call('get?key=k&db=1')).json()).toMatchObject({ data: 'v' })
