@@ -1,54 +1,39 @@
-// Decides what SIGHUP means. Node.js undoes nohup, so only the standard streams show whether a program should end with its terminal.
-import { closeSync, fstatSync, openSync } from 'node:fs'
-import { isatty } from 'node:tty'
+// Handles SIGHUP. It ends a program, except under nohup, but a node first stops cleanly.
+import { fstatSync, readSync, statSync } from 'node:fs'
 
-const [STDIN, STDOUT, STDERR] = [0, 1, 2]
-const stops: (() => void)[] = []
-let isWatching = false
+const STDIN = 0
+let hasHungUp = false
 
-/** Calls `stop` on SIGHUP if the program belongs to a terminal. A service, or a program under nohup, keeps running. */
-export function onHangup(stop: () => void): void {
-  watchHangup()
-  stops.push(stop)
+/** Node.js undoes nohup when it starts. */
+export function respectNohup(): void {
+  if (isUnderNohup()) process.on('SIGHUP', () => {})
 }
 
-/** Until a program calls onHangup(), it ends with its terminal at once. */
-export function watchHangup(): void {
-  if (isWatching) return
-  isWatching = true
-  // On other systems than Linux, nohup does not replace the input.
-  const terminals = [STDIN, STDOUT, STDERR].filter((one) => isatty(one))
-  const isShown = terminals.some((one) => one !== STDIN || process.platform === 'linux')
-  const isAttached = isShown || ([STDOUT, STDERR].some(isPiped) && hasControllingTerminal())
-  process.on('SIGHUP', () => {
-    if (!isAttached) return
-    // Node.js aborts if it cannot restore the settings of a terminal.
-    process.once('exit', () => closeLost(terminals))
-    for (const stop of stops) stop()
-    if (stops.length === 0) process.removeAllListeners('SIGHUP').kill(process.pid, 'SIGHUP')
+/** Resolves on a SIGHUP that would have ended the process. End it with exit() afterward. */
+export function hangup(): Promise<string> {
+  return new Promise((resolve) => {
+    // The signal does not end the first process of a container.
+    if (process.pid === 1 || isUnderNohup()) return
+    process.on('SIGHUP', () => {
+      hasHungUp = true
+      resolve('SIGHUP')
+    })
   })
 }
 
-function isPiped(descriptor: number): boolean {
-  const stats = fstatSync(descriptor)
-  return stats.isFIFO() || stats.isSocket()
+/** After a hangup, the process ends by that signal, so that a supervisor restarts it. Node.js would also abort on a closed terminal. */
+export function exit(code: number): never {
+  if (hasHungUp) process.once('exit', () => process.removeAllListeners('SIGHUP').kill(process.pid, 'SIGHUP'))
+  process.exit(code)
 }
 
-function hasControllingTerminal(): boolean {
+/** GNU nohup replaces the input from a terminal with a /dev/null that is only open for writing. */
+function isUnderNohup(): boolean {
   try {
-    closeSync(openSync('/dev/tty', 'r'))
-    return true
-  } catch {
+    const input = fstatSync(STDIN)
+    if (input.isCharacterDevice() && input.rdev === statSync('/dev/null').rdev) readSync(STDIN, Buffer.alloc(1))
     return false
-  }
-}
-
-function closeLost(terminals: readonly number[]): void {
-  for (const descriptor of terminals) {
-    try {
-      if (!isatty(descriptor)) closeSync(descriptor)
-    } catch {
-      // An earlier signal has closed it.
-    }
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EBADF'
   }
 }

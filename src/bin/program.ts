@@ -2,7 +2,6 @@
 import { Command } from 'commander'
 import { systemClock } from '../base/clock.ts'
 import { processEnvironment } from '../config/environment.ts'
-import { onHangup } from './hangup.ts'
 import { insiVersion } from './insid/version.ts'
 
 /** A program without its own flags. For invalid flags, it rejects with a CommanderError instead of ending the process. */
@@ -35,8 +34,8 @@ export function endBySignals(): void {
 }
 
 /**
- * Resolves with the first stop signal, or when the terminal or the npx that started the process ends. Calls `onRepeated` for all later
- * stop signals. Replaces earlier handlers.
+ * Resolves with the first stop signal, or when the npx that started the process ends. Calls `onRepeated` for all later signals. Replaces
+ * earlier handlers.
  */
 export function stopRequested(onRepeated: () => void): Promise<string> {
   return new Promise((resolve) => {
@@ -49,7 +48,6 @@ export function stopRequested(onRepeated: () => void): Promise<string> {
         resolve(signal)
       })
     }
-    onHangup(() => resolve('SIGHUP'))
     // npx runs this in a shell, which does not pass on signals.
     if (processEnvironment()['npm_command'] === undefined) return
     systemClock.every(PARENT_POLL_INTERVAL_MS, () => process.ppid !== PARENT && resolve('SIGHUP'), { unref: true })

@@ -31,7 +31,7 @@ export interface CliProcess {
   readonly input: Stdin
   readonly isColored: boolean
   readonly environment: Environment
-  /** Returns a signal that aborts on Ctrl-C, SIGTERM or a closed terminal, or when the user presses `key`. Until this is called, they end the process immediately. */
+  /** Returns a signal that aborts on Ctrl-C or SIGTERM, or when the user presses `key`. Until this is called, they end the process immediately. */
   readonly interruption: (key?: string) => AbortSignal
   readonly clock?: Clock
 }

@@ -13,7 +13,6 @@ import { jsonOf, progressOf, screenOf, summaryOf, Screen, shownLine } from '../.
 import { SetupError, StressRun } from '../../stress/run.ts'
 import type { RunOptions } from '../../stress/run.ts'
 import { insidProcess } from '../insid/commands.ts'
-import { onHangup } from '../hangup.ts'
 import { ignoreClosedOutput, stopRequested, createProgram } from '../program.ts'
 
 const OUTPUTS = ['table', 'json'] as const
@@ -100,7 +99,7 @@ async function test({ isJson, options }: Parsed): Promise<number> {
   const [ending, leaving] = [new AbortController(), new AbortController()]
   void stopRequested(() => leaving.abort()).then(() => ending.abort())
   // The terminal was closed, so no one can read the summary.
-  onHangup(() => {
+  process.once('SIGHUP', () => {
     for (const controller of [ending, leaving]) controller.abort()
   })
   const stopShowing = show(run)

@@ -3,7 +3,7 @@ import { addAbortSignal } from 'node:stream'
 import type { Terminal } from '../../cli/cli-process.ts'
 import { runCli } from '../../cli/main.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
-import { onHangup } from '../hangup.ts'
+import { respectNohup } from '../hangup.ts'
 
 /** Resolves with the exit code. */
 export async function runInsic(words: readonly string[]): Promise<number> {
@@ -46,7 +46,7 @@ function interruption(key?: string): AbortSignal {
     controller.signal.addEventListener('abort', () => stdin.setRawMode(false).destroy())
   }
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => controller.abort())
-  onHangup(() => controller.abort())
+  respectNohup()
   return controller.signal
 }
 

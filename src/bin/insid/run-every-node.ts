@@ -14,6 +14,7 @@ import { bannerOf } from './banner.ts'
 import type { BannerContext, ListeningNode } from './banner.ts'
 import { formatOf, openLogger } from './open-logger.ts'
 import type { ListeningMessage } from './run-node.ts'
+import { hangup } from '../hangup.ts'
 import { stopRequested } from '../program.ts'
 
 export interface RunEveryNodeOptions {
@@ -45,10 +46,11 @@ export async function runEveryNode(options: RunEveryNodeOptions): Promise<number
     for (const child of children) child.process.kill(signal)
   }
   process.on('SIGUSR2', () => signalChildren('SIGUSR2'))
-  void stopRequested(() => {
+  const request = stopRequested(() => {
     state.isForced = true
     signalChildren('SIGKILL')
-  }).then(() => {
+  })
+  void Promise.race([request, hangup()]).then(() => {
     state.isStopping = true
     signalChildren('SIGTERM')
   })

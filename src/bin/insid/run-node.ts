@@ -12,6 +12,7 @@ import { stderrLines, stdoutLines } from '../../logging/line-output.ts'
 import type { RunningNode } from '../../node/node.ts'
 import { diskSpaceOf } from '../../storage/disk-space.ts'
 import { isNoSpace, isOutOfFiles } from '../../storage/shortage.ts'
+import { hangup } from '../hangup.ts'
 import { stopRequested } from '../program.ts'
 import { bannerOf } from './banner.ts'
 import type { BannerContext, ListeningNode } from './banner.ts'
@@ -69,10 +70,11 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   reloadLevelOnSignal(log, options.reload)
   keepNewObjectsYoung()
   systemClock.every(HEAP_CHECK_MS, allowGarbage, { unref: true })
-  const stop = stopRequested(() => {
+  const request = stopRequested(() => {
     // A supervised node can receive the same signal from its parent and from the terminal.
     if (!isSupervised) process.exit(1)
   })
+  const stop = Promise.race([request, hangup()])
   if (!isSupervised) for (const warning of loaded.warnings) nodeLog.warn({}, warning)
   try {
     let damage: Error | null = null

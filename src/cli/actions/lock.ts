@@ -26,15 +26,11 @@ export async function lock(context: CommandContext): Promise<void> {
   const name = argument(context, 0)
   const [command, ...args] = context.args.slice(context.args[1] === '--' ? 2 : 1)
   if (command === undefined) throw new UsageFailure('lock: the command is missing')
-  const hangup = new AbortController()
-  const hangUp = (): void => hangup.abort()
-  const interruption = AbortSignal.any([context.interruption(), hangup.signal])
+  const interruption = context.interruption()
   const waitMs = textFlag(context, 'wait') === '0s' ? 0 : durationFlag(context, 'wait')
   const limits = { ttlMs: durationFlag(context, 'ttl'), waitMs }
   const { output } = context
   const notice = systemClock.after(WAIT_SHOWN_AFTER_MS, () => output.progress(`Waiting for the lock '${name}' …`))
-  // SIGHUP ends the command even without a terminal, so it ends the wait too.
-  process.on('SIGHUP', hangUp)
   const held = await new InsiClient(context.http())
     .lock(name, { ...limits, signal: interruption })
     .catch((error) => {
@@ -42,7 +38,6 @@ export async function lock(context: CommandContext): Promise<void> {
       throw new CommandFailure([`Error: ${messageOf(error)}`], { cause: error })
     })
     .finally(() => {
-      process.off('SIGHUP', hangUp)
       notice.cancel()
       output.progress('')
     })

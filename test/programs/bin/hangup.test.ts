@@ -1,17 +1,19 @@
-// SIGHUP, from a terminal that is closed or from a person who expects a reload.
+// SIGHUP, from a terminal that is closed or from a script.
 import { spawn } from '@lydell/node-pty'
+import { spawn as spawnProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 import { INSIC, INSID, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 
 let cluster: ProcessCluster
-const terminals: { kill(signal: string): void }[] = []
+const programs: { kill(signal: 'SIGKILL'): void }[] = []
 beforeEach(async () => {
   cluster = await ProcessCluster.create({ nodeCount: 1 })
 })
 afterEach(async () => {
-  for (const terminal of terminals.splice(0)) terminal.kill('SIGKILL')
+  for (const program of programs.splice(0)) program.kill('SIGKILL')
   await cluster.destroy()
 })
 
@@ -19,12 +21,19 @@ function inTerminal(command: string) {
   const env = { ...PROGRAM_ENVIRONMENT, NODE: process.execPath, INSID, INSIC }
   // The terminal would close as soon as nothing has it open.
   const terminal = spawn('/bin/bash', ['-c', `exec 99<&0 ${command}`], { cwd: cluster.layout.home, env })
-  terminals.push(terminal)
+  programs.push(terminal)
   return {
     kill: (signal: string) => terminal.kill(signal),
     close: () => (terminal as unknown as { destroy(): void }).destroy(),
     ended: new Promise((resolve) => terminal.onExit(resolve)),
   }
+}
+
+function inScript(...words: readonly string[]) {
+  const options = { cwd: cluster.layout.home, env: PROGRAM_ENVIRONMENT, detached: true }
+  const program = spawnProcess(process.execPath, words, { ...options, stdio: ['ignore', 'pipe', 'ignore'] })
+  programs.push(program)
+  return program
 }
 
 const setEntry = () => cluster.call('node0', '/db/api/v1/cache/set', { body: { key: 'entry', value: 'kept' } })
@@ -34,7 +43,22 @@ test.each(['', '</dev/null &> >(cat)'])('a node stores its cache when its termin
   await cluster.ready()
   await setEntry()
   node.close()
-  expect(await node.ended).toEqual({ exitCode: 0, signal: 0 })
+  expect(await node.ended).toEqual({ exitCode: 0, signal: 1 })
+  cluster.start('node0')
+  await cluster.ready()
+  expect((await cluster.call('node0', '/db/api/v1/cache/get?key=entry')).text).toContain('kept')
+})
+
+test('without a terminal, the signal ends a long command, and a node once it has stored its cache', async () => {
+  const node = inScript(INSID, '--host')
+  await cluster.ready()
+  await setEntry()
+  const live = inScript(INSIC, '--root', 'live', 'GET', 'key')
+  await once(live.stdout, 'data')
+  for (const program of [live, node]) {
+    program.kill('SIGHUP')
+    expect(await eventually('it ends', () => program.signalCode ?? program.exitCode ?? undefined)).toBe('SIGHUP')
+  }
   cluster.start('node0')
   await cluster.ready()
   expect((await cluster.call('node0', '/db/api/v1/cache/get?key=entry')).text).toContain('kept')
