@@ -31,7 +31,8 @@ export const SCHEME_RULE =
 
 export const VARIABLES: Readonly<Record<string, string>> = {
   INSI_API_KEY: 'Your API key. Not used with --root.',
-  INSI_URL: 'The public URL of a node, or of several, separated by commas. Only used without a cluster.yaml.',
+  INSI_URL:
+    'The public URL of a node, or of several, separated by commas. Only used without a cluster.yaml or a current context.',
   INSI_PUBLIC_ADDRESS: 'Public address of a node (direct mode).',
   INSI_PRIVATE_ADDRESS: 'Private address of a node (direct mode).',
   INSI_INSTANCE_SECRET:

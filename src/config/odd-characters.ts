@@ -1,4 +1,4 @@
-// Finds characters that are invisible or look like others, as text from a web page or a word processor has them, and other remains of copying.
+// Finds characters that are invisible or look like others, as text from a web page or a word processor has them, and other copy-and-paste leftovers.
 import type { Fault } from './faults.ts'
 
 /** A file that is not text would have thousands. */

@@ -214,7 +214,7 @@ export const BLOBS = {
     path: '/blob/iterate/prefix',
     fields: [PREFIX, AFTER_KEY, OFFSET, COUNT],
     output: memberOf('data', listOf(string('<key>'))),
-    meaning: 'Lists file keys in byte order. Pages work as for values.',
+    meaning: 'Lists file keys in byte order. Paging works as in `iterate/prefix`.',
   }),
   entries: route('read', group('blob', 'read'), {
     name: 'blob.entries',

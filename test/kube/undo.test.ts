@@ -109,7 +109,12 @@ afterAll(() => Promise.all([release.remove(), minio.stop()]), TIMEOUT_MS)
 test(
   'an upgrade that keeps the previous formats is rolled back without an error',
   async () => {
-    const [upgrade = '', rollBack] = documentedCommands('Roll back or confirm', release.namespace, [], 'UPGRADING.md')
+    const [upgrade = '', check, rollBack] = documentedCommands(
+      'Roll back or confirm',
+      release.namespace,
+      [],
+      'UPGRADING.md',
+    )
     const jobs = startJobs('upgraded')
     await jobs.more()
     await bash(upgrade.replace(/image\.tag=\S+/, imageValues(IMAGE).join()))
@@ -117,7 +122,8 @@ test(
     expect(await images()).toEqual(pods(3).map(() => IMAGE))
     await send('EVAL', LARGE_SCRIPT, '0')
     await jobs.more()
-    expect(await bash(rollBack)).toMatch(/a rollback to \S+ is possible/)
+    expect(await bash(check)).toMatch(/a rollback to \S+ is possible/)
+    await bash(rollBack)
     await release.rolledOut()
     await release.settled(3)
     expect(await images()).toEqual(pods(3).map(previousImage))
