@@ -307,7 +307,11 @@ async function start(context: StartContext): Promise<RunningNode> {
     redisAddress,
     fatal: fatal.promise,
     renewal: renewal.promise,
-    linger: () => services.cluster.linger(),
+    linger() {
+      const lingered = services.cluster.linger()
+      if (services.leaving.isLingering) context.log.info({}, 'serving until load balancers have noticed the stop')
+      return lingered
+    },
     stop: () => parts.close(),
   }
 }

@@ -70,9 +70,12 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   reloadLevelOnSignal(log, options.reload)
   keepNewObjectsYoung()
   systemClock.every(HEAP_CHECK_MS, allowGarbage, { unref: true })
+  let endLinger: (() => void) | undefined
   const request = stopRequested(() => {
     // A supervised node can receive the same signal from its parent and from the terminal.
-    if (!isSupervised) process.exit(1)
+    if (isSupervised) return
+    if (endLinger === undefined) process.exit(1)
+    endLinger()
   })
   const stop = Promise.race([request, hangup()])
   if (!isSupervised) for (const warning of loaded.warnings) nodeLog.warn({}, warning)
@@ -86,7 +89,12 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
       if (typeof ending === 'string') {
         nodeLog.info({ signal: ending }, 'stopping')
         // Other signals come from a person at a terminal.
-        if (ending === 'SIGTERM') await Promise.race([running.linger(), running.fatal])
+        if (ending === 'SIGTERM') {
+          const repeated = Promise.withResolvers<void>()
+          endLinger = repeated.resolve
+          await Promise.race([running.linger(), running.fatal, repeated.promise])
+          endLinger = undefined
+        }
         await running.stop()
         nodeLog.info({}, 'stopped')
         return 0

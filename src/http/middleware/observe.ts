@@ -74,7 +74,9 @@ export function observeRequests(deps: AppDeps): Middleware {
       const slow = durationMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, durationMs) : undefined
       services.admission.done(route, { status, fault, requestId, durationMs, caller, trace, slow })
     }
-    logAccess(ctx, durationMs, nowMs)
+    // A node that leaves fails this check on purpose.
+    if (endpoint?.route.name !== 'ops.readyz' || services.leaving.state !== 'released')
+      logAccess(ctx, durationMs, nowMs)
   }
 }
 

@@ -38,7 +38,7 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       const isForRollout = queryText(ctx.req, 'rollout') !== undefined
       if (services.cluster.isMakingWay && isForRollout)
         return sendText(ctx, 200, 'not ready, but the next pod can be replaced\n')
-      const readiness = health.readiness()
+      const readiness = health.readiness(isForRollout)
       const verbose = queryText(ctx.req, 'verbose') !== undefined
       // Details are for people, and Kubernetes stops using a deleted pod without a check.
       if (readiness.ready && !verbose && !isForRollout) services.leaving.noteProbe()

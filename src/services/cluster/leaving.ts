@@ -28,6 +28,10 @@ export class Leaving {
     return this.#releasedAtMs === null ? 'waits' : 'released'
   }
 
+  get isStopping(): boolean {
+    return this.#untilMs === Number.POSITIVE_INFINITY
+  }
+
   /** Whether the node is released, but a load balancer may not have noticed yet. */
   get isLingering(): boolean {
     if (this.state === 'stays' || this.#releasedAtMs === null) return false
@@ -58,7 +62,7 @@ export class Leaving {
   }
 
   #enter(isReleased: boolean, holdMs: number): void {
-    if (this.#untilMs === Number.POSITIVE_INFINITY) return
+    if (this.isStopping) return
     const nowMs = this.#clock.monotonicMs()
     if (!isReleased) this.#releasedAtMs = null
     else if (this.state !== 'released') this.#releasedAtMs = nowMs

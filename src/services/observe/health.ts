@@ -23,7 +23,7 @@ const READINESS_SAMPLE_INTERVAL_MS = 500
 const READINESS_GRACE_MS = 5_000
 
 interface HealthServiceDeps extends Parts<'clock' | 'replicator'> {
-  readonly leaving: Pick<Leaving, 'state'>
+  readonly leaving: Pick<Leaving, 'isStopping' | 'state'>
   readonly scrubber: Pick<Scrubber, 'status'>
   /** `isReady` is false while the node is getting its copy of the cache. */
   readonly cacheGroup: { readonly isReady: boolean }
@@ -102,10 +102,10 @@ export class HealthService {
     return this.isWorseThanOthers || this.#deps.leaving.state !== 'stays'
   }
 
-  readiness(): Readiness {
+  readiness(isForRollout = false): Readiness {
     const status = this.#deps.replicator.status()
     const checks = [
-      this.#serving(),
+      this.#serving(isForRollout),
       intact(status, this.#deps.scrubber.status),
       this.#disk(status),
       clock(status),
@@ -118,7 +118,7 @@ export class HealthService {
     ]
     const ready = checks.every((check) => check.ok)
     if (ready) this.#started = true
-    this.#wasReady = ready
+    this.#wasReady = checks.every(({ name, ok }) => ok || name === 'serving')
     this.isWorseThanOthers =
       this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader' && name !== 'serving')
     for (const { name, runbook } of checks) {
@@ -148,8 +148,10 @@ export class HealthService {
     return this.#started || this.readiness().ready
   }
 
-  #serving(): HealthCheck {
-    if (this.#deps.leaving.state !== 'released') return { name: 'serving', ok: true, text: '' }
+  /** During the preStop hook, Kubernetes forwards what a load balancer still sends to this machine only if the pod passes its probe. */
+  #serving(isForRollout: boolean): HealthCheck {
+    const { isStopping, state } = this.#deps.leaving
+    if (isForRollout ? !isStopping : state !== 'released') return { name: 'serving', ok: true, text: '' }
     return { name: 'serving', ok: false, text: 'the node is stopping', runbook: 'InsiNodeDown' }
   }
 
