@@ -254,8 +254,13 @@ export const SERVICE_RESPONSES = {
     ),
   }),
   strained: struct({}),
-  /** Null if the member does not have the upload, or could not store the piece. */
-  'upload-piece': struct({ receivedBytes: nullable(uint) }),
+  'upload-piece': struct({
+    /** Null if the member does not have the upload, or could not store the piece. */
+    receivedBytes: nullable(uint),
+    contentType: string,
+    /** Why the piece was rejected. `details` is JSON. */
+    refusal: nullable(struct({ code: string, message: string, details: string })),
+  }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

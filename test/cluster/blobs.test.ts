@@ -2,6 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import http from 'node:http'
+import { SignJWT } from 'jose'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 
@@ -166,6 +167,46 @@ test('parts that go to the nodes in turn are added to the first one, which is no
   await isCopied('spread', content)
   await isTidy()
   expect(await contentNames()).toContain(first?.replace(/\..*/, ''))
+})
+
+describe('a part that is passed to the node with the earlier parts', () => {
+  let token: string
+  beforeAll(async () => {
+    token = await cluster.createKey()
+    const body = { api_key: token, limits: { bytes_on_disk: 10_000 } }
+    await cluster.call('node0', '/db/api/v1/admin/limits/set', { private: true, body })
+  })
+  afterEach(async () => {
+    for (const key of ['a', 'b']) await cluster.call('node0', '/db/api/v1/blob/cancel', { token, body: { key } })
+  })
+  const append = (nodeId: string, key: string, offset: number, more: object = {}): Promise<Response> =>
+    fetch(`${urlOf(nodeId, key, 'append')}&upload=u&offset=${offset}&size=${offset + 4_001}`, {
+      method: 'PUT',
+      headers: { Authorization: token, 'Content-Type': 'text/html', ...more },
+      body: 'x'.repeat(4_000),
+    })
+
+  test('gets the error of that node if the quota is full', async () => {
+    for (const key of ['a', 'b']) await append('node0', key, 0)
+    const refused = await append('node1', 'a', 4_000)
+    expect(await refused.json()).toMatchObject({ error_type: 'DISK_LIMIT_EXCEEDED' })
+    expect(refused.headers.get('X-Disk-Usage-Limit')).toBe('10000')
+  })
+
+  test('is not added for another entity, or for a token that may not upload the type of the file', async () => {
+    await append('node0', 'a', 0)
+    expect(await (await append('node2', 'a', 4_000, headers())).json()).toEqual({ received_bytes: 0 })
+    await cluster.call('node2', '/db/api/v1/blob/cancel', { body: { key: 'a' } })
+    const forImages = await new SignJWT({ permissions: ['write'], upload_types: ['image/*'] })
+      .setProtectedHeader({ alg: 'HS256', kid: token.slice(0, 29) })
+      .setExpirationTime('10m')
+      .sign(Buffer.from(token))
+    for (const nodeId of ['node0', 'node1'])
+      expect((await append(nodeId, 'a', 4_000, { Authorization: forImages, 'Content-Type': 'image/png' })).status).toBe(
+        403,
+      )
+    expect(await (await append('node1', 'a', 4_000)).json()).toEqual({ received_bytes: 8_000 })
+  })
 })
 
 test('a node with a damaged copy responds with that of another one, and repairs its own', async () => {

@@ -283,7 +283,12 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({ type: type('backup-waits') }),
   fc.record({ type: type('credit-recall'), owed: uint }),
   fc.record({ type: type('strained') }),
-  fc.record({ type: type('upload-piece'), receivedBytes: fc.option(uint, { nil: null }) }),
+  fc.record({
+    type: type('upload-piece'),
+    receivedBytes: fc.option(uint, { nil: null }),
+    contentType: text,
+    refusal: fc.option(fc.record({ code: text, message: text, details: text }), { nil: null }),
+  }),
   fc.record({
     type: type('work'),
     entities: fc.array(

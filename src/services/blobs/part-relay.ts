@@ -1,6 +1,7 @@
 // Passes a part of an upload to the node that has the earlier parts. A load balancer sends each part to another node, and copying all
 // earlier parts there every time would take far longer than the upload.
-import { insiError } from '../../contract/errors.ts'
+import type { ErrorDetails } from '../../base/errors.ts'
+import { insiError, isErrorCode } from '../../contract/errors.ts'
 import { BLOB_CROWDED_BYTES, BLOB_PIECE_TIMEOUT_MS, BLOB_WRITE_BYTES } from '../../contract/limits.ts'
 import type { ServiceRequestOf } from '../../peers/service-messages.ts'
 import { Turns } from '../fairness/turns.ts'
@@ -24,18 +25,21 @@ export class PartRelay {
   }
 
   /** The first node that has everything before the part. Null if none responds. */
-  find(place: Place): Promise<{ readonly address: string; readonly receivedBytes: number } | null> {
+  find(
+    place: Place,
+  ): Promise<{ readonly address: string; readonly contentType: string; readonly receivedBytes: number } | null> {
     const { channel } = this.#deps
     const request = { type: 'upload-piece', ...place, data: Buffer.alloc(0) } as const
     const found = channel.otherAddresses().map(async (address) => {
-      const receivedBytes = (await channel.ask(address, request, FIND_TIMEOUT_MS))?.receivedBytes ?? 0
-      if (receivedBytes < place.offset) throw insiError('UPLOAD_EXPIRED')
-      return { address, receivedBytes }
+      const answer = await channel.ask(address, request, FIND_TIMEOUT_MS)
+      const receivedBytes = answer?.receivedBytes ?? 0
+      if (answer === null || receivedBytes < place.offset) throw insiError('UPLOAD_EXPIRED')
+      return { address, contentType: answer.contentType, receivedBytes }
     })
     return Promise.any(found).catch(() => null)
   }
 
-  /** Resolves with how much that node has afterward. Rejects with UPLOAD_EXPIRED if it fails. */
+  /** Resolves with how much that node has afterward. Rejects with its error, or with UPLOAD_EXPIRED. */
   async send(address: string, place: Place, chunks: AsyncIterable<Buffer>): Promise<number> {
     const { channel, transfers } = this.#deps
     let { offset } = place
@@ -43,6 +47,9 @@ export class PartRelay {
       await transfers.admit(place.entityId, data.length)
       const request = { type: 'upload-piece', ...place, offset, data } as const
       const answer = await this.#pieces.run(place.entityId, () => channel.ask(address, request, PIECE_TIMEOUT_MS))
+      const refusal = answer?.refusal ?? null
+      if (refusal !== null && isErrorCode(refusal.code))
+        throw insiError(refusal.code, refusal.message, JSON.parse(refusal.details) as ErrorDetails)
       if (answer === null || answer.receivedBytes === null)
         throw insiError('UPLOAD_EXPIRED', 'The node with the earlier parts did not confirm this one')
       offset += data.length

@@ -96,10 +96,16 @@ export class StagedUploads {
     this.#relay = new PartRelay(deps)
     deps.channel.respond('upload-piece', async ({ data, entityId, ...place }) => {
       const staged = this.#staged.get(idOf(entityId, place.upload))
+      const answer = { type: 'upload-piece', contentType: staged?.contentType ?? '', refusal: null } as const
       if (staged === undefined || data.length === 0)
-        return { type: 'upload-piece', receivedBytes: staged?.upload.receivedBytes ?? null }
+        return { ...answer, receivedBytes: staged?.upload.receivedBytes ?? null }
       const piece = { ...place, chunks: copyOf(data), interrupt: () => {} }
-      return { type: 'upload-piece', receivedBytes: await this.#add(staged, piece).catch(() => null) }
+      try {
+        return { ...answer, receivedBytes: await this.#add(staged, piece) }
+      } catch (error) {
+        const { code, details, message } = error instanceof InsiError ? error : insiError('UPLOAD_EXPIRED')
+        return { ...answer, receivedBytes: null, refusal: { code, message, details: JSON.stringify(details) } }
+      }
     })
     deps.channel.respond('upload-find', async ({ entityId, isOver, upload, commitId }) => {
       const staged = this.#staged.get(idOf(entityId, upload))
@@ -213,7 +219,8 @@ export class StagedUploads {
     const part = { ...sent, upload: ownUpload(caller, sent.upload, sent.target.key) }
     const { offset, size, lengthBytes = size - offset } = part
     const ownBytes = this.#staged.get(idOf(caller.entityId, part.upload))?.upload.receivedBytes ?? 0
-    // The part goes to the earlier ones unless they are less to copy, or if this node has an outdated beginning.
+    // If another node has the earlier parts, pass this one on. Copy them here instead only if they are smaller than this part, and this
+    // node has none of them yet.
     if (offset > ownBytes && lengthBytes > 0 && (lengthBytes <= offset || ownBytes > 0)) {
       const receivedBytes = await this.#passOn(caller, sent)
       if (receivedBytes !== null) return receivedBytes
@@ -230,6 +237,7 @@ export class StagedUploads {
     const place = { ...own, offset, size }
     const found = await this.#relay.find(place)
     if (found === null) return null
+    requireUpload(caller, { key: target.key, contentType: found.contentType, sizeBytes: size })
     try {
       await this.check(caller, id, target, size)
       if (found.receivedBytes > offset) return found.receivedBytes
@@ -379,8 +387,8 @@ export class StagedUploads {
     if (upload.isComplete) return
     staged.sizeBytes = Math.max(staged.sizeBytes, size)
     if (offset === upload.receivedBytes) await upload.append(upTo(untilInterrupted(chunks), size - offset))
-    // If the other node had everything, this part is not needed.
-    else if (upload.receivedBytes !== size || size === 0) return
+    // If the other node had everything, this part is not needed. A late repeat of a stream's part has an outdated size.
+    else if (upload.receivedBytes !== size || size < staged.sizeBytes || size === 0) return
     if (upload.receivedBytes > size) throw tooLarge()
     if (upload.receivedBytes < size) return
     await upload.finish()
