@@ -1,9 +1,10 @@
 // Blobs: files of any size. They are sent and received as streams.
+import { messageOf } from '../base/errors.ts'
 import { BLOBS, BLOB_WATCH_FRAME, FILE_SIZE_HEADER } from '../contract/blob-routes.ts'
 import { PING } from '../contract/entity-routes.ts'
 import { LINK_TOKEN_TYPE, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import type { OutputOf } from '../contract/route.ts'
-import { requireArgument, requireKnown } from './errors.ts'
+import { ClientError, requireArgument, requireKnown } from './errors.ts'
 import { listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
@@ -139,7 +140,13 @@ export class Blobs extends Resource {
     const request = { http: this.http, fields, options, contentType: type || BINARY }
     const file = bodyOf(content, size)
     if ('slice' in file) return uploadFile(request, file, upload, onProgress)
-    return this.http.withStreamSlot(() => uploadStream(request, file), options.signal)
+    return this.http
+      .withStreamSlot(() => uploadStream(request, file), options.signal)
+      .catch((error: unknown) => {
+        if (error instanceof ClientError || options.signal?.aborted === true || file === content) throw error
+        // A stream that fails has the same code before and during a request.
+        throw new ClientError('OUTCOME_UNKNOWN', `the stream failed: ${messageOf(error)}`, {}, error)
+      })
   }
 
   /** Gives a file another key, in one step, and returns the revision. KEY_NOT_FOUND, or BLOB_EXISTS if `overwrite` is false. */

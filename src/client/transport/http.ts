@@ -98,7 +98,7 @@ export class HttpClient {
   }
 
   /** @internal */
-  get hasProxy(): boolean {
+  get hasProxy(): boolean | undefined {
     return this.#endpoints.hasProxy
   }
 

@@ -42,6 +42,26 @@ async function* rangeOf(
   }
 }
 
+const changed = (size: number, readBytes: number): Error =>
+  new Error(
+    `The file changed while it was being sent: it has ${readBytes < size ? `only ${readBytes}` : `more than ${size}`} bytes`,
+  )
+
+/** A node stores a file as soon as it has `size` bytes, so the last chunk has to wait for the end of the stream. */
+async function* exactly(chunks: AsyncIterable<Uint8Array | string>, size: number): AsyncGenerator<Uint8Array> {
+  let last: Uint8Array | undefined
+  let readBytes = 0
+  for await (const one of chunks) {
+    const chunk = typeof one === 'string' ? new TextEncoder().encode(one) : one
+    readBytes += chunk.length
+    if (readBytes > size) break
+    if (readBytes < size) yield chunk
+    else last ??= new Uint8Array(chunk)
+  }
+  if (readBytes !== size) throw changed(size, readBytes)
+  if (last !== undefined) yield last
+}
+
 const STREAM_PART_BYTES_MAX = 8 * 1024 * 1024
 /** A slow stream has smaller parts, because nodes remove idle uploads. */
 const GATHERING_MS_MAX = 10_000
@@ -106,13 +126,14 @@ export class StreamParts implements PartSource {
     return { offset, content: { size: end - offset, stream }, size: this.size ?? this.#end }
   }
 
-  /** The stream from its beginning, instead of parts. No part must have been sent. */
+  /** The whole stream for a single request. Call this after partAt(0), and only if no part has been sent. */
   whole(): StreamBody {
     const [body, chunks, reader] = [this.#body, this.#chunks, this.#reader as AsyncIterator<Uint8Array>]
     const { isRepeatable } = this
     let isUsed = false
     async function* stream(): AsyncGenerator<Uint8Array> {
-      yield* isUsed ? again() : first()
+      const all = isUsed ? again() : first()
+      yield* body.size === null ? all : exactly(all, body.size)
     }
     async function* first(): AsyncGenerator<Uint8Array> {
       yield* chunks
@@ -151,10 +172,8 @@ export class StreamParts implements PartSource {
         this.#chunks.push(chunk)
         this.#end += chunk.length
       }
-      if (this.#hasEnded ? this.#end !== this.size : this.#end > (this.size ?? Infinity)) {
-        const actual = this.#hasEnded ? `only ${this.#end}` : `more than ${this.size}`
-        throw new Error(`The file changed while it was being sent: it has ${actual} bytes`)
-      }
+      if (this.size !== null && (this.#hasEnded ? this.#end !== this.size : this.#end > this.size))
+        throw changed(this.size, this.#end)
     }
   }
 

@@ -1,6 +1,7 @@
 // Sends a file in as few requests as the network and the proxies allow.
 import { delay } from '../../base/clock.ts'
 import { BLOBS } from '../../contract/blob-routes.ts'
+import { PING } from '../../contract/entity-routes.ts'
 import type { InputOf } from '../../contract/route.ts'
 import { ClientError, isTooLargeForProxy } from '../errors.ts'
 import { BLOB_TIMEOUT_MS_DEFAULT } from '../options.ts'
@@ -65,12 +66,11 @@ export async function uploadStream(upload: Upload, body: StreamBody): Promise<nu
     const { isRepeatable } = source
     const revision = content.size === size ? await sendWhole(upload, { ...content, isRepeatable }) : undefined
     if (revision !== undefined) return revision
-    const newId = newIdempotencyKey(http.clock.nowMs())
+    if (http.hasProxy === undefined) await http.ask(PING, {}, options)
     // Without a proxy, a single request is faster. A browser would first read the whole stream.
-    if (!http.hasProxy) await http.ask(BLOBS.received, { key: upload.fields.key, upload: newId }, options)
-    if (!http.hasProxy && !('location' in globalThis) && content.size < size)
+    if (http.hasProxy === false && !('location' in globalThis) && content.size < size)
       return (await http.ask(BLOBS.set, upload.fields, requestOf(upload, source.whole()))).revision
-    id = newId
+    id = newIdempotencyKey(http.clock.nowMs())
     return await sendParts(upload, id, source)
   } catch (error) {
     if (id !== undefined) await cancel(upload, id)

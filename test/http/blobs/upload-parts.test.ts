@@ -6,6 +6,7 @@ import { connect } from '../../../src/client/client.ts'
 import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
 import { TransportFailure } from '../../../src/client/transport/transport.ts'
 import type { Answer, Exchange } from '../../../src/client/transport/transport.ts'
+import { StreamParts } from '../../../src/client/uploads/part-sources.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 
 const KIB = 1024
@@ -30,7 +31,9 @@ function clientWith(
 ) {
   const real = new FetchTransport(systemClock)
   const sizesKib: number[] = []
+  const routes: string[] = []
   const exchange = async (request: Exchange): Promise<Answer> => {
+    routes.push(request.url.pathname.replace('/db/api/v1/', ''))
     if (typeof request.body !== 'object') {
       const answer = await real.exchange(request)
       return { ...answer, headers: { ...answer.headers, ...proxyHeaders } }
@@ -44,7 +47,7 @@ function clientWith(
     clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs },
   })
   const stored = async (): Promise<Buffer> => Buffer.concat(await Readable.from((await blobs.get('a')) ?? []).toArray())
-  return { blobs, sizesKib, stored }
+  return { blobs, routes, sizesKib, stored }
 }
 
 const refuse = (): Answer => ({ status: 413, headers: { server: 'nginx' }, text: PAGE })
@@ -97,10 +100,35 @@ test.each([
 })
 
 test('without a proxy, a stream takes one request', async () => {
-  const { blobs, sizesKib, stored } = clientWith(undefined, {})
+  const { blobs, routes, stored } = clientWith(undefined, {})
   await blobs.set('a', new Blob([CONTENT]).stream(), { size: CONTENT.length })
   await blobs.set('a', new Blob([CONTENT, CONTENT, CONTENT, CONTENT, CONTENT]).stream())
-  expect([sizesKib.length, await stored()]).toEqual([2, Buffer.concat(Array(5).fill(CONTENT))])
+  // blob/received would wait for a node that is frozen.
+  expect(routes).toEqual(['ping', 'blob/set', 'blob/set'])
+  expect(await stored()).toEqual(Buffer.concat(Array(5).fill(CONTENT)))
+})
+
+test('a stream in one request does not reach its size if more follows', async () => {
+  const size = 1536 * KIB
+  const source = new StreamParts({ size, stream: slowStream }, systemClock, { timeoutMs: 60_000 })
+  await source.partAt(0, KIB)
+  let sentBytes = 0
+  const send = async (): Promise<void> => {
+    for await (const chunk of source.whole().stream()) sentBytes += chunk.length
+  }
+  await expect(send()).rejects.toThrow('The file changed')
+  expect(sentBytes).toBeLessThan(size)
+})
+
+test('a late repeat of a part does not complete a stream that has grown since', async () => {
+  const append = (body: string, offset: number, size: number): Promise<unknown> =>
+    node.call('public', `/db/api/v1/blob/append?key=a&upload=u&offset=${offset}&size=${size}`, { token, body })
+  await append('ab', 0, 4)
+  await append('cd', 2, 6)
+  await append('ab', 0, 4)
+  await append('ef', 4, 6)
+  await node.call('public', '/db/api/v1/blob/commit', { token, body: { key: 'a', upload: 'u' } })
+  expect(String(await clientWith().stored())).toBe('abcdef')
 })
 
 test('a slow stream is sent as it arrives, and survives a lost request', async () => {
@@ -127,7 +155,7 @@ test('nothing remains of a stream that fails, stays silent, or has the wrong siz
       'a',
       slowStream(() => Promise.reject(new Error('broken'))),
     ),
-  ).rejects.toThrow('broken')
+  ).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('broken') })
   for (const size of [1536 * KIB, CONTENT.length + 1])
     await expect(blobs.set('a', slowStream(), { size })).rejects.toThrow('The file changed')
   await expect(blobs.set('a', new ReadableStream(), { timeoutMs: 1 })).rejects.toThrow('did not continue')
