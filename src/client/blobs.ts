@@ -47,7 +47,10 @@ export interface UploadOptions extends CallOptions, FileHeaders {
   readonly overwrite?: boolean
   /** The media type. Default: the type of the content, or the one that the server detects. */
   readonly contentType?: string
-  /** The size of a stream in bytes, if you know it. A file that exceeds the quota is then rejected before it is sent. */
+  /**
+   * The size of a stream in bytes, if you know it. A file that exceeds the quota is then rejected before it is sent.
+   * After that many bytes, a second of silence counts as the end.
+   */
   readonly size?: number
   /** Identifies a large upload, so that a later call can continue it within 15 minutes. Default: a new one. */
   readonly upload?: string

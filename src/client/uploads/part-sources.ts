@@ -47,16 +47,37 @@ const changed = (size: number, readBytes: number): Error =>
     `The file changed while it was being sent: it has ${readBytes < size ? `only ${readBytes}` : `more than ${size}`} bytes`,
   )
 
+type Reader = AsyncIterator<Uint8Array | string>
+
+const END_WAIT_MS_MAX = 1_000
+
+/** Reads from a stream that has reached its size. It does not have to end: a socket, for example, can stay open. */
+function nextOrEnd(reader: Reader, clock: Clock): ReturnType<Reader['next']> {
+  const { promise, resolve } = Promise.withResolvers<IteratorReturnResult<undefined>>()
+  const timer = clock.after(END_WAIT_MS_MAX, () => resolve({ done: true, value: undefined }))
+  return Promise.race([reader.next(), promise]).finally(() => timer.cancel())
+}
+
+/** Does not wait, because a read may still be in progress. */
+function release(reader: Reader | undefined): void {
+  Promise.resolve(reader?.return?.()).catch(() => {})
+}
+
 /** A node stores a file as soon as it has `size` bytes, so the last chunk has to wait for the end of the stream. */
-async function* exactly(chunks: AsyncIterable<Uint8Array | string>, size: number): AsyncGenerator<Uint8Array> {
+async function* exactly(reader: Reader, size: number, clock: Clock): AsyncGenerator<Uint8Array> {
   let last: Uint8Array | undefined
   let readBytes = 0
-  for await (const one of chunks) {
-    const chunk = typeof one === 'string' ? new TextEncoder().encode(one) : one
-    readBytes += chunk.length
-    if (readBytes > size) break
-    if (readBytes < size) yield chunk
-    else last ??= new Uint8Array(chunk)
+  try {
+    while (readBytes <= size) {
+      const next = await (readBytes === size ? nextOrEnd(reader, clock) : reader.next())
+      if (next.done === true) break
+      const chunk = typeof next.value === 'string' ? new TextEncoder().encode(next.value) : next.value
+      readBytes += chunk.length
+      if (readBytes < size) yield chunk
+      else last ??= new Uint8Array(chunk)
+    }
+  } finally {
+    release(reader)
   }
   if (readBytes !== size) throw changed(size, readBytes)
   if (last !== undefined) yield last
@@ -75,7 +96,7 @@ export class StreamParts implements PartSource {
   readonly #body: StreamBody
   readonly #clock: Clock
   readonly #limits: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined }
-  #reader: AsyncIterator<Uint8Array | string> | undefined
+  #reader: Reader | undefined
   #chunks: Uint8Array[] = []
   /** Where the chunks are in the stream. */
   #start = 0
@@ -129,11 +150,11 @@ export class StreamParts implements PartSource {
   /** The whole stream for a single request. Call this after partAt(0), and only if no part has been sent. */
   whole(): StreamBody {
     const [body, chunks, reader] = [this.#body, this.#chunks, this.#reader as AsyncIterator<Uint8Array>]
-    const { isRepeatable } = this
+    const [clock, isRepeatable] = [this.#clock, this.isRepeatable]
     let isUsed = false
     async function* stream(): AsyncGenerator<Uint8Array> {
       const all = isUsed ? again() : first()
-      yield* body.size === null ? all : exactly(all, body.size)
+      yield* body.size === null ? all : exactly(all[Symbol.asyncIterator](), body.size, clock)
     }
     async function* first(): AsyncGenerator<Uint8Array> {
       yield* chunks
@@ -149,7 +170,7 @@ export class StreamParts implements PartSource {
   }
 
   close(): void {
-    if (!this.#hasEnded) Promise.resolve(this.#reader?.return?.()).catch(() => {})
+    if (!this.#hasEnded) release(this.#reader)
     this.#reader = undefined
     this.#reading = Promise.resolve()
     this.#chunks = []
@@ -157,11 +178,13 @@ export class StreamParts implements PartSource {
     this.#hasEnded = false
   }
 
-  async #gather(reader: AsyncIterator<Uint8Array | string>, offset: number, end: number): Promise<void> {
+  async #gather(reader: Reader, offset: number, end: number): Promise<void> {
     while (this.#reader === reader) {
       this.#dropBefore(offset)
       if (this.#hasEnded || this.#end > (this.#clock.monotonicMs() < this.#lateMs ? end : offset + 1)) return
-      const next = await reader.next()
+      // With a size of 0, a stream that is slow to begin would look complete.
+      const isFull = this.#end > 0 && this.#end === this.size
+      const next = await (isFull ? nextOrEnd(reader, this.#clock) : reader.next())
       if (this.#reader !== reader) return
       if (next.done === true) {
         this.#hasEnded = true

@@ -120,6 +120,17 @@ test('a stream in one request does not reach its size if more follows', async ()
   expect(sentBytes).toBeLessThan(size)
 })
 
+test.each([
+  ['a small request', KIB, {}],
+  ['a large request', CONTENT.length, {}],
+  ['parts', CONTENT.length, undefined],
+])('a stream that has reached its size but stays open is stored in %s', async (_name, size, proxyHeaders) => {
+  const { blobs, stored } = clientWith(undefined, proxyHeaders)
+  const content = CONTENT.subarray(0, size)
+  await blobs.set('a', new ReadableStream({ start: (unread) => unread.enqueue(content) }), { size })
+  expect(await stored()).toEqual(content)
+})
+
 test('a late repeat of a part does not complete a stream that has grown since', async () => {
   const append = (body: string, offset: number, size: number): Promise<unknown> =>
     node.call('public', `/db/api/v1/blob/append?key=a&upload=u&offset=${offset}&size=${size}`, { token, body })
