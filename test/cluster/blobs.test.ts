@@ -177,7 +177,8 @@ describe('a part that is passed to the node with the earlier parts', () => {
     await cluster.call('node0', '/db/api/v1/admin/limits/set', { private: true, body })
   })
   afterEach(async () => {
-    for (const key of ['a', 'b']) await cluster.call('node0', '/db/api/v1/blob/cancel', { token, body: { key } })
+    for (const key of ['passed', 'beside'])
+      await cluster.call('node0', '/db/api/v1/blob/cancel', { token, body: { key } })
   })
   const append = (nodeId: string, key: string, offset: number, more: object = {}): Promise<Response> =>
     fetch(`${urlOf(nodeId, key, 'append')}&upload=u&offset=${offset}&size=${offset + 4_001}`, {
@@ -187,25 +188,25 @@ describe('a part that is passed to the node with the earlier parts', () => {
     })
 
   test('gets the error of that node if the quota is full', async () => {
-    for (const key of ['a', 'b']) await append('node0', key, 0)
-    const refused = await append('node1', 'a', 4_000)
+    for (const key of ['passed', 'beside']) await append('node0', key, 0)
+    const refused = await append('node1', 'passed', 4_000)
     expect(await refused.json()).toMatchObject({ error_type: 'DISK_LIMIT_EXCEEDED' })
     expect(refused.headers.get('X-Disk-Usage-Limit')).toBe('10000')
   })
 
   test('is not added for another entity, or for a token that may not upload the type of the file', async () => {
-    await append('node0', 'a', 0)
-    expect(await (await append('node2', 'a', 4_000, headers())).json()).toEqual({ received_bytes: 0 })
-    await cluster.call('node2', '/db/api/v1/blob/cancel', { body: { key: 'a' } })
+    await append('node0', 'passed', 0)
+    expect(await (await append('node2', 'passed', 4_000, headers())).json()).toEqual({ received_bytes: 0 })
+    await cluster.call('node2', '/db/api/v1/blob/cancel', { body: { key: 'passed' } })
     const forImages = await new SignJWT({ permissions: ['write'], upload_types: ['image/*'] })
       .setProtectedHeader({ alg: 'HS256', kid: token.slice(0, 29) })
       .setExpirationTime('10m')
       .sign(Buffer.from(token))
     for (const nodeId of ['node0', 'node1'])
-      expect((await append(nodeId, 'a', 4_000, { Authorization: forImages, 'Content-Type': 'image/png' })).status).toBe(
-        403,
-      )
-    expect(await (await append('node1', 'a', 4_000)).json()).toEqual({ received_bytes: 8_000 })
+      expect(
+        (await append(nodeId, 'passed', 4_000, { Authorization: forImages, 'Content-Type': 'image/png' })).status,
+      ).toBe(403)
+    expect(await (await append('node1', 'passed', 4_000)).json()).toEqual({ received_bytes: 8_000 })
   })
 })
 
