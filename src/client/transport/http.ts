@@ -436,7 +436,9 @@ export class HttpClient {
         isStream: options.isStream === true,
       })
       this.#endpoints.hasResponded = true
-      this.#endpoints.hasProxy ||= hasPassedProxy(answer)
+      // A node that is about to stop sends no Keep-Alive either.
+      if (this.hasProxy === undefined || answer.headers.connection !== 'close')
+        this.#endpoints.hasProxy ||= hasPassedProxy(answer)
       if (this.#apiKey.hasTokens) this.#apiKey.learnServerTime(Date.parse(String(answer.headers.date)) + DATE_STEP_MS)
       const serverTiming = answer.headers['server-timing']
       if (serverTiming !== undefined) onServerTiming?.(String(serverTiming))

@@ -172,3 +172,13 @@ test('nothing remains of a stream that fails, stays silent, or has the wrong siz
   await expect(blobs.set('a', new ReadableStream(), { timeoutMs: 1 })).rejects.toThrow('did not continue')
   expect([await blobs.keys(''), await unfinished()]).toEqual([[], { uploads: [] }])
 })
+
+test('a node that begins to close its connections is not taken for a proxy', async () => {
+  const headers = {}
+  const { blobs, routes } = clientWith(undefined, headers)
+  await blobs.get('a')
+  Object.assign(headers, { connection: 'close', 'keep-alive': undefined })
+  await blobs.get('a')
+  await blobs.set('a', Readable.from([CONTENT]))
+  expect(routes.at(-1)).toBe('blob/set')
+})
