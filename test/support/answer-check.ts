@@ -28,7 +28,7 @@ interface Description {
 
 /** For HTTP libraries, browsers and proxies, not for applications. */
 const TRANSPORT_HEADER =
-  /^(date|connection|keep-alive|transfer-encoding|vary|content-(type|length|security-policy)|referrer-policy|x-content-type-options|x-accel-buffering|access-control-.*)$/
+  /^(date|server|connection|keep-alive|transfer-encoding|vary|content-(type|length|security-policy)|referrer-policy|x-content-type-options|x-accel-buffering|access-control-.*)$/
 
 let description: Description | undefined
 const described = (): Description => (description ??= openApiOf(ROUTES, { version: '' }) as unknown as Description)
