@@ -77,7 +77,7 @@ export class LockWaits {
       ? this.#deps.clock.monotonicMs()
       : (this.#delayedUntilMs.get(entityId) ?? -Infinity)
 
-  /** Whether a request may have waited for a large command of its own entity. */
+  /** Whether a large command from the same entity may have delayed a request. */
   hasDelayed(owner: { readonly entityId: EntityId } | null, startMs: number, nowMs: number): boolean {
     return nowMs - startMs >= DELAYED_MS_MIN && owner !== null && this.excusedUntilMs(owner.entityId) > startMs
   }
