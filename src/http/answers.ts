@@ -24,14 +24,18 @@ export const canWarn = ({ state }: RequestContext): boolean => (state.warnings?.
  * Makes the response say that something was ignored or changed: in a header, and in `warning` if its body is empty or an object. That is a
  * single string, because the Go client decodes some responses into maps of strings.
  */
-export function warn(ctx: RequestContext, sentence: string): void {
+export function warn(ctx: RequestContext, sentence: string, { isInBody = true } = {}): void {
   const warnings = (ctx.state.warnings ??= [])
-  if (canWarn(ctx) && !warnings.includes(sentence)) warnings.push(sentence)
+  if (canWarn(ctx) && !warnings.some((one) => one.sentence === sentence)) warnings.push({ sentence, isInBody })
 }
 
-function withWarning({ state: { warnings } }: RequestContext, json: string): string {
-  if (warnings === null || !json.endsWith('}')) return json
-  return `${json.slice(0, -1)}${json === '{}' ? '' : ','}"warning":${JSON.stringify(warnings.join(' '))}}`
+const textOf = (warnings: readonly { readonly sentence: string }[]): string =>
+  warnings.map((one) => one.sentence).join(' ')
+
+function withWarning({ state }: RequestContext, json: string): string {
+  const warnings = state.warnings?.filter((one) => one.isInBody)
+  if (!warnings?.length || !json.endsWith('}')) return json
+  return `${json.slice(0, -1)}${json === '{}' ? '' : ','}"warning":${JSON.stringify(textOf(warnings))}}`
 }
 
 /** Sends a response without a body, unless there is a warning. */
@@ -121,7 +125,7 @@ function nodeHeaders(ctx: RequestContext): string[] {
     node.date(),
   ]
   if (isExplained && trace !== null) headers.push('Server-Timing', trace.serverTiming())
-  if (warnings !== null) headers.push('X-Insi-Warning', warnings.join(' ').replaceAll(/[^ -~]/g, '?'))
+  if (warnings !== null) headers.push('X-Insi-Warning', textOf(warnings).replaceAll(/[^ -~]/g, '?'))
   return headers
 }
 

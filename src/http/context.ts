@@ -102,7 +102,7 @@ export interface RequestState {
   /** The client asked for the trace. */
   isExplained: boolean
   /** What was ignored or changed. See warn(). */
-  warnings: string[] | null
+  warnings: { readonly sentence: string; readonly isInBody: boolean }[] | null
 }
 
 export type RequestContext = Koa.ParameterizedContext<RequestState>

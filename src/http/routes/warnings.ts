@@ -33,8 +33,7 @@ export function warnOfDatabase(ctx: RequestContext, space: GrantSpace | undefine
   if (isCache === (space === 'cache')) return
   const [kind, verb] = isCache ? ['a cache', 'add'] : ['durable', 'leave out']
   const advice = `To share keys with them, ${verb} cache/ in the path, or "space": "cache" in an operation.`
-  const text = `Database ${db} is ${kind} for Redis clients, so they see other keys than this request. ${advice}`
+  const text = `Database ${db} is ${kind} for Redis clients, so they do not see the keys of this request. ${advice}`
   // Programs take a `warning` from bump to mean that the result was raised.
-  if (ctx.state.endpoint?.route === VALUES.bump) ctx.res.setHeader('X-Insi-Warning', text)
-  else warn(ctx, text)
+  warn(ctx, text, { isInBody: ctx.state.endpoint?.route !== VALUES.bump })
 }

@@ -68,6 +68,12 @@ describe('a database that is something else for Redis clients', () => {
     expect(answer.headers['x-insi-warning']).toContain('Database 1 is a cache')
   })
 
+  test('is also reported if the counter has reached its minimum', async () => {
+    const answer = await call('bump', { key: 'k', value: '-1', db: 1 })
+    expect(answer.text).toContain('"warning":"The result was raised')
+    expect(answer.headers['x-insi-warning']).toMatch(/^Database 1 is a cache.* The result was raised/)
+  })
+
   test('still stores the value', async () => {
     await call('set', { ...entry, db: 1 })
     expect((await call('get?key=k&db=1')).json()).toMatchObject({ data: 'v' })
