@@ -74,6 +74,17 @@ test('a client that has not logged in learns nothing about the node', async () =
   expect(refusals.explained('Refused', null, 'nodeMemory')).toBe('Refused. The memory of the node has been reached.')
 })
 
+test('a tenant is not blamed for a limit of the whole cluster', async () => {
+  const key = await start()
+  const { authenticator, refusals } = node.http.services
+  const caller = await authenticator.authenticate(key)
+  expect(refusals.explained('Refused', caller, 'disks')).toContain('Refused. The cluster has reached the capacity')
+  refusals.note(caller, 'disks', 'set')
+  expect(refusals.problems()).toMatchObject([
+    { text: containing('wiki were refused, because the cluster has reached') },
+  ])
+})
+
 test('a limit that has shrunk is blamed on the memory of the node', async () => {
   const key = await start({ services: { processMemory: { bytesMax: 2 ** 31, usedBytes: () => 0.85 * 2 ** 31 } } }, {})
   const { memory, nodeMemory, refusals } = node.http.services

@@ -86,7 +86,8 @@ export class Refusals {
     const start = text.replace(/\.$/, '')
     const words = wordsFor(limit)
     if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} ${words.ofLimit}.`
-    const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
+    const client = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
+    const who = limit.isOfCluster ? 'The cluster' : client
     const size = this.#sizeOf(limit, cause, entity)
     return `${start}. ${who} ${words.ofTenant} the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
   }
@@ -213,9 +214,11 @@ export class Refusals {
 const EXCEEDED = { ofLimit: 'would be exceeded', ofTenant: 'would exceed', ofRequests: 'they would have exceeded' }
 const REACHED = { ofLimit: 'has been reached', ofTenant: 'has reached', ofRequests: 'it has reached' }
 
-/** One large request can exceed a limit on size, even if its tenant uses almost nothing. */
-const wordsFor = ({ reason }: Limit) =>
-  reason === 'disk' || reason === 'memory' || reason === 'size' ? EXCEEDED : REACHED
+function wordsFor({ isOfCluster, reason }: Limit) {
+  if (isOfCluster) return { ...REACHED, ofRequests: 'the cluster has reached' }
+  // One large request can exceed a limit on size, even if its tenant uses almost nothing.
+  return reason === 'disk' || reason === 'memory' || reason === 'size' ? EXCEEDED : REACHED
+}
 
 /** Strangers and the users of an application learn nothing about the setup. A quota is only for those who can ask for it. */
 function mayKnow(caller: Caller | null, { remedy }: Limit): boolean {
