@@ -145,6 +145,8 @@ function namesOf(header: readonly string[], columns: Columns, line: number): (st
 
 function membersOf(names: readonly (string | undefined)[], cells: readonly string[], line: number): Row['members'] {
   if (cells.length !== names.length) {
+    if (/^\s*(```|~~~)\s*$/.test(cells.join()))
+      throw invalidArgument(`line ${line} is a Markdown code fence. Remove it`)
     const advice = cells.length > names.length ? '. Put quotes around a value that contains the separator' : ''
     throw invalidArgument(`line ${line} has ${cells.length} columns instead of ${names.length}${advice}`)
   }

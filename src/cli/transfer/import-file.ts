@@ -127,10 +127,10 @@ async function* recordsIn(
   }
 }
 
-/** Skipped lines can have anything. A comment above JSON does not make it CSV. */
+/** Skipped lines can have anything. A comment or a code fence above JSON does not make it CSV. */
 const isJson = (start: string, skippedLines: number): boolean =>
   /^\s*[[{]/.test(start) ||
-  /^(?:\s*(?:\/\/|#).*\r?\n)+[\s[]*\{\s*"/.test(start) ||
+  /^(?:\s*(?:\/\/|#|```|~~~).*\r?\n)+[\s[]*\{\s*"/.test(start) ||
   /^[\s[]*\{\s*"/.test(start.split('\n').slice(skippedLines).join(''))
 
 /** Only a server can read such a file. */
