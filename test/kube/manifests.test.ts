@@ -7,12 +7,15 @@ requireCluster()
 
 const TEST_TIMEOUT_MS = 180_000
 
+let hasCreatedNamespace = false
 beforeAll(async () => {
   // Fails if the namespace exists. This test deletes it at the end, and it might contain someone's data.
   await kubectl('create', 'namespace', 'insi')
+  hasCreatedNamespace = true
 }, TEST_TIMEOUT_MS)
 
 afterAll(async () => {
+  if (!hasCreatedNamespace) return
   // Delete the StatefulSet first, while the reconciler is running. It tells the pods that all of them are stopping, so they do not wait
   // for each other.
   await kubectl('-n', 'insi', 'delete', 'statefulset', 'insi', '--cascade=foreground', '--wait=true', '--timeout=120s')
