@@ -243,6 +243,20 @@ test('a hundred thousand keys are listed as a tree, and an edit succeeds althoug
   await signOut(page)
 })
 
+test('keys are deleted together, even if their names exceed the body limit of a proxy', async () => {
+  const { key: ownKey } = await insi.withKey(cluster.rootKey).entities.create('long')
+  const { values } = insi.withKey(ownKey)
+  for (let at = 0; at < 60; at++) await values.set(`url:${at}`.padEnd(20_000, 'x'), '')
+  const page = await signedIn(ownKey)
+  await shows(page, 'url:')
+  await page.run(`document.querySelector('[aria-label="Choose url:"]').click()`)
+  await shows(page, '1 chosen')
+  await press(page, 'Delete')
+  await press(page, 'Delete 60 keys')
+  await eventually('they are gone', async () => (await values.count('')) === 0 || undefined)
+  await signOut(page)
+})
+
 test('a file that is dropped on the page can be seen there', async () => {
   const page = await signedIn(key, 'node0', '#page=files')
   await page.run(`
@@ -333,7 +347,8 @@ test('the state is not green while no node may fail, although all of them work',
   const page = await signedIn(cluster.rootKey)
   await shows(page, 'All nodes are working.')
   const leader = await cluster.leader()
-  const nodeId = cluster.nodeIds.find((one) => one !== leader) ?? ''
+  // A learner is not ready, so a proxy would stop using the node of the page.
+  const nodeId = cluster.nodeIds.findLast((one) => one !== leader) ?? ''
   const body = { node_id: nodeId }
   await cluster.call(leader, '/db/api/v1/cluster/demote', { body, private: true })
   await shows(page, 'if one fails, nothing can be written')

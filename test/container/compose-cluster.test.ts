@@ -44,6 +44,7 @@ test(
       { timeoutMs: SETTLED_TIMEOUT_MS },
     )
     expect(status).toContain('State:   ok')
+    expect(await compose('logs', 'node0', 'node1', 'node2')).not.toContain('INSI_HOME')
     const key = /insi_\S+/.exec(await insic('api', 'add', 'myapp'))?.[0] ?? ''
     const address = await compose('port', 'node0', '8080')
     const answer = await fetch(`http://${address}/db/api/v1/set`, {

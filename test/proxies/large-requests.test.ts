@@ -86,3 +86,9 @@ test('if a single value is too large for the proxy, the error names it', async (
     CHOSEN_PROXY === 'nginx' ? /: 413 Request Entity Too Large \(from the proxy nginx.*\)\. Raise/ : 'stored',
   )
 })
+
+test('events arrive under the sub-path', async () => {
+  const events = await insi.events.subscribe('news')
+  await insi.events.publish('news', 'hello')
+  expect(await Readable.from(events).take(1).toArray()).toMatchObject([{ data: 'hello' }])
+})

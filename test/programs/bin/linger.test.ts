@@ -28,6 +28,18 @@ test('a second signal ends the wait, and the node still stops cleanly and withou
   expect(output).not.toContain('/readyz')
 })
 
+test.each([
+  ['SIGINT', false],
+  ['SIGTERM', true],
+] as const)('after %s, a node behind a proxy waits: %s', async (signal, waits) => {
+  await cluster.call('node1', '/db/api/v1/ping', { headers: { 'x-forwarded-for': '127.0.0.1' } })
+  await cluster.end('node1', signal)
+  const output = cluster.output('node1').split('"stopping"').at(-1)
+  cluster.start('node1')
+  await cluster.ready()
+  expect(output?.includes('load balancers')).toBe(waits)
+})
+
 test('a node passes the probe of Kubernetes until its preStop hook has ended', async () => {
   const answer = await cluster.call('node1', '/db/api/v1/cluster/leave-gate', { private: true, body: {} })
   expect(answer.text).toContain('"safe":true')

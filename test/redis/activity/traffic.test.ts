@@ -43,6 +43,9 @@ afterEach(() => {
 const insic = (...words: string[]) =>
   run(words, { INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.http.port('public')}`, INSI_API_KEY: key })
 
+const truncatedHeaderOf = async (list: string) =>
+  (await node.http.call('public', `/db/api/v1/activity/${list}`, { token: key })).headers['x-insi-truncated']
+
 test('the clients are the connections and streams of the tenant, until they leave', async () => {
   const [worker] = await Promise.all([node.connect(key), node.connect()])
   await worker.sendAll(
@@ -61,6 +64,8 @@ test('the clients are the connections and streams of the tenant, until they leav
     { state: 'watching', lastCommand: 'value.watch' },
   ])
   expect(await insi.activity.clients({ limit: 1 })).toMatchObject({ clients: [{}], count: 3 })
+  expect(await truncatedHeaderOf('clients?limit=2')).toBe('true')
+  expect(await truncatedHeaderOf('clients?limit=3')).toBeUndefined()
   expect((await insic('activity', 'clients', '--rows', '2')).stdout).toContain('Connected clients (2 of 3)')
   for (const one of [worker, ...streams]) one.close()
   await eventually('all have left', async () => (await insi.activity.clients()).count === 0 || undefined)
@@ -88,6 +93,8 @@ test('slow commands and requests are in one list, with their key and script, but
     ['value.set', 'page'],
     ['EVALSHA', sha, 'jobs', '-- Take the next job.'],
   ])
+  expect(await truncatedHeaderOf('slow?limit=1')).toBe('true')
+  expect(await truncatedHeaderOf('slow?limit=50')).toBeUndefined()
   const { slowest: ofRoot } = node.http.services.slowRequests
   expect(ofRoot).toContainEqual(expect.objectContaining({ route: 'EVALSHA', key: 'jobs', script: sha }))
   expect(JSON.stringify([commands, ofRoot])).not.toContain('confidential')
