@@ -6,7 +6,7 @@ import type { Route } from '../../../src/contract/route.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
 import { COMMON_NAMES } from '../../../src/http/input.ts'
 import { checkAnswer, exact, operationOf } from '../../support/answer-check.ts'
-import { HttpNode } from '../../support/nodes/http-node.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 
 let node: HttpNode
 let token: string
@@ -32,10 +32,13 @@ function fieldsOf(route: Route): string[] {
   return names.filter((name) => ![...COMMON_NAMES, 'consistency'].includes(name))
 }
 
-const WITH_FIELDS = ROUTES.filter(({ fields, listener }) => listener === 'public' && fields.length > 0)
+/** Only the archiver calls these. They do not report which fields they ignore. */
+const OF_ARCHIVER = ['cluster.log', 'cluster.logFile']
+const WITH_FIELDS = ROUTES.filter(({ fields, name }) => fields.length > 0 && !OF_ARCHIVER.includes(name))
 
 test.each(WITH_FIELDS)('$name uses the described fields, and none of any other route', async (route) => {
   const method = methodOf(route)
+  const [listener, key] = route.listener === 'private' ? (['private', ROOT_KEY] as const) : (['public', token] as const)
   const used = []
   for (const name of new Set(WITH_FIELDS.flatMap(fieldsOf))) {
     // An encoding needs a value. The invalid limit keeps lists from running.
@@ -44,7 +47,7 @@ test.each(WITH_FIELDS)('$name uses the described fields, and none of any other r
         ? { [name]: 'x', ...(name === 'encoding' && fieldsOf(route).includes('value') && { value: 'x' }) }
         : undefined
     const query = body === undefined ? `?${name}=x${route.upload ? '' : '&limit=x'}` : ''
-    const { headers, text } = await node.call('public', route.path + query, { method, token, body })
+    const { headers, text } = await node.call(listener, route.path + query, { method, token: key, body })
     const isIgnored = String(headers['x-insi-warning']).includes(`"${name}" was ignored`)
     if (!isIgnored && !/is unknown|has no effect/.test(text)) used.push(name)
   }

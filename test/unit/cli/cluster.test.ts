@@ -232,6 +232,19 @@ describe('leave-gate', () => {
     )
   })
 
+  test('the time spent waiting for the quorum does not count toward --linger-ms', async () => {
+    let releasedAtMs = Infinity
+    server.script = () => (response) =>
+      setTimeout(() => {
+        releasedAtMs = performance.now()
+        const { headers, status, text } = json({ safe: true, leader: 'node1', reason: '' })
+        response.writeHead(status, headers).end(text)
+      }, 200)
+    expect((await leave('node2', '--linger-ms', '200')).code).toBe(0)
+    // Node.js timers can fire slightly early.
+    expect(performance.now() - releasedAtMs).toBeGreaterThan(195)
+  })
+
   test('asks the local node if there is no argument, as in a pod', async () => {
     server.script = () => json({ safe: true, leader: null, reason: 'the node has no vote' })
     expect((await leave()).stdout).toBe(`${hostname()} may stop: the node has no vote\n`)
