@@ -303,7 +303,7 @@ export const ERRORS = {
   READ_TIMEOUT: entry(
     503,
     'The cluster did not confirm the read in time',
-    'Try again. While the node has a leader, you can also read with consistency=local, which may return stale data.',
+    'Try again. If the node has a leader, you can also read with consistency=local, which may return stale data.',
     RETRY,
   ),
   OVERLOADED: entry(503, 'The node is overloaded', 'Nothing was changed. Retry with exponential backoff.', RETRY),

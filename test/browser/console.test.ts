@@ -347,7 +347,7 @@ test('the state is not green while no node may fail, although all of them work',
   const page = await signedIn(cluster.rootKey)
   await shows(page, 'All nodes are working.')
   const leader = await cluster.leader()
-  // A learner is not ready, so a proxy would stop using the node of the page.
+  // A learner is not ready, so a proxy would stop using the node that serves the page.
   const nodeId = cluster.nodeIds.findLast((one) => one !== leader) ?? ''
   const body = { node_id: nodeId }
   await cluster.call(leader, '/db/api/v1/cluster/demote', { body, private: true })

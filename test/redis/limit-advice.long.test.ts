@@ -1,4 +1,4 @@
-// A refusal names the tenant, the limit, its size and how to raise it: to the client, in the log, and among the problems of the node.
+// A refusal names the limit, its size and how to raise it: to the client, in the log, and among the problems of the node.
 import net from 'node:net'
 import { SignJWT } from 'jose'
 import { connect } from '../../src/client/node-client.ts'
@@ -78,10 +78,10 @@ test('a tenant is not blamed for a limit of the whole cluster', async () => {
   const key = await start()
   const { authenticator, refusals } = node.http.services
   const caller = await authenticator.authenticate(key)
-  expect(refusals.explained('Refused', caller, 'disks')).toContain('Refused. The cluster has reached the capacity')
+  expect(refusals.explained('Refused', caller, 'disks')).toContain('Refused. The capacity of the disks (')
   refusals.note(caller, 'disks', 'set')
   expect(refusals.problems()).toMatchObject([
-    { text: containing('wiki were refused, because the cluster has reached') },
+    { text: containing('wiki were refused, because of the capacity of the disks') },
   ])
 })
 

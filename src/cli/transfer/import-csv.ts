@@ -145,8 +145,7 @@ function namesOf(header: readonly string[], columns: Columns, line: number): (st
 
 function membersOf(names: readonly (string | undefined)[], cells: readonly string[], line: number): Row['members'] {
   if (cells.length !== names.length) {
-    if (/^\s*(```|~~~)\s*$/.test(cells.join()))
-      throw invalidArgument(`line ${line} is a Markdown code fence. Remove it`)
+    requireNoFence(cells.join(), line)
     const advice = cells.length > names.length ? '. Put quotes around a value that contains the separator' : ''
     throw invalidArgument(`line ${line} has ${cells.length} columns instead of ${names.length}${advice}`)
   }
@@ -156,4 +155,8 @@ function membersOf(names: readonly (string | undefined)[], cells: readonly strin
     return [[name, NUMBERS.test(name) && /^-?\d+$/.test(cell) ? Number(cell) : cell]]
   })
   return Object.fromEntries(members)
+}
+
+export function requireNoFence(text: string, line: number): void {
+  if (/^\s*(```|~~~)/.test(text)) throw invalidArgument(`line ${line} is a Markdown code fence. Remove it`)
 }

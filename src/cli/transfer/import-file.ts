@@ -27,7 +27,7 @@ import { invalidArgument } from '../command.ts'
 import { STDIO } from '../file-input.ts'
 import { SECTIONS, parsePart } from './collection-parts.ts'
 import type { Part } from './collection-parts.ts'
-import { rowsOf } from './import-csv.ts'
+import { requireNoFence, rowsOf } from './import-csv.ts'
 import type { Columns, Row } from './import-csv.ts'
 import { OBJECT_START, objectsOf } from './json-objects.ts'
 import type { ObjectText } from './json-objects.ts'
@@ -168,7 +168,10 @@ export class RedisFile extends Error {
 function parseObject(bytes: Buffer, line: number): readonly Members[] {
   if (!isUtf8(bytes))
     throw invalidArgument(`line ${line} is not UTF-8. Write binary values as base64, with "encoding":"base64"`)
-  if (bytes[0] !== OBJECT_START) throw invalidArgument(`line ${line}: not a JSON object`)
+  if (bytes[0] !== OBJECT_START) {
+    requireNoFence(bytes.toString('utf8'), line)
+    throw invalidArgument(`line ${line}: not a JSON object`)
+  }
   try {
     const json = JSON.parse(bytes.toString('utf8')) as Members
     return json['entries'] === undefined ? [json] : PAGE.fromWire(json['entries'])

@@ -33,7 +33,7 @@ export function warnOfDatabase(ctx: RequestContext, space: GrantSpace | undefine
   if (isCache === (space === 'cache')) return
   const [kind, verb] = isCache ? ['a cache', 'add'] : ['durable', 'leave out']
   const advice = `To share keys with them, ${verb} cache/ in the path, or "space": "cache" in an operation.`
-  const text = `Database ${db} is ${kind} for Redis clients, so they do not see the keys of this request. ${advice}`
+  const text = `Database ${db} is ${kind} for Redis clients, so they do not see the keys that this request uses. ${advice}`
   // Programs take a `warning` from bump to mean that the result was raised.
   warn(ctx, text, { isInBody: ctx.state.endpoint?.route !== VALUES.bump })
 }

@@ -78,7 +78,7 @@ export class Refusals {
     this.#load = load
   }
 
-  /** `text`, followed by the tenant, the limit, its size and how to raise it. Only `text` if no limit is the cause. */
+  /** `text`, followed by the limit, its size and how to raise it. Only `text` if no limit is the cause. */
   explained(text: string, caller: Caller | null, cause: Cause): string {
     const entity = this.#entityOf(caller)
     const limit = this.#limitFor(cause, entity)
@@ -86,10 +86,11 @@ export class Refusals {
     const start = text.replace(/\.$/, '')
     const words = wordsFor(limit)
     if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} ${words.ofLimit}.`
-    const client = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
-    const who = limit.isOfCluster ? 'The cluster' : client
+    const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
     const size = this.#sizeOf(limit, cause, entity)
-    return `${start}. ${who} ${words.ofTenant} the ${limit.name} (${size}). ${this.#adviceFor(limit, entity)}`
+    const what = `${limit.name} (${size})`
+    const sentence = limit.isOfCluster ? `The ${what} ${words.ofLimit}` : `${who} ${words.ofTenant} the ${what}`
+    return `${start}. ${sentence}. ${this.#adviceFor(limit, entity)}`
   }
 
   /** Returns false, and does nothing, for an error that is not a refusal. */
@@ -108,7 +109,8 @@ export class Refusals {
     shown.loggedMs = nowMs
     const { isProblem = limit !== undefined, runbook = 'InsiTenantRefused', text }: About = REASONS[reason]
     const size = limit && this.#sizeOf(limit, cause, entity)
-    const because = limit === undefined ? text : `${wordsFor(limit).ofRequests} the ${limit.name}`
+    const because =
+      limit === undefined ? text : `${limit.isOfCluster ? 'of' : wordsFor(limit).ofRequests} the ${limit.name}`
     const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, entity)
     const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
     // Anyone can send a bad request, and a limit from which clients recover only matters if they reach it again.
@@ -214,11 +216,9 @@ export class Refusals {
 const EXCEEDED = { ofLimit: 'would be exceeded', ofTenant: 'would exceed', ofRequests: 'they would have exceeded' }
 const REACHED = { ofLimit: 'has been reached', ofTenant: 'has reached', ofRequests: 'it has reached' }
 
-function wordsFor({ isOfCluster, reason }: Limit) {
-  if (isOfCluster) return { ...REACHED, ofRequests: 'the cluster has reached' }
-  // One large request can exceed a limit on size, even if its tenant uses almost nothing.
-  return reason === 'disk' || reason === 'memory' || reason === 'size' ? EXCEEDED : REACHED
-}
+/** One large request can exceed a limit on size, even if its tenant uses almost nothing. */
+const wordsFor = ({ reason }: Limit) =>
+  reason === 'disk' || reason === 'memory' || reason === 'size' ? EXCEEDED : REACHED
 
 /** Strangers and the users of an application learn nothing about the setup. A quota is only for those who can ask for it. */
 function mayKnow(caller: Caller | null, { remedy }: Limit): boolean {

@@ -171,7 +171,7 @@ test.each<[string | Uint8Array, string]>([
   ['key,value\r\na,"1\r\n2"\r\nuser:1,Alice, Smith\r\n', 'line 4 has 3 columns instead of 2'],
   ['// exported today\n{"key":"a","value":"1"}', 'line 1: not a JSON object'],
   ['```csv\nkey,value\na,1\n```\n', 'line 4 is a Markdown code fence'],
-  ['```json\n{"key":"a","value":"1"}\n```\n', 'line 1: not a JSON object'],
+  ['```json\n{"key":"a","value":"1"}\n```\n', 'line 1 is a Markdown code fence'],
   ['By,Al\n\nkey,value\na,1', 'line 1 is above the header. To ignore such lines, add --skip 2'],
   ['user:1,Alice\n', 'line 1: not a JSON object, and not a CSV header with a column "key"'],
   ['key,value,tll\na,1,2\n', 'line 1: unknown column "tll". Choose the columns'],

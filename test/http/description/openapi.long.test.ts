@@ -33,8 +33,8 @@ function fieldsOf(route: Route): string[] {
 }
 
 /** Only the archiver calls these. They do not report which fields they ignore. */
-const OF_ARCHIVER = ['cluster.log', 'cluster.logFile']
-const WITH_FIELDS = ROUTES.filter(({ fields, name }) => fields.length > 0 && !OF_ARCHIVER.includes(name))
+const ARCHIVER_ROUTES = ['cluster.log', 'cluster.logFile']
+const WITH_FIELDS = ROUTES.filter(({ fields, name }) => fields.length > 0 && !ARCHIVER_ROUTES.includes(name))
 
 test.each(WITH_FIELDS)('$name uses the described fields, and none of any other route', async (route) => {
   const method = methodOf(route)

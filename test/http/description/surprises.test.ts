@@ -71,6 +71,7 @@ describe('a database that is something else for Redis clients', () => {
   test('is also reported if the counter has reached its minimum', async () => {
     const answer = await call('bump', { key: 'k', value: '-1', db: 1 })
     expect(answer.text).toContain('"warning":"The result was raised')
+    expect(answer.text).not.toContain('Database 1')
     expect(answer.headers['x-insi-warning']).toMatch(/^Database 1 is a cache.* The result was raised/)
   })
 
