@@ -153,7 +153,8 @@ export class StopDecision {
     const mayWait = quorumWaitMs > 0 && (this.#mayWait ?? this.nodeCount >= TOLERANT_NODES_MIN)
     const known = { verdict: this.#verdict, mayWait, allLeave: this.#allLeave, isRestart: this.#isRestart }
     const ruling = rulingOf({ ...cluster, ...known })
-    if (this.#verdict !== 'silent') this.#stopAllAtMs = undefined
+    // A node that is back shows that the pods only restart.
+    if (this.#verdict !== 'silent' || cluster.othersStay) this.#stopAllAtMs = undefined
     else if (ruling === 'stopAll') this.#stopAllAtMs ??= Math.min(atMs + NOTICE_MS, this.deadlineMs)
     if (ruling !== 'stop' && this.#stopAllAtMs !== undefined) return atMs < this.#stopAllAtMs ? 'wait' : 'stopAll'
     if (ruling === 'stop' || ruling === 'stopAll') return ruling

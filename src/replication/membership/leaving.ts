@@ -60,7 +60,7 @@ export class Departure {
     this.#waitsUntilMs = clock.monotonicMs() + holdMs
     const permit = await askLeader(self, holdMs)
     // A released node keeps its turn, even if a new leader has given it to another one.
-    if (!permit.granted && clock.monotonicMs() >= this.#releasedUntilMs) return permit
+    if (!permit.granted && clock.monotonicMs() >= this.#releasedUntilMs) return this.#withWhoStays(self, permit)
     this.#checkCount += 1
     try {
       const checked = await this.#check(self, permit, holdMs)
@@ -71,15 +71,25 @@ export class Departure {
     }
   }
 
-  async #check(self: MemberId, permit: Permit, holdMs: number): Promise<Permit> {
-    const view = await this.#deps.view()
-    const voters = view.members.filter(({ role }) => role === 'voter')
-    const own = voters.find(({ memberId }) => memberId === self)
-    if (own === undefined) return permit
-    const others = voters.filter((voter) => voter !== own && voter.storing === true)
-    const marks = new Map(
+  /** The leader still has the request of a node that has restarted, and a new leader has no requests. The marks are current. */
+  async #withWhoStays(self: MemberId, permit: Permit): Promise<Permit> {
+    const marks = new Set((await this.#marksOfOthers(self, await this.#deps.view())).values())
+    return { ...permit, othersStay: marks.has('stays') || (marks.has('unknown') && permit.othersStay === true) }
+  }
+
+  /** Only asks voters that store entries. */
+  async #marksOfOthers(self: MemberId, { members }: ClusterView): Promise<Marks> {
+    const others = members.filter(({ memberId, role, storing }) => memberId !== self && role === 'voter' && storing)
+    return new Map(
       await Promise.all(others.map(async ({ memberId }) => [memberId, await this.#deps.markOf(memberId)] as const)),
     )
+  }
+
+  async #check(self: MemberId, permit: Permit, holdMs: number): Promise<Permit> {
+    const view = await this.#deps.view()
+    const own = view.members.find(({ memberId, role }) => memberId === self && role === 'voter')
+    if (own === undefined) return permit
+    const marks = await this.#marksOfOthers(self, view)
     const counting = [...marks.values()].filter((mark) => mark !== 'released')
     const checked = permitWith(counting.length, view.quorum.size)
     if (!checked.granted) return { ...checked, othersStay: counting.some((mark) => mark !== 'waits') }

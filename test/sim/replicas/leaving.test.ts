@@ -21,6 +21,27 @@ test('a released node does not count after an election, until it has restarted',
   expect(await cluster.finish(leave(leader, 10_000))).toMatchObject({ safe: true })
 })
 
+test('nodes that are all leaving learn that one of them is back', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [leader, first, other] = await cluster.settled()
+  const leaveBoth = () => cluster.finish(Promise.all([leave(leader, 3_000), leave(other, 3_000)]))
+  await cluster.finish(leave(first, 1_000))
+  await cluster.stop(first)
+  expect((await leaveBoth()).map(({ allLeave }) => allLeave)).toEqual([true, true])
+  await cluster.start(first)
+  const isAware = ({ othersStay, safe }: { othersStay?: boolean; safe: boolean }) => safe || othersStay
+  expect((await leaveBoth()).map(isAware)).toEqual([true, true])
+})
+
+test('a new leader does not take its stopping predecessor for a node that stays', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [leader, first, last] = await cluster.settled()
+  await cluster.stop(first)
+  must(leader.services, 'it runs').cluster.beginStop()
+  await cluster.lead(last)
+  expect(await cluster.finish(leave(last, 0))).toEqual({ safe: false, leader: last.nodeId, reason: expect.any(String) })
+})
+
 test('the leadership goes to a node that stays', async () => {
   const cluster = new ScenarioCluster(3)
   const [leader, waiting, staying] = await cluster.settled()

@@ -346,8 +346,7 @@ export class SimulatedSet {
       }
       if (pod.isUp && !this.#mayLeave(ordinal, pod)) continue
       // Without a reconciler, voters that all ask to stop cannot tell a restart from a deleted namespace.
-      const isInUse = this.#alive().some((id) => this.#pods.get(ordinalIn(id))?.isTerminating === false)
-      const isShutdown = !this.hasReconciler && !isInUse && pod.allLeave === true
+      const isShutdown = !this.hasReconciler && !this.#hasStayingVoter() && pod.allLeave === true
       const mustKeepQuorum = this.#volumes !== undefined && this.replicas >= 3 && !isShutdown && this.#hasQuorum()
       this.#pods.delete(ordinal)
       if (mustKeepQuorum && !this.#hasQuorum()) this.violations.push('a pod stopped at the cost of the quorum')
@@ -378,7 +377,7 @@ export class SimulatedSet {
       isReleased: permit?.granted === true,
       hasLeader: raft !== null,
       hasQuorum: this.#hasQuorum(),
-      othersStay: permit?.othersStay === true,
+      othersStay: permit?.granted === false && this.#hasStayingVoter(),
       allLeave: permit?.allLeave === true,
       isHopeless: permit?.possible === false,
       isOnlyVoter: this.voters().length === 1,
@@ -486,6 +485,10 @@ export class SimulatedSet {
 
   #alive(): string[] {
     return this.voters().filter((id) => this.#diskOf(id) !== undefined && this.#isUp(ordinalIn(id)))
+  }
+
+  #hasStayingVoter(): boolean {
+    return this.#alive().some((id) => this.#pods.get(ordinalIn(id))?.isTerminating === false)
   }
 
   #hasQuorum(): boolean {

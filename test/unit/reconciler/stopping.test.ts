@@ -67,19 +67,31 @@ describe.each([true, false])('if the reconciler keeps running: %s', (hasReconcil
 })
 
 test.each([
-  ['stopAll', null],
-  ['wait', { verdict: 'wanted', mayWait: true }],
+  ['stopAll', null, false],
+  ['wait', { verdict: 'wanted', mayWait: true }, false],
+  ['wait', null, true],
 ] as const)(
-  'a node lets the others learn that all stop, then decides %s if the reconciler says %j',
-  (ruling, answer) => {
+  'a node lets the others learn that all stop, then decides %s if the reconciler says %j, and a node is back: %s',
+  (ruling, answer, othersStay) => {
     const decision = new StopDecision({ timeoutMs: 75_000, removalTimeoutMs: 75_000, quorumWaitMs: 600_000 })
     const facts = { isReleased: false, hasLeader: true, hasQuorum: true, isHopeless: false, isOnlyVoter: false }
     expect(decision.decide({ ...facts, allLeave: true, othersStay: false }, 10_000)).toBe('wait')
     decision.hear(answer, 14_000)
     // A new leader does not know who has asked to stop.
-    expect(decision.decide({ ...facts, allLeave: false, othersStay: true }, 14_000)).toBe(ruling)
+    expect(decision.decide({ ...facts, allLeave: false, othersStay }, 14_000)).toBe(ruling)
   },
 )
+
+test('a node that has just restarted keeps its quorum if the other pods are deleted without a reconciler', () => {
+  const world = new World()
+  world.revision = 1
+  world.waitingAfter(25)
+  world.revision = 2
+  world.drain(world.machineOf(1) ?? '')
+  world.hasReconciler = false
+  world.waitingAfter(200)
+  expect(world.violations).toEqual([])
+})
 
 test('the wait ends just before 30 minutes have passed', () => {
   const world = new World()
