@@ -147,13 +147,13 @@ export class StopDecision {
 
   decide(cluster: ClusterFacts, atMs: number): Exclude<Ruling, 'hold'> {
     const { quorumWaitMs } = this.#timeouts
-    // Once the others have stopped, there is no leader to ask.
-    this.#allLeave = cluster.allLeave || (this.#allLeave && !cluster.hasLeader)
+    // The leader remembers the request of a node that is back. Once the others have stopped, there is no leader to ask.
+    this.#allLeave = !cluster.othersStay && (cluster.allLeave || (this.#allLeave && !cluster.hasLeader))
     this.#noneStays = this.#verdict !== 'condemned' && cluster.hasLeader && !cluster.othersStay
     const mayWait = quorumWaitMs > 0 && (this.#mayWait ?? this.nodeCount >= TOLERANT_NODES_MIN)
     const known = { verdict: this.#verdict, mayWait, allLeave: this.#allLeave, isRestart: this.#isRestart }
     const ruling = rulingOf({ ...cluster, ...known })
-    // A node that is back shows that the pods only restart.
+    // If a node is back, the pods are only restarting.
     if (this.#verdict !== 'silent' || cluster.othersStay) this.#stopAllAtMs = undefined
     else if (ruling === 'stopAll') this.#stopAllAtMs ??= Math.min(atMs + NOTICE_MS, this.deadlineMs)
     if (ruling !== 'stop' && this.#stopAllAtMs !== undefined) return atMs < this.#stopAllAtMs ? 'wait' : 'stopAll'

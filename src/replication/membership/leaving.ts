@@ -71,9 +71,11 @@ export class Departure {
     }
   }
 
-  /** The leader still has the request of a node that has restarted, and a new leader has no requests. The marks are current. */
+  /** Asks the voters directly, because the leader keeps a restarted node's request, and a new leader has none. */
   async #withWhoStays(self: MemberId, permit: Permit): Promise<Permit> {
-    const marks = new Set((await this.#marksOfOthers(self, await this.#deps.view())).values())
+    // The leader may have stopped since its answer, which is then the last one.
+    const view = await this.#deps.view().catch(() => null)
+    const marks = new Set(view === null ? [] : (await this.#marksOfOthers(self, view)).values())
     return { ...permit, othersStay: marks.has('stays') || (marks.has('unknown') && permit.othersStay === true) }
   }
 

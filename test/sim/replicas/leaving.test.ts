@@ -29,8 +29,7 @@ test('nodes that are all leaving learn that one of them is back', async () => {
   await cluster.stop(first)
   expect((await leaveBoth()).map(({ allLeave }) => allLeave)).toEqual([true, true])
   await cluster.start(first)
-  const isAware = ({ othersStay, safe }: { othersStay?: boolean; safe: boolean }) => safe || othersStay
-  expect((await leaveBoth()).map(isAware)).toEqual([true, true])
+  expect((await leaveBoth()).map(({ othersStay, safe }) => safe || othersStay)).toEqual([true, true])
 })
 
 test('a new leader does not take its stopping predecessor for a node that stays', async () => {

@@ -82,6 +82,13 @@ test.each([
   },
 )
 
+test('a node that stays counts for more than the old request that the leader has from it', () => {
+  const decision = new StopDecision({ timeoutMs: 75_000, removalTimeoutMs: 75_000, quorumWaitMs: 600_000 })
+  const facts = { isReleased: false, hasLeader: true, hasQuorum: true, isHopeless: false, isOnlyVoter: false }
+  for (const atMs of [10_000, 20_000])
+    expect(decision.decide({ ...facts, allLeave: true, othersStay: true }, atMs)).toBe('wait')
+})
+
 test('a node that has just restarted keeps its quorum if the other pods are deleted without a reconciler', () => {
   const world = new World()
   world.revision = 1
