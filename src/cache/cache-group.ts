@@ -346,7 +346,7 @@ export class CacheGroup {
     }
   }
 
-  async #runTracked(write: TrackedWrite): Promise<WriteOutcome> {
+  #runTracked(write: TrackedWrite): Promise<WriteOutcome> | null {
     const { command, term } = write
     if (term !== this.#deps.replicator.term) throw noPrimary()
     const target = this.#targetOf(command)

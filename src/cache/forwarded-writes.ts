@@ -16,7 +16,7 @@ const SENDER_IDS = 2 ** 47
 
 interface ForwardedWritesHooks {
   /** Both run the write if this node is the primary. */
-  readonly runTracked: (write: TrackedWrite) => Promise<WriteOutcome>
+  readonly runTracked: (write: TrackedWrite) => Promise<WriteOutcome> | null
   readonly runUntracked: (command: Uint8Array) => Promise<CommandResult | null>
   /** All in-sync copies have at least this much. */
   readonly commonIndex: () => number

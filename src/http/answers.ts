@@ -22,7 +22,7 @@ export const canWarn = ({ state }: RequestContext): boolean => (state.warnings?.
 
 /**
  * Makes the response say that something was ignored or changed: in a header, and in `warning` if its body is empty or an object. That is a
- * single string, because the Go client decodes some responses into maps of strings. Without `isInBody`, only the header has it.
+ * single string, because the Go client decodes some responses into maps of strings. If `isInBody` is false, only the header has it.
  */
 export function warn(ctx: RequestContext, sentence: string, { isInBody = true } = {}): void {
   const warnings = (ctx.state.warnings ??= [])

@@ -1,6 +1,7 @@
 // The Koa application of a listener, with its middleware in order.
 import type { RequestListener } from 'node:http'
 import Koa from 'koa'
+import { must } from '../base/assert.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Listener } from '../contract/route.ts'
 import { checkSession, useSession } from './console-session.ts'
@@ -10,6 +11,7 @@ import { authenticate } from './middleware/authenticate.ts'
 import { noteForAudit } from './middleware/audit.ts'
 import { authorize } from './middleware/authorize.ts'
 import { readBody } from './middleware/body.ts'
+import { endRequest } from './middleware/end-request.ts'
 import { errors } from './middleware/errors.ts'
 import { filterAddress } from './middleware/filter-address.ts'
 import { holdMemory } from './middleware/hold-memory.ts'
@@ -18,7 +20,7 @@ import { keepOrder } from './middleware/keep-order.ts'
 import { limitAddress, limitKey } from './middleware/limit-rates.ts'
 import { observeRequests, traceRequests } from './middleware/observe.ts'
 import { paceParsing } from './middleware/pace-parsing.ts'
-import { enterLine, leaveLine } from './middleware/wait-in-line.ts'
+import { enterLine } from './middleware/wait-in-line.ts'
 import { queryFields } from './request-fields.ts'
 
 interface AppOptions {
@@ -32,6 +34,19 @@ interface AppOptions {
  * end listeners, a respond step) would be wasted.
  */
 export class App extends Koa<RequestState> {
+  /** Replaces koa-compose, which creates a function for each middleware of each request. A middleware must not call `next` twice. */
+  readonly compose = (chain: readonly Middleware[]) => (ctx: RequestContext) => {
+    let at = 0
+    const next = (): Promise<void> => {
+      try {
+        return must(chain[at++], 'the last middleware does not call next')(ctx, next)
+      } catch (error) {
+        return Promise.reject(error)
+      }
+    }
+    return next()
+  }
+
   /** The request callback for a Node.js server. */
   listener(): RequestListener {
     const callback = this.callback()
@@ -68,8 +83,8 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(authenticate(deps))
   app.use(checkSite(deps, name))
   if (hasConsole) app.use(checkSession)
+  app.use(endRequest(deps))
   app.use(holdMemory(deps))
-  app.use(leaveLine(deps))
   app.use(limitKey(deps))
   app.use(readBody(deps.services.memory.arriving))
   app.use(enterLine(deps))

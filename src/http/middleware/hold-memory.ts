@@ -21,16 +21,11 @@ export function memoryOfRequest({ rawHeaders, url = '' }: IncomingMessage): numb
 
 /** Requests without a key are answered at once, so only their bodies count. */
 export function holdMemory({ services: { memory } }: HttpDeps): Middleware {
-  return async (ctx, next) => {
+  return (ctx, next) => {
     const { state } = ctx
     if (state.caller !== null) state.held = memory.requests.begin(state.caller)
-    try {
-      requireMemory(ctx, memoryOfRequest(ctx.req))
-      await next()
-    } finally {
-      state.held?.release()
-      state.unparsed?.release()
-    }
+    requireMemory(ctx, memoryOfRequest(ctx.req))
+    return next()
   }
 }
 

@@ -1,5 +1,5 @@
 // Makes a request wait in its tenant's line. Probes, metrics and the routes of operators never wait.
-import { InsiError } from '../../base/errors.ts'
+import type { InsiError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
@@ -29,24 +29,8 @@ export function enterLine(deps: HttpDeps): Middleware {
   }
 }
 
-/** Ends the work of each request. It surrounds everything that can refuse a known caller. */
-export function leaveLine(deps: HttpDeps): Middleware {
-  return async (ctx, next) => {
-    const { state } = ctx
-    try {
-      await next()
-    } catch (error) {
-      if (error instanceof InsiError && error.code !== 'OVERLOADED')
-        await waitToRefuse(ctx, deps, error).catch(() => {})
-      throw error
-    } finally {
-      state.ticket?.end(state.endpoint?.route.commands === true ? 0 : state.sentBytes * UNITS.sentByte)
-    }
-  }
-}
-
 /** A refusal costs almost as much as a request, so clients that do not pause must not get it any faster. */
-async function waitToRefuse(ctx: RequestContext, deps: HttpDeps, { code }: InsiError): Promise<void> {
+export async function waitToRefuse(ctx: RequestContext, deps: HttpDeps, { code }: InsiError): Promise<void> {
   const { req, state } = ctx
   const bodyBytes = Math.min(Number(req.headers['content-length'] ?? 0), state.endpoint?.bodyBytesMax ?? 0)
   const units = bodyBytes * UNITS.receivedByte
