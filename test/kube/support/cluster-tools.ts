@@ -52,8 +52,12 @@ export async function deleteNamespace(name: string): Promise<void> {
   await eventually('the namespace is gone', isGone, { timeoutMs: 400_000, pollMs: 3_000 })
 }
 
-/** Throws if there is no cluster. The tests must then fail, not be skipped. */
+/** They reconnect forever, so a single one would keep Jest from exiting. */
+const openForwards = new Set<PortForward>()
+
+/** Throws if there is no cluster. The tests must then fail, not be skipped. Closes their port forwards at the end. */
 export function requireCluster(): void {
+  afterAll(() => openForwards.forEach((forward) => forward.close()))
   requireHelm()
   if ((process.env['KUBECONFIG'] ?? '') === '') throw new Error('npm run test:kube needs KUBECONFIG')
   try {
@@ -83,10 +87,10 @@ export class PortForward {
   readonly #words: readonly string[]
   #process: ChildProcess | undefined
   #port: number | undefined
-  #isOpen = true
 
   constructor(namespace: string, target: string, port = 8080) {
     this.#words = ['--namespace', namespace, 'port-forward', '--address', '127.0.0.1', target, `:${port}`]
+    openForwards.add(this)
     this.#start()
   }
 
@@ -109,7 +113,7 @@ export class PortForward {
     })
     child.once('close', () => {
       this.#port = undefined
-      if (this.#isOpen) setTimeout(() => this.#isOpen && this.#start(), 300)
+      if (openForwards.has(this)) setTimeout(() => openForwards.has(this) && this.#start(), 300)
     })
   }
 
@@ -119,7 +123,7 @@ export class PortForward {
   }
 
   close(): void {
-    this.#isOpen = false
+    openForwards.delete(this)
     this.#process?.kill()
   }
 }
