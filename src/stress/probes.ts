@@ -10,7 +10,8 @@ const QUOTA_BYTES = 20_000
 const QUOTA_VALUE_BYTES_MAX = 4_000
 const QUOTA_PAUSE_MS = 3_000
 
-const RATE_LIMIT = 10
+/** Of the entity that probeRates() gets. */
+export const RATE_LIMIT = 10
 /** Each loop sends a request every `RATE_PAUSE_MS`. Together, they send four times the limit. */
 const RATE_LOOPS = 2
 const RATE_PAUSE_MS = 50
@@ -58,14 +59,7 @@ async function fillOnce(context: RunContext): Promise<void> {
 }
 
 /** Exceeds an entity's rate limit. In any t seconds, at most limit · t + limit requests can be allowed, or twice that during faults. */
-export async function probeRates(context: RunContext, signal: AbortSignal): Promise<void> {
-  let created: string | null = null
-  while (created === null && !signal.aborted) {
-    created = await createEntity(context, 'rate', { dataRequestsPerSecond: RATE_LIMIT })
-  }
-  if (created === null) return
-  const apiKey = created
-  const { sender } = context
+export async function probeRates({ sender }: RunContext, apiKey: string, signal: AbortSignal): Promise<void> {
   const { clock, scorecard } = sender
   const limit = RATE_TOLERANCE * RATE_LIMIT
   const excess = new RateExcess(limit, limit + RATE_LOOPS - 1)

@@ -1,7 +1,6 @@
 // Uses a list and a sorted set as a queue while the load runs, in a separate entity.
 import { delay } from '../base/clock.ts'
 import type { Reply } from '../client/redis-client.ts'
-import { createEntity } from './entities.ts'
 import type { RunContext } from './entities.ts'
 import { violation } from './operation.ts'
 import { PADDING, QUEUE_LENGTH, QueueHistory, numberOf } from './queue-history.ts'
@@ -32,18 +31,18 @@ const COMMANDS = {
 export class Queue {
   readonly #context: RunContext
   readonly #history = new QueueHistory()
-  #apiKey: string | null = null
+  readonly #apiKey: string | null
   /** Further violations would only be consequences. */
   #isBroken = false
 
-  constructor(context: RunContext) {
+  /** Does nothing without `apiKey`. */
+  constructor(context: RunContext, apiKey: string | null) {
     this.#context = context
+    this.#apiKey = apiKey
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { random, sender } = this.#context
-    while (sender.hasRedis && this.#apiKey === null && !signal.aborted)
-      this.#apiKey = await createEntity(this.#context, 'queue')
     const apiKey = this.#apiKey
     if (apiKey === null) return
     const loop = async (): Promise<void> => {

@@ -6,6 +6,7 @@ import type { Clock } from '../base/clock.ts'
 import { delay } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { RealTimeOrder } from '../check/real-time-order.ts'
+import type { LimitChanges } from '../client/entities.ts'
 import { ClientError } from '../client/errors.ts'
 import type { ClusterStatus } from '../contract/cluster-view.ts'
 import { Tenant } from './tenant.ts'
@@ -20,7 +21,7 @@ import { MEASURED_KINDS, Measurements } from './measurements.ts'
 import type { MeasuredKind } from './measurements.ts'
 import { violation, Scorecard } from './operation.ts'
 import type { RecordedOperation } from './operation.ts'
-import { probeQuotas, probeRates } from './probes.ts'
+import { RATE_LIMIT, probeQuotas, probeRates } from './probes.ts'
 import { Queue } from './queue.ts'
 import { TemporaryCluster } from './temporary-cluster.ts'
 
@@ -181,14 +182,15 @@ export class StressRun {
     const { clock } = this.#parts
     this.phase = 'creating'
     const tenants = await this.#createTenants(context)
-    const queue = new Queue(context)
+    const queue = new Queue(context, context.sender.hasRedis ? await requireEntity(context, 'queue') : null)
+    const rateKey = await requireEntity(context, 'rate', { dataRequestsPerSecond: RATE_LIMIT })
     const subscribed = new AbortController()
     setMaxListeners(0, subscribed.signal)
     const subscribers = tenants.map(({ topic }) => topic.subscribe(subscribed.signal))
     try {
       this.phase = 'running'
       this.#startedMs = clock.monotonicMs()
-      await this.#load(context, tenants, queue, { ending, leaving })
+      await this.#load(context, { tenants, queue, rateKey }, { ending, leaving })
       this.#endedMs = clock.monotonicMs()
       this.phase = 'checking'
       if (!(await this.#isHealthy(context.sender, leaving)) && !leaving.aborted) this.#notRecovered()
@@ -217,19 +219,15 @@ export class StressRun {
       events: new RealTimeOrder<RecordedOperation>(),
     }
     const names = Array.from({ length: entityCount }, (_, at) => `tenant-${at + 1}`)
-    const create = async (name: string): Promise<Tenant> => {
-      const apiKey = await createEntity(context, name)
-      if (apiKey === null) throw new SetupError('Could not create a tenant: the cluster did not respond')
-      return new Tenant({ ...shared, name, apiKey })
-    }
+    const create = async (name: string): Promise<Tenant> =>
+      new Tenant({ ...shared, name, apiKey: await requireEntity(context, name) })
     return Readable.from(names).map(create, A_FEW_AT_A_TIME).toArray()
   }
 
   /** Runs the load, the probes and the faults until time is up or `ending` aborts. */
   async #load(
     context: RunContext,
-    tenants: readonly Tenant[],
-    queue: Queue,
+    { queue, rateKey, tenants }: { tenants: readonly Tenant[]; queue: Queue; rateKey: string },
     { ending, leaving }: Interruptions,
   ): Promise<void> {
     const { clock, random } = this.#parts
@@ -263,7 +261,7 @@ export class StressRun {
       await Promise.all([
         runLoad({ clock, ratePerSecond, send }, signal),
         probeQuotas(context, signal),
-        probeRates(context, signal),
+        probeRates(context, rateKey, signal),
         queue.run(signal),
         isChaotic ? probeLargeCommands(context, signal) : undefined,
         this.chaos?.run(signal),
@@ -287,6 +285,12 @@ export class StressRun {
     }
     context.sender.close()
   }
+}
+
+async function requireEntity(context: RunContext, name: string, limits?: LimitChanges): Promise<string> {
+  const apiKey = await createEntity(context, name, limits)
+  if (apiKey === null) throw new SetupError('Could not create a tenant: the cluster did not respond')
+  return apiKey
 }
 
 /** For example: its state is degraded (node1 does not respond). */

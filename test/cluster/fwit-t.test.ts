@@ -49,6 +49,12 @@ test('a temporary cluster keeps every promise, and leaves no files', async () =>
   expect(await readdir(directory)).toEqual([])
 })
 
+test('quotas, rates and queues are checked even if the time is up before the first reply', async () => {
+  const { promises } = await start('--duration', '1ms').summary
+  const checkedNames = promises.filter(({ checked }) => checked > 0).map(({ name }) => name)
+  expect(checkedNames).toEqual(expect.arrayContaining(['quotas', 'rates', 'queues']))
+})
+
 test('it also keeps them while its nodes are killed, paused and disconnected', async () => {
   const { child, summary } = start('--duration', '12s', '--chaos')
   const { faults, kept, violations } = await summary
@@ -68,7 +74,7 @@ test('Ctrl-C ends the test of an existing cluster with a summary, and leaves no 
       const answer = await cluster.call('node0', '/db/api/v1/admin/insight/entities', { private: true })
       return (answer.json() as { entities: { status: string }[] | null }).entities ?? []
     }
-    await eventually('the load has started', async () => ((await entities()).length > 3 ? true : undefined))
+    await eventually('the load has started', async () => ((await entities()).length > 5 ? true : undefined))
     await eventually('Redis clients have changed keys and counters', async () => {
       const { text } = await cluster.call('node0', '/metrics', { private: true })
       const hasSent = (command: string): boolean => new RegExp(`command="${command}",result="ok"} [1-9]`).test(text)
