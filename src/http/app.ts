@@ -12,7 +12,6 @@ import { noteForAudit } from './middleware/audit.ts'
 import { authorize } from './middleware/authorize.ts'
 import { readBody } from './middleware/body.ts'
 import { endRequest } from './middleware/end-request.ts'
-import { errors } from './middleware/errors.ts'
 import { filterAddress } from './middleware/filter-address.ts'
 import { holdMemory } from './middleware/hold-memory.ts'
 import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
@@ -71,7 +70,6 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.on('error', (error: unknown) => deps.log.error({ reason: messageOf(error) }, 'request ended without a response'))
   app.use(observeRequests(deps))
   if (name === 'public') app.use(cors(deps.config))
-  app.use(errors(deps))
   app.use(checkHost)
   app.use(findEndpoint)
   app.use(traceRequests(deps))

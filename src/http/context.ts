@@ -91,6 +91,8 @@ export interface RequestState {
   held: HeldBytes | null
   /** Set once it has passed its tenant's line. */
   ticket: Ticket | null
+  /** Lets the requests begin that wait for this one on its connection. */
+  endTurn: (() => void) | null
   /** The size of the response's body, unless that is a stream. */
   sentBytes: number
   /** Memory for the responses that clients have not read yet. */

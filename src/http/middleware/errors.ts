@@ -7,7 +7,7 @@ import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { faultOf } from '../../services/observe/limit-list.ts'
 import { sendError } from '../answers.ts'
-import type { HttpDeps, Middleware } from '../context.ts'
+import type { HttpDeps, RequestContext } from '../context.ts'
 import { isFromUpstash } from '../redis-json.ts'
 import { refuseStream } from '../event-stream.ts'
 import { RequestAborted, RequestStalled } from './body.ts'
@@ -21,42 +21,38 @@ const UNAVAILABLE_RETRY_SECONDS = '1'
 
 const NO_PATH_COMMANDS = 'Send commands to /, /pipeline or /multi-exec'
 
-export function errors({ clock, config, log, nodeId, services }: HttpDeps): Middleware {
+export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps) {
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
-  return async (ctx, next) => {
-    try {
-      await next()
-    } catch (error) {
-      if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
-      if (error instanceof RequestAborted || (ctx.req.socket.destroyed && limitNameOf(error) === 'waitingRequests')) {
-        // The client does not receive this status. It keeps the metrics from counting the request as successful.
-        ctx.res.statusCode = CLIENT_CLOSED_REQUEST
-        ctx.state.fault = 'client'
-        return
-      }
-      const { status, headers, code, message } = errorAnswer(error)
-      const { caller, endpoint, requestId } = ctx.state
-      const details = error instanceof InsiError ? error.details : undefined
-      const failure = { code, text: message, details, limit: limitNameOf(error) }
-      ctx.state.fault = faultOf(failure, services.memory)
-      if (endpoint !== null) services.refusals.note(caller, failure, endpoint.route.name, requestId)
-      // Programs search the message, so it never contains the name of a tenant.
-      const explained = (text: string): string => services.refusals.explained(text, caller, failure)
-      const skipped = status === INTERNAL_ERROR ? lines.take(clock.monotonicMs()) : null
-      if (skipped !== null) {
-        const fields = { requestId, route: endpoint?.route.name, err: error }
-        log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
-      }
-      if (refuseStream(ctx, code, explained(message))) return
-      const isUpstashPath = code === 'ROUTE_NOT_FOUND' && isFromUpstash(ctx.req.headers)
-      const more = isUpstashPath
-        ? { error: NO_PATH_COMMANDS }
-        : endpoint?.route.commands === true
-          ? { error: explained(message) }
-          : {}
-      const hint = explained(error instanceof HintedError ? error.hint : hintOf(code, ctx, config.nodes[nodeId]))
-      sendError(ctx, status, errorBody(code, message, requestId, { hint, ...more }), headers)
+  return (ctx: RequestContext, error: unknown): void => {
+    if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
+    if (error instanceof RequestAborted || (ctx.req.socket.destroyed && limitNameOf(error) === 'waitingRequests')) {
+      // The client does not receive this status. It keeps the metrics from counting the request as successful.
+      ctx.res.statusCode = CLIENT_CLOSED_REQUEST
+      ctx.state.fault = 'client'
+      return
     }
+    const { status, headers, code, message } = errorAnswer(error)
+    const { caller, endpoint, requestId } = ctx.state
+    const details = error instanceof InsiError ? error.details : undefined
+    const failure = { code, text: message, details, limit: limitNameOf(error) }
+    ctx.state.fault = faultOf(failure, services.memory)
+    if (endpoint !== null) services.refusals.note(caller, failure, endpoint.route.name, requestId)
+    // Programs search the message, so it never contains the name of a tenant.
+    const explained = (text: string): string => services.refusals.explained(text, caller, failure)
+    const skipped = status === INTERNAL_ERROR ? lines.take(clock.monotonicMs()) : null
+    if (skipped !== null) {
+      const fields = { requestId, route: endpoint?.route.name, err: error }
+      log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
+    }
+    if (refuseStream(ctx, code, explained(message))) return
+    const isUpstashPath = code === 'ROUTE_NOT_FOUND' && isFromUpstash(ctx.req.headers)
+    const more = isUpstashPath
+      ? { error: NO_PATH_COMMANDS }
+      : endpoint?.route.commands === true
+        ? { error: explained(message) }
+        : {}
+    const hint = explained(error instanceof HintedError ? error.hint : hintOf(code, ctx, config.nodes[nodeId]))
+    sendError(ctx, status, errorBody(code, message, requestId, { hint, ...more }), headers)
   }
 }
 

@@ -38,7 +38,7 @@ const ALLOWED_HEADERS = 'Authorization, Content-Type, Idempotency-Key, *'
  * any origin. `allowedOrigins` are in lower case. Empty means all.
  */
 export function cors({ allowedOrigins }: { readonly allowedOrigins: readonly string[] }): Middleware {
-  return async (ctx, next) => {
+  return (ctx, next) => {
     const { req, res } = ctx
     const { origin } = req.headers
     if (origin === undefined || !isOriginAllowed(origin, allowedOrigins)) return next()
@@ -50,7 +50,7 @@ export function cors({ allowedOrigins }: { readonly allowedOrigins: readonly str
     res.setHeader('Access-Control-Allow-Headers', ALLOWED_HEADERS)
     res.setHeader('Access-Control-Max-Age', MAX_AGE_SECONDS)
     res.writeHead(NO_CONTENT).end()
-    return undefined
+    return Promise.resolve()
   }
 }
 

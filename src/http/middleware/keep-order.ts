@@ -22,24 +22,23 @@ export function keepOrder(): Middleware {
     socket.once('close', () => line.forEach(({ begin }) => begin?.()))
     return line
   }
-  return async (ctx, next) => {
+  return (ctx, next) => {
     const { socket } = ctx.req
     const route = ctx.state.endpoint?.route
     const line = lines.get(socket) ?? newLine(socket)
     const turn: Turn = { isWrite: route?.kind === 'write', isStream: route?.stream === true, begin: null }
     const mustWait = line.some((one) => !one.isStream && (turn.isWrite || one.isWrite))
     line.push(turn)
-    try {
-      if (mustWait) {
-        await new Promise<void>((begin) => (turn.begin = begin))
-        if (socket.destroyed) throw new RequestAborted()
-      }
-      await next()
-    } finally {
+    ctx.state.endTurn = () => {
       if (line[0] === turn) line.shift()
       else line.splice(line.indexOf(turn), 1)
       beginNext(line)
     }
+    if (!mustWait) return next()
+    return new Promise<void>((begin) => (turn.begin = begin)).then(() => {
+      if (socket.destroyed) throw new RequestAborted()
+      return next()
+    })
   }
 }
 

@@ -10,6 +10,7 @@ import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
 import { describeSlow, noteTraffic } from '../request-traffic.ts'
+import { answerErrors } from './errors.ts'
 import { clientAddressOf } from './filter-address.ts'
 
 /** Longest X-Request-Id accepted from a client. */
@@ -31,10 +32,14 @@ export function requestIds(prefix: string): () => string {
   }
 }
 
-/** Uses the client's X-Request-Id if it is valid, otherwise generates one. */
+/**
+ * Uses the client's X-Request-Id if it is valid, otherwise generates one. Also answers errors and ends the request's turn, because each
+ * middleware that awaits `next` costs processor time.
+ */
 export function observeRequests(deps: AppDeps): Middleware {
   const { clock, logAccess, metrics, nextRequestId, node, services } = deps
   const { unread } = services.memory
+  const answerError = answerErrors(deps)
   return async (ctx, next) => {
     const given = ctx.req.headers['x-request-id']
     const requestId = typeof given === 'string' && isSane(given) ? given : nextRequestId()
@@ -53,6 +58,7 @@ export function observeRequests(deps: AppDeps): Middleware {
       read: null,
       held: null,
       ticket: null,
+      endTurn: null,
       sentBytes: 0,
       unread,
       trace: null,
@@ -61,7 +67,13 @@ export function observeRequests(deps: AppDeps): Middleware {
       warnings: null,
     }
     metrics.onArrived()
-    await next()
+    try {
+      await next()
+    } catch (error) {
+      answerError(ctx, error)
+    } finally {
+      ctx.state.endTurn?.()
+    }
     const nowMs = clock.monotonicMs()
     const { caller, endpoint, fault, trace } = ctx.state
     const durationMs = nowMs - startedMs
