@@ -156,6 +156,23 @@ test.each([100, 15 * 2 ** 20, MULTIPART_BYTES])('a denied upload of %d bytes nam
   )
 })
 
+test('a large upload through a proxy does not ask for a 100 Continue', async () => {
+  const seen: unknown[] = []
+  const standIn = createServer((request, response) => {
+    seen.push([request.method, request.headers.expect])
+    request.resume().on('end', () => response.writeHead(200, { etag: '"1"' }).end())
+  })
+  await once(standIn.listen(0, '127.0.0.1'), 'listening')
+  try {
+    const url = `http://127.0.0.1:${(standIn.address() as AddressInfo).port}`
+    const archive = await open({ AWS_ENDPOINT_URL_S3: url, HTTP_PROXY: url })
+    await store(archive, 'single', Buffer.alloc(3 * 2 ** 20))
+    expect(seen).toEqual([['PUT', undefined]])
+  } finally {
+    standIn.close().closeAllConnections()
+  }
+})
+
 test('NO_PROXY bypasses the proxy', async () => {
   const before = proxy.requests()
   const direct = { NO_PROXY: `.svc, ${endpoint.hostname}` }

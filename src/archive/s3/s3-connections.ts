@@ -69,13 +69,17 @@ async function readBundle(file: string): Promise<string> {
 }
 
 function handlerFor(sdk: typeof Library, route: Route): Handler {
-  const agents = route.proxy === null && route.ca === null ? {} : agentsFor(route)
+  const agents = route.proxy === null && route.ca === null ? null : agentsFor(route)
   const within = (socketTimeout: number) =>
     new sdk.NodeHttpHandler({ connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout, ...agents })
   const forParts = within(PART_SILENCE_TIMEOUT_MS)
   const forOthers = within(SILENCE_TIMEOUT_MS)
   return {
-    handle: (request, options) => ('partNumber' in request.query ? forParts : forOthers).handle(request, options),
+    handle(request, options) {
+      // With our agents, the library does not wait for the 100 Continue. If that arrives during the upload, a tunnel can break.
+      if (agents !== null) delete request.headers['Expect']
+      return ('partNumber' in request.query ? forParts : forOthers).handle(request, options)
+    },
   }
 }
 
