@@ -90,7 +90,11 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const room = rooms[name]
     const onFull = (): void => void refusals.note(null, room.refusal(room.countMax), 'connection')
     const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, room, onFull }
-    const server = new HttpServer(app.listener(), deps, { ...options, onForwarded: () => leaving.noteProxy() })
+    const server = new HttpServer(app.listener(), deps, {
+      ...options,
+      isStopping: () => isPublic && leaving.isStopping,
+      onForwarded: () => leaving.noteProxy(),
+    })
     if (isPublic) serveSockets(app, server.server, deps.clock)
     return server
   }

@@ -34,6 +34,8 @@ export interface HttpServerOptions extends GuardOptions {
   readonly drainTimeoutMs: number
   /** True while the node is about to stop. Each response then closes its connection, so that clients send no more requests on it. */
   readonly isLeaving: () => boolean
+  /** True once it is certain that the port will close. */
+  readonly isStopping?: () => boolean
   /** Called for each request that has come through a proxy. */
   readonly onForwarded?: () => void
   /** Selects the requests for which the server emits `upgrade`. All others are handled as ordinary requests. Default: none. */
@@ -59,6 +61,9 @@ const IDLE_SWEEP_INTERVAL_MS = 20
 /** A stopping listener closes its port after two turns of the event loop that are this short together, and bring no connection. */
 const LULL_MS = 0.1
 const LULL_WAIT_MS_MAX = 500
+
+/** How long a proxy can use its open connections after the port has closed. */
+const PROXY_DRAIN_MS_MAX = 2_000
 
 /** Sockets that are receiving a file. There is no time limit as long as data keeps arriving. */
 const receiving = new WeakSet<Duplex>()
@@ -90,7 +95,10 @@ export class HttpServer {
    */
   readonly #silent = new Map<string, { readonly socket: Socket; readonly sinceMs: number }>()
   readonly #guard: ConnectionGuard
+  readonly #serveAccepted: () => void
   #crowdCheck: Timer | undefined
+  /** When a proxy last sent a request although the node was stopping. */
+  #proxiedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(callback: http.RequestListener, deps: Pick<HttpDeps, 'clock' | 'log'>, options: HttpServerOptions) {
     this.#clock = deps.clock
@@ -102,8 +110,11 @@ export class HttpServer {
     this.server = createServer(
       (request, response) => {
         if (this.#silent.size > 0) this.#silent.delete(peerOf(request.socket))
-        if (request.headers['x-forwarded-for'] !== undefined) options.onForwarded?.()
-        if (options.isLeaving()) response.shouldKeepAlive = false
+        const isForwarded = request.headers['x-forwarded-for'] !== undefined
+        if (isForwarded) options.onForwarded?.()
+        // A proxy that ignores /readyz would reconnect for each request, and lose those that arrive just as the port closes.
+        if (isForwarded && options.isStopping?.() === true) this.#proxiedAtMs = deps.clock.monotonicMs()
+        else if (options.isLeaving()) response.shouldKeepAlive = false
         if (guard.admit(request, response)) callback(request, response)
       },
       // A connection cannot change its protocol while an earlier response still needs it. Taking it over would throw an uncaught error.
@@ -124,7 +135,7 @@ export class HttpServer {
       this.#silent.delete(peerOf(socket as Socket))
       guard.release(socket as Socket)
     })
-    acceptInBatches(this.server, options.room)
+    this.#serveAccepted = acceptInBatches(this.server, options.room)
   }
 
   get connectionCount(): number {
@@ -191,13 +202,19 @@ export class HttpServer {
   /** Stops accepting connections, gives running requests a limited time to finish, and then closes the remaining connections. */
   async stop(): Promise<void> {
     if (!this.server.listening) return
+    const isLeaving = this.#options.isLeaving()
+    if (isLeaving) await this.#acceptWaiting()
+    this.#serveAccepted()
+    const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
     this.server.prependListener('request', (_request, response: http.ServerResponse) => {
       response.shouldKeepAlive = false
     })
-    const isLeaving = this.#options.isLeaving()
-    if (isLeaving) await this.#acceptWaiting()
-    const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
-    const closeIdle = (): void => this.#guard.closeIdle((socket) => isLeaving && this.#isNew(socket))
+    const proxyEndMs = this.#clock.monotonicMs() + Math.min(PROXY_DRAIN_MS_MAX, this.#options.drainTimeoutMs / 2)
+    const closeIdle = (): void => {
+      // A proxy sends requests on its idle connections until a new one is refused.
+      if (this.#clock.monotonicMs() < Math.min(proxyEndMs, this.#proxiedAtMs + SILENCE_MS_MAX)) return
+      this.#guard.closeIdle((socket) => isLeaving && this.#isNew(socket))
+    }
     closeIdle()
     const sweep = this.#clock.every(IDLE_SWEEP_INTERVAL_MS, closeIdle)
     const cut = this.#clock.after(this.#options.drainTimeoutMs, () => {

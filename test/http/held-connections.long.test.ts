@@ -44,24 +44,6 @@ async function hold(text: string): Promise<net.Socket> {
 const released = (): Promise<true> =>
   eventually('the connection is closed', () => (server.connectionCount === 0 ? true : undefined))
 
-test('a node that leaves answers the first request of each connection that is open or waits to be accepted', async () => {
-  const options = { ...OPTIONS, headersTimeoutMs: 60_000, isLeaving: () => true }
-  server = new HttpServer(
-    (_, response) => response.end('answered'),
-    { clock: new VirtualClock(), log: silentLog },
-    options,
-  )
-  const port = await server.start()
-  const sockets = Array.from({ length: 8 }, () => net.connect(port, '127.0.0.1'))
-  const answers = Promise.all(sockets.map((socket) => socket.toArray().then(String, String)))
-  await Promise.all(sockets.map((socket) => once(socket, 'connect')))
-  const stopped = server.stop()
-  await eventually('the port is closed', () => !server.server.listening || undefined)
-  for (const socket of sockets) socket.write('POST / HTTP/1.1\r\nHost: insi\r\n\r\n')
-  for (const answer of await answers) expect(answer).toContain('answered')
-  await stopped
-})
-
 test('a request that never arrives completely', async () => {
   server = new HttpServer(() => {}, { clock: systemClock, log: silentLog }, OPTIONS)
   const socket = await hold('GET / HTTP/1.1\r\n')

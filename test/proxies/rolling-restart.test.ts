@@ -50,6 +50,7 @@ test(`a rolling restart behind ${KIND} fails no POST, and applies each once`, as
     state.isDone = true
     await Promise.all(writers)
   }
+  if (failures.length > 0) process.stderr.write(proxy.output())
   expect({ count: failures.length, kinds: [...new Set(failures)] }).toEqual({ count: 0, kinds: [] })
   expect(await cluster.get('node0', 'count')).toBe(String(state.postCount))
 })

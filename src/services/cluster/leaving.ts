@@ -6,8 +6,9 @@ export const LEAVE_HOLD_MS = 30_000
 
 /** By default, HAProxy needs three failed checks, two seconds apart. Docker kills a container after ten seconds. */
 const PROBED_LINGER_MS = 7_000
-/** A proxy without checks only has to use up its open connections. */
+/** A proxy without checks only notices the closed port. By then, it should have all the connections that it needs. */
 const PROXIED_LINGER_MS = 2_000
+const PROXY_PAUSE_MS_MAX = 1_000
 const PROBE_INTERVAL_MS_MAX = 60_000
 
 export class Leaving {
@@ -16,7 +17,8 @@ export class Leaving {
   #releasedAtMs: number | null = null
   #probedAtMs = Number.NEGATIVE_INFINITY
   #isProbedAgain = false
-  #isProxied = false
+  #proxiedAtMs: number | null = null
+  #proxyLingerEndMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -35,9 +37,11 @@ export class Leaving {
   /** Whether the node is released, but a load balancer may not have noticed yet. */
   get isLingering(): boolean {
     if (this.state === 'stays' || this.#releasedAtMs === null) return false
+    const nowMs = this.#clock.monotonicMs()
+    if (nowMs < this.#proxyLingerEndMs) return true
     const isProbed = this.#isProbedAgain && this.#releasedAtMs - this.#probedAtMs <= PROBE_INTERVAL_MS_MAX
-    const elapsedMs = this.#clock.monotonicMs() - this.#releasedAtMs
-    return isProbed ? elapsedMs < PROBED_LINGER_MS : this.#isProxied && elapsedMs < PROXIED_LINGER_MS
+    const elapsedMs = nowMs - this.#releasedAtMs
+    return isProbed ? elapsedMs < PROBED_LINGER_MS : this.#proxiedAtMs !== null && elapsedMs < PROXIED_LINGER_MS
   }
 
   /** Call this for each successful readiness check. A script that waits for the node ends after the first one. */
@@ -48,7 +52,7 @@ export class Leaving {
   }
 
   noteProxy(): void {
-    this.#isProxied = true
+    this.#proxiedAtMs = this.#clock.monotonicMs()
   }
 
   /** The leave gate was asked, or has answered. */
@@ -58,6 +62,10 @@ export class Leaving {
 
   /** This is final. */
   beginStop(): void {
+    const nowMs = this.#clock.monotonicMs()
+    // The proxy may have ignored an earlier release.
+    if (!this.isStopping && this.#proxiedAtMs !== null && nowMs - this.#proxiedAtMs < PROXY_PAUSE_MS_MAX)
+      this.#proxyLingerEndMs = nowMs + PROXIED_LINGER_MS
     this.#enter(true, Number.POSITIVE_INFINITY)
   }
 

@@ -7,8 +7,11 @@ import type { ListenerRoom } from './connection-room.ts'
 /** While connections keep arriving, this many are accepted before they are served together. */
 const BATCH_COUNT_MAX = 64
 
-/** Call this after all listeners for `connection` have been added. `extraCount` sockets are accepted beyond the room. */
-export function acceptInBatches(server: Server, room: ListenerRoom, extraCount = 0): void {
+/**
+ * Call this after all listeners for `connection` have been added. `extraCount` sockets are accepted beyond the room. Returns a function that
+ * serves the current batch at once. Without it, closing the port drops that batch.
+ */
+export function acceptInBatches(server: Server, room: ListenerRoom, extraCount = 0): () => void {
   const listeners = server.listeners('connection') as ((this: Server, socket: Socket) => void)[]
   const waiting: Socket[] = []
   const serve = (seenCount: number): void => {
@@ -30,4 +33,5 @@ export function acceptInBatches(server: Server, room: ListenerRoom, extraCount =
     socket.once('close', () => (room.count -= 1))
     if (waiting.push(socket) === 1) setImmediate(serve, 0)
   })
+  return () => serve(waiting.length)
 }

@@ -25,6 +25,7 @@ interface ProxyOptions {
 export interface ReverseProxy {
   /** With the sub-path, and without a slash at the end. */
   readonly url: string
+  output(): string
   stop(): Promise<void>
 }
 
@@ -71,7 +72,7 @@ export async function startProxy(
     await response.arrayBuffer()
     return response.ok || undefined
   }).catch((error: unknown) => error)
-  if (outcome === true) return { url, stop }
+  if (outcome === true) return { url, output: () => output, stop }
   await stop()
   throw new Error(`${kind} does not serve:\n${output}`, { cause: outcome })
 }

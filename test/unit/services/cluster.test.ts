@@ -154,6 +154,7 @@ test.each([
   ['a load balancer checks it', 7_000, ['probe', 2_000, 'probe', 'proxy']],
   ['it was released before', 2_000, ['probe', 'probe', 'gate', 3_000, 'gate', 2_000]],
   ['it has lingered in the hook of a pod', 0, ['proxy', 'gate', 5_000]],
+  ['a proxy has ignored its release', 2_000, ['gate', 5_000, 'proxy']],
   ['its release has expired', 2_000, ['proxy', 'gate', LEAVE_HOLD_MS]],
   ['the others stop too', 0, ['probe', 'probe', 'othersStop']],
 ] as const)('if %s, a stopping node lingers for %d ms', async (_, expectedMs, story) => {

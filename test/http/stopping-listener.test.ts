@@ -1,0 +1,103 @@
+// A listener that stops must not lose a request that a proxy or a client has already sent.
+import { once } from 'node:events'
+import net from 'node:net'
+import { silentLog } from '../../src/base/log.ts'
+import { HttpServer } from '../../src/http/server.ts'
+import { createConnectionRooms } from '../../src/services/fairness/connection-room.ts'
+import { eventually } from '../support/eventually.ts'
+import { VirtualClock } from '../support/virtual-clock.ts'
+
+const FORWARDED = 'X-Forwarded-For: 192.0.2.1\r\n'
+const TIMEOUT_MS = 60_000
+
+let clock: VirtualClock
+let server: HttpServer
+let port: number
+let isStopping: boolean
+const sockets: net.Socket[] = []
+
+beforeEach(async () => {
+  clock = new VirtualClock()
+  isStopping = true
+  server = new HttpServer(
+    (_, response) => response.end(),
+    { clock, log: silentLog },
+    {
+      host: '127.0.0.1',
+      port: 0,
+      tls: null,
+      headersTimeoutMs: TIMEOUT_MS,
+      requestTimeoutMs: TIMEOUT_MS,
+      keepAliveTimeoutMs: TIMEOUT_MS,
+      answerTimeoutMs: TIMEOUT_MS,
+      drainTimeoutMs: 5_000,
+      room: createConnectionRooms({ connectionsMax: 100, socketsMax: Infinity }).public,
+      isLeaving: () => true,
+      isStopping: () => isStopping,
+    },
+  )
+  port = await server.start()
+})
+
+afterEach(async () => {
+  for (const socket of sockets.splice(0)) socket.destroy()
+  await server.stop()
+})
+
+function connect(): net.Socket {
+  const socket = net.connect(port, '127.0.0.1').on('error', () => {})
+  sockets.push(socket)
+  return socket
+}
+
+/** Resolves with the Connection header of the response. */
+function post(socket: net.Socket, headers = FORWARDED): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    socket.once('data', (answer) => resolve(/Connection: (.*)/.exec(String(answer))?.[1]))
+    socket.once('close', () => resolve('lost'))
+    socket.write(`POST / HTTP/1.1\r\nHost: insi\r\n${headers}\r\n`, (error) => error && resolve('lost'))
+  })
+}
+
+async function closePort(): Promise<void> {
+  void server.stop()
+  await eventually('the port is closed', () => !server.server.listening || undefined)
+}
+
+test('only a proxy keeps its connection, and only if the port is about to close', async () => {
+  expect([await post(connect()), await post(connect(), '')]).toEqual(['keep-alive', 'close'])
+  isStopping = false
+  expect(await post(connect())).toBe('close')
+})
+
+test.each([
+  ['until it pauses', [900, 1_050], ['close', 'lost']],
+  ['for a limited time', [900, 900, 900], ['close', 'close', 'lost']],
+])('after the port has closed, a proxy can use each connection once more, %s', async (_, pausesMs, expected) => {
+  const pool = pausesMs.map((pauseMs) => ({ pauseMs, socket: connect() }))
+  for (const { socket } of pool) await post(socket)
+  await closePort()
+  const outcomes = []
+  for (const { pauseMs, socket } of pool) {
+    clock.advance(pauseMs)
+    outcomes.push(await post(socket))
+  }
+  expect(outcomes).toEqual(expected)
+})
+
+test('the first request of each connection that is open or waits to be accepted is answered', async () => {
+  const waiting = Array.from({ length: 8 }, connect)
+  await Promise.all(waiting.map((socket) => once(socket, 'connect')))
+  await closePort()
+  for (const socket of waiting) expect(await post(socket, '')).toBe('close')
+})
+
+test('if connections keep arriving, those that were accepted are answered', async () => {
+  const first = connect()
+  for (let count = 0; count < 20; count++) connect()
+  await once(server.server, 'connection')
+  const closed = closePort()
+  clock.advance(1_000)
+  await closed
+  expect(await post(first, '')).toBe('close')
+})
