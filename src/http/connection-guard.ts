@@ -168,6 +168,14 @@ export class ConnectionGuard {
     return idle.toSorted(([, one], [, other]) => one.sinceMs - other.sinceMs).map(([socket]) => socket)
   }
 
+  /** Makes the last response in progress on each connection close it, unless its headers have been sent. */
+  closeAfterResponses(): void {
+    for (const { underWay } of this.#sockets.values()) {
+      const last = [...underWay].at(-1)
+      if (last?.headersSent === false) last.shouldKeepAlive = false
+    }
+  }
+
   /** Closes the connections that are between two requests. */
   closeIdle(isSpared: (socket: Socket) => boolean): void {
     for (const [socket, { bytesBefore, underWay }] of this.#sockets) {

@@ -92,7 +92,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, room, onFull }
     const server = new HttpServer(app.listener(), deps, {
       ...options,
-      isStopping: () => isPublic && leaving.isStopping,
+      closesSoon: () => isPublic && leaving.closesSoon,
       onForwarded: () => leaving.noteProxy(),
     })
     if (isPublic) serveSockets(app, server.server, deps.clock)

@@ -11,6 +11,7 @@ import type { Log } from '../base/log.ts'
 import { ERRORS } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
 import { HEADER_BYTES_MAX, LISTEN_BACKLOG } from '../contract/limits.ts'
+import { PROXY_PAUSE_MS_MAX } from '../services/cluster/leaving.ts'
 import { acceptInBatches } from '../services/fairness/accepting.ts'
 import type { ListenerRoom } from '../services/fairness/connection-room.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
@@ -34,8 +35,8 @@ export interface HttpServerOptions extends GuardOptions {
   readonly drainTimeoutMs: number
   /** True while the node is about to stop. Each response then closes its connection, so that clients send no more requests on it. */
   readonly isLeaving: () => boolean
-  /** True once it is certain that the port will close. */
-  readonly isStopping?: () => boolean
+  /** True shortly before the port closes. Proxies then keep their connections despite `isLeaving`. */
+  readonly closesSoon?: () => boolean
   /** Called for each request that has come through a proxy. */
   readonly onForwarded?: () => void
   /** Selects the requests for which the server emits `upgrade`. All others are handled as ordinary requests. Default: none. */
@@ -97,7 +98,7 @@ export class HttpServer {
   readonly #guard: ConnectionGuard
   readonly #serveAccepted: () => void
   #crowdCheck: Timer | undefined
-  /** When a proxy last sent a request although the node was stopping. */
+  /** When a proxy last sent a request while `closesSoon` was true. */
   #proxiedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(callback: http.RequestListener, deps: Pick<HttpDeps, 'clock' | 'log'>, options: HttpServerOptions) {
@@ -113,7 +114,7 @@ export class HttpServer {
         const isForwarded = request.headers['x-forwarded-for'] !== undefined
         if (isForwarded) options.onForwarded?.()
         // A proxy that ignores /readyz would reconnect for each request, and lose those that arrive just as the port closes.
-        if (isForwarded && options.isStopping?.() === true) this.#proxiedAtMs = deps.clock.monotonicMs()
+        if (isForwarded && options.closesSoon?.() === true) this.#proxiedAtMs = deps.clock.monotonicMs()
         else if (options.isLeaving()) response.shouldKeepAlive = false
         if (guard.admit(request, response)) callback(request, response)
       },
@@ -209,10 +210,11 @@ export class HttpServer {
     this.server.prependListener('request', (_request, response: http.ServerResponse) => {
       response.shouldKeepAlive = false
     })
+    this.#guard.closeAfterResponses()
     const proxyEndMs = this.#clock.monotonicMs() + Math.min(PROXY_DRAIN_MS_MAX, this.#options.drainTimeoutMs / 2)
     const closeIdle = (): void => {
       // A proxy sends requests on its idle connections until a new one is refused.
-      if (this.#clock.monotonicMs() < Math.min(proxyEndMs, this.#proxiedAtMs + SILENCE_MS_MAX)) return
+      if (this.#clock.monotonicMs() < Math.min(proxyEndMs, this.#proxiedAtMs + PROXY_PAUSE_MS_MAX)) return
       this.#guard.closeIdle((socket) => isLeaving && this.#isNew(socket))
     }
     closeIdle()

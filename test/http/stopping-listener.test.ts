@@ -1,5 +1,6 @@
 // A listener that stops must not lose a request that a proxy or a client has already sent.
 import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
 import net from 'node:net'
 import { silentLog } from '../../src/base/log.ts'
 import { HttpServer } from '../../src/http/server.ts'
@@ -13,14 +14,14 @@ const TIMEOUT_MS = 60_000
 let clock: VirtualClock
 let server: HttpServer
 let port: number
-let isStopping: boolean
+let closesSoon: boolean
 const sockets: net.Socket[] = []
 
 beforeEach(async () => {
   clock = new VirtualClock()
-  isStopping = true
+  closesSoon = true
   server = new HttpServer(
-    (_, response) => response.end(),
+    ({ headers }, response) => void (headers['x-slow'] ?? response.end()),
     { clock, log: silentLog },
     {
       host: '127.0.0.1',
@@ -33,7 +34,7 @@ beforeEach(async () => {
       drainTimeoutMs: 5_000,
       room: createConnectionRooms({ connectionsMax: 100, socketsMax: Infinity }).public,
       isLeaving: () => true,
-      isStopping: () => isStopping,
+      closesSoon: () => closesSoon,
     },
   )
   port = await server.start()
@@ -66,7 +67,7 @@ async function closePort(): Promise<void> {
 
 test('only a proxy keeps its connection, and only if the port is about to close', async () => {
   expect([await post(connect()), await post(connect(), '')]).toEqual(['keep-alive', 'close'])
-  isStopping = false
+  closesSoon = false
   expect(await post(connect())).toBe('close')
 })
 
@@ -83,6 +84,14 @@ test.each([
     outcomes.push(await post(socket))
   }
   expect(outcomes).toEqual(expected)
+})
+
+test('a response that takes until after the port has closed ends its connection', async () => {
+  const outcome = post(connect(), `${FORWARDED}X-Slow: yes\r\n`)
+  const [, response] = (await once(server.server, 'request')) as [unknown, ServerResponse]
+  await closePort()
+  response.end()
+  expect(await outcome).toBe('close')
 })
 
 test('the first request of each connection that is open or waits to be accepted is answered', async () => {

@@ -6,9 +6,10 @@ export const LEAVE_HOLD_MS = 30_000
 
 /** By default, HAProxy needs three failed checks, two seconds apart. Docker kills a container after ten seconds. */
 const PROBED_LINGER_MS = 7_000
-/** A proxy without checks only notices the closed port. By then, it should have all the connections that it needs. */
+/** Gives a proxy without checks time to fill its connection pool before the port closes. */
 const PROXIED_LINGER_MS = 2_000
-const PROXY_PAUSE_MS_MAX = 1_000
+/** A proxy that has sent nothing for this long has turned to other nodes. */
+export const PROXY_PAUSE_MS_MAX = 1_000
 const PROBE_INTERVAL_MS_MAX = 60_000
 
 export class Leaving {
@@ -36,12 +37,19 @@ export class Leaving {
 
   /** Whether the node is released, but a load balancer may not have noticed yet. */
   get isLingering(): boolean {
-    if (this.state === 'stays' || this.#releasedAtMs === null) return false
-    const nowMs = this.#clock.monotonicMs()
-    if (nowMs < this.#proxyLingerEndMs) return true
+    return this.state !== 'stays' && this.#clock.monotonicMs() < this.#lingerEndMs
+  }
+
+  /** Whether the ports are about to close. */
+  get closesSoon(): boolean {
+    return this.isStopping && this.#clock.monotonicMs() + PROXIED_LINGER_MS >= this.#lingerEndMs
+  }
+
+  get #lingerEndMs(): number {
+    if (this.#releasedAtMs === null) return Number.NEGATIVE_INFINITY
     const isProbed = this.#isProbedAgain && this.#releasedAtMs - this.#probedAtMs <= PROBE_INTERVAL_MS_MAX
-    const elapsedMs = nowMs - this.#releasedAtMs
-    return isProbed ? elapsedMs < PROBED_LINGER_MS : this.#proxiedAtMs !== null && elapsedMs < PROXIED_LINGER_MS
+    const proxiedMs = this.#proxiedAtMs === null ? 0 : PROXIED_LINGER_MS
+    return Math.max(this.#proxyLingerEndMs, this.#releasedAtMs + (isProbed ? PROBED_LINGER_MS : proxiedMs))
   }
 
   /** Call this for each successful readiness check. A script that waits for the node ends after the first one. */

@@ -178,6 +178,19 @@ test.each([
   expect(leaving.state).toBe('released')
 })
 
+test('proxies behind a load balancer are sent away until the last two seconds', async () => {
+  const clock = new VirtualClock()
+  const { leaving } = await clusterOf(clock)
+  leaving.noteProbe()
+  leaving.noteProbe()
+  expect(leaving.closesSoon).toBe(false)
+  leaving.beginStop()
+  clock.advance(4_999)
+  expect(leaving.closesSoon).toBe(false)
+  clock.advance(1)
+  expect(leaving.closesSoon).toBe(true)
+})
+
 test('the leave gate does not wait for something impossible', async () => {
   const { admin, cluster, replicator } = await clusterOf()
   replicator.changeStatus({ role: 'follower' })
