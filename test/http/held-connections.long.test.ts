@@ -10,7 +10,6 @@ import { createConnectionRooms } from '../../src/services/fairness/connection-ro
 import type { HttpServerOptions } from '../../src/http/server.ts'
 import { makeCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
-import { VirtualClock } from '../support/virtual-clock.ts'
 import { sampled } from '../support/run-count.ts'
 
 const MIB = 1024 * 1024

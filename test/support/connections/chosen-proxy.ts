@@ -12,7 +12,7 @@ export async function startChosenProxy(
   port: 'publicPort' | 'privatePort',
   subPath = '/insi',
 ): Promise<ReverseProxy> {
-  if (CHOSEN_PROXY === undefined) return { url: urlOf(nodes[0]?.[port]), stop: async () => {} }
+  if (CHOSEN_PROXY === undefined) return { url: urlOf(nodes[0]?.[port]), output: () => '', stop: async () => {} }
   const proxied = nodes.map((node) => ({ url: urlOf(node[port]), readyUrl: urlOf(node.privatePort) }))
   return startProxy(CHOSEN_PROXY, proxied, { subPath, defaultLimits: true })
 }
