@@ -60,6 +60,8 @@ export class CacheGroup {
   readonly told = { appliedIndex: 0 }
   #listener: CacheListener | null = null
   #startedAtMs = 0
+  /** Each read compares this text, which is slow if it was just built. */
+  #scope: { term: number; epoch: number; runId: number; text: string } | undefined
   #isLeaseRefused = false
 
   constructor(deps: CacheGroupDeps) {
@@ -295,7 +297,11 @@ export class CacheGroup {
 
   get #leaseScope(): string {
     const { channel, term } = this.#deps.replicator
-    return `${term} ${channel.leadershipEpoch} ${this.#follower.runId}`
+    const { leadershipEpoch: epoch } = channel
+    const { runId } = this.#follower
+    if (this.#scope?.term !== term || this.#scope.epoch !== epoch || this.#scope.runId !== runId)
+      this.#scope = { term, epoch, runId, text: `${term} ${epoch} ${runId}` }
+    return this.#scope.text
   }
 
   async #requestLease(): Promise<string | null> {
@@ -373,7 +379,7 @@ export class CacheGroup {
     const target = this.#targetOf(command)
     if (target === null) return null
     const { mixed, primary } = target
-    return mixed === null ? primary.propose(command) : this.#succession.mixed.run(primary, mixed, command)
+    return await (mixed === null ? primary.propose(command) : this.#succession.mixed.run(primary, mixed, command))
   }
 
   /** Null if the command belongs in the log. Throws unless this node is the primary. */

@@ -59,7 +59,7 @@ export class ForwardedWrites {
       canRepeat: () => channel.memberCount > 1,
       attempt: async (attempt) => {
         const { address, canRepeat, isRepeated } = attempt
-        if (!canRepeat && address === null) return this.#hooks.runUntracked(command)
+        if (!canRepeat && address === null) return await this.#hooks.runUntracked(command)
         if (!isRepeated) {
           sequence = this.#sequence += 1
           afterIndex = Math.max(this.#commonIndex, this.#hooks.commonIndex())

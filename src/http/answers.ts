@@ -110,9 +110,10 @@ export function fileHeaders(ctx: RequestContext): string[] {
   return [...NOSNIFF, ...nodeHeaders(ctx), ...(read === null ? [] : ['X-Insi-Read', read])]
 }
 
-function nodeHeaders(ctx: RequestContext): string[] {
+/** Adds them to `headers`. */
+function nodeHeaders(ctx: RequestContext, headers: string[] = []): string[] {
   const { isExplained, requestId, node, trace, warnings } = ctx.state
-  const headers = [
+  headers.push(
     'X-Request-Id',
     requestId,
     'X-Insi-Node',
@@ -123,7 +124,7 @@ function nodeHeaders(ctx: RequestContext): string[] {
     String(node.appliedIndex()),
     'Date',
     node.date(),
-  ]
+  )
   if (isExplained && trace !== null) headers.push('Server-Timing', trace.serverTiming())
   if (warnings !== null) headers.push('X-Insi-Warning', textOf(warnings).replaceAll(/[^ -~]/g, '?'))
   return headers
@@ -141,7 +142,9 @@ function send(ctx: RequestContext, status: number, body: string, headers: Header
     return
   }
   // Browsers and some proxies also store responses that say nothing about caching.
-  const list = [...headers, 'Cache-Control', 'no-store', 'Content-Length', String(sizeBytes), ...nodeHeaders(ctx)]
+  const list = headers.slice()
+  list.push('Cache-Control', 'no-store', 'Content-Length', String(sizeBytes))
+  nodeHeaders(ctx, list)
   if (read !== null) list.push('X-Insi-Read', read)
   ctx.res.writeHead(status, list)
   // Most bodies are pure ASCII. Writing them as latin1 avoids encoding them again.

@@ -28,7 +28,7 @@ interface Held {
   /** Bytes that the socket had received when its latest request ended. */
   bytesBefore: number
   /** Responses that are not finished yet. */
-  readonly underWay: Set<ServerResponse>
+  readonly underWay: ServerResponse[]
   /** Memory for the requests that had to wait for an earlier one. Those that were rejected count until the connection is closed. */
   waitingBytes: number
   /** When the connection was opened or its latest request was answered. */
@@ -85,14 +85,14 @@ export class ConnectionGuard {
 
   /** `socket` is the one that responses are written to. With TLS, this is the TLSSocket. */
   watch(socket: Socket): void {
-    const underWay = new Set<ServerResponse>()
+    const underWay: ServerResponse[] = []
     const nowMs = this.#clock.monotonicMs()
     const counts = { bytesBefore: socket.bytesRead, sentBytes: 0, waitingBytes: 0 }
     this.#sockets.set(socket, { ...counts, underWay, sinceMs: nowMs, unreadSinceMs: nowMs })
     socket.once('close', () => {
       this.release(socket)
       // After a CONNECT request, Node.js does not close the responses that wait for earlier ones, and their handlers would wait forever.
-      for (const response of underWay) response.destroy()
+      for (const response of underWay.slice()) response.destroy()
     })
   }
 
@@ -116,14 +116,14 @@ export class ConnectionGuard {
     // At once, because thousands of requests can arrive in one turn of the event loop.
     if (this.#waitingBytes > this.#waitingBytesMax) this.#bound(this.#waitingBytesMax, (_, one) => one.waitingBytes)
     if (socket.destroyed) return false
-    if (held.underWay.size >= PIPELINED_REQUESTS_MAX) {
+    if (held.underWay.length >= PIPELINED_REQUESTS_MAX) {
       this.#note(socket, 'pipeline')
       refuse(response)
       return false
     }
-    held.underWay.add(response)
+    held.underWay.push(response)
     response.once('close', () => {
-      held.underWay.delete(response)
+      held.underWay.splice(held.underWay.indexOf(response), 1)
       held.waitingBytes -= waitingBytes
       if (this.#sockets.has(socket)) this.#waitingBytes -= waitingBytes
       // If this response was still queued behind an earlier one, Node.js would wait forever for it to finish. So the connection ends when the
@@ -152,18 +152,18 @@ export class ConnectionGuard {
 
   /** Whether a response to an earlier request is still in progress. */
   isBusy(socket: Socket): boolean {
-    return (this.#sockets.get(socket)?.underWay.size ?? 0) > 0
+    return (this.#sockets.get(socket)?.underWay.length ?? 0) > 0
   }
 
   /** Whether a part of a response has been sent, but not all of it. */
   isAnswering(socket: Socket): boolean {
-    return [...(this.#sockets.get(socket)?.underWay ?? [])].some((one) => one.socket !== null && one.headersSent)
+    return (this.#sockets.get(socket)?.underWay ?? []).some((one) => one.socket !== null && one.headersSent)
   }
 
   /** The connections without a request since `timeMs`, starting with those that have been idle the longest. */
   idleSince(timeMs: number): Socket[] {
     const idle = [...this.#sockets].filter(
-      ([socket, { sinceMs, underWay }]) => underWay.size === 0 && sinceMs <= timeMs && !socket.destroyed,
+      ([socket, { sinceMs, underWay }]) => underWay.length === 0 && sinceMs <= timeMs && !socket.destroyed,
     )
     return idle.toSorted(([, one], [, other]) => one.sinceMs - other.sinceMs).map(([socket]) => socket)
   }
@@ -171,7 +171,7 @@ export class ConnectionGuard {
   /** Makes the last response in progress on each connection close it, unless its headers have been sent. */
   closeAfterResponses(): void {
     for (const { underWay } of this.#sockets.values()) {
-      const last = [...underWay].at(-1)
+      const last = underWay.at(-1)
       if (last?.headersSent === false) last.shouldKeepAlive = false
     }
   }
@@ -179,7 +179,7 @@ export class ConnectionGuard {
   /** Closes the connections that are between two requests. */
   closeIdle(isSpared: (socket: Socket) => boolean): void {
     for (const [socket, { bytesBefore, underWay }] of this.#sockets) {
-      if (underWay.size === 0 && socket.bytesRead === bytesBefore && !isSpared(socket)) socket.destroy()
+      if (underWay.length === 0 && socket.bytesRead === bytesBefore && !isSpared(socket)) socket.destroy()
     }
   }
 
@@ -219,7 +219,7 @@ export class ConnectionGuard {
 
 /** Node.js keeps headers in memory until they are complete, and each chunk of a body until it is read. */
 function unfinishedBytesOf(socket: Socket, { bytesBefore, underWay }: Held): number {
-  if (underWay.size === 0) return Math.min(socket.bytesRead - bytesBefore, HEADER_BYTES_MAX)
+  if (underWay.length === 0) return Math.min(socket.bytesRead - bytesBefore, HEADER_BYTES_MAX)
   let chunkCount = 0
   for (const { req } of underWay) {
     if (req.readableLength > 0) chunkCount += (req as unknown as { readableBuffer: unknown[] }).readableBuffer.length

@@ -17,6 +17,7 @@ import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
 const BEARER = /^Bearer +/i
 const BASIC = /^Basic +([A-Za-z0-9+/]+={0,2})$/i
 const NOT_ASCII = /[\x80-\xff]/
+const BARE_ASCII = /^[!-~]*$/
 const PING = 'ping'
 const STREAM_TOKEN_INVALID = 'Invalid or missing token'
 /** Clients check for the beginning of this message. The rest helps developers who open a stream in a browser for the first time. */
@@ -92,6 +93,7 @@ export function presentedToken(ctx: RequestContext): string | undefined {
 }
 
 function tokenIn(header: string): string {
+  if (BARE_ASCII.test(header)) return header
   const basic = BASIC.exec(header)?.[1]
   const text = basic === undefined ? header.replace(BEARER, '') : Buffer.from(basic, 'base64').toString('latin1')
   const token = basic === undefined ? text : text.slice(text.indexOf(':') + 1)

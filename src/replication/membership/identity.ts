@@ -72,6 +72,8 @@ export interface IdentityOptions {
 }
 
 export class NodeIdentity {
+  /** `<nodeId>/<incarnation>`. */
+  readonly memberId: MemberId
   readonly #disk: Disk
   #content: IdentityContent
   #quarantine: Quarantine | null
@@ -81,6 +83,7 @@ export class NodeIdentity {
   readonly peers: PeerMemory
 
   private constructor(disk: Disk, content: IdentityContent, notes: Notes) {
+    this.memberId = `${content.nodeId}/${content.incarnation}`
     this.#disk = disk
     this.#content = content
     this.#quarantine = notes.quarantine
@@ -121,11 +124,6 @@ export class NodeIdentity {
 
   get nodeId(): string {
     return this.#content.nodeId
-  }
-
-  /** `<nodeId>/<incarnation>`. */
-  get memberId(): MemberId {
-    return `${this.#content.nodeId}/${this.#content.incarnation}`
   }
 
   /** Null until the node has joined or bootstrapped a cluster. */
@@ -221,7 +219,7 @@ export class NodeIdentity {
     await this.#remember({ formerClusterId: undefined })
   }
 
-  async #remember(change: Partial<IdentityContent>): Promise<void> {
+  async #remember(change: Partial<Omit<IdentityContent, 'incarnation' | 'nodeId'>>): Promise<void> {
     const content = { ...this.#content, ...change }
     await this.#disk.writeFileAtomic(IDENTITY_PATH, encode(content))
     this.#content = content

@@ -56,12 +56,14 @@ export function createCommandOf(
     }
     const { key, space } = operation
     // The most frequent operation is built without spreading, which takes ten times as long.
-    if (operation.op === 'replace' || (operation.op === 'set' && !hasCollections())) {
+    if (operation.op === 'replace' || operation.op === 'set') {
       const { value } = operation
       const ttlMs = operation.ttlMs ?? standardTtlMs[space]
-      return space === 'cache' && evict
-        ? { type: 'kv.set', timeMs, space, entityId, key, evict, value, ttlMs }
-        : { type: 'kv.set', timeMs, space, entityId, key, value, ttlMs }
+      const command: OperationCommand =
+        space === 'cache' && evict
+          ? { type: 'kv.set', timeMs, space, entityId, key, evict, value, ttlMs }
+          : { type: 'kv.set', timeMs, space, entityId, key, value, ttlMs }
+      return operation.op === 'set' && hasCollections() ? Object.assign(command, { isStrict: true }) : command
     }
     const target = { timeMs, space, entityId, key }
     const writeTarget = space === 'cache' && evict ? { ...target, evict } : target
@@ -123,12 +125,13 @@ export function createCommandOf(
           ? { type: 'kv.cas-revision', ...command, revision: must(revision, 'cas has either a value or a revision') }
           : { type: 'kv.cas', ...command, oldValue }
       }
-      default: {
-        const { op, value } = operation
-        const type = op === 'setnx' ? 'kv.setnx' : 'kv.set'
-        const command = { type, ...writeTarget, value, ttlMs: operation.ttlMs ?? standardTtlMs[space] } as const
-        return op === 'set' ? { ...command, isStrict: true } : command
-      }
+      default:
+        return {
+          type: 'kv.setnx',
+          ...writeTarget,
+          value: operation.value,
+          ttlMs: operation.ttlMs ?? standardTtlMs[space],
+        }
     }
   }
 }

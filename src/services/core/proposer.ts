@@ -134,14 +134,17 @@ export class Proposer {
    * request has an idempotency key, the command is applied only once.
    */
   async submitFor(caller: Caller, command: DirectCommand, isWanted?: () => boolean): Promise<CommandResult> {
-    if (caller.kind === 'root') return this.submit(once(caller, command), isWanted)
+    if (caller.kind === 'root') return await this.submit(once(caller, command), isWanted)
     if (caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()) {
       throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: the token expired before the request was complete.')
     }
     if (caller.isRefusedNow?.() === true)
       throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: this tenant now only accepts strict tokens.')
     const { presentedKeyUuid: keyUuid } = caller
-    return this.submit({ type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) }, isWanted)
+    return await this.submit(
+      { type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) },
+      isWanted,
+    )
   }
 
   /** Like submitFor(), but throws rejections as an InsiError with their code and details. */
