@@ -3,13 +3,15 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { KEY_COUNT, openTraffic, type Workload } from './round-trips.ts'
+import { KEY_COUNT, openTraffic, type Traffic, type Workload } from './round-trips.ts'
 import { ROOT, asTenant, cpuMs, startInsi, type Target } from './targets.ts'
 
 // The just-in-time compiler optimizes each process differently, so the full form starts the nodes several times. A round has a minimum of
 // requests, so that the nodes also warm up on a busy machine.
 const FULL = { starts: 3, warmUpRounds: 3, rounds: 6, round: { requests: 4_000, ms: 700 } }
 const QUICK = { starts: 1, warmUpRounds: 2, rounds: 6, round: { requests: 2_000, ms: 300 } }
+/** The speed of a shared machine changes within a second, so the sides take this many turns in each round. */
+const TURNS = 6
 
 const WORKLOADS = (['HTTP', 'Redis'] as const).flatMap((protocol) =>
   (['values', 'cache'] as const).flatMap((space) =>
@@ -23,6 +25,11 @@ interface Settings {
   readonly connections: number
   /** Measures only the rows whose name contains this text. */
   readonly only: string
+}
+
+interface Side {
+  readonly target: Target
+  readonly traffic: Traffic
 }
 
 /** Microseconds per operation in one round. */
@@ -76,39 +83,47 @@ async function* measure(
     const [ours, theirs] = targets as [Target, Target]
     const workloads = wanted.filter(({ protocol }) => protocol === 'HTTP' || theirs.redisPort !== undefined)
     if (workloads.length < wanted.length) process.stderr.write('Skipping Redis: the other commit does not support it\n')
-    const meterOf = async (target: Target, workload: Workload): Promise<() => Promise<number>> => {
-      const used = (): number => target.pids.reduce((sum, pid) => sum + 1000 * cpuMs(pid), 0)
+    const sideOf = async (target: Target, workload: Workload): Promise<Side> => {
       // Gets need their keys, even if no sets are measured.
       const sets = await openTraffic(target, { ...workload, operation: 'set' }, 8)
       await sets.send({ requests: KEY_COUNT, ms: 0 })
       const traffic = await openTraffic(target, workload, connections)
       await traffic.send({ requests: KEY_COUNT, ms: 0 })
-      return async () => {
-        const before = used()
-        const count = await traffic.send(round)
-        return (used() - before) / count
-      }
+      return { target, traffic }
     }
     const rows = []
     for (const workload of workloads)
       rows.push({
         name: nameOf(workload),
-        ours: await meterOf(ours, workload),
-        theirs: await meterOf(theirs, workload),
+        ours: await sideOf(ours, workload),
+        theirs: await sideOf(theirs, workload),
       })
     for (let at = -warmUpRounds; at < rounds; at++) {
       for (const row of rows) {
-        // The sides take turns at going first, because the second one runs while the first one is still cleaning up.
-        const pair =
-          at % 2 === 0
-            ? { ours: await row.ours(), theirs: await row.theirs() }
-            : { theirs: await row.theirs(), ours: await row.ours() }
+        const pair = await measureRound(row, round, at % 2 === 0)
         if (at >= 0) yield [row.name, pair]
       }
     }
   } finally {
     for (const target of targets) await target.stop()
   }
+}
+
+/** What a side cleans up during the other's turn also counts. */
+async function measureRound(
+  sides: Record<keyof Pair, Side>,
+  { ms, requests }: typeof FULL.round,
+  isOursFirst: boolean,
+): Promise<Pair> {
+  const usedMs = (side: keyof Pair): number => sides[side].target.pids.reduce((sum, pid) => sum + cpuMs(pid), 0)
+  const beforeMs = { ours: usedMs('ours'), theirs: usedMs('theirs') }
+  const counts = { ours: 0, theirs: 0 }
+  for (let turn = 0; turn < 2 * TURNS; turn++) {
+    const side = (turn % 2 === 0) === isOursFirst ? 'ours' : 'theirs'
+    counts[side] += await sides[side].traffic.send({ requests: requests / TURNS, ms: ms / TURNS })
+  }
+  const micros = (side: keyof Pair): number => (1000 * (usedMs(side) - beforeMs[side])) / counts[side]
+  return { ours: micros('ours'), theirs: micros('theirs') }
 }
 
 export function quantile(numbers: readonly number[], share: number): number {
