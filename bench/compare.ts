@@ -109,7 +109,7 @@ async function* measure(
   }
 }
 
-/** What a side cleans up during the other's turn also counts. */
+/** The processor time covers the whole round, including background work during the other side's turns. */
 async function measureRound(
   sides: Record<keyof Pair, Side>,
   { ms, requests }: typeof FULL.round,

@@ -116,14 +116,15 @@ export async function openTraffic(target: Target, workload: Workload, connection
       return socket
     }),
   )
+  let count = 0
   return {
     async send({ ms, requests }) {
       const end = performance.now() + ms
-      let count = 0
+      const before = count
       const next = (): string | undefined =>
-        count < requests || performance.now() < end ? texts[count++ % KEY_COUNT] : undefined
+        count - before < requests || performance.now() < end ? texts[count++ % KEY_COUNT] : undefined
       await Promise.all(sockets.map((socket) => converse(socket, dialog, next)))
-      return count
+      return count - before
     },
   }
 }
