@@ -21,13 +21,10 @@ export interface Clock {
 // and the lock would expire on the server.
 const { Date, clearInterval, clearTimeout, performance, setInterval, setTimeout } = globalThis
 
-/** In Node.js, the global is a getter. */
-const timing = performance
-
 /** The system clock. In browsers, a timer is a number and has no `unref`. */
 export const systemClock: Clock = {
   nowMs: () => Date.now(),
-  monotonicMs: () => timing.now(),
+  monotonicMs: () => performance.now(),
   after(delayMs, callback, options = {}) {
     // With a longer delay, setTimeout() would fire immediately.
     const handle = setTimeout(callback, Math.min(delayMs, 2 ** 31 - 1))

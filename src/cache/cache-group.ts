@@ -60,7 +60,7 @@ export class CacheGroup {
   readonly told = { appliedIndex: 0 }
   #listener: CacheListener | null = null
   #startedAtMs = 0
-  /** Each read compares this text, which is slow if it was just built. */
+  /** Cached because every read compares it, and comparing a newly built string is slow. */
   #scope: { term: number; epoch: number; runId: number; text: string } | undefined
   #isLeaseRefused = false
 

@@ -110,7 +110,7 @@ export function fileHeaders(ctx: RequestContext): string[] {
   return [...NOSNIFF, ...nodeHeaders(ctx), ...(read === null ? [] : ['X-Insi-Read', read])]
 }
 
-/** Adds them to `headers`. */
+/** Appends the node's headers to `headers`, and returns it. */
 function nodeHeaders(ctx: RequestContext, headers: string[] = []): string[] {
   const { isExplained, requestId, node, trace, warnings } = ctx.state
   headers.push(

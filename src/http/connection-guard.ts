@@ -168,7 +168,7 @@ export class ConnectionGuard {
     return idle.toSorted(([, one], [, other]) => one.sinceMs - other.sinceMs).map(([socket]) => socket)
   }
 
-  /** Makes the last response in progress on each connection close it, unless its headers have been sent. */
+  /** Sets `Connection: close` on each connection's last pending response, unless the headers were already sent. */
   closeAfterResponses(): void {
     for (const { underWay } of this.#sockets.values()) {
       const last = underWay.at(-1)

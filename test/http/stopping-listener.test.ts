@@ -86,7 +86,7 @@ test.each([
   expect(outcomes).toEqual(expected)
 })
 
-test('a response that takes until after the port has closed ends its connection', async () => {
+test('a response sent after the port closes also closes its connection', async () => {
   const outcome = post(connect(), `${FORWARDED}X-Slow: yes\r\n`)
   const [, response] = (await once(server.server, 'request')) as [unknown, ServerResponse]
   await closePort()

@@ -76,7 +76,7 @@ function handlerFor(sdk: typeof Library, route: Route): Handler {
   const forOthers = within(SILENCE_TIMEOUT_MS)
   return {
     handle(request, options) {
-      // With our agents, the library does not wait for the 100 Continue. Uploads with this header can lose their tunnel.
+      // With our agents, the library does not wait for the 100 Continue. Asking for it can break a proxy's tunnel.
       if (agents !== null) delete request.headers['Expect']
       return ('partNumber' in request.query ? forParts : forOthers).handle(request, options)
     },
