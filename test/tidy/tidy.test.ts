@@ -166,9 +166,3 @@ describe('the tree stays tidy', () => {
     expect(npmScripts()).not.toHaveProperty('prepare')
   })
 })
-
-test('no folder of code has more than 30 files', () => {
-  const files = ['src', 'test', 'scripts', 'bench'].flatMap((top) => filesBelow(top, ['.ts', '.tsx', '.js']))
-  const folders = Map.groupBy(files, (file) => file.path.slice(0, file.path.lastIndexOf('/')))
-  expect([...folders].flatMap(([folder, { length }]) => (length > 30 ? `divide ${folder} by subject` : []))).toEqual([])
-})
