@@ -1,4 +1,5 @@
 // The content of the data in this directory. It is read with plain HTTP requests, which every release understands.
+import { spawnSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { RedisClient } from '../../src/client/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -245,6 +246,15 @@ export async function writeContent(cluster: ProcessCluster): Promise<readonly st
   const rotated = (await root.send('/admin/api/rotate', rotation, true)) as { key: string }
   await new Caller(cluster, rotated.key).send('/set', { key: 'text', value: 'written with a rotated key' })
   return [operator.key, cluster.rootKey, token, rotated.key, alias, ...(reader === undefined ? [] : [reader.key])]
+}
+
+/** A tenant that an admin has created. Waits up to ten seconds, until the leader has noted who that was. */
+export async function writeAsAdmin(cluster: ProcessCluster, [operator = '']: readonly string[]): Promise<void> {
+  await new Caller(cluster, operator).send('/admin/api/ensure', { key_name: 'by-admin' }, true)
+  const search = ['-rqE', ' created [0-9]{13}', cluster.dataOf('node0', 'log')]
+  await eventually('the log has the note', () => spawnSync('grep', search).status === 0 || undefined, {
+    timeoutMs: 60_000,
+  })
 }
 
 /** Everything that can be read with these tokens. */

@@ -9,7 +9,7 @@ import type { encodePeerMessage } from '../../src/replication/transport/peer-cod
 import { archivedAfter } from '../support/archived-log.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
-import { readContent, writeContent } from './content.ts'
+import { readContent, writeAsAdmin, writeContent } from './content.ts'
 import { executorMessages } from './executor-messages.ts'
 import { sentMessages } from './peer-messages.ts'
 
@@ -18,8 +18,8 @@ interface PeerCodec {
 }
 
 /** Small enough to be truncated after a few writes, but not during writeContent(). */
-const LOG = 'raft: { segmentSize: 64KiB, logEntriesMax: 300, logRetainedEntries: 10 }\n'
-const FILLER_COUNT = 350
+const LOG = 'raft: { segmentSize: 64KiB, logEntriesMax: 450, logRetainedEntries: 10 }\n'
+const FILLER_COUNT = 500
 /** Neither locks nor LevelDB's own messages are data. */
 const NO_DATA = ['LOG', 'LOG.old', 'LOCK', 'lock', 'lock-holder'].map((name) => `--exclude=${name}`)
 
@@ -73,6 +73,7 @@ async function store(name: string, nodeCount: number): Promise<void> {
     archiver = spawn(process.execPath, [...insic, 'archive', archive], { stdio: 'inherit' })
     await archivedAfter(archive, 0)
     const tokens = await writeContent(cluster)
+    await writeAsAdmin(cluster, tokens)
     const record = async (file: string): Promise<void> => {
       await writeFile(path.join(target, file), `${JSON.stringify(await readContent(cluster, tokens), null, 2)}\n`)
     }

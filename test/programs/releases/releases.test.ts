@@ -19,6 +19,7 @@ const RELEASES = [
   { version: '0.4.0', commit: '2eec9a34', changed: { pipe: /^activity slow/, terminal: /^activity slow/ } },
   // It rounded sizes, added headings and asked, which broke the scripts of earlier releases.
   { version: '0.5.0', commit: '42bd35b5', changed: { pipe: /^$/, terminal: /limits|entries|groups|delete KEY/ } },
+  { version: '0.6.0', commit: 'da22d0c1', changed: { pipe: /^$/, terminal: /^$/ } },
 ]
 
 /** KEY is the tenant's API key, and FILE is this file. */
@@ -131,7 +132,7 @@ describe.each(RELEASES)('$version', ({ changed, commit, version }) => {
     // Errors have the line numbers of that file.
     const textOf = (root: string, at: number): string =>
       `${lines.map((line) => (line.startsWith('//') ? '' : `{ ${line.split('// now:').at(at)} }`)).join('\n')}
-      import { InsiClient, type RedisCommand, type RedisReply, type StreamEntries } from '${root}/src/client/index.ts'
+      import { InsiClient, type EnsuredEntity, type RedisCommand, type RedisReply, type StreamEntries } from '${root}/src/client/index.ts'
       declare const insi: InsiClient
       interface User { name: string }`
     await writeFile(path.join(checkout, 'then.ts'), textOf(checkout, 0))
