@@ -74,6 +74,7 @@ config:
       - 0.3.0
       - 0.4.0
       - 0.5.0
+      - 0.6.0
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string

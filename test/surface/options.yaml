@@ -55,6 +55,7 @@ cluster.yaml:
       - 0.3.0
       - 0.4.0
       - 0.5.0
+      - 0.6.0
     default: auto
     spellings:
       - keepFormatsOf
