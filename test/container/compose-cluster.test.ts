@@ -22,8 +22,7 @@ let project: ComposeProject
 const compose = (...words: string[]): Promise<string> => project.compose(...words)
 
 beforeAll(async () => {
-  const failure = buildPrometheus()
-  if (failure !== null) throw new Error(`the image of Prometheus cannot be built: ${failure}`)
+  buildPrometheus()
   project = await composeProject('compose.cluster.yaml', { prometheus: PROMETHEUS }, { INSI_IMAGE: IMAGE })
   await compose('up', '--detach', 'node0', 'node1', 'node2', 'prometheus')
 }, START_TIMEOUT_MS)

@@ -10,23 +10,16 @@ import type { ContainerCluster } from './insi-container.ts'
 export const PROMETHEUS_IMAGE = 'insi-prometheus:test'
 const RULES = path.resolve(import.meta.dirname, '../../charts/insi/files/rules.yaml')
 const DOCKERFILE = await readFile(path.join(import.meta.dirname, 'prometheus.Dockerfile'))
-const BUILD_TIMEOUT_MS = 90_000
+const BUILD_TIMEOUT_MS = 240_000
 const START_TIMEOUT_MS = 30_000
 
-/** Builds the image. Returns null if that succeeds, and the error otherwise. */
-export function buildPrometheus(): string | null {
-  try {
-    execFileSync('docker', ['build', '--network', 'host', '--tag', PROMETHEUS_IMAGE, '-'], {
-      input: DOCKERFILE,
-      stdio: ['pipe', 'pipe', 'pipe'],
-      timeout: BUILD_TIMEOUT_MS,
-      env: { ...process.env, DOCKER_BUILDKIT: '0' },
-    })
-    return null
-  } catch (error) {
-    const { message, stderr } = error as Error & { readonly stderr?: Buffer }
-    return `${message}\n${stderr?.toString().slice(-500) ?? ''}`
-  }
+export function buildPrometheus(): void {
+  execFileSync('docker', ['build', '--network', 'host', '--tag', PROMETHEUS_IMAGE, '-'], {
+    input: DOCKERFILE,
+    stdio: ['pipe', 'pipe', 'pipe'],
+    timeout: BUILD_TIMEOUT_MS,
+    env: { ...process.env, DOCKER_BUILDKIT: '0' },
+  })
 }
 
 /** A Prometheus that scrapes all nodes of a cluster every second and evaluates the chart's rules. */

@@ -7,11 +7,7 @@ import { ContainerCluster, docker, requireImage } from './insi-container.ts'
 import { Prometheus, buildPrometheus } from './prometheus.ts'
 
 requireImage()
-/** Why there is no Prometheus. Null if there is one. */
-const withoutPrometheus = HAS_ALL_CASES ? buildPrometheus() : 'ALL_CASES is not set'
-process.stdout.write(
-  withoutPrometheus === null ? 'testing with Prometheus\n' : `testing without Prometheus: ${withoutPrometheus}\n`,
-)
+if (HAS_ALL_CASES) buildPrometheus()
 
 const TEST_TIMEOUT_MS = 150_000
 /** Errors that are allowed during a clean shutdown: the request changed nothing, or the connection was closed. */
@@ -161,6 +157,6 @@ async function scrapes(): Promise<void> {
   }
 }
 
-if (withoutPrometheus === null) {
+if (HAS_ALL_CASES) {
   test('a Prometheus can scrape every node, and its rules are valid and no alert fires', scrapes, TEST_TIMEOUT_MS)
 }

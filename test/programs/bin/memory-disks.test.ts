@@ -1,5 +1,5 @@
 // The disks that `fwit-t --chaos` fills. Only the nodes see them, so they never fill a real disk.
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -17,14 +17,17 @@ beforeEach(async () => {
 })
 afterEach(() => rm(directory, { recursive: true, force: true }))
 
-test('a full disk affects only its own node, has space again afterward, and leaves nothing behind', async () => {
-  const mayMount = await execute('unshare', ['--user', '--map-root-user', '--mount', 'true']).then(
-    () => true,
-    () => false,
-  )
-  const disks = await MemoryDisks.create(directory, ['node0', 'node1'])
-  expect(disks !== null).toBe(mayMount)
-  if (disks === null) return
+if (spawnSync('unshare', ['--user', '--map-root-user', '--mount', 'true']).status === 0) {
+  test('a full disk affects only its own node, has space again afterward, and leaves nothing behind', fillsOneDisk)
+} else {
+  process.stderr.write('Left out: filling a disk in memory-disks.test.ts, which needs user namespaces.\n')
+  test('without user namespaces, there are no disks', async () => {
+    expect(await MemoryDisks.create(directory, ['node0'])).toBeNull()
+  })
+}
+
+async function fillsOneDisk(): Promise<void> {
+  const disks = must(await MemoryDisks.create(directory, ['node0', 'node1']), 'the disks')
   const write = async (nodeId: string): Promise<string> => {
     const [program = '', ...words] = disks.command
     const script = 'head -c "$0" /dev/zero > "$1"'
@@ -48,4 +51,4 @@ test('a full disk affects only its own node, has space again afterward, and leav
       () => true,
     ),
   )
-})
+}
