@@ -8,6 +8,7 @@ import { SECRET } from '../../support/nodes/http-node.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 import { INSIC, PROGRAM_ENVIRONMENT, ROOT } from '../../support/programs.ts'
 import { sourceOf } from '../../support/released-source.ts'
+import { HAS_ALL_CASES } from '../../support/run-count.ts'
 import { openTerminal } from '../../support/terminal.ts'
 import { run } from '../../unit/cli/run.ts'
 
@@ -127,7 +128,7 @@ describe.each(RELEASES)('$version', ({ changed, commit, version }) => {
   beforeAll(async () => void (checkout = await sourceOf(commit)))
   afterAll(() => rm(checkout, { recursive: true }))
 
-  test('programs compile with their release, and with this one', async () => {
+  test('its programs still compile', async () => {
     const lines = (await readFile(path.join(import.meta.dirname, `${version}.txt`), 'utf8')).split('\n')
     // Errors have the line numbers of that file.
     const textOf = (root: string, at: number): string =>
@@ -137,7 +138,8 @@ describe.each(RELEASES)('$version', ({ changed, commit, version }) => {
       interface User { name: string }`
     await writeFile(path.join(checkout, 'then.ts'), textOf(checkout, 0))
     await writeFile(path.join(checkout, 'now.ts'), textOf(ROOT, -1))
-    expectToCompile(checkout, 'then.ts', 'now.ts')
+    // A release does not change, so only a new line can fail with it.
+    expectToCompile(checkout, 'now.ts', ...(HAS_ALL_CASES ? ['then.ts'] : []))
   })
 
   test('without a terminal, insic prints the same, except for new columns at the end', async () => {
