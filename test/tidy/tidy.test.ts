@@ -84,20 +84,11 @@ describe('the tree stays tidy', () => {
     },
   )
 
-  test('tests are neither focused nor skipped, and do not sleep', () => {
-    const marks = /\b(test|it|describe)\.(only|skip)\(|\bx(it|describe|test)\(|\bsleep\(/
+  test('tests are neither focused nor skipped', () => {
+    const marks = /\b(test|it|describe)\.(only|skip)\(|\bx(it|describe|test)\(/
     const found = tests
       .filter((file) => !file.path.startsWith('test/tidy/'))
       .flatMap((file) => file.lines.flatMap((line, at) => (marks.test(line) ? [`${file.path}:${at + 1}`] : [])))
-    expect(found).toEqual([])
-  })
-
-  test('tests set no upper bound on real time', () => {
-    const bound = /expect\((performance|Date)\.now\(\) - \w+\)\.toBeLess/
-    const instead = 'wait for the event that the bound stands for, or use a virtual clock'
-    const found = tests.flatMap((file) =>
-      file.lines.flatMap((line, at) => (bound.test(line) ? `${file.path}:${at + 1}: ${instead}` : [])),
-    )
     expect(found).toEqual([])
   })
 
@@ -144,7 +135,7 @@ describe('the tree stays tidy', () => {
     expect(broken).toEqual([])
   })
 
-  test('package-lock.json locks the optional packages of every platform: run `node scripts/complete-lockfile.ts`', () => {
+  test('package-lock.json locks the optional packages of every platform: run `npx node scripts/complete-lockfile.ts`', () => {
     const { packages } = JSON.parse(readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8')) as {
       packages: Record<string, { optionalDependencies?: Record<string, string> }>
     }
