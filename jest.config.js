@@ -14,6 +14,9 @@ export function needsHistory(file) {
   return [`!**/${file}`]
 }
 
+/** The slower suites name each file. */
+const isBrief = !process.argv.some((word) => /^--(config|verbose)/.test(word))
+
 export default {
   testMatch: ['<rootDir>/test/{chart,conformance,http,raft,redis,sim,surface,tidy,unit}/**/*.test.ts'],
   // These belong to `npm run test:long`.
@@ -21,6 +24,10 @@ export default {
   runtime: '<rootDir>/test/support/plain-modules.js',
   testEnvironment: '<rootDir>/test/support/plain-modules.js',
   setupFilesAfterEnv: ['<rootDir>/test/support/before-tests.js'],
+  reporters: [
+    ...(isBrief ? ['<rootDir>/test/support/progress-reporter.js', 'summary'] : ['default']),
+    '<rootDir>/test/support/passed-files-reporter.js',
+  ],
   transform: {},
   coverageProvider: 'v8',
   collectCoverageFrom: ['src/**/*.{ts,tsx}'],

@@ -27,5 +27,5 @@ export default {
   ...base,
   rootDir: '../..',
   testMatch: SUITES[suite].map((file) => `<rootDir>/test/kube/${file}`),
-  reporters: ['default', '<rootDir>/test/kube/measurements-reporter.js'],
+  reporters: [...base.reporters, '<rootDir>/test/kube/measurements-reporter.js'],
 }

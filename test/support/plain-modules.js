@@ -3,6 +3,7 @@
 import { Session } from 'node:inspector/promises'
 import { createRequire } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { timeFile } from './file-times.ts'
 import { forgetEndedNodes, outputOfNodes } from './nodes/node-output.ts'
 
 const require = createRequire(import.meta.url)
@@ -26,13 +27,22 @@ export default class PlainModules {
   // Jest sets some globals here that only a sandbox needs.
   global = {}
   #coverage = []
+  #testPath
+  #stopTiming
+
+  constructor(_config, { testPath }) {
+    this.#testPath = testPath
+  }
 
   /** Undoes what Jest does to the stack traces of all errors. Plain modules need no source maps, and tests create many errors. */
   setup() {
     Error.prepareStackTrace = undefined
     Error.stackTraceLimit = 10
+    this.#stopTiming = timeFile(this.#testPath)
   }
-  teardown() {}
+  teardown() {
+    this.#stopTiming?.()
+  }
   getVmContext() {}
 
   /** Adds the nodes' logs to the report of a failed test. */

@@ -1,0 +1,117 @@
+// Runs .ci/run in a small repository, with stand-ins for the tools. Only the step `long` starts the real Jest.
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { text } from 'node:stream/consumers'
+import { ROOT } from '../../support/programs.ts'
+
+/** Notes that a script or test file has run, and runs the commands in the variable ON_NAME. */
+const VISIT = 'echo "$1" >> ../visited; eval "$(printenv "ON_$1")"'
+const NPM = `[ "$1" != run ] || shift
+  [ "$1" = test:long ] || exec visit "$1"
+  shift 2; exec '${process.execPath}' '${ROOT}/node_modules/jest/bin/jest.js' --runInBand "$@"`
+const JEST_CONFIG = `import base from '${ROOT}/jest.config.js'
+  export default { ...base, testMatch: ['**/*.test.js'], setupFilesAfterEnv: [], cache: false, cacheDirectory: '../cache' }`
+const CTRL_C = 'kill -INT 0'
+
+let home: string
+const inCheckout = (file = ''): string => path.join(home, 'checkout', file)
+const environment = () => ({ HOME: home, PATH: `${home}:${process.env['PATH']}` })
+
+function commit(): void {
+  const script = 'git init -q && git add . && git -c user.name=a -c user.email=a@example.org commit -qm change'
+  execFileSync('sh', ['-c', script], { cwd: inCheckout(), env: environment() })
+}
+
+beforeEach(() => {
+  home = mkdtempSync(path.join(tmpdir(), 'insi-ci-'))
+  for (const [name, script] of Object.entries({ visit: VISIT, npm: NPM, docker: 'exit 1' }))
+    writeFileSync(path.join(home, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+  mkdirSync(inCheckout('test'), { recursive: true })
+  for (const file of ['.ci/run', '.gitignore', 'package.json']) cpSync(path.join(ROOT, file), inCheckout(file))
+  symlinkSync(path.join(ROOT, 'test/support'), inCheckout('test/support'))
+  writeFileSync(inCheckout('jest.config.js'), JEST_CONFIG)
+  for (const [at, name] of ['a', 'b', 'c'].entries()) {
+    const code = `test('${name}', () => void process.getBuiltinModule('child_process').execSync('visit ${name}'))`
+    // Jest starts with the largest file.
+    writeFileSync(inCheckout(`${name}.test.js`), code.padEnd(200 - at))
+  }
+  commit()
+})
+afterEach(() => rmSync(home, { recursive: true }))
+
+async function run(line: string, variables: Record<string, string> = {}) {
+  writeFileSync(path.join(home, 'visited'), '')
+  // It gets its own process group, so that CTRL_C reaches nothing else.
+  const child = spawn(inCheckout('.ci/run'), line.split(' '), {
+    detached: true,
+    env: { ...environment(), ...variables },
+  })
+  const [output] = await Promise.all([text(child.stdout), once(child, 'exit')])
+  const rows = output.matchAll(/^(?!total)\w+ +\d+ s +\d+ s {2}(.*)/gm)
+  return {
+    code: child.exitCode,
+    output,
+    visited: readFileSync(path.join(home, 'visited'), 'utf8').trim().replaceAll('\n', ' '),
+    results: Array.from(rows, ([, result]) => result),
+    last: output.split('\n').at(-2),
+  }
+}
+
+test('--all continues after a failure, and after an interruption runs only what has not passed', async () => {
+  const line = '--all lint test long sim'
+  expect(await run(line, { ON_lint: 'false', ON_b: 'false', ON_c: CTRL_C })).toMatchObject({
+    code: 1,
+    visited: 'lint test a b c',
+    results: ['FAILED, see build/ci/lint.log', 'ok', 'interrupted', 'COULD NOT RUN: interrupted'],
+  })
+  expect(await run(line)).toMatchObject({
+    code: 0,
+    visited: 'lint b c sim',
+    results: ['ok', 'remembered', 'ok (1 of 3 files remembered)', 'ok'],
+    last: '6 passed, 0 failed',
+  })
+  expect(await run(line)).toMatchObject({ code: 0, visited: '' })
+})
+
+test('a pass counts only for the same clean tree and the same cases', async () => {
+  const visited = async (variables = {}): Promise<string> => (await run('--all install sim', variables)).visited
+  expect([await visited({ SIM_SEEDS: '1' }), await visited(), await visited()]).toEqual(['ci sim', 'ci sim', 'ci'])
+  writeFileSync(inCheckout('new'), '')
+  expect([await visited(), await visited()]).toEqual(['ci sim', 'ci sim'])
+  commit()
+  expect([await visited(), await visited()]).toEqual(['ci sim', 'ci'])
+})
+
+test('what passes after the tree has changed is not remembered', async () => {
+  await run('--all long sim', { ON_b: 'touch new' })
+  rmSync(inCheckout('new'))
+  expect(await run('--all long sim')).toMatchObject({ visited: 'b c sim' })
+})
+
+test('--all names missing prerequisites first, and fails if anything was left out', async () => {
+  expect(await run('--all lint image sim', { ON_lint: 'echo Left out: a part' })).toMatchObject({
+    code: 1,
+    output: expect.stringMatching(/^image cannot run here. It needs a Docker engine/),
+    results: ['Left out: a part', 'COULD NOT RUN: needs a Docker engine', 'ok'],
+    last: '1 passed, 2 failed',
+  })
+  expect(await run('--all install lint', { ON_ci: 'false' })).toMatchObject({ code: 1, visited: 'ci' })
+})
+
+test('the usual run stops at the first failure, remembers nothing, and keeps the times of files', async () => {
+  await run('--all lint')
+  expect(await run('lint test image long sim', { ON_b: 'false' })).toMatchObject({
+    code: 1,
+    output: expect.stringContaining('FAIL b.test.js\n  ● b'),
+    visited: 'lint test a b c',
+    results: ['ok', 'ok', expect.stringMatching(/^Left out/), 'FAILED, see build/ci/long.log'],
+    last: '4 passed, 2 failed',
+  })
+  expect(readFileSync(inCheckout('build/ci/long.times'), 'utf8')).toMatch(
+    /^( +[\d.]+ s wall +[\d.]+ s processor {2}[abc]\.test\.js\n){3}$/,
+  )
+  expect(await run('--all test')).toMatchObject({ visited: 'test' })
+})
