@@ -44,7 +44,7 @@ describe('the public surface', () => {
     expect(options).toMatchObject({ 'events.allowedOrigins': { type: 'list', default: '[]' } })
   })
 
-  test('is recorded completely: run `node scripts/generate.ts`', () => {
+  test('is recorded completely: run `npm run generate`', () => {
     for (const { current, recorded } of all) expect(recorded).toEqual(extended(recorded, current))
   })
 })

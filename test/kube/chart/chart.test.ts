@@ -203,7 +203,7 @@ describe('the rendered chart', () => {
     })
   })
 
-  test('k8s/insi.yaml matches the rendered chart: run `node scripts/generate-chart-manifests.ts`', () => {
+  test('k8s/insi.yaml matches the rendered chart: run `npx node scripts/generate-chart-manifests.ts`', () => {
     expect(readFileSync(MANIFESTS, 'utf8')).toBe(renderManifests())
   })
 })
