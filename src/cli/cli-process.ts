@@ -33,5 +33,7 @@ export interface CliProcess {
   readonly environment: Environment
   /** Returns a signal that aborts on Ctrl-C or SIGTERM, or when the user presses `key`. Until this is called, they end the process immediately. */
   readonly interruption: (key?: string) => AbortSignal
+  /** Lets the signal that caused the interruption end the process after all, so that a calling script stops, too. */
+  readonly endBySignal?: (() => void) | undefined
   readonly clock?: Clock
 }

@@ -95,7 +95,7 @@ export const failureText = (name: string): string => `${name.charAt(0).toUpperCa
 
 export type Run = (context: CommandContext) => Promise<void>
 
-export interface CommandContext extends Pick<CliProcess, 'input' | 'environment' | 'interruption'> {
+export interface CommandContext extends Pick<CliProcess, 'input' | 'environment' | 'interruption' | 'endBySignal'> {
   readonly command: CliCommand
   /** The arguments in the order of the table. Missing optional ones are undefined. */
   readonly args: readonly string[]

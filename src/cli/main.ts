@@ -196,6 +196,7 @@ class Call {
       },
       rootKey: async () => connected().rootKey(),
       interruption: this.#process.interruption,
+      endBySignal: this.#process.endBySignal,
     }
   }
 

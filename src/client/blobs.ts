@@ -15,9 +15,10 @@ import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { claimsIn } from './transport/api-key.ts'
 import { Resource } from './transport/http.ts'
-import { chunksOf, streamOf } from './transport/transport.ts'
+import { canRepeat, chunksOf, streamOf } from './transport/transport.ts'
 import type { FileBody, StreamBody, Answer } from './transport/transport.ts'
-import { uploadFile, uploadStream } from './uploads/upload.ts'
+import { blobOf } from './uploads/content-bytes.ts'
+import { RESUMABLE_BYTES_MIN, uploadFile, uploadStream } from './uploads/upload.ts'
 import { FileWatch } from './watch.ts'
 import type { WatchOptions } from './watch.ts'
 
@@ -48,8 +49,8 @@ export interface UploadOptions extends CallOptions, FileHeaders {
   /** The media type. Default: the type of the content, or the one that the server detects. */
   readonly contentType?: string
   /**
-   * The size of a stream in bytes, if you know it. A file that exceeds the quota is then rejected before it is sent.
-   * After that many bytes, a second of silence counts as the end.
+   * The size of a stream in bytes, if you know it. A file that exceeds the quota is then rejected early.
+   * A stream of another size is not stored. After that many bytes, a second of silence counts as the end.
    */
   readonly size?: number
   /** Identifies a large upload, so that a later call can continue it within 15 minutes. Default: a new one. */
@@ -146,9 +147,9 @@ export class Blobs extends Resource {
     return this.http
       .withStreamSlot(() => uploadStream(request, file), options.signal)
       .catch((error: unknown) => {
-        if (error instanceof ClientError || options.signal?.aborted === true || file === content) throw error
-        // A stream that fails has the same code before and during a request.
-        throw new ClientError('OUTCOME_UNKNOWN', `the stream failed: ${messageOf(error)}`, {}, error)
+        const isOwnBody = typeof (content as Partial<StreamBody>).stream === 'function'
+        if (error instanceof ClientError || options.signal?.aborted === true || isOwnBody) throw error
+        throw new ClientError('UPLOAD_INCOMPLETE', `the stream failed: ${messageOf(error)}`, {}, error)
       })
   }
 
@@ -222,12 +223,18 @@ const BINARY = 'application/octet-stream'
 /** All content except text has one of these. */
 const FILE_PROPERTIES = ['byteLength', 'getReader', 'stream', Symbol.asyncIterator]
 
-function bodyOf(content: FileContent, size: number | null = null): FileBody | StreamBody {
-  if (typeof content === 'string' || 'byteLength' in content) return new Blob([content])
+function bodyOf(content: FileContent, givenSize: number | string | null = null): FileBody | StreamBody {
+  if (typeof content === 'string') return new Blob([content])
+  if (content instanceof Blob) return content
+  // JavaScript programs pass on the text of a Content-Length.
+  const size = givenSize === null ? null : Number(givenSize)
   // A stream can be read only once.
   if ('getReader' in content) return { size, isRepeatable: false, stream: () => chunksOf(content) }
   if (Symbol.asyncIterator in content) return { size, isRepeatable: false, stream: () => content }
-  return content
+  if (!('stream' in content)) return blobOf(content)
+  // A node stores a single request at once, so a small file is first read and checked, like a stream.
+  if ('slice' in content && content.size >= RESUMABLE_BYTES_MIN) return content
+  return { size: content.size ?? size, isRepeatable: canRepeat(content), stream: () => content.stream() }
 }
 
 /** A downloaded file. It can be read in several ways, like the Response of fetch(), but only once. */

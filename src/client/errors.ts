@@ -6,11 +6,11 @@ import { programNameOf } from '../contract/route.ts'
 /** Codes that the server never returns. If a write may have reached the server, the code is OUTCOME_UNKNOWN instead. */
 export const CLIENT_ERRORS = {
   UNREACHABLE: 'No endpoint was reached. Nothing was sent.',
-  TIMED_OUT: 'A read got no response in time.',
+  TIMED_OUT: 'A read got no response in time, or the stream of an upload stalled.',
   CONNECTION_LOST: 'A read lost its connection.',
   UNEXPECTED_ANSWER: 'The response is not from Insi.',
   REDIRECT_REFUSED: 'The response was a redirect.',
-  INVALID_ARGUMENT: 'An argument is invalid. Nothing was sent.',
+  INVALID_ARGUMENT: 'An argument is invalid. Nothing was changed.',
   NOT_TEXT: 'The value is not text. Read it with `getBytes`.',
   CLIENT_CLOSED: 'The client was closed.',
   LOCK_LOST: 'A lock was lost.',

@@ -24,6 +24,7 @@ export async function runInsic(words: readonly string[]): Promise<number> {
     isColored: mayColor(environment, process.stdout),
     environment,
     interruption,
+    endBySignal: () => caught && process.kill(process.pid, caught),
   })
 }
 
@@ -35,6 +36,7 @@ function terminal(): Terminal | undefined {
 }
 
 const CTRL_C = '\u0003'
+let caught: NodeJS.Signals | undefined
 
 function interruption(key?: string): AbortSignal {
   const controller = new AbortController()
@@ -45,7 +47,12 @@ function interruption(key?: string): AbortSignal {
     stdin.on('data', (typed) => [key, CTRL_C].some((one) => String(typed).includes(one)) && controller.abort())
     controller.signal.addEventListener('abort', () => stdin.setRawMode(false).destroy())
   }
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => controller.abort())
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.once(signal, () => {
+      caught = signal
+      controller.abort()
+    })
+  }
   respectNohup()
   return controller.signal
 }

@@ -12,14 +12,14 @@ import { mediaTypeOf } from '../../base/media-type.ts'
 import { systemRandom } from '../../base/random.ts'
 import { Blobs } from '../../client/blobs.ts'
 import type { KeysPage } from '../../client/key-pages.ts'
-import type { FileBody, StreamBody } from '../../client/transport/transport.ts'
+import type { FileBody } from '../../client/transport/transport.ts'
 import { BLOBS, BLOB_WATCH_FRAME } from '../../contract/blob-routes.ts'
 import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { pageOf } from '../arguments.ts'
 import { row } from '../columns.ts'
-import { CommandFailure, argument, invalidArgument, succeed } from '../command.ts'
+import { CommandFailure, argument, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
-import { STDIO, fileName, readChunks } from '../file-input.ts'
+import { STDIO, readChunks } from '../file-input.ts'
 import { orRemark } from '../output.ts'
 import { deleteKeys, printGroups, watchKeys, printKeyPage } from './key-values.ts'
 
@@ -35,8 +35,18 @@ export async function upload(context: CommandContext): Promise<void> {
   const found = file === STDIO ? null : await statOf(file)
   // The size of a pipe is not known, and files in /proc pretend to be empty.
   if (found?.isFile() !== true || found.size === 0) {
-    const stream = { ...onceOf(context, file), type }
-    await blobs.set(key, stream, { overwrite, ...headers })
+    const signal = context.interruption()
+    const stream = () =>
+      withProgress(
+        context,
+        readChunks(context, file, 'the file', () => signal),
+      )
+    const piped = { size: null, type, stream }
+    await blobs.set(key, piped, { overwrite, signal, ...headers }).catch((error: unknown) => {
+      if (!signal.aborted) throw error
+      context.endBySignal?.()
+      throw new CommandFailure(['Error: interrupted'])
+    })
     return succeed(context)
   }
   // Running the same command again resumes an interrupted upload, unless the file has changed.
@@ -85,24 +95,11 @@ async function statOf(file: string): Promise<Stats> {
 
 /** The file's content up to its current size. */
 function contentOf(context: CommandContext, file: string, fileBytes: number, startBytes = 0): FileBody {
-  const range = { start: startBytes, end: fileBytes - 1 }
+  const range = { start: startBytes, end: fileBytes - 1, highWaterMark: MIB / 4 }
   return {
     size: fileBytes - startBytes,
     stream: () => withProgress(context, createReadStream(file, range), { fileBytes, startBytes }),
     slice: (start) => contentOf(context, file, fileBytes, startBytes + start),
-  }
-}
-
-/** Can only be read once, so the upload cannot be repeated. */
-function onceOf(context: CommandContext, file: string): StreamBody {
-  let isRead = false
-  return {
-    size: null,
-    async *stream() {
-      if (isRead) throw invalidArgument(`${fileName(file)} cannot be read again. Check whether the blob exists`)
-      isRead = true
-      yield* withProgress(context, readChunks(context, file, 'the file'))
-    },
   }
 }
 

@@ -35,7 +35,8 @@ export const BLOB_COMMANDS = commandsOf('key', {
   'file upload': {
     formerName: 'blob upload',
     summary: 'Upload a file.',
-    details: 'If a large upload is interrupted, run the same command again within 15 minutes to continue it.',
+    details:
+      'If a large upload is interrupted, run the same command again within 15 minutes to continue it. A pipe survives lost connections, but a later command cannot continue it. Ctrl-C and SIGTERM remove its parts.',
     args: [BLOB_KEY, parameter('<file>', 'The local file to upload, or - for stdin.', { content: 'path' })],
     flags: [OVERWRITE, ...HEADERS],
     flagsAround: true,

@@ -65,10 +65,6 @@ export function errorOfAnswer(answer: Answer, asked: AskedFor): ClientError {
   })
 }
 
-/** A node does not name itself in these headers, and proxies must remove its `Keep-Alive`. */
-export const hasPassedProxy = ({ headers }: Answer): boolean =>
-  'server' in headers || 'via' in headers || headers['keep-alive'] === undefined
-
 /** Describes a response that is not from Insi. Of an error page, only the title is left. */
 function foreignMessage({ headers, status, text }: Answer): string {
   const start = text.slice(0, PAGE_CHARS_MAX).trim()

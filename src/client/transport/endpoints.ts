@@ -20,8 +20,6 @@ export const LOCK_RENEWAL = { ...VALUES.cas }
 export class EndpointList {
   /** Whether any endpoint has responded to this client yet. */
   hasResponded = false
-  /** Whether any response looked as if it had passed a proxy. Undefined before the first one. */
-  hasProxy: boolean | undefined
   readonly #slots = new Slots(REQUESTS_MAX)
   /** Uploads can take a long time, so they do not take up the connections of other requests. */
   readonly #uploadSlots = new Slots(UPLOADS_MAX)

@@ -19,7 +19,7 @@ import {
   checked,
 } from '../options.ts'
 import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryListener, RetryPolicy } from '../options.ts'
-import { errorOfAnswer, factsOf, hasPassedProxy, parseSuccess, printableUrl } from './answer.ts'
+import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
 import type { AskedFor } from './answer.ts'
 import { ApiKeySource, authorizationOf } from './api-key.ts'
 import type { Credential } from './api-key.ts'
@@ -33,7 +33,7 @@ import { buildRequest, fieldsOf } from './request.ts'
 import type { RequestFields } from './request.ts'
 import { isNodeSpecific, pauseBeforeRound, retryAdvice, quickRandom } from './retry.ts'
 import type { RetryAdvice } from './retry.ts'
-import { SILENCE_MAX_MS, TransportFailure, afterCatchingUp, endingOnSilence } from './transport.ts'
+import { SILENCE_MAX_MS, TransportFailure, afterCatchingUp, canRepeat, endingOnSilence } from './transport.ts'
 import type { Answer, StreamBody, Transport } from './transport.ts'
 
 const EXPLAIN_HEADER = 'x-insi-explain'
@@ -95,11 +95,6 @@ export class HttpClient {
 
   get apiKey(): ApiKey {
     return this.#options.apiKey
-  }
-
-  /** @internal */
-  get hasProxy(): boolean | undefined {
-    return this.#endpoints.hasProxy
   }
 
   get clock(): Clock {
@@ -243,10 +238,12 @@ export class HttpClient {
     signal?.addEventListener('abort', onAbort)
     void slots
       .take()
+      // From here on, the upload handles the signal, so that it can first remove its parts.
+      .then(() => signal?.removeEventListener('abort', onAbort))
       .then(upload)
       .then(resolve, reject)
       .finally(() => slots.release())
-    return promise.finally(() => signal?.removeEventListener('abort', onAbort))
+    return promise
   }
 
   /** Waits until the rate limit allows requests to `route`, and until a connection is free. */
@@ -436,9 +433,6 @@ export class HttpClient {
         isStream: options.isStream === true,
       })
       this.#endpoints.hasResponded = true
-      // A node that is about to stop sends no Keep-Alive either.
-      if (this.hasProxy === undefined || answer.headers.connection !== 'close')
-        this.#endpoints.hasProxy ||= hasPassedProxy(answer)
       if (this.#apiKey.hasTokens) this.#apiKey.learnServerTime(Date.parse(String(answer.headers.date)) + DATE_STEP_MS)
       const serverTiming = answer.headers['server-timing']
       if (serverTiming !== undefined) onServerTiming?.(String(serverTiming))
@@ -493,7 +487,7 @@ interface Exchanged extends Authorized {
 
 /** A pipe can take any amount of time, and its content cannot be sent again. */
 function canResend(body: string | StreamBody | undefined): boolean {
-  return typeof body !== 'object' || (body.isRepeatable ?? body.size !== null)
+  return typeof body !== 'object' || canRepeat(body)
 }
 
 type RoundOutcome<Value> = { readonly value: Value } | { readonly error: ClientError; readonly advice: RetryAdvice }

@@ -9,6 +9,8 @@ export interface StreamBody {
   stream(): AsyncIterable<Uint8Array>
 }
 
+export const canRepeat = ({ isRepeatable, size }: StreamBody): boolean => isRepeatable ?? typeof size === 'number'
+
 /** A file to send. Every Blob qualifies. */
 export interface FileBody extends StreamBody {
   readonly size: number

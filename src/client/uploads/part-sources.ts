@@ -1,7 +1,9 @@
 // Cuts files and streams into the parts of an upload.
 import type { Clock } from '../../base/clock.ts'
 import { ClientError } from '../errors.ts'
+import { canRepeat } from '../transport/transport.ts'
 import type { FileBody, StreamBody } from '../transport/transport.ts'
+import { bytesIn } from './content-bytes.ts'
 
 interface Part {
   readonly offset: number
@@ -23,8 +25,11 @@ export function partsOfFile(file: FileBody): PartSource {
     size,
     partAt(offset, bytesMax) {
       const slice = file.slice(offset, Math.min(size, offset + bytesMax))
-      const shortened = { size: bytesMax, stream: () => rangeOf(slice.stream(), 0, bytesMax) }
-      return { offset, size, content: slice.size > bytesMax ? shortened : slice }
+      if (slice instanceof Blob) return { offset, size, content: slice }
+      async function* stream(): AsyncGenerator<Uint8Array> {
+        for await (const chunk of rangeOf(bytesIn(slice.stream()), 0, bytesMax)) yield chunk.slice()
+      }
+      return { offset, size, content: { size: Math.min(slice.size, bytesMax), stream } }
     },
   }
 }
@@ -43,11 +48,12 @@ async function* rangeOf(
 }
 
 const changed = (size: number, readBytes: number): Error =>
-  new Error(
+  new ClientError(
+    'INVALID_ARGUMENT',
     `The file changed while it was being sent: it has ${readBytes < size ? `only ${readBytes}` : `more than ${size}`} bytes`,
   )
 
-type Reader = AsyncIterator<Uint8Array | string>
+type Reader = AsyncIterator<Uint8Array>
 
 const END_WAIT_MS_MAX = 1_000
 
@@ -58,37 +64,11 @@ function nextOrEnd(reader: Reader, clock: Clock): ReturnType<Reader['next']> {
   return Promise.race([reader.next(), promise]).finally(() => timer.cancel())
 }
 
-/** Does not wait, because a read may still be in progress. */
-function release(reader: Reader | undefined): void {
-  Promise.resolve(reader?.return?.()).catch(() => {})
-}
-
-/** A node stores a file as soon as it has `size` bytes, so the last chunk has to wait for the end of the stream. */
-async function* exactly(reader: Reader, size: number, clock: Clock): AsyncGenerator<Uint8Array> {
-  let last: Uint8Array | undefined
-  let readBytes = 0
-  try {
-    while (readBytes <= size) {
-      const next = await (readBytes === size ? nextOrEnd(reader, clock) : reader.next())
-      if (next.done === true) break
-      const chunk = typeof next.value === 'string' ? new TextEncoder().encode(next.value) : next.value
-      readBytes += chunk.length
-      if (readBytes < size) yield chunk
-      else last ??= new Uint8Array(chunk)
-    }
-  } finally {
-    release(reader)
-  }
-  if (readBytes !== size) throw changed(size, readBytes)
-  if (last !== undefined) yield last
-}
-
 const STREAM_PART_BYTES_MAX = 8 * 1024 * 1024
 /** A slow stream has smaller parts, because nodes remove idle uploads. */
 const GATHERING_MS_MAX = 10_000
-
-const readTwice = (): Error =>
-  new ClientError('INVALID_ARGUMENT', 'the stream cannot be read again. Check whether the file exists')
+/** Chunks are copied into blocks of up to this size, which are faster to send. */
+const BLOCK_BYTES_MAX = 1024 * 1024
 
 /** Keeps the bytes of a stream until a node has them, so that they can be sent again. */
 export class StreamParts implements PartSource {
@@ -97,8 +77,10 @@ export class StreamParts implements PartSource {
   readonly #clock: Clock
   readonly #limits: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined }
   #reader: Reader | undefined
-  #chunks: Uint8Array[] = []
-  /** Where the chunks are in the stream. */
+  #blocks: Uint8Array[] = []
+  /** The unused end of the last block. */
+  #room = new Uint8Array()
+  /** Where the blocks are in the stream. */
   #start = 0
   #end = 0
   #hasEnded = false
@@ -119,26 +101,22 @@ export class StreamParts implements PartSource {
     this.#lateMs = clock.monotonicMs() + GATHERING_MS_MAX
   }
 
-  get isRepeatable(): boolean {
-    return this.#body.isRepeatable ?? this.#body.size !== null
-  }
-
   async partAt(wantedOffset: number, bytesMax: number): Promise<Part> {
-    if (wantedOffset < this.#start && this.isRepeatable) this.close()
+    if (wantedOffset < this.#start && canRepeat(this.#body)) this.close()
     const offset = Math.max(wantedOffset, this.#start)
     const wantedEnd = offset + Math.min(bytesMax, STREAM_PART_BYTES_MAX)
-    const reader = (this.#reader ??= this.#body.stream()[Symbol.asyncIterator]())
+    const reader = (this.#reader ??= bytesIn(this.#body.stream()))
     const readTo = (end: number): Promise<void> =>
       (this.#reading = this.#reading.then(() => this.#gather(reader, offset, end)))
     await this.#inTime(() => readTo(wantedEnd))
     this.#lateMs = this.#clock.monotonicMs() + GATHERING_MS_MAX
     // The last byte completes the file, so it has to wait for the end of the stream.
     const end = Math.min(wantedEnd, this.#hasEnded ? this.#end : this.#end - 1)
-    const [chunks, start] = [[...this.#chunks], this.#start]
+    const [blocks, start] = [[...this.#blocks], this.#start]
     /** Reads the next part while this one is sent. */
     async function* stream(): AsyncGenerator<Uint8Array> {
       let aheadEnd = end
-      for await (const chunk of rangeOf(chunks, offset - start, end - start)) {
+      for await (const chunk of rangeOf(blocks, offset - start, end - start)) {
         yield chunk
         aheadEnd += chunk.length
         readTo(aheadEnd).catch(() => {})
@@ -147,33 +125,13 @@ export class StreamParts implements PartSource {
     return { offset, content: { size: end - offset, stream }, size: this.size ?? this.#end }
   }
 
-  /** The whole stream for a single request. Call this after partAt(0), and only if no part has been sent. */
-  whole(): StreamBody {
-    const [body, chunks, reader] = [this.#body, this.#chunks, this.#reader as AsyncIterator<Uint8Array>]
-    const [clock, isRepeatable] = [this.#clock, this.isRepeatable]
-    let isUsed = false
-    async function* stream(): AsyncGenerator<Uint8Array> {
-      const all = isUsed ? again() : first()
-      yield* body.size === null ? all : exactly(all[Symbol.asyncIterator](), body.size, clock)
-    }
-    async function* first(): AsyncGenerator<Uint8Array> {
-      yield* chunks
-      if (isUsed) throw readTwice()
-      isUsed = true
-      yield* { [Symbol.asyncIterator]: () => reader }
-    }
-    function again(): AsyncIterable<Uint8Array> {
-      if (!isRepeatable) throw readTwice()
-      return body.stream()
-    }
-    return { size: this.#body.size, isRepeatable, stream }
-  }
-
   close(): void {
-    if (!this.#hasEnded) release(this.#reader)
+    // Does not wait, because a read may still be in progress.
+    this.#reader?.return?.().catch(() => {})
     this.#reader = undefined
     this.#reading = Promise.resolve()
-    this.#chunks = []
+    this.#blocks = []
+    this.#room = new Uint8Array()
     this.#start = this.#end = 0
     this.#hasEnded = false
   }
@@ -189,25 +147,29 @@ export class StreamParts implements PartSource {
       if (next.done === true) {
         this.#hasEnded = true
         this.size ??= this.#end
-      } else {
-        // The stream may use its buffer again.
-        const chunk = typeof next.value === 'string' ? new TextEncoder().encode(next.value) : new Uint8Array(next.value)
-        this.#chunks.push(chunk)
-        this.#end += chunk.length
-      }
+      } else this.#keep(next.value)
       if (this.size !== null && (this.#hasEnded ? this.#end !== this.size : this.#end > this.size))
         throw changed(this.size, this.#end)
     }
   }
 
-  #dropBefore(offset: number): void {
-    let count = 0
-    for (const { length } of this.#chunks) {
-      if (this.#start + length > offset) break
-      this.#start += length
-      count += 1
+  #keep(chunk: Uint8Array): void {
+    for (let at = 0; at < chunk.length;) {
+      if (this.#room.length === 0) {
+        this.#room = new Uint8Array(Math.min(BLOCK_BYTES_MAX, this.#end + chunk.length))
+        this.#blocks.push(this.#room)
+      }
+      const piece = chunk.subarray(at, at + this.#room.length)
+      this.#room.set(piece)
+      this.#room = this.#room.subarray(piece.length)
+      at += piece.length
     }
-    if (count > 0) this.#chunks.splice(0, count)
+    this.#end += chunk.length
+  }
+
+  #dropBefore(offset: number): void {
+    while (this.#start + (this.#blocks[0]?.length ?? Infinity) <= Math.min(offset, this.#end))
+      this.#start += this.#blocks.shift()?.length ?? 0
   }
 
   /** A stream can stay silent forever. */
@@ -217,7 +179,7 @@ export class StreamParts implements PartSource {
     const { promise, reject } = Promise.withResolvers<void>()
     const onAbort = (): void => reject(signal?.reason)
     const onTimeout = (): void =>
-      reject(new ClientError('OUTCOME_UNKNOWN', `the stream did not continue within ${timeoutMs} ms`))
+      reject(new ClientError('TIMED_OUT', `the stream did not continue within ${timeoutMs} ms`))
     const timer = this.#clock.after(timeoutMs, onTimeout)
     signal?.addEventListener('abort', onAbort)
     try {

@@ -1,20 +1,20 @@
 // Sends a file in as few requests as the network and the proxies allow.
 import { delay } from '../../base/clock.ts'
 import { BLOBS } from '../../contract/blob-routes.ts'
-import { PING } from '../../contract/entity-routes.ts'
 import type { InputOf } from '../../contract/route.ts'
 import { ClientError, isTooLargeForProxy } from '../errors.ts'
 import { BLOB_TIMEOUT_MS_DEFAULT } from '../options.ts'
 import type { CallOptions } from '../options.ts'
 import type { HttpClient } from '../transport/http.ts'
 import { newIdempotencyKey } from '../transport/idempotency-key.ts'
+import { TransportFailure } from '../transport/transport.ts'
 import type { FileBody, StreamBody } from '../transport/transport.ts'
 import { StreamParts, partsOfFile } from './part-sources.ts'
 import type { PartSource } from './part-sources.ts'
 
 const KIB = 1024
 /** Smaller files are sent in one request, which must arrive within two minutes, even on a slow connection. */
-const RESUMABLE_BYTES_MIN = 1024 * KIB
+export const RESUMABLE_BYTES_MIN = 1024 * KIB
 /** If nothing of a part arrives, the next smaller size is tried. The second one is the default limit of nginx. */
 const PART_SIZES_BYTES = [8192 * KIB, 1024 * KIB, 256 * KIB, 64 * KIB]
 /** Browsers hide a refusal from another origin, so it looks like a short outage. After this many parts, larger ones are tried again. */
@@ -24,6 +24,9 @@ const ATTEMPTS_WITHOUT_PROGRESS_MAX = 8
 const PROGRESS_STEPS = 20
 const PROGRESS_BYTES_MIN = 256 * KIB
 const CANCEL_MS_MAX = 2_000
+/** An upload that has begun waits this long for these errors to pass, because a stream cannot start again. */
+const PATIENCE_MS = 60_000
+const PASSING_CODES: readonly string[] = ['RATE_LIMITED', 'NO_LEADER', 'READ_TIMEOUT', 'OVERLOADED']
 /** How proxies end a request that is too slow or too large. */
 const PROXY_LIMIT_STATUSES: readonly (number | undefined)[] = [408, 413, 499]
 
@@ -46,7 +49,8 @@ export async function uploadFile(
   const revision = file.size < RESUMABLE_BYTES_MIN ? await sendWhole(upload, file) : undefined
   const id = ownId ?? newIdempotencyKey(upload.http.clock.nowMs())
   try {
-    return revision ?? (await sendParts(upload, id, partsOfFile(file), onProgress))
+    if (revision !== undefined) return revision
+    return await sendParts(upload, id, partsOfFile(file), await askOffset(upload, id, file.size), onProgress)
   } catch (error) {
     if (ownId === undefined) void cancel(upload, id)
     throw error
@@ -63,15 +67,10 @@ export async function uploadStream(upload: Upload, body: StreamBody): Promise<nu
   let id: string | undefined
   try {
     const { content, size } = await source.partAt(0, RESUMABLE_BYTES_MIN - 1)
-    const { isRepeatable } = source
-    const revision = content.size === size ? await sendWhole(upload, { ...content, isRepeatable }) : undefined
+    const revision = content.size === size ? await sendWhole(upload, content) : undefined
     if (revision !== undefined) return revision
-    if (http.hasProxy === undefined) await http.ask(PING, {}, options)
-    // Without a proxy, a single request is faster. A browser would first read the whole stream.
-    if (http.hasProxy === false && !('location' in globalThis) && content.size < size)
-      return (await http.ask(BLOBS.set, upload.fields, requestOf(upload, source.whole()))).revision
     id = newIdempotencyKey(http.clock.nowMs())
-    return await sendParts(upload, id, source)
+    return await sendParts(upload, id, source, 0)
   } catch (error) {
     if (id !== undefined) await cancel(upload, id)
     throw error
@@ -87,36 +86,50 @@ const requestOf = ({ contentType, options }: Upload, content: StreamBody) => ({
   content,
 })
 
-/** Undefined if the request is too large for a proxy. */
+/** Undefined if the request is too large for a proxy, or too slow for its idempotency key. */
 async function sendWhole(upload: Upload, content: StreamBody): Promise<number | undefined> {
   try {
     return (await upload.http.ask(BLOBS.set, upload.fields, requestOf(upload, content))).revision
   } catch (error) {
-    if (isTooLargeForProxy(error)) return undefined
+    if (isTooLargeForProxy(error) || (error instanceof ClientError && error.code === 'IDEMPOTENCY_KEY_EXPIRED'))
+      return undefined
     throw error
   }
 }
 
-async function sendParts(upload: Upload, id: string, source: PartSource, onProgress?: OnProgress): Promise<number> {
+/** Rejects if a file of this size could not be stored. */
+async function askOffset(
+  { fields: { key, overwrite }, http, options }: Upload,
+  upload: string,
+  size: number,
+): Promise<number> {
+  return (await http.ask(BLOBS.received, { key, overwrite, upload, size }, options)).receivedBytes
+}
+
+async function sendParts(
+  upload: Upload,
+  id: string,
+  source: PartSource,
+  firstOffset: number,
+  onProgress?: OnProgress,
+): Promise<number> {
   const { fields, http, options } = upload
   const target = { key: fields.key, overwrite: fields.overwrite, upload: id }
-  const askOffset = async (): Promise<number> =>
-    (await http.ask(BLOBS.received, { ...target, size: source.size ?? undefined }, options)).receivedBytes
   let bytesMax = onProgress ? Math.max(PROGRESS_BYTES_MIN, Math.ceil((source.size ?? 0) / PROGRESS_STEPS)) : Infinity
   let partBytes = bytesMax
-  let offset = await askOffset()
+  let offset = firstOffset
   let [farthestOffset, failedCount] = [offset, 0]
   onProgress?.(offset)
   for (let count = 1; offset !== source.size; count++) {
     const { content, ...place } = await source.partAt(offset, partBytes)
     let failure: ClientError | undefined
+    const append = () => http.ask(BLOBS.append, { ...fields, ...target, ...place }, requestOf(upload, content))
     try {
-      offset = (await http.ask(BLOBS.append, { ...fields, ...target, ...place }, requestOf(upload, content)))
-        .receivedBytes
+      offset = (await (farthestOffset === 0 ? append() : patiently(upload, append))).receivedBytes
     } catch (error) {
       if (!isInterruption(error)) throw error
       failure = error
-      offset = await askOffset()
+      offset = await patiently(upload, () => askOffset(upload, id, place.size))
     }
     if (offset > farthestOffset) [farthestOffset, failedCount] = [offset, 0]
     if (offset > place.offset) {
@@ -132,9 +145,35 @@ async function sendParts(upload: Upload, id: string, source: PartSource, onProgr
       bytesMax = smaller
     } else if (++failedCount < ATTEMPTS_WITHOUT_PROGRESS_MAX)
       await delay(http.clock, http.pauseMs(failedCount, undefined), options.signal)
-    else throw failure ?? new ClientError('UPLOAD_EXPIRED', 'the earlier parts of the file were lost. Upload it again')
+    else throw notStored(failure)
   }
-  return (await http.ask(BLOBS.commit, target, options)).revision
+  return (await patiently(upload, () => http.ask(BLOBS.commit, target, options))).revision
+}
+
+async function patiently<Output>(
+  { http, options }: Pick<Upload, 'http' | 'options'>,
+  ask: () => Promise<Output>,
+): Promise<Output> {
+  const deadlineMs = http.clock.monotonicMs() + PATIENCE_MS
+  for (let round = 1; ; round++) {
+    try {
+      return await ask()
+    } catch (error) {
+      if (!(error instanceof ClientError && PASSING_CODES.includes(error.code))) throw error
+      const pauseMs = http.pauseMs(round, error.facts.retryAfterMs)
+      if (http.clock.monotonicMs() + pauseMs >= deadlineMs) throw error
+      await delay(http.clock, pauseMs, options.signal)
+    }
+  }
+}
+
+/** Whatever has become of a part, only the commit changes the file. */
+function notStored(failure: ClientError | undefined): ClientError {
+  if (failure === undefined)
+    return new ClientError('UPLOAD_EXPIRED', 'the earlier parts of the file were lost. Upload it again')
+  if (failure.code !== 'OUTCOME_UNKNOWN') return failure
+  const { message } = failure.cause instanceof TransportFailure ? failure.cause : failure
+  return new ClientError('UPLOAD_INCOMPLETE', `the file was not stored: ${message}`, failure.facts, failure)
 }
 
 const isInterruption = (error: unknown): error is ClientError =>
@@ -144,5 +183,6 @@ const isInterruption = (error: unknown): error is ClientError =>
 
 /** Until an unfinished upload expires, it counts toward the quota. */
 async function cancel({ fields: { key }, http }: Upload, upload: string): Promise<void> {
-  await http.ask(BLOBS.cancel, { key, upload }, { signal: AbortSignal.timeout(CANCEL_MS_MAX) }).catch(() => {})
+  const options = { signal: AbortSignal.timeout(CANCEL_MS_MAX) }
+  await patiently({ http, options }, () => http.ask(BLOBS.cancel, { key, upload }, options)).catch(() => {})
 }

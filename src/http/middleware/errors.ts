@@ -51,7 +51,7 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
       : endpoint?.route.commands === true
         ? { error: explained(message) }
         : {}
-    const hint = explained(error instanceof HintedError ? error.hint : hintOf(code, ctx, config.nodes[nodeId]))
+    const hint = explained(error instanceof HintedError ? error.hint : hintOf(code, ctx, config.nodes[nodeId], details))
     sendError(ctx, status, errorBody(code, message, requestId, { hint, ...more }), headers)
   }
 }

@@ -1,4 +1,5 @@
-// Fits the hint of an error to the request: says what is wrong with its API key, or which port has its route.
+// Fits the hint of an error to the request: says what is wrong with its API key, what takes up its quota, or which port has its route.
+import type { ErrorDetails } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
 import { ERRORS } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
@@ -11,7 +12,15 @@ import { presentedTextOf } from './authenticate.ts'
 /** What is sent if a variable is not set, or if an example is copied unchanged. */
 const PLACEHOLDER = /^(?:undefined|null|none|nil|(?:your_|insi_)?(?:api_)?(?:key|token)|insi_\.\.\.|\$\{?\w+\}?|<.*>)$/i
 
-export function hintOf(code: ErrorCode, ctx: RequestContext, node: Config['nodes'][string] | undefined): string {
+export function hintOf(
+  code: ErrorCode,
+  ctx: RequestContext,
+  node: Config['nodes'][string] | undefined,
+  details: ErrorDetails = {},
+): string {
+  if (Number(details['unfinishedBytes']) > 0)
+    return 'List unfinished uploads with `insic file uploads` or blob/uploads. Cancel those that were abandoned, or wait 15 minutes until they expire. Otherwise, ask for a higher limit.'
+  if (code === 'DISK_LIMIT_EXCEEDED' && details['current'] === 0) return 'Store less data, or ask for a higher limit.'
   if (code === 'AUTHENTICATION_FAILED') return keyHint(presentedTextOf(ctx))
   if (code === 'PERMISSION_DENIED' && ctx.state.caller?.role !== undefined) return 'Ask someone who has the root key.'
   if (code === 'NO_LEADER' && OPERATOR_KEY.test(presentedTextOf(ctx)))

@@ -85,7 +85,11 @@ export class ArrivingContent {
     const others = [...this.#deps.arriving].filter((other) => other !== this && other.#entityId === entityId)
     const otherBytes = sumOf(others.map((other) => other.#countedBytes))
     const reason = otherBytes === 0 ? '' : `. Unfinished uploads take ${otherBytes} bytes. Finish or cancel them`
-    throw insiError('DISK_LIMIT_EXCEEDED', `Disk usage limit exceeded${reason}`, { current, limit })
+    throw insiError('DISK_LIMIT_EXCEEDED', `Disk usage limit exceeded${reason}`, {
+      current,
+      limit,
+      unfinishedBytes: otherBytes,
+    })
   }
 
   /** How much is arriving for each key of the entity. Uploads to the same key can only replace its blob once. */

@@ -250,7 +250,10 @@ test('a quota that cannot be met is reported with the first part, and how much u
   await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body: { api_key: small, limits } })
   const send = async (key: string, size: number): Promise<Answer> =>
     call(`append?upload=1&key=${key}&offset=0&size=${size}`, { token: small, body: Buffer.alloc(600) })
-  expect((await send('large', 1_001)).json()).toMatchObject({ message: 'Disk usage limit exceeded' })
+  expect((await send('large', 1_001)).json()).toMatchObject({
+    message: 'Disk usage limit exceeded',
+    hint: expect.stringMatching(/^Store less/),
+  })
   const ask = async (query: string): Promise<unknown> =>
     (await call(`received?upload=1&key=large${query}`, { token: small })).json()
   expect(await ask('&size=1001')).toMatchObject({ error_type: 'DISK_LIMIT_EXCEEDED' })
@@ -261,6 +264,7 @@ test('a quota that cannot be met is reported with the first part, and how much u
   expect(refused.json()).toMatchObject({
     error_type: 'DISK_LIMIT_EXCEEDED',
     message: 'Disk usage limit exceeded. Unfinished uploads take 600 bytes. Finish or cancel them',
+    hint: expect.stringMatching(/^List unfinished uploads/),
   })
   await call('cancel', { token: small, body: { key: 'first' } })
   expect((await send('second', 700)).status).toBe(200)

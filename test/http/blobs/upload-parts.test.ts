@@ -6,7 +6,6 @@ import { connect } from '../../../src/client/client.ts'
 import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
 import { TransportFailure } from '../../../src/client/transport/transport.ts'
 import type { Answer, Exchange } from '../../../src/client/transport/transport.ts'
-import { StreamParts } from '../../../src/client/uploads/part-sources.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 
 const KIB = 1024
@@ -27,23 +26,20 @@ afterAll(() => node.stop())
 /** `intercept` can respond in place of the node. */
 function clientWith(
   intercept: (sizeKib: number, count: number) => Answer | void | Promise<void> = () => {},
-  proxyHeaders: object = { server: 'nginx' },
+  interceptOthers: (route: string | undefined) => Answer | void = () => {},
 ) {
   const real = new FetchTransport(systemClock)
   const sizesKib: number[] = []
   const routes: string[] = []
   const exchange = async (request: Exchange): Promise<Answer> => {
     routes.push(request.url.pathname.replace('/db/api/v1/', ''))
-    if (typeof request.body !== 'object') {
-      const answer = await real.exchange(request)
-      return { ...answer, headers: { ...answer.headers, ...proxyHeaders } }
-    }
+    if (typeof request.body !== 'object') return interceptOthers(routes.at(-1)) ?? real.exchange(request)
     const sizeKib = Math.round(Number(request.body.size) / KIB)
     return (await intercept(sizeKib, sizesKib.push(sizeKib))) ?? real.exchange(request)
   }
   const { blobs } = connect(`http://127.0.0.1:${node.port('public')}`, token, {
     transport: { exchange, close: () => {} },
-    retry: { backoffMinMs: 1, backoffMaxMs: 1 },
+    retry: { backoffMinMs: 1, backoffMaxMs: 1, roundsMax: 1 },
     clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs },
   })
   const stored = async (): Promise<Buffer> => Buffer.concat(await Readable.from((await blobs.get('a')) ?? []).toArray())
@@ -86,10 +82,10 @@ test('a small file is divided, too', async () => {
 
 test.each([
   ['UNEXPECTED_ANSWER', '413 Too Large (from the proxy nginx). Raise its limit for request bodies', refuse, 4],
-  ['OUTCOME_UNKNOWN', expect.stringContaining('Failed to fetch'), hide, 8],
+  ['UPLOAD_INCOMPLETE', 'the file was not stored: Failed to fetch', hide, 8],
   [
-    'OUTCOME_UNKNOWN',
-    '504 Time-out (from a proxy or another program)',
+    'UPLOAD_INCOMPLETE',
+    'the file was not stored: 504 Time-out (from a proxy or another program)',
     () => ({ status: 504, headers: {}, text: '<html><body><h1>504 Time-out</h1>\nMore</body></html>' }),
     8,
   ],
@@ -99,33 +95,74 @@ test.each([
   expect(sizesKib).toHaveLength(count)
 })
 
-test('without a proxy, a stream takes one request', async () => {
-  const { blobs, routes, stored } = clientWith(undefined, {})
-  await blobs.set('a', new Blob([CONTENT]).stream(), { size: CONTENT.length })
-  await blobs.set('a', new Blob([CONTENT, CONTENT, CONTENT, CONTENT, CONTENT]).stream())
-  // blob/received would wait for a node that is frozen.
-  expect(routes).toEqual(['ping', 'blob/set', 'blob/set'])
-  expect(await stored()).toEqual(Buffer.concat(Array(5).fill(CONTENT)))
+test('a stream does not begin with blob/received, which would wait for a node that is frozen', async () => {
+  const { blobs, routes, stored } = clientWith()
+  await blobs.set('a', new Blob(Array(5).fill(CONTENT)).stream())
+  expect(routes).toEqual(['blob/append', 'blob/append', 'blob/commit'])
+  expect((await stored()).equals(Buffer.concat(Array(5).fill(CONTENT)))).toBe(true)
 })
 
-test('a stream in one request does not reach its size if more follows', async () => {
-  const size = 1536 * KIB
-  const source = new StreamParts({ size, stream: slowStream }, systemClock, { timeoutMs: 60_000 })
-  await source.partAt(0, KIB)
-  let sentBytes = 0
-  const send = async (): Promise<void> => {
-    for await (const chunk of source.whole().stream()) sentBytes += chunk.length
+test.each([KIB, CONTENT.length])('a stream of %d bytes survives a lost request', async (size) => {
+  const real = new FetchTransport(systemClock)
+  let count = 0
+  const exchange = async (request: Exchange): Promise<Answer> => {
+    const answer = await real.exchange(request)
+    return typeof request.body === 'object' && ++count === 1 ? hide() : answer
   }
-  await expect(send()).rejects.toThrow('The file changed')
-  expect(sentBytes).toBeLessThan(size)
+  const { blobs } = connect(`http://127.0.0.1:${node.port('public')}`, token, { transport: { exchange, close() {} } })
+  await blobs.set('a', Readable.from([CONTENT.subarray(0, size)]), { overwrite: false })
+  expect((await clientWith().stored()).equals(CONTENT.subarray(0, size))).toBe(true)
+})
+
+const refusalOf = (code: string, status: number): Answer => ({
+  status,
+  headers: { 'retry-after': '0' },
+  text: JSON.stringify({ error_type: code, message: code }),
+})
+
+test('a small stream that is too slow for its idempotency key is sent as a part', async () => {
+  const { blobs, routes, stored } = clientWith((): Answer | void =>
+    routes.at(-1) === 'blob/set' ? refusalOf('IDEMPOTENCY_KEY_EXPIRED', 410) : undefined,
+  )
+  await blobs.set('a', Readable.from(['slow']))
+  expect(String(await stored())).toBe('slow')
 })
 
 test.each([
-  ['a small request', KIB, {}],
-  ['a large request', CONTENT.length, {}],
-  ['parts', CONTENT.length, undefined],
-])('a stream that has reached its size but stays open is stored in %s', async (_name, size, proxyHeaders) => {
-  const { blobs, stored } = clientWith(undefined, proxyHeaders)
+  ['RATE_LIMITED', 429],
+  ['NO_LEADER', 503],
+])('a stream that has begun waits during %s, but not forever', async (code, status) => {
+  const refusal = refusalOf(code, status)
+  const commits = [refusal]
+  const { blobs, stored } = clientWith(
+    (_, count) => (count === 2 ? refusal : undefined),
+    () => commits.pop(),
+  )
+  await blobs.set('a', Readable.from(Array(5).fill(CONTENT)))
+  expect((await stored()).length).toBe(5 * CONTENT.length)
+  const refused = clientWith((_, count) => {
+    skippedMs += 60_000
+    return count > 1 ? refusal : undefined
+  })
+  await expect(refused.blobs.set('a', slowStream())).rejects.toMatchObject({ code })
+})
+
+test('a commit without a response has an unknown outcome', async () => {
+  const { blobs } = clientWith(undefined, (route) => (route === 'blob/commit' ? hide() : undefined))
+  await expect(blobs.set('a', slowStream())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+})
+
+test('an aborted stream has freed its parts when the call ends', async () => {
+  const controller = new AbortController()
+  const { blobs, routes } = clientWith((_, count) => (count === 2 ? controller.abort() : undefined))
+  await expect(blobs.set('a', slowStream(), { signal: controller.signal })).rejects.toMatchObject({
+    name: 'AbortError',
+  })
+  expect([routes.at(-1), await unfinished()]).toEqual(['blob/cancel', { uploads: [] }])
+})
+
+test.each([KIB, CONTENT.length])('a stream that has reached its size of %d but stays open is stored', async (size) => {
+  const { blobs, stored } = clientWith()
   const content = CONTENT.subarray(0, size)
   await blobs.set('a', new ReadableStream({ start: (unread) => unread.enqueue(content) }), { size })
   expect(await stored()).toEqual(content)
@@ -145,7 +182,7 @@ test('a late repeat of a part does not complete a stream that has grown since', 
 test('a slow stream is sent as it arrives, and survives a lost request', async () => {
   const { blobs, sizesKib, stored } = clientWith((_, count) => (count === 2 ? hide() : undefined))
   await blobs.set('a', slowStream())
-  expect([sizesKib[0], await stored()]).toEqual([1024, CONTENT])
+  expect([sizesKib[0], CONTENT.equals(await stored())]).toEqual([1024, true])
 })
 
 test('if the earlier parts are lost, a stream is stored only if it can be read again', async () => {
@@ -160,25 +197,19 @@ test('if the earlier parts are lost, a stream is stored only if it can be read a
 })
 
 test('nothing remains of a stream that fails, stays silent, or has the wrong size', async () => {
-  const { blobs } = clientWith()
+  const { blobs, stored } = clientWith()
+  await blobs.set('a', 'old')
   await expect(
     blobs.set(
       'a',
       slowStream(() => Promise.reject(new Error('broken'))),
     ),
-  ).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', message: expect.stringContaining('broken') })
-  for (const size of [1536 * KIB, CONTENT.length + 1])
-    await expect(blobs.set('a', slowStream(), { size })).rejects.toThrow('The file changed')
-  await expect(blobs.set('a', new ReadableStream(), { timeoutMs: 1 })).rejects.toThrow('did not continue')
-  expect([await blobs.keys(''), await unfinished()]).toEqual([[], { uploads: [] }])
-})
-
-test('a node that begins to close its connections is not taken for a proxy', async () => {
-  const headers = {}
-  const { blobs, routes } = clientWith(undefined, headers)
-  await blobs.get('a')
-  Object.assign(headers, { connection: 'close', 'keep-alive': undefined })
-  await blobs.get('a')
-  await blobs.set('a', Readable.from([CONTENT]))
-  expect(routes.at(-1)).toBe('blob/set')
+  ).rejects.toMatchObject({ code: 'UPLOAD_INCOMPLETE', message: expect.stringContaining('broken') })
+  const changed = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('The file changed') }
+  for (const size of [0, 1536 * KIB, CONTENT.length + 1]) {
+    for (const content of [slowStream(), { size: null, stream: slowStream }])
+      await expect(blobs.set('a', content, { size })).rejects.toMatchObject(changed)
+  }
+  await expect(blobs.set('a', new ReadableStream(), { timeoutMs: 1 })).rejects.toMatchObject({ code: 'TIMED_OUT' })
+  expect([String(await stored()), await unfinished()]).toEqual(['old', { uploads: [] }])
 })

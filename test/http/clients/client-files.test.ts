@@ -1,6 +1,7 @@
 // Files as a page or a server has them, stored and read with the client.
 import { randomBytes } from 'node:crypto'
 import { Readable } from 'node:stream'
+import { runInNewContext } from 'node:vm'
 import { gzipSync } from 'node:zlib'
 import type { ApiKey } from '../../../src/client/options.ts'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -9,7 +10,9 @@ import type { InsiClient } from '../../../src/client/client.ts'
 import { linkTokenOf } from '../../../src/client/keys.ts'
 import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
 import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
+import type { FileBody } from '../../../src/client/transport/transport.ts'
 import { eventually } from '../../support/eventually.ts'
+import { CONTENTS, outcomeOf } from '../../support/examples/file-contents.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 
 let node: HttpNode
@@ -68,13 +71,24 @@ describe.each([
   })
 
   const large = randomBytes(1_200_000)
+  const fileOf = (content: Buffer): FileBody => ({
+    size: content.length,
+    slice: (start) => fileOf(content.subarray(start)),
+    async *stream() {
+      const chunk = new Uint8Array(4_000)
+      for (let at = 0; at < content.length; at += chunk.length) yield chunk.subarray(0, content.copy(chunk, 0, at))
+    },
+  })
   test.each([
     ['bytes', () => large, {}],
+    ['a file that reuses its buffer', () => fileOf(large), {}],
     ['a ReadableStream', () => new Blob([large]).stream(), {}],
     ['a Node.js stream with its size', () => Readable.from([large]), { size: large.length }],
   ])('more than 1 MiB can be stored as %s', async (_kind, contentOf, options) => {
     await client.blobs.set('large', contentOf(), options)
-    expect(Buffer.concat(await Readable.from((await client.blobs.get('large')) ?? []).toArray())).toEqual(large)
+    expect(Buffer.concat(await Readable.from((await client.blobs.get('large')) ?? []).toArray()).equals(large)).toBe(
+      true,
+    )
   })
 
   test('a file that a proxy may compress has its size, and an ETag for a conditional write', async () => {
@@ -125,6 +139,10 @@ describe.each([
     await client.blobs.set('kept', 'old')
     await expect(client.blobs.set('kept', 'new', { overwrite: false })).rejects.toMatchObject({ code: 'BLOB_EXISTS' })
   })
+})
+
+test.each(Object.entries(CONTENTS))('%s is stored exactly, or the old file stays', async (name, [, outcome]) => {
+  expect(await outcomeOf(name, connect(url(), key), runInNewContext)).toBe(outcome)
 })
 
 describe('a link to a file', () => {

@@ -1,10 +1,13 @@
 // insic as a process against a node: values from stdin and files, and back, byte for byte.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import { runInsic } from '../../support/insic-process.ts'
-import { PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
+import { INSIC, PROGRAM_ENVIRONMENT } from '../../support/programs.ts'
 
 /** More than the 128 KiB that Linux allows for one argument, and not text. */
 const BYTES = Buffer.alloc(300_000, Buffer.from([0xff, 0x0a, 0x00, 0x41]))
@@ -53,6 +56,20 @@ test('a blob can be uploaded from stdin, and has the media type of its file', as
     return headers['content-type']
   }
   expect([await typeOf('piped.webp'), await typeOf('photo')]).toEqual(['image/webp', 'image/png'])
+})
+
+test.each(['SIGINT', 'SIGTERM'] as const)('%s removes the parts of a pipe, and keeps the old file', async (signal) => {
+  const call = async (route: string, more = {}): Promise<string> =>
+    (await node.call('public', `/db/api/v1/blob/${route}`, { token, ...more })).text
+  await call(`set?key=${signal}`, { body: 'old' })
+  using child = spawn(process.execPath, [INSIC, 'file', 'upload', signal, '-', '--overwrite'], { env: environment })
+  await new Promise((resolve) => child.stdin.write(Buffer.alloc(9 * 2 ** 20), resolve))
+  await eventually('a part has arrived', async () => (await call('uploads')).includes(signal) || undefined)
+  child.kill(signal)
+  // Ctrl-C also ends the program that writes to the pipe.
+  child.stdin.destroy()
+  expect(await once(child, 'exit')).toEqual([null, signal])
+  expect([await call('uploads'), await call(`get?key=${signal}`)]).toEqual(['{"uploads":[]}\n', 'old'])
 })
 
 test('without --file, only a line break follows the value', async () => {

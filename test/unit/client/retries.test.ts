@@ -100,20 +100,10 @@ describe('on one node', () => {
     expect(server.requests).toHaveLength(1)
   })
 
-  test('an upload of unknown size that may have taken effect is not sent again, because it has no idempotency key', async () => {
-    const server = await serve(() => apiError('OUTCOME_UNKNOWN'))
-    const transport = new NodeTransport({ clock: systemClock })
-    const pipe = { size: null, stream: () => new Blob(['{}']).stream() }
-    await expect(clientOf([server.url], { transport }).blobs.set('k', pipe)).rejects.toMatchObject({
-      code: 'OUTCOME_UNKNOWN',
-    })
-    expect(server.requests).toHaveLength(1)
-  })
-
-  test('it is sent again with the same key if its content can be read again', async () => {
+  test.each([true, false])('a small stream is sent again with the same key (repeatable: %s)', async (isRepeatable) => {
     const server = await serve(inTurn(apiError('OUTCOME_UNKNOWN'), empty()))
     const transport = new NodeTransport({ clock: systemClock })
-    const file = { size: null, isRepeatable: true, stream: () => new Blob(['{}']).stream() }
+    const file = { size: null, isRepeatable, stream: () => new Blob(['{}']).stream() }
     await clientOf([server.url], { transport }).blobs.set('k', file)
     const keys = server.requests.map(({ headers }) => headers['idempotency-key'])
     expect(keys).toEqual([expect.stringMatching(UUID_7), keys[0]])
