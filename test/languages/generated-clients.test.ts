@@ -143,6 +143,32 @@ test('no error has moved out of the default response, where programs in Go look 
   expect(before.filter((one) => !now.includes(one))).toEqual([])
 })
 
+test(
+  'in TypeScript, programs for the released types compile, and typos do not',
+  async () => {
+    const program = `import type { components as Now } from './insi.js'
+import type { components as Released } from './released/insi.js'
+type Schemas = Now['schemas']
+type Old = Released['schemas']
+type Narrowed = { [Name in keyof Old]: Old[Name] extends Schemas[Name] ? never : Name }[keyof Old]
+const narrowed: Record<Narrowed, true> = {}
+const page: Schemas['EntryPage'] = { entries: [], next: null, as_of: 0 }
+const count: Schemas['KeyCount'] = { count: 0 }
+declare const failure: Schemas['Error']
+const texts: (string | undefined)[] = [page.warning, count['warning'], failure.error]
+// @ts-expect-error
+page.nxet
+// @ts-expect-error
+failure.mesage`
+    writeFileSync(path.join(directory, 'app.ts'), program)
+    await run(`npm install --prefix . openapi-typescript@7.13 typescript@5
+      npx openapi-typescript released/openapi.json -o released/insi.ts
+      npx openapi-typescript $INSI_URL/openapi.json -o insi.ts`)
+    expect(await run('npx tsc --strict --noEmit app.ts || echo failed')).toBe('')
+  },
+  INSTALLATION_MS_MAX,
+)
+
 describe('in Python', () => {
   beforeAll(async () => {
     await run('python3 -m venv python')

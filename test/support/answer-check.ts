@@ -73,8 +73,6 @@ export function exact(schema: unknown): unknown {
   if ('$ref' in schema) return exact(described().components.schemas[String(schema.$ref).replace(/.*\//, '')])
   const inner = Object.fromEntries(Object.entries(schema).map(([name, one]) => [name, exact(one)]))
   if (!('properties' in inner)) return inner
-  // Each pattern matches a single name.
-  const { patternProperties = {}, properties, ...rest } = inner as Record<string, object>
-  const extras = Object.entries(patternProperties).map(([pattern, one]) => [pattern.slice(1, -1), one] as const)
-  return { additionalProperties: false, ...rest, properties: { ...properties, ...Object.fromEntries(extras) } }
+  const { allOf, properties, ...rest } = inner as { allOf?: [{ allOf: [{ properties: object }] }]; properties: object }
+  return { additionalProperties: false, ...rest, properties: { ...properties, ...allOf?.[0].allOf[0].properties } }
 }

@@ -37,9 +37,12 @@ const INTRODUCTION =
   'Links lead to the manual, which is in the `docs` directory of Insi. Reads also accept their fields as a JSON body with POST. ' +
   '`components.parameters` has further optional headers and query parameters. Errors also have the headers of the `default` response.'
 
-/** Programs in Python read such a member by its key. In `properties`, it would become an attribute instead. */
+/**
+ * An optional member. Programs in Python read it by its key, which fails if it becomes an attribute. Their generator does not look into a
+ * nested `allOf`, but the one for TypeScript does.
+ */
 const extraMember = (name: string, description: string): JsonObject => ({
-  patternProperties: { [`^${name}$`]: { ...TEXT, description } },
+  allOf: [{ allOf: [{ type: 'object', properties: { [name]: { ...TEXT, description } } }] }],
 })
 
 const ERROR: JsonObject = {
