@@ -1,5 +1,6 @@
 // Parses each type of field, or throws an error that says what is expected.
 import { parseAddress } from '../base/address.ts'
+import { HintedError } from '../base/errors.ts'
 import { parseInt64 } from '../base/int64.ts'
 import { isDeeperThan } from '../base/json-values.ts'
 import { LOG_LEVELS } from '../base/log.ts'
@@ -59,7 +60,11 @@ export function prefixText(fields: Fields, name: string): string {
 
 /** A value of at most `bytesMax` bytes: valid text, or base64 if the `encoding` field says so. */
 export function valueField(fields: Fields, name: string, bytesMax: number): Buffer {
-  const text = requiredText(fields, name)
+  const text = fields.get(name)
+  if (typeof text !== 'string') {
+    const { code, message } = invalidField(fields, name, 'must be a string')
+    throw new HintedError(code, message, 'Send a number or JSON as text, such as "21.5" or "[1,2]".')
+  }
   if (!text.isWellFormed()) throw insiError('INVALID_VALUE', `The value of "${name}" contains lone surrogates`)
   const bytes = isBase64(fields) ? decodeBase64(text) : Buffer.from(text, 'utf8')
   if (bytes === undefined) throw insiError('INVALID_VALUE', `The value of "${name}" is not base64`)

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import { LimitError, messageOf } from '../base/errors.ts'
-import type { LimitName } from '../base/errors.ts'
+import type { InsiError, LimitName } from '../base/errors.ts'
 import { hasMoreValues } from '../base/json-values.ts'
 import { memberFinder } from '../base/member-finder.ts'
 import { insiError } from '../contract/errors.ts'
@@ -133,7 +133,7 @@ function decoded<Found>(read: (query: string, name: string) => Found, query: str
   }
 }
 
-export function invalidField(fields: Fields, name: string, reason: string, limit?: LimitName): Error {
+export function invalidField(fields: Fields, name: string, reason: string, limit?: LimitName): InsiError {
   if (fields.source === 'query')
     return new LimitError(limit, 'INVALID_PARAMETER', `Invalid ${name} parameter: ${reason}`)
   return insiError('INVALID_FIELD', `${fields.words.invalid}: "${name}" ${reason}`)

@@ -19,7 +19,7 @@ function startError(command: string, error: NodeJS.ErrnoException): string {
 
 function waitingText(pids: readonly number[]): string {
   const names = pids.length === 0 ? '' : `: ${pids.map(processText).join(', ')}`
-  return `Waiting for background processes${names}. Press Ctrl-C twice to kill them. To leave a service running, start it with nohup COMMAND >FILE &`
+  return `Waiting for background processes${names}. Press Ctrl-C twice to kill them. To leave a service running, start it with setsid COMMAND >FILE 2>&1 &`
 }
 
 export async function lock(context: CommandContext): Promise<void> {

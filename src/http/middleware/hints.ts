@@ -29,6 +29,8 @@ export function hintOf(
   const isTurnedOff = (ctx.state.endpoint?.route.listener ?? 'public') !== 'public'
   if (code !== 'ROUTE_NOT_FOUND' || isTurnedOff) return ERRORS[code].hint
   const path = pathOf(ctx.req.url ?? '')
+  if (path.endsWith('/cache/bump'))
+    return 'The cache has no bump route. Use cache/cas, or the Redis command INCRBY in a cache database.'
   const route = ROUTES.find((one) => one.path === path && !one.name.startsWith('console.'))
   if (route === undefined || node === undefined) return ERRORS[code].hint
   // The private listener also has the routes of the ops listener.

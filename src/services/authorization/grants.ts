@@ -23,7 +23,17 @@ type PatternName = keyof typeof COVERS
 declare const narrowed: unique symbol
 
 /** The rules that apply to one kind of request. A key or topic needs a rule in each of the grants. */
-export type Access = Granted & { readonly [narrowed]: true; readonly isPublishing?: boolean }
+export interface Access {
+  readonly grants: readonly NarrowedGrant[]
+  readonly [narrowed]: true
+  readonly isPublishing?: boolean
+}
+
+interface NarrowedGrant extends Grant {
+  /** The permission and the space that these rules were chosen for, if that has left out others. */
+  readonly permission?: Permission | undefined
+  readonly space?: GrantSpace | undefined
+}
 
 /** For grants that are already narrowed, and for requests that neither read nor write. */
 export const accessOf = (caller: Granted): Access => caller as Access
@@ -36,11 +46,20 @@ export function requireAccess(
   if (caller.grants.length === 0) return accessOf(caller)
   if (needs === null) throw insiError('PERMISSION_DENIED', "This needs the tenant's own API key or an alias")
   if (needs.length === 0 && space === undefined) return accessOf(caller)
-  const grants: Grant[] = []
+  const grants: NarrowedGrant[] = []
   for (const { rules } of caller.grants) {
     // Each permission can come from a different rule.
-    for (const permitted of needs.length === 0 ? [rules] : needs.map((one) => withPermission(rules, one)))
-      grants.push({ rules: space === undefined ? permitted : withSpace(permitted, space), requestsPerSecond: null })
+    for (const permission of needs.length === 0 ? [undefined] : needs) {
+      const permitted = permission === undefined ? rules : withPermission(rules, permission)
+      const named = permitted.length < rules.length ? permission : undefined
+      const found = space === undefined ? permitted : withSpace(permitted, space, named)
+      grants.push({
+        rules: found,
+        requestsPerSecond: null,
+        permission: named,
+        space: found.length < permitted.length ? space : undefined,
+      })
+    }
   }
   return { ...accessOf({ grants }), isPublishing: needs.includes('publish') }
 }
@@ -60,30 +79,31 @@ function withPermission(rules: readonly Rule[], permission: Permission): readonl
   throw insiError('PERMISSION_DENIED', `This API key does not have the permission "${permission}"`)
 }
 
-function withSpace(rules: readonly Rule[], space: GrantSpace): readonly Rule[] {
+function withSpace(rules: readonly Rule[], space: GrantSpace, permission: Permission | undefined): readonly Rule[] {
   const found = rules.filter(({ spaces }) => spaces.includes(space))
   // The database of a stored key depends on its space.
   if (found.length > 0) return found.map((rule) => (rule.db === undefined ? rule : { ...rule, spaces: [space] }))
-  throw refusal('use the spaces', rules, 'spaces')
+  throw refusal('use the spaces', rules, 'spaces', scopeOf({ permission }))
 }
 
 /** For one stored key. Throws PERMISSION_DENIED. */
 export function requireKeys({ grants }: Access, key: Uint8Array): void {
-  for (const { rules } of grants) if (!rules.some((rule) => hasKey(rule, key))) throw keyRefusal(rules)
+  for (const grant of grants) if (!grant.rules.some((rule) => hasKey(rule, key))) throw keyRefusal(grant)
 }
 
 /** For all keys that start with a stored prefix. Throws PERMISSION_DENIED. */
 export function requirePrefix({ grants }: Access, prefix: Uint8Array): void {
-  for (const { rules } of grants) {
-    if (!rules.some((rule) => isInDatabase(rule, prefix) && hasPrefix(rule, nameOf(prefix)))) throw keyRefusal(rules)
+  for (const grant of grants) {
+    if (!grant.rules.some((rule) => isInDatabase(rule, prefix) && hasPrefix(rule, nameOf(prefix))))
+      throw keyRefusal(grant)
   }
 }
 
 /** Lists only have keys that a prefix allows. Throws PERMISSION_DENIED if a database would always look empty. */
 export function requireLists(access: Access, { number }: Database): Access {
-  for (const { rules } of access.grants) {
+  for (const grant of access.grants) {
     const hasList = (rule: Rule): boolean => hasNumber(rule, number) && (!rule.keys || rule.keyPrefixes?.length !== 0)
-    if (!rules.some(hasList)) throw keyRefusal(rules)
+    if (!grant.rules.some(hasList)) throw keyRefusal(grant)
   }
   return access
 }
@@ -161,8 +181,8 @@ export function requireTopic({ grants, isPublishing }: Access, topic: string): v
   // Subscribers would believe that a key has changed. The number of receivers would also reveal which keys are watched.
   if (isPublishing === true && /^__key(space|event)@/.test(latin1OfTopic(topic)))
     throw insiError('PERMISSION_DENIED', 'A restricted API key cannot publish keyspace notifications')
-  for (const { rules } of grants) {
-    if (!rules.some((rule) => hasTopic(rule, topic))) throw topicRefusal(rules)
+  for (const grant of grants) {
+    if (!grant.rules.some((rule) => hasTopic(rule, topic))) throw topicRefusal(grant)
   }
 }
 
@@ -306,33 +326,39 @@ function startsWith(bytes: Uint8Array, prefix: string): boolean {
   return start.equals(bytes.subarray(0, start.length))
 }
 
-function keyRefusal(rules: readonly Rule[]): Error {
-  if (!rules.some(isNarrow)) return refusal('use keys that start with', rules, 'keyPrefixes')
+/** The caller's other rules may allow more, so a refusal says which requests it is about. */
+function scopeOf({ permission, space }: Pick<NarrowedGrant, 'permission' | 'space'>): string {
+  const place = space === undefined ? '' : ` in the space "${space}"`
+  return permission === undefined ? place : `${place} for requests that need the permission "${permission}"`
+}
+
+function keyRefusal({ rules, ...scope }: NarrowedGrant): Error {
+  if (!rules.some(isNarrow)) return refusal('use keys that start with', rules, 'keyPrefixes', scopeOf(scope))
   const allowed = rules.map(({ db, keyPrefixes, keys = [] }) => {
     const named = keys.map((key) => `the key ${JSON.stringify(key)}`)
     const others = keyPrefixes?.map((prefix) => `keys that start with ${JSON.stringify(prefix)}`) ?? ['keys']
     return `${[...named, ...others].join(' or ') || 'no keys'}${db === undefined ? '' : ` in database ${db}`}`
   })
-  return insiError('PERMISSION_DENIED', `This token can only use ${allowed.join(', or ')}`)
+  return insiError('PERMISSION_DENIED', `This token can only use ${allowed.join(', or ')}${scopeOf(scope)}`)
 }
 
-function topicRefusal(rules: readonly Rule[]): Error {
+function topicRefusal({ rules, ...scope }: NarrowedGrant): Error {
   const names = rules.flatMap(({ topicNames = [] }) => topicNames)
-  if (names.length === 0) return refusal('use the topics', rules, 'topics')
+  if (names.length === 0) return refusal('use the topics', rules, 'topics', scopeOf(scope))
   const allowed = [
     ...names.filter((name) => !isPattern(name)).map((name) => `the exact topic ${JSON.stringify(name)}`),
     ...rules.flatMap(({ topics }) => topics ?? []).map((pattern) => `the topics ${JSON.stringify(pattern)}`),
   ]
   const sentences = [
-    allowed.length === 0 ? 'This token cannot use any topic' : `This token can only use ${allowed.join(' or ')}`,
+    `This token ${allowed.length === 0 ? 'cannot use any topic' : `can only use ${allowed.join(' or ')}`}${scopeOf(scope)}`,
     ...names.filter(isPattern).map((name) => `The name ${JSON.stringify(name)} is a pattern, so it allows nothing`),
   ]
   return insiError('PERMISSION_DENIED', sentences.join('. '))
 }
 
-function refusal(action: string, rules: readonly Rule[], name: PatternName | 'spaces'): Error {
+function refusal(action: string, rules: readonly Rule[], name: PatternName | 'spaces', scope = ''): Error {
   const texts = [...new Set(rules.flatMap((rule) => rule[name] ?? []))].map((text) => JSON.stringify(text))
-  return insiError('PERMISSION_DENIED', `This API key can only ${action} ${texts.join(' or ') || '(none)'}`)
+  return insiError('PERMISSION_DENIED', `This API key can only ${action} ${texts.join(' or ') || '(none)'}${scope}`)
 }
 
 /** Throws FLUSH_PROTECTED. A cache can always be flushed. */

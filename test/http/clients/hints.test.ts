@@ -1,4 +1,4 @@
-// The hints for a missing or wrong API key, and for a wrong port.
+// The hints for a missing or wrong API key, a wrong port, and other common mistakes.
 import { hintOf as hintForContext } from '../../../src/http/middleware/hints.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 
@@ -34,4 +34,10 @@ test('the hint has the port, unless the system has chosen it', () => {
   const ctx = { req: { url: '/readyz?verbose' }, state: { endpoint: null } }
   const hint = hintForContext('ROUTE_NOT_FOUND', ctx as never, { privateBinding: { port: 8081 } } as never)
   expect(hint).toBe('This route is on the private listener, which has port 8081 on this node.')
+})
+
+test('a value that is not text and a bump in the cache get advice', async () => {
+  const request = { token: await node.createKey(), body: { key: 'a', value: 1 } }
+  expect(await hintOf('public', '/db/api/v1/set', request)).toContain('JSON as text')
+  expect(await hintOf('public', '/db/api/v1/cache/bump', request)).toMatch(/^The cache has no bump/)
 })

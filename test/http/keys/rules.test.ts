@@ -230,3 +230,15 @@ test('insic creates and lists such keys', async () => {
   expect(stdout).toContain('ann: read; write, keys a')
   expect(stdout).toContain('bob: read write, uploads image/*, uploads up to 5000000 bytes')
 })
+
+test('a refusal names the permission if other rules allow more', async () => {
+  const allow = [
+    { permissions: ['write', 'publish'], keyPrefixes: ['latest:'], topics: ['up'] },
+    { permissions: ['read', 'subscribe'], keyPrefixes: ['config:'], topics: ['down'] },
+  ] as const
+  const device = clientOf(await owner.keys.createToken({ allow }))
+  await expect(device.values.bump('latest:n', 1)).rejects.toThrow(
+    '"config:" for requests that need the permission "read"',
+  )
+  await expect(device.events.publish('down', 1)).rejects.toThrow('"up" for requests that need the permission "publish"')
+})

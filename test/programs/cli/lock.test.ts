@@ -50,7 +50,9 @@ async function start(isTerminal: boolean, signal: NodeJS.Signals, script = `${WO
   const closed = once(insic, 'close')
   const [pid] = await once(createInterface(insic.stdout), 'line')
   insic.kill(signal)
-  expect(await once(createInterface(insic.stderr), 'line')).toEqual([expect.stringContaining('Waiting for background')])
+  expect(await once(createInterface(insic.stderr), 'line')).toEqual([
+    expect.stringMatching(/Waiting for background.*setsid/),
+  ])
   expect(await client.values.get(name)).toBeDefined()
   return { insic, closed, name, worker: Number(pid) }
 }
