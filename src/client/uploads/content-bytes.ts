@@ -2,7 +2,7 @@
 import { ClientError } from '../errors.ts'
 
 /** The memory of any buffer or view, even from another realm. Throws INVALID_ARGUMENT for anything else. */
-export function viewOf(value: unknown): Uint8Array {
+function viewOf(value: unknown): Uint8Array {
   try {
     // Unlike a typed array, a DataView accepts nothing but a buffer.
     const { buffer, byteLength, byteOffset } = ArrayBuffer.isView(value) ? value : new DataView(value as ArrayBuffer)
