@@ -233,7 +233,8 @@ const limitsSchema = section('Limits and timeouts of each node.', {
     description: 'Number of writes per node that can wait to be committed.',
   }),
   drainTimeout: option(duration().prefault(5_000), {
-    description: 'How long a stopping node waits for requests in progress.',
+    description:
+      'How long a stopping node waits for requests in progress, counted from the signal. Allow five more seconds for the whole stop.',
   }),
 })
 

@@ -90,11 +90,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const room = rooms[name]
     const onFull = (): void => void refusals.note(null, room.refusal(room.countMax), 'connection')
     const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, room, onFull }
-    const server = new HttpServer(app.listener(), deps, {
-      ...options,
-      closesSoon: () => isPublic && leaving.closesSoon,
-      onForwarded: () => leaving.noteProxy(),
-    })
+    const server = new HttpServer(app.listener(), deps, { ...options, phases: leaving })
     if (isPublic) serveSockets(app, server.server, deps.clock)
     return server
   }

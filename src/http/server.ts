@@ -11,7 +11,7 @@ import type { Log } from '../base/log.ts'
 import { ERRORS } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
 import { HEADER_BYTES_MAX, LISTEN_BACKLOG } from '../contract/limits.ts'
-import { PROXY_PAUSE_MS_MAX } from '../services/cluster/leaving.ts'
+import type { StopPhases } from '../services/cluster/stop-phases.ts'
 import { acceptInBatches } from '../services/fairness/accepting.ts'
 import type { ListenerRoom } from '../services/fairness/connection-room.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
@@ -32,13 +32,9 @@ export interface HttpServerOptions extends GuardOptions {
   readonly room: ListenerRoom
   /** Called for each connection for which there is no room. */
   readonly onFull?: () => void
-  readonly drainTimeoutMs: number
+  readonly phases: StopPhases
   /** True while the node is about to stop. Each response then closes its connection, so that clients send no more requests on it. */
   readonly isLeaving: () => boolean
-  /** True shortly before the port closes. Proxies then keep their connections despite `isLeaving`. */
-  readonly closesSoon?: () => boolean
-  /** Called for each request that has come through a proxy. */
-  readonly onForwarded?: () => void
   /** Selects the requests for which the server emits `upgrade`. All others are handled as ordinary requests. Default: none. */
   readonly upgrades?: (request: http.IncomingMessage) => boolean
 }
@@ -61,10 +57,6 @@ const IDLE_SWEEP_INTERVAL_MS = 20
 
 /** A stopping listener closes its port after two turns of the event loop that are this short together, and bring no connection. */
 const LULL_MS = 0.1
-const LULL_WAIT_MS_MAX = 500
-
-/** How long a proxy can use its open connections after the port has closed. */
-const PROXY_DRAIN_MS_MAX = 2_000
 
 /** Sockets that are receiving a file. There is no time limit as long as data keeps arriving. */
 const receiving = new WeakSet<Duplex>()
@@ -98,8 +90,6 @@ export class HttpServer {
   readonly #guard: ConnectionGuard
   readonly #serveAccepted: () => void
   #crowdCheck: Timer | undefined
-  /** When a proxy last sent a request while `closesSoon` was true. */
-  #proxiedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(callback: http.RequestListener, deps: Pick<HttpDeps, 'clock' | 'log'>, options: HttpServerOptions) {
     this.#clock = deps.clock
@@ -112,10 +102,9 @@ export class HttpServer {
       (request, response) => {
         if (this.#silent.size > 0) this.#silent.delete(peerOf(request.socket))
         const isForwarded = request.headers['x-forwarded-for'] !== undefined
-        if (isForwarded) options.onForwarded?.()
+        if (isForwarded) options.phases.noteProxy()
         // A proxy that ignores /readyz would reconnect for each request, and lose those that arrive just as the port closes.
-        if (isForwarded && options.closesSoon?.() === true) this.#proxiedAtMs = deps.clock.monotonicMs()
-        else if (options.isLeaving()) response.shouldKeepAlive = false
+        if (options.isLeaving() && !(isForwarded && options.phases.closesSoon)) response.shouldKeepAlive = false
         if (guard.admit(request, response)) callback(request, response)
       },
       // A connection cannot change its protocol while an earlier response still needs it. Taking it over would throw an uncaught error.
@@ -191,7 +180,7 @@ export class HttpServer {
   async #acceptWaiting(): Promise<void> {
     let arrivedCount = 0
     this.server.on('connection', () => (arrivedCount += 1))
-    for (const endMs = this.#clock.monotonicMs() + LULL_WAIT_MS_MAX; ;) {
+    for (const endMs = this.#clock.monotonicMs() + Math.min(SILENCE_MS_MAX, this.#options.phases.drainingMs) / 2; ;) {
       const [countBefore, startMs] = [arrivedCount, this.#clock.monotonicMs()]
       await nextTurn()
       await nextTurn()
@@ -203,6 +192,7 @@ export class HttpServer {
   /** Stops accepting connections, gives running requests a limited time to finish, and then closes the remaining connections. */
   async stop(): Promise<void> {
     if (!this.server.listening) return
+    const { phases } = this.#options
     const isLeaving = this.#options.isLeaving()
     if (isLeaving) await this.#acceptWaiting()
     this.#serveAccepted()
@@ -211,20 +201,18 @@ export class HttpServer {
       response.shouldKeepAlive = false
     })
     this.#guard.closeAfterResponses()
-    const proxyEndMs = this.#clock.monotonicMs() + Math.min(PROXY_DRAIN_MS_MAX, this.#options.drainTimeoutMs / 2)
+    const proxyEndMs = this.#clock.monotonicMs() + phases.drainingMs / 2
     const closeIdle = (): void => {
       // A proxy sends requests on its idle connections until a new one is refused.
-      if (this.#clock.monotonicMs() < Math.min(proxyEndMs, this.#proxiedAtMs + PROXY_PAUSE_MS_MAX)) return
+      if (isLeaving && phases.isProxySending && this.#clock.monotonicMs() < proxyEndMs) return
       this.#guard.closeIdle((socket) => isLeaving && this.#isNew(socket))
     }
     closeIdle()
     const sweep = this.#clock.every(IDLE_SWEEP_INTERVAL_MS, closeIdle)
-    const cut = this.#clock.after(this.#options.drainTimeoutMs, () => {
-      for (const socket of this.#sockets) socket.destroy()
-    })
+    await phases.within(phases.drainingMs, closed)
+    for (const socket of this.#sockets) socket.destroy()
     await closed
     sweep.cancel()
-    cut.cancel()
     this.#guard.stop()
     this.#crowdCheck?.cancel()
   }

@@ -5,8 +5,7 @@
 //   log, state are checked for damage before the node can be reached
 //   listeners  serve health checks while the node is joining or replaying, and report a port conflict immediately
 //   replica    makes the node vote, follow and serve requests
-// On shutdown, the node becomes unready, drains its listeners, waits for the archiver, hands over the leadership, flushes log and state,
-// stores what the archive lacks, and finally releases the lock.
+// services/cluster/stop-phases.ts has the phases of a stop.
 import path from 'node:path'
 import { formatAddress, isLoopbackHost } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
@@ -45,12 +44,14 @@ import { FIXED_OPTIONS } from '../replication/replica-options.ts'
 import type { ReplicaOptions } from '../replication/replica-options.ts'
 import { Replica } from '../replication/replica/replica.ts'
 import { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
+import { PHASE_MS_MIN } from '../services/cluster/stop-phases.ts'
 import { CommitTime } from '../services/fairness/commit-time.ts'
 import { HEAP_SHARES } from '../services/fairness/client-memory.ts'
 import { reservedSockets } from '../services/fairness/connection-room.ts'
 import { ClusterHistory } from '../services/observe/cluster-history.ts'
 import type { HealthService } from '../services/observe/health.ts'
 import { createServices } from '../services/services.ts'
+import type { Services } from '../services/services.ts'
 import { COMMAND_VERSION } from '../state/commands/command-codec.ts'
 import { STATE_HASH_INTERVAL } from '../state/state-hash.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -102,23 +103,20 @@ export interface RunningNode {
   readonly renewal: Promise<null>
 }
 
-/** How long services can take to release their slots and finish the current purge. The next start or the leader does the rest. */
-const SERVICES_STOP_MS = 2_000
-
 /** Maximum share of a small disk for the log, and for each of its files. */
 const LOG_DISK_SHARE = 1 / 8
 const SEGMENT_DISK_SHARE = 1 / 32
 
 /** The open components. They are closed in reverse order. */
 class OpenParts {
-  readonly #closers: (readonly [part: string, close: () => Promise<void>])[] = []
+  readonly #closers: (readonly [part: string, close: () => Promise<unknown>])[] = []
   readonly #log: Log
 
   constructor(log: Log) {
     this.#log = log
   }
 
-  add(part: string, close: () => Promise<void>): void {
+  add(part: string, close: () => Promise<unknown>): void {
     this.#closers.push([part, close])
   }
 
@@ -278,10 +276,11 @@ async function start(context: StartContext): Promise<RunningNode> {
   parts.add('client checks', async () => clientChecks.cancel())
   if (tls !== null) followCertificate(context, tls, { http, redis }, { metrics, health: services.health })
   metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))
+  const { leaving } = services
   // After the listeners are closed, so that nothing arrives anymore.
-  parts.add('uploads', () => atMost(SERVICES_STOP_MS, services.blobs.staged.keep()))
+  parts.add('uploads', () => leaving.within(leaving.storingMs, services.blobs.staged.keep()))
   const urls = await listen(context, http, tls !== null, async () => {
-    isHandedOver = await services.logFeed.handOver()
+    isHandedOver = await services.logFeed.handOver(leaving)
   })
   const redisAddress =
     redis === null || redisBinding === null ? null : await listenForRedis(context, redis, redisBinding)
@@ -295,12 +294,9 @@ async function start(context: StartContext): Promise<RunningNode> {
   const { location } = config.backup
   if (location !== null) duties = new LocationDuties({ ...context, directory, replica, state, services }, location)
   duties?.start()
-  parts.add('services', async () => {
-    services.cluster.beginStop()
+  parts.add('services', () => {
     duties?.stopWatching()
-    await Promise.all([services.backups.stop(), services.scrubber.stop()])
-    await atMost(SERVICES_STOP_MS, Promise.all([services.subscriptions.stop(), services.upkeep.stop()]))
-    services.health.stop()
+    return drain(services, [http.public, redis])
   })
   return {
     ...urls,
@@ -309,11 +305,29 @@ async function start(context: StartContext): Promise<RunningNode> {
     renewal: renewal.promise,
     linger() {
       const lingered = services.cluster.linger()
-      if (services.leaving.isLingering) context.log.info({}, 'serving until load balancers have noticed the stop')
+      if (leaving.isLingering) context.log.info({}, 'serving until load balancers have noticed the stop')
       return lingered
     },
     stop: () => parts.close(),
   }
+}
+
+/** Ends the work for applications, all at the same time, so that a slow client delays nothing else. */
+async function drain(services: Services, listeners: readonly (Pick<RedisServer, 'stop'> | null)[]): Promise<void> {
+  const { backups, cluster, health, leaving, scrubber, subscriptions, upkeep } = services
+  cluster.beginStop()
+  leaving.beginDrain()
+  const work = [
+    backups.stop(),
+    scrubber.stop(),
+    // Without a leader, their proposals cannot succeed. The next start or the leader does the rest.
+    leaving.within(PHASE_MS_MIN, Promise.all([subscriptions.stop(), upkeep.stop()])),
+    ...listeners.map(async (listener) => listener?.stop()),
+  ]
+  // Even after an error, the next phase must not begin while clients can write.
+  await Promise.allSettled(work)
+  health.stop()
+  await Promise.all(work)
 }
 
 /** Uses the certificate files and reloads them when they are renewed. A certificate generated by the node itself is not reloaded. */
@@ -339,14 +353,6 @@ function followCertificate(
   })
   watch.start()
   parts.add('certificate watch', async () => watch.stop())
-}
-
-/** Waits for `work`, but at most `timeoutMs`. Without a leader, proposals made during the shutdown cannot succeed. */
-async function atMost(timeoutMs: number, work: Promise<unknown>): Promise<void> {
-  const late = Promise.withResolvers<void>()
-  const timer = systemClock.after(timeoutMs, late.resolve)
-  await Promise.race([work, late.promise])
-  timer.cancel()
 }
 
 /** Opens the node's data directory and locks it for this process. */

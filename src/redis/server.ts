@@ -85,20 +85,20 @@ export class RedisServer {
     const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
     const emptied = this.#connections.size > 0 && new Promise<void>((resolve) => (this.#onEmpty = resolve))
     for (const connection of this.#connections) connection.finish()
-    const { clock, config, log } = this.#deps
-    const cut = clock.after(config.limits.drainTimeoutMs, () => {
-      const connectionCount = [...this.#connections].filter(({ isBusy }) => isBusy).length
-      if (connectionCount > 0)
-        log.warn({ connectionCount }, 'limits.drainTimeout is over, so Redis commands that still wait do not run')
-      for (const connection of this.#connections) connection.destroy()
-      this.#onEmpty?.()
-    })
-    await closed
-    await emptied
-    cut.cancel()
+    const { leaving } = this.#deps.services
+    if (await leaving.within(leaving.drainingMs, Promise.all([closed, emptied]))) return
+    const connectionCount = [...this.#connections].filter(({ isBusy }) => isBusy).length
+    if (connectionCount > 0)
+      this.#deps.log.warn(
+        { connectionCount },
+        'limits.drainTimeout is over, so Redis commands that still wait do not run',
+      )
+    for (const connection of this.#connections) connection.destroy()
   }
 
   #accept(socket: Socket): void {
+    // A TLS handshake can outlast the port.
+    if (!this.server.listening) return void socket.destroy()
     const { isEmpty, includesEveryone } = this.#permitted
     const isPermitted = isEmpty || includesEveryone || this.#permitted.has(socket.remoteAddress ?? '')
     if (!isPermitted || this.#connections.size >= this.#deps.services.rooms.redis.countMax) {

@@ -21,7 +21,7 @@ import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './core/caller.ts'
 import { ClusterService } from './cluster/cluster.ts'
 import type { ClusterAdmin } from './cluster/cluster.ts'
-import { Leaving } from './cluster/leaving.ts'
+import { StopPhases } from './cluster/stop-phases.ts'
 import { createAdminTenants } from './entities/admin-tenants.ts'
 import { Creators } from './entities/creators.ts'
 import { createAliases, createApiKeys } from './entities/api-keys.ts'
@@ -189,7 +189,7 @@ export function createServices(given: ServicesDeps) {
       kind === 'base' ? snapshots.openSnapshot() : openWholeSnapshot(snapshots, given.cacheState, barrier, waitFor),
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
-  const leaving = new Leaving(clock)
+  const leaving = new StopPhases(clock, config.limits.drainTimeoutMs)
   const health = new HealthService({ clock, leaving, replicator, scrubber, cacheGroup, declared })
   const reports = createReports({
     ...shared,

@@ -6,6 +6,7 @@ import { connect } from 'node:tls'
 import { systemClock } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { HttpServer } from '../../src/http/server.ts'
+import { StopPhases } from '../../src/services/cluster/stop-phases.ts'
 import { createConnectionRooms } from '../../src/services/fairness/connection-room.ts'
 import type { HttpServerOptions } from '../../src/http/server.ts'
 import { makeCertificate } from '../support/certificates.ts'
@@ -24,7 +25,7 @@ const OPTIONS: HttpServerOptions = {
   keepAliveTimeoutMs: 60_000,
   answerTimeoutMs: 200,
   room: roomFor(10),
-  drainTimeoutMs: 100,
+  phases: new StopPhases(systemClock, 100),
   isLeaving: () => false,
 }
 
@@ -69,7 +70,8 @@ describe.each([
   /** Requests it, and does not read it yet. */
   async function request(answerTimeoutMs: number, drainTimeoutMs = 100): Promise<net.Socket> {
     const answer: RequestListener = (_request, response) => response.end(large)
-    const options = { ...OPTIONS, tls, answerTimeoutMs, drainTimeoutMs, headersTimeoutMs: 60_000 }
+    const phases = new StopPhases(systemClock, drainTimeoutMs)
+    const options = { ...OPTIONS, tls, answerTimeoutMs, phases, headersTimeoutMs: 60_000 }
     server = new HttpServer(answer, { clock: systemClock, log: silentLog }, options)
     const place = { port: await server.start(), host: '127.0.0.1' }
     const socket = tls === null ? net.connect(place) : connect({ ...place, rejectUnauthorized: false })

@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http'
 import net from 'node:net'
 import { silentLog } from '../../src/base/log.ts'
 import { HttpServer } from '../../src/http/server.ts'
+import { StopPhases } from '../../src/services/cluster/stop-phases.ts'
 import { createConnectionRooms } from '../../src/services/fairness/connection-room.ts'
 import { eventually } from '../support/eventually.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
@@ -14,12 +15,12 @@ const TIMEOUT_MS = 60_000
 let clock: VirtualClock
 let server: HttpServer
 let port: number
-let closesSoon: boolean
+let phases: StopPhases
 const sockets: net.Socket[] = []
 
 beforeEach(async () => {
   clock = new VirtualClock()
-  closesSoon = true
+  phases = new StopPhases(clock, 5_000)
   server = new HttpServer(
     ({ headers }, response) => void (headers['x-slow'] ?? response.end()),
     { clock, log: silentLog },
@@ -31,10 +32,9 @@ beforeEach(async () => {
       requestTimeoutMs: TIMEOUT_MS,
       keepAliveTimeoutMs: TIMEOUT_MS,
       answerTimeoutMs: TIMEOUT_MS,
-      drainTimeoutMs: 5_000,
+      phases,
       room: createConnectionRooms({ connectionsMax: 100, socketsMax: Infinity }).public,
       isLeaving: () => true,
-      closesSoon: () => closesSoon,
     },
   )
   port = await server.start()
@@ -66,15 +66,16 @@ async function closePort(): Promise<void> {
 }
 
 test('only a proxy keeps its connection, and only if the port is about to close', async () => {
-  expect([await post(connect()), await post(connect(), '')]).toEqual(['keep-alive', 'close'])
-  closesSoon = false
   expect(await post(connect())).toBe('close')
+  phases.beginStop()
+  expect([await post(connect()), await post(connect(), '')]).toEqual(['keep-alive', 'close'])
 })
 
 test.each([
   ['until it pauses', [900, 1_050], ['close', 'lost']],
   ['for a limited time', [900, 900, 900], ['close', 'close', 'lost']],
 ])('after the port has closed, a proxy can use each connection once more, %s', async (_, pausesMs, expected) => {
+  phases.beginStop()
   const pool = pausesMs.map((pauseMs) => ({ pauseMs, socket: connect() }))
   for (const { socket } of pool) await post(socket)
   await closePort()
@@ -87,6 +88,7 @@ test.each([
 })
 
 test('a response sent after the port closes also closes its connection', async () => {
+  phases.beginStop()
   const outcome = post(connect(), `${FORWARDED}X-Slow: yes\r\n`)
   const [, response] = (await once(server.server, 'request')) as [unknown, ServerResponse]
   await closePort()

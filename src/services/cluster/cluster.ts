@@ -9,14 +9,13 @@ import { releaseWith } from '../../config/previous-release.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import type { AuditChange, AuditTrail } from '../core/audit-note.ts'
 import type { Parts } from '../core/parts.ts'
-import { LEAVE_HOLD_MS } from './leaving.ts'
-import type { Leaving } from './leaving.ts'
+import { LEAVE_HOLD_MS, LEAVE_POLL_INTERVAL_MS } from './stop-phases.ts'
+import type { StopPhases } from './stop-phases.ts'
 import type { Scrubber } from './scrubber.ts'
 
 const JOIN_POLL_INTERVAL_MS = 100
-/** The leave gate: how long it waits, and how often it checks. */
+/** How long the leave gate waits. */
 const LEAVE_TIMEOUT_MS_DEFAULT = 10_000
-const LEAVE_POLL_INTERVAL_MS = 200
 
 /** Views and changes the membership. Implemented by replication/membership/cluster-admin.ts. */
 export interface ClusterAdmin {
@@ -47,7 +46,7 @@ export interface LeaveAnswer {
 
 interface ClusterServiceDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   readonly admin: ClusterAdmin
-  readonly leaving: Leaving
+  readonly leaving: StopPhases
   readonly scrubber: Pick<Scrubber, 'status'>
   readonly blobs: { readonly hasAllFiles: boolean }
 }
@@ -78,16 +77,10 @@ export class ClusterService {
     this.#deps.admin.beginStop()
   }
 
-  /**
-   * Begins the stop, and resolves once load balancers have had time to turn to other nodes. If those have no quorum without this node,
-   * waiting helps no one, and the node needs its time to store the last writes.
-   */
-  async linger(): Promise<void> {
-    const { admin, clock, leaving } = this.#deps
+  /** Begins the stop, and resolves when the ports may close. */
+  linger(): Promise<void> {
     this.beginStop()
-    // A busy node can miss one question.
-    while (leaving.isLingering && ((await admin.isSpare()) || (await admin.isSpare())))
-      await delay(clock, LEAVE_POLL_INTERVAL_MS)
+    return this.#deps.leaving.linger(() => this.#deps.admin.isSpare())
   }
 
   /** Rejects with NO_LEADER if this node is not a member and cannot find a leader. */

@@ -10,6 +10,8 @@ import type { StateMachine } from '../../state/state-machine.ts'
 import { contentNameOf } from '../blobs/blob-storage.ts'
 import type { BlobService } from '../blobs/blobs.ts'
 import type { Parts } from '../core/parts.ts'
+import { PHASE_MS_MIN } from './stop-phases.ts'
+import type { StopPhases } from './stop-phases.ts'
 
 const PAGE_ENTRIES_MAX = 4_096
 const PAGE_BYTES_MAX = 2 ** 20
@@ -18,7 +20,6 @@ const ASKING_MS_MAX = 1_500
 const ARCHIVER_SILENCE_MS = 5_000
 /** How long a node keeps what is not archived after the archiver has failed. A successor may need a new machine first. */
 const SUCCESSOR_WAIT_MS = 900_000
-const STOP_MS_MAX = 5_000
 const STOP_POLL_MS = 20
 
 export interface PageRequest {
@@ -112,22 +113,18 @@ export class LogFeed {
    * Call this when the node takes no more writes. If an archiver is storing the log, waits a moment for it. Resolves with true if it has
    * certainly stored every write that this node has acknowledged.
    */
-  async handOver(): Promise<boolean> {
+  async handOver(phases: StopPhases): Promise<boolean> {
     const { backup, clock, log, replicator, snapshots } = this.#deps
     const startedMs = clock.monotonicMs()
     if (!this.archiver?.through || startedMs - this.archiver.atMs > ARCHIVER_SILENCE_MS) return false
     this.#isStopping = true
+    const endMs = startedMs + phases.storingMs
     // The leader can acknowledge a write before this node has applied it.
-    const wait = new AbortController()
-    const hasAll = await Promise.race([
-      replicator.readBarrier().then(() => true),
-      delay(clock, STOP_MS_MAX / 5, wait.signal).then(() => false),
-    ]).catch(() => false)
-    wait.abort()
+    const hasAll = await phases.within(PHASE_MS_MIN, replicator.readBarrier()).catch(() => false)
     const { index } = snapshots.loaded.applied
     const isStored = (): boolean => (this.archiver?.through ?? 0) >= index
     const isGone = (): boolean => clock.monotonicMs() - (this.archiver?.atMs ?? 0) > ASKING_MS_MAX
-    while (!(isStored() && (this.#hasToldStop || isGone())) && clock.monotonicMs() - startedMs < STOP_MS_MAX)
+    while (!(isStored() && (this.#hasToldStop || isGone())) && clock.monotonicMs() < endMs)
       await delay(clock, STOP_POLL_MS)
     if (!isStored() && backup.location === null)
       log.warn({}, 'the node stops before the archiver has stored its last writes')

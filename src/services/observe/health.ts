@@ -3,7 +3,7 @@ import type { Timer } from '../../base/clock.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { Parts } from '../core/parts.ts'
-import type { Leaving } from '../cluster/leaving.ts'
+import type { StopPhases } from '../cluster/stop-phases.ts'
 import type { ScrubStatus, Scrubber } from '../cluster/scrubber.ts'
 
 /** How long one disk operation can take before the node is no longer ready, and before it is no longer live. */
@@ -23,7 +23,7 @@ const READINESS_SAMPLE_INTERVAL_MS = 500
 const READINESS_GRACE_MS = 5_000
 
 interface HealthServiceDeps extends Parts<'clock' | 'replicator'> {
-  readonly leaving: Pick<Leaving, 'isStopping' | 'state'>
+  readonly leaving: Pick<StopPhases, 'isStopping' | 'state'>
   readonly scrubber: Pick<Scrubber, 'status'>
   /** `isReady` is false while the node is getting its copy of the cache. */
   readonly cacheGroup: { readonly isReady: boolean }

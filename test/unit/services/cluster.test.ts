@@ -1,4 +1,4 @@
-import { LEAVE_HOLD_MS, Leaving } from '../../../src/services/cluster/leaving.ts'
+import { LEAVE_HOLD_MS, StopPhases } from '../../../src/services/cluster/stop-phases.ts'
 import { ClusterService } from '../../../src/services/cluster/cluster.ts'
 import type { ClusterMember, ClusterView } from '../../../src/contract/cluster-view.ts'
 import type { ClusterAdmin, LeaveAnswer } from '../../../src/services/cluster/cluster.ts'
@@ -57,12 +57,12 @@ async function clusterOf(clock: Clock = systemClock): Promise<{
   admin: ScriptedAdmin
   cluster: ClusterService
   replicator: SingleNodeReplicator
-  leaving: Leaving
+  leaving: StopPhases
 }> {
   const admin = new ScriptedAdmin()
   const state = await StateMachine.open(new ReplaceableMemoryStore())
   const replicator = new SingleNodeReplicator(state)
-  const leaving = new Leaving(clock)
+  const leaving = new StopPhases(clock, 5_000)
   return {
     admin,
     leaving,
@@ -151,8 +151,8 @@ test.each([
   ['a script has waited for it', 0, ['probe']],
   ['the checks have ended', 0, ['probe', 'probe', 61_000]],
   ['a proxy uses it', 2_000, ['proxy']],
-  ['a load balancer checks it', 7_000, ['probe', 2_000, 'probe', 'proxy']],
-  ['it was released before', 2_000, ['probe', 'probe', 'gate', 3_000, 'gate', 2_000]],
+  ['a load balancer checks it', 6_200, ['probe', 2_000, 'probe', 'proxy']],
+  ['it was released before', 1_200, ['probe', 'probe', 'gate', 3_000, 'gate', 2_000]],
   ['it has lingered in the hook of a pod', 0, ['proxy', 'gate', 5_000]],
   ['a proxy has ignored its release', 2_000, ['gate', 5_000, 'proxy']],
   ['its release has expired', 2_000, ['proxy', 'gate', LEAVE_HOLD_MS]],
@@ -185,7 +185,7 @@ test('proxies behind a load balancer are sent away until the last two seconds', 
   leaving.noteProbe()
   expect(leaving.closesSoon).toBe(false)
   leaving.beginStop()
-  clock.advance(4_999)
+  clock.advance(4_199)
   expect(leaving.closesSoon).toBe(false)
   clock.advance(1)
   expect(leaving.closesSoon).toBe(true)
