@@ -21,6 +21,8 @@ export interface Answer {
   readonly verdict: Exclude<Verdict, 'silent'>
   /** Whether the node may wait beyond its timeout. */
   readonly mayWait: boolean
+  /** Gateways have no pod, and this one can come back at once. */
+  readonly goesFirst?: boolean
 }
 
 export interface ClusterFacts {
@@ -41,6 +43,7 @@ export interface ClusterFacts {
 interface Facts extends ClusterFacts {
   readonly verdict: Verdict
   readonly mayWait: boolean
+  readonly goesFirst: boolean
   /** The reconciler still wanted the node when all running nodes had asked to stop. */
   readonly isRestart: boolean
 }
@@ -69,7 +72,9 @@ const CASES: readonly (readonly [Ruling, Partial<Facts>])[] = [
   ['giveUp', { isOnlyVoter: true }],
   // A rollout or a drain while another node is down.
   ['hold', { mayWait: true, hasLeader: true, othersStay: true }],
-  // All running pods are deleted, for example by a rollback. The reconciler may have been on a machine that is lost.
+  // All running pods are deleted, for example by a rollback. One restarts, because gateways use none of them.
+  ['giveUp', { verdict: 'wanted', mayWait: false, goesFirst: true, othersStay: false }],
+  // The others wait. The reconciler may have been on a machine that is lost.
   ['hold', { verdict: 'wanted', mayWait: true, hasQuorum: true }],
   ['hold', { verdict: 'silent', mayWait: true, hasQuorum: true }],
   // The reconciler may come back and remove the node.
@@ -110,6 +115,7 @@ export class StopDecision {
   readonly #timeouts: Timeouts
   #verdict: Verdict = 'silent'
   #mayWait: boolean | undefined
+  #goesFirst = false
   #answeredAtMs = 0
   #heldUntilMs = 0
   #stopAllAtMs: number | undefined
@@ -135,6 +141,7 @@ export class StopDecision {
 
   /** `answer` is null if the reconciler has not responded. */
   hear(answer: Answer | null, atMs: number): void {
+    this.#goesFirst = answer?.goesFirst === true
     if (answer !== null) {
       this.#verdict = answer.verdict
       this.#mayWait = answer.mayWait
@@ -152,7 +159,7 @@ export class StopDecision {
     this.#noneStays = this.#verdict !== 'condemned' && cluster.hasLeader && !cluster.othersStay
     const mayWait = quorumWaitMs > 0 && (this.#mayWait ?? this.nodeCount >= TOLERANT_NODES_MIN)
     const known = { verdict: this.#verdict, mayWait, allLeave: this.#allLeave, isRestart: this.#isRestart }
-    const ruling = rulingOf({ ...cluster, ...known })
+    const ruling = rulingOf({ ...cluster, ...known, goesFirst: this.#goesFirst })
     // If a node is back, the pods are only restarting.
     if (this.#verdict !== 'silent' || cluster.othersStay) this.#stopAllAtMs = undefined
     else if (ruling === 'stopAll') this.#stopAllAtMs ??= Math.min(atMs + NOTICE_MS, this.deadlineMs)

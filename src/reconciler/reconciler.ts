@@ -123,7 +123,7 @@ export class Reconciler {
     // Kubernetes deletes the pods of a namespace before the StatefulSet, so they seem to restart.
     if (pods.every((pod) => pod.isTerminating) && (await this.#isNamespaceKnownDeleted()))
       return { verdict: 'asleep', reason: 'the namespace is being deleted', mayWait: false }
-    const answer = verdictOf({ pods, set }, podName)
+    const answer = verdictOf({ pods, set, wallTimeMs: this.#deps.clock.nowMs() }, podName)
     if (answer.verdict === 'condemned') this.poke()
     return answer
   }

@@ -48,6 +48,14 @@ export interface PodView {
     'unreachable' | 'disk_elsewhere' | 'no_room' | 'no_claim' | 'no_volume' | 'foreign_disk' | undefined
   /** Its node is checking its data, which a restart would repeat. */
   readonly isStarting?: boolean
+  /** Its node has passed the startup probe. */
+  readonly hasStarted?: boolean
+  /** Its data outlasts it. */
+  readonly hasClaim?: boolean
+  /** It has to leave its machine, as in a drain. */
+  readonly isEvicted?: boolean
+  /** How many cordoned machines the scheduler reports, if it has found no machine for the pod. */
+  readonly cordonCount?: number
   /** It was deleted with a short grace period. */
   readonly isHurried?: boolean
   /** When it was deleted, in wall time, and how long it may take to stop from then. */

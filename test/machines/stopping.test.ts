@@ -4,6 +4,7 @@ import { documentedCommands } from '../kube/support/documented-commands.ts'
 import { SOON, reported } from '../kube/support/git-release.ts'
 import { Release, pods, report } from '../kube/support/release.ts'
 import { eventually } from '../support/eventually.ts'
+import { Gateway } from './gateway.ts'
 import { machine, removeMachines, startMachines } from './machines.ts'
 
 /** The hook's usual timeout is then 15 s. */
@@ -20,6 +21,11 @@ const deadlineOf = (pod: string): Promise<string> =>
     async () => (await release.field(`pod/${pod}`, '.metadata.deletionTimestamp')) || undefined,
     SOON,
   )
+
+async function outlastTimeouts(): Promise<void> {
+  const heldUntilMs = performance.now() + HELD_MS
+  await eventually('the timeouts have passed', () => performance.now() > heldUntilMs || undefined, SOON)
+}
 
 beforeAll(async () => {
   await startMachines()
@@ -38,7 +44,7 @@ test('writes continue while all pods are deleted', async () => {
   ).resolves.toMatchObject({ abandoned: 0 })
 })
 
-test('after the rollback of a waiting rollout, both nodes wait, and the status says until when', async () => {
+test('after the rollback of a waiting rollout, one pod restarts, and gateways are served within two minutes', async () => {
   const survivors = ['insi-1', 'insi-2']
   const lost = await machineOf('insi-0')
   // The status would pause while the reconciler moves.
@@ -54,22 +60,56 @@ test('after the rollback of a waiting rollout, both nodes wait, and the status s
   try {
     await reported(release, 'QuorumAtRisk', /True/)
     await release.beginUpgrade(...changed)
-    const deadline = new Date(await deadlineOf('insi-1')).toISOString()
+    await deadlineOf('insi-1')
+    await using gateway = await Gateway.start(release)
     await helm('rollback', 'insi', '1', '--namespace', release.namespace)
-    await deadlineOf('insi-2')
-    const writer = await release.startLoad(survivors)
-    const heldUntilMs = performance.now() + HELD_MS
-    await eventually('the timeouts have passed', () => performance.now() > heldUntilMs || undefined, SOON)
-    report(JSON.stringify(await writer.stop()))
-    expect(await release.uidsOf(survivors)).toEqual(uids)
-    await release.expectKept(writer, survivors)
-    await reported(release, 'reason', new RegExp(`insi-1 stops by ${deadline}.*insi-2 stops by`))
-    expect(await release.reconcilerSeries('insi_reconciler_waiting_nodes')).toBe(2)
+    const deadline = new Date(await deadlineOf('insi-2')).toISOString()
+    await gateway.cutOff()
+    const direct = await release.startLoad(['insi-2'])
+    await gateway.served()
+    await outlastTimeouts()
+    report(JSON.stringify({ gateway: await gateway.writer.stop(), direct: await direct.stop() }))
+    expect(await release.uidsOf(survivors)).toEqual([expect.not.stringMatching(uids[0] ?? ''), uids[1]])
+    for (const writer of [gateway.writer, direct]) await release.expectKept(writer, survivors)
+    await reported(release, 'reason', new RegExp(`insi-2 stops by ${deadline}`))
+    expect(await release.reconcilerSeries('insi_reconciler_waiting_nodes')).toBe(1)
   } finally {
     await machine('on', lost)
     await kubectl('uncordon', lost)
   }
   await release.kubectl('rollout', 'status', 'statefulset/insi', '--timeout=400s')
+  await release.settled(3)
+})
+
+test('if no pod can come back, two keep the quorum, and the status has the cure for gateways', async () => {
+  const survivors = ['insi-1', 'insi-2']
+  const machines = await Promise.all(pods(3).map(machineOf))
+  const uids = await release.uidsOf(survivors)
+  await using gateway = await Gateway.start(release)
+  await kubectl('cordon', ...machines)
+  try {
+    await release.kubectl('delete', 'pod', 'insi-0')
+    await release.kubectl('delete', 'pod', ...survivors, '--wait=false')
+    await gateway.cutOff()
+    const direct = await release.startLoad(survivors)
+    await outlastTimeouts()
+    await reported(release, 'reason', /Gateways are cut off.*cordoned.*--now.*insi-1 stops by.*insi-2 stops by/)
+    report(JSON.stringify({ direct: await direct.stop(), status: (await release.status())['reason'] }))
+    expect(await release.uidsOf(survivors)).toEqual(uids)
+    expect(await release.reconcilerSeries('insi_reconciler_waiting_nodes')).toBe(2)
+    await kubectl('uncordon', await machineOf('insi-2'))
+    await release.kubectl('delete', 'pod', 'insi-2', '--now', '--wait=false')
+    await gateway.served()
+    await gateway.writer.stop()
+    for (const writer of [gateway.writer, direct]) await release.expectKept(writer, survivors)
+  } finally {
+    await kubectl('uncordon', ...machines)
+  }
+  await eventually(
+    'insi-1 is replaced',
+    async () => !(await release.uidsOf(survivors)).includes(uids[0] ?? '') || undefined,
+    SOON,
+  )
   await release.settled(3)
 })
 

@@ -161,7 +161,8 @@ class Gate {
       })
       const body = (await response.json()) as Partial<Answer> | null
       const verdict = VERDICTS.find((known) => known === body?.verdict)
-      return response.ok && verdict !== undefined ? { verdict, mayWait: body?.mayWait === true } : null
+      if (!response.ok || verdict === undefined) return null
+      return { verdict, mayWait: body?.mayWait === true, goesFirst: body?.goesFirst === true }
     } catch (error) {
       const { cause } = error as { readonly cause?: NodeJS.ErrnoException }
       return cause?.code === 'ENOTFOUND' ? { verdict: 'uninstalled', mayWait: false } : null

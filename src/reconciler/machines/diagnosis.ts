@@ -1,6 +1,7 @@
 // Says why nodes are missing, wait or share a machine, and which command helps. Has no side effects.
 import { TOLERANT_VOTERS_MIN, hasJustChanged, isWanted, majorityOf, marginOf, votersOf } from '../snapshot.ts'
 import type { PodView, SetView, Snapshot } from '../snapshot.ts'
+import { cutOffOf } from './cut-off.ts'
 import { verdictOf } from './verdict.ts'
 
 const kubectl = ({ namespace }: SetView, words: string): string => `\`kubectl -n ${namespace} ${words}\``
@@ -11,7 +12,14 @@ const replaceDisk = ({ namespace, release }: SetView, name: string): string =>
 export function causesOf(snapshot: Snapshot): string[] {
   const { pods, set } = snapshot
   if (set === null || set.replicas === 0) return []
-  return pods.flatMap((pod) => waitOf(snapshot, set, pod) ?? troubleOf(snapshot, set, pod) ?? [])
+  const causes = pods.flatMap((pod) => waitOf(snapshot, set, pod) ?? troubleOf(snapshot, set, pod) ?? [])
+  const cutOff = cutOffOf(snapshot)
+  if (cutOff === null) return causes
+  const cure =
+    cutOff.first === undefined
+      ? `None restarts by itself (${cutOff.doubt}). Bring back the missing node, or make sure that one pod can start again and run ${kubectl(set, 'delete pod POD --now')}`
+      : `${cutOff.first} restarts now, and the cluster pauses until it is back`
+  return [`Gateways are cut off, because all running pods are terminating. ${cure}`, ...causes]
 }
 
 function troubleOf(snapshot: Snapshot, set: SetView, pod: PodView): string | null {

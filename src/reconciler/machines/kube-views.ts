@@ -49,9 +49,20 @@ export function podView(setName: string, pod: V1Pod): PodView[] {
     machine: pod.spec?.nodeName,
     obstacle: obstacleOf(pod),
     trouble: troubleOf(pod),
+    hasStarted: container?.started === true,
+    ...prospectsOf(pod),
     ...timesOf(pod),
   }
   return [{ name, ordinal, isRunning, isReady, isTerminating, isHurried, isStarting, revision, ...place }]
+}
+
+function prospectsOf({ spec, status }: V1Pod): Pick<PodView, 'cordonCount' | 'hasClaim' | 'isEvicted'> {
+  const schedulerText = lacks(status, 'PodScheduled')?.message ?? ''
+  return {
+    hasClaim: (spec?.volumes ?? []).some((one) => one.name === 'data' && one.persistentVolumeClaim !== undefined),
+    isEvicted: (status?.conditions ?? []).some((one) => one.type === 'DisruptionTarget' && one.status === 'True'),
+    cordonCount: Number(/(\d+) node\(s\) were unschedulable/.exec(schedulerText)?.[1] ?? 0),
+  }
 }
 
 function timesOf({ metadata, status }: V1Pod): Pick<PodView, 'changedAtMs' | 'deletion'> {

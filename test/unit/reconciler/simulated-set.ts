@@ -303,6 +303,10 @@ export class SimulatedSet {
     return this.machines.get(machine)?.isOn === false
   }
 
+  #isCordoned({ machine = '' }: Pod): boolean {
+    return this.machines.get(machine)?.isCordoned === true
+  }
+
   #watchMachines(): void {
     for (const disk of this.#disks.values())
       if (disk.home !== undefined && (this.machines.has(disk.home) || this.#leader === null)) disk.keptAtMs = this.nowMs
@@ -348,8 +352,10 @@ export class SimulatedSet {
       // Without a reconciler, voters that all ask to stop cannot tell a restart from a deleted namespace.
       const isShutdown = !this.hasReconciler && !this.#hasStayingVoter() && pod.allLeave === true
       const mustKeepQuorum = this.#volumes !== undefined && this.replicas >= 3 && !isShutdown && this.#hasQuorum()
+      const helpsGateways = !this.#hasStayingVoter() && !this.#isCordoned(pod) && !this.crashes(ordinal, this.revision)
       this.#pods.delete(ordinal)
-      if (mustKeepQuorum && !this.#hasQuorum()) this.violations.push('a pod stopped at the cost of the quorum')
+      if (mustKeepQuorum && !(this.hasReconciler && helpsGateways) && !this.#hasQuorum())
+        this.violations.push('a pod stopped at the cost of the quorum')
     }
   }
 
@@ -363,7 +369,11 @@ export class SimulatedSet {
       startedAtMs: this.nowMs,
     })
     const atMs = this.nowMs - startedAtMs
-    const seen = { pods: this.#podViews(), set: set(this.replicas) }
+    const seen = {
+      pods: this.#podViews(),
+      set: set(this.replicas, { revision: String(this.revision) }),
+      wallTimeMs: this.nowMs,
+    }
     decision.nodeCount = Math.max(this.replicas, this.#members.size)
     decision.hear(this.hasReconciler ? verdictOf(seen, `${NAME}-${ordinal}`) : null, atMs)
     const raft = this.#raftView()
@@ -467,6 +477,8 @@ export class SimulatedSet {
       revision: String(pod.revision),
       machine: pod.machine,
       deletion: pod.deletion,
+      hasClaim: true,
+      isEvicted: pod.isTerminating && this.#isCordoned(pod),
       ...this.#troubleOf(pod, this.#disks.get(ordinal)),
     }))
   }

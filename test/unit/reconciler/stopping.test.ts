@@ -26,7 +26,7 @@ describe.each([true, false])('if the reconciler keeps running: %s', (hasReconcil
   test.each([
     ['a rollback', 0],
     ['a second change', 2],
-  ])('%s of a waiting rollout keeps the quorum', (_, revision) => {
+  ])('after %s of a waiting rollout, one pod restarts only if it is known to come back', (_, revision) => {
     const world = new World()
     const machine = world.machineOf(0) ?? ''
     world.revision = 1
@@ -35,7 +35,9 @@ describe.each([true, false])('if the reconciler keeps running: %s', (hasReconcil
     world.hasReconciler = hasReconciler
     expect(world.waitingAfter(120)).toBe(1)
     world.revision = revision
-    expect(world.waitingAfter(600)).toBe(2)
+    const waitingCount = hasReconciler && revision === 0 ? 1 : 2
+    expect([world.waitingAfter(60), world.waitingAfter(540)]).toEqual([waitingCount, waitingCount])
+    expect(world.snapshot(0).pods.filter(({ isReady }) => isReady)).toHaveLength(2)
     world.addMachine(machine)
     expect([world.waitingAfter(120), world.isConverged(), world.violations]).toEqual([0, true, []])
   })
@@ -108,7 +110,8 @@ test('the wait ends just before 30 minutes have passed', () => {
 })
 
 test('the assertions hold for every combination of facts', () => {
-  const names = 'isReleased hasLeader hasQuorum othersStay allLeave isHopeless isOnlyVoter mayWait isRestart'.split(' ')
+  const names =
+    'isReleased hasLeader hasQuorum othersStay allLeave isHopeless isOnlyVoter mayWait goesFirst isRestart'.split(' ')
   const rulings = [...VERDICTS, 'silent', 'uninstalled', 'unmanaged'].flatMap((verdict) =>
     Array.from({ length: 2 ** names.length }, (_, bits) => {
       const facts = Object.fromEntries(names.map((name, at) => [name, ((bits >> at) & 1) === 1]))
