@@ -68,7 +68,7 @@ test('the package adds nothing else to an application, and makes up less than 64
   const program = await readFile(path.join(modules, 'insi-client/index.js'))
   const { code } = await transform(program, { minify: true })
   expect(gzipSync(code).length).toBeLessThan(64 * 1024)
-  expect(program.toString()).not.toMatch(/['"`]node:|require\(|Buffer|process\./)
+  expect(program.toString()).not.toMatch(/['"`]node:|require\(|\bBuffer\b|process\./)
 })
 
 test('its calls send the same requests as those of the source code, and return the same', async () => {
