@@ -33,8 +33,8 @@ Compares three nodes with etcd and Valkey.
   --only TEXT      measure only the rows that contain TEXT
 To measure something else instead:
   --compare COMMIT processor time per operation, compared with another commit. With --only TEXT, only the rows that contain TEXT
-  --quick          with --compare, fewer and shorter rounds: about two minutes instead of fifteen
-  --distance       latency and BullMQ across simulated zones and regions, compared with etcd and Valkey. Needs Linux and cc.
+  --quick          with --compare, fewer and shorter rounds: about three minutes instead of twenty
+  --distance       latency and BullMQ across simulated zones, regions and disks, compared with etcd and Valkey. Needs Linux and cc.
                    Takes --only, --runs and --warm-up. With --compare COMMIT, also measures that commit
   --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
   --clients        10,000 clients on one node: memory for each, latency of another tenant, and their return after the leader is killed.
@@ -46,8 +46,9 @@ To measure something else instead:
   --events         event fan-out, and the memory of idle subscribers
   --growth         how the cost of common operations grows with the amount of data
   --keys N         keys at the largest size for --growth, values for --memory, or members for --collections (default 1000000)
-  --noisy          a quiet tenant beside each kind of busy one, two busy tenants, and overload. Needs ulimit -n 20000.
-                   Takes --seconds and --only 'TEXT|TEXT'. With --compare COMMIT, also measures that commit
+  --noisy          a quiet tenant beside each kind of busy one, two busy tenants, twenty tenants, overload, and an almost idle
+                   tenant on uneven disks. Needs Linux, cc and ulimit -n 20000. Takes --seconds and --only 'TEXT|TEXT', such as
+                   'slow disks: 50 kB'. With --compare COMMIT, also measures that commit
   --backup         backup and restore of 300,000 values under load
   --restore        restore of an encrypted archive with 1 GiB and a million later writes
   --old-archive    requests and stalls with a day and with a month of archived log

@@ -3,6 +3,8 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { simulate, type Disks } from './distance/simulation.ts'
+import { startPing } from './noisy/quiet.ts'
 import { KEY_COUNT, openTraffic, type Traffic, type Workload } from './round-trips.ts'
 import { ROOT, asTenant, cpuMs, startInsi, type Target } from './targets.ts'
 
@@ -19,6 +21,21 @@ const WORKLOADS = (['HTTP', 'Redis'] as const).flatMap((protocol) =>
   ),
 )
 WORKLOADS.push({ protocol: 'Redis', space: 'values', operation: 'web application' })
+
+const LARGER_VALUES: readonly Workload[] = [
+  { protocol: 'HTTP', space: 'values', operation: 'set', valueBytes: 10_000 },
+  { protocol: 'Redis', space: 'values', operation: 'set', valueBytes: 100_000 },
+]
+/** A round has this part of the requests if the values are larger. */
+const LARGER_VALUES_PART = 1 / 10
+
+/** With `disks`, the cluster also has an almost idle tenant. */
+const CLUSTERS: readonly { readonly name: string; readonly nodeCount: number; readonly disks?: Disks }[] = [
+  { name: '1 node', nodeCount: 1 },
+  { name: '3 nodes', nodeCount: 3 },
+  { name: 'uneven disks, beside a ping', nodeCount: 3, disks: 'uneven disks' },
+  { name: 'different disks, beside a ping', nodeCount: 3, disks: 'different disks' },
+]
 
 interface Settings {
   readonly isQuick: boolean
@@ -53,9 +70,9 @@ export async function compareWith(commit: string, settings: Settings): Promise<v
   try {
     checkOut(commit, checkout)
     for (let start = 1; start <= plan.starts; start++) {
-      for (const nodeCount of [1, 3]) {
-        process.stderr.write(`${nodeCount === 1 ? 'One node' : 'Three nodes'}, start ${start} of ${plan.starts}\n`)
-        for await (const [name, pair] of measure(checkout, nodeCount, plan, settings))
+      for (const cluster of CLUSTERS) {
+        process.stderr.write(`${cluster.name}, start ${start} of ${plan.starts}\n`)
+        for await (const [name, pair] of measure(checkout, cluster, plan, settings))
           rows.set(name, [...(rows.get(name) ?? []), pair])
       }
     }
@@ -68,18 +85,22 @@ export async function compareWith(commit: string, settings: Settings): Promise<v
 
 async function* measure(
   checkout: string,
-  nodeCount: number,
+  { disks, name, nodeCount }: (typeof CLUSTERS)[number],
   { round, rounds, warmUpRounds }: typeof FULL,
   { connections, only }: Settings,
 ): AsyncGenerator<[string, Pair]> {
-  const nameOf = ({ operation, protocol, space }: Workload): string =>
-    `${nodeCount} node${nodeCount > 1 ? 's' : ''}, ${protocol}, ${space}, ${operation}`
-  const wanted = WORKLOADS.filter((workload) => nameOf(workload).includes(only))
+  const nameOf = ({ operation, protocol, space, valueBytes }: Workload): string =>
+    `${name}, ${protocol}, ${space}, ${operation}${valueBytes ? ` of ${valueBytes / 1_000} kB` : ''}`
+  const wanted = (disks ? LARGER_VALUES : WORKLOADS).filter((workload) => nameOf(workload).includes(only))
   if (wanted.length === 0) return
   const targets: Target[] = []
+  const simulation = disks && simulate(1, disks, checkout)
+  const pings: (() => void)[] = []
+  const requests = round.requests * (disks ? LARGER_VALUES_PART : 1)
   try {
     for (const source of [ROOT, checkout])
-      targets.push(await asTenant(await startInsi(nodeCount, undefined, false, source)))
+      targets.push(await asTenant(await startInsi(nodeCount, undefined, false, source, undefined, simulation)))
+    if (disks) pings.push(...(await Promise.all(targets.map(startPing))))
     const [ours, theirs] = targets as [Target, Target]
     const workloads = wanted.filter(({ protocol }) => protocol === 'HTTP' || theirs.redisPort !== undefined)
     if (workloads.length < wanted.length) process.stderr.write('Skipping Redis: the other commit does not support it\n')
@@ -100,12 +121,14 @@ async function* measure(
       })
     for (let at = -warmUpRounds; at < rounds; at++) {
       for (const row of rows) {
-        const pair = await measureRound(row, round, at % 2 === 0)
+        const pair = await measureRound(row, { ...round, requests }, at % 2 === 0)
         if (at >= 0) yield [row.name, pair]
       }
     }
   } finally {
+    for (const stop of pings) stop()
     for (const target of targets) await target.stop()
+    simulation?.stop()
   }
 }
 

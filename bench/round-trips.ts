@@ -3,13 +3,14 @@ import { connect, type Socket } from 'node:net'
 import type { Target } from './targets.ts'
 
 export const KEY_COUNT = 500
-const VALUE = 'v'.repeat(100)
 const PAGE = 'p'.repeat(20_000)
 
 export interface Workload {
   readonly protocol: 'HTTP' | 'Redis'
   readonly space: 'values' | 'cache'
   readonly operation: 'set' | 'get' | 'web application'
+  /** Default: 100. */
+  readonly valueBytes?: number
 }
 
 interface Dialog {
@@ -21,7 +22,7 @@ interface Dialog {
   readonly success: RegExp
 }
 
-function httpDialog({ token, url }: Target, { operation, space }: Workload): Dialog {
+function httpDialog({ token, url }: Target, { operation, space, valueBytes = 100 }: Workload): Dialog {
   const { host, port } = new URL(url)
   const route = `/db/api/v1/${space === 'cache' ? 'cache/' : ''}${operation}`
   const head = `HTTP/1.1\r\nHost: ${host}\r\nAuthorization: ${token}\r\n`
@@ -30,7 +31,7 @@ function httpDialog({ token, url }: Target, { operation, space }: Workload): Dia
     greeting: [],
     request(key) {
       if (operation === 'get') return `GET ${route}?key=${key} ${head}\r\n`
-      const body = JSON.stringify({ key, value: VALUE })
+      const body = JSON.stringify({ key, value: 'v'.repeat(valueBytes) })
       return `POST ${route} ${head}Content-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`
     },
     isComplete(reply) {
@@ -41,13 +42,13 @@ function httpDialog({ token, url }: Target, { operation, space }: Workload): Dia
   }
 }
 
-function redisDialog({ redisPort = 0, token }: Target, { operation, space }: Workload): Dialog {
+function redisDialog({ redisPort = 0, token }: Target, { operation, space, valueBytes = 100 }: Workload): Dialog {
   const command = (...words: string[]): string =>
     `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
   const dialog: Dialog = {
     port: redisPort,
     greeting: [command('AUTH', token), command('SELECT', space === 'cache' ? '1' : '0')],
-    request: (key) => (operation === 'get' ? command('GET', key) : command('SET', key, VALUE)),
+    request: (key) => (operation === 'get' ? command('GET', key) : command('SET', key, 'v'.repeat(valueBytes))),
     isComplete: (reply) => reply.endsWith('\r\n') && !/^\$\d+\r\n$/.test(reply),
     success: /^(\+OK|\$\d)/,
   }

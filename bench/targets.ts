@@ -36,13 +36,13 @@ export interface Target {
 
 /** The network and the disks of a cluster. */
 export interface Surroundings {
-  /** Goes before the command of each server. */
-  readonly launcher: readonly string[]
+  /** Goes before the command of the server with this position. */
+  launcher(at: number): readonly string[]
   /** Resolves with the port through which the other servers reach `port`. */
   routeTo(port: number): Promise<number>
 }
 
-export const LOOPBACK: Surroundings = { launcher: [], routeTo: async (port) => port }
+export const LOOPBACK: Surroundings = { launcher: () => [], routeTo: async (port) => port }
 
 /** Processor time that a process has used. */
 export function cpuMs(pid: number): number {
@@ -79,7 +79,7 @@ async function stopAll(children: readonly ChildProcess[], folder: string | null)
   if (folder !== null) rmSync(folder, { recursive: true, force: true })
 }
 
-function launch({ launcher }: Surroundings, command: readonly string[], errors: 'ignore' | 'inherit'): ChildProcess {
+function launch(launcher: readonly string[], command: readonly string[], errors: 'ignore' | 'inherit'): ChildProcess {
   const [program = '', ...words] = [...launcher, ...command]
   return spawn(program, words, { stdio: ['ignore', 'ignore', errors] })
 }
@@ -144,7 +144,7 @@ export async function startInsi(
       image === undefined
         ? [process.execPath, path.join(checkout, 'src/bin/insid.ts')]
         : ['docker', 'run', ...flags, `--env=INSI_HOME=${folder}/data`, `--name=${containerOf(at)}`, image]
-    return launch(surroundings, [...command, '--as', `node${at}`, '--config', file], 'inherit')
+    return launch(surroundings.launcher(at), [...command, '--as', `node${at}`, '--config', file], 'inherit')
   })
   const token = rootKey(SECRET)
   const headers = { authorization: token }
@@ -227,11 +227,11 @@ export async function startValkey(isDurable = true, replicaCount = 0, surroundin
     ? ['--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', '0']
     : []
   const route = await surroundings.routeTo(redisPort)
-  const children = ports.map((port) => {
+  const children = ports.map((port, at) => {
     const directory = mkdtempSync(path.join(folder, 'server-'))
     const settings = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', '']
     const role = port === redisPort ? ['--repl-diskless-sync-delay', '0'] : ['--replicaof', '127.0.0.1', String(route)]
-    return launch(surroundings, ['valkey-server', ...settings, ...durable, ...role], 'ignore')
+    return launch(surroundings.launcher(at), ['valkey-server', ...settings, ...durable, ...role], 'ignore')
   })
   await until('Valkey', async () => {
     const { status, stdout } = spawnSync('valkey-cli', ['-p', String(redisPort), 'info', 'replication'])
@@ -260,7 +260,7 @@ export async function startEtcd(binary: string, surroundings = LOOPBACK): Promis
     const client = `http://127.0.0.1:${ports[at * 2]}`
     const peer = `http://127.0.0.1:${ports[at * 2 + 1]}`
     return launch(
-      surroundings,
+      surroundings.launcher(at),
       [
         binary,
         '--name',

@@ -8,12 +8,14 @@ import { freePorts } from '../../test/support/connections/ports.ts'
 import { checkOut, quantile } from '../compare.ts'
 import { LOOPBACK, ROOT, asTenant, findEtcd, startEtcd, startInsi, startValkey, type Target } from '../targets.ts'
 import { ROWS, warmUp, type Row } from './rows.ts'
-import { SYNC_DELAY_MS, roundTripTimesMs, simulate, syncTimesMs, type Simulation } from './simulation.ts'
+import { roundTripTimesMs, simulate, syncTimesMs, type Simulation } from './simulation.ts'
 
 const DISTANCES = [
   // Across zones, syncs and processor time would distort the count of round trips.
-  { name: 'zones', roundTripMs: 1, countsRoundTrips: false },
-  { name: 'regions', roundTripMs: 31, countsRoundTrips: true },
+  { name: 'zones', roundTripMs: 1, disks: 'even disks', countsRoundTrips: false },
+  { name: 'regions', roundTripMs: 31, disks: 'even disks', countsRoundTrips: true },
+  { name: 'zones with uneven disks', roundTripMs: 1, disks: 'uneven disks', countsRoundTrips: false },
+  { name: 'zones with different disks', roundTripMs: 1, disks: 'different disks', countsRoundTrips: false },
 ] as const
 
 interface Settings {
@@ -39,7 +41,7 @@ export async function measureDistance(settings: Settings): Promise<void> {
     distance,
     // The distance hardly changes the bytes.
     rows: ROWS.filter(
-      ({ name }) => isChosen(`${distance.name}: ${name}`) && !(distance.countsRoundTrips && name.startsWith('bytes')),
+      ({ name }) => isChosen(`${distance.name}: ${name}`) && !(distance !== DISTANCES[0] && name.startsWith('bytes')),
     ),
   })).filter(({ rows }) => rows.length > 0)
   if (plans.length === 0) {
@@ -71,11 +73,11 @@ function refuse(message: string): void {
 }
 
 async function measureAt(
-  { countsRoundTrips, name, roundTripMs }: (typeof DISTANCES)[number],
+  { countsRoundTrips, disks, name, roundTripMs }: (typeof DISTANCES)[number],
   rows: readonly Row[],
   { commit, etcd, folder, runCount, warmUpSeconds }: Settings & { readonly etcd: string; readonly folder: string },
 ): Promise<void> {
-  const simulation = simulate(roundTripMs, folder)
+  const simulation = simulate(roundTripMs, disks, folder)
   const running: Target[] = []
   const kept = (target: Target): Target => {
     running.push(target)
@@ -89,7 +91,7 @@ async function measureAt(
     redisPort: target.followerRedisPort ?? 0,
   })
   try {
-    console.log(`\nAcross ${name}, simulated: a round trip of ${roundTripMs} ms, and syncs ${SYNC_DELAY_MS} ms slower.`)
+    console.log(`\nAcross ${name}, simulated: a round trip of ${roundTripMs} ms, and ${disks}.`)
     const measuredMs = await printSimulation(simulation, folder)
     const insi = await insiOf(ROOT)
     const second =

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { addedPerSecond, processedPerSecond } from '../queue.ts'
 import { LIMITER } from '../ratios.ts'
+import { startPing } from '../noisy/quiet.ts'
 import type { Target } from '../targets.ts'
 import { httpSession, openSession, type Command, type Session } from './sessions.ts'
 import { BOTH_WAYS, TO_LEADER, bytesPerJob, bytesPerWrite, idleBytes, jobsPerCommit } from './traffic.ts'
@@ -18,6 +19,9 @@ const BACKLOG_COUNT = 2_000
 const keyOf = (at: number): string => `key:${at % KEY_COUNT}`
 const get = (at: number): Command => ['GET', keyOf(at)]
 const set = (at: number): Command => ['SET', keyOf(at), VALUE]
+const setOf =
+  (sizeBytes: number): Commands =>
+  (at) => ['SET', `large:${keyOf(at)}`, 'v'.repeat(sizeBytes)]
 const push = (): Command => ['LPUSH', 'list', VALUE]
 const script = (at: number): Command => ['EVAL', LIMITER, '1', `limit:${keyOf(at)}`]
 const getTen = (at: number): Command => ['MGET', ...Array.from({ length: 10 }, (_, more) => keyOf(at + more))]
@@ -103,6 +107,27 @@ function overHttp(name: string, commands: Commands): Row {
   }
 }
 
+function besidePing(sizeBytes: number, connectionCount: number): Row {
+  const commands = setOf(sizeBytes)
+  return {
+    ...latency(`SET of ${sizeBytes / 1_000} kB, ${connectionCount} connections, beside a ping`, DURABLE_DB, commands),
+    async open(target) {
+      const stopPing = target.nodes === undefined ? null : await startPing(target)
+      const meters = Array.from({ length: connectionCount }, () =>
+        meterOf(openSession(target, DURABLE_DB), commands, oneAtATime(LONG_ROUND_MS)),
+      )
+      return {
+        round: async () => (await Promise.all(meters.map((one) => one.round()))).flat(),
+        close() {
+          stopPing?.()
+          for (const one of meters) one.close()
+        },
+      }
+    },
+    roundsPerRun: 1,
+  }
+}
+
 function jobs(name: string, measure: (target: Target, seconds: number, backlogCount: number) => Promise<number>): Row {
   return {
     name,
@@ -133,6 +158,8 @@ export const ROWS: readonly Row[] = [
   latency('cache GET, three a second', CACHE_DB, get, 3),
   latency('one shared connection, 90% GET, 500 a second', DURABLE_DB, mostlyGet, 500),
   { ...latency('independent scripts, 600 a second', DURABLE_DB, script, 600), peers: [] },
+  besidePing(10_000, 32),
+  besidePing(100_000, 8),
   jobs('BullMQ, adding jobs', addedPerSecond),
   jobs('BullMQ, processing jobs', processedPerSecond),
   counted('BullMQ, jobs that share a commit, of 50', jobsPerCommit),

@@ -5,7 +5,20 @@ import { connect, createServer, type AddressInfo } from 'node:net'
 import path from 'node:path'
 import type { Surroundings } from '../targets.ts'
 
-export const SYNC_DELAY_MS = 1.5
+/** A sync takes `fixedMs` longer, plus a random time whose average is `varyingMs`. */
+const [UNEVEN, SLOW] = [
+  { fixedMs: 1, varyingMs: 2 },
+  { fixedMs: 2, varyingMs: 20 },
+]
+/** The first server, which Insi makes its leader, has the first disk, and the others have the last. */
+export const DISKS = {
+  'even disks': [{ fixedMs: 1.5, varyingMs: 0 }],
+  'uneven disks': [UNEVEN],
+  'slow disks': [SLOW],
+  'different disks': [UNEVEN, SLOW],
+} as const
+export type Disks = keyof typeof DISKS
+
 const PROBE_COUNT = 40
 
 /** Prints the times of fdatasync, which etcd and Valkey use, and of writes with O_DSYNC, which Insi uses. */
@@ -26,16 +39,20 @@ export interface Simulation extends Surroundings {
 }
 
 /** Builds its programs in `folder`. */
-export function simulate(roundTripMs: number, folder: string): Simulation {
+export function simulate(roundTripMs: number, disks: Disks, folder: string): Simulation {
   const build = (name: string): string => {
     const program = path.join(folder, name)
-    execFileSync('cc', ['-O2', '-pthread', '-o', program, path.join(import.meta.dirname, `${name}.c`)])
+    execFileSync('cc', ['-O2', '-pthread', '-o', program, path.join(import.meta.dirname, `${name}.c`), '-lm'])
     return program
   }
-  const delayProxy = build('delay-proxy')
+  const [delayProxy, slowSync] = [build('delay-proxy'), build('slow-sync')]
   const proxies: ChildProcess[] = []
   return {
-    launcher: [build('slow-sync'), String(1_000 * SYNC_DELAY_MS)],
+    launcher(at) {
+      const [first, last = first] = DISKS[disks]
+      const { fixedMs, varyingMs } = at === 0 ? first : last
+      return [slowSync, String(1_000 * fixedMs), String(1_000 * varyingMs)]
+    },
     async routeTo(port) {
       const words = [(1_000 * roundTripMs) / 2, port].map(String)
       const proxy = spawn(delayProxy, words, { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -67,7 +84,13 @@ export async function roundTripTimesMs(surroundings: Surroundings): Promise<numb
   return timesMs
 }
 
-export function syncTimesMs({ launcher }: Surroundings, folder: string): [fdatasync: number[], dsync: number[]] {
-  const [program, ...words] = [...launcher, process.execPath, '-e', SYNC_PROBE, path.join(folder, 'probe')]
+export function syncTimesMs(surroundings: Surroundings, folder: string): [fdatasync: number[], dsync: number[]] {
+  const [program, ...words] = [
+    ...surroundings.launcher(0),
+    process.execPath,
+    '-e',
+    SYNC_PROBE,
+    path.join(folder, 'probe'),
+  ]
   return JSON.parse(String(execFileSync(program, words))) as [number[], number[]]
 }

@@ -1,10 +1,12 @@
-// slow-sync MICROSECONDS PROGRAM...: runs a program, and delays each of its syncs. That is fsync, fdatasync, and pwrite to a file that
-// was opened with O_DSYNC. It uses seccomp, because a preloaded library would not affect etcd, and strace would slow down other calls.
+// slow-sync FIXED VARYING PROGRAM...: runs a program, and delays each of its syncs by FIXED microseconds, plus an exponentially
+// distributed time whose average is VARYING. A sync is fsync, fdatasync, or pwrite to a file that was opened with O_DSYNC.
+// It uses seccomp, because a preloaded library would not affect etcd, and strace would slow down other calls.
 #define _GNU_SOURCE
 #include <err.h>
 #include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <math.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stddef.h>
@@ -18,7 +20,7 @@
 #define SYNCS_AT_ONCE 8
 #define INTERCEPT(call) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, call, 0, 1), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF)
 
-static int listener, delay_us;
+static int listener, fixed_us, varying_us;
 
 static int is_sync(const struct seccomp_notif *call) {
   if (call->data.nr == SYS_fsync || call->data.nr == SYS_fdatasync) return 1;
@@ -36,7 +38,7 @@ static void *delay_syncs(void *unused) {
   for (;;) {
     struct seccomp_notif call = {0};
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call)) continue;
-    if (is_sync(&call)) usleep(delay_us);
+    if (is_sync(&call)) usleep(fixed_us - varying_us * log((random() + 1.0) / (RAND_MAX + 1.0)));
     struct seccomp_notif_resp answer = {.id = call.id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
     ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer);
   }
@@ -44,8 +46,10 @@ static void *delay_syncs(void *unused) {
 }
 
 int main(int count, char **words) {
-  if (count < 3) errx(2, "usage: slow-sync MICROSECONDS PROGRAM...");
-  delay_us = atoi(words[1]);
+  if (count < 4) errx(2, "usage: slow-sync FIXED VARYING PROGRAM...");
+  fixed_us = atoi(words[1]);
+  varying_us = atoi(words[2]);
+  srandom(getpid());
   struct sock_filter rules[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
       INTERCEPT(SYS_fsync),
@@ -62,8 +66,8 @@ int main(int count, char **words) {
   if (child < 0) err(1, "fork");
   // The program keeps this process ID, so that it receives the signals.
   if (child > 0) {
-    execvp(words[2], words + 2);
-    warn("%s", words[2]);
+    execvp(words[3], words + 3);
+    warn("%s", words[3]);
     kill(child, SIGKILL);
     return 1;
   }

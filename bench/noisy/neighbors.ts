@@ -128,6 +128,12 @@ export const NEIGHBORS: Readonly<Record<string, Neighbor>> = {
     times(4, (at) =>
       httpPool(door).bind(null, httpRequest(door, `blob/set?key=f${at}&overwrite=true`, Buffer.alloc(8 * MIB), 'PUT')),
     ),
+  '10 kB, 64 HTTP connections': httpSets(64, 10_000),
+  '50 kB, 32 Redis connections': redisSets(32, 50_000),
+  '50 kB, 32 Redis connections on a follower': redisSets(32, 50_000),
+  '50 kB in the cache': redisSets(32, 50_000, CACHE),
+  'HSET of 30 kB': redis(32, (at) => [['HSET', `h${at}`, 'f', Buffer.alloc(30_000, 'v')]]),
+  '256 Redis writers': redisSets(256, 100),
   '100 kB, 50 Redis connections': redisSets(50, 100_000),
   '1 MiB, 50 HTTP connections': httpSets(50, MIB),
   '1 MiB, 50 Redis connections': redisSets(50, MIB),

@@ -7,15 +7,23 @@ import path from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { ACTIVE_MS } from '../../src/services/fairness/work-shares.ts'
 import { checkOut, quantile } from '../compare.ts'
+import { simulate } from '../distance/simulation.ts'
+import type { Disks } from '../distance/simulation.ts'
 import { ROOT, asTenant, startInsi } from '../targets.ts'
 import type { Target } from '../targets.ts'
+import { measureCrowd } from './crowd.ts'
 import { NEIGHBORS } from './neighbors.ts'
 import { measureOverload } from './overload.ts'
-import { doorOf, startQuiet } from './quiet.ts'
+import { doorOf, startIdleWorker, startPing, startQuiet } from './quiet.ts'
 
 const WARM_UP_MS = 1_500
 /** Slow calls are measured for longer. */
 const [CALLS_MIN, ROUNDS_MAX] = [20, 3]
+const UNEVEN_DISKS: readonly Disks[] = ['uneven disks', 'slow disks', 'different disks']
+const LOADS_ON_UNEVEN_DISKS = Object.keys(NEIGHBORS).filter((name) => /kB|^256 Redis|^pipelines of 100$/.test(name))
+
+const print = (cells: readonly unknown[]): void => console.log(`| ${cells.join(' | ')} |`)
+const isIn = (only: string, name: string): boolean => only.split('|').some((text) => name.includes(text))
 
 interface Settings {
   /** The second cluster runs this commit, and gets each load too. */
@@ -90,8 +98,7 @@ async function besideQuiet(cluster: Target, other: Target, name: string, seconds
 }
 
 async function printRows(ours: Target, other: Target, { commit, only, seconds }: Settings): Promise<void> {
-  const isWanted = (name: string): boolean => only.split('|').some((text) => name.includes(text))
-  const print = (cells: readonly unknown[]): void => console.log(`| ${cells.join(' | ')} |`)
+  const isWanted = (name: string): boolean => isIn(only, name)
   const alone = async (cluster: Target, name: string) => (await runNeighbor(cluster, name, seconds)).perSecond
   await Promise.all([ours, other].map((one) => alone(one, '128 HTTP writers')))
   const headings = [
@@ -130,23 +137,88 @@ async function printRows(ours: Target, other: Target, { commit, only, seconds }:
     const [less, more] = await Promise.all([alone(ours, '256 HTTP writers'), alone(ours, many)])
     console.log(`\nTwo busy tenants: 256 writers get ${((100 * less) / (less + more)).toFixed(0)}% beside ${many}.`)
   }
-  if (!isWanted('overload')) return
-  await setTimeout(ACTIVE_MS)
-  const capacity = await alone(ours, '256 HTTP writers')
-  await setTimeout(ACTIVE_MS)
-  console.log(`\nUseful work under overload: ${await measureOverload(doorOf(await asTenant(ours)), capacity)}.`)
+  for (const [version, cluster] of commit === undefined
+    ? [['here', ours] as const]
+    : [['here', ours] as const, [`at ${commit}`, other] as const]) {
+    if (isWanted('twenty tenants'))
+      console.log(`\nTwenty tenants with pipelines, ${version}: ${await measureCrowd(cluster, seconds)}.`)
+    if (!isWanted('overload')) continue
+    await setTimeout(ACTIVE_MS)
+    const capacity = await alone(cluster, '256 HTTP writers')
+    const quiet = await startQuiet(await asTenant(cluster, 0, 'quiet'))
+    const outcome = await measureOverload(doorOf(await asTenant(cluster)), capacity)
+    console.log(`\nOverload, ${version}: ${outcome}. The quiet tenant had ${(await quiet.stop()).errorCount} errors.`)
+  }
+}
+
+/** What an almost idle tenant costs a busy one, and what the busy one costs a quiet one. */
+async function printIdleRows(
+  ours: Target,
+  other: Target,
+  disks: Disks,
+  { commit, only, seconds }: Settings,
+): Promise<void> {
+  const headings = [
+    disks,
+    'alone per second',
+    'beside a ping',
+    'beside an idle worker',
+    'beside a quiet tenant',
+    'its p50 over control',
+    'its faults',
+  ]
+  console.log()
+  print(headings)
+  print(headings.map(() => '---'))
+  for (const cluster of commit === undefined ? [ours] : [ours, other]) {
+    await runNeighbor(cluster, '256 Redis writers', seconds)
+    for (const name of LOADS_ON_UNEVEN_DISKS.filter((one) => isIn(only, `${disks}: ${one}`))) {
+      const beside = async (start?: (target: Target) => Promise<() => unknown>): Promise<number> => {
+        await setTimeout(ACTIVE_MS - WARM_UP_MS)
+        const stop = await start?.(cluster)
+        return (await runNeighbor(cluster, name, seconds).finally(stop)).perSecond
+      }
+      const [before, ping, worker, after] = [
+        await beside(),
+        await beside(startPing),
+        await beside(startIdleWorker),
+        await beside(),
+      ]
+      const alone = (before + after) / 2
+      const quiet = await besideQuiet(cluster, cluster === ours ? other : ours, name, seconds)
+      const ratios = [ping, worker, quiet.perSecond].map((one) => (one / alone).toFixed(2))
+      print([cluster === ours ? name : `${name}, at ${commit}`, alone.toFixed(0), ...ratios, quiet.ratio, quiet.faults])
+    }
+  }
 }
 
 export async function measureNoisy(settings: Settings): Promise<void> {
   const checkout = mkdtempSync(path.join(tmpdir(), 'insi-compare-'))
-  const clusters: Target[] = []
+  const { commit, only } = settings
+  const withClusters = async (disks: Disks | undefined, work: (ours: Target, other: Target) => Promise<void>) => {
+    const simulation = disks && simulate(1, disks, checkout)
+    const clusters: Target[] = []
+    try {
+      for (const source of [ROOT, commit === undefined ? ROOT : checkout])
+        clusters.push(await startInsi(3, undefined, false, source, undefined, simulation))
+      await work(...(clusters as [Target, Target]))
+    } finally {
+      await Promise.all(clusters.map((one) => one.stop()))
+      simulation?.stop()
+    }
+  }
   try {
-    if (settings.commit !== undefined) checkOut(settings.commit, checkout)
-    for (const source of [ROOT, settings.commit === undefined ? ROOT : checkout])
-      clusters.push(await startInsi(3, undefined, false, source))
-    await printRows(...(clusters as [Target, Target]), settings)
+    if (commit !== undefined) checkOut(commit, checkout)
+    if (!only.split('|').every((text) => text.includes('disks')))
+      await withClusters(undefined, (ours, other) => printRows(ours, other, settings))
+    // The name of a load alone means the ordinary rows.
+    const forDisks = only.split('|').filter((text) => text === '' || text.includes('disks'))
+    for (const disks of UNEVEN_DISKS)
+      if (forDisks.some((text) => LOADS_ON_UNEVEN_DISKS.some((name) => isIn(text, `${disks}: ${name}`))))
+        await withClusters(disks, (ours, other) =>
+          printIdleRows(ours, other, disks, { ...settings, only: forDisks.join('|') }),
+        )
   } finally {
-    await Promise.all(clusters.map((one) => one.stop()))
     rmSync(checkout, { recursive: true, force: true })
   }
 }

@@ -3,30 +3,37 @@ import { setTimeout } from 'node:timers/promises'
 import { httpPool, httpRequest } from './callers.ts'
 import type { Door } from './callers.ts'
 
-const [OVERLOAD_SECONDS, RECOVERY_SECONDS_MAX] = [8, 20]
+const [OVERLOAD_SECONDS, RECOVERY_SECONDS] = [8, 5]
 
+/** Measures with one key for all writes, and with a key for each. */
 export async function measureOverload(door: Door, capacity: number): Promise<string> {
-  const [http, request] = [httpPool(door, 1_000), httpRequest(door, 'set', { key: 'k', value: 'v'.repeat(100) })]
-  let [doneCount, failedCount] = [0, 0]
-  const send = async (): Promise<void> => {
-    for (let attempt = 0; attempt < 3; attempt += 1) {
-      if (await http(request)) return void (doneCount += 1)
-      failedCount += 1
+  const [http, value] = [httpPool(door, 1_000), 'v'.repeat(100)]
+  let keyCount = 0
+  const offer = async (perSecond: number, seconds: number, hasOneKey: boolean) => {
+    const sent: Promise<boolean>[] = []
+    let doneCount = 0
+    const send = async (): Promise<boolean> => {
+      const request = httpRequest(door, 'set', { key: `k${hasOneKey ? '' : keyCount++}`, value })
+      const isServed = (await http(request)) || (await http(request)) || (await http(request))
+      doneCount += Number(isServed)
+      return isServed
     }
-  }
-  /** Resolves with the successes per second. */
-  const offer = async (perSecond: number, seconds: number): Promise<number> => {
-    ;[doneCount, failedCount] = [0, 0]
     const startMs = performance.now()
     const elapsed = (): number => (performance.now() - startMs) / 1_000
-    for (let count = 0; elapsed() < seconds; await setTimeout(5))
-      for (const dueCount = elapsed() * perSecond; count < dueCount; count += 1) void send()
-    return doneCount / elapsed()
+    for (; elapsed() < seconds; await setTimeout(5))
+      for (const dueCount = elapsed() * perSecond; sent.length < dueCount;) sent.push(send())
+    return { sent, useful: doneCount / elapsed() / capacity }
   }
-  const useful = `${((await offer(2 * capacity, OVERLOAD_SECONDS)) / capacity).toFixed(2)} of ${capacity.toFixed(0)} a second`
-  for (let seconds = 0; seconds < RECOVERY_SECONDS_MAX; seconds += 1) {
-    if ((await offer(capacity / 2, 1)) > 0.45 * capacity && failedCount === 0)
-      return `${useful}, recovered after ${seconds} s`
+  const results = [`the capacity is ${capacity.toFixed(0)} a second`]
+  for (const hasOneKey of [true, false]) {
+    const { useful } = await offer(2 * capacity, OVERLOAD_SECONDS, hasOneKey)
+    await offer(capacity / 2, RECOVERY_SECONDS, hasOneKey)
+    const outcomes = await Promise.all((await offer(capacity / 2, RECOVERY_SECONDS, hasOneKey)).sent)
+    const served = `${((100 * outcomes.filter(Boolean).length) / outcomes.length).toFixed(0)}%`
+    results.push(
+      `With ${hasOneKey ? 'one key' : 'many keys'}, the useful work is ${useful.toFixed(2)} of that, and ${served} are served 5 to 10 s afterward`,
+    )
+    await setTimeout(1_000 * RECOVERY_SECONDS)
   }
-  return `${useful}, not recovered after ${RECOVERY_SECONDS_MAX} s`
+  return results.join('. ')
 }

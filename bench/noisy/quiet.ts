@@ -1,5 +1,6 @@
 // A quiet tenant that sends at a fixed rate without waiting for replies, and the probes of its cluster.
 import type { RedisClient } from '../../test/support/connections/redis-client.ts'
+import { SECRET, asTenant, rootKey } from '../targets.ts'
 import type { Target } from '../targets.ts'
 import { httpPool, httpRequest, isOk, openRedis } from './callers.ts'
 import type { Door } from './callers.ts'
@@ -9,6 +10,26 @@ const [REQUEST_INTERVAL_MS, PROBE_INTERVAL_MS, PROBE_TIMEOUT_MS] = [20, 500, 2_0
 export const doorOf = ({ nodes = [], token }: Target, at = 0): Door => ({ url: '', redisPort: 0, ...nodes[at], token })
 
 const termOf = async ({ url }: Target): Promise<number> => Number((await fetch(url)).headers.get('x-insi-term'))
+
+const asIdleTenant = (target: Target): Promise<Target> => asTenant({ ...target, token: rootKey(SECRET) }, 0, 'idle')
+
+/** A new tenant that sends one ping a second. Resolves with a function that stops it. */
+export async function startPing(target: Target): Promise<() => void> {
+  const door = doorOf(await asIdleTenant(target))
+  const ping = httpPool(door).bind(null, httpRequest(door, 'ping', Buffer.alloc(0), 'GET'))
+  if (!(await ping())) throw new Error('The ping has failed')
+  const timer = setInterval(() => void ping(), 1_000)
+  return () => clearInterval(timer)
+}
+
+/** The same with a BullMQ worker that has no jobs. */
+export async function startIdleWorker(target: Target): Promise<() => Promise<void>> {
+  const { Worker } = await import('bullmq')
+  const { redisPort: port, token: password } = doorOf(await asIdleTenant(target))
+  const worker = new Worker('idle', async () => {}, { connection: { host: '127.0.0.1', port, password } })
+  await worker.waitUntilReady()
+  return () => worker.close()
+}
 
 export async function startQuiet(target: Target) {
   const door = doorOf(target)
