@@ -88,13 +88,17 @@ export interface RedisRequest {
   readonly address: string
   readonly commands: readonly (readonly Uint8Array[])[]
   readonly isTransaction: boolean
-  readonly signal: AbortSignal
+  /** Ends the commands. */
+  readonly signal?: AbortSignal
+  /** The HTTP client. Its writes still run when it has left. `onBegun` is called when all of them have passed their line. */
+  readonly client?: { readonly destroyed: boolean; readonly onBegun: () => void }
   /** Called for each part of the replies. If it throws, no further commands run. */
   readonly receive: (bytes: Uint8Array) => void
 }
 
 /** Subscribes for one HTTP request, like a Redis client. */
-export interface RedisSubscription extends Pick<RedisRequest, 'address' | 'signal' | 'token'> {
+export interface RedisSubscription extends Pick<RedisRequest, 'address' | 'token'> {
+  readonly signal: AbortSignal
   readonly command: readonly Uint8Array[]
   /** Sends messages of an event stream. Further ones wait for `onSent`. */
   readonly send: (bytes: Uint8Array, onSent: () => void) => void

@@ -13,6 +13,7 @@ import { authorize } from './middleware/authorize.ts'
 import { readBody } from './middleware/body.ts'
 import { endRequest } from './middleware/end-request.ts'
 import { filterAddress } from './middleware/filter-address.ts'
+import { followAbandoned } from './middleware/follow-abandoned.ts'
 import { holdMemory } from './middleware/hold-memory.ts'
 import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
@@ -64,7 +65,7 @@ export class App extends Koa<RequestState> {
   }
 }
 
-/** The order matters. Cheap checks that reject the most requests come first, and bodies from unknown callers are never read. */
+/** The order matters. Cheap checks that reject the most requests come first, and bodies from unknown callers are never parsed. */
 export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: AppOptions): App {
   const app = new App()
   app.on('error', (error: unknown) => deps.log.error({ reason: messageOf(error) }, 'request ended without a response'))
@@ -73,7 +74,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(checkHost)
   app.use(findEndpoint)
   app.use(traceRequests(deps))
-  app.use(keepOrder())
+  app.use(keepOrder(deps))
   // Probes and scrapes are not filtered. The operator's network controls who can reach the ops listener.
   if (name !== 'ops') app.use(filterAddress(deps, name))
   if (hasConsole) app.use(useSession(deps, name))
@@ -85,6 +86,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(holdMemory(deps))
   app.use(limitKey(deps))
   app.use(readBody(deps.services.memory.arriving))
+  app.use(followAbandoned(deps))
   app.use(enterLine(deps))
   app.use(paceParsing(deps))
   app.use(authorize(deps))
@@ -95,7 +97,9 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
 
 const handle: Middleware = (ctx) => {
   ctx.state.trace?.enter('parse')
-  const { endpoint } = ctx.state
+  const { endpoint, ticket, writer } = ctx.state
+  // Batches and Redis commands have their line still ahead.
+  if (writer !== null && ticket !== null && endpoint?.route.commands !== true) writer.begin()
   if (endpoint?.route.stream === true) checkIgnored(ctx, queryFields(ctx.req), endpoint.route)
   return Promise.resolve(endpoint?.handle(ctx))
 }

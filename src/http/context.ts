@@ -10,7 +10,9 @@ import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
 import type { LiveCommand } from '../services/changes/live-pages.ts'
+import type { Writer } from '../services/core/abandoned-writes.ts'
 import type { Caller } from '../services/core/caller.ts'
+import type { Footprint } from '../services/core/footprint.ts'
 import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import type { ReplacementOrder } from '../contract/cluster-routes.ts'
@@ -33,6 +35,7 @@ export interface HttpDeps
   readonly onWitnessReport: (witnessReport: WitnessReport) => void
   readonly onReplacement: (order: ReplacementOrder) => ReplacementReport
   readonly runRedis: (request: RedisRequest) => Promise<void>
+  readonly footprintOfCommands: (commands: readonly (readonly Buffer[])[]) => Footprint | null
   readonly liveCommandsOf: (caller: Caller, request: LiveRequest) => Promise<LiveCommand[]>
   readonly activityOf: (caller: Caller) => ActivityReports
   readonly subscribeRedis: (request: RedisSubscription) => Promise<void>
@@ -89,6 +92,10 @@ export interface RequestState {
   read: Consistency | null
   /** The memory of this request. Set once it has a caller. */
   held: HeldBytes | null
+  /** Set for a write whose client has left, or that may have to wait for such a write. */
+  writer: Writer | null
+  /** When it began to wait for such writes. */
+  waitingSinceMs: number | undefined
   /** Set once it has passed its tenant's line. */
   ticket: Ticket | null
   /** Lets the requests begin that wait for this one on its connection. */

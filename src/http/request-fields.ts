@@ -57,7 +57,10 @@ export interface Fields {
 }
 
 /** The fields of a write, from the JSON object in the body. Throws INVALID_JSON. */
-export function bodyFields({ state: { body } }: RequestContext, words: FieldWords): Fields {
+export function bodyFields(
+  { state: { body } }: { readonly state: { readonly body: Buffer } },
+  words: FieldWords,
+): Fields {
   return objectFields(parseObject(body, words), () => body, words)
 }
 

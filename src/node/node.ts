@@ -32,6 +32,7 @@ import {
   knownKeysOf,
 } from '../recovery/recovery.ts'
 import type { ReplacementRecord } from '../recovery/recovery.ts'
+import { footprintOfCommands } from '../redis/dispatch/footprints.ts'
 import { HEAD_READERS, runRequest, worksOverHttp } from '../redis/http-requests.ts'
 import { liveCommandsOf } from '../redis/live/sources.ts'
 import { runSubscription } from '../redis/http-subscriptions.ts'
@@ -259,6 +260,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     onWitnessReport: (witnessReport) => firstStart.hear(witnessReport),
     onReplacement: (order) => replacer.obey(order),
     isRedisCommand: worksOverHttp,
+    footprintOfCommands,
     activityOf: (caller) => activityOf(redisDeps, caller),
     subscribeRedis: (request) => runSubscription(redisDeps, request),
     runRedis: (request) => runRequest(redisDeps, request),

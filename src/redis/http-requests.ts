@@ -38,7 +38,7 @@ export const HEAD_READERS: HeadReaders = {
 }
 
 /**
- * Resolves when the connection has closed. Replies are missing if it was closed early, for example because the API key was deleted. `begin`
+ * Resolves when the last command has ended. Replies are missing if it was closed early, for example because the API key was deleted. `begin`
  * takes the place of the login.
  */
 export async function runRequest(
@@ -59,9 +59,10 @@ export async function runRequest(
   // Running them copies them again.
   if (bytes.length > OPERATIONS_BYTES_MAX) await setImmediate()
   const socket = new MemorySocket(address, receive, signal)
-  const closed = new Promise((resolve) => socket.once('close', resolve))
   const connection = new RedisConnection(socket as unknown as Socket, deps.nextId(), deps)
+  const gone = new Promise<void>((resolve) => (connection.onGone = resolve))
   connection.memory.isForRequest = true
+  connection.request = request
   if (begin === undefined) refusableSockets.set(connection, socket)
   try {
     if (begin === undefined) await connection.logIn(token)
@@ -74,8 +75,8 @@ export async function runRequest(
   }
   socket.push(bytes)
   socket.push(null)
-  await closed
-  signal.throwIfAborted()
+  await gone
+  signal?.throwIfAborted()
   if (socket.errored !== null) throw socket.errored
 }
 
@@ -103,7 +104,7 @@ class MemorySocket extends Duplex {
   readonly setNoDelay = (): void => {}
   readonly setTimeout = (): void => {}
 
-  constructor(remoteAddress: string, receive: RedisRequest['receive'], signal: AbortSignal) {
+  constructor(remoteAddress: string, receive: RedisRequest['receive'], signal: AbortSignal | undefined) {
     super({
       signal,
       read: () => {},

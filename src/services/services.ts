@@ -40,6 +40,7 @@ import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness
 import { createConnectionRooms } from './fairness/connection-room.ts'
 import { NodeMemory, UNMEASURED } from './fairness/node-memory.ts'
 import type { ProcessMemory } from './fairness/node-memory.ts'
+import { AbandonedWrites } from './core/abandoned-writes.ts'
 import { CommitTime } from './fairness/commit-time.ts'
 import { watchStrain } from './fairness/strain.ts'
 import { WorkLines } from './fairness/work-lines.ts'
@@ -260,6 +261,7 @@ export function createServices(given: ServicesDeps) {
     rooms,
     leaving,
     nodeMemory,
+    abandoned: new AbandonedWrites(),
     lines,
     shares,
     admission: createAdmission({ ...reports, addresses, audit, clock, operations, rates, slowCommands: traffic.slow }),

@@ -11,6 +11,7 @@ import type { Caller } from '../../services/core/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
 import { queryToken } from '../path-commands.ts'
+import { receiveMeanwhile } from './body.ts'
 import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
@@ -41,8 +42,12 @@ export function authenticate({ services }: HttpDeps): Middleware {
           { fault: 'cluster' },
         )
       }
+      const body = services.authenticator.hasLease ? undefined : receiveMeanwhile(ctx, services.memory.arriving)
       return caller
-        .finally(() => held.release())
+        .finally(() => {
+          held.release()
+          body?.release()
+        })
         .then(
           (found) => {
             admit(ctx, found)

@@ -25,7 +25,7 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
   return (ctx: RequestContext, error: unknown): void => {
     if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
-    if (error instanceof RequestAborted || (ctx.req.socket.destroyed && limitNameOf(error) === 'waitingRequests')) {
+    if (error instanceof RequestAborted) {
       // The client does not receive this status. It keeps the metrics from counting the request as successful.
       ctx.res.statusCode = CLIENT_CLOSED_REQUEST
       ctx.state.fault = 'client'

@@ -1,42 +1,67 @@
-// Makes pipelined requests take effect in the order in which the client sent them.
+// Makes pipelined requests take effect in the order in which the client sent them, also after it has left.
 import type { Socket } from 'node:net'
-import type { Middleware } from '../context.ts'
+import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
+import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { RequestAborted } from './body.ts'
+import { abandon } from './follow-abandoned.ts'
+import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
 
 /** A request that has not finished. */
 interface Turn {
+  readonly ctx: RequestContext
   readonly isWrite: boolean
   /** Nothing waits for streams, because they do not end by themselves. */
   readonly isStream: boolean
   /** Null unless the request is waiting. */
   begin: (() => void) | null
+  /** Its memory, if it keeps waiting after the socket has closed. */
+  held?: HeldBytes
+  isDropped?: boolean
 }
 
 /** A write waits for all earlier requests, and a read only for earlier writes. */
-export function keepOrder(): Middleware {
+export function keepOrder(deps: HttpDeps): Middleware {
+  const { memory, refusals } = deps.services
   const lines = new WeakMap<Socket, Turn[]>()
+  const keepsWaiting = (turn: Turn, socket: Socket): boolean => {
+    const { req, state } = turn.ctx
+    if (state.writer === null) return false
+    const owner = ownersOfSockets.get(socket) ?? null
+    const held = memory.requests.begin(owner)
+    if (held.add(memoryOfRequest(req) + req.readableLength)) turn.held = held
+    else refusals.note(owner, 'requestMemory', 'connection')
+    return turn.held !== undefined
+  }
   const newLine = (socket: Socket): Turn[] => {
     const line: Turn[] = []
     lines.set(socket, line)
-    // Abort waiting requests, because their memory is no longer counted once the socket closes.
-    socket.once('close', () => line.forEach(({ begin }) => begin?.()))
+    const leave = (): void => line.forEach(({ ctx }) => abandon(ctx, deps))
+    socket.once('end', leave).prependOnceListener('close', () => {
+      leave()
+      for (const turn of line) {
+        turn.isDropped = turn.begin !== null && !keepsWaiting(turn, socket)
+        if (turn.isDropped) turn.begin?.()
+      }
+    })
     return line
   }
   return (ctx, next) => {
     const { socket } = ctx.req
     const route = ctx.state.endpoint?.route
     const line = lines.get(socket) ?? newLine(socket)
-    const turn: Turn = { isWrite: route?.kind === 'write', isStream: route?.stream === true, begin: null }
+    const turn: Turn = { ctx, isWrite: route?.kind === 'write', isStream: route?.stream === true, begin: null }
     const mustWait = line.some((one) => !one.isStream && (turn.isWrite || one.isWrite))
     line.push(turn)
     ctx.state.endTurn = () => {
       if (line[0] === turn) line.shift()
       else line.splice(line.indexOf(turn), 1)
+      ctx.state.writer?.end()
       beginNext(line)
     }
     if (!mustWait) return next()
     return new Promise<void>((begin) => (turn.begin = begin)).then(() => {
-      if (socket.destroyed) throw new RequestAborted()
+      turn.held?.release()
+      if (turn.isDropped === true) throw new RequestAborted()
       return next()
     })
   }

@@ -57,6 +57,8 @@ export function observeRequests(deps: AppDeps): Middleware {
       input: null,
       read: null,
       held: null,
+      writer: null,
+      waitingSinceMs: undefined,
       ticket: null,
       endTurn: null,
       sentBytes: 0,

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
-import { RequestAborted, SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
+import { SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
 import { requireMemory } from './hold-memory.ts'
 
 /** The heap that a JSON value needs besides its text, with the part of an operation that is made from it. */
@@ -14,10 +14,7 @@ export function paceParsing({ clock }: HttpDeps): Middleware {
   const paced = parsePacer(clock)
   return (ctx, next) => {
     if (ctx.state.body.length <= SMALL_BODY_BYTES_MAX || ctx.state.caller === null) return parse(ctx, next)
-    return paced(
-      async () => (ctx.res.destroyed ? Promise.reject(new RequestAborted()) : parse(ctx, next)),
-      ctx.state.caller.entityId,
-    )
+    return paced(async () => parse(ctx, next), ctx.state.caller.entityId)
   }
 }
 

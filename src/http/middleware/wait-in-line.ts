@@ -59,7 +59,7 @@ export function waitInLine(
     state.ticket = ticket
     if (kind === 'other') ticket.leave()
   }
-  const ticket = services.lines.enter(caller.entityId, kind, units, req.socket)
+  const ticket = services.lines.enter(caller.entityId, kind, units, req.socket, state.waitingSinceMs)
   if (!(ticket instanceof Promise)) return keep(ticket)
   state.trace?.enter('line')
   return ticket.then((given) => {

@@ -23,6 +23,7 @@ import {
   typeOfCopy,
 } from '../blobs/blob-headers.ts'
 import { cacheHeaders, headersToKeep, presentationHeaders } from '../blobs/served-headers.ts'
+import { OvertakenUploads } from '../blobs/overtaken-uploads.ts'
 import { readForm } from '../blobs/upload-form.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { booleanField, consistencyOf, keyBytes, keyField, textField } from '../field-types.ts'
@@ -57,8 +58,9 @@ const EXISTS_CODES: ReadonlySet<string> = new Set(['BLOB_EXISTS', 'BLOB_JUST_DEL
 
 export function blobHandlers(deps: HttpDeps): Handlers {
   const { blobs } = deps.services
+  const overtaken = new OvertakenUploads()
   return {
-    [BLOBS.set.name]: (ctx) => upload(ctx, deps),
+    [BLOBS.set.name]: (ctx) => upload(ctx, deps, overtaken),
     [BLOBS.append.name]: (ctx) => append(ctx, deps),
     ...routeHandler(BLOBS.received, async ({ key, overwrite, size, upload: id }, { caller }) => {
       requireUpload(caller, { key, sizeBytes: size ?? 0 })
@@ -73,17 +75,18 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       checkIgnored(ctx, fields, BLOBS.commit)
       const { key, overwrite, upload: id } = parseInput(fields, BLOBS.commit)
       const target = { key, expected: expectedOf(ctx, key, overwrite) }
+      overtaken.noteChange(ctx, key)
       const revision = await withConditions(ctx, () => blobs.staged.commit(caller, id, target))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
-    ...placing(BLOBS.copy, (caller, key, place, fields) => {
+    ...placing(BLOBS.copy, overtaken, (caller, key, place, fields) => {
       const newType = mediaTypeField(fields, 'content_type')
       return blobs.copy(caller, key, place, (original) => ({
         contentType: typeOfCopy(original.contentType, newType),
         headers: headersToKeep((name) => textField(fields, name), {}, original.headers),
       }))
     }),
-    ...placing(BLOBS.move, (caller, key, place) => blobs.move(caller, key, place)),
+    ...placing(BLOBS.move, overtaken, (caller, key, place) => blobs.move(caller, key, place)),
     ...routeHandler(BLOBS.uploads, async ({ prefix }, { caller }) => {
       const uploads = await blobs.staged.unfinished(caller.entityId, prefix)
       return uploads.map((one) => {
@@ -100,12 +103,14 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       const key = keyField(fields)
       const expected = expectedOf(ctx, key, true)
       if (expected === 'nothing') throw insiError('BLOB_CHANGED')
+      overtaken.noteChange(ctx, key)
       const revision = await blobs.delete(caller, key, expected)
       sendEmpty(ctx, ACCEPTED, [REVISION_HEADER.name, String(revision)])
     },
-    ...routeHandler(BLOBS.deleteRange, ({ all, prefix }, { caller }) => {
+    ...routeHandler(BLOBS.deleteRange, ({ all, prefix }, { caller, ctx }) => {
       checkRange(prefix, all)
       if (prefix.length === 0) deps.services.settings.requireFlushable(caller, 'blob')
+      overtaken.noteChange(ctx, prefix, 'prefix')
       return blobs.deleteRange(caller, prefix)
     }),
     ...keysHandler(BLOBS.iterate, blobs),
@@ -131,6 +136,7 @@ type Place = Pick<UploadTarget, 'expected' | 'key'>
 /** The handler of a route that puts a blob under another key. Conditions apply to that key. */
 function placing(
   route: typeof BLOBS.copy | typeof BLOBS.move,
+  overtaken: OvertakenUploads,
   work: (caller: Caller, key: Buffer, place: Place, fields: Fields) => Promise<number>,
 ): Handlers {
   return {
@@ -140,6 +146,7 @@ function placing(
       checkIgnored(ctx, fields, route)
       const { key, overwrite, target } = parseInput(fields, route)
       const place = { key: target, expected: expectedOf(ctx, target, overwrite) }
+      for (const changed of route === BLOBS.move ? [key, target] : [target]) overtaken.noteChange(ctx, changed)
       const revision = await withConditions(ctx, () => work(caller, key, place, fields))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
@@ -160,7 +167,7 @@ function headersOf({ req }: RequestContext, form: ReadonlyMap<string, string> = 
   return headersToKeep((name) => inForm(name) ?? queryText(req, name), req.headers)
 }
 
-async function upload(ctx: RequestContext, { clock, services }: HttpDeps): Promise<void> {
+async function upload(ctx: RequestContext, { clock, services }: HttpDeps, overtaken: OvertakenUploads): Promise<void> {
   const { req, res } = ctx
   const caller = writerOf(ctx, BLOBS.set)
   checkIgnored(ctx, queryFields(req), BLOBS.set)
@@ -171,7 +178,7 @@ async function upload(ctx: RequestContext, { clock, services }: HttpDeps): Promi
   const receive = FORM.test(req.headers['content-type'] ?? '') ? receiveForm : receiveBody
   try {
     const revision = await withConditions(ctx, () =>
-      whileReceiving(req, clock, () => services.blobs.uploadOnce(caller, (one) => receive(ctx, one))),
+      whileReceiving(req, clock, () => services.blobs.uploadOnce(caller, (one) => receive(ctx, one, overtaken))),
     )
     res.setHeader(REVISION_HEADER.name, revision)
   } catch (error) {
@@ -209,7 +216,7 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
 }
 
 /** The file is the body, and the key is in the query. */
-async function receiveBody(ctx: RequestContext, one: FileUpload): Promise<number> {
+async function receiveBody(ctx: RequestContext, one: FileUpload, overtaken: OvertakenUploads): Promise<number> {
   const { req } = ctx
   const text = queryText(req, 'key') ?? ''
   if (text === '') {
@@ -222,13 +229,15 @@ async function receiveBody(ctx: RequestContext, one: FileUpload): Promise<number
   const sizeBytes = Number(req.headers['content-length'] ?? 0)
   requireUpload(callerOf(ctx), { ...target, sizeBytes })
   await one.check(target)
+  overtaken.noteChange(ctx, target.key)
   one.expect(sizeBytes)
   // The connection is still needed for the response if the file is rejected.
   await one.receive(new GuardedFile(ctx, target).passed(req.iterator({ destroyOnReturn: false })))
+  overtaken.requireWanted(ctx, target.key)
   return one.commit(target)
 }
 
-async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number> {
+async function receiveForm(ctx: RequestContext, one: FileUpload, overtaken: OvertakenUploads): Promise<number> {
   const { req } = ctx
   requireNoEncoding(req.headers)
   const keyInQuery = queryText(req, 'key') ?? ''
@@ -252,6 +261,7 @@ async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number
     headers: headersOf(ctx, fields),
   }
   requireUpload(callerOf(ctx), { ...target, sizeBytes: file?.sizeBytes ?? 0 })
+  overtaken.requireWanted(ctx, target.key)
   return one.commit(target)
 }
 

@@ -7,7 +7,7 @@ import { redisRepliesBytesMax } from '../../contract/limits.ts'
 import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
 import { sendBytes } from '../answers.ts'
-import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
+import type { Handlers, HttpDeps, RequestContext, RequestState } from '../context.ts'
 import { routeBodyBytesMax } from '../endpoints.ts'
 import { checkQueryBesideBody } from '../ignored-fields.ts'
 import { joined } from '../joined-bytes.ts'
@@ -19,7 +19,7 @@ import { commandIn, commandNameIn, isSubscription, subscriptionIn } from '../pat
 import { commandsIn, isFromUpstash, repliesIn } from '../redis-json.ts'
 import type { JsonReply, ReplyError } from '../redis-json.ts'
 import { isObject } from '../request-fields.ts'
-import { abortSignalOf, writerOf } from '../route-handler.ts'
+import { writerOf } from '../route-handler.ts'
 import { serveSubscription } from './redis-subscriptions.ts'
 
 /** Except for long strings, the bytes of replies are also kept as objects, and as JSON. */
@@ -65,7 +65,7 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
       if (sizeBytes > repliesBytesMax) throw lost('repliesOverHttp', `larger than ${repliesBytesMax} bytes`)
       hold(bytes.length)
     }
-    await runRedis({ ...clientOf(ctx), commands, isTransaction, signal: abortSignalOf(ctx.res), receive })
+    await runRedis({ ...clientOf(ctx), commands, isTransaction, client: new Client(ctx.state), receive })
     const raw = await joined(parts.splice(0), sizeBytes)
     const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {
       convertedBytes += moreBytes
@@ -102,6 +102,22 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
       if (failure !== undefined) throw insiError(codeOf(failure), failure.error)
       return (replies.at(-1) as JsonReply[]).map(resultOf)
     }),
+  }
+}
+
+class Client {
+  readonly #state: RequestState
+
+  constructor(state: RequestState) {
+    this.#state = state
+  }
+
+  get destroyed(): boolean {
+    return this.#state.writer?.hasLeft === true
+  }
+
+  onBegun(): void {
+    this.#state.writer?.begin()
   }
 }
 

@@ -34,7 +34,7 @@ export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
   return {
     ...routeHandler(
       TRANSACTIONS.batch,
-      async ({ operations }, { caller, ctx, fields, signal }) => {
+      async ({ operations }, { caller, ctx, fields }) => {
         if (operations.length === 0) throw insiError('MISSING_FIELD', BATCH.missing('operations'))
         await limit(services.admission, caller, operations)
         await wait(
@@ -42,7 +42,8 @@ export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
           operations,
           operations.every(({ op }) => op === 'get'),
         )
-        const results = await transactions.batch(caller, operations, signal)
+        ctx.state.writer?.begin()
+        const results = await transactions.batch(caller, operations)
         warnOfAll(ctx, fields, 'operations', operations, results)
         const shown = results.map((result, at) => {
           const one = resultOf(result, operations[at])
@@ -58,10 +59,11 @@ export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
     ),
     ...routeHandler(
       TRANSACTIONS.txn,
-      async (request, { caller, ctx, fields, headers, signal }) => {
+      async (request, { caller, ctx, fields, headers }) => {
         await limit(services.admission, caller, request.then, request.else)
         await wait(ctx, [...request.compare, ...request.then, ...request.else], false)
-        const { succeeded, revision, results } = await transactions.txn(caller, request, signal)
+        ctx.state.writer?.begin()
+        const { succeeded, revision, results } = await transactions.txn(caller, request)
         const branch = succeeded ? 'then' : 'else'
         warnOfDatabases(ctx, fields, 'compare', request.compare)
         warnOfAll(ctx, fields, branch, request[branch], results)

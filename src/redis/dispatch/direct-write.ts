@@ -36,7 +36,8 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
   const [only] = operations
   const needsTtl = requests[0]?.context.standardTtlMs !== 0 && operations.some(mayCreateWithoutTtl)
   if (!needsTtl && only !== undefined && operations.length === 1) {
-    const shared = transactions.shared.submit(caller, only)
+    // A shared commit waits a moment for more, so the next abandoned write could overtake this one.
+    const shared = connection.hasLeft ? undefined : transactions.shared.submit(caller, only)
     const results = shared === undefined ? (await transactions.run(caller, operations)).results : [await shared]
     // Only the executor can use the margin.
     if (results[0]?.ok === false && isQuotaCode(results[0].code) && 'key' in only && isWorkersWrite([only]))

@@ -31,6 +31,7 @@ import { REPLY_BYTES_AT_ONCE, contextOf, onlyReads, prepare, requireDatabase } f
 import type { Errand, Reply, Request } from './request.ts'
 import { storedListsOf } from './stored-lists.ts'
 import { track } from './tracking.ts'
+import { WriteOrder } from './write-order.ts'
 
 /** How HTTP requests begin. Web pages can send them to any port, with commands in their body. */
 export const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
@@ -47,6 +48,7 @@ const repeatsItself = ({ args, command }: Request): boolean =>
 const isEvent = ({ command }: Request): boolean => command.access === 'publish'
 
 export class Dispatcher implements Dispatching {
+  readonly order: WriteOrder
   readonly #connection: RedisConnection
   readonly #jobs: JobSender
   readonly #meter: Meter
@@ -65,6 +67,7 @@ export class Dispatcher implements Dispatching {
   constructor(connection: RedisConnection, jobs: JobSender) {
     this.#connection = connection
     this.#jobs = jobs
+    this.order = new WriteOrder(connection)
     this.#meter = new Meter(connection)
   }
 
@@ -82,13 +85,31 @@ export class Dispatcher implements Dispatching {
     this.#meter.arrivedMs = connection.arrivedMs
     if (connection.deps.services.health.isLeaderless) this.#turnAway(insiError('NO_LEADER'))
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
-    if (received instanceof Error || !mayGroup || !isOrdinary || !isGroupable(received))
-      return this.#answerOne(received)
+    if (received instanceof Error) return this.#answerOne(received)
+    if (!mayGroup || !isOrdinary || !isGroupable(received)) {
+      this.order.current = [received]
+      return this.#followAbandoned()?.then(() => this.#answerOne(received)) ?? this.#answerOne(received)
+    }
     const group = [received, ...connection.following(isGroupable)]
+    this.order.current = group
     const wanted = this.#regrouping?.next(group.length)
     // A read at the start needs no commit.
-    if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#run(group, true)
-    return this.#fill(group, wanted.count, wanted.untilMs).then(() => this.#run(group, true))
+    if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#runGroup(group)
+    return this.#fill(group, wanted.count, wanted.untilMs).then(() => this.#runGroup(group))
+  }
+
+  #runGroup(group: Args[]): Promise<void> {
+    const turn = this.#followAbandoned()
+    if (turn === undefined) return this.#run(group, true)
+    return turn.then(() => {
+      // What it has sent before it left can share the commit.
+      if (this.#connection.hasLeft) group.push(...this.#connection.following(isGroupable))
+      return this.#run(group, true)
+    })
+  }
+
+  #followAbandoned(): Promise<void> | undefined {
+    return this.order.turn()?.then(() => this.#connection.noteQueued())
   }
 
   async #fill(group: Args[], count: number, untilMs: number): Promise<void> {
@@ -107,6 +128,7 @@ export class Dispatcher implements Dispatching {
       await this.#meter.checkingKey(this.#despiteLoad(() => connection.authenticated()))
       const requests = await prepareTransaction(connection)
       await this.#enterLine(requests)
+      this.order.begin(requests)
       this.#meter.onAdmitted()
       if (connection.tracker !== null) await track(connection.tracker, requests, true)
       this.#holdOwnMessages(requests)
@@ -189,13 +211,14 @@ export class Dispatcher implements Dispatching {
       try {
         const error = this.#outage ?? refusal ?? group[0]?.error
         if (error) throw error
-        if (connection.isClosed && group.every(needsReader)) throw closedError()
+        if (connection.hasNoReader && group.every(needsReader)) throw closedError()
         const isResumed = start < admittedCount
         const admitted = this.#admit(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
         if (admitted !== undefined) await admitted
         admittedCount = Math.max(admittedCount, end)
         const entered = this.#enterLine(group)
         if (entered !== undefined) await entered
+        this.order.begin(group)
         await this.#sendOnItsWay(group)
       } catch (error) {
         // The rest of the group has not run then, and perhaps only one kind of its commands is refused.

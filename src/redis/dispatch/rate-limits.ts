@@ -111,6 +111,8 @@ async function wait(connection: RedisConnection, { limit, retryAfterMs }: NonNul
   connection.hasWaited = true
   if (!connection.isClosed) await connection.flush()
   await delay(connection.deps.clock, Math.min(Math.max(1, retryAfterMs), SESSION_CHECK_INTERVAL_MS))
+  const { caller, deps, hasLeft, hasQuit } = connection
+  if (hasLeft && !hasQuit) deps.services.refusals.note(caller, { code: 'RATE_LIMITED', text: '' }, 'connection')
   connection.closeIfAbandoned()
   await connection.flush()
   requireValid(connection)

@@ -48,8 +48,7 @@ export async function liveCommandsOf(
     throw insiError('INVALID_PARAMETER', 'Invalid since parameter: must be the id of a message')
   const reads = new SharedReads(deps, caller, request)
   const commands: LiveCommand[] = []
-  const { signal } = new AbortController()
-  const nothing = { token: '', address: '', commands: [], isTransaction: false, signal, receive: () => {} }
+  const nothing = { token: '', address: '', commands: [], isTransaction: false, receive: () => {} }
   await runRequest(deps, nothing, (connection) => {
     connection.actFor(caller)
     connection.select(request.db)

@@ -95,6 +95,21 @@ export class RequestParser {
     }
   }
 
+  /** The complete commands that next() will return, without taking them. */
+  *upcoming(): Iterable<readonly Buffer[]> {
+    const copy = new RequestParser(Infinity)
+    copy.#chunks = [this.#data.subarray(this.#at), ...this.#chunks]
+    copy.#chunksBytes = this.#data.length - this.#at + this.#chunksBytes
+    copy.#arguments = [...this.#arguments]
+    copy.#missingCount = this.#missingCount
+    copy.#discardBytes = this.#discardBytes
+    try {
+      for (let args = copy.next(); args; args = copy.next()) yield args
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error
+    }
+  }
+
   #isWaiting(): boolean {
     return this.isHeldBack || this.#chunksBytes === 0
   }

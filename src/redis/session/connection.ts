@@ -11,6 +11,7 @@ import {
   SMALL_RESPONSE_BYTES_MAX,
   WAITING_MS_MAX,
 } from '../../contract/limits.ts'
+import type { RedisRequest } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
@@ -65,6 +66,12 @@ export interface Dispatching {
   /** Can take the following commands too. An error says why a command was discarded. */
   answer(received: readonly Buffer[] | Error): Promise<void>
   exec(): Promise<void>
+  /** See dispatch/write-order.ts. */
+  readonly order: {
+    current: readonly (readonly Buffer[])[]
+    leave(owner: Promise<Caller | null>, rest: Iterable<readonly Buffer[]>): void
+    end(): void
+  }
   /** Resolves with an error reply if the script is invalid. */
   compile(text: Buffer): Promise<Buffer>
 }
@@ -84,6 +91,7 @@ export interface ConnectionDeps extends RedisDeps {
   readonly nextId: () => number
 }
 
+const NO_COMMANDS = [] as const
 /** Counts what clients do before their login. It is never shown. */
 const NO_TENANT = new Tenant<RedisConnection>()
 
@@ -129,8 +137,11 @@ export class RedisConnection {
     readonly hasTimeout: boolean
     end: 'TIMEOUT' | 'ERROR' | null
   } | null = null
+  /** Set for a connection in memory. */
+  request: RedisRequest | null = null
   /** The client has closed its side. */
-  hasHungUp = false
+  #hasHungUp = false
+  #login: Promise<void> | undefined
   /** The current command has arrived before the previous one was answered. */
   isInPipeline = false
   /** A part of the reply to EXEC has been written. */
@@ -194,12 +205,14 @@ export class RedisConnection {
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     // The client sends nothing more, but may still read.
     socket.on('end', () => {
-      this.hasHungUp = true
+      this.#hasHungUp = true
+      this.#abandon()
       this.finish()
     })
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       this.#isEnding = true
+      this.#abandon()
       this.blocked?.waiter.interrupt()
       this.subscriptions.close()
       this.#outbox?.close()
@@ -207,6 +220,17 @@ export class RedisConnection {
       // A command in progress still needs its memory.
       if (!this.#isBusy) this.#release()
     })
+  }
+
+  #abandon(): void {
+    if (!this.#isBusy || this.memory.isForRequest) return
+    const owner = (): Caller | null => this.#caller
+    this.dispatcher.order.leave(Promise.resolve(this.#login).then(owner, owner), this.#upcoming())
+  }
+
+  *#upcoming(): Iterable<readonly Buffer[]> {
+    if (this.#next) yield this.#next
+    yield* this.#parser.upcoming()
   }
 
   #release(): void {
@@ -270,6 +294,16 @@ export class RedisConnection {
 
   get isClosed(): boolean {
     return this.#socket.destroyed
+  }
+
+  /** Whether the client may be gone. One that has only closed its side can still read replies. */
+  get hasLeft(): boolean {
+    return this.isClosed || (this.memory.isForRequest ? this.request?.client?.destroyed === true : this.#hasHungUp)
+  }
+
+  /** Whether replies are certain to reach no one. */
+  get hasNoReader(): boolean {
+    return this.memory.isForRequest ? this.hasLeft : this.isClosed
   }
 
   /** What has arrived still runs if the client has closed the connection, but not if the node has. */
@@ -359,7 +393,7 @@ export class RedisConnection {
 
   /** Call this after a long wait. A client that has given up sends its commands again, so they must not run. */
   readonly closeIfAbandoned = (): void => {
-    if (this.isClosed || (this.hasHungUp && !this.memory.isForRequest)) this.destroy()
+    if (this.hasLeft) this.destroy()
   }
 
   /** Closes the connection if its client has left for another node while this one was frozen. */
@@ -376,7 +410,11 @@ export class RedisConnection {
     this.finish()
   }
 
-  async logIn(token: string): Promise<void> {
+  logIn(token: string): Promise<void> {
+    return (this.#login = this.#logIn(token))
+  }
+
+  async #logIn(token: string): Promise<void> {
     // They would continue to receive the events of the old key's entity, with the permissions of the new key.
     if (this.subscriptions.count > 0 && token !== this.#token) {
       throw new RedisError('ERR unsubscribe before you log in with another key')
@@ -535,6 +573,7 @@ export class RedisConnection {
           if (this.deps.stalls.mayHaveMoved(this, AFTER_STALL_MS) && (await this.#hasMovedMeanwhile())) break
           this.isInPipeline = answerCount > 0
           await this.#answer(request)
+          this.dispatcher.order.current = NO_COMMANDS
           if (this.tracker !== null) await this.tracker.afterCommands(() => this.flush())
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = this.#sender.isTooSmall(this.out) && this.subscriptions.count === 0 && !this.#hasQuit
@@ -563,6 +602,7 @@ export class RedisConnection {
       this.#isEnding = true
     } finally {
       this.#isBusy = false
+      this.dispatcher.order.end()
       if (this.#socket.destroyed) this.#release()
       if (this.#isEnding || this.#acceptsUntilMs < Number.POSITIVE_INFINITY) this.finish()
       if (this.#socket.isPaused()) this.#socket.resume()
@@ -667,7 +707,7 @@ export class RedisConnection {
   async flush(): Promise<void> {
     this.#requireOpen()
     if (this.out.sizeBytes === 0 || this.isInReply) return
-    if (this.isClosed) return void this.out.take()
+    if (this.hasNoReader) return void this.out.take()
     const waiting = this.#sendReplies()
     this.#outbox?.release()
     if (waiting === undefined) return

@@ -28,10 +28,12 @@ const FIRST_UNITS_PER_MS = 4
 /** If none of a line's work ends for this much longer than a commit takes, it waits for something else, and no longer fills the window. */
 export const STALL_MS = 1_000
 const CHECK_MS = 100
-/** After a client has given up, the newest requests come first for this long, because the older ones would be answered too late. */
-const NEWEST_FIRST_MS = 1_000
-/** A client that leaves earlier never meant to wait for the reply. */
-const GIVE_UP_MS_MIN = 200
+/** Work whose client has left is dropped once it has waited this long. A stall of a second does not reach the usual time. */
+const ABANDONED_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 200 }
+/** A line in which no work ends for this long has paused. */
+const PAUSE_MS_MIN = 300
+/** A line is overloaded for this long after such a drop. The newest requests then come first, because the older ones would be too late. */
+const OVERLOADED_MS = 1_000
 const IDLE_MS_MAX = 10_000
 
 interface WorkLinesDeps {
@@ -75,11 +77,24 @@ class Line {
   /** The average of what its work has added at its end. */
   moreUnits = 0
   progressMs = 0
-  abandonedMs = -Infinity
+  pausedMs = -Infinity
+  overloadedUntilMs = -Infinity
 
   constructor(entityId: EntityId, windowUnits: number) {
     this.entityId = entityId
     this.windowUnits = windowUnits
+  }
+
+  /** It is busy if clients wait for it, and no pause explains that. */
+  loadAt(nowMs: number): keyof typeof ABANDONED_MS_MAX {
+    if (nowMs < this.overloadedUntilMs) return 'overloaded'
+    const hasPaused = nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < ABANDONED_MS_MAX.usual
+    return !hasPaused && this.waiting.newest()?.client?.destroyed === false ? 'busy' : 'usual'
+  }
+
+  noteProgress(nowMs: number): void {
+    if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
+    this.progressMs = nowMs
   }
 }
 
@@ -100,18 +115,25 @@ export class WorkLines {
   }
 
   /**
-   * Returns a promise only if the work has to wait. With a `client`, that rejects with OVERLOADED once it has waited too long or has left.
-   * All other work waits as long as it takes, in the order of its arrival.
+   * Returns a promise only if the work has to wait. With a `client`, that rejects with OVERLOADED once it has waited too long, counted
+   * from `sinceMs`. All other work waits as long as it takes, in the order of its arrival.
    */
-  enter(entityId: EntityId, kind: WorkKind, units: number, client?: Client): Ticket | Promise<Ticket> {
+  enter(
+    entityId: EntityId,
+    kind: WorkKind,
+    units: number,
+    client?: Client,
+    sinceMs?: number,
+  ): Ticket | Promise<Ticket> {
     const nowMs = this.#deps.clock.monotonicMs()
     const variant = 2 * Number(units > SMALL_UNITS_MAX) + Number(client !== undefined)
     const id = 4 * (entityId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + variant
     const line = this.#lines.get(id) ?? this.#open(id, entityId, nowMs)
     if (units > SMALL_UNITS_MAX && WRITE_KINDS.has(kind)) line.nodeWindow = this.#nodeWindow
+    if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
     if (line.waiting.length === 0 && this.#hasRoom(line, nowMs)) return this.#begin(line, units, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<Ticket>()
-    line.waiting.push({ promise, reject, resolve, units, sinceMs: nowMs, client })
+    line.waiting.push({ promise, reject, resolve, units, sinceMs: sinceMs ?? nowMs, client })
     const share = this.#deps.shares.of(entityId)
     share.waitingCount += 1
     if (line.waiting.length > 1) return promise
@@ -168,7 +190,7 @@ export class WorkLines {
     const { entityId, running } = line
     // Sixteenths can be added and subtracted without rounding errors.
     let units = Math.ceil(16 * (knownUnits + line.moreUnits)) / 16
-    if (running.units === 0) line.progressMs = startMs
+    if (running.units === 0) line.noteProgress(startMs)
     running.units += units
     line.turnUnits += units
     shares.add(entityId, knownUnits, startMs)
@@ -185,7 +207,7 @@ export class WorkLines {
       if (units + moreUnits > 0) shares.add(entityId, moreUnits, nowMs)
       if (units === 0) return
       free?.()
-      line.progressMs = nowMs
+      line.noteProgress(nowMs)
       line.moreUnits += (moreUnits - line.moreUnits) / 8
       this.#adapt(line, units, nowMs - startMs, nowMs)
       const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))
@@ -222,11 +244,11 @@ export class WorkLines {
     for (const line of due) {
       const { turnUnits } = this.#allowanceOf(line, nowMs)
       line.turnUnits = Math.min(Math.max(0, line.turnUnits - turnUnits), SKIPPED_TURNS_MAX * turnUnits)
-      this.#refuseLate(line, nowMs)
-      const isNewestFirst = nowMs - line.abandonedMs < NEWEST_FIRST_MS
+      while (line.waiting.first && this.#isLate(line, line.waiting.first, nowMs))
+        this.#take(line).reject(WAITED_TOO_LONG)
       while (line.waiting.length > 0 && this.#hasRoom(line, nowMs)) {
-        const next = this.#take(line, isNewestFirst)
-        if (isNewestFirst ? next.client?.destroyed : hasGivenUp(next, nowMs)) next.reject(WAITED_TOO_LONG)
+        const next = this.#take(line, nowMs < line.overloadedUntilMs)
+        if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
         else next.resolve(this.#begin(line, next.units, nowMs))
       }
       if (line.turnUnits >= turnUnits) this.#needTurn(line)
@@ -244,12 +266,13 @@ export class WorkLines {
     return next
   }
 
-  #refuseLate(line: Line, nowMs: number): void {
-    for (let first = line.waiting.first; first?.client !== undefined; first = line.waiting.first) {
-      if (hasGivenUp(first, nowMs)) line.abandonedMs = nowMs
-      else if (nowMs - Math.max(first.sinceMs, this.#deps.excusedUntilMs(line.entityId)) <= WAITING_MS_MAX) return
-      this.#take(line).reject(WAITED_TOO_LONG)
-    }
+  /** Also notes if that shows an overload. */
+  #isLate(line: Line, { client, sinceMs }: Pick<Waiting, 'client' | 'sinceMs'>, nowMs: number): boolean {
+    if (client === undefined) return false
+    const earliestMs = nowMs - (client.destroyed ? ABANDONED_MS_MAX[line.loadAt(nowMs)] : WAITING_MS_MAX)
+    if (sinceMs >= earliestMs || this.#deps.excusedUntilMs(line.entityId) >= earliestMs) return false
+    if (client.destroyed) line.overloadedUntilMs = nowMs + OVERLOADED_MS
+    return true
   }
 
   #check(): void {
@@ -265,11 +288,8 @@ export class WorkLines {
   }
 }
 
-const hasGivenUp = ({ client, sinceMs }: Waiting, nowMs: number): boolean =>
-  client?.destroyed === true && nowMs - sinceMs >= GIVE_UP_MS_MIN
-
 /** Created once, because a stack trace for each refusal would add to the overload. */
-const WAITED_TOO_LONG = new LimitError(
+export const WAITED_TOO_LONG = new LimitError(
   'waitingRequests',
   'OVERLOADED',
   'This tenant has too many requests in progress. Nothing was changed',

@@ -100,27 +100,18 @@ export class TransactionService {
    * Runs all operations in order in a single commit. Each can fail without affecting the others. Resolves with all results, including
    * rejections. Rejects with BODY_TOO_LARGE if the operations together are too large to be replicated.
    */
-  async batch(
-    caller: Caller,
-    operations: readonly ParsedOperation[],
-    signal?: AbortSignal,
-  ): Promise<readonly CommandResult[]> {
-    if (operations.every((operation) => operation.op === 'get')) return this.#readAll(caller, operations, signal)
+  async batch(caller: Caller, operations: readonly ParsedOperation[]): Promise<readonly CommandResult[]> {
+    if (operations.every((operation) => operation.op === 'get')) return this.#readAll(caller, operations)
     const commands = this.#commandsOf(caller, operations)
     checkSize(commands)
     const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
-    const result = await this.#submit(caller, { type: 'batch', ...whole, commands }, signal)
+    const result = await this.#submit(caller, { type: 'batch', ...whole, commands })
     if (!result.ok) throw rejectionError(result.code, result.details)
     return must(result.results, 'a batch returns the results of its operations')
   }
 
   /** Reads all keys from the same state. */
-  async #readAll(
-    caller: Caller,
-    gets: readonly Get[],
-    signal: AbortSignal | undefined,
-  ): Promise<readonly CommandResult[]> {
-    signal?.throwIfAborted()
+  async #readAll(caller: Caller, gets: readonly Get[]): Promise<readonly CommandResult[]> {
     const cached = gets.flatMap(({ key, space }) => (space === 'cache' ? [key] : []))
     if (cached.length === 0 || cached.length === gets.length)
       return this.read(caller, gets, (read) => readEach(gets, read))
@@ -278,7 +269,6 @@ export class TransactionService {
   async txn(
     caller: Caller,
     { compare: comparisons, ...branches }: ParsedInputOf<typeof TRANSACTIONS.txn>,
-    signal?: AbortSignal,
   ): Promise<TxnResult> {
     const compare = comparisons.map(({ op, ...target }) => {
       // A missing key has revision 0, as for `cas`.
@@ -290,7 +280,7 @@ export class TransactionService {
     checkSize([...thenCommands, ...elseCommands], compare)
     const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
     const command = { type: 'txn', ...whole, compare, then: thenCommands, else: elseCommands } as const
-    const result = await this.#submit(caller, command, signal)
+    const result = await this.#submit(caller, command)
     if (!result.ok) throw rejectedTxn(result, rejectionText(result.code))
     const results = must(result.results, 'a txn returns the results of its operations')
     return {
@@ -300,13 +290,7 @@ export class TransactionService {
     }
   }
 
-  /** Does nothing if `signal` aborts before it begins. */
-  async #submit(
-    caller: Caller,
-    command: BatchCommand | GuardedCommand | TxnCommand,
-    signal?: AbortSignal,
-  ): Promise<CommandResult> {
-    signal?.throwIfAborted()
+  async #submit(caller: Caller, command: BatchCommand | GuardedCommand | TxnCommand): Promise<CommandResult> {
     const result = await this.#deps.proposer.submitFor(caller, command)
     const branch = result.ok && result.succeeded === true ? 'then' : 'else'
     this.#countReads(caller, command.type === 'txn' ? command[branch] : command.commands, result)

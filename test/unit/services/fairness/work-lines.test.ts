@@ -35,7 +35,8 @@ function start(roundTripMs = 1) {
     for (let count = 0; count < connectionCount; count += 1) void loop()
     return done
   }
-  return { clock, keepWriting, lines, shares, write }
+  const stall = (durationMs: number): void => void (freeMs = clock.monotonicMs() + durationMs)
+  return { clock, keepWriting, lines, shares, stall, write }
 }
 
 test.each([1, 30, 150])(
@@ -105,6 +106,26 @@ test('at twice the capacity, it serves clients that still wait for their replies
   })
   await clock.run(8_000)
   expect(usefulUnits).toBeGreaterThan(0.9 * 8_000 * UNITS_PER_MS)
+})
+
+test.each([0, 400])('a stall of a second drops nothing, with %d more connections that keep writing', async (count) => {
+  const { clock, keepWriting, stall, write } = start()
+  let [doneCount, droppedCount] = [0, 0]
+  keepWriting(2, 1, 1)
+  const keepWaiting = (): void => void write(1, 4, { destroyed: false }).then(keepWaiting)
+  for (let at = 0; at < count; at += 1) keepWaiting()
+  const sending = clock.every(10, () => {
+    const client = { destroyed: false }
+    clock.after(100, () => (client.destroyed = true))
+    write(1, 1, client).then(
+      () => (doneCount += 1),
+      () => (droppedCount += 1),
+    )
+  })
+  clock.after(500, () => stall(1_000))
+  clock.after(2_005, () => sending.cancel())
+  await clock.run(3_000)
+  expect([doneCount, droppedCount]).toEqual([200, 0])
 })
 
 test('the large writes of many tenants share one window, and take turns', async () => {

@@ -1,0 +1,50 @@
+// Orders a write among those whose clients have left. See services/core/abandoned-writes.ts.
+import type { IncomingMessage } from 'node:http'
+import { WAITING_MS_MAX } from '../../contract/limits.ts'
+import { Writer } from '../../services/core/abandoned-writes.ts'
+import { WAITED_TOO_LONG } from '../../services/fairness/work-lines.ts'
+import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
+import { footprintOfRequest } from '../request-footprint.ts'
+import { presentedToken } from './authenticate.ts'
+
+const isOfTenant = ({ state: { endpoint } }: RequestContext): boolean =>
+  endpoint?.route.kind === 'write' && endpoint.route.listener === 'public'
+
+/** Rejects with OVERLOADED if the request waits too long. */
+export function followAbandoned(deps: HttpDeps): Middleware {
+  const { clock, services } = deps
+  return (ctx, next) => {
+    const { state } = ctx
+    const { caller } = state
+    if (caller === null || !services.abandoned.mayDelay(caller) || !isOfTenant(ctx)) return next()
+    state.trace?.enter('line')
+    state.writer ??= new Writer(services.abandoned)
+    state.waitingSinceMs = clock.monotonicMs()
+    const { promise, reject, resolve } = Promise.withResolvers<void>()
+    const late = clock.every(WAITING_MS_MAX, () => {
+      if (clock.monotonicMs() - services.locks.excusedUntilMs(caller.entityId) >= WAITING_MS_MAX)
+        reject(WAITED_TOO_LONG)
+    })
+    state.writer.turn(caller, () => footprintOfRequest(ctx, state.body, deps)).then(resolve, reject)
+    return promise.finally(() => late.cancel()).then(next)
+  }
+}
+
+/** Call this when the client has left, before Node.js handles the close. If the request is a complete write, it still runs. */
+export function abandon(ctx: RequestContext, deps: HttpDeps): void {
+  const { req, state } = ctx
+  const { abandoned, authenticator } = deps.services
+  if (!req.complete || !isOfTenant(ctx) || state.writer?.hasLeft === true) return
+  // Node.js would discard the part of the body that has not been read yet.
+  const destroy = req.destroy.bind(req)
+  req.destroy = (error?: NodeJS.ErrnoException) => (error?.code === 'ECONNRESET' ? req : destroy(error))
+  const identify = async () => state.caller ?? authenticator.authenticate(presentedToken(ctx))
+  state.writer ??= new Writer(abandoned)
+  state.writer.leave(
+    identify().catch(() => null),
+    footprintOfRequest(ctx, req.readableDidRead ? state.body : unreadBodyOf(req), deps),
+  )
+}
+
+const unreadBodyOf = (req: IncomingMessage): Buffer =>
+  Buffer.concat((req as unknown as { readonly readableBuffer: Buffer[] }).readableBuffer)

@@ -1,0 +1,72 @@
+// Orders the writes of a connection among those whose clients have left. See services/core/abandoned-writes.ts.
+import { Writer } from '../../services/core/abandoned-writes.ts'
+import type { Caller } from '../../services/core/caller.ts'
+import { Footprint } from '../../services/core/footprint.ts'
+import { word } from '../protocol/arguments.ts'
+import type { RedisConnection } from '../session/connection.ts'
+import { argsOf } from '../session/transaction.ts'
+import { footprintOfCommands } from './footprints.ts'
+import type { Request } from './request.ts'
+
+type Args = readonly Buffer[]
+
+export class WriteOrder {
+  readonly #connection: RedisConnection
+  readonly #writer: Writer
+  /** Of all that the client has left behind. */
+  #way: string | null = null
+  #entityId: Caller['entityId'] | undefined
+  /** The commands that are being answered. */
+  current: readonly Args[] = []
+
+  constructor(connection: RedisConnection) {
+    this.#connection = connection
+    this.#writer = new Writer(connection.deps.services.abandoned)
+  }
+
+  /** Returns a promise only if the current commands may have to wait. An HTTP request has already waited. */
+  turn(): Promise<void> | undefined {
+    const { deps, memory, owner, transaction } = this.#connection
+    if (owner === null || memory.isForRequest) return undefined
+    if (!this.#writer.hasLeft && !deps.services.abandoned.mayDelay(owner)) return undefined
+    if (transaction.isOpen && word(this.current[0]?.[0]) !== 'EXEC') return undefined
+    const footprint = footprintOfCommands(this.#commands([]))
+    if (footprint === null) return undefined
+    // It has logged in to another tenant since it left.
+    if (this.#entityId !== undefined && this.#entityId !== owner.entityId) {
+      ;[this.#entityId, this.#way] = [owner.entityId, null]
+      this.#writer.leave(owner, new Footprint().addEverything())
+    }
+    return this.#writer.turn(owner, () => footprint)
+  }
+
+  /** `rest` has arrived after the current commands. `owner` resolves when a login in progress has ended. */
+  leave(owner: Promise<Caller | null>, rest: Iterable<Args>): void {
+    const footprint = this.#writer.hasLeft ? null : footprintOfCommands(this.#commands(rest))
+    if (footprint === null) return
+    this.#way = footprint.way
+    void owner.then((known) => (this.#entityId = known?.entityId ?? Number.NaN))
+    this.#writer.leave(owner, footprint)
+  }
+
+  /** Call this when commands have passed their line. */
+  begin(requests: readonly Request[]): void {
+    const { hasLeft, request } = this.#connection
+    if (!hasLeft) return
+    const way = footprintOfCommands(requests.map(({ args }) => args))?.way
+    if (!way) return
+    if (request === null) return way === this.#way ? this.#writer.begin() : undefined
+    this.#way ??= footprintOfCommands(request.commands as readonly Args[])?.way ?? ''
+    if (way === this.#way) request.client?.onBegun()
+  }
+
+  end(): void {
+    this.#writer.end()
+  }
+
+  *#commands(rest: Iterable<Args>): Iterable<Args> {
+    for (const queued of this.#connection.transaction.commands) yield argsOf(queued)
+    yield* this.current
+    yield* rest
+  }
+}

@@ -1,0 +1,153 @@
+// Keeps a write whose client has left from undoing a later one: later writes with an overlapping footprint wait until it has ended. Writes
+// only wait for clients that left earlier, and before they enter a line, so nothing can deadlock. See docs/architecture/requests.md.
+import type { Caller } from './caller.ts'
+import type { Footprint } from './footprint.ts'
+
+type Later<Value> = Value | Promise<Value>
+type Author = Pick<Caller, 'entityId' | 'grants' | 'tokenId'>
+/** Null if nothing is written. Must not reject. */
+type Describe = () => Later<Footprint | null>
+
+interface Abandoned {
+  readonly way: string | null
+  readonly begun: Promise<void>
+  readonly ended: Promise<void>
+}
+
+const allOf = async (promises: Iterable<Promise<void> | undefined>): Promise<void> =>
+  void (await Promise.all([...new Set(promises)].filter((one) => one !== undefined)))
+
+/** The abandoned writes of one tenant in one realm. Each map has the latest. */
+class Backlog {
+  readonly #byName = new Map<string, Abandoned>()
+  readonly #byPrefix = new Map<string, Abandoned>()
+  #allEnded: Promise<void> | undefined
+  /** Without signed tokens, so that the users of an application cannot hold up all of its scripts. */
+  #ownEnded: Promise<void> | undefined
+  /** Set if the latest one waits for all others. */
+  #latest: Abandoned | undefined
+  count = 0
+
+  /** With a `way`, it only waits for the beginning of writes that have the same. Otherwise each of them would need its own commit. */
+  after({ findsKeys, names, prefixes }: Footprint, way: string | null): Promise<void> {
+    const isAlike = (one: Abandoned | undefined): boolean => way !== null && one?.way === way
+    const found = new Set<Abandoned | undefined>()
+    const lengths = new Set(this.#byPrefix.keys().map(({ length }) => length))
+    for (const name of names) {
+      found.add(this.#byName.get(name))
+      for (const length of lengths) found.add(this.#byPrefix.get(name.slice(0, length)))
+    }
+    const isWide = findsKeys || prefixes.size > 0
+    const all = isAlike(this.#latest) ? this.#latest?.begun : prefixes.size > 0 ? this.#allEnded : this.#ownEnded
+    return allOf([isWide ? all : undefined, ...found.values().map((one) => (isAlike(one) ? one?.begun : one?.ended))])
+  }
+
+  /** Resolves when it has been removed again. */
+  async add({ grants, tokenId }: Author, footprint: Footprint, write: Abandoned): Promise<void> {
+    const { names, prefixes } = footprint.within(grants)
+    if (names.length + prefixes.length === 0) return
+    const places = [
+      [this.#byName, names],
+      [this.#byPrefix, prefixes],
+    ] as const
+    const replaced = places.flatMap(([map, keys]) => keys.map((key) => map.get(key)?.ended))
+    const one = { ...write, ended: allOf([write.ended, ...replaced]) }
+    for (const [map, keys] of places) for (const key of keys) map.set(key, one)
+    this.#allEnded = allOf([this.#allEnded, one.ended])
+    if (tokenId === undefined) this.#ownEnded = allOf([this.#ownEnded, one.ended])
+    this.#latest = footprint.findsKeys || footprint.prefixes.size > 0 ? one : undefined
+    await one.ended
+    for (const [map, keys] of places) for (const key of keys) if (map.get(key) === one) map.delete(key)
+  }
+}
+
+export class AbandonedWrites {
+  readonly #backlogs = new Map<Author['entityId'], Map<Footprint['realm'], Backlog>>()
+  /** Set until the API keys of all clients that have left are checked, because they may belong to any tenant. */
+  #identified: Promise<unknown> | undefined
+
+  get isEmpty(): boolean {
+    return this.#backlogs.size === 0 && this.#identified === undefined
+  }
+
+  mayDelay({ entityId }: Author): boolean {
+    return this.#identified !== undefined || this.#backlogs.has(entityId)
+  }
+
+  /** Resolves when a write of a client that is still connected may begin. */
+  async after({ entityId }: Author, describe: Describe): Promise<void> {
+    const identified = this.#identified
+    const footprint = await describe()
+    if (footprint === null) return
+    await identified
+    await this.#backlogs.get(entityId)?.get(footprint.realm)?.after(footprint, null)
+  }
+
+  /** Resolves when the write may begin. */
+  add(author: Later<Author | null>, described: Later<Footprint | null>, own: Omit<Abandoned, 'way'>): Promise<void> {
+    const added = Promise.all([author, described, this.#identified]).then(([known, footprint]) => {
+      if (this.#identified === added) this.#identified = undefined
+      return { turn: known && footprint && this.#add(known, footprint, own) }
+    })
+    this.#identified = added
+    return added.then(({ turn }) => turn ?? undefined)
+  }
+
+  #add(author: Author, footprint: Footprint, { begun, ended }: Omit<Abandoned, 'way'>): Promise<void> {
+    const { realm, way } = footprint
+    const realms = this.#backlogs.get(author.entityId) ?? new Map<Footprint['realm'], Backlog>()
+    const backlog = realms.get(realm) ?? new Backlog()
+    this.#backlogs.set(author.entityId, realms.set(realm, backlog))
+    backlog.count += 1
+    const turn = backlog.after(footprint, way)
+    void backlog.add(author, footprint, { way, begun: allOf([turn, begun]), ended }).then(() => {
+      if ((backlog.count -= 1) === 0) realms.delete(realm)
+      if (realms.size === 0) this.#backlogs.delete(author.entityId)
+    })
+    return turn
+  }
+}
+
+/** The writes of one HTTP request or Redis connection. */
+export class Writer {
+  readonly #all: AbandonedWrites
+  #left: { readonly turn: Promise<void>; readonly begin: () => void; readonly end: () => void } | undefined
+  #wake: (() => void) | undefined
+
+  constructor(all: AbandonedWrites) {
+    this.#all = all
+  }
+
+  get hasLeft(): boolean {
+    return this.#left !== undefined
+  }
+
+  /** Resolves when the next write may enter its line. */
+  async turn(author: Author, describe: Describe): Promise<void> {
+    if (this.#left === undefined) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      this.#wake = resolve
+      await Promise.race([promise, this.#all.after(author, describe)])
+    }
+    await this.#left?.turn
+  }
+
+  /** `footprint` covers all that may still run. */
+  leave(author: Later<Author | null>, footprint: Later<Footprint | null>): void {
+    this.end()
+    const [begun, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const turn = this.#all.add(author, footprint, { begun: begun.promise, ended: ended.promise })
+    this.#left = { turn, begin: begun.resolve, end: ended.resolve }
+    this.#wake?.()
+  }
+
+  /** Call this when all of its writes have passed their line. */
+  begin(): void {
+    this.#left?.begin()
+  }
+
+  end(): void {
+    this.begin()
+    this.#left?.end()
+  }
+}

@@ -1,0 +1,214 @@
+// Writes whose clients have left, through both protocols: they still run, and never undo a later write.
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { AUTHORIZATION_LEASE_MS, WAITING_MS_MAX } from '../../../src/contract/limits.ts'
+import { encoded } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
+
+const LARGE = 'v'.repeat(100_000)
+
+let node: RedisNode
+let clock: VirtualClock
+let token: string
+
+beforeEach(async () => {
+  clock = new VirtualClock()
+  node = await RedisNode.start({ clock })
+  token = await node.http.createKey()
+  await call('get', { key: 'k' })
+})
+afterEach(() => node.stop())
+
+const call = (route: string, body: object) => node.http.call('public', `/db/api/v1/${route}`, { token, body })
+const command = async (line: string) => (await node.connect(token)).line(line)
+const until = (what: string, isTrue: () => boolean) => eventually(what, () => isTrue() || undefined)
+
+/** Resolves when the node has seen what was sent before on other connections. */
+async function roundTrips(): Promise<void> {
+  for (let count = 0; count < 5; count += 1) await node.http.call('private', '/livez')
+}
+
+function requestOf(route: string, content: object | string, key = token): string {
+  const [method, body] = typeof content === 'string' ? ['PUT', content] : ['POST', JSON.stringify(content)]
+  return `${method} /db/api/v1/${route} HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${key}\r\nContent-Length: ${body.length}\r\n\r\n${body}`
+}
+
+async function sendAndLeave(requests: string): Promise<void> {
+  await once(connect(node.http.port('public'), '127.0.0.1').end(requests).resume(), 'close')
+}
+
+const http = (route: string, content: object | string) => () => sendAndLeave(requestOf(route, content))
+
+const redis =
+  (...lines: string[]) =>
+  async () => {
+    const { socket } = await node.connect(token)
+    await once(socket.end(Buffer.concat(lines.map((line) => encoded(line.split(' '))))), 'finish')
+    await roundTrips()
+  }
+
+/** Holds back the proposals that contain `text`, until `end` is called. */
+function stall(text = '') {
+  const { replicator } = node.http
+  const propose = replicator.propose.bind(replicator)
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const held: Promise<unknown>[] = []
+  replicator.propose = (data) => {
+    if (!Buffer.from(data).includes(text)) return propose(data)
+    held.push(promise.then(() => propose(data)))
+    return held.at(-1) as Promise<unknown>
+  }
+  return { held, end: () => (resolve(), Promise.all(held)) }
+}
+
+/** Fills the lines of HTTP writes for a second. */
+async function fillLines(): Promise<void> {
+  const { authenticator, lines } = node.http.services
+  const { entityId } = await authenticator.authenticate(token)
+  for (const units of [4, 6])
+    for (let count = 0; count < 384 / units; count += 1)
+      await lines.enter(entityId, 'valueWrite', units, { destroyed: false })
+}
+
+const EARLIER = {
+  SET: redis('SET k slow'),
+  'a large SET': redis(`SET k slow${LARGE}`),
+  HSET: redis('HSET k f slow'),
+  'a script that does not declare its key': redis('EVAL redis.call("SET","k","slow") 1 other'),
+  'a transaction': redis('MULTI', 'SET k slow', 'EXEC'),
+  'the rest of a pipeline': redis('SET other slow', 'PING', 'SET k v'),
+  'HTTP set': http('set', { key: 'k', value: 'slow' }),
+  'a large HTTP set': http('set', { key: 'aw==', key_encoding: 'base64', value: `slow${LARGE}` }),
+  'a batch': http('batch', { operations: [{ op: 'set', key: 'k', value: 'slow' }] }),
+  'Redis over HTTP': http('pipeline', [['SET', 'other', 'slow'], ['PING'], ['SET', 'k', 'v']]),
+  'pipelined HTTP': () =>
+    sendAndLeave(requestOf('set', { key: 'other', value: 'slow' }) + requestOf('set', { key: 'k', value: 'v' })),
+}
+
+test.each(Object.entries(EARLIER))('DEL runs after an abandoned write: %s', async (_, abandon) => {
+  const { end, held } = stall('slow')
+  await abandon()
+  await until('it has begun', () => held.length > 0)
+  const deleted = command('DEL k')
+  await roundTrips()
+  await end()
+  expect([await deleted, await command('EXISTS k')]).toEqual([1, 0])
+})
+
+test.each(
+  Object.entries({
+    delete: () => call('delete', { key: 'k' }),
+    'delete/range': () => call('delete/range', { prefix: 'k' }),
+    txn: () => call('txn', JSON.parse('{"then":[{"op":"delete","key":"k"}]}') as object),
+    'Redis over HTTP': () => call('multi-exec', [['DEL', 'k']]),
+    FLUSHALL: () => command('FLUSHALL'),
+    'a script': () => command('EVAL redis.call("DEL","k") 1 other'),
+    'a DEL whose client leaves too': () => redis('DEL k')().then(() => command('EXPIRE k 100')),
+  }),
+)('an abandoned SET does not undo %s', async (_, remove) => {
+  const { end } = stall('slow')
+  await EARLIER.SET()
+  const removed = remove()
+  await roundTrips().then(roundTrips)
+  await Promise.all([end(), removed])
+  expect(await command('EXISTS k')).toBe(0)
+})
+
+test('reads, other keys and other tenants do not wait, and an HTTP write does not wait forever', async () => {
+  const { end } = stall('slow')
+  await EARLIER.SET()
+  const other = await node.connect(await node.http.createKey())
+  expect([await command('GET k'), await command('SET j v'), await other.line('SET k v')]).toEqual([null, 'OK', 'OK'])
+  const refused = call('delete', { key: 'k' })
+  await roundTrips()
+  clock.advance(WAITING_MS_MAX)
+  expect((await refused).json()).toMatchObject({ error_type: 'OVERLOADED' })
+  await end()
+  expect(await command('GETDEL k')).toBe('slow')
+})
+
+test('a restricted key holds up only the keys that it may write', async () => {
+  const created = await call('keys/create', { name: 'device', permissions: ['write'], key_prefixes: ['own:'] })
+  const { end, held } = stall('slow')
+  const commands = [['SET', 'own:1', 'slow'], ['DEL', 'k'], ['FLUSHALL']]
+  await sendAndLeave(requestOf('pipeline', commands, (created.json() as { key: string }).key))
+  await until('it has begun', () => held.length > 0)
+  expect(await command('SET k v')).toBe('OK')
+  await end()
+})
+
+test.each([
+  ['Redis', (value: string) => redis(`SET k ${value}`)],
+  ['HTTP', (value: string) => http('set', { key: 'k', value })],
+  ['Redis over HTTP', (value: string) => http('pipeline', [['SET', 'k', value]])],
+])('clients that never wait for a reply keep their order, and share a commit: %s', async (_, write) => {
+  const [first, others] = [stall('first'), stall('later')]
+  for (const value of ['first', 'later1', `later2${LARGE}`, 'later3']) await write(value)()
+  await first.end()
+  await until('the others have begun', () => others.held.length === 3)
+  await others.end()
+  expect(await command('GETDEL k')).toBe('later3')
+})
+
+const WAITING = ['HTTP set', 'a large HTTP set', 'a batch', 'Redis over HTTP'] as const
+
+test.each(WAITING)('a stall does not drop it: %s', async (name) => {
+  await fillLines()
+  await EARLIER[name]()
+  await until('it waits', () => node.http.services.lines.hasBacklog)
+  clock.advance(1_500)
+  expect([await command('DEL k'), node.http.services.refusals.current]).toEqual([1, []])
+})
+
+test.each(WAITING)('an overload drops it, which counts as a refusal: %s', async (name) => {
+  await fillLines()
+  await EARLIER[name]()
+  await until('it waits', () => node.http.services.lines.hasBacklog)
+  clock.advance(3_000)
+  expect(await command('DEL k')).toBe(0)
+  expect(node.http.services.refusals.current).toMatchObject([{ tenant: 'test', reason: 'capacity', count: 1 }])
+})
+
+/** Holds back the next read barrier, until the result is called. */
+function stallBarrier(): () => void {
+  const { replicator } = node.http
+  const readBarrier = replicator.readBarrier.bind(replicator)
+  const { promise, resolve } = Promise.withResolvers<void>()
+  replicator.readBarrier = () => ((replicator.readBarrier = readBarrier), promise)
+  return resolve
+}
+
+test.each(WAITING)('it keeps its place if the client leaves while its key is checked: %s', async (name) => {
+  clock.advance(AUTHORIZATION_LEASE_MS)
+  const end = stallBarrier()
+  await EARLIER[name]()
+  const deleted = command('DEL k')
+  await roundTrips()
+  end()
+  expect(await deleted).toBe(1)
+})
+
+test('a complete upload is stored although its client has left', async () => {
+  const end = stallBarrier()
+  await http('blob/set?key=f', 'content')()
+  const moved = call('blob/move', { key: 'f', target: 'g' })
+  await roundTrips()
+  end()
+  expect((await moved).status).toBe(200)
+})
+
+test.each([
+  ['blob/delete', { key: 'file' }],
+  ['blob/delete/range', { prefix: 'fi' }],
+])('an upload that the node had not read to its end does not undo %s', async (route, body) => {
+  const end = stallBarrier()
+  const closed = http('blob/set?key=file&overwrite=true', LARGE.repeat(5))()
+  await roundTrips()
+  clock.advance(1)
+  await call(route, body)
+  end()
+  await closed
+  expect((await call('blob/move', { key: 'file', target: 'g' })).status).toBe(404)
+})
