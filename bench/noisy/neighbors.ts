@@ -132,7 +132,10 @@ export const NEIGHBORS: Readonly<Record<string, Neighbor>> = {
   '50 kB, 32 Redis connections': redisSets(32, 50_000),
   '50 kB, 32 Redis connections on a follower': redisSets(32, 50_000),
   '50 kB in the cache': redisSets(32, 50_000, CACHE),
-  'HSET of 30 kB': redis(32, (at) => [['HSET', `h${at}`, 'f', Buffer.alloc(30_000, 'v')]]),
+  'LPUSH of 30 kB': redis(32, (at) => [
+    ['LPUSH', `l${at}`, Buffer.alloc(30_000, 'v')],
+    ['LTRIM', `l${at}`, 0, 1],
+  ]),
   '256 Redis writers': redisSets(256, 100),
   '100 kB, 50 Redis connections': redisSets(50, 100_000),
   '1 MiB, 50 HTTP connections': httpSets(50, MIB),

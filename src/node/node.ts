@@ -184,13 +184,13 @@ async function start(context: StartContext): Promise<RunningNode> {
   const hasCluster = (): boolean => !replacer.isLeaving && replica.status().clusterId !== null
   const metrics = new Metrics({ version, runtimeVersion: process.version, nodeId }, hasCluster)
   const history = new ClusterHistory(systemClock)
-  const commitTime = new CommitTime(systemClock)
+  const commitTime = new CommitTime(systemClock, () => performance.nodeTiming.idleTime)
   const observer: ReplicaObserver = {
     ...observerOf(metrics, history, replacer),
     onJoin: (change) => services.audit.onJoin(change),
     onFlush: (flush) => {
       metrics.replica.onFlush(flush)
-      commitTime.noteSync(flush.durationMs)
+      commitTime.noteSync(flush)
     },
   }
   const { firstStart, replica, state, transport } = await openReplica(

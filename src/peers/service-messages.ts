@@ -175,6 +175,8 @@ export const SERVICE_REQUESTS = {
   strained: struct({}),
   /** Adds `data` to a member's upload if that ends at `offset`. Without data, only asks. See services/blobs/part-relay.ts. */
   'upload-piece': struct({ entityId: uint, upload: string, offset: uint, size: uint, data: bytes }),
+  /** Asks a voter how long its disk typically needs. See services/fairness/commit-time.ts. */
+  'sync-time': struct({}),
 }
 
 /** The response to each type of request, in the same order. */
@@ -261,6 +263,7 @@ export const SERVICE_RESPONSES = {
     /** Why the piece was rejected. `details` is JSON. */
     refusal: nullable(struct({ code: string, message: string, details: string })),
   }),
+  'sync-time': struct({ syncMs: double }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -17,7 +17,7 @@ export interface ReplicaObserver {
   onJoin(change: { readonly type: 'add' | 'remove'; readonly memberId: string; readonly raftAddress: string }): void
   /** This node has started an election (including PreVote). */
   onElection(): void
-  onFlush(flush: { readonly durationMs: number }): void
+  onFlush(flush: { readonly durationMs: number; readonly entryCount: number; readonly sizeBytes: number }): void
   onApply(batch: { readonly entryCount: number; readonly durationMs: number }): void
   onProposalBatch(batch: { readonly entryCount: number; readonly sizeBytes: number }): void
   onProposalOutcome(outcome: ProposalOutcome): void

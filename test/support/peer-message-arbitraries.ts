@@ -168,6 +168,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: type('backup-waits') }),
   fc.record({ type: type('work') }),
   fc.record({ type: type('strained') }),
+  fc.record({ type: type('sync-time') }),
   fc.record({ type: type('upload-piece'), entityId: uint, upload: text, offset: uint, size: uint, data: bytes }),
   fc.record({
     type: type('credit-recall'),
@@ -283,6 +284,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({ type: type('backup-waits') }),
   fc.record({ type: type('credit-recall'), owed: uint }),
   fc.record({ type: type('strained') }),
+  fc.record({ type: type('sync-time'), syncMs: fc.double({ noNaN: true }) }),
   fc.record({
     type: type('upload-piece'),
     receivedBytes: fc.option(uint, { nil: null }),

@@ -204,6 +204,7 @@ export class ReplicaLoop {
     this.#flushMessages = messages
     const startedMs = clock.monotonicMs()
     this.#flushingSinceMs = startedMs
+    const [entryCount, sizeBytes] = [log.lastIndex - log.durableIndex, log.unflushedBytes]
     try {
       await log.flush(hardState)
     } catch (error) {
@@ -215,7 +216,7 @@ export class ReplicaLoop {
       return
     }
     this.#flushingSinceMs = null
-    observer.onFlush({ durationMs: clock.monotonicMs() - startedMs })
+    observer.onFlush({ durationMs: clock.monotonicMs() - startedMs, entryCount, sizeBytes })
     this.#flushMessages = null
     this.#flush = null
     if (this.#isStopped) return

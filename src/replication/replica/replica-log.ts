@@ -10,6 +10,8 @@ export class ReplicaLog implements RaftLog {
   #durableIndex: LogIndex
   /** Lowest index that has been overwritten since the current flush started. The flush does not make entries from this index on durable. */
   #replacedFrom: LogIndex = Number.POSITIVE_INFINITY
+  /** Of the entries that were appended since the start of the last flush. */
+  unflushedBytes = 0
 
   constructor(log: DurableLog) {
     this.#log = log
@@ -52,6 +54,7 @@ export class ReplicaLog implements RaftLog {
 
   append(entries: readonly Entry[]): void {
     this.#isDirty = true
+    for (const { data } of entries) this.unflushedBytes += data.length
     this.#log.append(entries)
   }
 
@@ -68,6 +71,7 @@ export class ReplicaLog implements RaftLog {
   /** Makes all changes so far and, if given, `hardState` durable. Only one call at a time is allowed. Errors are final. */
   async flush(hardState: HardState | null): Promise<void> {
     this.#isDirty = false
+    this.unflushedBytes = 0
     this.#replacedFrom = Number.POSITIVE_INFINITY
     const durable = await this.#log.flush(hardState)
     this.#durableIndex = Math.max(0, Math.min(durable.index, this.#replacedFrom - 1))

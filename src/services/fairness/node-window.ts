@@ -1,38 +1,44 @@
-// Limits the large writes that all tenants together have in progress on a node, so that they fit into the queues between nodes.
+// Limits the large writes of one kind that all tenants together have in progress on a node.
+import { assert } from '../../base/assert.ts'
 
 /** One tenant counts as at most this part of the window, because its writes may wait for its own scripts or locks. */
 const PART_MAX = 1 / 3
 
-const noWrites = () => ({ units: 0, byTenant: new Map<number, number>() })
-
 export class NodeWindow<Line extends { readonly entityId: number }> {
-  readonly #unitsMax: number
+  readonly #unitsMax: () => number
   readonly #wake: (line: Line) => void
   /** In the order in which they get a place. */
   readonly #waiting = new Set<Line>()
-  #running = noWrites()
+  /** After a stall, it is replaced. Earlier work keeps the old one, so it cannot free new places. */
+  #unitsByTenant = new Map<number, number>()
   #begunMs = 0
 
-  constructor(unitsMax: number, wake: (line: Line) => void) {
+  constructor(unitsMax: () => number, wake: (line: Line) => void) {
     this.#unitsMax = unitsMax
     this.#wake = wake
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.size + this.#unitsByTenant.size === 0
   }
 
   /** If there is none, the line is woken when it is the next one. */
   hasPlaceFor(line: Line): boolean {
     const [first] = this.#waiting.add(line)
-    return first === line && this.#running.units < this.#unitsMax
+    if (first !== line) return false
+    const unitsMax = this.#unitsMax()
+    const partUnits = Math.ceil(PART_MAX * unitsMax)
+    return this.#unitsByTenant.values().reduce((sum, units) => sum + Math.min(partUnits, units), 0) < unitsMax
   }
 
   /** Returns a function that frees the place. */
   take(line: Line, wantedUnits: number, nowMs: number): () => void {
-    const running = this.#running
-    const partUnits = Math.ceil(PART_MAX * this.#unitsMax)
+    const byTenant = this.#unitsByTenant
     const add = (change: number): void => {
-      const before = running.byTenant.get(line.entityId) ?? 0
-      running.units += Math.min(partUnits, before + change) - Math.min(partUnits, before)
-      if (before + change === 0) running.byTenant.delete(line.entityId)
-      else running.byTenant.set(line.entityId, before + change)
+      const ownUnits = (byTenant.get(line.entityId) ?? 0) + change
+      assert(ownUnits >= 0, 'a tenant frees only the places that it has taken')
+      if (ownUnits === 0) byTenant.delete(line.entityId)
+      else byTenant.set(line.entityId, ownUnits)
     }
     let units = Math.ceil(wantedUnits)
     add(units)
@@ -51,7 +57,7 @@ export class NodeWindow<Line extends { readonly entityId: number }> {
 
   /** Frees all places if none has been given out since then. */
   emptyIfStalled(sinceMs: number): void {
-    if (this.#begunMs < sinceMs) this.#running = noWrites()
+    if (this.#begunMs < sinceMs) this.#unitsByTenant = new Map()
   }
 
   #wakeFirst(): void {

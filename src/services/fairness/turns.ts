@@ -1,4 +1,5 @@
 // Lets each entity do a limited amount of work at a time. The rest is queued.
+import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
@@ -61,6 +62,7 @@ export class Turns<Key = EntityId> {
       return await work()
     } finally {
       line.running -= weight
+      assert(line.running >= 0, 'only work that has begun can end')
       this.#beginNext(entityId, line)
     }
   }

@@ -1,5 +1,6 @@
 // Keeps a tenant's backlog in its own lines, before it takes anything that tenants share. A line limits two things: the work that begins in
 // one turn of the event loop, and the work in progress. See docs/architecture/requests.md.
+import { assert } from '../../base/assert.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
@@ -23,6 +24,8 @@ const PART_MIN = 1 / 8
 const SKIPPED_TURNS_MAX = 8
 /** Beside other tenants, work of more than two windows keeps its place for this part of the delay that it has caused. */
 const REST = { part: 1 / 2, msMax: 100 }
+/** The large writes of all tenants together may fill `units`, plus `unitsPerMs` for the time that a commit takes. */
+const CROWD = { units: 192, unitsPerMs: 8 }
 /** A new window assumes that the cluster does this much. */
 const FIRST_UNITS_PER_MS = 4
 /** If none of a line's work ends for this much longer than a commit takes, it waits for something else, and no longer fills the window. */
@@ -38,7 +41,7 @@ const IDLE_MS_MAX = 10_000
 
 interface WorkLinesDeps {
   readonly clock: Clock
-  readonly channel: Pick<PeerChannel, 'leadsSinceMs' | 'schedule'>
+  readonly channel: PeerChannel
   readonly commitTime: CommitTime
   readonly shares: WorkShares
   readonly windowUnitsMax: number
@@ -71,7 +74,7 @@ class Line {
   /** Only for large writes. */
   nodeWindow: NodeWindow<Line> | undefined
   windowUnits: number
-  /** Replaced when the work has stalled. */
+  /** After a stall, it is replaced. Earlier tickets keep the old one, so they cannot free new places. */
   running = { units: 0 }
   turnUnits = 0
   /** The average of what its work has added at its end. */
@@ -98,6 +101,9 @@ class Line {
   }
 }
 
+const lineId = (entityId: EntityId, kind: WorkKind, isLarge: boolean, canRefuse: boolean): number =>
+  4 * (entityId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + 2 * Number(isLarge) + Number(canRefuse)
+
 export class WorkLines {
   readonly #deps: WorkLinesDeps
   readonly #lines = new Map<number, Line>()
@@ -105,13 +111,21 @@ export class WorkLines {
   readonly #busy = new Set<Line>()
   /** The lines that need the next turn. */
   #due = new Set<Line>()
-  readonly #nodeWindow: NodeWindow<Line>
+  readonly #nodeWindows = new Map<WorkKind, NodeWindow<Line>>()
+  /** Unlike the windows, a stall does not reset it. */
+  #ticketCount = 0
   #checks: Timer | undefined
   #tidiedMs = 0
 
   constructor(deps: WorkLinesDeps) {
     this.#deps = deps
-    this.#nodeWindow = new NodeWindow(deps.windowUnitsMax, (line) => this.#needTurn(line))
+    deps.channel.respond('sync-time', () => ({ type: 'sync-time', syncMs: deps.commitTime.syncMs }))
+    for (const kind of WRITE_KINDS) {
+      // Jobs can be slow for their own reasons.
+      const unitsMax = (): number =>
+        Math.min(deps.windowUnitsMax, kind === 'job' ? Infinity : CROWD.units + CROWD.unitsPerMs * this.#commitMs)
+      this.#nodeWindows.set(kind, new NodeWindow(unitsMax, (line) => this.#needTurn(line)))
+    }
   }
 
   /**
@@ -126,10 +140,9 @@ export class WorkLines {
     sinceMs?: number,
   ): Ticket | Promise<Ticket> {
     const nowMs = this.#deps.clock.monotonicMs()
-    const variant = 2 * Number(units > SMALL_UNITS_MAX) + Number(client !== undefined)
-    const id = 4 * (entityId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + variant
+    const id = lineId(entityId, kind, units > SMALL_UNITS_MAX, client !== undefined)
     const line = this.#lines.get(id) ?? this.#open(id, entityId, nowMs)
-    if (units > SMALL_UNITS_MAX && WRITE_KINDS.has(kind)) line.nodeWindow = this.#nodeWindow
+    if (units > SMALL_UNITS_MAX) line.nodeWindow = this.#nodeWindows.get(kind)
     if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
     if (line.waiting.length === 0 && this.#hasRoom(line, nowMs)) return this.#begin(line, units, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<Ticket>()
@@ -146,6 +159,11 @@ export class WorkLines {
 
   get hasBacklog(): boolean {
     return this.#busy.size > 0
+  }
+
+  /** Whether nothing waits, and every ticket has given up its place. */
+  get isEmpty(): boolean {
+    return !this.hasBacklog && this.#ticketCount === 0 && this.#nodeWindows.values().every(({ isEmpty }) => isEmpty)
   }
 
   #open(id: number, entityId: EntityId, nowMs: number): Line {
@@ -191,6 +209,7 @@ export class WorkLines {
     // Sixteenths can be added and subtracted without rounding errors.
     let units = Math.ceil(16 * (knownUnits + line.moreUnits)) / 16
     if (running.units === 0) line.noteProgress(startMs)
+    this.#ticketCount += Math.sign(units)
     running.units += units
     line.turnUnits += units
     shares.add(entityId, knownUnits, startMs)
@@ -198,7 +217,9 @@ export class WorkLines {
     const free = line.nodeWindow?.take(line, units, startMs)
     const leave = (): void => {
       free?.()
+      this.#ticketCount -= Math.sign(units)
       running.units -= units
+      assert(running.units >= 0, 'a line frees only the places that it has taken')
       units = 0
       if (line.waiting.length > 0) this.#needTurn(line)
     }
@@ -261,6 +282,7 @@ export class WorkLines {
     share.waitingCount -= 1
     if (line.waiting.length > 0) return next
     share.busyLineCount -= 1
+    assert(share.busyLineCount >= 0 && share.waitingCount >= share.busyLineCount, 'work waits in each busy line')
     this.#busy.delete(line)
     line.nodeWindow?.withdraw(line)
     return next
@@ -277,7 +299,8 @@ export class WorkLines {
 
   #check(): void {
     const nowMs = this.#deps.clock.monotonicMs()
-    this.#nodeWindow.emptyIfStalled(nowMs - 2 * STALL_MS - this.#commitMs)
+    void this.#deps.commitTime.askVoters(this.#deps.channel)
+    for (const window of this.#nodeWindows.values()) window.emptyIfStalled(nowMs - 2 * STALL_MS - this.#commitMs)
     for (const line of this.#busy) {
       if (nowMs - line.progressMs > STALL_MS + this.#commitMs) line.running = { units: 0 }
       this.#needTurn(line)

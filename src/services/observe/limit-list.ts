@@ -586,7 +586,7 @@ export const LIMITS = {
     reason: 'capacity',
     name: 'limit on the HTTP requests and lists that wait for their turn',
     size: () =>
-      `${seconds(FIXED.WAITING_MS_MAX)} for a request. At most ${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)} lists`,
+      `${seconds(FIXED.WAITING_MS_MAX)} for a request, or less if its client has left. At most ${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)} lists`,
     remedy: 'none',
     effect: '`OVERLOADED`',
   },

@@ -12,7 +12,13 @@ const UNITS_PER_MS = 8
 function start(roundTripMs = 1) {
   const clock = new SimClock()
   const schedule = (callback: () => void): void => void clock.after(0.1, callback)
-  const channel = { leadsSinceMs: 0, schedule, respond: () => {}, otherAddresses: () => [] } as unknown as PeerChannel
+  const channel = {
+    leadsSinceMs: 0,
+    schedule,
+    respond: () => {},
+    otherAddresses: () => [],
+    voters: { addresses: [] },
+  } as unknown as PeerChannel
   const [commitTime, shares] = [new CommitTime(clock), new WorkShares(clock, channel)]
   commitTime.noteRoundTrips([roundTripMs])
   const lines = new WorkLines({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, excusedUntilMs: () => 0 })
@@ -133,7 +139,7 @@ test('the large writes of many tenants share one window, and take turns', async 
   const busy = Array.from({ length: 100 }, (_, at) => keepWriting(at + 2, 256, 2))
   const quiet = keepWriting(1, 1, 1)
   await clock.run(20_000)
-  expect(quiet.lastMs).toBeLessThan((1.1 * 8_192) / UNITS_PER_MS)
+  expect(quiet.lastMs).toBeLessThan((1.1 * 3 * 256) / UNITS_PER_MS)
   for (const { units } of busy) expect(units).toBeGreaterThanOrEqual(5 * 256)
 })
 
@@ -141,5 +147,5 @@ test('the stalled writes of one tenant do not fill that window', async () => {
   const { clock, lines } = start()
   for (let count = 0; count < 20; count += 1) void lines.enter(1, 'job', 4_096)
   await clock.run(4 * STALL_MS)
-  expect(lines.enter(2, 'valueWrite', 10)).not.toBeInstanceOf(Promise)
+  expect(lines.enter(2, 'job', 10)).not.toBeInstanceOf(Promise)
 })
