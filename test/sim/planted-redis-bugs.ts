@@ -5,16 +5,39 @@ import type { Node } from '../../src/redis/trees/nodes.ts'
 import { Tracker } from '../../src/redis/session/tracker.ts'
 import { LivePage } from '../../src/services/changes/live-pages.ts'
 import { KeyWaiters } from '../../src/services/changes/key-waiters.ts'
+import { AbandonedWrites } from '../../src/services/core/abandoned-writes.ts'
+import { WorkLines } from '../../src/services/fairness/work-lines.ts'
 import { LargeCommits } from '../../src/services/keys/large-commits.ts'
 import { LockTable } from '../../src/state/tables/lock-table.ts'
 import { blockingPops } from './clients/blocking-pops.ts'
 import { followers } from './clients/followers.ts'
+import { impatient } from './clients/impatient.ts'
 import { largeCommits } from './clients/large-commits.ts'
 import { scripts } from './clients/scripts.ts'
 import { replaceMethod } from './replace-method.ts'
 import type { PlantedBug } from './world/sim-world.ts'
 
 export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'abandoned write overtaken',
+    seed: 1,
+    application: impatient,
+    symptom: /deleted keys have come back/,
+    activate: () => replaceMethod(AbandonedWrites.prototype, 'mayDelay', () => () => false),
+  },
+  {
+    name: 'place in a line never freed',
+    seed: 1,
+    application: impatient,
+    symptom: /all lines are empty/,
+    activate: () =>
+      replaceMethod(WorkLines.prototype, 'enter', (enter) => {
+        return function enterTwice(this: WorkLines, entityId, kind, ...rest) {
+          void enter.call(this, entityId, kind, 1 / 16)
+          return enter.call(this, entityId, kind, ...rest)
+        }
+      }),
+  },
   {
     name: 'repeated job not recognized',
     seed: 6,

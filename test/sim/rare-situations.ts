@@ -28,6 +28,7 @@ export const APPLIED_TYPES = Object.keys(TYPE_CODES).map((type) => `${type} appl
 
 export const RARE_SITUATIONS = [
   ...APPLIED_TYPES,
+  'write after an abandoned one',
   'cache lost',
   'cache entry evicted',
   'cache watch resumed',

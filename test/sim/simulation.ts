@@ -11,6 +11,7 @@ import { evictions } from './clients/evictions.ts'
 import { fieldTtls } from './clients/field-ttls.ts'
 import { files } from './clients/files.ts'
 import { followers } from './clients/followers.ts'
+import { impatient } from './clients/impatient.ts'
 import { TINY_THRESHOLDS, largeCommits } from './clients/large-commits.ts'
 import { scripts } from './clients/scripts.ts'
 import { stringParts } from './clients/string-parts.ts'
@@ -50,6 +51,7 @@ const APPLICATIONS = {
   fieldTtls,
   stringParts,
   followers,
+  impatient,
 }
 const APPLICATION_RATE = 0.4
 /** The fraction of runs in which the nodes start with an earlier release. */
@@ -202,6 +204,11 @@ class Simulation {
     await this.#finish('all requests end', stopped)
     for (const { check, name } of running) await this.#finish(`the last checks of ${name} pass`, check())
     await this.#rest()
+    const hasEmptyLines = ({ services }: SimNode): boolean =>
+      services === null || (services.lines.isEmpty && services.abandoned.isEmpty)
+    await this.#until('all lines are empty', CONVERGE_MS_MAX, () => this.#nodes.every(hasEmptyLines))
+    for (const [name, { totalBytes }] of this.#nodes.flatMap(({ services }) => Object.entries(services?.memory ?? {})))
+      if (totalBytes <= -1) this.#report(`more memory for ${name} was released than held`)
     await this.#until('all nodes converge', CONVERGE_MS_MAX, () => this.#isConverged() && areCopiesSettled(this.#nodes))
     this.#checkLogs()
     for (const node of this.#nodes) await node.state?.compare()

@@ -266,6 +266,8 @@ export class Dispatcher implements Dispatching {
     if (this.#outage !== null || memory.isForRequest || isLeaderless || isWorseThanOthers) return false
     if (!(await waitedForLog(deps, error))) return false
     connection.noteQueued()
+    // No later write has waited for those of a client whose login has failed.
+    if (connection.hasLeft && !connection.isLoggedIn) return false
     return connection.mayRun && !connection.hasQuit && !connection.hasMoved()
   }
 

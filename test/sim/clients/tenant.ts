@@ -17,7 +17,7 @@ import type { SimWorld } from '../world/sim-world.ts'
 export const [VALUES, CACHE] = [0, 1]
 
 /** They leave no receipt. */
-const DIRECT_WRITES = new Set(['INCR', 'APPEND', 'SETRANGE', 'GETEX', 'GETDEL', 'COPY'])
+const DIRECT_WRITES = new Set(['DEL', 'INCR', 'APPEND', 'SETRANGE', 'GETEX', 'GETDEL', 'COPY'])
 const POLL_MS = 50
 /** A node looks for the outcome of a job at least this long. */
 const PATIENCE_MS = 4_000

@@ -11,6 +11,7 @@ export interface ModelRecord {
   readonly expiresAtMs: number
   /** Whether it can be evicted from the cache. */
   readonly evictable: boolean
+  readonly isCollection?: boolean
   /** For the head of a collection with pages: what their keys begin with. */
   readonly pagesKey?: string
   /** For a hash: when its first field expires. */

@@ -233,7 +233,7 @@ function attempt(entity: ModelEntity, step: ModelStep, command: KvCommand): Comm
   }
 }
 
-/** Only this command knows collections here, because no simulation sends others to their keys. */
+/** Other commands only replace or delete collections in a simulation. */
 function putRecord(entity: ModelEntity, step: ModelStep, command: PutCommand): CommandResult {
   const { evict = false, expiresAtMs, isCollection, isFree, keepsPages, space, value } = command
   const key = textOf(command.key)
@@ -252,6 +252,7 @@ function putRecord(entity: ModelEntity, step: ModelStep, command: PutCommand): C
       revision: step.index,
       expiresAtMs: endMs,
       evictable,
+      isCollection,
       firstFieldMs: fieldTimes?.firstMs,
       ...pages,
     })

@@ -1,4 +1,5 @@
 // Implements kv.update for the model of a sequential store.
+import { foundHead, summaryOf } from '../../../src/state/collection-records.ts'
 import type { CommandResult, UpdateCommand } from '../../../src/state/commands/commands.ts'
 import { isOver } from './model-entity.ts'
 import type { ModelEntity, ModelRecord, ModelStep } from './model-entity.ts'
@@ -25,11 +26,14 @@ export function update(
     record === undefined
       ? {}
       : {
-          record: {
-            sizeBytes: record.value.length,
-            expiresAtMs: record.expiresAtMs,
-            ...(command.withValue ? { value: Buffer.from(record.value, 'latin1') } : {}),
-          },
+          record:
+            record.isCollection === true
+              ? foundHead(summaryOf(Buffer.from(record.value, 'latin1')), record.expiresAtMs)
+              : {
+                  sizeBytes: record.value.length,
+                  expiresAtMs: record.expiresAtMs,
+                  ...(command.withValue ? { value: Buffer.from(record.value, 'latin1') } : {}),
+                },
         }
   const answer: CommandResult = { ok: true, revision: step.index, succeeded, ...found }
   if (!succeeded) {
