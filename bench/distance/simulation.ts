@@ -11,7 +11,7 @@ const [UNEVEN, SLOW] = [
   { fixedMs: 2, varyingMs: 20 },
 ]
 /** The first server, which Insi makes its leader, has the first disk, and the others have the last. */
-export const DISKS = {
+const DISKS = {
   'even disks': [{ fixedMs: 1.5, varyingMs: 0 }],
   'uneven disks': [UNEVEN],
   'slow disks': [SLOW],
