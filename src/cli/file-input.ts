@@ -4,6 +4,7 @@ import { createReadStream, fstatSync, open } from 'node:fs'
 import { Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { createGunzip } from 'node:zlib'
 import { unzstd } from '../archive/formats/zstd-frames.ts'
@@ -39,6 +40,9 @@ export async function* readChunks(
   } catch (error) {
     throw invalidArgument(`cannot read ${fileName(path)}: ${messageOf(error)}`)
   }
+  // Ctrl-C also ends the writer of a pipe, so this end may not be the real one. Node.js handles a pending signal within two turns.
+  await nextTurn()
+  await nextTurn()
 }
 
 async function openFile(path: string, interruption?: () => AbortSignal): Promise<AsyncIterable<Buffer>> {

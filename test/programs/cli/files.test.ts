@@ -72,6 +72,18 @@ test.each(['SIGINT', 'SIGTERM'] as const)('%s removes the parts of a pipe, and k
   expect([await call('uploads'), await call(`get?key=${signal}`)]).toEqual(['{"uploads":[]}\n', 'old'])
 })
 
+test('Ctrl-C keeps the old file, even if the end of the pipe is noticed first', async () => {
+  await insic(['file', 'upload', 'cut', '-'], Buffer.from('old'))
+  const hook = `process.stdin.on('end', () => process.kill(process.pid, 'SIGINT'))
+    process.getBuiltinModule('diagnostics_channel').subscribe('net.client.socket', () => process.exit(9))`
+  const words = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`, INSIC, 'file', 'upload', 'cut', '-']
+  using child = spawn(process.execPath, [...words, '--overwrite'], { env: environment })
+  child.stdin.end('half of a dump')
+  // With 9, it has begun to send the file.
+  expect(await once(child, 'exit')).toEqual([null, 'SIGINT'])
+  expect(String(await insic(['file', 'download', 'cut', '-']))).toBe('old')
+})
+
 test('without --file, only a line break follows the value', async () => {
   await insic(['set', 'b', '-'], Buffer.from([0xff, 0x00]))
   expect(await insic(['get', 'b'])).toEqual(Buffer.from([0xff, 0x00, 0x0a]))
