@@ -3,7 +3,7 @@ import { systemClock } from '../base/clock.ts'
 import { ITERATE_LIMIT_MAX } from '../contract/limits.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { ON_RETRY, checked } from './options.ts'
-import type { ReadOptions, RetryListener } from './options.ts'
+import type { ReadOptions, RetryOptions } from './options.ts'
 import { wholeEntry } from './stored-entry.ts'
 import type { EntriesPage, EntrySource, StoredEntry } from './stored-entry.ts'
 import { Connectivity } from './transport/connectivity.ts'
@@ -92,7 +92,7 @@ interface Listing {
   readonly pages: readonly { readonly asOf: number; readonly last: string | null }[]
 }
 
-async function listAll(store: WatchableStore, prefix: string, options: ReadOptions & RetryListener): Promise<Listing> {
+async function listAll(store: WatchableStore, prefix: string, options: ReadOptions & RetryOptions): Promise<Listing> {
   const entries = new Map<string, StoredEntry>()
   const pages: { asOf: number; last: string | null }[] = []
   let next: string | null = null

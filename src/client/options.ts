@@ -22,7 +22,7 @@ export interface EndpointOptions {
 export interface RetryPolicy {
   /**
    * Maximum number of rounds. By default 10, and 4 until a node has responded for the first time. A write that may have taken effect is
-   * repeated until `totalTimeoutMs` if necessary, to learn its outcome. 1 disables all retries.
+   * repeated until `totalTimeoutMs` if necessary, to learn its outcome. 1 disables all retries, except within a large upload.
    */
   readonly roundsMax: number
   readonly backoffMinMs: number
@@ -41,7 +41,7 @@ export interface ClientOptions {
   readonly apiKey: ApiKey
   /** Timeout of one HTTP request. Default 10,000, and 7,000 to open a watch, a subscription or a live view. */
   readonly timeoutMs?: number
-  /** How long after its start a call can still be retried. Default 30,000. */
+  /** How long after its start a call can still be retried. Default 30,000. A large upload that has begun waits up to a minute. */
   readonly totalTimeoutMs?: number
   readonly retry?: Partial<RetryPolicy>
   /**
@@ -91,7 +91,10 @@ export interface ReadOptions extends CallOptions {
 
 /** An option that only the client itself passes. It is called after each round of attempts that will be repeated. */
 export const ON_RETRY = Symbol('onRetry')
-export interface RetryListener {
+/** Another such option: how long to wait for a rate limit, an election or an overload, whatever the retry policy says. */
+export const PATIENCE = Symbol('patience')
+export interface RetryOptions {
+  readonly [PATIENCE]?: number
   readonly [ON_RETRY]?: (error: ClientError) => void
 }
 

@@ -11,6 +11,7 @@ import {
   CLIENT_OPTIONS,
   FIRST_ROUNDS_MAX,
   ON_RETRY,
+  PATIENCE,
   REDIRECTS_MAX,
   RETRY_DEFAULT,
   STREAM_TIMEOUT_MS_DEFAULT,
@@ -18,7 +19,7 @@ import {
   TOTAL_TIMEOUT_MS_DEFAULT,
   checked,
 } from '../options.ts'
-import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryListener, RetryPolicy } from '../options.ts'
+import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryOptions, RetryPolicy } from '../options.ts'
 import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
 import type { AskedFor } from './answer.ts'
 import { ApiKeySource, authorizationOf } from './api-key.ts'
@@ -31,7 +32,7 @@ import { FetchTransport } from './fetch-transport.ts'
 import { OUTCOME_STATUSES, ServerTime, asOneWrite } from './idempotency-key.ts'
 import { buildRequest, fieldsOf } from './request.ts'
 import type { RequestFields } from './request.ts'
-import { isNodeSpecific, pauseBeforeRound, retryAdvice, quickRandom } from './retry.ts'
+import { isNodeSpecific, isTemporary, pauseBeforeRound, retryAdvice, quickRandom } from './retry.ts'
 import type { RetryAdvice } from './retry.ts'
 import { SILENCE_MAX_MS, TransportFailure, afterCatchingUp, canRepeat, endingOnSilence } from './transport.ts'
 import type { Answer, StreamBody, Transport } from './transport.ts'
@@ -155,7 +156,7 @@ export class HttpClient {
   async open<Of extends Route>(
     route: Of,
     input: InputOf<Of>,
-    options: ReadOptions & RetryListener & { readonly accept?: string } = {},
+    options: ReadOptions & RetryOptions & { readonly accept?: string } = {},
   ): Promise<OpenBody> {
     if (options.accept === undefined) checked(options)
     const fields = fieldsOf(route, input)
@@ -266,13 +267,14 @@ export class HttpClient {
   async #repeat<Value>(
     route: Route,
     isRepeatable: boolean,
-    options: ReadOptions & RetryListener,
+    options: ReadOptions & RetryOptions,
     send: (endpoint: ParsedEndpoint) => Promise<Value>,
     isConclusive: (value: Value) => boolean = () => true,
   ): Promise<Value> {
     const { signal, waitForReady = false } = options
     const totalTimeoutMs = waitForReady ? Infinity : (this.#options.totalTimeoutMs ?? TOTAL_TIMEOUT_MS_DEFAULT)
     let deadlineMs = this.#clock.monotonicMs() + totalTimeoutMs
+    const patientUntilMs = this.#clock.monotonicMs() + (options[PATIENCE] ?? 0)
     for (let round = 1; ; round++) {
       const outcome = await this.#round(isRepeatable, send, isConclusive, deadlineMs).finally(() => this.#leave(route))
       if ('value' in outcome) return outcome.value
@@ -283,7 +285,8 @@ export class HttpClient {
         (round >= this.#roundsMax && !this.#mustSettle(error)) ||
         retryAfterMs > this.#policy.retryAfterMaxMs ||
         this.#clock.monotonicMs() + pauseMs >= deadlineMs
-      if (advice === 'never' || (isTooLong && !waitForReady)) throw error
+      const mayWait = waitForReady || (isTemporary(error) && this.#clock.monotonicMs() + pauseMs < patientUntilMs)
+      if (advice === 'never' || (isTooLong && !mayWait)) throw error
       options[ON_RETRY]?.(error)
       if (error.code === 'RATE_LIMITED' && !isTooLong) {
         // The limit applies to all calls, so further ones would only be rejected, too.
@@ -458,7 +461,7 @@ export class HttpClient {
   }
 }
 
-interface SendOptions extends ReadOptions {
+interface SendOptions extends ReadOptions, RetryOptions {
   /** The body of an upload. */
   readonly content?: string | StreamBody
   readonly contentType?: string

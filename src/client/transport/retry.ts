@@ -55,6 +55,10 @@ export function isNodeSpecific({ code, facts: { status = 0 } }: ClientError): bo
   return status >= 500 || code === 'ADDRESS_NOT_PERMITTED'
 }
 
+/** Whether the cluster is only busy, or is electing a leader. */
+export const isTemporary = ({ code }: ClientError): boolean =>
+  ['RATE_LIMITED', 'NO_LEADER', 'READ_TIMEOUT', 'OVERLOADED'].includes(code)
+
 /** For numbers that can be predictable, such as pauses. Avoids loading `crypto`. */
 export const quickRandom: Pick<Random, 'int'> = { int: (exclusiveMax) => Math.floor(Math.random() * exclusiveMax) }
 

@@ -76,6 +76,7 @@ export class StreamParts implements PartSource {
   readonly #body: StreamBody
   readonly #clock: Clock
   readonly #limits: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined }
+  #source: AsyncIterator<unknown> | undefined
   #reader: Reader | undefined
   #blocks: Uint8Array[] = []
   /** The unused end of the last block. */
@@ -105,10 +106,12 @@ export class StreamParts implements PartSource {
     if (wantedOffset < this.#start && canRepeat(this.#body)) this.close()
     const offset = Math.max(wantedOffset, this.#start)
     const wantedEnd = offset + Math.min(bytesMax, STREAM_PART_BYTES_MAX)
-    const reader = (this.#reader ??= bytesIn(this.#body.stream()))
+    const source = (this.#source ??= this.#body.stream()[Symbol.asyncIterator]())
+    const reader = (this.#reader ??= bytesIn({ [Symbol.asyncIterator]: () => ({ next: () => source.next() }) }))
     const readTo = (end: number): Promise<void> =>
       (this.#reading = this.#reading.then(() => this.#gather(reader, offset, end)))
-    await this.#inTime(() => readTo(wantedEnd))
+    // A part that is already here does not wait for the reading ahead, unless it would complete the file.
+    if (wantedEnd >= Math.min(this.#end, this.size ?? Infinity)) await this.#inTime(() => readTo(wantedEnd))
     this.#lateMs = this.#clock.monotonicMs() + GATHERING_MS_MAX
     // The last byte completes the file, so it has to wait for the end of the stream.
     const end = Math.min(wantedEnd, this.#hasEnded ? this.#end : this.#end - 1)
@@ -126,9 +129,11 @@ export class StreamParts implements PartSource {
   }
 
   close(): void {
-    // Does not wait, because a read may still be in progress.
-    this.#reader?.return?.().catch(() => {})
-    this.#reader = undefined
+    // A read may still be in progress, and the reader would pass this call on only after it.
+    Promise.resolve(this.#hasEnded ? undefined : this.#source)
+      .then((source) => source?.return?.())
+      .catch(() => {})
+    this.#source = this.#reader = undefined
     this.#reading = Promise.resolve()
     this.#blocks = []
     this.#room = new Uint8Array()

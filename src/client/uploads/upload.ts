@@ -3,7 +3,7 @@ import { delay } from '../../base/clock.ts'
 import { BLOBS } from '../../contract/blob-routes.ts'
 import type { InputOf } from '../../contract/route.ts'
 import { ClientError, isTooLargeForProxy } from '../errors.ts'
-import { BLOB_TIMEOUT_MS_DEFAULT } from '../options.ts'
+import { BLOB_TIMEOUT_MS_DEFAULT, PATIENCE } from '../options.ts'
 import type { CallOptions } from '../options.ts'
 import type { HttpClient } from '../transport/http.ts'
 import { newIdempotencyKey } from '../transport/idempotency-key.ts'
@@ -24,9 +24,8 @@ const ATTEMPTS_WITHOUT_PROGRESS_MAX = 8
 const PROGRESS_STEPS = 20
 const PROGRESS_BYTES_MIN = 256 * KIB
 const CANCEL_MS_MAX = 2_000
-/** An upload that has begun waits this long for these errors to pass, because a stream cannot start again. */
-const PATIENCE_MS = 60_000
-const PASSING_CODES: readonly string[] = ['RATE_LIMITED', 'NO_LEADER', 'READ_TIMEOUT', 'OVERLOADED']
+/** For an upload that has begun, because a stream cannot start again. */
+const PATIENT = { [PATIENCE]: 60_000 }
 /** How proxies end a request that is too slow or too large. */
 const PROXY_LIMIT_STATUSES: readonly (number | undefined)[] = [408, 413, 499]
 
@@ -114,6 +113,7 @@ async function sendParts(
   onProgress?: OnProgress,
 ): Promise<number> {
   const { fields, http, options } = upload
+  const begun = { ...upload, options: { ...options, ...PATIENT } }
   const target = { key: fields.key, overwrite: fields.overwrite, upload: id }
   let bytesMax = onProgress ? Math.max(PROGRESS_BYTES_MIN, Math.ceil((source.size ?? 0) / PROGRESS_STEPS)) : Infinity
   let partBytes = bytesMax
@@ -123,13 +123,13 @@ async function sendParts(
   for (let count = 1; offset !== source.size; count++) {
     const { content, ...place } = await source.partAt(offset, partBytes)
     let failure: ClientError | undefined
-    const append = () => http.ask(BLOBS.append, { ...fields, ...target, ...place }, requestOf(upload, content))
+    const request = requestOf(farthestOffset === 0 ? upload : begun, content)
     try {
-      offset = (await (farthestOffset === 0 ? append() : patiently(upload, append))).receivedBytes
+      offset = (await http.ask(BLOBS.append, { ...fields, ...target, ...place }, request)).receivedBytes
     } catch (error) {
       if (!isInterruption(error)) throw error
       failure = error
-      offset = await patiently(upload, () => askOffset(upload, id, place.size))
+      offset = await askOffset(begun, id, place.size)
     }
     if (offset > farthestOffset) [farthestOffset, failedCount] = [offset, 0]
     if (offset > place.offset) {
@@ -147,24 +147,7 @@ async function sendParts(
       await delay(http.clock, http.pauseMs(failedCount, undefined), options.signal)
     else throw notStored(failure)
   }
-  return (await patiently(upload, () => http.ask(BLOBS.commit, target, options))).revision
-}
-
-async function patiently<Output>(
-  { http, options }: Pick<Upload, 'http' | 'options'>,
-  ask: () => Promise<Output>,
-): Promise<Output> {
-  const deadlineMs = http.clock.monotonicMs() + PATIENCE_MS
-  for (let round = 1; ; round++) {
-    try {
-      return await ask()
-    } catch (error) {
-      if (!(error instanceof ClientError && PASSING_CODES.includes(error.code))) throw error
-      const pauseMs = http.pauseMs(round, error.facts.retryAfterMs)
-      if (http.clock.monotonicMs() + pauseMs >= deadlineMs) throw error
-      await delay(http.clock, pauseMs, options.signal)
-    }
-  }
+  return (await http.ask(BLOBS.commit, target, begun.options)).revision
 }
 
 /** Whatever has become of a part, only the commit changes the file. */
@@ -183,6 +166,6 @@ const isInterruption = (error: unknown): error is ClientError =>
 
 /** Until an unfinished upload expires, it counts toward the quota. */
 async function cancel({ fields: { key }, http }: Upload, upload: string): Promise<void> {
-  const options = { signal: AbortSignal.timeout(CANCEL_MS_MAX) }
-  await patiently({ http, options }, () => http.ask(BLOBS.cancel, { key, upload }, options)).catch(() => {})
+  const options = { ...PATIENT, signal: AbortSignal.timeout(CANCEL_MS_MAX) }
+  await http.ask(BLOBS.cancel, { key, upload }, options).catch(() => {})
 }

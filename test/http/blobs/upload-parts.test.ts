@@ -1,11 +1,13 @@
 // How the client divides an upload if its requests are refused or lost, or if its stream fails.
 import { randomBytes } from 'node:crypto'
+import { EventEmitter, on } from 'node:events'
 import { Readable } from 'node:stream'
 import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/client.ts'
 import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
 import { TransportFailure } from '../../../src/client/transport/transport.ts'
 import type { Answer, Exchange } from '../../../src/client/transport/transport.ts'
+import { insiError } from '../../../src/contract/errors.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 
 const KIB = 1024
@@ -145,6 +147,54 @@ test.each([
     return count > 1 ? refusal : undefined
   })
   await expect(refused.blobs.set('a', slowStream())).rejects.toMatchObject({ code })
+})
+
+test('a commit that finds no leader is repeated, although it has already claimed the parts', async () => {
+  const { proposer } = node.services
+  const applyFor = proposer.applyFor.bind(proposer)
+  proposer.applyFor = () => {
+    proposer.applyFor = applyFor
+    return Promise.reject(insiError('NO_LEADER'))
+  }
+  const { blobs, stored } = clientWith()
+  await blobs.set('a', slowStream())
+  expect(CONTENT.equals(await stored())).toBe(true)
+})
+
+test('a part is sent again while its stream is silent', async () => {
+  const resent = Promise.withResolvers<void>()
+  const real = new FetchTransport(systemClock)
+  let count = 0
+  const exchange = async (request: Exchange): Promise<Answer> => {
+    if (typeof request.body !== 'object') return real.exchange(request)
+    if (++count === 1) return Readable.from(request.body.stream()).toArray().then(refuse)
+    resent.resolve()
+    return real.exchange(request)
+  }
+  const { blobs } = connect(`http://127.0.0.1:${node.port('public')}`, token, { transport: { exchange, close() {} } })
+  const content = Buffer.concat(Array(5).fill(CONTENT))
+  await blobs.set(
+    'a',
+    new ReadableStream({
+      start: (unread) => unread.enqueue(content),
+      pull: (unread) => resent.promise.then(() => unread.close()),
+    }),
+  )
+  expect(content.equals(await clientWith().stored())).toBe(true)
+})
+
+test('a stream that exceeds its size while a part is being sent is not stored', async () => {
+  const { blobs } = clientWith()
+  const stream = Readable.from([Buffer.alloc(9 * KIB * KIB), Buffer.alloc(9 * KIB * KIB)])
+  await expect(blobs.set('a', stream, { size: 16 * KIB * KIB })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  expect(await blobs.keys('')).toEqual([])
+})
+
+test('a silent iterator is closed when its upload fails', async () => {
+  const emitter = new EventEmitter()
+  const silent = on(emitter, 'data') as AsyncIterable<never>
+  await expect(clientWith().blobs.set('a', silent, { timeoutMs: 1 })).rejects.toMatchObject({ code: 'TIMED_OUT' })
+  expect(emitter.listenerCount('data')).toBe(0)
 })
 
 test('a commit without a response has an unknown outcome', async () => {
