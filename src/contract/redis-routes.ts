@@ -90,8 +90,16 @@ export interface RedisRequest {
   readonly isTransaction: boolean
   /** Ends the commands. */
   readonly signal?: AbortSignal
-  /** The HTTP client. Its writes still run when it has left. `onBegun` is called when all of them have passed their line. */
-  readonly client?: { readonly destroyed: boolean; readonly onBegun: () => void }
+  /** The HTTP client. Its writes still run when it has left. See services/core/abandoned-writes.ts. */
+  readonly client?: {
+    readonly socket: { readonly destroyed: boolean }
+    readonly writer: {
+      readonly hasLeft: boolean
+      readonly needsJob: boolean
+      begin(commandCount: number): void
+      setDroppable(isDroppable: boolean): void
+    }
+  }
   /** Called for each part of the replies. If it throws, no further commands run. */
   readonly receive: (bytes: Uint8Array) => void
 }

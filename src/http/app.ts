@@ -98,8 +98,8 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
 const handle: Middleware = (ctx) => {
   ctx.state.trace?.enter('parse')
   const { endpoint, ticket, writer } = ctx.state
-  // Batches and Redis commands have their line still ahead.
-  if (writer !== null && ticket !== null && endpoint?.route.commands !== true) writer.begin()
+  // A batch has not entered its line yet.
+  if (ticket !== null) writer?.begin()
   if (endpoint?.route.stream === true) checkIgnored(ctx, queryFields(ctx.req), endpoint.route)
   return Promise.resolve(endpoint?.handle(ctx))
 }

@@ -4,7 +4,6 @@ import { BLOBS } from '../contract/blob-routes.ts'
 import { REDIS } from '../contract/redis-routes.ts'
 import type { Input, Route } from '../contract/route.ts'
 import { Footprint } from '../services/core/footprint.ts'
-import { bytesOfTopic } from '../services/events/binary-topics.ts'
 import { nameOf } from '../state/database-keys.ts'
 import type { HttpDeps, RequestContext } from './context.ts'
 import { topicField } from './field-types.ts'
@@ -34,7 +33,7 @@ export async function footprintOfRequest(
     if (route.commands === true) return footprintOfCommands(await commandsIn(body, route !== REDIS.command, Infinity))
     const fields = route.upload === true ? queryFields(req) : bodyFields({ state: { body } }, REQUEST_WORDS)
     const spaces = new Set(addFields(footprint, fields, route))
-    if (route.brief === true && spaces.size === 1) footprint.way = `HTTP ${[...spaces].join()}`
+    if (route.brief === true) footprint.way = spaces.size === 1 ? 'direct' : 'mixed'
     return footprint
   } catch {
     return footprint.addEverything()
@@ -55,7 +54,7 @@ function addFields(footprint: Footprint, source: Fields, input: Input): string[]
       return eachVariant(source, field, name).flatMap((one) => addFields(footprint, one.source, one.variant))
     if (type === 'key') footprint.addKey(nameOf(scope.key(source, name)))
     else if (type === 'prefix') footprint.prefixes.add(scope.prefix(source, name).toString('latin1'))
-    else if (type === 'topic') footprint.addTopic(bytesOfTopic(topicField(source, name)))
+    else if (type === 'topic') footprint.addTopic(topicField(source, name))
     else return []
     return [scope.database.space]
   })

@@ -1,11 +1,17 @@
 // Orders a write among those whose clients have left. See services/core/abandoned-writes.ts.
 import type { IncomingMessage } from 'node:http'
+import { LimitError } from '../../base/errors.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import { Writer } from '../../services/core/abandoned-writes.ts'
-import { WAITED_TOO_LONG } from '../../services/fairness/work-lines.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { footprintOfRequest } from '../request-footprint.ts'
 import { presentedToken } from './authenticate.ts'
+
+const WAITED_TOO_LONG = new LimitError(
+  'waitingRequests',
+  'OVERLOADED',
+  'An earlier write of the same keys, whose client has left, is still running. Nothing was changed',
+)
 
 const isOfTenant = ({ state: { endpoint } }: RequestContext): boolean =>
   endpoint?.route.kind === 'write' && endpoint.route.listener === 'public'
@@ -34,15 +40,16 @@ export function followAbandoned(deps: HttpDeps): Middleware {
 export function abandon(ctx: RequestContext, deps: HttpDeps): void {
   const { req, state } = ctx
   const { abandoned, authenticator } = deps.services
-  if (!req.complete || !isOfTenant(ctx) || state.writer?.hasLeft === true) return
+  if (!req.complete || ctx.res.headersSent || !isOfTenant(ctx) || state.writer?.hasLeft === true) return
   // Node.js would discard the part of the body that has not been read yet.
   const destroy = req.destroy.bind(req)
   req.destroy = (error?: NodeJS.ErrnoException) => (error?.code === 'ECONNRESET' ? req : destroy(error))
   const identify = async () => state.caller ?? authenticator.authenticate(presentedToken(ctx))
   state.writer ??= new Writer(abandoned)
+  const [caller, body] = [identify().catch(() => null), req.readableDidRead ? state.body : unreadBodyOf(req)]
   state.writer.leave(
-    identify().catch(() => null),
-    footprintOfRequest(ctx, req.readableDidRead ? state.body : unreadBodyOf(req), deps),
+    caller,
+    caller.then((known) => known && footprintOfRequest(ctx, body, deps)),
   )
 }
 

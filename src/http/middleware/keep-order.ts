@@ -36,7 +36,12 @@ export function keepOrder(deps: HttpDeps): Middleware {
     const line: Turn[] = []
     lines.set(socket, line)
     const leave = (): void => line.forEach(({ ctx }) => abandon(ctx, deps))
-    socket.once('end', leave).prependOnceListener('close', () => {
+    socket.once('end', () => {
+      leave()
+      // Other writes may wait for these, so they must not wait until the client reads.
+      if (socket.writableLength > 0 && line.some(({ ctx }) => ctx.state.writer?.hasLeft === true)) socket.destroy()
+    })
+    socket.prependOnceListener('close', () => {
       leave()
       for (const turn of line) {
         turn.isDropped = turn.begin !== null && !keepsWaiting(turn, socket)

@@ -6,8 +6,9 @@ import { ERRORS, insiError } from '../../contract/errors.ts'
 import { redisRepliesBytesMax } from '../../contract/limits.ts'
 import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
+import { Writer } from '../../services/core/abandoned-writes.ts'
 import { sendBytes } from '../answers.ts'
-import type { Handlers, HttpDeps, RequestContext, RequestState } from '../context.ts'
+import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { routeBodyBytesMax } from '../endpoints.ts'
 import { checkQueryBesideBody } from '../ignored-fields.ts'
 import { joined } from '../joined-bytes.ts'
@@ -65,7 +66,8 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
       if (sizeBytes > repliesBytesMax) throw lost('repliesOverHttp', `larger than ${repliesBytesMax} bytes`)
       hold(bytes.length)
     }
-    await runRedis({ ...clientOf(ctx), commands, isTransaction, client: new Client(ctx.state), receive })
+    const writer = (ctx.state.writer ??= new Writer(deps.services.abandoned))
+    await runRedis({ ...clientOf(ctx), commands, isTransaction, client: { socket: ctx.req.socket, writer }, receive })
     const raw = await joined(parts.splice(0), sizeBytes)
     const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {
       convertedBytes += moreBytes
@@ -102,22 +104,6 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
       if (failure !== undefined) throw insiError(codeOf(failure), failure.error)
       return (replies.at(-1) as JsonReply[]).map(resultOf)
     }),
-  }
-}
-
-class Client {
-  readonly #state: RequestState
-
-  constructor(state: RequestState) {
-    this.#state = state
-  }
-
-  get destroyed(): boolean {
-    return this.#state.writer?.hasLeft === true
-  }
-
-  onBegun(): void {
-    this.#state.writer?.begin()
   }
 }
 

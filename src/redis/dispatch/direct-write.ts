@@ -22,8 +22,12 @@ export const isSizeRefusal = (error: unknown): boolean => error instanceof InsiE
 export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
-/** Only a job reports which changes are the connection's own, or reads a part of a string without the rest. */
-const needsJob = ({ deps, tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
+/** Only a job keeps its order with other jobs, reports which changes are the connection's own, or reads a part of a string without the rest. */
+const needsJob = (
+  { deps, dispatcher, tracker }: Errand['connection'],
+  operations: readonly PlannedOperation[],
+): boolean =>
+  dispatcher.order.writer.needsJob ||
   (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
   (operations.length > 1 && deps.reader.has('stringPieces') && operations.some((one) => 'rangeIn' in one))
 

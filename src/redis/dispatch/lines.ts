@@ -34,7 +34,7 @@ export function enterLine(connection: RedisConnection, requests: readonly Reques
   const byteUnits = sizeBytes * UNITS.receivedByte
   const units = UNITS.redisRequest + ((operationCount * UNITS.operation + byteUnits) * requests.length) / weighedCount
   const kind = kindOf(first, requests, byteUnits)
-  const client = socket && connection.request?.client
+  const client = socket && connection.request?.client?.socket
   let ticket = connection.deps.services.lines.enter(connection.caller.entityId, kind, units, client)
   if (socket && ticket instanceof Promise) {
     ticket = ticket.catch((error: unknown) => {

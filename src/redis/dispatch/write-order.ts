@@ -12,9 +12,7 @@ type Args = readonly Buffer[]
 
 export class WriteOrder {
   readonly #connection: RedisConnection
-  readonly #writer: Writer
-  /** Of all that the client has left behind. */
-  #way: string | null = null
+  #writer: Writer
   #entityId: Caller['entityId'] | undefined
   /** The commands that are being answered. */
   current: readonly Args[] = []
@@ -33,8 +31,8 @@ export class WriteOrder {
     const footprint = footprintOfCommands(this.#commands([]))
     if (footprint === null) return undefined
     // It has logged in to another tenant since it left.
-    if (this.#entityId !== undefined && this.#entityId !== owner.entityId) {
-      ;[this.#entityId, this.#way] = [owner.entityId, null]
+    if (this.#writer.hasLeft && this.#entityId !== undefined && this.#entityId !== owner.entityId) {
+      this.#entityId = owner.entityId
       this.#writer.leave(owner, new Footprint().addEverything())
     }
     return this.#writer.turn(owner, () => footprint)
@@ -44,24 +42,26 @@ export class WriteOrder {
   leave(owner: Promise<Caller | null>, rest: Iterable<Args>): void {
     const footprint = this.#writer.hasLeft ? null : footprintOfCommands(this.#commands(rest))
     if (footprint === null) return
-    this.#way = footprint.way
     void owner.then((known) => (this.#entityId = known?.entityId ?? Number.NaN))
     this.#writer.leave(owner, footprint)
   }
 
   /** Call this when commands have passed their line. */
   begin(requests: readonly Request[]): void {
-    const { hasLeft, request } = this.#connection
-    if (!hasLeft) return
-    const way = footprintOfCommands(requests.map(({ args }) => args))?.way
-    if (!way) return
-    if (request === null) return way === this.#way ? this.#writer.begin() : undefined
-    this.#way ??= footprintOfCommands(request.commands as readonly Args[])?.way ?? ''
-    if (way === this.#way) request.client?.onBegun()
+    const { hasLeft } = this.#connection
+    const footprint = hasLeft ? footprintOfCommands(requests.map(({ args }) => args)) : null
+    if (footprint !== null) this.writer.begin(footprint.commandCount)
   }
 
+  get writer(): Pick<Writer, 'begin' | 'hasLeft' | 'needsJob' | 'setDroppable'> {
+    return this.#connection.request?.client?.writer ?? this.#writer
+  }
+
+  /** No write waits for this connection any longer. */
   end(): void {
+    if (!this.#writer.hasLeft) return
     this.#writer.end()
+    this.#writer = new Writer(this.#connection.deps.services.abandoned)
   }
 
   *#commands(rest: Iterable<Args>): Iterable<Args> {

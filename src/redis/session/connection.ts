@@ -51,6 +51,8 @@ import { Transaction } from './transaction.ts'
 
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
+/** It reads on while large values arrive, so that it sees a close behind them. A SET has seven lines. */
+const READ_AHEAD_MAX = { sizeBytes: 16 * 1024 * 1024, lineCount: 10_000 }
 
 /** How long a busy client can still send commands while the node is closing its connection. */
 const LAST_COMMANDS_MS = 1_000
@@ -68,6 +70,7 @@ export interface Dispatching {
   exec(): Promise<void>
   /** See dispatch/write-order.ts. */
   readonly order: {
+    readonly writer: NonNullable<RedisRequest['client']>['writer']
     current: readonly (readonly Buffer[])[]
     leave(owner: Promise<Caller | null>, rest: Iterable<readonly Buffer[]>): void
     end(): void
@@ -141,6 +144,8 @@ export class RedisConnection {
   request: RedisRequest | null = null
   /** The client has closed its side. */
   #hasHungUp = false
+  /** It has closed its side, but its replies have backed up. No one waits for its writes, so they only run if it reads. */
+  #mustRead = false
   #login: Promise<void> | undefined
   /** The current command has arrived before the previous one was answered. */
   isInPipeline = false
@@ -171,6 +176,7 @@ export class RedisConnection {
   #onMoreData: ((hasArrived: true) => void) | undefined
   /** All complete commands have been taken from the parser. */
   #isDrained = true
+  #aheadLineCount = 0
   #isBusy = false
   #hasQuit = false
   #isEnding = false
@@ -207,6 +213,7 @@ export class RedisConnection {
     socket.on('end', () => {
       this.#hasHungUp = true
       this.#abandon()
+      this.#noteUnread()
       this.finish()
     })
     socket.on('error', () => socket.destroy())
@@ -226,6 +233,12 @@ export class RedisConnection {
     if (!this.#isBusy || this.memory.isForRequest) return
     const owner = (): Caller | null => this.#caller
     this.dispatcher.order.leave(Promise.resolve(this.#login).then(owner, owner), this.#upcoming())
+  }
+
+  #noteUnread(): void {
+    if (!this.#hasHungUp || !this.#sender.isWaiting || this.#socket.writableLength === 0) return
+    this.#mustRead = true
+    this.dispatcher.order.end()
   }
 
   *#upcoming(): Iterable<readonly Buffer[]> {
@@ -298,7 +311,7 @@ export class RedisConnection {
 
   /** Whether the client may be gone. One that has only closed its side can still read replies. */
   get hasLeft(): boolean {
-    return this.isClosed || (this.memory.isForRequest ? this.request?.client?.destroyed === true : this.#hasHungUp)
+    return this.isClosed || (this.memory.isForRequest ? this.request?.client?.writer.hasLeft === true : this.#hasHungUp)
   }
 
   /** Whether replies are certain to reach no one. */
@@ -310,7 +323,7 @@ export class RedisConnection {
   get mayRun(): boolean {
     if (!this.isClosed) return true
     const error: NodeJS.ErrnoException | null = this.#socket.errored
-    return !this.#hasQuit && RESET_CODES.has(error?.code)
+    return !this.#hasQuit && !this.#mustRead && RESET_CODES.has(error?.code)
   }
 
   /** Whether it has commands that have not been answered. */
@@ -394,6 +407,16 @@ export class RedisConnection {
   /** Call this after a long wait. A client that has given up sends its commands again, so they must not run. */
   readonly closeIfAbandoned = (): void => {
     if (this.hasLeft) this.destroy()
+  }
+
+  /** Call this before such a wait, and the result after it. Writes of other connections do not wait with it. */
+  readonly beginLongWait = (): (() => void) => {
+    const { writer } = this.dispatcher.order
+    writer.setDroppable(true)
+    return () => {
+      this.closeIfAbandoned()
+      writer.setDroppable(this.hasLeft)
+    }
   }
 
   /** Closes the connection if its client has left for another node while this one was frozen. */
@@ -559,8 +582,23 @@ export class RedisConnection {
     this.#parser.push(chunk)
     this.#onMoreData?.(true)
     if (!this.#isBusy) void this.#process()
-    else if (this.#parser.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !this.memory.addBacklog(chunk.length))
-      this.#socket.pause()
+    else if (!this.#readsOnAfter(chunk) || !this.memory.addBacklog(chunk.length)) this.#socket.pause()
+  }
+
+  #readsOnAfter(chunk: Buffer): boolean {
+    const { heldBytes } = this.#parser
+    if (heldBytes <= REDIS_UNPROCESSED_BYTES_MAX) {
+      this.#aheadLineCount = 0
+      return true
+    }
+    if (heldBytes > READ_AHEAD_MAX.sizeBytes || !this.memory.hasSpareRoom || this.#sender.isWaiting) return false
+    for (
+      let at = chunk.indexOf('\r\n');
+      at !== -1 && this.#aheadLineCount < READ_AHEAD_MAX.lineCount;
+      at = chunk.indexOf('\r\n', at + 2)
+    )
+      this.#aheadLineCount += 1
+    return this.#aheadLineCount < READ_AHEAD_MAX.lineCount
   }
 
   async #process(): Promise<void> {
@@ -712,6 +750,7 @@ export class RedisConnection {
     this.#outbox?.release()
     if (waiting === undefined) return
     this.hasWaited = true
+    this.#noteUnread()
     await waiting
   }
 

@@ -176,6 +176,12 @@ export function mayReceive({ grants }: Granted, topic: string): boolean {
   )
 }
 
+export function mayPublish({ grants }: Granted, topic: string): boolean {
+  return grants.every(({ rules }) =>
+    rules.some((rule) => rule.permissions.includes('publish') && hasTopic(rule, topic)),
+  )
+}
+
 /** `topic` can be a pattern. Throws PERMISSION_DENIED. */
 export function requireTopic({ grants, isPublishing }: Access, topic: string): void {
   // Subscribers would believe that a key has changed. The number of receivers would also reveal which keys are watched.

@@ -1,10 +1,12 @@
 // Keeps a write whose client has left from undoing a later one: later writes with an overlapping footprint wait until it has ended. Writes
 // only wait for clients that left earlier, and before they enter a line, so nothing can deadlock. See docs/architecture/requests.md.
+import { nextTick } from 'node:process'
 import type { Caller } from './caller.ts'
+import { startsWithOneOf } from './footprint.ts'
 import type { Footprint } from './footprint.ts'
 
 type Later<Value> = Value | Promise<Value>
-type Author = Pick<Caller, 'entityId' | 'grants' | 'tokenId'>
+type Author = Pick<Caller, 'entityId' | 'grants' | 'presentedKeyUuid' | 'tokenId'>
 /** Null if nothing is written. Must not reject. */
 type Describe = () => Later<Footprint | null>
 
@@ -27,17 +29,22 @@ class Backlog {
   /** Set if the latest one waits for all others. */
   #latest: Abandoned | undefined
   count = 0
+  hasJobs = false
 
   /** With a `way`, it only waits for the beginning of writes that have the same. Otherwise each of them would need its own commit. */
   after({ findsKeys, names, prefixes }: Footprint, way: string | null): Promise<void> {
     const isAlike = (one: Abandoned | undefined): boolean => way !== null && one?.way === way
     const found = new Set<Abandoned | undefined>()
     const lengths = new Set(this.#byPrefix.keys().map(({ length }) => length))
-    for (const name of names) {
+    for (const name of [...names, ...prefixes]) {
       found.add(this.#byName.get(name))
       for (const length of lengths) found.add(this.#byPrefix.get(name.slice(0, length)))
     }
-    const isWide = findsKeys || prefixes.size > 0
+    const isWide = findsKeys || prefixes.has('')
+    if (!isWide && prefixes.size > 0) {
+      const isCovered = startsWithOneOf([...prefixes])
+      for (const [name, one] of [...this.#byName, ...this.#byPrefix]) if (isCovered(name)) found.add(one)
+    }
     const all = isAlike(this.#latest) ? this.#latest?.begun : prefixes.size > 0 ? this.#allEnded : this.#ownEnded
     return allOf([isWide ? all : undefined, ...found.values().map((one) => (isAlike(one) ? one?.begun : one?.ended))])
   }
@@ -55,7 +62,7 @@ class Backlog {
     for (const [map, keys] of places) for (const key of keys) map.set(key, one)
     this.#allEnded = allOf([this.#allEnded, one.ended])
     if (tokenId === undefined) this.#ownEnded = allOf([this.#ownEnded, one.ended])
-    this.#latest = footprint.findsKeys || footprint.prefixes.size > 0 ? one : undefined
+    this.#latest = footprint.findsKeys || footprint.prefixes.has('') ? one : undefined
     await one.ended
     for (const [map, keys] of places) for (const key of keys) if (map.get(key) === one) map.delete(key)
   }
@@ -94,11 +101,15 @@ export class AbandonedWrites {
   }
 
   #add(author: Author, footprint: Footprint, { begun, ended }: Omit<Abandoned, 'way'>): Promise<void> {
-    const { realm, way } = footprint
+    const { realm } = footprint
     const realms = this.#backlogs.get(author.entityId) ?? new Map<Footprint['realm'], Backlog>()
     const backlog = realms.get(realm) ?? new Backlog()
     this.#backlogs.set(author.entityId, realms.set(realm, backlog))
     backlog.count += 1
+    // Each change of the way costs a commit. The jobs of an API key, and those of its tokens, each keep their order.
+    backlog.hasJobs ||= footprint.way === 'job'
+    if (backlog.hasJobs && footprint.way !== null && footprint.commandCount > 0) footprint.way = 'job'
+    const way = footprint.way === 'job' ? `${author.presentedKeyUuid} ${author.tokenId !== undefined}` : footprint.way
     const turn = backlog.after(footprint, way)
     void backlog.add(author, footprint, { way, begun: allOf([turn, begun]), ended }).then(() => {
       if ((backlog.count -= 1) === 0) realms.delete(realm)
@@ -113,6 +124,8 @@ export class Writer {
   readonly #all: AbandonedWrites
   #left: { readonly turn: Promise<void>; readonly begin: () => void; readonly end: () => void } | undefined
   #wake: (() => void) | undefined
+  #footprint: Footprint | null = null
+  #isDroppable = false
 
   constructor(all: AbandonedWrites) {
     this.#all = all
@@ -120,6 +133,11 @@ export class Writer {
 
   get hasLeft(): boolean {
     return this.#left !== undefined
+  }
+
+  /** Whether its Redis commands have to run as jobs to keep their order. */
+  get needsJob(): boolean {
+    return this.#footprint?.way === 'job'
   }
 
   /** Resolves when the next write may enter its line. */
@@ -135,19 +153,28 @@ export class Writer {
   /** `footprint` covers all that may still run. */
   leave(author: Later<Author | null>, footprint: Later<Footprint | null>): void {
     this.end()
+    void Promise.resolve(footprint).then((known) => (this.#footprint = known))
     const [begun, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const turn = this.#all.add(author, footprint, { begun: begun.promise, ended: ended.promise })
     this.#left = { turn, begin: begun.resolve, end: ended.resolve }
     this.#wake?.()
+    if (this.#isDroppable) this.end()
   }
 
-  /** Call this when all of its writes have passed their line. */
-  begin(): void {
-    this.#left?.begin()
+  /** Set this during a wait after which nothing runs if the client has left. No other write has to wait then. */
+  setDroppable(isDroppable: boolean): void {
+    this.#isDroppable = isDroppable
+    if (isDroppable) this.end()
+  }
+
+  /** Call this when its write, or this many Redis commands that write, have passed their line. */
+  begin(commandCount = 0): void {
+    // They are submitted by promise callbacks, all of which run before the next tick.
+    if (this.#left && commandCount === this.#footprint?.commandCount) nextTick(this.#left.begin)
   }
 
   end(): void {
-    this.begin()
+    this.#left?.begin()
     this.#left?.end()
   }
 }

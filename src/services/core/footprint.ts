@@ -1,5 +1,6 @@
 // What a write may use. Two writes whose footprints do not overlap give the same data in either order.
 import type { Grant } from '../../contract/grant.ts'
+import { mayPublish } from '../authorization/grants.ts'
 
 /** Comparing more would hold up the node, so a larger write counts as using everything. */
 export const FOOTPRINT_NAMES_MAX = 50_000
@@ -16,7 +17,9 @@ export class Footprint {
   /** A script can use more than the keys that it declares. */
   findsKeys = false
   /** Writes with the same way reach the log in the order in which they begin. Null if that is not known. */
-  way: string | null = null
+  way: 'direct' | 'mixed' | 'job' | null = null
+  /** The Redis commands that write. All of these can also run as jobs. */
+  commandCount = 0
 
   constructor(realm: Footprint['realm'] = 'keys') {
     this.realm = realm
@@ -27,8 +30,8 @@ export class Footprint {
     else this.addEverything()
   }
 
-  addTopic(name: Buffer): void {
-    this.names.add(TOPIC + name.toString('latin1'))
+  addTopic(topic: string): void {
+    this.names.add(TOPIC + topic)
   }
 
   addEverything(): this {
@@ -39,17 +42,25 @@ export class Footprint {
   /** The names and prefixes that a caller with these grants can change. Others must not wait for what it merely claims. */
   within(grants: readonly Grant[]): { readonly names: string[]; readonly prefixes: string[] } {
     let [names, prefixes] = [[...this.names], this.findsKeys ? [''] : [...this.prefixes]]
-    for (const { rules } of this.realm === 'settings' ? [] : grants) {
-      const writing = rules.filter(({ permissions }) => permissions.includes('write'))
+    const isOfRealm = (space: string): boolean => (space === 'blob') === (this.realm === 'files')
+    const isOwnTopic = (name: string): boolean =>
+      name.startsWith(TOPIC) && mayPublish({ grants }, name.slice(TOPIC.length))
+    // A restricted caller must not delay its own revocation.
+    if (this.realm === 'settings' && grants.length > 0) return { names: [], prefixes: [] }
+    for (const { rules } of grants) {
+      const writing = rules.filter(({ permissions, spaces }) => permissions.includes('write') && spaces.some(isOfRealm))
       const starts = writing.flatMap(({ keyPrefixes }) => keyPrefixes ?? ['']).map(latin1Of)
       const keys = writing.flatMap((rule) => rule.keys ?? []).map(latin1Of)
-      const topics = rules.some(({ permissions }) => permissions.includes('publish')) ? [TOPIC] : []
-      const [isAllowed, isClaimed] = [startsWithOneOf([...starts, ...topics]), startsWithOneOf(prefixes)]
-      names = [...names.filter((name) => isAllowed(name) || keys.includes(name)), ...keys.filter(isClaimed)]
+      const [isAllowed, isClaimed] = [startsWithOneOf(starts), startsWithOneOf(prefixes)]
+      names = [
+        ...names.filter((name) => isAllowed(name) || keys.includes(name) || isOwnTopic(name)),
+        ...keys.filter(isClaimed),
+      ]
       prefixes = [...new Set([...prefixes.filter(isAllowed), ...starts.filter(isClaimed)])]
     }
     return { names, prefixes }
   }
 }
 
-const startsWithOneOf = (prefixes: readonly string[]) => (name: string) => prefixes.some((one) => name.startsWith(one))
+export const startsWithOneOf = (prefixes: readonly string[]) => (name: string) =>
+  prefixes.some((one) => name.startsWith(one))

@@ -312,7 +312,7 @@ export class WorkLines {
 }
 
 /** Created once, because a stack trace for each refusal would add to the overload. */
-export const WAITED_TOO_LONG = new LimitError(
+const WAITED_TOO_LONG = new LimitError(
   'waitingRequests',
   'OVERLOADED',
   'This tenant has too many requests in progress. Nothing was changed',

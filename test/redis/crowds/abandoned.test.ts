@@ -79,6 +79,7 @@ const EARLIER = {
   'a script that does not declare its key': redis('EVAL redis.call("SET","k","slow") 1 other'),
   'a transaction': redis('MULTI', 'SET k slow', 'EXEC'),
   'the rest of a pipeline': redis('SET other slow', 'PING', 'SET k v'),
+  'the rest of a long pipeline': redis('SET other slow', 'PING', `SET other ${LARGE.repeat(15)}`, 'SET k v'),
   'HTTP set': http('set', { key: 'k', value: 'slow' }),
   'a large HTTP set': http('set', { key: 'aw==', key_encoding: 'base64', value: `slow${LARGE}` }),
   'a batch': http('batch', { operations: [{ op: 'set', key: 'k', value: 'slow' }] }),
@@ -130,12 +131,18 @@ test('reads, other keys and other tenants do not wait, and an HTTP write does no
 })
 
 test('a restricted key holds up only the keys that it may write', async () => {
-  const created = await call('keys/create', { name: 'device', permissions: ['write'], key_prefixes: ['own:'] })
+  const created = await call('keys/create', {
+    name: 'device',
+    permissions: ['write', 'publish'],
+    topics: ['own'],
+    key_prefixes: ['own:'],
+  })
   const { end, held } = stall('slow')
-  const commands = [['SET', 'own:1', 'slow'], ['DEL', 'k'], ['FLUSHALL']]
+  const commands = [['SET', 'own:1', 'slow'], ['DEL', 'k'], ['FLUSHALL'], ['PUBLISH', 'news', 'v']]
   await sendAndLeave(requestOf('pipeline', commands, (created.json() as { key: string }).key))
   await until('it has begun', () => held.length > 0)
-  expect(await command('SET k v')).toBe('OK')
+  expect([await command('SET k v'), await command('PUBLISH news v')]).toEqual(['OK', 0])
+  expect((await call('delete/range', { prefix: 'k' })).status).toBe(200)
   await end()
 })
 
@@ -150,6 +157,30 @@ test.each([
   await until('the others have begun', () => others.held.length === 3)
   await others.end()
   expect(await command('GETDEL k')).toBe('later3')
+})
+
+test('abandoned commands of different kinds keep their order, and do not need a commit each', async () => {
+  const [first, others] = [stall('first'), stall('later')]
+  await redis('SET k first')()
+  for (const at of [1, 3, 5]) {
+    await redis(`EVAL redis.call("APPEND","k","later${at}") 1 other`)()
+    await http('pipeline', [['APPEND', 'k', `later${at + 1}`]])()
+  }
+  await Promise.all([first.end(), others.end()])
+  expect(await command('GETDEL k')).toBe('firstlater1later2later3later4later5later6')
+  expect(others.held.length).toBeLessThan(6)
+})
+
+test('nothing waits for a client that has closed its side and does not read, and its writes do not run after a reset', async () => {
+  await command(`SET large ${LARGE.repeat(10)}`)
+  const { socket } = await node.connect(token)
+  socket.pause()
+  await once(socket.end(`${'GET large\r\nPING\r\n'.repeat(50)}SET k v\r\n`), 'finish')
+  await roundTrips()
+  expect((await call('delete', { key: 'k' })).status).toBe(200)
+  socket.destroy()
+  await until('it is gone', () => node.server.connectionCount === 1)
+  expect(await command('EXISTS k')).toBe(0)
 })
 
 const WAITING = ['HTTP set', 'a large HTTP set', 'a batch', 'Redis over HTTP'] as const

@@ -172,7 +172,7 @@ export class JobSender {
 
   /** The slow jobs of an entity's tokens wait here instead of on the leader, so that tokens take turns, and clients can give up. */
   #inSlowTurn<Result>(
-    { caller, checkClient, client }: Submitted,
+    { beginLongWait, caller, client }: Submitted,
     destination: 'here' | 'leader',
     work: () => Promise<Result>,
   ): Promise<Result> {
@@ -182,9 +182,10 @@ export class JobSender {
     if (client !== undefined) client.tenantRunningMs = Infinity
     const [own, shared] = [`${destination} ${tokenId}`, `${destination} ${entityId} ${mayWriteKeys(caller)}`]
     const mustWait = !this.#slowTurns.isFree(own) || !this.#slowTurns.isFree(shared)
+    const endWait = mustWait ? beginLongWait?.() : undefined
     return this.#slowTurns.run(own, () =>
       this.#slowTurns.run(shared, () => {
-        if (mustWait) checkClient?.()
+        endWait?.()
         return work()
       }),
     )
