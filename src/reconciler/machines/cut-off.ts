@@ -40,5 +40,8 @@ function doubtOf(set: SetView, pods: readonly PodView[], wallTimeMs: number): st
   // Each pod without a machine explains one cordon, unless it may have shared its machine with the others.
   const isSpread = new Set(pods.flatMap(({ isReady, machine }) => (isReady ? [machine] : []))).size > 1
   const explainedCount = isSpread ? down.filter(({ machine }) => machine === undefined).length : 0
-  return down.some(({ cordonCount = 0 }) => cordonCount > explainedCount) ? 'their machines may be cordoned' : undefined
+  if (down.some(({ cordonCount = 0 }) => cordonCount > explainedCount)) return 'their machines may be cordoned'
+  // The scheduler gives the free place to the pod that is already waiting, whose disk may be empty.
+  const rival = down.find(({ trouble }) => trouble === 'no_room')
+  return rival && `${rival.name} may take its machine`
 }

@@ -43,6 +43,7 @@ test.each<[string, Changes]>([
   ['they are being evicted', [DEAD, EVICTED, EVICTED]],
   ['their machines may be cordoned', [pending(2)]],
   ['their machines may be cordoned', [pending(1), { machine: 'm2' }]],
+  ['insi-0 may take its machine', [{ ...pending(0), trouble: 'no_room' }]],
   ['Kubernetes has not created insi-0', [null]],
   ['insi-0 has not started', []],
   ['insi-0 has not started', [{ hasStarted: true, changedAtMs: NOW_MS }]],
