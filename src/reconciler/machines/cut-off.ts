@@ -17,13 +17,13 @@ export function cutOffOf({ pods, set, wallTimeMs = 0 }: Pick<Snapshot, 'pods' | 
   if (!serving.every(({ deletion }) => deletion && wallTimeMs - deletion.startedAtMs >= CUT_OFF_MS)) return null
   const doubt = freezeOf(set) ?? doubtOf(set, pods, wallTimeMs)
   if (doubt !== undefined) return { doubt }
-  const isCurrent = ({ revision }: PodView): boolean => revision === set.revision
-  if (!serving.some(isCurrent)) return { doubt: 'no running node has tried the new values' }
   if (!serving.every(({ hasClaim }) => hasClaim)) return { doubt: 'a restart erases the data of a node' }
-  const staying = serving.filter(({ isEvicted }) => !isEvicted).toSorted((a, b) => a.ordinal - b.ordinal)
+  // If the restart is slow, the other pods stop too, so all must be able to come back.
+  const evicted = serving.find(({ isEvicted }) => isEvicted)
+  if (evicted !== undefined) return { doubt: `${evicted.name} is being evicted from its machine` }
   // The machine of a current pod already has the image.
-  const first = staying.find(isCurrent) ?? staying[0]
-  return first === undefined ? { doubt: 'they are being evicted from their machines' } : { first: first.name }
+  const first = serving.toSorted((a, b) => a.ordinal - b.ordinal).find(({ revision }) => revision === set.revision)
+  return first === undefined ? { doubt: 'no running node has tried the new values' } : { first: first.name }
 }
 
 /** Whatever keeps another pod from starting may also stop the next one. */

@@ -33,14 +33,14 @@ test.each<[string, string, Changes]>([
   ['insi-1', 'one machine is drained', [pending(1)]],
   ['insi-1', 'a node runs but is not ready', [{ hasStarted: true }]],
   ['insi-1', 'a node crashes with other values', [{ revision: 'bad' }]],
-  ['insi-2', 'the other pod is evicted', [DEAD, EVICTED]],
   ['insi-2', 'only its machine has the image', [DEAD, { revision: 'old' }]],
 ])('%s restarts if %s', (name, _, changes) => {
   expect(outcomeOf(changes)).toEqual({ restarting: [name], status: expect.stringContaining(`${name} restarts now`) })
 })
 
 test.each<[string, Changes]>([
-  ['they are being evicted', [DEAD, EVICTED, EVICTED]],
+  ['insi-1 is being evicted', [DEAD, EVICTED, EVICTED]],
+  ['insi-2 is being evicted', [DEAD, {}, EVICTED]],
   ['their machines may be cordoned', [pending(2)]],
   ['their machines may be cordoned', [pending(1), { machine: 'm2' }]],
   ['insi-0 may take its machine', [{ ...pending(0), trouble: 'no_room' }]],
