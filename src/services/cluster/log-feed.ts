@@ -124,7 +124,9 @@ export class LogFeed {
     const { index } = snapshots.loaded.applied
     const isStored = (): boolean => (this.archiver?.through ?? 0) >= index
     const isGone = (): boolean => clock.monotonicMs() - (this.archiver?.atMs ?? 0) > ASKING_MS_MAX
-    while (!(isStored() && (this.#hasToldStop || isGone())) && clock.monotonicMs() < endMs)
+    // The node then needs the remaining time to store the writes itself.
+    const takesOver = (): boolean => isGone() && backup.location !== null && phases.drainingMs === 0
+    while (!(isStored() && (this.#hasToldStop || isGone())) && !takesOver() && clock.monotonicMs() < endMs)
       await delay(clock, STOP_POLL_MS)
     if (!isStored() && backup.location === null)
       log.warn({}, 'the node stops before the archiver has stored its last writes')

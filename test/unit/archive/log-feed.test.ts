@@ -1,8 +1,12 @@
-// What a node makes of an archiver that asks for entries which it does not have.
+// What a node makes of an archiver's requests, and of its silence.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { silentLog } from '../../../src/base/log.ts'
 import { LogFeed } from '../../../src/services/cluster/log-feed.ts'
 import type { LogFeedDeps } from '../../../src/services/cluster/log-feed.ts'
 import { ProtectionService } from '../../../src/services/cluster/protection.ts'
 import type { ProtectionDeps } from '../../../src/services/cluster/protection.ts'
+import { StopPhases } from '../../../src/services/cluster/stop-phases.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
 
 test.each([
   ['this cluster is a gap', 'bbbbbbbb', 7],
@@ -40,4 +44,29 @@ test('protection is unknown while a new archiver looks for its base', async () =
   expect(await report(0)).toBeUndefined()
   expect(await report(0, 'no base')).toMatchObject({ problem: 'no base' })
   expect(await report(9)).toMatchObject({ problem: null })
+})
+
+test.each([
+  ['/backups/', 7_500, 7_500],
+  ['/backups/', 0, 5_000],
+  [null, 7_500, 8_800],
+])('with the location %s, a wait for a silent archiver from %d ms ends at %d ms', async (location, fromMs, endMs) => {
+  const clock = new VirtualClock()
+  const signalMs = clock.monotonicMs()
+  const phases = new StopPhases(clock, 5_000)
+  const feed = new LogFeed({
+    clock,
+    log: silentLog,
+    backup: { location },
+    replicator: { readBarrier: async () => {} },
+    snapshots: { loaded: { applied: { index: 9 } } },
+  } as unknown as LogFeedDeps)
+  phases.beginStop()
+  phases.beginDrain()
+  clock.advance(fromMs)
+  feed.archiver = { through: 8, problem: null, atMs: clock.monotonicMs() - 2_000 }
+  const handedOver = feed.handOver(phases)
+  do await nextTurn()
+  while (clock.step())
+  expect([await handedOver, clock.monotonicMs() - signalMs]).toEqual([false, endMs])
 })
