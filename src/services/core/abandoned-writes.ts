@@ -26,14 +26,14 @@ class Backlog {
   #allEnded: Promise<void> | undefined
   /** Without signed tokens, so that the users of an application cannot hold up all of its scripts. */
   #ownEnded: Promise<void> | undefined
-  /** Set if the latest one waits for all others. */
-  #latest: Abandoned | undefined
+  /** The latest ones that have the same way. `begun` also waits for the end of all earlier ones. */
+  #latest: Omit<Abandoned, 'ended'> | undefined
   count = 0
   hasJobs = false
 
   /** With a `way`, it only waits for the beginning of writes that have the same. Otherwise each of them would need its own commit. */
   after({ findsKeys, names, prefixes }: Footprint, way: string | null): Promise<void> {
-    const isAlike = (one: Abandoned | undefined): boolean => way !== null && one?.way === way
+    const isAlike = (one: Pick<Abandoned, 'way'> | undefined): boolean => way !== null && one?.way === way
     const found = new Set<Abandoned | undefined>()
     const lengths = new Set(this.#byPrefix.keys().map(({ length }) => length))
     for (const name of [...names, ...prefixes]) {
@@ -60,9 +60,10 @@ class Backlog {
     const replaced = places.flatMap(([map, keys]) => keys.map((key) => map.get(key)?.ended))
     const one = { ...write, ended: allOf([write.ended, ...replaced]) }
     for (const [map, keys] of places) for (const key of keys) map.set(key, one)
+    const before = this.#latest?.way === one.way ? this.#latest.begun : this.#allEnded
+    this.#latest = { way: one.way, begun: allOf([before, one.begun]) }
     this.#allEnded = allOf([this.#allEnded, one.ended])
     if (tokenId === undefined) this.#ownEnded = allOf([this.#ownEnded, one.ended])
-    this.#latest = footprint.findsKeys || footprint.prefixes.has('') ? one : undefined
     await one.ended
     for (const [map, keys] of places) for (const key of keys) if (map.get(key) === one) map.delete(key)
   }

@@ -168,7 +168,7 @@ test('abandoned commands of different kinds keep their order, and do not need a 
   }
   await Promise.all([first.end(), others.end()])
   expect(await command('GETDEL k')).toBe('firstlater1later2later3later4later5later6')
-  expect(others.held.length).toBeLessThan(6)
+  expect(others.held.length).toBeLessThanOrEqual(2)
 })
 
 test('nothing waits for a client that has closed its side and does not read, and its writes do not run after a reset', async () => {
