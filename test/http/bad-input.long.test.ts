@@ -45,7 +45,7 @@ function expectRefusal(answer: Answer, ...codes: (keyof typeof ERRORS)[]): void 
   const code = codes.find((one) => one === body['error_type']) ?? codes[0]
   const entry: ErrorEntry = { ...ERRORS[code as keyof typeof ERRORS], ...OWN_HINTS[body['message'] ?? ''] }
   // See hints.test.ts.
-  const isNoText = /value" must be a string$/.test(body['message'] ?? '')
+  const isNoText = /^Invalid JSON payload.*value" must be a string$/.test(body['message'] ?? '')
   const usualHint = isNoText ? 'Send a number or JSON as text, such as "21.5" or "[1,2]".' : entry.hint
   const hint = code === 'AUTHENTICATION_FAILED' ? (expect.stringMatching(/key/i) as string) : usualHint
   // One comparison, because thousands of responses are checked.
