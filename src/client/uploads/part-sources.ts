@@ -106,7 +106,7 @@ export class StreamParts implements PartSource {
     if (wantedOffset < this.#start && canRepeat(this.#body)) this.close()
     const offset = Math.max(wantedOffset, this.#start)
     const wantedEnd = offset + Math.min(bytesMax, STREAM_PART_BYTES_MAX)
-    const source = (this.#source ??= this.#body.stream()[Symbol.asyncIterator]())
+    const source = (this.#source ??= iteratorOf(this.#body.stream()))
     const reader = (this.#reader ??= bytesIn({ [Symbol.asyncIterator]: () => ({ next: () => source.next() }) }))
     const readTo = (end: number): Promise<void> =>
       (this.#reading = this.#reading.then(() => this.#gather(reader, offset, end)))
@@ -194,4 +194,12 @@ export class StreamParts implements PartSource {
       signal?.removeEventListener('abort', onAbort)
     }
   }
+}
+
+/** JavaScript programs can also return an array of chunks. */
+function iteratorOf<Chunk>(chunks: AsyncIterable<Chunk>): AsyncIterator<Chunk> {
+  async function* each(): AsyncGenerator<Chunk> {
+    yield* chunks
+  }
+  return chunks[Symbol.asyncIterator]?.() ?? each()
 }
