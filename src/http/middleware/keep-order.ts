@@ -11,7 +11,7 @@ interface Turn {
   readonly ctx: RequestContext
   readonly isWrite: boolean
   /** Nothing waits for streams, because they do not end by themselves. */
-  readonly isStream: boolean
+  isStream: boolean
   /** Null unless the request is waiting. */
   begin: (() => void) | null
   /** Its memory, if it keeps waiting after the socket has closed. */
@@ -46,7 +46,10 @@ export function keepOrder(deps: HttpDeps): Middleware {
       for (const turn of line) {
         turn.isDropped = turn.begin !== null && !keepsWaiting(turn, socket)
         if (turn.isDropped) turn.begin?.()
+        // With some releases of Node.js, a response that was queued behind another one never ends.
+        turn.isStream ||= !turn.isWrite
       }
+      beginNext(line)
     })
     return line
   }

@@ -5,7 +5,9 @@ import { Footprint } from '../../services/core/footprint.ts'
 import { word } from '../protocol/arguments.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { argsOf } from '../session/transaction.ts'
+import { isDirect } from './direct-write.ts'
 import { footprintOfCommands } from './footprints.ts'
+import { onlyReads } from './request.ts'
 import type { Request } from './request.ts'
 
 type Args = readonly Buffer[]
@@ -48,8 +50,11 @@ export class WriteOrder {
 
   /** Call this when commands have passed their line. */
   begin(requests: readonly Request[]): void {
-    const { hasLeft } = this.#connection
-    const footprint = hasLeft ? footprintOfCommands(requests.map(({ args }) => args)) : null
+    const { hasLeft, tracker, transaction } = this.#connection
+    // These take another way than their footprint says, or read first. The next write waits for their end.
+    if (!hasLeft || tracker !== null || transaction.watched.length > 0) return
+    if (requests.some(onlyReads) || !(this.writer.needsJob || requests.every(isDirect))) return
+    const footprint = footprintOfCommands(requests.map(({ args }) => args))
     if (footprint !== null) this.writer.begin(footprint.commandCount)
   }
 

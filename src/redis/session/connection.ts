@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import type { Address } from '../../base/address.ts'
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
 import { InsiError, limitNameOf } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
 import {
@@ -51,7 +52,7 @@ import { Transaction } from './transaction.ts'
 
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
-/** It reads on while large values arrive, so that it sees a close behind them. A SET has seven lines. */
+/** The node keeps reading while large values arrive, so that it sees a close behind them. A SET has seven lines. */
 const READ_AHEAD_MAX = { sizeBytes: 16 * 1024 * 1024, lineCount: 10_000 }
 
 /** How long a busy client can still send commands while the node is closing its connection. */
@@ -60,6 +61,8 @@ const LAST_COMMANDS_MS = 1_000
 const MEMORY_POLL_MS = 50
 /** Commands, or batches of them, that a connection answers before others get a turn. */
 const ANSWERS_PER_TURN_MAX = 16
+/** A client that is gone answers a reply with a reset within this time. */
+const RESET_WAIT_MS = 250
 /** The errors of a socket whose client has closed it without reading all replies. */
 const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE'])
 
@@ -146,6 +149,7 @@ export class RedisConnection {
   #hasHungUp = false
   /** It has closed its side, but its replies have backed up. No one waits for its writes, so they only run if it reads. */
   #mustRead = false
+  #unreadCheck: Timer | undefined
   #login: Promise<void> | undefined
   /** The current command has arrived before the previous one was answered. */
   isInPipeline = false
@@ -219,6 +223,7 @@ export class RedisConnection {
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       this.#isEnding = true
+      if (this.#mustRead && this.#isBusy && this.#socket.errored !== null) this.noteLimit('unreadTime')
       this.#abandon()
       this.blocked?.waiter.interrupt()
       this.subscriptions.close()
@@ -236,9 +241,15 @@ export class RedisConnection {
   }
 
   #noteUnread(): void {
-    if (!this.#hasHungUp || !this.#sender.isWaiting || this.#socket.writableLength === 0) return
-    this.#mustRead = true
-    this.dispatcher.order.end()
+    if (!this.#hasHungUp || !this.#sender.isWaiting || this.#unreadCheck !== undefined) return
+    const check = (): void => {
+      this.#unreadCheck = undefined
+      if (this.isClosed || !this.#sender.isWaiting) return
+      this.#mustRead = true
+      this.dispatcher.order.end()
+    }
+    // Timers run before sockets are read.
+    this.#unreadCheck = this.deps.clock.after(RESET_WAIT_MS, () => void this.nextTurn().then(check), { unref: true })
   }
 
   *#upcoming(): Iterable<readonly Buffer[]> {

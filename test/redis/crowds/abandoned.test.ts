@@ -177,10 +177,19 @@ test('nothing waits for a client that has closed its side and does not read, and
   socket.pause()
   await once(socket.end(`${'GET large\r\nPING\r\n'.repeat(50)}SET k v\r\n`), 'finish')
   await roundTrips()
+  await until('nothing waits', () => (clock.advance(100), node.http.services.abandoned.isEmpty))
   expect((await call('delete', { key: 'k' })).status).toBe(200)
   socket.destroy()
   await until('it is gone', () => node.server.connectionCount === 1)
   expect(await command('EXISTS k')).toBe(0)
+})
+
+test('an abandoned SET does not overtake a transaction that needs the executor for its read', async () => {
+  const { end } = stall('first')
+  for (const lines of [['SET k first'], ['MULTI', 'SET k old', 'HGET h f', 'EXEC'], ['SET k new']])
+    await redis(...lines)()
+  await end()
+  expect(await command('GETDEL k')).toBe('new')
 })
 
 const WAITING = ['HTTP set', 'a large HTTP set', 'a batch', 'Redis over HTTP'] as const
