@@ -1,4 +1,6 @@
 // A quiet tenant that sends at a fixed rate without waiting for replies, and the probes of its cluster.
+import { setTimeout } from 'node:timers/promises'
+import { ACTIVE_MS } from '../../src/services/fairness/work-shares.ts'
 import type { RedisClient } from '../../test/support/connections/redis-client.ts'
 import { SECRET, asTenant, rootKey } from '../targets.ts'
 import type { Target } from '../targets.ts'
@@ -28,6 +30,8 @@ export async function startIdleWorker(target: Target): Promise<() => Promise<voi
   const { redisPort: port, token: password } = doorOf(await asIdleTenant(target))
   const worker = new Worker('idle', async () => {}, { connection: { host: '127.0.0.1', port, password } })
   await worker.waitUntilReady()
+  // It is not idle while it loads its scripts.
+  await setTimeout(ACTIVE_MS)
   return () => worker.close()
 }
 

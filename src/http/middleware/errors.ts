@@ -25,7 +25,9 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
   return (ctx: RequestContext, error: unknown): void => {
     if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
-    if (error instanceof RequestAborted) {
+    const isDropped = ctx.req.socket.destroyed && limitNameOf(error) === 'waitingRequests'
+    if (isDropped) services.refusals.note(ctx.state.caller, 'waitingRequests', 'connection')
+    if (error instanceof RequestAborted || isDropped) {
       // The client does not receive this status. It keeps the metrics from counting the request as successful.
       ctx.res.statusCode = CLIENT_CLOSED_REQUEST
       ctx.state.fault = 'client'

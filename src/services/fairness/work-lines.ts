@@ -15,6 +15,7 @@ import type { WorkKind } from './work.ts'
 
 /** A tenant may begin `turnUnits` in one turn. It may queue `backlogUnits` in the cluster, plus as much as is done in `backlogMs`. */
 const SHARED = { turnUnits: 16, backlogUnits: 24, backlogMs: 0 }
+const ALMOST_ALONE = { turnUnits: 64, backlogUnits: 128, backlogMs: 25 }
 const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
 /** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
 const FOLLOWER_FACTOR = 1.5
@@ -32,7 +33,9 @@ const FIRST_UNITS_PER_MS = 4
 export const STALL_MS = 1_000
 const CHECK_MS = 100
 /** Work whose client has left is dropped once it has waited this long. A stall of a second does not reach the usual time. */
-const ABANDONED_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 200 }
+const ABANDONED_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 0 }
+/** A shorter wait is no sign of an overload. */
+const OVERLOAD_WAIT_MS_MIN = 200
 /** A line in which no work ends for this long has paused. */
 const PAUSE_MS_MIN = 300
 /** A line is overloaded for this long after such a drop. The newest requests then come first, because the older ones would be too late. */
@@ -184,7 +187,8 @@ export class WorkLines {
   /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
   #allowanceOf({ entityId }: Line, nowMs: number): typeof SHARED {
     const { channel, shares } = this.#deps
-    if (!shares.isShared(nowMs)) return ALONE
+    const neighbors = shares.neighborsAt(nowMs)
+    if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
     const { busyLineCount, farLineCount } = shares.of(entityId)
     const backlogUnits = SHARED.backlogUnits * (channel.leadsSinceMs === null ? FOLLOWER_FACTOR : 1)
     const partOf = (count: number): number => Math.max(PART_MIN, 1 / Math.max(1, count))
@@ -293,7 +297,7 @@ export class WorkLines {
     if (client === undefined) return false
     const earliestMs = nowMs - (client.destroyed ? ABANDONED_MS_MAX[line.loadAt(nowMs)] : WAITING_MS_MAX)
     if (sinceMs >= earliestMs || this.#deps.excusedUntilMs(line.entityId) >= earliestMs) return false
-    if (client.destroyed) line.overloadedUntilMs = nowMs + OVERLOADED_MS
+    if (client.destroyed && nowMs - sinceMs >= OVERLOAD_WAIT_MS_MIN) line.overloadedUntilMs = nowMs + OVERLOADED_MS
     return true
   }
 

@@ -8,6 +8,8 @@ import type { EntityId } from '../../state/commands/commands.ts'
 export const ACTIVE_MS = 3_000
 /** A node only asks the others while it has work. */
 const [ASK_INTERVAL_MS, ASK_UNITS_MIN] = [500, 64]
+/** Tenants that do less than this together are almost idle, such as a health check or a worker without jobs. */
+const IDLE_UNITS_PER_SECOND_MAX = 2.5
 const HALF_LIFE_MS = 2_000
 const FORGET_MS = 60_000
 const REPORTED_MAX = 20
@@ -50,6 +52,7 @@ export class WorkShares {
   #askedMs = -Infinity
   #heardMs = -Infinity
   #askedUnits = 0
+  #areNeighborsIdle = false
   totalUnits = 0
 
   constructor(clock: Clock, channel: PeerChannel) {
@@ -58,10 +61,15 @@ export class WorkShares {
     channel.respond('work', () => ({ type: 'work', entities: this.own() }))
   }
 
-  /** Whether several tenants may be active, on any nodes. */
+  /** What the tenants besides the busiest one may be doing, on any nodes. */
+  neighborsAt(nowMs: number): 'none' | 'idle' | 'active' {
+    const isKnown = nowMs - this.#heardMs <= ACTIVE_MS
+    if (nowMs - this.#otherActiveMs < ACTIVE_MS) return isKnown && this.#areNeighborsIdle ? 'idle' : 'active'
+    return !isKnown && this.#channel.memberCount > 1 ? 'active' : 'none'
+  }
+
   isShared(nowMs = this.#clock.monotonicMs()): boolean {
-    const isUnknown = nowMs - this.#heardMs > ACTIVE_MS && this.#channel.memberCount > 1
-    return isUnknown || nowMs - this.#otherActiveMs < ACTIVE_MS
+    return this.neighborsAt(nowMs) === 'active'
   }
 
   of(entityId: EntityId): Share {
@@ -114,11 +122,18 @@ export class WorkShares {
   async #lookAround(nowMs: number): Promise<void> {
     const { reports } = await this.#ofOthers()
     this.#heardMs = nowMs
+    const rates = new Map<EntityId, number>()
     for (const [entityId, share] of this.#shares) {
       share.farLineCount = 0
+      if (nowMs - share.activeMs < ACTIVE_MS) rates.set(entityId, share.perSecondAt(nowMs))
       if (share.waitingCount === 0 && nowMs - share.activeMs > FORGET_MS) this.#shares.delete(entityId)
     }
-    for (const { busyLineCount, entityId } of reports) this.of(entityId).farLineCount += busyLineCount
+    for (const { busyLineCount, entityId, idleMs, perSecond } of reports) {
+      this.of(entityId).farLineCount += busyLineCount
+      if (idleMs < ACTIVE_MS) rates.set(entityId, (rates.get(entityId) ?? 0) + perSecond)
+    }
+    const [, ...others] = [...rates.values()].sort((a, b) => b - a)
+    this.#areNeighborsIdle = others.reduce((sum, one) => sum + one, 0) < IDLE_UNITS_PER_SECOND_MAX
   }
 
   #noteActive(entityId: EntityId, atMs: number): void {

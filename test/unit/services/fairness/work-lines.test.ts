@@ -71,6 +71,14 @@ test('work that is much larger than its window leaves gaps, but only beside anot
   expect(quiet.units).toBeGreaterThan(200)
 })
 
+test('one request a second from another tenant costs no throughput', async () => {
+  const { clock, keepWriting, write } = start()
+  const busy = keepWriting(1, 200, 4)
+  clock.every(1_000, () => void write(2, 1))
+  await clock.run(10_000)
+  expect(busy.units).toBeGreaterThan(0.95 * 10_000 * UNITS_PER_MS)
+})
+
 test('only work whose client can be refused gives up, and the rest keeps its order', async () => {
   const { clock, shares, write } = start()
   const [order, codes] = [[] as number[], new Set<string>()]
