@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts'
 
 /** One tenant counts as at most this part of the window, because its writes may wait for its own scripts or locks. */
-const PART_MAX = 1 / 3
+const PART_MAX = 1 / 2
 
 export class NodeWindow<Line extends { readonly entityId: number }> {
   readonly #unitsMax: () => number

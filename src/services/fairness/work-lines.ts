@@ -10,7 +10,7 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { CommitTime } from './commit-time.ts'
 import { NodeWindow } from './node-window.ts'
 import type { WorkShares } from './work-shares.ts'
-import { SMALL_UNITS_MAX, WORK_KINDS, WRITE_KINDS } from './work.ts'
+import { SMALL_UNITS_MAX, UNITS, WORK_KINDS, WRITE_KINDS } from './work.ts'
 import type { WorkKind } from './work.ts'
 
 /** A tenant may begin `turnUnits` in one turn. It may queue `backlogUnits` in the cluster, plus as much as is done in `backlogMs`. */
@@ -27,6 +27,8 @@ const SKIPPED_TURNS_MAX = 8
 const REST = { part: 1 / 2, msMax: 100 }
 /** The large writes of all tenants together may fill `units`, plus `unitsPerMs` for the time that a commit takes. */
 const CROWD = { units: 192, unitsPerMs: 8 }
+/** A line may have this much in progress without waiting for those. */
+const OWN_UNITS_MAX = 32
 /** A new window assumes that the cluster does this much. */
 const FIRST_UNITS_PER_MS = 4
 /** If none of a line's work ends for this much longer than a commit takes, it waits for something else, and no longer fills the window. */
@@ -35,7 +37,7 @@ const CHECK_MS = 100
 /** Work whose client has left is dropped once it has waited this long. A stall of a second does not reach the usual time. */
 const ABANDONED_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 0 }
 /** A shorter wait is no sign of an overload. */
-const OVERLOAD_WAIT_MS_MIN = 200
+const OVERLOAD_WAIT_MS_MIN = 50
 /** A line in which no work ends for this long has paused. */
 const PAUSE_MS_MIN = 300
 /** A line is overloaded for this long after such a drop. The newest requests then come first, because the older ones would be too late. */
@@ -147,7 +149,7 @@ export class WorkLines {
     const line = this.#lines.get(id) ?? this.#open(id, entityId, nowMs)
     if (units > SMALL_UNITS_MAX) line.nodeWindow = this.#nodeWindows.get(kind)
     if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
-    if (line.waiting.length === 0 && this.#hasRoom(line, nowMs)) return this.#begin(line, units, nowMs)
+    if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs)) return this.#begin(line, units, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<Ticket>()
     line.waiting.push({ promise, reject, resolve, units, sinceMs: sinceMs ?? nowMs, client })
     const share = this.#deps.shares.of(entityId)
@@ -199,10 +201,10 @@ export class WorkLines {
     }
   }
 
-  #hasRoom(line: Line, nowMs: number): boolean {
+  #hasRoom(line: Line, units: number, nowMs: number): boolean {
     const { backlogUnits, turnUnits } = this.#allowanceOf(line, nowMs)
     if (line.turnUnits < turnUnits && line.running.units < Math.max(line.windowUnits, backlogUnits))
-      return line.nodeWindow?.hasPlaceFor(line) ?? true
+      return line.running.units + units <= OWN_UNITS_MAX || (line.nodeWindow?.hasPlaceFor(line) ?? true)
     line.nodeWindow?.withdraw(line)
     return false
   }
@@ -229,7 +231,8 @@ export class WorkLines {
     }
     const end = (moreUnits = 0): void => {
       const nowMs = clock.monotonicMs()
-      if (units + moreUnits > 0) shares.add(entityId, moreUnits, nowMs)
+      const awaitedMs = units > 0 && running.units === units ? nowMs - startMs : 0
+      if (units + moreUnits > 0) shares.add(entityId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
       if (units === 0) return
       free?.()
       line.noteProgress(nowMs)
@@ -271,7 +274,7 @@ export class WorkLines {
       line.turnUnits = Math.min(Math.max(0, line.turnUnits - turnUnits), SKIPPED_TURNS_MAX * turnUnits)
       while (line.waiting.first && this.#isLate(line, line.waiting.first, nowMs))
         this.#take(line).reject(WAITED_TOO_LONG)
-      while (line.waiting.length > 0 && this.#hasRoom(line, nowMs)) {
+      while (line.waiting.first && this.#hasRoom(line, line.waiting.first.units, nowMs)) {
         const next = this.#take(line, nowMs < line.overloadedUntilMs)
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
         else next.resolve(this.#begin(line, next.units, nowMs))

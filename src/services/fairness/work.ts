@@ -14,6 +14,8 @@ export const UNITS = {
   delivery: 1 / 16,
   /** Of a script, a long command or a list. */
   runningMs: 2,
+  /** Of a request that is alone in its line. A client that sends little because its replies are slow must not look idle. */
+  awaitedMs: 1 / 200,
   receivedByte: 1 / BYTES_PER_UNIT,
   /** Replies and files do not pass through the log. */
   sentByte: 1 / 4 / BYTES_PER_UNIT,

@@ -145,9 +145,10 @@ test.each([0, 400])('a stall of a second drops nothing, with %d more connections
 test('the large writes of many tenants share one window, and take turns', async () => {
   const { clock, keepWriting } = start()
   const busy = Array.from({ length: 100 }, (_, at) => keepWriting(at + 2, 256, 2))
-  const quiet = keepWriting(1, 1, 1)
+  const [quiet, larger] = [keepWriting(1, 1, 1), keepWriting(200, 25, 1)]
   await clock.run(20_000)
-  expect(quiet.lastMs).toBeLessThan((1.1 * 3 * 256) / UNITS_PER_MS)
+  expect(quiet.lastMs).toBeLessThan((1.1 * 2 * 256) / UNITS_PER_MS)
+  expect(larger.lastMs).toBeLessThan((4 * 256) / UNITS_PER_MS)
   for (const { units } of busy) expect(units).toBeGreaterThanOrEqual(5 * 256)
 })
 
@@ -155,5 +156,5 @@ test('the stalled writes of one tenant do not fill that window', async () => {
   const { clock, lines } = start()
   for (let count = 0; count < 20; count += 1) void lines.enter(1, 'job', 4_096)
   await clock.run(4 * STALL_MS)
-  expect(lines.enter(2, 'job', 10)).not.toBeInstanceOf(Promise)
+  expect(lines.enter(2, 'job', 100)).not.toBeInstanceOf(Promise)
 })
