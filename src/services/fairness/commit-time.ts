@@ -11,6 +11,8 @@ const ROUND_TRIPS_PER_HOP = 1.5
 const ASK_INTERVAL_MS = 500
 /** A larger sync is slower because of the load. If it counted, a backlog would justify a larger one. */
 const SMALL_SYNC_UNITS_MAX = 64
+/** On a busy machine, a sync also waits this long for a core. */
+const SCHEDULING_MS = 1.5
 const AVERAGED_COUNT = 32
 /** A sync counts as at most this many average ones, so that a stall is soon forgotten. */
 const OUTLIER_FACTOR = 6
@@ -63,7 +65,10 @@ export class CommitTime {
 
   /** What this node's disk typically needs. */
   get syncMs(): number {
-    return Math.max(this.#fastestSyncMs.value, Math.min(this.#smallSyncs.valueMs, this.#allSyncs.valueMs))
+    return Math.max(
+      this.#fastestSyncMs.value,
+      Math.min(this.#smallSyncs.valueMs, this.#allSyncs.valueMs) - SCHEDULING_MS,
+    )
   }
 
   noteSync({

@@ -15,7 +15,7 @@ import type { WorkKind } from './work.ts'
 
 /** A tenant may begin `turnUnits` in one turn. It may queue `backlogUnits` in the cluster, plus as much as is done in `backlogMs`. */
 const SHARED = { turnUnits: 16, backlogUnits: 24, backlogMs: 0 }
-const ALMOST_ALONE = { turnUnits: 64, backlogUnits: 128, backlogMs: 25 }
+const ALMOST_ALONE = { turnUnits: 64, backlogUnits: 32, backlogMs: 90 }
 const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
 /** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
 const FOLLOWER_FACTOR = 1.5

@@ -12,7 +12,7 @@ function start() {
     commitTime.noteSync({ durationMs: diskMs + busyMs, entryCount: 1, sizeBytes })
   }
   const vary = (more = {}): void => {
-    for (let count = 0; count < 100; count += 1) for (const diskMs of [2, 10, 48]) sync(diskMs, more)
+    for (let count = 0; count < 100; count += 1) for (const diskMs of [2, 12, 49]) sync(diskMs, more)
   }
   vary()
   return { commitTime, sync, vary }
