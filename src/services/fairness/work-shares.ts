@@ -10,6 +10,8 @@ export const ACTIVE_MS = 3_000
 const [ASK_INTERVAL_MS, ASK_UNITS_MIN] = [500, 64]
 /** Tenants that do less than this together are almost idle, such as a health check or a worker without jobs. */
 const IDLE_UNITS_PER_SECOND_MAX = 2.5
+/** So is one that has had no work for this long, because a single script can weigh more than that. */
+const IDLE_MS_MIN = 500
 const HALF_LIFE_MS = 2_000
 const FORGET_MS = 60_000
 const REPORTED_MAX = 20
@@ -125,12 +127,12 @@ export class WorkShares {
     const rates = new Map<EntityId, number>()
     for (const [entityId, share] of this.#shares) {
       share.farLineCount = 0
-      if (nowMs - share.activeMs < ACTIVE_MS) rates.set(entityId, share.perSecondAt(nowMs))
+      if (nowMs - share.activeMs < IDLE_MS_MIN || share.busyLineCount > 0) rates.set(entityId, share.perSecondAt(nowMs))
       if (share.waitingCount === 0 && nowMs - share.activeMs > FORGET_MS) this.#shares.delete(entityId)
     }
     for (const { busyLineCount, entityId, idleMs, perSecond } of reports) {
       this.of(entityId).farLineCount += busyLineCount
-      if (idleMs < ACTIVE_MS) rates.set(entityId, (rates.get(entityId) ?? 0) + perSecond)
+      if (idleMs < IDLE_MS_MIN || busyLineCount > 0) rates.set(entityId, (rates.get(entityId) ?? 0) + perSecond)
     }
     const [, ...others] = [...rates.values()].sort((a, b) => b - a)
     this.#areNeighborsIdle = others.reduce((sum, one) => sum + one, 0) < IDLE_UNITS_PER_SECOND_MAX
