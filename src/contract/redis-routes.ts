@@ -90,7 +90,7 @@ export interface RedisRequest {
   readonly isTransaction: boolean
   /** Ends the commands. */
   readonly signal?: AbortSignal
-  /** The HTTP client. Its writes still run when it has left. See services/core/abandoned-writes.ts. */
+  /** The HTTP client. Its writes still run when it has left. See services/keys/abandoned-writes.ts. */
   readonly client?: {
     readonly socket: { readonly destroyed: boolean }
     readonly writer: {

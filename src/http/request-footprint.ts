@@ -1,9 +1,9 @@
-// Finds out which keys a request may write, by the types of its fields in the contract. See services/core/abandoned-writes.ts.
+// Finds out which keys a request may write, by the types of its fields in the contract. See services/keys/abandoned-writes.ts.
 import { hasMoreValues } from '../base/json-values.ts'
 import { BLOBS } from '../contract/blob-routes.ts'
 import { REDIS } from '../contract/redis-routes.ts'
 import type { Input, Route } from '../contract/route.ts'
-import { Footprint } from '../services/core/footprint.ts'
+import { Footprint } from '../services/keys/footprint.ts'
 import { nameOf } from '../state/database-keys.ts'
 import type { HttpDeps, RequestContext } from './context.ts'
 import { topicField } from './field-types.ts'

@@ -40,7 +40,7 @@ import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness
 import { createConnectionRooms } from './fairness/connection-room.ts'
 import { NodeMemory, UNMEASURED } from './fairness/node-memory.ts'
 import type { ProcessMemory } from './fairness/node-memory.ts'
-import { AbandonedWrites } from './core/abandoned-writes.ts'
+import { AbandonedWrites } from './keys/abandoned-writes.ts'
 import { CommitTime } from './fairness/commit-time.ts'
 import { watchStrain } from './fairness/strain.ts'
 import { WorkLines } from './fairness/work-lines.ts'

@@ -1,8 +1,8 @@
-// Orders a write among those whose clients have left. See services/core/abandoned-writes.ts.
+// Orders a write among those whose clients have left. See services/keys/abandoned-writes.ts.
 import type { IncomingMessage } from 'node:http'
 import { LimitError } from '../../base/errors.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
-import { Writer } from '../../services/core/abandoned-writes.ts'
+import { Writer } from '../../services/keys/abandoned-writes.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { footprintOfRequest } from '../request-footprint.ts'
 import { presentedToken } from './authenticate.ts'

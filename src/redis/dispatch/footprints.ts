@@ -1,5 +1,5 @@
-// Finds out from the arguments of commands which keys they may write. See services/core/abandoned-writes.ts.
-import { FOOTPRINT_NAMES_MAX, Footprint } from '../../services/core/footprint.ts'
+// Finds out from the arguments of commands which keys they may write. See services/keys/abandoned-writes.ts.
+import { FOOTPRINT_NAMES_MAX, Footprint } from '../../services/keys/footprint.ts'
 import { topicOfBytes } from '../../services/events/binary-topics.ts'
 import type { AccessName } from '../commands/access.ts'
 import { hasFlag, keyNamesOf } from '../commands/command.ts'

@@ -1,7 +1,7 @@
-// Orders the writes of a connection among those whose clients have left. See services/core/abandoned-writes.ts.
-import { Writer } from '../../services/core/abandoned-writes.ts'
+// Orders the writes of a connection among those whose clients have left. See services/keys/abandoned-writes.ts.
+import { Writer } from '../../services/keys/abandoned-writes.ts'
 import type { Caller } from '../../services/core/caller.ts'
-import { Footprint } from '../../services/core/footprint.ts'
+import { Footprint } from '../../services/keys/footprint.ts'
 import { word } from '../protocol/arguments.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { argsOf } from '../session/transaction.ts'

@@ -1,7 +1,7 @@
 // Keeps a write whose client has left from undoing a later one: later writes with an overlapping footprint wait until it has ended. Writes
 // only wait for clients that left earlier, and before they enter a line, so nothing can deadlock. See docs/architecture/requests.md.
 import { nextTick } from 'node:process'
-import type { Caller } from './caller.ts'
+import type { Caller } from '../core/caller.ts'
 import { startsWithOneOf } from './footprint.ts'
 import type { Footprint } from './footprint.ts'
 
