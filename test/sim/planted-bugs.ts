@@ -41,7 +41,7 @@ const UNKNOWN_REPORTED_AS_FAILED: PlantedBug = {
 /** Forwarded writes are sent again after the connection broke, although they may have arrived. */
 const UNKNOWN_TRIED_AGAIN: PlantedBug = {
   name: 'write with an unknown outcome retried',
-  seed: 10,
+  seed: 24,
   activate: () =>
     replaceMethod(PendingProposals.prototype, 'reject', (original) => {
       return function retryInstead(this: PendingProposals, proposal, error) {

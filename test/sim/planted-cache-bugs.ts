@@ -27,7 +27,7 @@ export const PLANTED_CACHE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'acknowledgment before the lease has ended',
-    seed: 1,
+    seed: 4,
     application: cacheEntries,
     symptom: /an old value|has a lease outside/,
     activate: () => {
@@ -41,7 +41,7 @@ export const PLANTED_CACHE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'mixed write of an earlier primary not finished',
-    seed: 10,
+    seed: 14,
     application: cacheEntries,
     symptom: /mixed .* an old value/,
     activate: () =>
@@ -51,7 +51,7 @@ export const PLANTED_CACHE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'read of a held entry',
-    seed: 1,
+    seed: 3,
     application: cacheEntries,
     symptom: /mixed .* an old value/,
     activate: () => replaceMethod(CacheMachine.prototype, 'isHeld', () => () => false),

@@ -40,7 +40,7 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'repeated job not recognized',
-    seed: 6,
+    seed: 27,
     application: scripts,
     symptom: /ran twice|no client has got/,
     activate: () =>
@@ -81,7 +81,7 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'reads ignore the lock of a large commit',
-    seed: 5,
+    seed: 6,
     application: largeCommits,
     symptom: /a visible half/,
     activate: () => replaceMethod(LockTable.prototype, 'phaseOf', () => () => 'free'),
