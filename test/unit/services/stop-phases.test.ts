@@ -23,7 +23,7 @@ test.each([
   phases.beginStop()
   phases.beginDrain()
   const drainedMs = await endOf(phases.within(phases.drainingMs, never))
-  // The next port has no time of its own.
+  // The next port gets no extra time.
   expect(phases.drainingMs).toBe(0)
   expect([unreadyMs, drainedMs, await endOf(phases.within(phases.storingMs, never))]).toEqual(endsMs)
 })
