@@ -5,6 +5,10 @@ import type { ValueOf } from './shape.ts'
 /** The `problem` of a member that is away for no known reason. Every release sends it, so it cannot be reworded. */
 export const AWAY = 'does not respond'
 
+/** What can make one node much slower than the others. */
+export const SLOW_CAUSES = ['disk', 'network', 'processor'] as const
+export type SlowCause = (typeof SLOW_CAUSES)[number]
+
 const QUORUM = object({
   voters: count(3),
   /** Voters that must store an entry before it is committed. */
@@ -39,6 +43,8 @@ export const MEMBER = object({
   snapshotBytes: optional(count()),
   /** Present while a learner is copying files from other nodes. */
   copyingFiles: optional(boolean()),
+  /** Present while it is much slower than the other members, with the cause. It still counts toward the quorum. */
+  slow: optional(choice(...SLOW_CAUSES)),
 })
 export type ClusterMember = ValueOf<typeof MEMBER>
 

@@ -1,4 +1,5 @@
 // What a node knows about itself and its cluster. Replication reports it, and services show it and act on it.
+import type { SlowCause } from './cluster-view.ts'
 
 export interface ReplicaStatus {
   readonly nodeId: string
@@ -34,6 +35,8 @@ export interface ReplicaStatus {
   readonly isOriginal?: boolean | undefined
   /** Undefined if the node is not a member. */
   readonly transfers?: TransferStatus | undefined
+  /** The node that the cluster finds much slower than the others. It can be this one. */
+  readonly slowNode?: { readonly nodeId: string; readonly cause: SlowCause } | undefined
 }
 
 /** The copies of the whole state that a node sends and receives. */

@@ -2347,6 +2347,10 @@ insi/client:
       - short
     snapshotBytes?: number
     copyingFiles?: boolean
+    slow?:
+      - disk
+      - network
+      - processor
     leader: boolean
   ClusterStatus:
     state:

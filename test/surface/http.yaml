@@ -2643,6 +2643,10 @@ routes:
               - full
           snapshot_bytes?: integer
           copying_files?: boolean
+          slow?:
+            - disk
+            - network
+            - processor
       data:
         node_id: string
         checking: boolean
@@ -2693,6 +2697,10 @@ routes:
               - full
           snapshot_bytes?: integer
           copying_files?: boolean
+          slow?:
+            - disk
+            - network
+            - processor
     errors:
       - NO_LEADER
   cluster.transfer:
@@ -3213,6 +3221,10 @@ routes:
                   - full
               snapshot_bytes?: integer
               copying_files?: boolean
+              slow?:
+                - disk
+                - network
+                - processor
           data:
             node_id: string
             checking: boolean
