@@ -9,6 +9,8 @@ const DECIMALS = 3
 
 /** Phases entered with enter() follow each other. Phases reported with add() can overlap them. */
 export class RequestTrace {
+  /** The client has asked for it. No reply waits for any other trace. */
+  readonly isRequested: boolean
   readonly #clock: Clock
   readonly #startedMs: number
   /** Most traces are never read, and a few short searches cost less than a Map. */
@@ -18,7 +20,8 @@ export class RequestTrace {
   #sinceMs: number
 
   /** `phase` is the first phase. It started at `startedMs` (monotonic). */
-  constructor(clock: Clock, phase: string, startedMs: number) {
+  constructor(clock: Clock, phase: string, startedMs: number, isRequested = false) {
+    this.isRequested = isRequested
     this.#clock = clock
     this.#phase = phase
     this.#sinceMs = startedMs

@@ -112,7 +112,7 @@ export function fileHeaders(ctx: RequestContext): string[] {
 
 /** Appends the node's headers to `headers`, and returns it. */
 function nodeHeaders(ctx: RequestContext, headers: string[] = []): string[] {
-  const { isExplained, requestId, node, trace, warnings } = ctx.state
+  const { requestId, node, trace, warnings } = ctx.state
   headers.push(
     'X-Request-Id',
     requestId,
@@ -125,7 +125,7 @@ function nodeHeaders(ctx: RequestContext, headers: string[] = []): string[] {
     'Date',
     node.date(),
   )
-  if (isExplained && trace !== null) headers.push('Server-Timing', trace.serverTiming())
+  if (trace?.isRequested === true) headers.push('Server-Timing', trace.serverTiming())
   if (warnings !== null) headers.push('X-Insi-Warning', textOf(warnings).replaceAll(/[^ -~]/g, '?'))
   return headers
 }

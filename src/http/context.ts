@@ -108,8 +108,6 @@ export interface RequestState {
   trace: RequestTrace | null
   /** Who is to blame for its error, which the status does not always show. */
   fault: Fault
-  /** The client asked for the trace. */
-  isExplained: boolean
   /** What was ignored or changed. See warn(). */
   warnings: { readonly sentence: string; readonly isInBody: boolean }[] | null
 }

@@ -47,6 +47,8 @@ type PhaseTimes = readonly number[]
 
 /** Receives the duration of each phase of a write that is being traced. */
 export interface TracedWrite {
+  /** Its client has asked for the phases, so the result may wait for them. */
+  readonly isRequested?: boolean
   onPhase(phase: WritePhase, durationMs: number): void
   /** The write was forwarded to the leader. It responded after `durationMs`, and spent `times` in the phases. */
   onHop(durationMs: number, times: PhaseTimes | undefined): void

@@ -65,7 +65,6 @@ export function observeRequests(deps: AppDeps): Middleware {
       unread,
       trace: null,
       fault: 'none',
-      isExplained: false,
       warnings: null,
     }
     metrics.onArrived()
@@ -127,12 +126,12 @@ const EXPLAIN_ON = '1'
 export function traceRequests({ clock }: HttpDeps): Middleware {
   return (ctx, next) => {
     const { state } = ctx
-    state.isExplained = wantsTrace(ctx)
+    const isRequested = wantsTrace(ctx)
     const kind = state.endpoint?.route.kind
-    if (!state.isExplained && kind !== 'write' && kind !== 'read') return next()
-    state.trace = new RequestTrace(clock, 'route', state.startedMs)
+    if (!isRequested && kind !== 'write' && kind !== 'read') return next()
+    state.trace = new RequestTrace(clock, 'route', state.startedMs, isRequested)
     // Following a request into the services is slow compared with a short read. For most reads, only the HTTP phases are measured.
-    return state.isExplained || kind === 'write' ? runTraced(state.trace, next) : next()
+    return isRequested || kind === 'write' ? runTraced(state.trace, next) : next()
   }
 }
 

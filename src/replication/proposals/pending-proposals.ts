@@ -47,7 +47,7 @@ export interface Proposal {
   index: LogIndex
   term: Term
   attemptCount: number
-  /** It was forwarded, and its trace needs the phases in the leader's response. */
+  /** It was forwarded, and its client has asked for the phases in the leader's response. */
   awaitsPhases: boolean
   /** Another proposal that was logged at the same index in a different term. */
   next: Proposal | undefined

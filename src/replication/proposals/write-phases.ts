@@ -102,6 +102,7 @@ export function tracedWrite(): TracedWrite | null {
   const trace = currentTrace()
   if (trace === undefined) return null
   return {
+    isRequested: trace.isRequested,
     onPhase: (phase, durationMs) => trace.add(phase, durationMs),
     onHop(durationMs, times) {
       let onLeaderMs = 0

@@ -157,7 +157,7 @@ export class Forwarder {
       const proposal = request.batch[slot + at]
       request.found.add(slot + at)
       if (proposal?.state !== 'sent') continue
-      proposal.awaitsPhases = proposal.trace !== null && !request.isInDoubt
+      proposal.awaitsPhases = proposal.trace?.isRequested === true && !request.isInDoubt
       this.#proposals.logged([proposal], note.index + 1 + offset + at, note.term)
     }
   }

@@ -352,12 +352,13 @@ describe('a follower whose connection to the leader breaks', () => {
 })
 
 test.each([
-  ['gets the phases of the leader although its own log is faster', true],
-  ['gets its result from its own log if the response never comes', false],
-])('a traced write %s', (_name, isAnswered) => {
+  ['gets the phases of the leader although its own log is faster', true, true],
+  ['gets its result from its own log if the response never comes', true, false],
+  ['does not wait for phases that its client has not asked for', false, false],
+])('a traced write %s', (_name, isRequested, isAnswered) => {
   const { forwarder, proposals, sent } = createFollower()
   const seen: unknown[] = []
-  const trace = { onPhase: () => {}, onHop: () => void seen.push('hop') }
+  const trace = { isRequested, onPhase: () => {}, onHop: () => void seen.push('hop') }
   const sink = { applied: (_slot: number, result: unknown) => void seen.push(result), failed: () => {} }
   proposals.submit(Uint8Array.of(1), sink, 0, 'local', 0, { trace })
   forwarder.forward(LEADER, 0, 1)
@@ -370,6 +371,7 @@ test.each([
   ]
   forwarder.onApplied(entries)
   proposals.onApplied(entries, [undefined, 'result', undefined], 0)
+  expect(seen).toEqual(isRequested ? [] : ['result'])
   if (isAnswered) for (const answer of answerOf(requestId, ['result'])) forwarder.onResponse(answer, 1)
   proposals.expire(500)
   expect(seen).toEqual(isAnswered ? ['hop', 'result'] : ['result'])
