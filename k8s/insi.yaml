@@ -1,5 +1,5 @@
 # Three Insi nodes in the namespace insi, without Helm. Generated from charts/insi by
-# `node scripts/generate-chart-manifests.ts`. To install:
+# `npx node scripts/generate-chart-manifests.ts`. To install:
 #
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml

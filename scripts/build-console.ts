@@ -1,5 +1,5 @@
 // Builds the console: bundles src/console into a single page, console.html, which the server sends. Runs in `npm run build`.
-// `node scripts/build-console.ts --watch` builds it again after each change. Reload the page to see it.
+// `npx node scripts/build-console.ts --watch` builds it again after each change. Reload the page to see it.
 import { context } from 'esbuild'
 import type { BuildResult, Plugin } from 'esbuild'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'

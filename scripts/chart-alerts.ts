@@ -1,4 +1,4 @@
-// The alerts and recording rules. `node scripts/generate.ts` creates the rules of the chart, those for machines without Kubernetes, and
+// The alerts and recording rules. `npm run generate` creates the rules of the chart, those for machines without Kubernetes, and
 // docs/ALERTS.md from them.
 import { DISK_ALERTS } from './alerts/disks.ts'
 import { FITNESS_ALERTS } from './alerts/fitness.ts'

@@ -1,4 +1,4 @@
-// The values of charts/insi: their defaults, types and descriptions. `node scripts/generate.ts` creates values.yaml, values.schema.json and
+// The values of charts/insi: their defaults, types and descriptions. `npm run generate` creates values.yaml, values.schema.json and
 // README.md from them.
 import { DATABASE_COUNT } from '../src/contract/limits.ts'
 import { ALERT_GROUPS } from './chart-alerts.ts'

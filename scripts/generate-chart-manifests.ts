@@ -1,5 +1,5 @@
 // Renders the chart: to k8s/insi.yaml, for users without Helm, and with each values file in charts/insi/ci to test/kube/snapshots, so that
-// reviewers see the effect of a change to a template. Run `node scripts/generate-chart-manifests.ts`. Needs helm.
+// reviewers see the effect of a change to a template. Run `npx node scripts/generate-chart-manifests.ts`. Needs helm.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -9,7 +9,7 @@ const CHART = path.join(ROOT, 'charts/insi')
 export const MANIFESTS = path.join(ROOT, 'k8s/insi.yaml')
 export const SNAPSHOTS = path.join(ROOT, 'test/kube/snapshots')
 const HEAD = `# Three Insi nodes in the namespace insi, without Helm. Generated from charts/insi by
-# \`node scripts/generate-chart-manifests.ts\`. To install:
+# \`npx node scripts/generate-chart-manifests.ts\`. To install:
 #
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml

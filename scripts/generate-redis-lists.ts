@@ -40,7 +40,7 @@ export async function renderRedisDocs(): Promise<GeneratedFile> {
 export function renderReadCommands(): GeneratedFile {
   const reads = [...COMMANDS.values()].filter(({ access, accessWith }) => onlyReads(access) && accessWith === undefined)
   const names = reads.map(({ name }) => name).sort()
-  const content = `// Generated from src/redis/commands by \`node scripts/generate.ts\`. Do not edit.
+  const content = `// Generated from src/redis/commands by \`npm run generate\`. Do not edit.
 
 /** @internal These Redis commands can be sent again if there is no response. */
 export const READ_COMMANDS =

@@ -1,4 +1,4 @@
-// `node scripts/generate.ts`: writes all generated files that do not need helm. Tests fail if they are out of date.
+// `npm run generate`: writes all generated files that do not need helm. Tests fail if they are out of date.
 import { writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { renderApiDocs } from './generate-api-docs.ts'

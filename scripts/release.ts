@@ -16,7 +16,7 @@ const ROOT = path.resolve(import.meta.dirname, '..')
 const OUTPUT_BYTES_MAX = 16 << 20
 const read = (name: string): string => readFileSync(name, 'utf8')
 
-const HELP = `node scripts/release.ts --registry HOST[/PATH] [options]: release the current commit
+const HELP = `npx node scripts/release.ts --registry HOST[/PATH] [options]: release the current commit
   --registry HOST/PATH    push the image to HOST/PATH/insi and the chart to HOST/PATH/charts/insi
   --dry-run               print the commands without running them
   --output DIR            directory for the release files (default release)
@@ -31,9 +31,9 @@ const HELP = `node scripts/release.ts --registry HOST[/PATH] [options]: release 
   --plain-http            use HTTP instead of HTTPS for the registry
 Needs git, docker with buildx, helm and cosign 3. Does not run the tests. Run .ci/run --all on the same commit first.
 Examples:
-  node scripts/release.ts --registry registry.example.org --dry-run --identity me@example.org --issuer https://accounts.example.org
-  node scripts/release.ts --registry registry.example.org --identity me@example.org --issuer https://accounts.example.org
-  node scripts/release.ts --registry localhost:5000 --plain-http --key cosign.key --public-key cosign.pub --no-transparency-log`
+  npx node scripts/release.ts --registry registry.example.org --dry-run --identity me@example.org --issuer https://accounts.example.org
+  npx node scripts/release.ts --registry registry.example.org --identity me@example.org --issuer https://accounts.example.org
+  npx node scripts/release.ts --registry localhost:5000 --plain-http --key cosign.key --public-key cosign.pub --no-transparency-log`
 
 const values = parseCommandLine(
   {
@@ -140,7 +140,7 @@ function checkRecord({ version }: ReleaseOptions): void {
   const fields = must(commands.PRINT_IMMUTABLE_FIELDS)
   const file = `test/kube/released/chart-${version}.json`
   if (!values['dry-run'] && fields !== read(file))
-    fail(`${file} is outdated. Run: node scripts/chart-immutable-fields.ts > ${file}`)
+    fail(`${file} is outdated. Run: npx node scripts/chart-immutable-fields.ts > ${file}`)
 }
 
 /** Detects a wrong key or password before anything is pushed. */

@@ -38,7 +38,7 @@ export function faultsOf(sources: Sources): string[] {
       `artifacthub.io/images in charts/insi/Chart.yaml has no insi:${version}`,
     heading !== version && `the first heading of CHANGELOG.md is ${heading ?? 'missing'}`,
     !sources.recorded.includes(record) &&
-      `test/kube/released has no ${record}. Run: node scripts/chart-immutable-fields.ts > test/kube/released/${record}`,
+      `test/kube/released has no ${record}. Run: npx node scripts/chart-immutable-fields.ts > test/kube/released/${record}`,
   ]
   return faults.filter((fault) => fault !== false)
 }

@@ -1,4 +1,4 @@
-// `node test/formats/write-location.ts CHECKOUT`: stores a backup location as the release in CHECKOUT writes it. Run it after write.ts.
+// `npx node test/formats/write-location.ts CHECKOUT`: stores a backup location as the release in CHECKOUT writes it. Run it after write.ts.
 // From 0.3.0 on, the location has an owner, is encrypted, and has two clusters: one that was lost, and one that has restored itself.
 import { generateIdentity } from 'age-encryption'
 import { execFileSync, spawn } from 'node:child_process'
@@ -29,7 +29,7 @@ const TIMEOUT_MS = 120_000
 
 const [checkout] = process.argv.slice(2)
 if (checkout === undefined) {
-  process.stderr.write('Usage: node test/formats/write-location.ts CHECKOUT\n')
+  process.stderr.write('Usage: npx node test/formats/write-location.ts CHECKOUT\n')
   process.exit(2)
 }
 const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=8', 'HEAD'], { encoding: 'utf8' }).trim()

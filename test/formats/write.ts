@@ -1,4 +1,4 @@
-// `node test/formats/write.ts CHECKOUT`: stores data that the release in CHECKOUT writes as test data, so that all later releases are
+// `npx node test/formats/write.ts CHECKOUT`: stores data that the release in CHECKOUT writes as test data, so that all later releases are
 // tested with it. Run it once for each release, with a clean checkout of its commit in which `npm ci` has run. See docs/RELEASING.md.
 import { execFileSync, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -25,7 +25,7 @@ const NO_DATA = ['LOG', 'LOG.old', 'LOCK', 'lock', 'lock-holder'].map((name) => 
 
 const [checkout] = process.argv.slice(2)
 if (checkout === undefined) {
-  process.stderr.write('Usage: node test/formats/write.ts CHECKOUT\n')
+  process.stderr.write('Usage: npx node test/formats/write.ts CHECKOUT\n')
   process.exit(2)
 }
 const commit = execFileSync('git', ['-C', checkout, 'rev-parse', '--short=8', 'HEAD'], { encoding: 'utf8' }).trim()

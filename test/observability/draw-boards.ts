@@ -1,5 +1,5 @@
 // Draws the dashboards. Without arguments, it runs a cluster with a Prometheus for a few minutes, and creates the pictures in docs/pictures.
-// `node test/observability/draw-boards.ts URL FOLDER [SECONDS [END]]` draws what another Prometheus has seen until the Unix time END.
+// `npx node test/observability/draw-boards.ts URL FOLDER [SECONDS [END]]` draws what another Prometheus has seen until the Unix time END.
 import { mkdir, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import type { Board } from '../../scripts/boards/board.ts'

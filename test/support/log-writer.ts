@@ -1,4 +1,4 @@
-// Writes to a log until it is killed, and prints what is durable: `node test/support/log-writer.ts DIRECTORY`.
+// Writes to a log until it is killed, and prints what is durable: `npx node test/support/log-writer.ts DIRECTORY`.
 import { writeSync } from 'node:fs'
 import { systemRandom } from '../../src/base/random.ts'
 import { must } from '../../src/base/assert.ts'

@@ -1,4 +1,4 @@
-// Generated from src/redis/commands by `node scripts/generate.ts`. Do not edit.
+// Generated from src/redis/commands by `npm run generate`. Do not edit.
 
 /** @internal These Redis commands can be sent again if there is no response. */
 export const READ_COMMANDS =

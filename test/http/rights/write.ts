@@ -1,4 +1,4 @@
-// `node test/http/rights/write.ts VERSION [COMMIT]`: records what tokens and API keys may do in a release. Without a commit, that is this
+// `npx node test/http/rights/write.ts VERSION [COMMIT]`: records what tokens and API keys may do in a release. Without a commit, that is this
 // checkout. See docs/RELEASING.md.
 import { rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
@@ -57,7 +57,7 @@ const RULES = {
 
 const [version, commit] = process.argv.slice(2)
 if (version === undefined) {
-  process.stderr.write('Usage: node test/http/rights/write.ts VERSION [COMMIT]\n')
+  process.stderr.write('Usage: npx node test/http/rights/write.ts VERSION [COMMIT]\n')
   process.exit(2)
 }
 const checkout = commit === undefined ? undefined : await sourceOf(commit)

@@ -8,7 +8,7 @@ requireHelm()
 
 const rendered = renderSnapshots()
 
-test.each([...rendered])('%s is unchanged: run `node scripts/generate-chart-manifests.ts`', (name, text) => {
+test.each([...rendered])('%s is unchanged: run `npx node scripts/generate-chart-manifests.ts`', (name, text) => {
   expect(text).toBe(readFileSync(path.join(SNAPSHOTS, name), 'utf8'))
 })
 
