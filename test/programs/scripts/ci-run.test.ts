@@ -101,6 +101,22 @@ test('--all names missing prerequisites first, and fails if anything was left ou
   expect(await run('--all install lint', { ON_ci: 'false' })).toMatchObject({ code: 1, visited: 'ci' })
 })
 
+test('Kubernetes does not start unasked, and the files that cannot run on kind count as left out', async () => {
+  for (const name of ['docker', 'kind', 'kubectl', 'helm', 'minio', 'promtool'])
+    writeFileSync(path.join(home, name), '#!/bin/sh\ncase "$*" in *" -") cat >/dev/null; esac', { mode: 0o755 })
+  symlinkSync(path.join(ROOT, 'test/container'), inCheckout('test/container'))
+  writeFileSync(inCheckout('.ci/latest-release'), 'HEAD')
+  const unasked = expect.stringMatching(/^Left out: .*INSI_KUBE_PROGRAMS/)
+  const onKind = { KIND_CLUSTER_NAME: 'insi' }
+  expect(await run('--all kube', onKind)).toMatchObject({
+    code: 1,
+    visited: 'test:kube',
+    results: [expect.stringMatching(/^Left out: what cannot run on kind: .*gitops/)],
+  })
+  expect(await run('kube', onKind)).toMatchObject({ code: 0, results: ['ok'] })
+  expect(await run('kube machines')).toMatchObject({ visited: '', results: [unasked, unasked] })
+})
+
 test('the usual run stops at the first failure, remembers nothing, and keeps the times of files', async () => {
   await run('--all lint')
   expect(await run('lint test image long sim', { ON_b: 'false' })).toMatchObject({
