@@ -11,6 +11,7 @@ import { measureCollections } from './queue.ts'
 import { measureRatios } from './ratios.ts'
 import { measureDiskWrites } from './disk-writes.ts'
 import { measureDistance } from './distance/distance.ts'
+import { SERVERS_MAX } from './distance/simulation.ts'
 import { measureEvents } from './events.ts'
 import { measureFailover } from './failover.ts'
 import { measureGrowth } from './growth.ts'
@@ -20,6 +21,7 @@ import { measureMemory } from './memory.ts'
 import { measureNoisy } from './noisy/noisy.ts'
 import { measureRetries } from './retries.ts'
 import { measureScaling } from './scaling.ts'
+import { measureSlowNode } from './slow-node/slow-node.ts'
 import { measureStartup } from './startup.ts'
 import { measureSteadyJobs } from './steady-jobs.ts'
 import { parseCommandLine, refuseCommandLine, wholeNumber } from '../scripts/command-line.ts'
@@ -49,6 +51,10 @@ To measure something else instead:
   --noisy          a quiet tenant beside each kind of busy one, two busy tenants, twenty tenants, overload, and an almost idle
                    tenant on uneven disks. Needs Linux, cc and ulimit -n 20000. Takes --seconds and --only 'TEXT|TEXT', such as
                    'slow disks: 50 kB'. With --compare COMMIT, also measures that commit
+  --slow-node      latency on the healthy nodes while one has a slow disk, network or processor, compared with etcd. Also the
+                   harmless cases, in which the leader must stay and no node may be blamed. Needs Linux and cc. Takes
+                   --only 'TEXT|TEXT', and --quick for about 30 s a row instead of 50
+  --nodes N,N      with --slow-node, the sizes of the clusters (default 3,5)
   --backup         backup and restore of 300,000 values under load
   --restore        restore of an encrypted archive with 1 GiB and a million later writes
   --old-archive    requests and stalls with a day and with a month of archived log
@@ -104,6 +110,8 @@ const options = parseCommandLine(
     growth: { type: 'boolean', default: false },
     keys: { type: 'string', default: '1000000' },
     noisy: { type: 'boolean', default: false },
+    'slow-node': { type: 'boolean', default: false },
+    nodes: { type: 'string', default: '3,5' },
     retries: { type: 'boolean', default: false },
     failover: { type: 'boolean', default: false },
     kills: { type: 'string', default: '0' },
@@ -124,7 +132,15 @@ function largeSizesGB(): number[] {
   return refuseCommandLine(`--sizes takes numbers of at least 0.01, not '${options.sizes}'`, HELP)
 }
 
+function nodeCounts(): number[] {
+  const counts = options.nodes.split(',').map((count) => wholeNumber('nodes', count, 3, HELP))
+  if (counts.every((count) => count <= SERVERS_MAX)) return counts
+  return refuseCommandLine(`--nodes takes numbers up to ${SERVERS_MAX}, not '${options.nodes}'`, HELP)
+}
+
 async function main(): Promise<void> {
+  if (options['slow-node'])
+    return measureSlowNode({ isQuick: options.quick, nodeCounts: nodeCounts(), only: options.only })
   if (options.distance) return measureDistance({ commit: options.compare, only: options.only, runCount, warmUpSeconds })
   if (options.noisy) return measureNoisy({ commit: options.compare, only: options.only, seconds })
   if (options.compare !== undefined)

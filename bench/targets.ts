@@ -1,4 +1,4 @@
-// Starts the servers to measure: a bare node:http server, Insi with one or more nodes, Valkey, and etcd with three nodes.
+// Starts the servers to measure: a bare node:http server, Insi with one or more nodes, Valkey, and etcd.
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -22,6 +22,8 @@ export interface Target {
   readonly awaitedCount?: number
   readonly token: string
   readonly pids: readonly number[]
+  /** The URLs for clients, in the order of `pids`. Only Insi and etcd have them. */
+  readonly urls?: readonly string[]
   /** The Insi nodes, starting with the leader. */
   readonly nodes?: readonly {
     readonly url: string
@@ -31,15 +33,18 @@ export interface Target {
   }[]
   /** Whether the leader is still the one from the start. Only Insi and etcd can change it. */
   hasSameLeader?(): Promise<boolean>
-  stop(): Promise<void>
+  /** Stops the Insi node with this position, and starts it again after `whileDown`. Does not update its process ID. */
+  restart?(at: number, whileDown: () => Promise<void>): Promise<void>
+  /** Only Insi and etcd take a signal. */
+  stop(signal?: NodeJS.Signals): Promise<void>
 }
 
 /** The network and the disks of a cluster. */
 export interface Surroundings {
   /** Goes before the command of the server with this position. */
   launcher(at: number): readonly string[]
-  /** Resolves with the port through which the other servers reach `port`. */
-  routeTo(port: number): Promise<number>
+  /** Resolves with the port through which the other servers reach `port`, which belongs to the server with this position. */
+  routeTo(port: number, at?: number): Promise<number>
 }
 
 export const LOOPBACK: Surroundings = { launcher: () => [], routeTo: async (port) => port }
@@ -64,14 +69,18 @@ async function until(what: string, check: () => Promise<boolean>): Promise<void>
   }
 }
 
-async function stopAll(children: readonly ChildProcess[], folder: string | null): Promise<void> {
+async function stopAll(
+  children: readonly ChildProcess[],
+  folder: string | null,
+  signal: NodeJS.Signals = 'SIGTERM',
+): Promise<void> {
   await Promise.all(
     children.map(
       (child) =>
         new Promise<void>((resolve) => {
           if (child.exitCode !== null || child.signalCode !== null) return resolve()
           child.once('exit', () => resolve())
-          child.kill('SIGTERM')
+          child.kill(signal)
           setTimeout(() => child.kill('SIGKILL'), 10_000).unref()
         }),
     ),
@@ -104,22 +113,23 @@ export function rootKey(secret: string): string {
 }
 
 /**
- * Starts a cluster with one process per node. `keep`: do not delete `folder` when the cluster stops. `checkout` has the source. With
- * `image`, each node runs in a container of 1 GiB instead.
+ * Starts a cluster with one process per node. `keep`: do not delete `folder` when the cluster stops. `checkout` has the source, or
+ * that of each node. With `image`, each node runs in a container of 1 GiB instead.
  */
 export async function startInsi(
   count: number,
   folder = mkdtempSync(path.join(tmpdir(), 'insi-bench-')),
   keep = false,
-  checkout = ROOT,
+  checkout: string | readonly string[] = ROOT,
   image?: string,
   surroundings = LOOPBACK,
 ): Promise<Target> {
+  const sourceOf = (at: number): string => (typeof checkout === 'string' ? checkout : (checkout[at] ?? ROOT))
   // Earlier commits reject the option.
-  const hasRedis = existsSync(path.join(checkout, 'src/redis'))
+  const hasRedis = existsSync(path.join(sourceOf(0), 'src/redis'))
   const ports = await freePorts(count * 4)
   const redisPorts = ports.slice(count * 3)
-  const raftRoutes = await Promise.all(redisPorts.map((_, at) => surroundings.routeTo(ports[at * 3 + 2] ?? 0)))
+  const raftRoutes = await Promise.all(redisPorts.map((_, at) => surroundings.routeTo(ports[at * 3 + 2] ?? 0, at)))
   const nodes = Array.from(
     { length: count },
     (_, at) =>
@@ -139,13 +149,14 @@ export async function startInsi(
     `--user=${userInfo().uid}`,
     `--volume=${folder}:${folder}`,
   ]
-  const children = Array.from({ length: count }, (_, at) => {
+  const startNode = (at: number): ChildProcess => {
     const command =
       image === undefined
-        ? [process.execPath, path.join(checkout, 'src/bin/insid.ts')]
+        ? [process.execPath, path.join(sourceOf(at), 'src/bin/insid.ts')]
         : ['docker', 'run', ...flags, `--env=INSI_HOME=${folder}/data`, `--name=${containerOf(at)}`, image]
     return launch(surroundings.launcher(at), [...command, '--as', `node${at}`, '--config', file], 'inherit')
-  })
+  }
+  const children = Array.from({ length: count }, (_, at) => startNode(at))
   const token = rootKey(SECRET)
   const headers = { authorization: token }
   const publicUrls = Array.from({ length: count }, (_, at) => `http://127.0.0.1:${ports[at * 3]}`)
@@ -184,6 +195,7 @@ export async function startInsi(
       : {}),
     token,
     pids,
+    urls: publicUrls,
     nodes: publicUrls
       .map((url, at) => ({
         url,
@@ -193,7 +205,12 @@ export async function startInsi(
       }))
       .toSorted((one, other) => Number(other.url === publicUrls[leader]) - Number(one.url === publicUrls[leader])),
     hasSameLeader: async () => (await leaderSeenBy(publicUrls[leader] ?? '')) === leader,
-    stop: () => stopAll(children, keep ? null : folder),
+    async restart(at, whileDown) {
+      await stopAll(children.slice(at, at + 1), null)
+      await whileDown()
+      children[at] = startNode(at)
+    },
+    stop: (signal) => stopAll(children, keep ? null : folder, signal),
   }
 }
 
@@ -250,13 +267,14 @@ export function findEtcd(): string | null {
   return existsSync(kubebench) ? kubebench : null
 }
 
-/** Starts three etcd members with default durability. The URL is the HTTP/JSON gateway of the leader. */
-export async function startEtcd(binary: string, surroundings = LOOPBACK): Promise<Target> {
+/** Starts etcd members with default durability. The URL is the HTTP/JSON gateway of the leader. */
+export async function startEtcd(binary: string, surroundings = LOOPBACK, count = 3): Promise<Target> {
   const folder = mkdtempSync(path.join(tmpdir(), 'etcd-bench-'))
-  const ports = await freePorts(6)
-  const routes = await Promise.all([0, 1, 2].map((at) => surroundings.routeTo(ports[at * 2 + 1] ?? 0)))
+  const ports = await freePorts(2 * count)
+  const positions = Array.from({ length: count }, (_, at) => at)
+  const routes = await Promise.all(positions.map((at) => surroundings.routeTo(ports[at * 2 + 1] ?? 0, at)))
   const cluster = routes.map((port, at) => `m${at}=http://127.0.0.1:${port}`).join(',')
-  const children = [0, 1, 2].map((at) => {
+  const children = positions.map((at) => {
     const client = `http://127.0.0.1:${ports[at * 2]}`
     const peer = `http://127.0.0.1:${ports[at * 2 + 1]}`
     return launch(
@@ -283,7 +301,7 @@ export async function startEtcd(binary: string, surroundings = LOOPBACK): Promis
       'ignore',
     )
   })
-  const urls = [0, 1, 2].map((at) => `http://127.0.0.1:${ports[at * 2]}`)
+  const urls = positions.map((at) => `http://127.0.0.1:${ports[at * 2]}`)
   /** Is empty until all members know a leader. */
   const findLeaderUrl = async (): Promise<string> => {
     let found = ''
@@ -303,12 +321,13 @@ export async function startEtcd(binary: string, surroundings = LOOPBACK): Promis
     return leaderUrl !== ''
   })
   return {
-    name: 'etcd, 3 nodes',
+    name: `etcd, ${count} nodes`,
+    urls,
     url: leaderUrl,
     followerUrl: urls.find((url) => url !== leaderUrl) ?? '',
     hasSameLeader: async () => (await findLeaderUrl()) === leaderUrl,
     token: '',
     pids: pidsOf(children),
-    stop: () => stopAll(children, folder),
+    stop: (signal) => stopAll(children, folder, signal),
   }
 }

@@ -1,6 +1,7 @@
 // Simulates the distance between servers and the syncs of a cloud disk, and measures what the simulation really does.
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { closeSync, existsSync, ftruncateSync, mkdtempSync, openSync, writeSync } from 'node:fs'
 import { connect, createServer, type AddressInfo } from 'node:net'
 import path from 'node:path'
 import type { Surroundings } from '../targets.ts'
@@ -34,27 +35,47 @@ console.log(JSON.stringify([0, O_DSYNC].map((flag) => {
   })
 })))`
 
+/** These two match servers.h. */
+export const SERVERS_MAX = 9
+const FIELDS = ['fixedMs', 'varyingMs', 'stallMs', 'roundTripMs', 'pid'] as const
+
+/** `stallMs` delays only the next sync. `roundTripMs` is added to all links of the server. */
+export type Delays = Partial<Record<Exclude<(typeof FIELDS)[number], 'pid'>, number>>
+
 export interface Simulation extends Surroundings {
+  /** Changes the delays of the server with this position, also while it runs. */
+  delay(at: number, delays: Delays): void
   stop(): void
 }
 
-/** Builds its programs in `folder`. */
-export function simulate(roundTripMs: number, disks: Disks, folder: string): Simulation {
+/** Builds its programs in `folder`. With `hasSlowLinks`, it supports `Delays.roundTripMs`, but only one cluster. */
+export function simulate(roundTripMs: number, disks: Disks, folder: string, hasSlowLinks = false): Simulation {
   const build = (name: string): string => {
     const program = path.join(folder, name)
-    execFileSync('cc', ['-O2', '-pthread', '-o', program, path.join(import.meta.dirname, `${name}.c`), '-lm'])
+    if (!existsSync(program))
+      execFileSync('cc', ['-O2', '-pthread', '-o', program, path.join(import.meta.dirname, `${name}.c`), '-lm'])
     return program
   }
   const [delayProxy, slowSync] = [build('delay-proxy'), build('slow-sync')]
   const proxies: ChildProcess[] = []
+  const servers = path.join(mkdtempSync(path.join(folder, 'simulation-')), 'servers')
+  const file = openSync(servers, 'w')
+  const offsetOf = (at: number, field = 0): number => (at * FIELDS.length + field) * Int32Array.BYTES_PER_ELEMENT
+  ftruncateSync(file, offsetOf(SERVERS_MAX))
+  const delay = (at: number, delays: Delays): void => {
+    for (const [field, name] of FIELDS.entries())
+      if (name !== 'pid' && delays[name] !== undefined)
+        writeSync(file, Int32Array.of(1_000 * delays[name]), 0, null, offsetOf(at, field))
+  }
+  const [first, last = first] = DISKS[disks]
+  for (let at = 0; at < SERVERS_MAX; at += 1) delay(at, at === 0 ? first : last)
   return {
-    launcher(at) {
-      const [first, last = first] = DISKS[disks]
-      const { fixedMs, varyingMs } = at === 0 ? first : last
-      return [slowSync, String(1_000 * fixedMs), String(1_000 * varyingMs)]
-    },
-    async routeTo(port) {
-      const words = [(1_000 * roundTripMs) / 2, port].map(String)
+    delay,
+    launcher: (at) => [slowSync, servers, String(at)],
+    async routeTo(port, at) {
+      const words = [(1_000 * roundTripMs) / 2, port, ...(hasSlowLinks && at !== undefined ? [servers, at] : [])].map(
+        String,
+      )
       const proxy = spawn(delayProxy, words, { stdio: ['ignore', 'pipe', 'inherit'] })
       proxies.push(proxy)
       const printed = (await proxy.stdout.toArray()).join('')
@@ -63,6 +84,7 @@ export function simulate(roundTripMs: number, disks: Disks, folder: string): Sim
     },
     stop() {
       for (const proxy of proxies) proxy.kill()
+      closeSync(file)
     },
   }
 }

@@ -1,5 +1,5 @@
-// slow-sync FIXED VARYING PROGRAM...: runs a program, and delays each of its syncs by FIXED microseconds, plus an exponentially
-// distributed time whose average is VARYING. A sync is fsync, fdatasync, or pwrite to a file that was opened with O_DSYNC.
+// slow-sync FILE POSITION PROGRAM...: runs a program as one of the servers in FILE. Delays each sync by a fixed time, plus an
+// exponentially distributed one. A sync is fsync, fdatasync, or pwrite to a file that was opened with O_DSYNC.
 // It uses seccomp, because a preloaded library would not affect etcd, and strace would slow down other calls.
 #define _GNU_SOURCE
 #include <err.h>
@@ -9,6 +9,7 @@
 #include <math.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,11 +17,13 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "servers.h"
 
 #define SYNCS_AT_ONCE 8
 #define INTERCEPT(call) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, call, 0, 1), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF)
 
-static int listener, fixed_us, varying_us;
+static int listener;
+static struct server *own;
 
 static int is_sync(const struct seccomp_notif *call) {
   if (call->data.nr == SYS_fsync || call->data.nr == SYS_fdatasync) return 1;
@@ -38,7 +41,8 @@ static void *delay_syncs(void *unused) {
   for (;;) {
     struct seccomp_notif call = {0};
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call)) continue;
-    if (is_sync(&call)) usleep(fixed_us - varying_us * log((random() + 1.0) / (RAND_MAX + 1.0)));
+    if (is_sync(&call))
+      usleep(atomic_exchange(&own->stall_us, 0) + own->fixed_us - own->varying_us * log((random() + 1.0) / (RAND_MAX + 1.0)));
     struct seccomp_notif_resp answer = {.id = call.id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
     ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer);
   }
@@ -46,9 +50,9 @@ static void *delay_syncs(void *unused) {
 }
 
 int main(int count, char **words) {
-  if (count < 4) errx(2, "usage: slow-sync FIXED VARYING PROGRAM...");
-  fixed_us = atoi(words[1]);
-  varying_us = atoi(words[2]);
+  if (count < 4) errx(2, "usage: slow-sync FILE POSITION PROGRAM...");
+  own = map_servers(words[1]) + atoi(words[2]);
+  own->pid = getpid();
   srandom(getpid());
   struct sock_filter rules[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),

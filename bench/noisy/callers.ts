@@ -62,4 +62,18 @@ export async function openRedis({ redisPort, token }: Door, database = 0): Promi
   return client
 }
 
+/** Opens a connection whenever all are in use. */
+export function redisPool(door: Door) {
+  const idle: RedisClient[] = []
+  return {
+    send: async (...words: (number | string)[]): Promise<boolean> => {
+      const client = idle.pop() ?? (await openRedis(door))
+      const reply = await client.send(...words)
+      if (!client.socket.destroyed) idle.push(client)
+      return isOk(reply)
+    },
+    close: (): void => idle.forEach((client) => client.close()),
+  }
+}
+
 export const isOk = (reply: unknown): boolean => ![reply].flat().some((one) => one instanceof Error)

@@ -34,7 +34,7 @@ interface Settings {
 }
 
 /** Runs a neighbor as a new tenant. `onMeasuring` is called after the warm-up, and at the end. */
-async function runNeighbor(
+export async function runNeighbor(
   cluster: Target,
   name: string,
   seconds: number,

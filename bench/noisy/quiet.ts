@@ -1,10 +1,9 @@
 // A quiet tenant that sends at a fixed rate without waiting for replies, and the probes of its cluster.
 import { setTimeout } from 'node:timers/promises'
 import { ACTIVE_MS } from '../../src/services/fairness/work-shares.ts'
-import type { RedisClient } from '../../test/support/connections/redis-client.ts'
 import { SECRET, asTenant, rootKey } from '../targets.ts'
 import type { Target } from '../targets.ts'
-import { httpPool, httpRequest, isOk, openRedis } from './callers.ts'
+import { httpPool, httpRequest, redisPool } from './callers.ts'
 import type { Door } from './callers.ts'
 
 const [REQUEST_INTERVAL_MS, PROBE_INTERVAL_MS, PROBE_TIMEOUT_MS] = [20, 500, 2_000]
@@ -37,13 +36,7 @@ export async function startIdleWorker(target: Target): Promise<() => Promise<voi
 
 export async function startQuiet(target: Target) {
   const door = doorOf(target)
-  const [http, idle] = [httpPool(door), [] as RedisClient[]]
-  const redis = async (...words: (number | string)[]): Promise<boolean> => {
-    const client = idle.pop() ?? (await openRedis(door))
-    const reply = await client.send(...words)
-    if (!client.socket.destroyed) idle.push(client)
-    return isOk(reply)
-  }
+  const [http, { close, send: redis }] = [httpPool(door), redisPool(door)]
   const calls = [
     () => http(httpRequest(door, 'set', { key: 'k', value: 'v' })),
     () => http(httpRequest(door, 'get', { key: 'k' })),
@@ -81,7 +74,7 @@ export async function startQuiet(target: Target) {
     async stop() {
       timers.forEach(clearInterval)
       await Promise.all(running)
-      for (const client of idle) client.close()
+      close()
       return { ...seen, electionCount: (await termOf(target)) - firstTerm }
     },
   }
