@@ -89,7 +89,7 @@ Each alert has a runbook that explains what it means, how to find the cause, how
 - **critical**: act now. Requests are failing, or will fail after the next fault.
 - **warning**: it can wait until the morning.
 
-An incident raises one kind of critical alert at a time, without inhibition rules in Alertmanager. For example, InsiDiskStalled replaces InsiQuorumMarginZero. If the cluster then stops, InsiNoLeader takes over, and its summary names the faulty nodes. A faulty node does not hide that requests fail on the other nodes. Each runbook lists the alerts that take precedence. Route alerts by their severity, not by their name. A silenced alert still takes precedence, but a disabled one does not.
+An incident raises one kind of critical alert at a time, without inhibition rules in Alertmanager. For example, InsiDiskStalled replaces InsiQuorumMarginZero. If the cluster then stops, InsiNoLeader takes over, and its summary names the faulty nodes. A faulty node does not hide that requests fail on the other nodes. Likewise, InsiPeerSlow replaces the other warnings about a slow node. Each runbook lists the alerts that take precedence. Route alerts by their severity, not by their name. A silenced alert still takes precedence, but a disabled one does not.
 
 ${sections.join('\n')}
 ## Prepare your shell

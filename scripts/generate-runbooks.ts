@@ -11,6 +11,8 @@ import type { GeneratedFile } from './markdown.ts'
 /** The summary without the values of a specific alert. */
 export const plainSummary = ({ summary }: AlertRule): string =>
   summary
+    .replace(/\{\{ if .*?\}\}(.*)\.\{\{ else \}\}The (.*)\{\{ end \}\}/, '$1, or the $2')
+    .replace('{{ $labels.cause }}', 'disk, network or processor')
     .replaceAll(/(\w+) \{\{ \$labels\.\1 \}\}/g, 'one $1')
     .replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, 'the $1')
     .replaceAll('the pod', 'the node')

@@ -1,6 +1,6 @@
 // Alerts about disks and snapshots.
 import { CURES } from '../../src/services/observe/health.ts'
-import { LEARNER_COPIES_FILES, growing, lasting, onNodes, onPod, ours } from './rule.ts'
+import { LEARNER_COPIES_FILES, asPod, growing, lasting, onNodes, onPod, ours } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 
 const FREE = ours('insi_disk_free_bytes')
@@ -8,7 +8,7 @@ const SIZE = ours('insi_disk_size_bytes')
 const freeRatio = `max by (pod) (${FREE}) / max by (pod) (${SIZE})`
 /** On a small disk, the node's reserve is a larger share than the thresholds of the alerts. */
 const IS_SHORT = `${ours('insi_disk_short')} == 1`
-const STORES_NOTHING = `label_replace(${ours('insi_raft_peer_storing')} == 0, "pod", "$1", "peer", "(.+)")`
+const STORES_NOTHING = asPod(`${ours('insi_raft_peer_storing')} == 0`)
 const LOW = 'The disk of RELEASE-0 is low on space, or lacks room for a copy of the data'
 const GIB = 1_073_741_824
 const sizes = onNodes('insi_disk_size_bytes', [`${10 * GIB}x500`])

@@ -1,9 +1,29 @@
 // Alerts about nodes that are running but unhealthy.
+import { slowText } from '../../src/contract/cluster-view.ts'
 import { CURES } from '../../src/services/observe/health.ts'
-import { growing, lasting, onNodes, onPod, ours } from './rule.ts'
+import { asPod, growing, lasting, onNodes, onPod, ours } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 
 const ALWAYS_0 = lasting(0, 40)
+
+const SLOW = ours('insi_peer_slow')
+const WAS_SLOW = `max by (peer) (max_over_time(${SLOW}[5m]))`
+const RTT = ours('insi_peer_rtt_seconds')
+/** A link that has always been long is not slow. */
+const RTT_LIMIT = `clamp_min(1.5 * min by (pod, peer) (min_over_time(${RTT}[7d])), 0.15)`
+/** The links that are slow now and were slow before, except those of the slow node. */
+const SLOW_LINKS =
+  ['', ' offset 7m']
+    .map((when) => `max by (pod, peer) (avg_over_time(${RTT}[5m]${when})) > ${RTT_LIMIT}`)
+    .join(' and ') + ` unless on (peer) ${WAS_SLOW} unless on (pod) ${asPod(WAS_SLOW)}`
+
+const LINKS = [
+  ['RELEASE-0', 'RELEASE-2'],
+  ['RELEASE-2', 'RELEASE-0'],
+] as const
+const roundTrips = (values: string) =>
+  LINKS.map(([pod, peer]) => onPod('insi_peer_rtt_seconds', pod, values, `peer="${peer}"`))
+const slowNetwork = (values: string) => onNodes('insi_peer_slow', [values, values], 'peer="RELEASE-2",cause="network"')
 
 export const FITNESS_ALERTS: readonly AlertRule[] = [
   {
@@ -141,28 +161,45 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
   {
     name: 'InsiPeerSlow',
     severity: 'warning',
-    for: '10m',
-    expression: `max by (pod, peer) (avg_over_time(${ours('insi_peer_rtt_seconds')}[5m])) > 0.15`,
-    summary: 'The round trip from {{ $labels.pod }} to {{ $labels.peer }} takes {{ $value | humanizeDuration }}.',
-    advice:
-      'Every write waits for a majority, and slow heartbeats cause elections. Check the network between the machines, and the event loops of both nodes.',
+    // It must fire before the warnings that it replaces.
+    for: '3m',
+    expression: `max by (peer, cause) (${SLOW}) or (${SLOW_LINKS})`,
+    summary:
+      `{{ if $labels.cause }}${slowText('{{ $labels.peer }}', '{{ $labels.cause }}')}.{{ else }}` +
+      'The round trip from {{ $labels.pod }} to {{ $labels.peer }} takes {{ $value | humanizeDuration }}.{{ end }}',
+    advice: CURES.InsiPeerSlow,
     companions: ['InsiReplicationSlow', 'InsiEventLoopSlow', 'InsiLatencyHigh', 'InsiLeaderChanges'],
     cases: [
       {
-        when: 'the network to one node is slow',
-        series: [
-          onPod('insi_peer_rtt_seconds', 'RELEASE-0', lasting(0.25, 40), 'peer="RELEASE-2"'),
-          onPod('insi_peer_rtt_seconds', 'RELEASE-0', lasting(0.001, 40), 'peer="RELEASE-1"'),
-        ],
-        pendingAtMinute: 8,
+        when: 'the cluster finds one node slow',
+        series: [...slowNetwork('_ 1x30'), ...roundTrips('0.001 0.25x30')],
+        pendingAtMinute: 3,
         atMinute: 20,
         fires: [
           {
-            labels: { pod: 'RELEASE-0', peer: 'RELEASE-2' },
-            summary: 'The round trip from RELEASE-0 to RELEASE-2 takes 250ms.',
+            labels: { peer: 'RELEASE-2', cause: 'network' },
+            summary: 'RELEASE-2 is much slower than the other nodes because of its network.',
           },
         ],
       },
+      {
+        when: 'that node has just recovered',
+        series: [...slowNetwork('_ 1x14 stale'), ...roundTrips('0.001 2x14 0.001x10')],
+        atMinute: 19,
+        fires: [],
+      },
+      {
+        when: 'a link has become slow, and no single node is the cause',
+        series: roundTrips('0.001 0.25x30'),
+        pendingAtMinute: 10,
+        atMinute: 20,
+        fires: LINKS.map(([pod, peer]) => ({
+          labels: { pod, peer },
+          summary: `The round trip from ${pod} to ${peer} takes 250ms.`,
+        })),
+      },
+      { when: 'a node has always been far away', series: roundTrips('0.22 0.25x30'), atMinute: 20, fires: [] },
+      { when: 'a distant node was slow once', series: roundTrips('0.25x14 3 0.25x10'), atMinute: 19, fires: [] },
       {
         when: 'single pings were slow',
         series: onNodes('insi_peer_rtt_seconds', ['0.001 0.4 0.001 0.001 0.001 0.4 0.001x20'], 'peer="RELEASE-2"'),

@@ -1,7 +1,7 @@
 // Which alert stays silent while another one fires, so that one incident pages once. An alert yields only to one that really fires, so
 // it takes over if the other one is disabled.
-import { FAST_BURN } from './requests.ts'
-import { ours } from './rule.ts'
+import { FAST_BURN, LATENCY_SECONDS_MAX } from './requests.ts'
+import { asPod, ours } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 
 interface Precedence {
@@ -11,10 +11,12 @@ interface Precedence {
   readonly aftermath?: string
   /** PromQL that has a result if there is a second incident, which ends the silence. */
   readonly except?: string
+  /** The `unless` clause, if only some of the other alert's series count. */
+  readonly unless?: string
 }
 
-const firing = (names: readonly string[]): string =>
-  `ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"${names.join('|')}"}`
+const firing = (names: readonly string[], matchers = ''): string =>
+  `ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"${names.join('|')}"${matchers}}`
 
 const OUTAGE = ['InsiScaledBelowQuorum', 'InsiNoLeader']
 const OUTAGE_OR_DEADLINE = [...OUTAGE, 'InsiStopBlocked']
@@ -32,6 +34,11 @@ function onHealthyNodes(matchers = ''): string {
   return `sum by (protocol) ((rate(${requests}[1m]) or irate(${requests}[2m])) unless on (pod) (${FAULTY_NODES}))`
 }
 const HEALTHY_NODES_FAIL = `${onHealthyNodes('result="failed"')} / ${onHealthyNodes()} > ${FAST_BURN}`
+
+const SLOWNESS = ['InsiPeerSlow']
+/** Without a cause, the alert is about a link. */
+const SLOW_NODE = asPod(firing(SLOWNESS, ',cause!=""'))
+const OTHERS_ARE_SLOW = `histogram_quantile(0.99, sum by (protocol, le) (rate(${ours('insi_service_latency_seconds_bucket')}[5m]) unless on (pod) ${SLOW_NODE})) > ${LATENCY_SECONDS_MAX}`
 
 /** In the order of evaluation: the rows of an alert come before those that yield to it. */
 const PRECEDENCE: readonly Precedence[] = [
@@ -68,6 +75,13 @@ const PRECEDENCE: readonly Precedence[] = [
     ],
     yieldTo: OUTAGE,
   },
+  {
+    alerts: ['InsiFsyncSlow', 'InsiEventLoopSlow', 'InsiApplyLag'],
+    yieldTo: SLOWNESS,
+    unless: `on (pod) ${SLOW_NODE}`,
+  },
+  { alerts: ['InsiFollowerLag'], yieldTo: SLOWNESS, unless: `on (peer) ${SLOW_NODE}` },
+  { alerts: ['InsiLatencyHigh'], yieldTo: SLOWNESS, unless: `on () (${SLOW_NODE} unless on () ${OTHERS_ARE_SLOW})` },
 ]
 
 /** These alerts report an effect. Their summaries also say what is wrong with each node. */
@@ -105,7 +119,8 @@ export const inOrderOfPrecedence = (rules: readonly AlertRule[]): AlertRule[] =>
 export function silencesOf({ name, severity }: AlertRule): string[] {
   // A warning that was already firing is not a result of the incident.
   const wasFirst = severity === 'warning' ? firing([name]) : undefined
-  return rowsOf(name).map(({ aftermath, except = wasFirst, yieldTo }) => {
+  return rowsOf(name).map(({ aftermath, except = wasFirst, unless, yieldTo }) => {
+    if (unless !== undefined) return ` unless ${unless}`
     const other = aftermath === undefined ? firing(yieldTo) : `max_over_time(${firing(yieldTo)}[${aftermath}])`
     return ` unless on () ${except === undefined ? other : `(${other} unless on () (${except}))`}`
   })

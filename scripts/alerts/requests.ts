@@ -12,6 +12,8 @@ import type { AlertRule, InputSeries } from './rule.ts'
 export const FAST_BURN = 0.0144
 const SLOW_BURN = 0.006
 
+export const LATENCY_SECONDS_MAX = 0.5
+
 /** True if the condition is true for any protocol. */
 const inAny = (condition: (protocol: Protocol) => string): string => PROTOCOLS.map(condition).join(' or ')
 
@@ -170,7 +172,7 @@ export const REQUEST_ALERTS: readonly AlertRule[] = [
     name: 'InsiLatencyHigh',
     severity: 'warning',
     for: '10m',
-    expression: inAny(({ prefix }) => `max(${recorded(`${prefix}_latency_seconds:p99_5m`)}) > 0.5`),
+    expression: inAny(({ prefix }) => `max(${recorded(`${prefix}_latency_seconds:p99_5m`)}) > ${LATENCY_SECONDS_MAX}`),
     summary: 'The slowest 1% of requests take more than {{ $value | humanizeDuration }}.',
     advice: 'Run `insic --explain get KEY` to see how long each part of a request takes.',
     companions: ['InsiFsyncSlow', 'InsiReplicationSlow', 'InsiEventLoopSlow', 'InsiApplyLag'],

@@ -77,6 +77,9 @@ const labeled = (matchers: string, more: string): string => `{${matchers}${more 
 /** Selects a metric on all nodes of the release. */
 export const ours = (series: string, matchers = ''): string => series + labeled(NODES, matchers)
 
+/** Assigns series to the node that they are about, instead of the one that reports them. */
+export const asPod = (series: string): string => `label_replace(${series}, "pod", "$1", "peer", "(.+)")`
+
 /** Selects a metric on the reconciler's pods. */
 export const reconcilers = (series: string, matchers = ''): string =>
   series + labeled('namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"', matchers)

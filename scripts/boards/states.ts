@@ -1,5 +1,7 @@
 // Shows in words whether the cluster and each node work, and if not, why.
+import { SLOW_CAUSES } from '../../src/contract/cluster-view.ts'
 import { PROTOCOLS, serviceRequests } from '../alerts/records.ts'
+import { asPod } from '../alerts/rule.ts'
 import type { Color, Thresholds } from './board.ts'
 import { cluster, rate } from './promql.ts'
 
@@ -40,6 +42,8 @@ export const PROTECTION = firstOf([
 /** What the leader reports about each of the other nodes. */
 export const ofPeers = (series: string): string => `label_replace(${cluster(series)}, "pod", "$1", "peer", "(.*)")`
 
+const slowNode = (cause: string): string => asPod(`max by (peer) (${cluster('insi_peer_slow', `cause="${cause}"`)})`)
+
 export const NODE_STATE = firstOf(
   [
     ['unreachable', 'red', `(${cluster('up')} or ${ofPeers('insi_raft_peer_active')}) unless on (pod) ${HAS_LEADER}`],
@@ -48,6 +52,7 @@ export const NODE_STATE = firstOf(
     ['disk almost full', 'red', `${cluster('insi_disk_short')} == 1`],
     ['has no leader', 'red', `${HAS_LEADER} == 0`],
     ['does not store data', 'orange', `${ofPeers('insi_raft_peer_storing')} == 0`],
+    ...SLOW_CAUSES.map((cause): State => [`slow ${cause}`, 'orange', slowNode(cause)]),
     ['works', 'green', `${HAS_LEADER} == 1`],
   ],
   'pod',

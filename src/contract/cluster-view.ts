@@ -9,6 +9,9 @@ export const AWAY = 'does not respond'
 export const SLOW_CAUSES = ['disk', 'network', 'processor'] as const
 export type SlowCause = (typeof SLOW_CAUSES)[number]
 
+export const slowText = (node: string, cause: string): string =>
+  `${node} is much slower than the other nodes because of its ${cause}`
+
 const QUORUM = object({
   voters: count(3),
   /** Voters that must store an entry before it is committed. */

@@ -202,6 +202,11 @@ export const RAFT_SERIES = seriesTable({
     labels: ['peer'],
     help: 'Round-trip time of the last ping to each connected node, including event loop delays on both sides. A ping is sent about once per second.',
   },
+  insi_peer_slow: {
+    unit: 'none',
+    labels: ['peer', 'cause'],
+    help: '1 for the node that is much slower than the others because of its `disk`, `network` or `processor`. Every node reports it. Absent if no node is slow.',
+  },
   insi_peer_clock_skew_seconds: {
     labels: ['peer'],
     help: "How far the clock of each connected node was ahead of this node's clock at the last ping. Accurate to half the round-trip time.",

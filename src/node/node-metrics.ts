@@ -136,7 +136,7 @@ export function replicaReadings({ clock, replica }: Pick<NodeParts, 'clock' | 'r
   const peers = (raft?.role === 'leader' ? [...raft.peers] : []).map(
     ([memberId, peer]) => [{ peer: nodeIdOf(memberId) }, peer] as const,
   )
-  const { diskBusySinceMs } = status
+  const { diskBusySinceMs, slowNode } = status
   return {
     insi_raft_role: by('role', Object.fromEntries(ROLES.map((role) => [role, role === status.role]))),
     insi_raft_is_leader: status.role === 'leader',
@@ -154,6 +154,7 @@ export function replicaReadings({ clock, replica }: Pick<NodeParts, 'clock' | 'r
     insi_raft_peer_lag_entries: peers.map(([peer, { matchIndex }]) => [peer, status.lastIndex - matchIndex]),
     insi_raft_peer_active: peers.map(([peer, { active }]) => [peer, active]),
     insi_raft_peer_storing: peers.map(([peer, { storing }]) => [peer, storing]),
+    insi_peer_slow: slowNode ? [[{ peer: slowNode.nodeId, cause: slowNode.cause }, 1]] : [],
     insi_snapshot_progress_bytes: (status.transfers?.progress ?? [])
       .filter(({ direction }) => direction === 'to')
       .map(({ node, sizeBytes }) => [{ peer: node }, sizeBytes]),

@@ -74,7 +74,7 @@ export interface LostDisk {
 
 export interface RaftMember extends Pick<
   ClusterMember,
-  'memberId' | 'nodeId' | 'incarnation' | 'role' | 'demoted' | 'isLeader' | 'snapshotBytes' | 'copyingFiles'
+  'memberId' | 'nodeId' | 'incarnation' | 'role' | 'demoted' | 'isLeader' | 'snapshotBytes' | 'copyingFiles' | 'slow'
 > {
   /** The member responds and stores entries, so it counts toward the quorum. */
   readonly active: boolean

@@ -1,5 +1,6 @@
 // Creates the status ConfigMap. It has a flat key for each condition, for `kubectl wait --for=jsonpath`, and a list with all conditions.
 // Has no side effects.
+import { slowText } from '../contract/cluster-view.ts'
 import { causesOf, sharedMachineOf } from './machines/diagnosis.ts'
 import { isWanted, marginOf, ordinalOf, votersOf, wantedNames } from './snapshot.ts'
 import type { RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
@@ -86,9 +87,12 @@ export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: St
     replicas: String(set?.replicas ?? 0),
     settledReplicas: isSettled(snapshot) ? String(set?.replicas) : '',
     state: plan.state,
-    reason: [plan.reason, ...causesOf(snapshot), ...(shared === null || plan.state !== 'idle' ? [] : [shared])].join(
-      '. ',
-    ),
+    reason: [
+      plan.reason,
+      ...causesOf(snapshot),
+      ...slownessOf(raft),
+      ...(shared === null || plan.state !== 'idle' ? [] : [shared]),
+    ].join('. '),
     replacement: context.replacement ?? '',
     'conditions.json': JSON.stringify(conditions, null, 2),
   }
@@ -143,6 +147,12 @@ function denialOf(denied: readonly string[]): Finding {
   return denied.length === 0
     ? { status: 'False', reason: 'Allowed', message: 'Kubernetes allows all requests' }
     : { status: 'True', reason: 'Forbidden', message: `the Role does not allow: ${denied.join(', ')}` }
+}
+
+function slownessOf(raft: RaftView | null): string[] {
+  return (raft?.members ?? []).flatMap(({ nodeId, slow }) =>
+    slow ? `${slowText(nodeId, slow)}. See docs/runbooks/InsiPeerSlow.md` : [],
+  )
 }
 
 function sharingOf(raft: RaftView | null, shared: string | null): Finding {

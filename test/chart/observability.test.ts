@@ -15,11 +15,11 @@ describe('the alerts', () => {
     expect(expressions.flatMap((expression) => faultsOf(expression, records))).toEqual([])
   })
 
-  test('yield only to critical alerts that are evaluated before them, so that one always pages', () => {
-    const before = new Set<string>()
+  test('yield only to earlier alerts that are at least as severe, so that one always pages', () => {
+    const before = new Map<string, string>()
     for (const { name, severity } of inOrderOfPrecedence(alerts)) {
-      expect(yieldsTo(name).filter((other) => !before.has(other))).toEqual([])
-      if (severity === 'critical') before.add(name)
+      expect(yieldsTo(name).filter((other) => !['critical', severity].includes(before.get(other) ?? ''))).toEqual([])
+      before.set(name, severity)
     }
     expect(alerts.flatMap(silencesOf).flatMap((clause) => faultsOf(clause))).toEqual([])
   })

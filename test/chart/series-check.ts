@@ -9,7 +9,7 @@ const TARGET_LABELS = ['namespace', 'pod', 'job', 'endpoint']
 /** Series of Prometheus itself, of kube-state-metrics and of examples/backup.sh. */
 const OTHERS: readonly (readonly [name: string, labels: readonly string[]])[] = [
   ['up', []],
-  ['ALERTS', ['alertname', 'alertstate', 'severity', 'release']],
+  ['ALERTS', ['alertname', 'alertstate', 'cause', 'severity', 'release']],
   ['kube_statefulset_replicas', ['statefulset']],
   ['kube_cronjob_created', ['cronjob']],
   ['kube_cronjob_status_last_successful_time', ['cronjob']],

@@ -1,13 +1,19 @@
 // The overview of the cluster, and what its nodes have served.
+import { OVERVIEW } from '../../src/contract/node-routes.ts'
+import { publicOverviewOf } from '../../src/services/observe/public-views.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
+import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
+import { SingleNodeAdmin } from '../support/nodes/single-node-admin.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
+let clusterAdmin: SingleNodeAdmin
 let node: HttpNode
 let clock: VirtualClock
 beforeEach(async () => {
   clock = new VirtualClock()
-  node = await HttpNode.start({ clock, config: 'metrics: { entitiesTop: 2 }' })
+  clusterAdmin = new SingleNodeAdmin()
+  node = await HttpNode.start({ clock, clusterAdmin, config: 'metrics: { entitiesTop: 2 }' })
 })
 afterEach(() => node.stop())
 
@@ -79,6 +85,25 @@ test.each([
 ])('for a node with %j, the overview names the runbook %s', async (status, runbook) => {
   node.replicator.changeStatus(status)
   expect((await ask('overview')).json()).toMatchObject({ problems: [{ runbook }] })
+})
+
+test('the overview and the metrics name a slow node and the cause, and the node stays ready', async () => {
+  node.metrics.readFrom(metricsSourcesOf(node))
+  const metrics = async () => (await node.call('private', '/metrics')).text
+  expect(await metrics()).not.toContain('insi_peer_slow{')
+  const view = await clusterAdmin.view()
+  clusterAdmin.view = async () => ({ ...view, members: view.members.map((member) => ({ ...member, slow: 'disk' })) })
+  node.replicator.changeStatus({ slowNode: { nodeId: 'node0', cause: 'disk' } })
+  const overview = OVERVIEW.output.fromWire((await ask('overview')).json())
+  const text = 'the node is much slower than the other nodes because of its disk'
+  for (const shown of [overview, publicOverviewOf(overview)]) {
+    expect(shown).toMatchObject({
+      cluster: { state: 'ok', members: [{ slow: 'disk', problem: null }] },
+      problems: [{ nodeId: 'node0', check: 'speed', text, runbook: 'InsiPeerSlow' }],
+    })
+  }
+  expect(await metrics()).toContain('insi_peer_slow{peer="node0",cause="disk"} 1')
+  expect(node.services.health.readiness().ready).toBe(true)
 })
 
 test('a slow write is listed with its entity and phases, without its value', async () => {

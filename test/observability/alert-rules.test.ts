@@ -5,6 +5,7 @@ import path from 'node:path'
 import { stringify } from 'yaml'
 import { HTTP, availability } from '../../scripts/alerts/records.ts'
 import { onNodes, ours } from '../../scripts/alerts/rule.ts'
+import { NODE_STATE } from '../../scripts/boards/states.ts'
 import { ALERT_GROUPS, alertsOn } from '../../scripts/chart-alerts.ts'
 import type { AlertRule, Platform } from '../../scripts/chart-alerts.ts'
 import { renderRules } from '../../scripts/generate-chart-rules.ts'
@@ -106,6 +107,20 @@ test.each([
   const promql_expr_test = [{ expr, eval_time: '6h', exp_samples: [{ labels: '{}', value: percent }] }]
   const cases = stringify({ tests: [{ interval: '1m', input_series, promql_expr_test }] })
   expect(await promtool('test', 'rules', await written('availability.yaml', cases))).toContain('SUCCESS')
+})
+
+test('the dashboard shows which node is slow, and why', async () => {
+  const input_series = [
+    ...onNodes('insi_raft_has_leader', ['1', '1']),
+    ...onNodes('insi_peer_slow', ['1', '1'], 'peer="RELEASE-1",cause="network"'),
+  ]
+  const exp_samples = ['works', 'slow network'].map((text, at) => ({
+    labels: `{pod="insi-${at}"}`,
+    value: Object.values(NODE_STATE.look.texts).indexOf(text),
+  }))
+  const expr = NODE_STATE.expression.replaceAll(/\$(namespace|cluster)/g, 'insi')
+  const cases = stringify({ tests: [{ interval: '1m', input_series, promql_expr_test: [{ expr, exp_samples }] }] })
+  expect(await promtool('test', 'rules', await written('states.yaml', withNames(cases)))).toContain('SUCCESS')
 })
 
 const differsOnMachines = ({ cases, expressionOnMachines }: AlertRule): boolean =>

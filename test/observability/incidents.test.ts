@@ -6,7 +6,7 @@ import { parse, stringify } from 'yaml'
 import { ALERT_GROUPS } from '../../scripts/chart-alerts.ts'
 import type { Platform } from '../../scripts/chart-alerts.ts'
 import { namedRules, withNames } from './alert-rules.ts'
-import { INCIDENTS, INCIDENT_MINUTES, type Incident, OVERLAPS, seriesOf } from './incidents.ts'
+import { INCIDENTS, INCIDENT_MINUTES, type Incident, OVERLAPS, seriesOf, slownessOf } from './incidents.ts'
 import { promtool, requirePrometheus } from './prometheus.ts'
 
 const PAGES = 'ALERTS{alertstate="firing",severity="critical"}'
@@ -63,6 +63,17 @@ describe.each(['kubernetes', 'machines'] as const)('on %s', (platform) => {
     ]
     const test = { input_series: seriesOf(faults), promql_expr_test, alert_rule_test: summaryTests(incident) }
     expect(await run(platform, test, disabled)).toContain('SUCCESS')
+  })
+
+  const signs = ['InsiFsyncSlow', 'InsiEventLoopSlow', 'InsiApplyLag', 'InsiFollowerLag', 'InsiLatencyHigh']
+  test.each([
+    ['one slow node raises one warning', slownessOf([2], true), ['InsiPeerSlow'], ''],
+    ['a slow node does not hide a second one', slownessOf([1, 2], true), ['InsiPeerSlow', ...signs], ''],
+    ['all warnings fire if all nodes are slow', slownessOf([0, 1, 2], false), ['InsiPeerSlow', ...signs], ''],
+    ['the other warnings take over if InsiPeerSlow is disabled', slownessOf([2], true), signs, 'InsiPeerSlow'],
+  ])('%s', async (_, input_series, warnings, disabled) => {
+    const promql_expr_test = [finds(WARNINGS, warnings, 19), finds(since(0, WARNINGS), warnings)]
+    expect(await run(platform, { input_series, promql_expr_test }, disabled)).toContain('SUCCESS')
   })
 
   test.each(OVERLAPS)('two alerts page when %s', async (_, faults, pages) => {

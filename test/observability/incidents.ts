@@ -238,6 +238,30 @@ export const INCIDENTS: readonly Incident[] = [
   },
 ]
 
+/** The `slow` nodes show every sign of slowness. If `isNamed`, the cluster names node 2. */
+export function slownessOf(slow: readonly number[], isNamed: boolean): InputSeries[] {
+  const signs = [0, 1, 2].flatMap((node) => {
+    const [pod, peer] = [`RELEASE-${node}`, `peer="RELEASE-${node}"`]
+    const isSlow = (at: number): boolean => slow.includes(node) && isIn(FAULT, at)
+    const during = (value: number): string => samples((at) => (isSlow(at) ? value : 0))
+    const fastCounts = samples((at) => MINUTES.filter((one) => one <= at && !isSlow(one)).length)
+    return [
+      ...['insi_log_fsync_duration_seconds_bucket', 'insi_service_latency_seconds_bucket'].flatMap((name) =>
+        ['0.1', '1', '+Inf'].map((bound) =>
+          onPod(name, pod, bound === '0.1' ? fastCounts : samples((at) => at + 1), `protocol="http",le="${bound}"`),
+        ),
+      ),
+      onPod('nodejs_eventloop_lag_p99_seconds', pod, during(1)),
+      onPod('insi_raft_commit_index', pod, during(20_000)),
+      onPod('insi_raft_applied_index', pod, during(0)),
+      onPod('insi_raft_peer_lag_entries', 'RELEASE-0', during(20_000), peer),
+      onPod('insi_peer_rtt_seconds', 'RELEASE-0', during(1), peer),
+    ]
+  })
+  const verdict = samples((at) => (isNamed && isIn(FAULT, at)) || 'stale')
+  return [...seriesOf({}), ...signs, ...onNodes('insi_peer_slow', [verdict], 'peer="RELEASE-2",cause="disk"')]
+}
+
 /** Two incidents that overlap, and the alerts that page together at minute 19. */
 export const OVERLAPS: readonly (readonly [when: string, faults: Faults, pages: readonly string[]])[] = [
   [

@@ -272,6 +272,12 @@ metrics:
     unit: seconds
     labels:
       peer: any
+  insi_peer_slow:
+    type: gauge
+    unit: none
+    labels:
+      peer: any
+      cause: any
   insi_peer_clock_skew_seconds:
     type: gauge
     unit: seconds

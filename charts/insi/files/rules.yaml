@@ -226,7 +226,7 @@ groups:
           description: It does not improve availability until it can vote. `insic cluster members` shows which member it is, and how far behind it is.
           runbook: docs/runbooks/InsiLearnerStuck.md
       - alert: InsiFollowerLag
-        expr: max by (peer) (insi_raft_peer_lag_entries{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 10000 and on (peer) max by (peer) (insi_raft_peer_active{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 1 unless on (peer) (max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0 unless max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) <= max by (peer) (max_over_time(insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h] offset 3m)) unless resets(max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"})[6h:1m]) > 1)
+        expr: (max by (peer) (insi_raft_peer_lag_entries{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 10000 and on (peer) max by (peer) (insi_raft_peer_active{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) == 1 unless on (peer) (max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0 unless max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) <= max by (peer) (max_over_time(insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[6h] offset 3m)) unless resets(max by (peer) (insi_snapshot_progress_bytes{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"})[6h:1m]) > 1)) unless on (peer) label_replace(ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiPeerSlow",cause!=""}, "pod", "$1", "peer", "(.+)")
         for: 5m
         labels:
           severity: warning
@@ -237,7 +237,7 @@ groups:
           description: A node that is behind cannot become the leader, and reads on it wait. Check its disk and CPU.
           runbook: docs/runbooks/InsiFollowerLag.md
       - alert: InsiApplyLag
-        expr: max by (pod) (insi_raft_commit_index{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) - max by (pod) (insi_raft_applied_index{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 10000
+        expr: (max by (pod) (insi_raft_commit_index{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) - max by (pod) (insi_raft_applied_index{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 10000) unless on (pod) label_replace(ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiPeerSlow",cause!=""}, "pod", "$1", "peer", "(.+)")
         for: 5m
         labels:
           severity: warning
@@ -296,7 +296,7 @@ groups:
           description: The end of its previous log shows why it stopped. If it gives no reason, the node probably exceeded its memory limit.
           runbook: docs/runbooks/InsiRestartLoop.md
       - alert: InsiEventLoopSlow
-        expr: max by (pod) (nodejs_eventloop_lag_p99_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0.5
+        expr: (max by (pod) (nodejs_eventloop_lag_p99_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0.5) unless on (pod) label_replace(ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiPeerSlow",cause!=""}, "pod", "$1", "peer", "(.+)")
         for: 5m
         labels:
           severity: warning
@@ -307,15 +307,15 @@ groups:
           description: The CPU limit is too low, or a single request is too large. Check the CPU usage of the node and its slow requests.
           runbook: docs/runbooks/InsiEventLoopSlow.md
       - alert: InsiPeerSlow
-        expr: max by (pod, peer) (avg_over_time(insi_peer_rtt_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])) > 0.15
-        for: 10m
+        expr: max by (peer, cause) (insi_peer_slow{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) or (max by (pod, peer) (avg_over_time(insi_peer_rtt_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])) > clamp_min(1.5 * min by (pod, peer) (min_over_time(insi_peer_rtt_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[7d])), 0.15) and max by (pod, peer) (avg_over_time(insi_peer_rtt_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m] offset 7m)) > clamp_min(1.5 * min by (pod, peer) (min_over_time(insi_peer_rtt_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[7d])), 0.15) unless on (peer) max by (peer) (max_over_time(insi_peer_slow{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])) unless on (pod) label_replace(max by (peer) (max_over_time(insi_peer_slow{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m])), "pod", "$1", "peer", "(.+)"))
+        for: 3m
         labels:
           severity: warning
           namespace: NAMESPACE
           release: RELEASE
         annotations:
-          summary: The round trip from {{ $labels.pod }} to {{ $labels.peer }} takes {{ $value | humanizeDuration }}.
-          description: Every write waits for a majority, and slow heartbeats cause elections. Check the network between the machines, and the event loops of both nodes.
+          summary: '{{ if $labels.cause }}{{ $labels.peer }} is much slower than the other nodes because of its {{ $labels.cause }}.{{ else }}The round trip from {{ $labels.pod }} to {{ $labels.peer }} takes {{ $value | humanizeDuration }}.{{ end }}'
+          description: Clients of this node wait longer. Check its machine, and move them to other nodes if it stays slow.
           runbook: docs/runbooks/InsiPeerSlow.md
       - alert: InsiCertExpiresSoon
         expr: min by (pod) (insi_tls_certificate_not_after_timestamp_seconds{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) - time() < 1209600
@@ -408,7 +408,7 @@ groups:
           description: At this rate, the monthly error budget will be used up in five days. The logs contain the error of each request.
           runbook: docs/runbooks/InsiErrorBudgetSlow.md
       - alert: InsiLatencyHigh
-        expr: (max(insi:request_latency_seconds:p99_5m{namespace="NAMESPACE",release="RELEASE"}) > 0.5 or max(insi:redis_latency_seconds:p99_5m{namespace="NAMESPACE",release="RELEASE"}) > 0.5) unless on () (ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiScaledBelowQuorum|InsiNoLeader"} unless on () (ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiLatencyHigh"}))
+        expr: (max(insi:request_latency_seconds:p99_5m{namespace="NAMESPACE",release="RELEASE"}) > 0.5 or max(insi:redis_latency_seconds:p99_5m{namespace="NAMESPACE",release="RELEASE"}) > 0.5) unless on () (ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiScaledBelowQuorum|InsiNoLeader"} unless on () (ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiLatencyHigh"})) unless on () (label_replace(ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiPeerSlow",cause!=""}, "pod", "$1", "peer", "(.+)") unless on () histogram_quantile(0.99, sum by (protocol, le) (rate(insi_service_latency_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m]) unless on (pod) label_replace(ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiPeerSlow",cause!=""}, "pod", "$1", "peer", "(.+)"))) > 0.5)
         for: 10m
         labels:
           severity: warning
@@ -487,7 +487,7 @@ groups:
           description: Find out which tenant is growing (`insic --root top`), then enlarge the disks or lower the limit of that tenant.
           runbook: docs/runbooks/InsiDiskFillsUp.md
       - alert: InsiFsyncSlow
-        expr: histogram_quantile(0.99, sum by (pod, le) (rate(insi_log_fsync_duration_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m]))) > 0.25
+        expr: (histogram_quantile(0.99, sum by (pod, le) (rate(insi_log_fsync_duration_seconds_bucket{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}[5m]))) > 0.25) unless on (pod) label_replace(ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiPeerSlow",cause!=""}, "pod", "$1", "peer", "(.+)")
         for: 10m
         labels:
           severity: warning

@@ -2,7 +2,7 @@
 import { Cluster } from '../../client/cluster.ts'
 import type { ClusterStep } from '../../client/cluster.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
-import { CLUSTER_STATUS, LIMITED_TEXT, STEP_OUTCOME, rollbackText } from '../../contract/cluster-view.ts'
+import { CLUSTER_STATUS, LIMITED_TEXT, STEP_OUTCOME, rollbackText, slowText } from '../../contract/cluster-view.ts'
 import type { ClusterMember, ClusterStatus, Quorum } from '../../contract/cluster-view.ts'
 import { OVERVIEW, PROTECTION } from '../../contract/node-routes.ts'
 import type { Protection } from '../../contract/node-routes.ts'
@@ -43,6 +43,7 @@ export async function status(context: CommandContext): Promise<void> {
     ...(overview?.hasBackupLocation === false ? [NO_BACKUP_LINE] : []),
     ...problemLines(members),
     ...weaknessLines(found),
+    ...slowLines(members),
     '',
   ]
   const { columns } = context.output
@@ -161,6 +162,12 @@ function quorumText({ active, margin, size, voters }: Quorum): string {
 function problemLines(found: readonly ClusterMember[]): Line[] {
   return found.flatMap(({ nodeId, problem }): Line[] =>
     problem === null ? [] : [{ text: `Problem: ${nodeId} ${problem}`, color: 'yellow' }],
+  )
+}
+
+function slowLines(found: readonly ClusterMember[]): Line[] {
+  return found.flatMap(({ nodeId, slow }): Line[] =>
+    slow ? [{ text: `Warning: ${slowText(nodeId, slow)}. See InsiPeerSlow in docs/ALERTS.md.`, color: 'yellow' }] : [],
   )
 }
 

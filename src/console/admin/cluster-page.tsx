@@ -271,11 +271,12 @@ function actionsFor({ isLeader, role }: ClusterMember): readonly Action[] {
   return isLeader ? [] : ['transfer', 'demote', 'remove']
 }
 
-function MemberState({ member: { active, diskRoom, problem, storing } }: { readonly member: ClusterMember }) {
+function MemberState({ member: { active, diskRoom, problem, slow, storing } }: { readonly member: ClusterMember }) {
   if (active === null) return <span class="dim">unknown</span>
   if (!active) return <span class="bad">{problem === AWAY ? 'away' : problem}</span>
   if (storing !== true) return <span class="bad">{problem ?? 'does not store data'}</span>
   if (diskRoom === 'full' || diskRoom === 'short') return <span class="bad">disk almost full</span>
+  if (slow) return <span class="warn">slow {slow}</span>
   return <span class="good">works</span>
 }
 

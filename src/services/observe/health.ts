@@ -304,6 +304,7 @@ export const CURES = {
     'It cannot reach the others on the raft port, is rejected by them, or is waiting to join. /readyz?verbose on this node shows the reason.',
   InsiLearnerStuck:
     'It does not improve availability until it can vote. `insic cluster members` shows which member it is, and how far behind it is.',
+  InsiPeerSlow: 'Clients of this node wait longer. Check its machine, and move them to other nodes if it stays slow.',
   InsiApplyLag: 'Reads on this node are delayed. Check how long it takes to apply a batch, its CPU limit and its disk.',
   InsiNodeQuarantined: 'The log names the damaged data. If the node does not repair itself, give it an empty disk.',
   InsiValuesLost:

@@ -1,6 +1,7 @@
 // An overview of the cluster for the console and `insic top`: members, usage, rates and recent changes.
 import { InsiError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
+import { slowText } from '../../contract/cluster-view.ts'
 import type { ClusterStatus } from '../../contract/cluster-view.ts'
 import type { NodeProblems, Overview } from '../../contract/node-routes.ts'
 import type { ClusterService } from '../cluster/cluster.ts'
@@ -61,9 +62,13 @@ export async function overviewOf({
     ...(knowing?.protection && { protection: knowing.protection }),
     // With `never`, the chart does not tell the nodes about the location.
     ...((hasBackupLocation || backup.restore !== 'never') && { hasBackupLocation }),
-    problems: [...reports, ...silentNodes(view, reports), ...protectionProblems(knowing), ofKeys].flatMap(
-      ({ nodeId, problems }) => problems.map((problem) => ({ nodeId, ...problem })),
-    ),
+    problems: [
+      ...reports,
+      ...silentNodes(view, reports),
+      ...slowNodes(view),
+      ...protectionProblems(knowing),
+      ofKeys,
+    ].flatMap(({ nodeId, problems }) => problems.map((problem) => ({ nodeId, ...problem }))),
     refused: [...new Map(refused.map((one) => [`${one.reason} ${one.entity}`, one])).values()],
     // An archiver that has stored nothing yet reports 1.
     ...(archivedMs > 1 && { archivedUntil: new Date(archivedMs).toISOString() }),
@@ -149,6 +154,14 @@ function busiestFirst(
     .filter(({ keyUuid }) => !known.has(keyUuid))
     .map((use) => ({ ...use, requestsPerSecond: 0, workPerSecond: 0, workShare: 0, waiting: 0 }))
   return [...busy, ...idle].map(({ ratios, ...use }) => ({ ...use, quotaUsage: ratios }))
+}
+
+/** Comes from the leader, because a slow node may not report its problems in time. */
+function slowNodes(cluster: ClusterStatus | null): NodeProblems[] {
+  const common = { check: 'speed', since: null, runbook: 'InsiPeerSlow', cure: CURES.InsiPeerSlow }
+  return (cluster?.members ?? []).flatMap(({ nodeId, slow }) =>
+    slow ? { nodeId, problems: [{ ...common, text: slowText('the node', slow) }] } : [],
+  )
 }
 
 /** The nodes that the leader does not hear from. Without a leader, those that this node does not hear from. */

@@ -22,13 +22,13 @@ export function publicStatusOf(status: ClusterStatus): ClusterStatus {
 }
 
 function publicMemberOf(member: ClusterMember): ClusterMember {
-  const { active, demoted, diskRoom, isLeader, lagEntries, nodeId, role, storing } = member
+  const { active, demoted, diskRoom, isLeader, lagEntries, nodeId, role, slow, storing } = member
   const hidden = { memberId: nodeId, incarnation: '', raftAddress: '', problem: null }
-  return { ...hidden, active, demoted, diskRoom, isLeader, lagEntries, nodeId, role, storing }
+  return { ...hidden, active, demoted, diskRoom, isLeader, lagEntries, nodeId, role, storing, ...(slow && { slow }) }
 }
 
 /** Their texts contain no tenant, key, path or address. */
-const PUBLIC_CHECKS = new Set(['serving', 'disk', 'clock', 'certificate', 'leader', 'caught-up', 'connection'])
+const PUBLIC_CHECKS = new Set(['serving', 'disk', 'clock', 'certificate', 'leader', 'caught-up', 'connection', 'speed'])
 
 export function publicOverviewOf({ cluster, entities, nodeId, operations, problems, version }: Overview): Overview {
   const { active, deleting, diskBytes, events, memoryBytes, subscribers } = entities

@@ -109,6 +109,18 @@ test('status shows the leader, the quorum and a table of all members', async () 
   expect(JSON.parse((await insic('--root -o json cluster status')).stdout)).toEqual(STATUS)
 })
 
+test('status warns about a slow node, which is still up, and exits with 0', async () => {
+  const status = { ...STATUS, state: 'ok', members: [member('node0'), member('node1', { slow: 'network' })] }
+  server.script = () => json(status)
+  const { code, stdout } = await insic('--root cluster status')
+  expect(stdout).toContain(
+    'Warning: node1 is much slower than the other nodes because of its network. See InsiPeerSlow',
+  )
+  expect(stdout).toMatch(/^node1 +voter +up +0/m)
+  expect(code).toBe(0)
+  expect(JSON.parse((await insic('--root -o json cluster status')).stdout)).toEqual(status)
+})
+
 test('status says why two healthy nodes are degraded', async () => {
   const quorum = { voters: 2, size: 2, active: 2, margin: 0 }
   server.script = () => json({ ...STATUS, quorum, members: [member('node0', { leader: true }), member('node1', {})] })

@@ -47,6 +47,14 @@ test('a healthy cluster is only Available', () => {
   })
 })
 
+test('a slow node is named in the reason, and changes nothing else', () => {
+  const healthy = statusOf([member(0), member(1), member(2)])
+  expect(statusOf([member(0), member(1), member(2, { slow: 'disk' })])).toEqual({
+    ...healthy,
+    reason: `${healthy['reason']}. insi-2 is much slower than the other nodes because of its disk. See docs/runbooks/InsiPeerSlow.md`,
+  })
+})
+
 test.each([
   ['an unavailable voter', [member(0), member(1), member(2, { active: false })], 3, ['True', 'False', 'True', 'True']],
   ['a learner', [member(0), member(1), member(2, { role: 'learner' as const })], 3, ['True', 'True', 'True', 'True']],
