@@ -52,6 +52,8 @@ export class Core {
 
   /** Whether the owner wants this member to lead. See Raft.setFit(). */
   isFit = true
+  /** See Raft.setAvoided(). */
+  avoided: readonly MemberId[] = []
   /** The learners that the leader can promote, or null for all. See Raft.setPromotable(). */
   promotable: ReadonlySet<MemberId> | null = null
   /** Number of election timeouts that this member has let pass since its last contact with a leader, because it is not fit to lead. */

@@ -74,7 +74,11 @@ export function tickElection(core: Core, mayCampaign: boolean): void {
   if (core.nowTick % (READ_ANSWER_ELECTION_TIMEOUTS * core.options.electionTicks) === 0) {
     for (const requestId of core.forwardedReads.takeExpired()) core.outbox.answerRead(requestId, null)
   }
-  if (core.electionElapsedTicks >= core.electionTimeoutTicks + (core.leader === null ? 0 : core.patienceTicks)) {
+  const yieldedTicks = core.avoided.includes(core.id) ? core.options.electionTicks : 0
+  if (
+    core.electionElapsedTicks >=
+    core.electionTimeoutTicks + yieldedTicks + (core.leader === null ? 0 : core.patienceTicks)
+  ) {
     // Keep the leader that told the owner not to campaign. It no longer keeps this node from voting.
     if (!mayCampaign) return
     if (core.isPromotable && !yieldsTimeout(core)) {

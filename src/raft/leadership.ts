@@ -56,7 +56,7 @@ export interface Batch {
 
 export interface Transfer {
   readonly target: MemberId
-  readonly startedAtTick: number
+  readonly endsAtTick: number
 }
 
 export class Leadership {

@@ -137,14 +137,31 @@ export class Raft {
     this.#core.isFit = isFit
   }
 
+  /** Sets the voters that should let others lead. A transfer without a target prefers the others, and they start elections later. */
+  setAvoided(members: readonly MemberId[]): void {
+    this.#core.avoided = members
+  }
+
+  get isTransferring(): boolean {
+    return (this.#core.leadership?.transfer ?? null) !== null
+  }
+
+  /** Whether this member's latest election was a transfer. */
+  get wasChosen(): boolean {
+    return this.#core.isTransferCampaign
+  }
+
   /** Sets which learners the leader can promote, or null for all. The others may lack something that is not in the log. */
   setPromotable(members: ReadonlySet<MemberId> | null): void {
     this.#core.promotable = members
   }
 
-  /** Starts transferring the leadership to `target` or to the most up-to-date voter. Returns false if this is not possible. */
-  transferLeadership(target?: MemberId): boolean {
-    return startTransfer(this.#core, target)
+  /**
+   * Starts transferring the leadership to `target` or to the best voter, and gives up after `electionsMax` election timeouts. Returns
+   * false if this is not possible.
+   */
+  transferLeadership(target?: MemberId, electionsMax = 1): boolean {
+    return startTransfer(this.#core, target, electionsMax)
   }
 
   /** Immediately starts an election with a PreVote. A single voter has won when this returns (first start of a one-node cluster, tests). */

@@ -13,7 +13,7 @@ import type { MemberId } from './types.ts'
 const TARGET_LAG_ENTRIES_MAX = 1_024
 
 /** Starts a transfer and cancels one to a different member. Returns false if there is no suitable member. */
-export function startTransfer(core: Core, target: MemberId | undefined): boolean {
+export function startTransfer(core: Core, target: MemberId | undefined, electionsMax: number): boolean {
   const lead = core.leadership
   if (lead === null) return false
   if (target === undefined && lead.transfer !== null) return true
@@ -23,7 +23,7 @@ export function startTransfer(core: Core, target: MemberId | undefined): boolean
   // Repeating the request does not extend the transfer.
   if (lead.transfer?.target === peer.id) return true
   // From now on, the log does not grow, so that the target can reach its end.
-  lead.transfer = { target: peer.id, startedAtTick: core.nowTick }
+  lead.transfer = { target: peer.id, endsAtTick: core.nowTick + electionsMax * core.options.electionTicks }
   lead.appendDue = true
   maybeSendTimeoutNow(core, lead)
   return true
@@ -36,10 +36,10 @@ export function maybeSendTimeoutNow(core: Core, lead: Leadership): void {
   if (peer?.matchIndex === core.log.lastIndex) sendTimeoutNow(core, lead, peer.id)
 }
 
-/** Accepts proposals again if the target has not taken over within an election timeout (thesis §3.10). */
+/** Accepts proposals again if the target has not taken over in time (thesis §3.10). */
 export function expireTransfer(core: Core, lead: Leadership): void {
   if (lead.transfer === null) return
-  if (core.nowTick - lead.transfer.startedAtTick < core.options.electionTicks) return
+  if (core.nowTick < lead.transfer.endsAtTick) return
   lead.failedTargets.add(lead.transfer.target)
   lead.transfer = null
 }
@@ -47,12 +47,13 @@ export function expireTransfer(core: Core, lead: Leadership): void {
 /**
  * Chooses the target: the first by name among the voters that store entries and are close to the end of the log, or else the closest one.
  * Rolling restarts (for example of a StatefulSet) go from the last node to the first, so the leadership moves least often if it goes to the
- * node that restarts last. Members that have failed to take over are tried last, so that each voter gets its turn.
+ * node that restarts last. Avoided members come later. Those that have failed to take over are tried last, so that each gets its turn.
  */
 function bestTarget(core: Core, lead: Leadership): Progress | undefined {
   const isNear = (peer: Progress): boolean => core.log.lastIndex - peer.matchIndex <= TARGET_LAG_ENTRIES_MAX
   const isBetter = (peer: Progress, best: Progress): boolean => {
     if (lead.failedTargets.has(peer.id) !== lead.failedTargets.has(best.id)) return lead.failedTargets.has(best.id)
+    if (core.avoided.includes(peer.id) !== core.avoided.includes(best.id)) return core.avoided.includes(best.id)
     if (isNear(peer) && isNear(best)) return isBefore(peer.id, best.id)
     return peer.matchIndex > best.matchIndex
   }
