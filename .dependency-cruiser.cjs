@@ -94,7 +94,7 @@ module.exports = {
       name: 'replica-joins-the-rooms',
       severity: 'error',
       comment: 'replica/ connects the other directories of replication/. Pass them what they need as a parameter.',
-      from: { path: '^src/replication/(log|membership|proposals|reports|snapshots|transport)/' },
+      from: { path: '^src/replication/(log|membership|pace|proposals|reports|snapshots|transport)/' },
       to: { path: '^src/replication/replica/' },
     },
     {

@@ -48,6 +48,8 @@ export const MEMBER = object({
   copyingFiles: optional(boolean()),
   /** Present while it is much slower than the other members, with the cause. It still counts toward the quorum. */
   slow: optional(choice(...SLOW_CAUSES)),
+  /** Present if another voter should lead next, because this one lacks the cache, is slow or is distant. */
+  avoided: optional(boolean()),
 })
 export type ClusterMember = ValueOf<typeof MEMBER>
 

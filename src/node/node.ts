@@ -454,6 +454,14 @@ async function openReplica(
       random: systemRandom,
       logger: log.child({ part: 'replica' }),
       observer,
+      usage: {
+        idleMs: () => performance.nodeTiming.idleTime,
+        processorMs: () => {
+          const { system, user } = process.cpuUsage()
+          return (system + user) / 1_000
+        },
+        trafficBytes: () => transport.counters.sentBytes + transport.counters.receivedBytes,
+      },
       schedule: (callback) => void setImmediate(callback),
       onFatal,
       onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, systemClock.nowMs()),

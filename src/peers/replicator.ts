@@ -25,6 +25,8 @@ export interface Replicator {
   awaitArchiver?(through: number, durationMs: number): void
   /** Keeps the entries that the archiver needs while it stores a base with this index, and until it has caught up. Call the result at the end. */
   keepLogForArchiver?(index: number): ((isDelivered: boolean) => void) | undefined
+  /** Call this regularly while the node sends all its data, so that it is not taken for slow. */
+  noteCopying?(): void
   /** The node's own state may be missing data, so reads must wait for a barrier. */
   readonly isRepairing: boolean
   /** The cluster's clock in milliseconds since the epoch. Null if this node has not received it yet. */
@@ -71,6 +73,14 @@ export interface PeerChannel {
   setCopying(isCopying: () => boolean): void
   /** Until this monotonic time, Raft waits longer for silent members. */
   bePatientUntil?(untilMs: number): void
+  /** The member that answers much later than the others, because of its network or its processor. */
+  readonly slowAddress?: string | undefined
+  /** The member that is about to get the leadership, so it needs the cache even if it was slow. */
+  readonly nextLeaderAddress?: string | undefined
+  /** The primary of `term` says which other members have the whole cache. They are preferred as the next leader. */
+  setCacheHolders?(term: number, addresses: readonly string[]): void
+  /** Tries to hand over to one of these holders of the cache. Resolves with false if it has not tried, as after a transfer to this node. */
+  passLeadershipTo?(addresses: readonly string[]): Promise<boolean>
   /** Calls `callback` after everything that is ready to run now. */
   schedule(callback: () => void): void
 }

@@ -15,6 +15,7 @@ import {
   uint,
 } from '../base/binary-fields.ts'
 import type { ValueOf } from '../base/binary-fields.ts'
+import type { SlowCause } from '../contract/cluster-view.ts'
 import { SERVICE_REQUESTS, SERVICE_RESPONSES } from '../peers/service-messages.ts'
 import type { DiskRoom } from '../storage/disk-space.ts'
 import { membership, raftMessage, snapshotMeta } from './transport/codec-raft.ts'
@@ -46,6 +47,33 @@ const response = tagged({
 
 const results = struct({ requestId: uint, results: bytes, isWhole: boolean, phasesMs: list(double) })
 const failure = struct({ requestId: uint, error: struct({ code: string, message: string, outcomeUnknown: boolean }) })
+
+/** Most of the latest samples lie between these two. */
+const span = { lowMs: double, highMs: double }
+const pace = struct({
+  sync: nullable(struct(span)),
+  /** How long work waits for the event loop. */
+  wait: nullable(struct(span)),
+  /** The round trips to other members. */
+  links: list(struct({ to: string, usualMs: double, ...span })),
+  /** The processor time that the process uses, and its traffic with other nodes. */
+  cores: double,
+  bytesPerSecond: double,
+  /** A backup or a snapshot may have affected the samples. */
+  isCopying: boolean,
+})
+const slowCause = choice(['disk', 'network', 'processor'] as const satisfies readonly SlowCause[])
+const judgment = struct({
+  slow: nullable(struct({ member: string, cause: slowCause })),
+  /** How long no member has been found slow, and how long that must last. */
+  calmRounds: uint,
+  probationRounds: uint,
+  /**
+   * `from` and `ageRounds` belong to the latest one. `from` is null once the slowness has followed it. `calmRounds`: how long the leader
+   * has been normal.
+   */
+  handovers: nullable(struct({ count: uint, from: nullable(string), ageRounds: uint, calmRounds: uint })),
+})
 
 export const peerMessage = tagged({
   Raft: struct({ message: raftMessage }),
@@ -102,6 +130,11 @@ export const peerMessage = tagged({
   VersionReport: struct({ versions: list(struct({ memberId: string, version: uint, runNumber: uint })) }),
   /** The command version of the sender's release, and until when it keeps an older one. See membership/format-hold.ts. */
   FormatReport: struct({ supported: uint, untilMs: nullable(uint) }),
+  /** Only the leader's `judgment` counts. The echo repeats the times. See pace/paces.ts. */
+  PaceReport: struct({ startedMs: double, sentMs: double, isFit: boolean, pace, judgment }),
+  PaceEcho: struct({ startedMs: double, sentMs: double }),
+  /** Sent by the leader: the voters that should let others lead next. */
+  SuccessorReport: struct({ avoided: list(string) }),
 })
 
 export type PeerMessage = ValueOf<typeof peerMessage>

@@ -55,11 +55,14 @@ export interface ReplicaOptions extends CoreOptions {
   readonly retryMaxMs: number
   /** Number of entries between checkpoints of the state machine. Members compare its hash at each checkpoint. */
   readonly stateHashIntervalEntries: number
+  /** How often members report their pace. All durations in pace/judgment.ts are multiples of it. */
+  readonly paceRoundMs: number
 }
 
 /** Options that are not part of the configuration. */
 export const FIXED_OPTIONS = {
   leaderWaitMs: 5_000,
+  paceRoundMs: 500,
   pendingProposalsSizeBytesMax: 64 * 1024 * 1024,
 } as const satisfies Partial<ReplicaOptions>
 
@@ -75,6 +78,8 @@ export interface ReplicaDeps {
   readonly random: Random
   readonly logger: Log
   readonly observer: ReplicaObserver
+  /** Totals of the process: the idle time of its event loop, its processor time, and its traffic with peers. If absent, it is never busy. */
+  readonly usage?: Readonly<Record<'idleMs' | 'processorMs' | 'trafficBytes', () => number>>
   /**
    * Runs a callback after everything that is ready to run now (setImmediate). Everything that arrives before then is handled in the same
    * turn.

@@ -1,5 +1,6 @@
 // Arbitrary peer messages for property tests.
 import * as fc from 'fast-check'
+import { SLOW_CAUSES } from '../../src/contract/cluster-view.ts'
 import type { Message } from '../../src/raft/types.ts'
 import type { PeerMessage, PeerRequest, PeerResponse } from '../../src/replication/peer-messages.ts'
 import { unicodeText } from './text-arbitrary.ts'
@@ -356,4 +357,26 @@ export const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ type: type('Introduction') }),
   fc.record({ type: type('RemovedNotice') }),
   fc.record({ type: type('OutdatedNotice'), run: text }),
+  fc.record({
+    type: type('PaceReport'),
+    startedMs: double,
+    sentMs: double,
+    isFit: fc.boolean(),
+    pace: fc.record({
+      sync: fc.option(fc.record({ lowMs: double, highMs: double })),
+      wait: fc.option(fc.record({ lowMs: double, highMs: double })),
+      links: fc.array(fc.record({ to: text, usualMs: double, lowMs: double, highMs: double }), { maxLength: 4 }),
+      cores: double,
+      bytesPerSecond: double,
+      isCopying: fc.boolean(),
+    }),
+    judgment: fc.record({
+      slow: fc.option(fc.record({ member: text, cause: fc.constantFrom(...SLOW_CAUSES) })),
+      calmRounds: uint,
+      probationRounds: uint,
+      handovers: fc.option(fc.record({ count: uint, from: fc.option(text), ageRounds: uint, calmRounds: uint })),
+    }),
+  }),
+  fc.record({ type: type('PaceEcho'), startedMs: double, sentMs: double }),
+  fc.record({ type: type('SuccessorReport'), avoided: fc.array(text, { maxLength: 4 }) }),
 )

@@ -2351,6 +2351,7 @@ insi/client:
       - disk
       - network
       - processor
+    avoided?: boolean
     leader: boolean
   ClusterStatus:
     state:

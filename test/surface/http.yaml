@@ -2647,6 +2647,7 @@ routes:
             - disk
             - network
             - processor
+          avoided?: boolean
       data:
         node_id: string
         checking: boolean
@@ -2701,6 +2702,7 @@ routes:
             - disk
             - network
             - processor
+          avoided?: boolean
     errors:
       - NO_LEADER
   cluster.transfer:
@@ -3225,6 +3227,7 @@ routes:
                 - disk
                 - network
                 - processor
+              avoided?: boolean
           data:
             node_id: string
             checking: boolean

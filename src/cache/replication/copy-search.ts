@@ -46,8 +46,12 @@ export class CopySearch {
       return answer?.points[0] !== undefined && inSyncIds.includes(answer.runId)
     })
     if (holders.length > 0) this.status = {}
-    // The transfer gets its own time.
-    if (holders.length > 0 && !this.#hasFoundHolder) [this.#hasFoundHolder, this.#waitedMs] = [true, 0]
+    if (holders.length > 0 && !this.#hasFoundHolder) {
+      // The transfer gets its own time.
+      ;[this.#hasFoundHolder, this.#waitedMs] = [true, 0]
+      // The leadership moves faster than a copy.
+      if ((await channel.passLeadershipTo?.(holders)) === true) return true
+    }
     for (const address of holders) {
       const stallMs = address === holders.at(-1) ? STALL_MS : NEXT_HOLDER_MS
       if (await this.#counted(stallMs, this.#fetch(address, term, stallMs))) return true

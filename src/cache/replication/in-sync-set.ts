@@ -176,9 +176,15 @@ export class InSyncSet {
   /** Grants a lease if the copy is in the in-sync set, stays there, and keeps up. */
   grantLease(address: string, runId: number): boolean {
     const { point = null, runId: knownId } = this.#members.get(address) ?? {}
-    const isStaying = this.#certain.has(runId) && (!this.#isRecording || this.#proposed.has(runId))
-    if (this.#isEnded || point === null || knownId !== runId || !isStaying || point.index < this.#commonIndex)
+    if (
+      this.#isEnded ||
+      point === null ||
+      knownId !== runId ||
+      !this.#isStaying(runId) ||
+      point.index < this.#commonIndex
+    )
       return false
+    if (address === this.#deps.channel.slowAddress) return false
     const nowMs = this.#deps.clock.monotonicMs()
     if (this.#waiting.some(({ index, sinceMs }) => index > point.index && nowMs - sinceMs > LEASE_LAG_MS_MAX))
       return false
@@ -231,6 +237,7 @@ export class InSyncSet {
   get #areAllInSync(): boolean {
     if (this.#hasFailed || this.#recorded !== this.#certain || this.#certain.size !== this.#members.size + 1)
       return false
+    if (this.#deps.channel.slowAddress !== undefined) return false
     for (const { point, runId } of this.#members.values()) {
       if (point === null || runId === null || !this.#certain.has(runId)) return false
     }
@@ -280,6 +287,7 @@ export class InSyncSet {
     for (const member of this.#members.values()) this.#noteRemoval(member, next)
     this.#isRecording = true
     this.#proposed = next
+    this.#tellHolders()
     const isDone = await this.#deps.record([...next])
     const isKept = (runId: number): boolean => next.has(runId) || !this.#deps.leases.isGranted(runId)
     assert(this.#isEnded || [...this.#recorded].every(isKept), 'a copy with a lease is in the recorded in-sync set')
@@ -288,7 +296,20 @@ export class InSyncSet {
     this.#recorded = isDone ? next : new Set([...this.#recorded, ...next])
     this.#proposed = new Set()
     this.#isRecording = false
+    this.#tellHolders()
     if (isDone) this.#advance()
+  }
+
+  #isStaying(runId: number | null): boolean {
+    return runId !== null && this.#certain.has(runId) && (!this.#isRecording || this.#proposed.has(runId))
+  }
+
+  #tellHolders(): void {
+    if (this.#isEnded) return
+    const addresses = [...this.#members.values()].flatMap(({ address, runId }) =>
+      this.#isStaying(runId) ? address : [],
+    )
+    this.#deps.channel.setCacheHolders?.(this.#deps.term, addresses)
   }
 
   /** Also looks again when the lease ends. */
@@ -306,10 +327,11 @@ export class InSyncSet {
     void this.#updateRecord()
   }
 
-  /** A slow member must not delay writes again and again. */
+  /** A member that stalls now and then is not slow in the cluster's judgment, but it must not delay writes again and again. */
   #noteRemoval(member: Member, next: ReadonlySet<number>): void {
     const { runId, slowMs, slowUntilMs } = member
     if (runId === null || next.has(runId) || !this.#recorded.has(runId)) return
+    if (member.address === this.#deps.channel.slowAddress) return
     const nowMs = this.#deps.clock.monotonicMs()
     member.slowMs = nowMs - slowUntilMs > SLOW_MS_MAX ? SLOW_MS_MIN : Math.min(2 * slowMs, SLOW_MS_MAX)
     member.slowUntilMs = nowMs + member.slowMs
@@ -333,10 +355,12 @@ export class InSyncSet {
     const [first] = this.#waiting
     const isLate = first !== undefined && nowMs - first.sinceMs > delayMs
     const isStrict = delayMs === LAG_MS_MAX
-    const isPresent = ({ answeredMs, point, slowUntilMs }: Member): boolean => {
+    const { nextLeaderAddress, slowAddress } = this.#deps.channel
+    const isPresent = ({ address, answeredMs, point, slowUntilMs }: Member): boolean => {
       if (point === null || point.index < Math.max(this.#commonIndex, this.#firstIndex)) return false
       const isBehind = isLate && point.index < first.index
-      return isStrict ? !isBehind && slowBeforeMs >= slowUntilMs : !isBehind || nowMs - answeredMs <= delayMs
+      const counts = address === nextLeaderAddress || slowBeforeMs >= (address === slowAddress ? Infinity : slowUntilMs)
+      return isStrict ? !isBehind && counts : !isBehind || nowMs - answeredMs <= delayMs
     }
     const present = members.filter(isPresent).flatMap(({ runId }) => runId ?? [])
     // Others only have to go if something waits for them, because they may come back with their copy.
@@ -375,6 +399,7 @@ export class InSyncSet {
       wake()
     }
     void this.#updateRecord()
+    this.#tellHolders()
     this.#advance()
   }
 

@@ -13,6 +13,7 @@ import { changeOf, planStep } from './cluster-plan.ts'
 import type { IdentifiedStep } from './cluster-plan.ts'
 import type { DiskRoom } from '../../storage/disk-space.ts'
 import { clusterViewOf } from './cluster-view.ts'
+import type { MemberFacts } from './cluster-view.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
 import type { AddressBook } from './peers.ts'
 import { nodeIdOf } from './peers.ts'
@@ -66,6 +67,10 @@ interface ReplicaAdminDeps extends Pick<
   /** Whether a member is still copying missing blob files from others, as far as the leader knows. */
   readonly isCopying: (member: MemberId) => boolean
   readonly snapshotBytesOf: (member: MemberId) => number | undefined
+  readonly slow: MemberFacts['slow']
+  readonly isAvoided: MemberFacts['isAvoided']
+  /** Waits for a while until a member has the whole cache. */
+  readonly awaitCache: (member: MemberId) => Promise<void>
   /** Why the node no longer serves requests, or null. */
   readonly refusal: () => InsiError | null
 }
@@ -239,6 +244,7 @@ export class ReplicaAdmin {
 
   async #transfer(target: MemberId): Promise<void> {
     const { identity, options, raft, tell } = this.#deps
+    await this.#deps.awaitCache(target)
     const isStarted = tell((core) => core.transferLeadership(target))
     if (isStarted !== true) throw notReady(`${target} cannot become the leader now`)
     const hasMoved = await this.#waitUntil(

@@ -189,7 +189,7 @@ function ruleTransfer(view: ClusterView, target: string | null): Ruling {
     const fit = view.members
       .filter((member) => member.role === 'voter' && !member.isLeader && member.storing === true)
       .filter((member) => (member.lagEntries ?? Number.POSITIVE_INFINITY) <= TRANSFER_LAG_ENTRIES_MAX)
-      .toSorted(byNodeNumber)
+      .toSorted((a, b) => Number(a.avoided ?? false) - Number(b.avoided ?? false) || byNodeNumber(a, b))
     // A node with an almost full disk refuses to become the leader while other nodes have enough space.
     const best = fit.find(({ diskRoom }) => diskRoom === 'ample') ?? fit[0]
     if (best === undefined) return refused('MEMBER_NOT_READY', 'no other voter stores entries and is up to date')
@@ -204,7 +204,9 @@ function ruleTransfer(view: ClusterView, target: string | null): Ruling {
   const { memberId } = member
   if (member.isLeader) return { memberId, verdict: 'nothing', reason: `${target} is already the leader` }
   if (member.storing !== true) return { memberId, ...notReady(member) }
-  return { memberId, verdict: 'allowed', reason: `${target} starts an election immediately` }
+  const warnings =
+    member.slow === undefined ? [] : [`${target} hands over again soon if its ${member.slow} is still slow`]
+  return { memberId, verdict: 'allowed', reason: `${target} starts an election immediately`, warnings }
 }
 
 function refused(code: string, reason: string): Ruling {

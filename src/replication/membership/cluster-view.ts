@@ -1,12 +1,14 @@
 // The operators' view of the cluster: its members, how far behind they are, and how many more voters it can lose.
-import type { AWAY, ClusterMember, ClusterView, Quorum } from '../../contract/cluster-view.ts'
+import type { AWAY, ClusterMember, ClusterView, Quorum, SlowCause } from '../../contract/cluster-view.ts'
 import { majorityOf } from '../../raft/quorum.ts'
 import type { MemberId, PeerStatus, RaftStatus } from '../../raft/types.ts'
 import type { DiskRoom } from '../../storage/disk-space.ts'
 import { nodeIdOf } from './peers.ts'
 
 /** What the leader knows about the members besides their logs. */
-interface MemberFacts {
+export interface MemberFacts {
+  readonly slow: () => { readonly member: MemberId; readonly cause: SlowCause } | null
+  readonly isAvoided: (member: MemberId) => boolean
   readonly diskRoomOf: (member: MemberId) => DiskRoom | null
   readonly hasOtherSecret: (member: MemberId) => boolean
   readonly isCopying: (member: MemberId) => boolean
@@ -20,6 +22,7 @@ export function clusterViewOf(
   facts: Partial<MemberFacts> = {},
 ): ClusterView {
   const isLeader = status.role === 'leader'
+  const slow = facts.slow?.()
   const members = status.membership.members.map(({ id, role, raftAddress, demoted }): ClusterMember => {
     const peer = status.peers.get(id)
     const isSelf = id === status.id
@@ -48,6 +51,8 @@ export function clusterViewOf(
         : null,
       ...(snapshotBytes !== undefined && { snapshotBytes }),
       ...(role === 'learner' && facts.isCopying?.(id) === true && { copyingFiles: true }),
+      ...(slow?.member === id && { slow: slow.cause }),
+      ...(peer?.storing === true && facts.isAvoided?.(id) === true && { avoided: true }),
     }
   })
   return {

@@ -1,6 +1,7 @@
 // Collects the reasons why this node should not be the leader even though it is still responding. While there are any, the node keeps
 // trying to hand over the leadership, refuses to become the leader, and only starts an election if no one else is elected for a while.
 // Components report problems here instead of handing over the leadership themselves.
+// A node that is only slow hands over too, but it still leads if it is asked to or if no better one can.
 import type { Raft } from '../../raft/raft.ts'
 
 /**
@@ -21,6 +22,8 @@ const TICK_MS_MAX = 250
  */
 const HAND_OVER_PAUSE_MS_MIN = 500
 const HAND_OVER_PAUSE_MS_MAX = 10_000
+/** The messages of a slow leader can take longer than an election timeout, so its handover may last several. */
+const SLOW_HAND_OVER_ELECTIONS = 5
 
 export class Fitness {
   /** Why this node should not be the leader. Empty if it can be. */
@@ -32,6 +35,10 @@ export class Fitness {
   #handOverPauseMs = 0
   #handOverNotBeforeMs = 0
 
+  get isFit(): boolean {
+    return this.#reasons.size === 0
+  }
+
   set(reason: UnfitReason, holds: boolean): void {
     if (holds) this.#reasons.add(reason)
     else this.#reasons.delete(reason)
@@ -41,19 +48,21 @@ export class Fitness {
    * Checks the disk, tells the Raft core whether this node can be the leader, and hands over the leadership if necessary. `diskBusySinceMs`
    * is the monotonic start time of the oldest disk operation in progress, or null.
    */
-  tick(raft: Raft, diskBusySinceMs: number | null, nowMs: number): void {
+  tick(raft: Raft, diskBusySinceMs: number | null, nowMs: number, isSlow: boolean): void {
     this.#noteDisk(diskBusySinceMs, nowMs)
-    const isFit = this.#reasons.size === 0
+    const { isFit } = this
+    const electionsMax = isSlow ? SLOW_HAND_OVER_ELECTIONS : 1
     raft.setFit(isFit)
-    if (isFit || raft.role !== 'leader') {
+    if ((isFit && !isSlow) || raft.role !== 'leader') {
       this.#handOverPauseMs = 0
       this.#handOverNotBeforeMs = 0
-    } else if (nowMs >= this.#handOverNotBeforeMs && raft.transferLeadership()) {
+    } else if (raft.isTransferring) {
+      this.#handOverNotBeforeMs = nowMs + this.#handOverPauseMs
+    } else if (nowMs >= this.#handOverNotBeforeMs && raft.transferLeadership(undefined, electionsMax)) {
       this.#handOverPauseMs = Math.min(
         HAND_OVER_PAUSE_MS_MAX,
         Math.max(HAND_OVER_PAUSE_MS_MIN, 2 * this.#handOverPauseMs),
       )
-      this.#handOverNotBeforeMs = nowMs + this.#handOverPauseMs
     }
   }
 

@@ -33,6 +33,8 @@ export interface LoopHooks {
   onInstallSnapshot(meta: SnapshotMeta): void
   /** Called at the end of a turn. The commit index, the durable index, the role or the membership may have changed. */
   afterEffects(): void
+  /** A flush with new entries begins. The result is called when it has ended. */
+  onSync(sizeBytes: number): () => void
 }
 
 export interface LoopDeps extends Pick<ReplicaDeps, 'clock' | 'observer' | 'onFatal' | 'schedule'> {
@@ -205,6 +207,7 @@ export class ReplicaLoop {
     const startedMs = clock.monotonicMs()
     this.#flushingSinceMs = startedMs
     const [entryCount, sizeBytes] = [log.lastIndex - log.durableIndex, log.unflushedBytes]
+    const onSynced = entryCount > 0 ? this.#deps.hooks.onSync(sizeBytes) : undefined
     try {
       await log.flush(hardState)
     } catch (error) {
@@ -216,6 +219,7 @@ export class ReplicaLoop {
       return
     }
     this.#flushingSinceMs = null
+    onSynced?.()
     observer.onFlush({ durationMs: clock.monotonicMs() - startedMs, entryCount, sizeBytes })
     this.#flushMessages = null
     this.#flush = null

@@ -6,6 +6,7 @@ import { votersOf } from '../../raft/membership.ts'
 import { Raft } from '../../raft/raft.ts'
 import type { Entry, MemberId, Membership, Message, ReadState, SnapshotMeta, Term } from '../../raft/types.ts'
 import { AppliedMembership } from '../membership/applied-membership.ts'
+import { Paces } from '../pace/paces.ts'
 import type { PeerMessage } from '../peer-messages.ts'
 import { firstRequestId } from '../peer-requests.ts'
 import type { ApplyResult, PeerIdentity, ClusterMembers } from '../ports.ts'
@@ -40,6 +41,7 @@ export class ReplicaMember {
   readonly keeper: MembershipKeeper
   readonly rooms: DiskRooms
   readonly time: ClusterTime
+  readonly paces: Paces
   readonly pins = new LogPins(() => this.#deps.clock.monotonicMs())
   readonly #fitness = new Fitness()
   readonly #deps: MemberDeps
@@ -58,6 +60,8 @@ export class ReplicaMember {
   #membership: Membership | null = null
   #readTimer: Timer | null = null
   #installProgressMs = Number.NEGATIVE_INFINITY
+  /** The addresses whose copies of the cache are in sync, if this node has led the cache in that term. */
+  #cacheHolders: { readonly term: Term; readonly addresses: readonly string[] } | null = null
 
   constructor(deps: MemberDeps) {
     this.#deps = deps
@@ -83,6 +87,12 @@ export class ReplicaMember {
     this.#hashes = new StateHashes(reporting)
     this.rooms = new DiskRooms(reporting)
     this.time = new ClusterTime(reporting)
+    this.paces = new Paces({
+      ...reporting,
+      members: () => this.raft.membership.members.map(({ id }) => id),
+      isFit: () => this.#fitness.isFit,
+      hasCache: (member) => this.hasCache(member),
+    })
     this.#proposalRelay = new ProposalRelay({ ...parts, phases: this.#phases, rooms: this.rooms, time: this.time })
     this.#sender = this.#makeSender()
     this.#receiver = this.#makeReceiver()
@@ -108,7 +118,10 @@ export class ReplicaMember {
     this.raft.setPromotable(this.rooms.withAllBlobs)
     this.#fitness.set('disk_full', this.rooms.isAloneWithoutRoom(nowMs))
     if (!this.#receiver.isInstalling) this.#missing.tick(nowMs)
-    this.#fitness.tick(this.raft, this.#busySinceMs, nowMs)
+    if (this.transfers.progress.length > 0) this.paces.meter.noteCopying()
+    this.paces.tick(nowMs)
+    this.raft.setAvoided(this.paces.ranking.avoided)
+    this.#fitness.tick(this.raft, this.#busySinceMs, nowMs, this.paces.shouldHandOver)
     if (!this.pins.isIdle) {
       const { peers } = this.raft.status()
       this.pins.review(peers, this.#log.base.index, this.#cutter.isLogShort)
@@ -116,6 +129,19 @@ export class ReplicaMember {
     }
     if (this.#deps.diskRoom.room !== 'ample') this.#cutter.cutIfDue(this.#deps.state.appliedIndex)
     this.#loop.tell((raft) => raft.tick(!this.keeper.isQuiet(nowMs), patienceTicks))
+  }
+
+  setCacheHolders(term: Term, addresses: readonly string[]): void {
+    if (this.#cacheHolders?.term === term && this.#cacheHolders.addresses.join() === addresses.join()) return
+    this.#cacheHolders = { term, addresses }
+    this.paces.rank()
+    this.raft.setAvoided(this.paces.ranking.avoided)
+  }
+
+  /** Leader only: whether a member's copy of the cache is in sync. True if that is unknown. */
+  hasCache(member: MemberId): boolean {
+    const holders = this.#cacheHolders
+    return holders?.term !== this.raft.term || holders.addresses.includes(this.#deps.addresses.addressOf(member) ?? '')
   }
 
   requestTurn(): void {
@@ -154,6 +180,11 @@ export class ReplicaMember {
         break
       case 'ClockReport':
         this.time.onReport(from.memberId, message)
+        break
+      case 'PaceReport':
+      case 'PaceEcho':
+      case 'SuccessorReport':
+        this.paces.onMessage(from.memberId, message)
         break
       default:
         break
@@ -229,6 +260,7 @@ export class ReplicaMember {
       onReadStates: (states) => this.#onReadStates(states),
       onSnapshotsToSend: (members) => members.forEach((member) => this.#sender.start(member)),
       onInstallSnapshot: (meta) => this.#installSnapshot(meta),
+      onSync: (sizeBytes) => this.paces.meter.beginSync(sizeBytes),
       afterEffects: () => {
         this.#noteChanges()
         this.#phases.advance(this.raft.role === 'leader', this.#log.durableIndex, this.raft.commitIndex)

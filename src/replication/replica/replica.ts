@@ -165,6 +165,10 @@ export class Replica {
     return this.#member?.pins.begin(ARCHIVER, after)
   }
 
+  noteCopying(): void {
+    this.#member?.paces.meter.noteCopying()
+  }
+
   get isRepairing(): boolean {
     return this.#deps.identity.repair !== null
   }
@@ -185,6 +189,7 @@ export class Replica {
     const { identity, log, state } = this.#deps
     const raft = this.raftStatus()
     const { clusterId, memberId, nodeId } = identity
+    const slow = this.#member?.paces.slow
     return {
       nodeId,
       memberId,
@@ -209,6 +214,7 @@ export class Replica {
       formatsKeptUntilMs: this.#deps.formats?.untilMs,
       isOriginal: this.#deps.formats?.record.isOriginal,
       transfers: this.#member?.transfers,
+      slowNode: slow ? { nodeId: nodeIdOf(slow.member), cause: slow.cause } : undefined,
     }
   }
 
@@ -372,6 +378,9 @@ export class Replica {
       diskRoomOf: (member) => this.#member?.rooms.roomOf(member) ?? null,
       isCopying: (member) => this.#member?.rooms.isCopying(member) === true,
       snapshotBytesOf: (member) => this.#member?.snapshotBytesOf(member),
+      slow: () => this.#member?.paces.slow ?? null,
+      isAvoided: (member) => this.#member?.paces.ranking.avoided.includes(member) === true,
+      awaitCache: (member) => this.channel.awaitCacheOn(member),
       refusal: () => this.#refusal,
     })
   }

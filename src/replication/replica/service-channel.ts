@@ -1,5 +1,6 @@
 // Connects the services of different nodes. Also provides cluster information that services need for every request, without the cost of a
 // full status. peers/replicator.ts describes the interface.
+import { delay } from '../../base/clock.ts'
 import type { AppliedMembers, Voters } from '../../contract/replica-status.ts'
 import type {
   ServiceRequest,
@@ -17,8 +18,14 @@ import type { ReplicaMember } from './member.ts'
 
 /** An election must still end before requests stop waiting for a leader. */
 const PATIENT_TIMEOUT_MS = 1_500
+/** How long a transfer to a chosen member waits until that has the cache. Clients are served in the meantime. */
+const CACHE_WAIT_MS = 2_000
+const POLL_MS = 20
 
-export interface ServiceChannelDeps extends Pick<ReplicaDeps, 'formats' | 'identity' | 'options' | 'schedule'> {
+export interface ServiceChannelDeps extends Pick<
+  ReplicaDeps,
+  'clock' | 'formats' | 'identity' | 'options' | 'schedule'
+> {
   /** Null while the node is joining or does not serve requests. */
   readonly member: () => ReplicaMember | null
   readonly addresses: AddressBook
@@ -38,6 +45,7 @@ export class ServiceChannel {
   #knownIds: MemberIds | null = null
   /** Whether this node is still copying content from others. */
   isCopying: () => boolean = () => false
+  nextLeaderAddress: string | undefined
   #patientUntilMs = -Infinity
 
   constructor(deps: ServiceChannelDeps) {
@@ -53,6 +61,41 @@ export class ServiceChannel {
     const { options } = this.#deps
     if (nowMs >= this.#patientUntilMs) return 0
     return Math.round(Math.max(0, PATIENT_TIMEOUT_MS - options.electionTimeoutMs) / tickTiming(options).tickMs)
+  }
+
+  get slowAddress(): string | undefined {
+    const slow = this.#deps.member()?.paces.slow
+    return slow && slow.cause !== 'disk' ? this.#deps.addresses.addressOf(slow.member) : undefined
+  }
+
+  setCacheHolders(term: number, addresses: readonly string[]): void {
+    this.#deps.member()?.setCacheHolders(term, addresses)
+  }
+
+  /** Asks the cache to take a member back into its in-sync set, and waits for that for a while. */
+  async awaitCacheOn(id: MemberId): Promise<void> {
+    this.nextLeaderAddress = this.#deps.addresses.addressOf(id)
+    await this.#waitWhile(() => this.#deps.member()?.hasCache(id) === false, CACHE_WAIT_MS)
+    this.nextLeaderAddress = undefined
+  }
+
+  async passLeadershipTo(addresses: readonly string[]): Promise<boolean> {
+    const member = this.#deps.member()
+    if (member === null || member.raft.wasChosen) return false
+    const { raft } = member
+    member.setCacheHolders(raft.term, addresses)
+    const target = this.#ids().otherVoters.find(
+      (id) => member.hasCache(id) && !member.paces.ranking.avoided.includes(id),
+    )
+    if (target === undefined || member.tell(() => raft.transferLeadership(target)) !== true) return false
+    await this.#waitWhile(() => raft.isTransferring, this.#deps.options.electionTimeoutMs)
+    return true
+  }
+
+  async #waitWhile(isWaiting: () => boolean, timeoutMs: number): Promise<void> {
+    const { clock } = this.#deps
+    const endMs = clock.monotonicMs() + timeoutMs
+    while (isWaiting() && clock.monotonicMs() < endMs) await delay(clock, POLL_MS)
   }
 
   get leadsSinceMs(): number | null {

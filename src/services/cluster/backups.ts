@@ -239,6 +239,7 @@ export class Backup {
   }
 
   #counted(chunk: Uint8Array): Uint8Array {
+    this.#deps.replicator.noteCopying?.()
     this.#sizeBytes += chunk.length
     return chunk
   }

@@ -121,6 +121,7 @@ function createFixture(memberIds: readonly string[]): Fixture {
       onSnapshotsToSend: () => undefined,
       onInstallSnapshot: () => undefined,
       afterEffects: () => undefined,
+      onSync: () => () => undefined,
     },
     onFatal: (error) => failures.push(error),
   })

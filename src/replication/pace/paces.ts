@@ -1,0 +1,143 @@
+// Gives all members the same view of which one is slow, and which ones should not lead next.
+//
+//   member --its pace, once a round--> all members: answer at once, which gives the sender a round trip
+//   leader --its judgment------------> all members: keep it, so that the next leader continues with it
+import type { Log } from '../../base/log.ts'
+import type { MemberId } from '../../raft/types.ts'
+import type { PeerMessageOf } from '../peer-messages.ts'
+import type { ClusterMembers } from '../ports.ts'
+import { tickTiming } from '../replica-options.ts'
+import type { ReplicaDeps } from '../replica-options.ts'
+import { NO_JUDGMENT, judge, suspectsIn } from './judgment.ts'
+import type { Judgment, Pace } from './judgment.ts'
+import { PaceMeter } from './meter.ts'
+import { rankSuccessors } from './successors.ts'
+import type { Ranking } from './successors.ts'
+
+/** A report counts for this many rounds. */
+const REPORT_ROUNDS = 10
+/** A member that gets the leadership although it is slow keeps it this long, so that a scale-down can remove the others. */
+const CHOSEN_ROUNDS = 60
+const NO_RANKING: Ranking = { avoided: [], hasGoodSuccessor: false }
+
+type PaceMessage = PeerMessageOf<'PaceReport' | 'PaceEcho' | 'SuccessorReport'>
+
+export interface PacesDeps extends ClusterMembers<PaceMessage>, Pick<ReplicaDeps, 'clock' | 'options' | 'usage'> {
+  readonly logger: Log
+  readonly members: () => readonly MemberId[]
+  readonly isFit: () => boolean
+  readonly hasCache: (member: MemberId) => boolean
+}
+
+export class Paces {
+  readonly meter: PaceMeter
+  ranking = NO_RANKING
+  readonly #deps: PacesDeps
+  readonly #reports = new Map<MemberId, { readonly pace: Pace; readonly isFit: boolean; readonly round: number }>()
+  /** An answer to an earlier process of this node has another one. */
+  readonly #startedMs: number
+  #judgment = NO_JUDGMENT
+  #suspects: readonly MemberId[] = []
+  #round = 0
+  #judgedRound = 0
+  #staysUntilRound = 0
+  #nextRoundMs = 0
+
+  constructor(deps: PacesDeps) {
+    this.#deps = deps
+    this.#startedMs = deps.clock.nowMs()
+    this.meter = new PaceMeter(deps, tickTiming(deps.options).tickMs)
+  }
+
+  get slow(): Judgment['slow'] {
+    return this.#judgment.slow
+  }
+
+  /** Whether this node is slow, and another one would lead better. */
+  get shouldHandOver(): boolean {
+    const { self } = this.#deps
+    if (this.#round < this.#staysUntilRound) return false
+    return this.slow?.member === self && this.#suspects.includes(self) && this.ranking.hasGoodSuccessor
+  }
+
+  tick(nowMs: number): void {
+    this.meter.tick(nowMs)
+    if (nowMs < this.#nextRoundMs) return
+    const { broadcast, leader, options, self } = this.#deps
+    this.#nextRoundMs = nowMs + options.paceRoundMs
+    this.#round += 1
+    const members = this.#deps.members()
+    const own = { pace: this.meter.endRound(members), isFit: this.#deps.isFit() }
+    this.#reports.set(self, { ...own, round: this.#round })
+    for (const [member, { round }] of this.#reports)
+      if (this.#round - round > REPORT_ROUNDS || !members.includes(member)) this.#reports.delete(member)
+    this.#suspects = []
+    if (this.slow?.member !== self) this.#staysUntilRound = 0
+    else if (leader() !== self) this.#staysUntilRound = this.#round + CHOSEN_ROUNDS
+    if (leader() === self) this.#judge(members)
+    // There is no leader, or it belongs to an earlier release.
+    else if (this.#round - this.#judgedRound > REPORT_ROUNDS) {
+      this.#adopt({ ...this.#judgment, slow: null })
+      this.ranking = NO_RANKING
+    }
+    broadcast({ type: 'PaceReport', startedMs: this.#startedMs, sentMs: nowMs, ...own, judgment: this.#judgment })
+    this.rank()
+  }
+
+  /** Call this when the answers of `hasCache` have changed. */
+  rank(): void {
+    const { broadcast, hasCache, leader, self, voters } = this.#deps
+    if (leader() !== self) return
+    const links = this.#reports.get(self)?.pace.links
+    const others = voters().filter(({ id }) => id !== self)
+    this.ranking = rankSuccessors(
+      others.map(({ active, id }) => ({
+        id,
+        isFit: active && this.#reports.get(id)?.isFit !== false,
+        hasCache: hasCache(id),
+        isSlow: this.slow?.member === id || this.#suspects.includes(id),
+        distanceMs: links?.find(({ to }) => to === id)?.usualMs,
+      })),
+    )
+    broadcast({ type: 'SuccessorReport', avoided: this.ranking.avoided })
+  }
+
+  onMessage(from: MemberId, message: PaceMessage): void {
+    const isFromLeader = this.#deps.leader() === from
+    if (message.type === 'PaceReport') {
+      const { isFit, judgment, pace, sentMs, startedMs } = message
+      this.#deps.send(from, { type: 'PaceEcho', sentMs, startedMs })
+      this.#reports.set(from, { pace, isFit, round: this.#round })
+      if (isFromLeader) this.#adopt(judgment)
+    } else if (message.type === 'PaceEcho') {
+      if (message.startedMs === this.#startedMs) this.meter.noteRoundTrip(from, message.sentMs)
+    } else if (isFromLeader) this.ranking = { ...NO_RANKING, avoided: message.avoided }
+  }
+
+  #judge(members: readonly MemberId[]): void {
+    const evidence = {
+      leader: this.#deps.self,
+      voters: this.#deps.voters().map(({ id }) => id),
+      paces: new Map([...this.#reports].map(([member, { pace }]) => [member, pace])),
+    }
+    this.#suspects = [...suspectsIn(evidence).keys()]
+    const slow = members.includes(this.slow?.member ?? '') ? this.slow : null
+    this.#adopt(judge({ ...this.#judgment, slow }, evidence))
+  }
+
+  #adopt(judgment: Judgment): void {
+    const { logger } = this.#deps
+    const [before, { slow }] = [this.slow, judgment]
+    if (judgment.handovers?.from === null && typeof this.#judgment.handovers?.from === 'string')
+      logger.warn({}, 'the new leader is as slow as the previous one was, so the leadership stays where it is')
+    this.#judgment = judgment
+    this.#judgedRound = this.#round
+    if (slow?.member === before?.member) return
+    if (before !== null) logger.info({ member: before.member }, 'a node no longer counts as slow')
+    if (slow === null) return
+    const pace = this.#reports.get(slow.member)?.pace
+    const spans = { disk: [pace?.sync], processor: [pace?.wait], network: pace?.links ?? [] }[slow.cause]
+    const delayMs = Math.round(Math.max(0, ...spans.map((one) => one?.lowMs ?? 0)))
+    logger.warn({ ...slow, delayMs }, 'a node is much slower than the others')
+  }
+}

@@ -1,0 +1,115 @@
+// Tests which member is found slow, over hours of rounds.
+import { NO_JUDGMENT, judge, suspectsIn } from '../../../src/replication/pace/judgment.ts'
+import type { Evidence, Pace } from '../../../src/replication/pace/judgment.ts'
+import { PaceMeter } from '../../../src/replication/pace/meter.ts'
+import { SimRandom } from '../../sim/world/sim-random.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
+
+const [THREE, FIVE] = [
+  ['a', 'b', 'c'],
+  ['a', 'b', 'c', 'd', 'e'],
+]
+const HOUR = 7_200
+const span = (ms: number) => ({ lowMs: ms, highMs: ms })
+const SLOW_DISK = { sync: span(100) }
+
+/** `delayMs` is added to all round trips of a member. Null: it does not report. */
+type Changes = Readonly<Record<string, (Partial<Pace> & { readonly delayMs?: number }) | null>>
+
+function evidence(changes: Changes, voters = THREE, leader = 'a'): Evidence {
+  const reporting = voters.filter((id) => changes[id] !== null)
+  const delayOf = (id: string): number => changes[id]?.delayMs ?? 0
+  const paceOf = (id: string): Pace => ({
+    sync: span(2),
+    wait: span(0),
+    links: reporting.flatMap((to) => (to === id ? [] : { to, usualMs: 1, ...span(1 + delayOf(id) + delayOf(to)) })),
+    cores: 0.1,
+    bytesPerSecond: 0,
+    isCopying: false,
+    ...changes[id],
+  })
+  return { leader, voters, paces: new Map(reporting.map((id) => [id, paceOf(id)])) }
+}
+
+const link = (to: string, ms: number) => ({ to, usualMs: 1, ...span(ms) })
+
+test.each<[string, Changes, object]>([
+  ['a slow disk under load', { a: { ...SLOW_DISK, cores: 0.8 } }, { a: 'disk' }],
+  ['a slow network under load', { a: { delayMs: 200, cores: 0.8 } }, { a: 'network' }],
+  ['a starved process', { b: { ...SLOW_DISK, delayMs: 80, wait: span(40) } }, { b: 'processor' }],
+  ['a busy leader', { a: { delayMs: 150, wait: span(40), cores: 0.5 } }, {}],
+  ['a leader that fills its own link', { a: { delayMs: 200, bytesPerSecond: 50e6 } }, {}],
+  ['two slow disks', { a: SLOW_DISK, b: SLOW_DISK }, {}],
+  ['a disk that is slower, but fast enough', { a: { sync: span(20) } }, {}],
+  ['a member of an earlier release', { c: null }, {}],
+  ['only one member to compare with', { a: SLOW_DISK, c: null }, {}],
+  ['one slow link', { a: { links: [link('b', 200), link('c', 1)] }, b: { links: [link('a', 200), link('c', 1)] } }, {}],
+])('the suspects with %s', (_name, changes, suspects) => {
+  expect(Object.fromEntries(suspectsIn(evidence(changes)))).toEqual(suspects)
+})
+
+test('only one member is slow at a time, and the leader comes first', () => {
+  const first = judge(NO_JUDGMENT, evidence({ c: SLOW_DISK }, FIVE))
+  expect(judge(first, evidence({ b: SLOW_DISK, c: SLOW_DISK }, FIVE)).slow?.member).toBe('c')
+  expect(judge(first, evidence({ a: SLOW_DISK, c: SLOW_DISK }, FIVE)).slow?.member).toBe('a')
+})
+
+test('each relapse doubles the time until a member is taken back, up to eight minutes', () => {
+  let judgment = NO_JUDGMENT
+  const counts = Array.from({ length: 6 }, () => {
+    judgment = judge(judgment, evidence({ b: SLOW_DISK }))
+    let count = 0
+    for (; judgment.slow !== null; count++) judgment = judge(judgment, evidence({}))
+    return count
+  })
+  expect(counts).toEqual([60, 120, 240, 480, 960, 960])
+})
+
+test.each([
+  ['at once', 10, 2],
+  ['after two minutes', 240, 6],
+  ['after more than an hour', HOUR + 100, 2],
+])('if each leader gets slow %s, three hours have few handovers', (_name, healthyRounds, expectedCount) => {
+  let [judgment, leader, sinceRound, count] = [NO_JUDGMENT, 'a', 0, 0]
+  for (let round = 0; round < 3 * HOUR; round++) {
+    judgment = judge(
+      judgment,
+      evidence(round - sinceRound > healthyRounds ? { [leader]: SLOW_DISK } : {}, THREE, leader),
+    )
+    if (judgment.slow?.member === leader) [leader, sinceRound, count] = [leader === 'a' ? 'b' : 'a', round, count + 1]
+  }
+  expect(count).toBe(expectedCount)
+})
+
+test('no disk is blamed in 20,000 syncs that all vary around 100 ms', () => {
+  const random = new SimRandom(1)
+  let idleMs = 0
+  const usage = { idleMs: () => idleMs, processorMs: () => 0, trafficBytes: () => 0 }
+  const meters = THREE.map((id) => ({ id, meter: new PaceMeter({ clock: new VirtualClock(), usage }, 25) }))
+  const suspects = Array.from({ length: 20_000 }, () => {
+    const paces = meters.map(({ id, meter }) => {
+      const end = meter.beginSync(100)
+      idleMs -= 100 * Math.log((1 + random.int(10_000)) / 10_000)
+      end()
+      return [id, meter.endRound(THREE)] as const
+    })
+    return [...suspectsIn({ leader: 'a', voters: THREE, paces: new Map(paces) })]
+  })
+  expect(suspects.flat()).toEqual([])
+})
+
+test.each([
+  ['a long turn of the event loop', 2, 0],
+  ['many short turns', 12, 200],
+])('a sync beside %s counts only what the disk has certainly taken', (_name, tickCount, expectedMs) => {
+  const usage = { idleMs: () => 0, processorMs: () => 0, trafficBytes: () => 0 }
+  const meter = new PaceMeter({ clock: new VirtualClock(), usage }, 25)
+  let nowMs = 0
+  const paces = Array.from({ length: 12 }, () => {
+    const end = meter.beginSync(0)
+    for (let at = 0; at < tickCount; at++) meter.tick((nowMs += 300 / tickCount))
+    end()
+    return meter.endRound([])
+  })
+  expect(paces.at(-1)?.sync).toEqual(span(expectedMs))
+})
