@@ -1,9 +1,11 @@
 // Injects random faults into a simulated cluster, and repairs everything at the end.
+import { SLOW_CAUSES } from '../../src/contract/cluster-view.ts'
 import type { SimClock } from './world/sim-clock.ts'
 import type { SimNetwork } from './world/sim-network.ts'
 import type { SimNode } from './world/sim-node.ts'
 import { hasMetRun, replaceData } from './world/sim-repair.ts'
 import type { SimRandom } from './world/sim-random.ts'
+import { slowDown } from './world/sim-slowness.ts'
 import type { SimTrace } from './world/sim-trace.ts'
 
 const PAUSE_BETWEEN_MS_MAX = 1_400
@@ -27,6 +29,9 @@ const CHURN_STEP_MS_MAX = 400
 const CHURN_LATENCIES_MS = [5, 5, 20, 400, 900]
 const STALL_LATENCIES_MS = [5, 20, 900, 3_000, 8_000]
 const STALL_MS_MAX = 15_000
+const SLOWNESS_MS = 200
+/** Other faults start late, so that they often meet a node that has been found slow. */
+const JUDGED_MS_MAX = 4_000
 
 export class FaultSchedule {
   readonly #clock: SimClock
@@ -48,6 +53,9 @@ export class FaultSchedule {
   hasCacheFaults = false
   /** Whether some pauses and messages take longer than any lease or timeout. */
   hasLongStalls = false
+  /** Whether one node is slow for as long as there are faults. */
+  hasSlowNode = false
+  #endSlowness = (): void => {}
 
   constructor(
     world: { clock: SimClock; network: SimNetwork; trace: SimTrace },
@@ -63,7 +71,13 @@ export class FaultSchedule {
 
   start(): void {
     for (const node of this.#nodes) node.crashesInRareSituations = true
-    this.#clock.after(this.#random.int(PAUSE_BETWEEN_MS_MAX), () => this.#next())
+    if (this.hasSlowNode) {
+      const node = this.#random.pick([...this.#nodes, this.#leader ?? [], this.#leader ?? []].flat())
+      const world = { clock: this.#clock, network: this.#network, trace: this.#trace }
+      this.#endSlowness = slowDown(world, node, this.#random.pick(SLOW_CAUSES), SLOWNESS_MS)
+    }
+    const pauseMsMax = this.hasSlowNode ? JUDGED_MS_MAX : PAUSE_BETWEEN_MS_MAX
+    this.#clock.after(this.#random.int(pauseMsMax), () => this.#next())
   }
 
   /** Crashes nodes while the cluster forms, between the steps of bootstrapping and joining. */
@@ -79,6 +93,7 @@ export class FaultSchedule {
   heal(): void {
     this.#isActive = false
     this.#trace.line('all faults end')
+    this.#endSlowness()
     this.#network.heal()
     this.#network.setFaults({ dropRate: 0, duplicateRate: 0, reorderRate: 0, disconnectRate: 0, latencyMsMax: 5 })
     for (const node of this.#nodes) {

@@ -11,6 +11,7 @@ import { SimNetwork } from './world/sim-network.ts'
 import { SimNode } from './world/sim-node.ts'
 import { SimRandom } from './world/sim-random.ts'
 import { SimTrace } from './world/sim-trace.ts'
+import type { SimWorld } from './world/sim-world.ts'
 
 const WAIT_MS_MAX = 60_000
 const FAULTS = { dropRate: 0.05, disconnectRate: 0.002, latencyMsMax: 20 }
@@ -21,6 +22,7 @@ export class PlainCluster {
   readonly clock = new SimClock()
   readonly trace = new SimTrace(this.clock, null)
   readonly network: SimNetwork
+  readonly world: SimWorld
   readonly nodes: readonly SimNode[]
   /** Another machine with the same configuration. It is not started. */
   readonly createNode: (nodeId: string, raftAddress: string) => SimNode
@@ -48,6 +50,7 @@ export class PlainCluster {
       marker: () => this.marker,
       thresholds,
     }
+    this.world = world
     const peers = Array.from({ length: nodeCount }, (_, at) => ({ nodeId: `n${at}`, raftAddress: `n${at}:7000` }))
     this.createNode = (nodeId, raftAddress) => {
       const others = peers.filter((peer) => peer.nodeId !== nodeId)

@@ -39,6 +39,7 @@ export const RARE_SITUATIONS = [
   'gap in a trimmed stream',
   'gap in a replaced stream',
   'election won',
+  'node found slow',
   'log cut',
   'snapshot sent ok',
   'snapshot installed ok',

@@ -31,6 +31,7 @@ import { SimNetwork } from './world/sim-network.ts'
 import { SimNode } from './world/sim-node.ts'
 import type { PlantedBug } from './world/sim-world.ts'
 import { SimRandom } from './world/sim-random.ts'
+import { QUICK_JUDGMENT } from './world/sim-slowness.ts'
 import { SimStreams } from './world/sim-streams.ts'
 import { SimTrace, Violation } from './world/sim-trace.ts'
 
@@ -140,9 +141,11 @@ class Simulation {
     const nodeIds = Array.from({ length: nodeCount }, (_, position) => `n${position}`)
     const logEntriesMax = random.pick([40, 120, 1_000])
     const diskLatencyMsMax = random.pick([2, 10, 40])
+    const hasSlowNode = options.seed % 5 === 2
     this.#nodes = nodeIds.map((nodeId) => {
       const hardware = { diskLatencyMsMax, random: random.fork() }
-      return new SimNode(world, nodeId, replicaOptions(nodeId, nodeIds, logEntriesMax), hardware)
+      const own = { ...replicaOptions(nodeId, nodeIds, logEntriesMax), ...(hasSlowNode && QUICK_JUDGMENT) }
+      return new SimNode(world, nodeId, own, hardware)
     })
     this.#clients = new SimClients(world, this.#nodes, random.fork())
     this.#streams = new SimStreams(world, this.#nodes, this.#clients.workload, random.fork())
@@ -172,6 +175,7 @@ class Simulation {
     // The cluster is upgraded, because each node that restarts has the current release.
     if (random.chance(UPGRADE_RATE)) for (const node of this.#nodes) node.isOutdated = true
     this.#faults.hasCacheFaults = applications.some(([, start]) => start === cacheEntries)
+    this.#faults.hasSlowNode = hasSlowNode
     this.#faults.hasLongStalls = this.#faults.hasCacheFaults && options.seed % 10 === 4
     if (this.#faults.hasCacheFaults && hasSkew)
       for (const node of this.#nodes) node.clockRate = random.pick(CLOCK_RATES)
@@ -304,6 +308,7 @@ class Simulation {
   #checkLogs(): void {
     this.#throwIfViolated()
     this.#report(findLogMismatch(this.#nodes))
+    if (this.#nodes.some(({ replica }) => replica?.status().slowNode)) this.#trace.reach('node found slow')
     // No fault changes the records of a running node.
     if (this.#trace.reached.has('damage found')) this.#report('a read or a snapshot has found damaged records')
     this.#throwIfViolated()

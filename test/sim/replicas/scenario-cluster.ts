@@ -25,8 +25,8 @@ export const configure = (node: SimNode, options: Partial<ReplicaOptions>): void
 export class ScenarioCluster extends PlainCluster {
   #timeMs = 1
 
-  constructor(nodeCount: number, replica: Partial<ReplicaOptions> = {}) {
-    super(1, nodeCount, { faults: RELIABLE, hasSkew: false, replica })
+  constructor(nodeCount: number, replica: Partial<ReplicaOptions> = {}, seed = 1) {
+    super(seed, nodeCount, { faults: RELIABLE, hasSkew: false, replica })
   }
 
   node(at: number): SimNode {

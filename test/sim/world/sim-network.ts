@@ -85,6 +85,8 @@ export class SimNetwork {
     reordered: 0,
     disconnects: 0,
   }
+  /** How much longer each message from or to an address takes. */
+  readonly delaysMs = new Map<string, number>()
   readonly #clock: Clock
   readonly #random: Random
   readonly #endpoints = new Map<string, Endpoint>()
@@ -173,7 +175,12 @@ export class SimNetwork {
     // Messages stay in order, so one that is very late holds up the later ones.
     const lastMs = (from: string, to: string): number => this.#endpoints.get(from)?.links.get(to)?.lastArrivalMs ?? 0
     const isJammed = Math.max(lastMs(one, other), lastMs(other, one)) > this.#clock.monotonicMs() + JAM_MS_MIN
-    return !isBlocked && !isJammed && dropRate === 0 && disconnectRate === 0 && latencyMsMax <= TIMELY_MS_MAX
+    const isTimely = latencyMsMax + this.#delayMs(one, other) <= TIMELY_MS_MAX
+    return !isBlocked && !isJammed && dropRate === 0 && disconnectRate === 0 && isTimely
+  }
+
+  #delayMs(one: string, other: string): number {
+    return (this.delaysMs.get(one) ?? 0) + (this.delaysMs.get(other) ?? 0)
   }
 
   #send(from: Endpoint, address: string, message: PeerMessage): boolean {
@@ -234,7 +241,10 @@ export class SimNetwork {
 
   #deliverInOrder(from: Endpoint, link: Link, identity: PeerIdentity, bytes: Uint8Array): void {
     const nowMs = this.#clock.monotonicMs()
-    const arrivesAtMs = Math.max(link.lastArrivalMs, nowMs + this.#latencyMs())
+    const arrivesAtMs = Math.max(
+      link.lastArrivalMs,
+      nowMs + this.#latencyMs() + this.#delayMs(from.address, link.to.address),
+    )
     link.lastArrivalMs = arrivesAtMs
     link.queue.push({ bytes, from: identity, arrivesAtMs })
     this.#clock.after(arrivesAtMs - nowMs, () => {
