@@ -9,9 +9,13 @@ interface Status {
   readonly members: readonly { readonly node_id: string; readonly slow?: string | null }[]
 }
 
-export type ClusterWatch = Awaited<ReturnType<typeof watchCluster>>
+export interface ClusterWatch {
+  /** Times count from now on. Earlier events get negative ones. */
+  readonly begin: () => void
+  readonly leader: () => string | undefined
+}
 
-export async function watchCluster({ nodes = [] }: Target) {
+export async function watched<Result>({ nodes = [] }: Target, work: (watch: ClusterWatch) => Promise<Result>) {
   const leaders: { readonly name: string; readonly term: number; readonly atMs: number }[] = []
   const blames = new Map<string, { readonly firstMs: number; readonly lastMs: number }>()
   let [count, zeroMs, answeredMs] = [0, performance.now(), 0]
@@ -32,28 +36,23 @@ export async function watchCluster({ nodes = [] }: Target) {
     return true
   }
   if (!(await poll())) throw new Error('The cluster has no leader')
-  const timer = setInterval(() => void poll(), INTERVAL_MS).unref()
+  const timer = setInterval(() => void poll(), INTERVAL_MS)
   const timeOf = (atMs: number): string => `${((atMs - zeroMs) / 1_000).toFixed(1)} s`
+  const watch = { begin: () => void (zeroMs = performance.now()), leader: () => leaders.at(-1)?.name }
+  const result = await work(watch).finally(() => clearInterval(timer))
+  const hasLeader = (await poll()) || (await poll())
+  const moves = leaders
+    .slice(1)
+    .map(({ atMs, name, term }, at) => `${name} at ${timeOf(atMs)} (term +${term - (leaders[at]?.term ?? 0)})`)
+  if (!hasLeader) moves.push('none at the end')
+  const blamed = [...blames].map(
+    ([name, { firstMs, lastMs }]) =>
+      `${name} from ${timeOf(firstMs)}${lastMs < answeredMs ? ` to ${timeOf(lastMs)}` : ''}`,
+  )
   return {
-    /** Times count from now on. Earlier events get negative ones. */
-    begin: (): void => void (zeroMs = performance.now()),
-    leader: () => leaders.at(-1)?.name,
-    async stop() {
-      clearInterval(timer)
-      const hasLeader = (await poll()) || (await poll())
-      const moves = leaders
-        .slice(1)
-        .map(({ atMs, name, term }, at) => `${name} at ${timeOf(atMs)} (term +${term - (leaders[at]?.term ?? 0)})`)
-      if (!hasLeader) moves.push('none at the end')
-      const blamed = [...blames].map(
-        ([name, { firstMs, lastMs }]) =>
-          `${name} from ${timeOf(firstMs)}${lastMs < answeredMs ? ` to ${timeOf(lastMs)}` : ''}`,
-      )
-      return {
-        isCalm: moves.length + blamed.length === 0,
-        leader: moves.join(', ') || 'same',
-        blamed: blamed.join(', ') || 'none',
-      }
-    },
+    result,
+    isCalm: moves.length + blamed.length === 0,
+    leader: moves.join(', ') || 'same',
+    blamed: blamed.join(', ') || 'none',
   }
 }

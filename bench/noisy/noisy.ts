@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { ACTIVE_MS } from '../../src/services/fairness/work-shares.ts'
+import { watched } from '../cluster-watch.ts'
 import { checkOut, quantile } from '../compare.ts'
 import { simulate } from '../distance/simulation.ts'
 import type { Disks } from '../distance/simulation.ts'
@@ -66,6 +67,18 @@ export async function runNeighbor(
   return { failedCount, perSecond: (1_000 * (last.doneCount - first.doneCount)) / (last.atMs - first.atMs) }
 }
 
+/** Prints the cells of `measure`, the changes of the leader, and the nodes that were blamed for being slow. */
+async function printWatched(cluster: Target, measure: () => Promise<unknown[]>): Promise<void> {
+  const { blamed, leader, result } = await watched(cluster, measure)
+  print([...result, leader, blamed])
+}
+
+/** The same for a sentence. */
+async function sayWatched(cluster: Target, measure: () => Promise<string>): Promise<void> {
+  const { blamed, leader, result } = await watched(cluster, measure)
+  console.log(`\n${result}. Leader: ${leader}. Blamed: ${blamed}.`)
+}
+
 /** What `insic top` shows for the neighbor, if it ranks it first. */
 async function shareShownBy({ privateUrl, token }: Target): Promise<string> {
   const answer = await fetch(`${privateUrl}/db/api/v1/admin/overview`, { headers: { authorization: token } })
@@ -112,42 +125,50 @@ async function printRows(ours: Target, other: Target, { commit, only, seconds }:
   ]
   if (commit !== undefined)
     headings.push(`p50 over control at ${commit}`, 'faults there', 'throughput over that', 'the same alone')
+  headings.push('leader', 'blamed')
   print(headings)
   print(headings.map(() => '---'))
-  for (const name of Object.keys(NEIGHBORS).filter(isWanted)) {
-    const here = await besideQuiet(ours, other, name, seconds)
-    const cells = [
-      name,
-      here.latencies,
-      here.ratio,
-      here.faults,
-      here.perSecond.toFixed(1),
-      here.failedCount,
-      here.share,
-    ]
-    if (commit !== undefined && name !== 'none') {
-      const there = await besideQuiet(other, ours, name, seconds)
-      await setTimeout(ACTIVE_MS - WARM_UP_MS)
-      const ratios = [here.perSecond / there.perSecond, (await alone(ours, name)) / (await alone(other, name))]
-      cells.push(there.ratio, there.faults, ...ratios.map((one) => one.toFixed(2)))
-    }
-    print(cells)
-  }
-  for (const many of isWanted('two busy tenants') ? ['2,048 HTTP writers', '2,048 HTTP writers on a follower'] : []) {
-    const [less, more] = await Promise.all([alone(ours, '256 HTTP writers'), alone(ours, many)])
-    console.log(`\nTwo busy tenants: 256 writers get ${((100 * less) / (less + more)).toFixed(0)}% beside ${many}.`)
-  }
+  for (const name of Object.keys(NEIGHBORS).filter(isWanted))
+    await printWatched(ours, async () => {
+      const here = await besideQuiet(ours, other, name, seconds)
+      const cells = [
+        name,
+        here.latencies,
+        here.ratio,
+        here.faults,
+        here.perSecond.toFixed(1),
+        here.failedCount,
+        here.share,
+      ]
+      if (commit !== undefined && name !== 'none') {
+        const there = await besideQuiet(other, ours, name, seconds)
+        await setTimeout(ACTIVE_MS - WARM_UP_MS)
+        const ratios = [here.perSecond / there.perSecond, (await alone(ours, name)) / (await alone(other, name))]
+        cells.push(there.ratio, there.faults, ...ratios.map((one) => one.toFixed(2)))
+      }
+      return cells
+    })
+  for (const many of isWanted('two busy tenants') ? ['2,048 HTTP writers', '2,048 HTTP writers on a follower'] : [])
+    await sayWatched(ours, async () => {
+      const [less, more] = await Promise.all([alone(ours, '256 HTTP writers'), alone(ours, many)])
+      return `Two busy tenants: 256 writers get ${((100 * less) / (less + more)).toFixed(0)}% beside ${many}`
+    })
   for (const [version, cluster] of commit === undefined
     ? [['here', ours] as const]
     : [['here', ours] as const, [`at ${commit}`, other] as const]) {
     if (isWanted('twenty tenants'))
-      console.log(`\nTwenty tenants with pipelines, ${version}: ${await measureCrowd(cluster, seconds)}.`)
+      await sayWatched(
+        cluster,
+        async () => `Twenty tenants with pipelines, ${version}: ${await measureCrowd(cluster, seconds)}`,
+      )
     if (!isWanted('overload')) continue
     await setTimeout(ACTIVE_MS)
-    const capacity = await alone(cluster, '256 HTTP writers')
-    const quiet = await startQuiet(await asTenant(cluster, 0, 'quiet'))
-    const outcome = await measureOverload(doorOf(await asTenant(cluster)), capacity)
-    console.log(`\nOverload, ${version}: ${outcome}. The quiet tenant had ${(await quiet.stop()).errorCount} errors.`)
+    await sayWatched(cluster, async () => {
+      const capacity = await alone(cluster, '256 HTTP writers')
+      const quiet = await startQuiet(await asTenant(cluster, 0, 'quiet'))
+      const outcome = await measureOverload(doorOf(await asTenant(cluster)), capacity)
+      return `Overload, ${version}: ${outcome}. The quiet tenant had ${(await quiet.stop()).errorCount} errors`
+    })
   }
 }
 
@@ -166,29 +187,38 @@ async function printIdleRows(
     'beside a quiet tenant',
     'its p50 over control',
     'its faults',
+    'leader',
+    'blamed',
   ]
   console.log()
   print(headings)
   print(headings.map(() => '---'))
   for (const cluster of commit === undefined ? [ours] : [ours, other]) {
     await runNeighbor(cluster, '256 Redis writers', seconds)
-    for (const name of LOADS_ON_UNEVEN_DISKS.filter((one) => isIn(only, `${disks}: ${one}`))) {
-      const beside = async (start?: (target: Target) => Promise<() => unknown>): Promise<number> => {
-        await setTimeout(ACTIVE_MS - WARM_UP_MS)
-        const stop = await start?.(cluster)
-        return (await runNeighbor(cluster, name, seconds).finally(stop)).perSecond
-      }
-      const [before, ping, worker, after] = [
-        await beside(),
-        await beside(startPing),
-        await beside(startIdleWorker),
-        await beside(),
-      ]
-      const alone = (before + after) / 2
-      const quiet = await besideQuiet(cluster, cluster === ours ? other : ours, name, seconds)
-      const ratios = [ping, worker, quiet.perSecond].map((one) => (one / alone).toFixed(2))
-      print([cluster === ours ? name : `${name}, at ${commit}`, alone.toFixed(0), ...ratios, quiet.ratio, quiet.faults])
-    }
+    for (const name of LOADS_ON_UNEVEN_DISKS.filter((one) => isIn(only, `${disks}: ${one}`)))
+      await printWatched(cluster, async () => {
+        const beside = async (start?: (target: Target) => Promise<() => unknown>): Promise<number> => {
+          await setTimeout(ACTIVE_MS - WARM_UP_MS)
+          const stop = await start?.(cluster)
+          return (await runNeighbor(cluster, name, seconds).finally(stop)).perSecond
+        }
+        const [before, ping, worker, after] = [
+          await beside(),
+          await beside(startPing),
+          await beside(startIdleWorker),
+          await beside(),
+        ]
+        const alone = (before + after) / 2
+        const quiet = await besideQuiet(cluster, cluster === ours ? other : ours, name, seconds)
+        const ratios = [ping, worker, quiet.perSecond].map((one) => (one / alone).toFixed(2))
+        return [
+          cluster === ours ? name : `${name}, at ${commit}`,
+          alone.toFixed(0),
+          ...ratios,
+          quiet.ratio,
+          quiet.faults,
+        ]
+      })
   }
 }
 

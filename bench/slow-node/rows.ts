@@ -23,7 +23,10 @@ const harmless = (name: string, measure = latencies()): Row => ({ name: `harmles
 export const ROWS: readonly Row[] = [
   ...[100, 300, 800].map((fixedMs) => slow(`leader syncs ${fixedMs} ms`, latencies(delayed({ fixedMs })))),
   slow('leader round trips 200 ms', latencies(delayed({ roundTripMs: 200 }))),
-  slow('follower round trips 200 ms', latencies(delayed({ roundTripMs: 200 }), ['cache set'])),
+  // A cache write waits for up to two round trips. Only the longer ones exceed the cache's own limit.
+  ...[100, 200].map((roundTripMs) =>
+    slow(`follower round trips ${roundTripMs} ms`, latencies(delayed({ roundTripMs }), ['cache set'])),
+  ),
   slow('leader starved', latencies(starved)),
   slow('follower starved', latencies(starved)),
   { name: 'cache pause: the leader stops after a follower was slow', measure: cachePause, goal: 1 },
@@ -40,7 +43,10 @@ export const ROWS: readonly Row[] = [
     return latencies(backups)(scene)
   }),
   harmless('snapshot for a follower', latencies(snapshot)),
-  { ...harmless('always distant follower'), delays: { roundTripMs: 200 } },
+  ...[70, 200].map((roundTripMs) => ({
+    ...harmless(`always distant follower, ${roundTripMs} ms`),
+    delays: { roundTripMs },
+  })),
   { ...harmless('mixed releases, one old follower'), released: 'the node' },
   { ...harmless('mixed releases, one new follower'), released: 'the others' },
 ]

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { watchCluster } from '../cluster-watch.ts'
+import { watched } from '../cluster-watch.ts'
 import { checkOut } from '../compare.ts'
 import { simulate, type Simulation } from '../distance/simulation.ts'
 import { ROOT, asTenant, findEtcd, startEtcd, startInsi, type Target } from '../targets.ts'
@@ -83,11 +83,10 @@ async function printRow(row: Row, count: number, plan: typeof FULL, folder: stri
     await untilAllVote(root.target)
     if (root.at !== offset) throw new Error('The leader has changed while the cluster started')
     const insi = { ...root, target: await asTenant(root.target) }
-    const watch = await watchCluster(insi.target)
-    const measured = row.measure({ etcd, insi, plan, watch })
-    await Promise.allSettled([measured])
-    const { blamed, isCalm, leader } = await watch.stop()
-    const { details, errors, figure, unit, ...others } = await measured
+    const { blamed, isCalm, leader, result } = await watched(insi.target, (watch) =>
+      row.measure({ etcd, insi, plan, watch }),
+    )
+    const { details, errors, figure, unit, ...others } = result
     const isMet = row.goal === undefined ? isCalm : figure <= row.goal
     const goal = `${row.goal ?? 'no reaction'}: ${isMet ? 'met' : 'MISSED'}`
     print([
