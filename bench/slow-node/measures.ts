@@ -13,6 +13,7 @@ export const QUICK = { warmUpMs: 2_000, beforeMs: 4_000, measuredMs: 4_000, cach
 export const REACTION_MS = 15_000
 const [CACHE, PAUSE_MS_MAX] = [1, 90_000]
 const PER_SECOND_AND_OPERATION = 20
+const BUSY_PERCENT_MAX = 90
 const INSI = ['set', 'get', 'cache set', 'cache get', 'LPUSH']
 const ETCD = ['put', 'get']
 
@@ -30,6 +31,8 @@ interface Outcome {
   /** On the healthy nodes, and on the other one. */
   readonly errors: string
   readonly etcd?: string
+  /** The machine was so busy that the figure says little. */
+  readonly isDistorted?: boolean
 }
 
 export type Measure = (scene: Scene) => Promise<Outcome>
@@ -42,13 +45,13 @@ function errorsIn(samples: readonly Sample[], victimAt?: number): string {
   return `${failed.length - ownCount} / ${ownCount}`
 }
 
-/** How busy the machine's processors are during a time. Other programs can distort a ratio. */
-async function machineUse(delayMs: number, durationMs: number): Promise<string> {
+/** How busy the machine's processors are during a time, in percent. */
+async function machineUse(delayMs: number, durationMs: number): Promise<number> {
   const idleMs = (): number => cpus().reduce((sum, { times }, _, all) => sum + times.idle / all.length, 0)
   await setTimeout(delayMs)
   const firstMs = idleMs()
   await setTimeout(durationMs)
-  return `${(100 * (1 - (idleMs() - firstMs) / durationMs)).toFixed(0)}%`
+  return Math.round(100 * (1 - (idleMs() - firstMs) / durationMs))
 }
 
 /** The figure is the largest ratio among the `judged` operations. */
@@ -81,11 +84,18 @@ export const latencies =
       const details = [
         operations.map((one) => describe(one)).join(', '),
         victim === insi && `on node${victim.at}: ${describe('cache get', true)}`,
-        victim === insi && `machine ${(await uses).join('→')} busy`,
+        victim === insi && `machine ${(await uses).join('→')}% busy`,
         await remark,
       ]
       const unit = `× (${side.judged[ratios.indexOf(figure)]})`
-      return { figure, unit, details: details.filter(Boolean).join('; '), errors: errorsIn(samples, victim.at) }
+      const isDistorted = Math.max(...(await uses)) > BUSY_PERCENT_MAX
+      return {
+        figure,
+        unit,
+        isDistorted,
+        details: details.filter(Boolean).join('; '),
+        errors: errorsIn(samples, victim.at),
+      }
     }
     const [outcome, other] = await Promise.all([run(ours), theirs && run(theirs)])
     if (!other) return outcome

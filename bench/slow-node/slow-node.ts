@@ -88,7 +88,8 @@ async function printRow(row: Row, count: number, plan: typeof FULL, folder: stri
     )
     const { details, errors, figure, unit, ...others } = result
     const isMet = row.goal === undefined ? isCalm : figure <= row.goal
-    const goal = `${row.goal ?? 'no reaction'}: ${isMet ? 'met' : 'MISSED'}`
+    const doubt = row.goal !== undefined && others.isDistorted ? '? (machine too busy)' : ''
+    const goal = `${row.goal ?? 'no reaction'}: ${isMet ? 'met' : 'MISSED'}${doubt}`
     print([
       `${row.name} (node${insi.at})`,
       count,
