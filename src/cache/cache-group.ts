@@ -14,6 +14,9 @@ import { PREFIXES, dataKey } from '../storage/keyspace.ts'
 import { ForwardedWrites } from './forwarded-writes.ts'
 import type { TrackedWrite, WriteOutcome } from './forwarded-writes.ts'
 import type { Hold } from './mixed/hold.ts'
+import { CopyGuard } from './replication/copy-guard.ts'
+import { admissionOf } from './replication/copy-rules.ts'
+import type { Admission } from './replication/copy-rules.ts'
 import { CacheFollower } from './replication/follower.ts'
 import { ReadLease } from './replication/leases.ts'
 import { noPrimary } from './replication/primary.ts'
@@ -29,8 +32,6 @@ const POLL_MS = 50
 const LEADER_WAIT_MS = 5_000
 const USES_MS = 1_000
 const ASK_MS = 1_000
-/** A node is ready without a copy after this time. */
-const READY_MS_MAX = 30_000
 
 export interface CacheListener extends ChangeListener {
   /** Like onApplied(), but as soon as this copy has the changes. They can still be lost. */
@@ -49,6 +50,7 @@ export class CacheGroup {
   readonly #deps: CacheGroupDeps
   readonly #follower: CacheFollower
   readonly #succession: CacheSuccession
+  readonly guard: CopyGuard
   readonly #lease: ReadLease
   readonly #writes: ForwardedWrites
   /** All in-sync copies have at least this much. */
@@ -59,7 +61,6 @@ export class CacheGroup {
   /** What the listener has heard of. */
   readonly told = { appliedIndex: 0 }
   #listener: CacheListener | null = null
-  #startedAtMs = 0
   /** Cached because every read compares it, and comparing a newly built string is slow. */
   #scope: { term: number; epoch: number; runId: number; text: string } | undefined
   #isLeaseRefused = false
@@ -67,11 +68,12 @@ export class CacheGroup {
   constructor(deps: CacheGroupDeps) {
     this.#deps = deps
     const { clock, machine, replicator } = deps
-    const follower: CacheFollower = new CacheFollower(machine, deps, {
-      // A copy that is in the recorded set stays, because a new primary may need it.
-      isInTheWay: () =>
-        deps.stores.sizeBytes + deps.stores.replacementBytes > deps.sizeBytesMax &&
-        !follower.isOneOf(deps.storedCache.inSyncIds ?? []),
+    const follower = new CacheFollower(machine, deps, {
+      admit: () => this.#admit(),
+      onDeclined: () => {
+        const { problem } = this.guard
+        if (problem !== null) deps.log.warn({}, `${problem.text}. ${problem.cure}`)
+      },
       onCommon: (index) => this.#onCommon(index),
       onMoved: (isInMemory) => {
         deps.residence.isInMemory = isInMemory
@@ -83,6 +85,7 @@ export class CacheGroup {
     this.#follower = follower
     const succession = new CacheSuccession(deps, follower, (index) => this.#onCommon(index))
     this.#succession = succession
+    this.guard = new CopyGuard(deps, follower, succession)
     this.#lease = new ReadLease(deps.localClock, () => this.#requestLease())
     this.#writes = new ForwardedWrites(deps, {
       runTracked: (write) => this.#runTracked(write),
@@ -130,14 +133,6 @@ export class CacheGroup {
 
   get reader(): StateReader {
     return this.#deps.machine.reader
-  }
-
-  /** False while this node should get a copy soon. */
-  get isReady(): boolean {
-    if (!this.#succession.isStarted) return false
-    const { clock, replicator } = this.#deps
-    const isLate = clock.monotonicMs() - this.#startedAtMs >= READY_MS_MAX
-    return this.isLeading || this.#follower.joinedTerm === replicator.term || this.#succession.isHeldBack || isLate
   }
 
   /** Whether this node leads the cluster, but the cache accepts no writes yet. */
@@ -191,10 +186,10 @@ export class CacheGroup {
 
   start(): void {
     const { clock } = this.#deps
-    this.#startedAtMs = clock.monotonicMs()
     this.#timers = [
       clock.every(POLL_MS, () => this.#succession.poll(), { unref: true }),
       clock.every(POLL_MS, () => this.#lease.poll(), { unref: true }),
+      clock.every(ASK_MS, () => void this.guard.poll(), { unref: true }),
       clock.every(USES_MS, () => this.#reportUses(), { unref: true }),
     ]
     this.#succession.start()
@@ -207,12 +202,21 @@ export class CacheGroup {
       try {
         // The primary may have sent a newer copy.
         if (this.#follower.hasCopy || this.#follower.isReceiving) return await saved.remove()
-        const runId = await loadCopy(machine, saved, replicator.channel.startNumber)
-        if (runId !== null) this.#follower.restore(runId)
+        const runId = await loadCopy(machine, saved, replicator.channel.startNumber, () => this.#admit() === 'continue')
+        if (runId === 'declined') this.#follower.decline(null)
+        else if (runId !== null) this.#follower.restore(runId)
       } catch (error) {
         log.warn({ reason: messageOf(error) }, 'this node has lost its copy of the cache')
       }
     })
+  }
+
+  #admit(): Admission {
+    const { sizeBytesMax, storedCache, stores } = this.#deps
+    const old = this.#follower.hasCopy
+      ? { sizeBytes: stores.sizeBytes, isInSync: () => this.#follower.isOneOf(storedCache.inSyncIds ?? []) }
+      : null
+    return admissionOf({ sizeBytesMax, arrivedBytes: stores.replacementBytes, old })
   }
 
   /** Takes no part in the cache anymore. */

@@ -119,7 +119,7 @@ export const CLUSTER = {
       allLeave: optional(boolean()),
     }),
     meaning:
-      'Prepares this node for shutdown. Hands over leadership if necessary and responds once the cluster can keep its quorum without this node, or with `safe` set to false after the timeout. If several nodes ask at the same time, they are released one by one. A released node keeps serving, but fails `/readyz` for 30 s. `others_stay` means that the node is needed by a voter that is not stopping, and `all_leave` that every voter has asked to stop.',
+      'Prepares this node for shutdown. Hands over leadership if necessary and responds once the cluster can keep its quorum and its cache without this node, or with `safe` set to false after the timeout. If several nodes ask at the same time, they are released one by one. A released node keeps serving, but fails `/readyz` for 30 s. `others_stay` means that the node is needed by a voter that is not stopping, and `all_leave` that every voter has asked to stop.',
   }),
   backup: route('read', ROOT, {
     name: 'cluster.backup',

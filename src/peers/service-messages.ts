@@ -177,6 +177,8 @@ export const SERVICE_REQUESTS = {
   'upload-piece': struct({ entityId: uint, upload: string, offset: uint, size: uint, data: bytes }),
   /** Asks a voter how long its disk typically needs. See services/fairness/commit-time.ts. */
   'sync-time': struct({}),
+  /** Asks a member about its copy of the cache. See cache/replication/copy-guard.ts. */
+  'cache-status': struct({}),
 }
 
 /** The response to each type of request, in the same order. */
@@ -264,6 +266,16 @@ export const SERVICE_RESPONSES = {
     refusal: nullable(struct({ code: string, message: string, details: string })),
   }),
   'sync-time': struct({ syncMs: double }),
+  'cache-status': struct({
+    runId: uint,
+    sizeBytes: uint,
+    /** The member serves the cache, or follows the primary. */
+    hasCache: boolean,
+    /** Whether it wants to stop. */
+    plan: choice(['stays', 'waits', 'released']),
+    /** It cannot stop, because the others need its copy. */
+    isNeeded: boolean,
+  }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -16,6 +16,7 @@ import { KubeFailure } from './kube.ts'
 import { observe } from './observe.ts'
 import type { Observation } from './observe.ts'
 import type { MembershipPlan, PlanOptions } from './plan.ts'
+import { CacheWatch } from './cache-watch.ts'
 import { ProtectionWatch } from './protection.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { Replacement } from './replacement.ts'
@@ -49,6 +50,7 @@ export class Reconciler {
   readonly #election: Election
   readonly #tenants: Tenants
   readonly #facts: Facts
+  readonly #cache: CacheWatch
   readonly #protection: ProtectionWatch
   readonly #rollout: StalledRollout
   readonly #witness: Witness
@@ -70,6 +72,7 @@ export class Reconciler {
     this.#tenants = new Tenants(deps, (note) => this.#applier.tell(note))
     this.#facts = new Facts(deps, (note) => this.#applier.tell(note))
     const listener: Listener = { tell: (note) => this.#applier.tell(note), onChange: () => this.poke() }
+    this.#cache = new CacheWatch(deps, listener)
     this.#protection = new ProtectionWatch(deps, listener)
     this.#replacement = new Replacement(deps, listener)
     this.#rollout = new StalledRollout(deps)
@@ -186,11 +189,12 @@ export class Reconciler {
   }
 
   get #sideLoops() {
-    return [this.#tenants, this.#facts, this.#protection, this.#rollout, this.#witness, this.#replacement]
+    return [this.#tenants, this.#facts, this.#cache, this.#protection, this.#rollout, this.#witness, this.#replacement]
   }
 
   #reportsOn({ snapshot }: Observation): Reports {
     return {
+      cacheProblems: this.#cache.problems,
       protection: this.#protection.finding(snapshot),
       replacement: this.#replacement.text,
       isReplacing: this.#replacement.isActive,
@@ -228,7 +232,7 @@ export class Reconciler {
       })
       this.#tenants.follow(['frozen', 'blind', 'foreign'].includes(intended.state) ? null : observed)
       for (const part of [this.#facts, this.#witness, this.#replacement]) part.follow(observed)
-      for (const part of [this.#protection, this.#rollout]) part.follow(observed.snapshot)
+      for (const part of [this.#cache, this.#protection, this.#rollout]) part.follow(observed.snapshot)
       const planned = await this.#applier.apply(observed, intended, this.#reportsOn(observed))
       await this.#applier.reportChecked(observed)
       this.#failures = 0

@@ -45,6 +45,7 @@ export interface Reports {
   /** What backup.replaceCluster is doing. */
   readonly replacement?: string
   readonly isReplacing?: boolean
+  readonly cacheProblems?: readonly string[]
 }
 
 /** Additional input for the status. */
@@ -91,6 +92,7 @@ export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: St
       plan.reason,
       ...causesOf(snapshot),
       ...slownessOf(raft),
+      ...(context.cacheProblems ?? []),
       ...(shared === null || plan.state !== 'idle' ? [] : [shared]),
     ].join('. '),
     replacement: context.replacement ?? '',

@@ -19,7 +19,7 @@ import type { BackupServiceDeps } from './cluster/backups.ts'
 import type { BlobStorage } from './blobs/blob-storage.ts'
 import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './core/caller.ts'
-import { ClusterService } from './cluster/cluster.ts'
+import { ClusterService, handOverTo } from './cluster/cluster.ts'
 import type { ClusterAdmin } from './cluster/cluster.ts'
 import { StopPhases } from './cluster/stop-phases.ts'
 import { createAdminTenants } from './entities/admin-tenants.ts'
@@ -139,7 +139,17 @@ export function createServices(given: ServicesDeps) {
   })
   const cacheDeps = { clock, log: given.log.child({ part: 'cache' }), random: given.random, reader, replicator }
   const { proposalTimeoutMs } = config.limits
-  const cacheGroup = new CacheGroup({ ...cacheDeps, ...given.cacheState, localClock, evicts: evict, proposalTimeoutMs })
+  const leaving = new StopPhases(clock, config.limits.drainTimeoutMs)
+  const cacheGroup = new CacheGroup({
+    ...cacheDeps,
+    ...given.cacheState,
+    localClock,
+    evicts: evict,
+    proposalTimeoutMs,
+    leaving,
+    handOver: (address) => handOverTo(admin, address),
+  })
+  const cacheGuard = cacheGroup.guard
   const locks = new LockWaits({ clock, reader, replicator })
   const proposer = new Proposer({ cacheGroup, clock, locks, reader, replicator })
   const readGate = new ReadGate({ ...given, cacheGroup, clock, locks })
@@ -190,8 +200,7 @@ export function createServices(given: ServicesDeps) {
       kind === 'base' ? snapshots.openSnapshot() : openWholeSnapshot(snapshots, given.cacheState, barrier, waitFor),
   }
   const scrubber = new Scrubber({ ...loggingAs('scrubber'), clock: localClock, source: snapshots })
-  const leaving = new StopPhases(clock, config.limits.drainTimeoutMs)
-  const health = new HealthService({ clock, leaving, replicator, scrubber, cacheGroup, declared })
+  const health = new HealthService({ clock, leaving, replicator, scrubber, cacheGuard, declared })
   const reports = createReports({
     ...shared,
     health,
@@ -201,7 +210,7 @@ export function createServices(given: ServicesDeps) {
     nodeBytesMax: nodeMemory.bytesMax,
   })
   const blobs = new BlobService({ ...loggingAs('blobs'), channel, files: given.blobFiles, rootPrefix })
-  const cluster = new ClusterService({ clock, admin, blobs, leaving, reader, replicator, scrubber })
+  const cluster = new ClusterService({ clock, admin, blobs, cacheGuard, leaving, reader, replicator, scrubber })
   const usage = new UsageTotalsService(shared, { topCountMax: config.metrics.entitiesTop })
   const rooms = createConnectionRooms({ socketsMax: Number.POSITIVE_INFINITY, ...given, ...config.limits })
   const onLimit = (entityId: EntityId, cause: Cause): void => void reports.refusals.note({ entityId }, cause, 'stream')

@@ -9,14 +9,17 @@ import type { InstallingSnapshot } from '../../state/snapshots/installing-snapsh
 import type { CacheMachine } from '../cache-machine.ts'
 import type { CacheParts } from '../parts.ts'
 import { forgetKeys, isSame, sizeOfBatch, touches } from './batches.ts'
+import type { Admission } from './copy-rules.ts'
 
 const RUN_IDS = 2 ** 47
 const REACH_MS_MAX = 5_000
 const RECENT_BYTES_MAX = 4 * 1024 * 1024
 
 interface FollowerHooks {
-  /** Whether this copy has to make room for the one that is arriving. */
-  readonly isInTheWay: () => boolean
+  /** Decides about the copy that is arriving. */
+  readonly admit: () => Admission
+  /** Called for the first of the copies that are declined in a row. */
+  readonly onDeclined: () => void
   /** Called when all in-sync copies have everything up to the index, and this one can show it. */
   readonly onCommon: (index: number) => void
   readonly onMoved: (hasCopy: boolean) => void
@@ -30,7 +33,8 @@ export class CacheFollower {
   readonly #termOf: () => number
   readonly #onCommon: FollowerHooks['onCommon']
   readonly #onMoved: (hasCopy: boolean) => void
-  readonly #isInTheWay: () => boolean
+  readonly #admit: () => Admission
+  readonly #onDeclined: () => void
   readonly #random: Random
   /** Identifies this copy. */
   runId: number
@@ -55,6 +59,8 @@ export class CacheFollower {
   #waiting: { readonly point: CachePoint; readonly resolve: () => void }[] = []
   /** This copy continues that of the primary of this term. */
   joinedTerm = 0
+  /** The last copy was too large. This node takes no other one in `term`. Null once it has a copy. */
+  declined: { readonly atMs: number; readonly term: number | null } | null = null
   #isStopped = false
   readonly #schedule: PeerChannel['schedule']
 
@@ -62,9 +68,10 @@ export class CacheFollower {
   constructor(
     machine: CacheMachine,
     { clock, random }: CacheParts<'clock' | 'random'>,
-    { isInTheWay, onCommon, onMoved, schedule, termOf }: FollowerHooks,
+    { admit, onCommon, onDeclined, onMoved, schedule, termOf }: FollowerHooks,
   ) {
-    this.#isInTheWay = isInTheWay
+    this.#admit = admit
+    this.#onDeclined = onDeclined
     this.#onCommon = onCommon
     this.#schedule = schedule
     this.#onMoved = onMoved
@@ -105,7 +112,19 @@ export class CacheFollower {
   #setPoint(point: CachePoint | null): void {
     const isMoved = (this.#point === null) !== (point === null)
     this.#point = point
+    if (point !== null) this.declined = null
     if (isMoved) this.#onMoved(point !== null)
+  }
+
+  /** Notes that a copy was too large. `term` is null for that in this node's file. */
+  decline(term: number | null): void {
+    const isFirst = this.declined === null
+    this.declined = { atMs: this.#clock.monotonicMs(), term }
+    if (isFirst) this.#onDeclined()
+  }
+
+  tryAgain(): void {
+    this.declined &&= { ...this.declined, term: null }
   }
 
   /** Runs one change of this copy at a time. */
@@ -122,6 +141,8 @@ export class CacheFollower {
 
   /** What a new primary needs to know. The node then ignores earlier primaries. */
   onJoin({ term }: ServiceRequestOf<'cache-join'>) {
+    // A primary of any release neither waits for a silent member, nor sends it a copy.
+    if (this.declined?.term === term) return null
     // This can take seconds.
     if (this.#isInstalling) return { points: [], runId: this.runId, isLoading: true }
     return this.exclusively(async () => {
@@ -317,11 +338,13 @@ export class CacheFollower {
     }
     const copy = this.#copy
     if (copy === null || part !== copy.nextPart) return false
-    if (this.hasCopy && this.#isInTheWay()) {
-      // The primary then restarts the transfer and sees that the old copy is gone.
+    const admission = this.#admit()
+    if (admission !== 'continue') {
+      // The primary then asks again what this node has.
       await copy.incoming.abort()
       this.#copy = null
-      await this.#drop()
+      if (admission === 'dropOld') await this.#drop()
+      if (admission === 'decline') this.decline(term)
       return false
     }
     copy.nextPart += 1

@@ -72,8 +72,16 @@ export interface SavedCache {
 
 const NUMBER_BYTES = 6
 
-/** Loads and removes the file. Resolves with the ID of the copy, or with null if there is none from the previous start. */
-export async function loadCopy(machine: CacheMachine, saved: SavedCache, startNumber: number): Promise<number | null> {
+/**
+ * Loads and removes the file. Resolves with the ID of the copy, or with null if there is none from the previous start. `fits` is asked after
+ * each chunk.
+ */
+export async function loadCopy(
+  machine: CacheMachine,
+  saved: SavedCache,
+  startNumber: number,
+  fits: () => boolean,
+): Promise<number | 'declined' | null> {
   let incoming: InstallingSnapshot | null = null
   let runId = 0
   try {
@@ -86,9 +94,14 @@ export async function loadCopy(machine: CacheMachine, saved: SavedCache, startNu
         incoming = await machine.beginInstall()
         await incoming.write(chunk.subarray(2 * NUMBER_BYTES))
       }
+      if (!fits()) break
     }
     await saved.remove()
     if (incoming === null) return null
+    if (!fits()) {
+      await incoming.abort()
+      return 'declined'
+    }
     await incoming.verify()
     await incoming.commitConverted(undefined)
     return runId

@@ -44,6 +44,9 @@ export async function status(context: CommandContext): Promise<void> {
     ...problemLines(members),
     ...weaknessLines(found),
     ...slowLines(members),
+    ...(overview?.problems ?? []).flatMap(({ check, cure, nodeId, text }): Line[] =>
+      check === 'cache' ? [{ text: singleLine(`Problem: ${nodeId}: ${text}. ${cure}`), color: 'yellow' }] : [],
+    ),
     '',
   ]
   const { columns } = context.output

@@ -47,6 +47,7 @@ export interface LeaveAnswer {
 interface ClusterServiceDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   readonly admin: ClusterAdmin
   readonly leaving: StopPhases
+  readonly cacheGuard: { reasonToStay(): Promise<string | null> }
   readonly scrubber: Pick<Scrubber, 'status'>
   readonly blobs: { readonly hasAllFiles: boolean }
 }
@@ -148,7 +149,7 @@ export class ClusterService {
   }
 
   /**
-   * Prepares this node for shutdown. Waits up to `waitMs` until the cluster can keep its quorum without it, and hands over the leadership.
+   * Prepares this node for shutdown. Waits up to `waitMs` until the cluster can keep its quorum and its cache without it, and hands over the leadership.
    * Nodes that ask at the same time leave one by one. Never rejects because of the cluster's state, since the node will stop anyway.
    */
   async leaveGate(waitMs: number | null): Promise<OutputOf<typeof CLUSTER.leave>> {
@@ -177,6 +178,9 @@ export class ClusterService {
     if (this.#deps.replicator.status().clusterId === null)
       return { granted: true, possible: true, reason: 'the node has no cluster' }
     try {
+      // This comes first, because a permit would keep the other nodes from restarting.
+      const reason = await this.#deps.cacheGuard.reasonToStay()
+      if (reason !== null) return { granted: false, possible: true, othersStay: true, reason }
       const answer = await this.#deps.admin.leave(LEAVE_HOLD_MS)
       this.#deps.leaving.noteGate(answer.granted)
       return answer
@@ -196,6 +200,20 @@ export class ClusterService {
       if (!PASSING.has(error.code)) throw joinFailed(error.message)
       return error.message
     }
+  }
+}
+
+/** Makes the member with this Raft address the leader. Resolves with whether that has worked. */
+export async function handOverTo(admin: ClusterAdmin, address: string): Promise<boolean> {
+  try {
+    const target = (await admin.view()).members.find(
+      ({ raftAddress, role }) => raftAddress === address && role === 'voter',
+    )
+    if (target !== undefined) await admin.step({ type: 'transfer', target: target.nodeId }, false)
+    return target !== undefined
+  } catch (error) {
+    if (!(error instanceof InsiError)) throw error
+    return false
   }
 }
 

@@ -1,5 +1,6 @@
 // Readiness and liveness of this node, and what to do about its problems. Liveness never depends on other nodes.
 import type { Timer } from '../../base/clock.ts'
+import type { CopyGuard } from '../../cache/replication/copy-guard.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { Parts } from '../core/parts.ts'
@@ -25,8 +26,7 @@ const READINESS_GRACE_MS = 5_000
 interface HealthServiceDeps extends Parts<'clock' | 'replicator'> {
   readonly leaving: Pick<StopPhases, 'isStopping' | 'state'>
   readonly scrubber: Pick<Scrubber, 'status'>
-  /** `isReady` is false while the node is getting its copy of the cache. */
-  readonly cacheGroup: { readonly isReady: boolean }
+  readonly cacheGuard: Pick<CopyGuard, 'isReady' | 'problem'>
   readonly declared: { readonly refusedCount: number }
 }
 
@@ -41,12 +41,15 @@ interface HealthCheck {
     | 'transfer'
     | 'member'
     | 'leader'
+    | 'cache'
     | 'caught-up'
   readonly ok: boolean
   /** Why the check fails, or additional information if it passes. */
   readonly text: string
   /** Helps if the check fails, or if the text is about a problem. */
   readonly runbook?: Runbook | undefined
+  /** What to do about a problem that has no runbook. */
+  readonly cure?: string
 }
 
 export interface Readiness {
@@ -114,6 +117,7 @@ export class HealthService {
       ...transfer(status),
       member(status),
       this.#leader(status),
+      ...this.#cache(),
       this.#caughtUp(status),
     ]
     const ready = checks.every((check) => check.ok)
@@ -121,8 +125,8 @@ export class HealthService {
     this.#wasReady = checks.every(({ name, ok }) => ok || name === 'serving')
     this.isWorseThanOthers =
       this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader' && name !== 'serving')
-    for (const { name, runbook } of checks) {
-      if (runbook === undefined) this.#problemsSinceMs.delete(name)
+    for (const { cure, name, runbook } of checks) {
+      if ((runbook ?? cure) === undefined) this.#problemsSinceMs.delete(name)
       else if (!this.#problemsSinceMs.has(name)) this.#problemsSinceMs.set(name, this.#deps.clock.nowMs())
     }
     return { ready, checks }
@@ -130,10 +134,10 @@ export class HealthService {
 
   /** What is wrong with this node, including problems that do not make it unready. */
   problems(): NodeProblems['problems'] {
-    return this.readiness().checks.flatMap(({ name, runbook, text }) => {
-      if (runbook === undefined) return []
+    return this.readiness().checks.flatMap(({ name, runbook, text, cure = runbook && CURES[runbook] }) => {
+      if (cure === undefined) return []
       const since = new Date(this.#problemsSinceMs.get(name) ?? this.#deps.clock.nowMs()).toISOString()
-      return { check: name, text, since, runbook, cure: CURES[runbook] }
+      return { check: name, text, since, runbook: runbook ?? '', cure }
     })
   }
 
@@ -197,8 +201,15 @@ export class HealthService {
     if (this.#started) return { name, ok: true, text: '' }
     // While clients write, it may never have applied everything.
     if (lag > 0 && !(isReached && isInTime)) return { name, ok: false, text }
-    const ok = this.#deps.cacheGroup.isReady
-    return { name, ok, text: ok ? '' : 'the cache is still being copied to this node' }
+    const ok = this.#deps.cacheGuard.isReady
+    return { name, ok, text: ok ? '' : 'this node does not have the cache yet' }
+  }
+
+  /** A node that was ready stays so without a copy, because the leader answers its reads. */
+  #cache(): HealthCheck[] {
+    const { cacheGuard } = this.#deps
+    const { problem } = cacheGuard
+    return problem === null ? [] : [{ name: 'cache', ok: this.#started || cacheGuard.isReady, ...problem }]
   }
 
   /** An election only makes the node unready if it takes too long. */

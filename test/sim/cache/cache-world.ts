@@ -59,6 +59,7 @@ export class CacheNode {
   /** The newest commands that it supports. */
   commandVersion = COMMAND_VERSION
   process: Process | null = null
+  readonly leaving: { state: 'stays' | 'waits' | 'released' } = { state: 'stays' }
   /** What it stored when it was stopped in an orderly way. */
   saved: Buffer[] = []
 
@@ -76,6 +77,7 @@ export class CacheWorld {
   readonly values = StateMachine.open(new ReplaceableMemoryStore())
   /** For the cache of nodes that start from now on. */
   sizeBytesMax = Number.POSITIVE_INFINITY
+  allowsHandovers = true
   /** How much longer a message takes. */
   delayOf: (to: CacheNode, request: ServiceRequest) => number = () => 0
   /** How much longer a command takes that changes the replicated state. */
@@ -202,6 +204,12 @@ export class CacheWorld {
       machine,
       random: this.#random,
       evicts: true,
+      leaving: node.leaving,
+      handOver: async (address) => {
+        const target = this.nodes.find((one) => one.address === address)
+        if (target !== undefined && this.allowsHandovers) this.elect(target)
+        return node.leadsSinceMs === null
+      },
       proposalTimeoutMs: REPLICA_DEFAULTS.proposalTimeoutMs,
       gate,
       storedCache,

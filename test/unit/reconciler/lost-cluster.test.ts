@@ -2,10 +2,12 @@
 import { systemClock } from '../../../src/base/clock.ts'
 import { OVERVIEW } from '../../../src/contract/node-routes.ts'
 import type { Protection } from '../../../src/contract/node-routes.ts'
+import { CacheWatch } from '../../../src/reconciler/cache-watch.ts'
 import { Facts } from '../../../src/reconciler/facts.ts'
 import { KubeFailure } from '../../../src/reconciler/kube.ts'
 import { ProtectionWatch } from '../../../src/reconciler/protection.ts'
 import { Replacement } from '../../../src/reconciler/replacement.ts'
+import { statusData } from '../../../src/reconciler/status.ts'
 import type { Tenant } from '../../../src/reconciler/tenant-list.ts'
 import { Witness } from '../../../src/reconciler/witness.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
@@ -62,6 +64,20 @@ async function witnessReport() {
   await witness.sendReport()
   return node.witnessReports.pop()
 }
+
+test('the status says why the cache keeps a pod from becoming ready', async () => {
+  const problem = { check: 'cache', text: 'it does not fit', cure: 'Add memory.', runbook: '', since: null }
+  overview = { problems: [{ node_id: 'insi-2', ...problem }] }
+  const {
+    observed: { snapshot },
+    plan,
+  } = await instance.reconciler.pass()
+  const watch = new CacheWatch(instance.deps, { onChange: () => {} })
+  watch.follow({ ...snapshot, pods: snapshot.pods.map((pod) => ({ ...pod, isReady: pod.ordinal !== 2 })) })
+  await watch.pass()
+  const context = { cacheProblems: watch.problems, denied: [], previous: {}, now: NOON }
+  expect(statusData(snapshot, plan, context)['reason']).toContain('insi-2: it does not fit. Add memory')
+})
 
 test('only a Secret that this release has filled is evidence', async () => {
   loseCluster()

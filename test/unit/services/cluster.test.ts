@@ -68,6 +68,7 @@ async function clusterOf(clock: Clock = systemClock): Promise<{
     leaving,
     replicator,
     cluster: new ClusterService({
+      cacheGuard: { reasonToStay: async () => null },
       clock,
       leaving,
       admin,

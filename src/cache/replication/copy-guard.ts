@@ -1,0 +1,146 @@
+// Collects the facts for copy-rules.ts from this node and the others, and explains why this node is not ready or cannot stop.
+import { InsiError } from '../../base/errors.ts'
+import { isCopyNeeded, isReadyWith, keepsCache, roomFor, triesAgain } from './copy-rules.ts'
+import type { CopyStatus } from './copy-rules.ts'
+import type { CacheFollower } from './follower.ts'
+import type { CacheGroupDeps, CacheSuccession } from './succession.ts'
+
+const ASK_MS = 1_000
+/** With fewer voters, no leader is elected until the node is back with its file. */
+const TOLERANT_VOTERS_MIN = 3
+const MIB = 1024 * 1024
+
+export interface CopyProblem {
+  readonly text: string
+  readonly cure: string
+}
+
+const NEEDED: CopyProblem = {
+  text: 'the node waits to stop, because no node that stays has an up-to-date copy of the cache',
+  cure: 'Wait until another node has a copy. Stopping this node now can empty the cache.',
+}
+const COPYING: CopyProblem = {
+  text: 'the cache is still being copied to this node',
+  cure: "If this does not end, check the node's network and processor time.",
+}
+
+export class CopyGuard {
+  readonly #deps: CacheGroupDeps
+  readonly #follower: CacheFollower
+  readonly #succession: CacheSuccession
+  /** The leader's last answer while this node did not have the cache. */
+  #heard: { readonly term: number; readonly atMs: number; readonly status: CopyStatus } | null = null
+  #unservedSinceMs: number | null = null
+  #wasNeeded = false
+
+  constructor(deps: CacheGroupDeps, follower: CacheFollower, succession: CacheSuccession) {
+    this.#deps = deps
+    this.#follower = follower
+    this.#succession = succession
+    deps.replicator.channel.respond('cache-status', () => ({
+      type: 'cache-status',
+      runId: follower.runId,
+      sizeBytes: deps.stores.sizeBytes,
+      hasCache: this.#hasCache,
+      plan: deps.leaving.state,
+      isNeeded: this.#isNeeded,
+    }))
+  }
+
+  get #hasCache(): boolean {
+    const { isHeldBack, primary } = this.#succession
+    const { hasCopy, joinedTerm } = this.#follower
+    return primary !== null || isHeldBack || (hasCopy && joinedTerm === this.#deps.replicator.term)
+  }
+
+  get #isNeeded(): boolean {
+    return this.#wasNeeded && this.#deps.leaving.state === 'waits'
+  }
+
+  get #leader(): CopyStatus | null {
+    return this.#heard?.term === this.#deps.replicator.term ? this.#heard.status : null
+  }
+
+  /** Empty while the replicated state is damaged or closed, because the node still has to answer probes and stop. */
+  get #inSyncIds(): readonly number[] | null {
+    try {
+      return this.#deps.storedCache.inSyncIds
+    } catch (error) {
+      if (!(error instanceof InsiError)) throw error
+      return []
+    }
+  }
+
+  get #isUnserved(): boolean {
+    return this.#inSyncIds === null || this.#succession.isWaiting || this.#leader?.hasCache === false
+  }
+
+  /** Only matters until the node has been ready once. */
+  get isReady(): boolean {
+    if (!this.#succession.isStarted) return false
+    const { declined, hasCopy, isReceiving } = this.#follower
+    const sinceMs = this.#unservedSinceMs
+    return isReadyWith({
+      hasCache: this.#hasCache,
+      hasSeenCopy: this.#inSyncIds !== null && !hasCopy && (isReceiving || declined !== null),
+      unservedMs: sinceMs !== null && this.#isUnserved ? this.#deps.clock.monotonicMs() - sinceMs : 0,
+      areHoldersLeaving: this.#leader?.isNeeded === true,
+    })
+  }
+
+  get problem(): CopyProblem | null {
+    if (this.#hasCache) return this.#isNeeded ? NEEDED : null
+    if (this.#follower.declined === null) return this.#follower.isReceiving ? COPYING : null
+    const roomBytes = roomFor(this.#deps.sizeBytesMax)
+    const sizeBytes = this.#leader?.sizeBytes ?? 0
+    const size = sizeBytes > roomBytes ? ` of ${Math.ceil(sizeBytes / MIB)} MiB` : ''
+    return {
+      text: `the cache${size} does not fit into this node's memory, which has room for ${Math.floor(roomBytes / MIB)} MiB`,
+      cure: 'Give the node more memory, or delete cache entries.',
+    }
+  }
+
+  /** Call this about once a second. */
+  async poll(): Promise<void> {
+    const { clock, replicator, sizeBytesMax } = this.#deps
+    const { channel, term } = replicator
+    if (this.#hasCache || !this.#isUnserved) this.#unservedSinceMs = null
+    else this.#unservedSinceMs ??= clock.monotonicMs()
+    if (this.#hasCache || channel.leaderAddress === null) return
+    const status = await this.#ask(channel.leaderAddress)
+    const nowMs = clock.monotonicMs()
+    if (status !== null) this.#heard = { term, atMs: nowMs, status }
+    const { declined } = this.#follower
+    if (declined === null) return
+    const silentMs = nowMs - Math.max(declined.atMs, this.#heard?.atMs ?? 0)
+    if (triesAgain(status, sizeBytesMax, silentMs)) this.#follower.tryAgain()
+  }
+
+  /** Why this node should not stop yet, or null. Call this after it has begun to wait. */
+  async reasonToStay(): Promise<string | null> {
+    const isNeeded = await this.#askIfNeeded()
+    if (isNeeded && !this.#wasNeeded) this.#deps.log.warn({}, NEEDED.text)
+    this.#wasNeeded = isNeeded
+    return isNeeded ? NEEDED.text : null
+  }
+
+  async #askIfNeeded(): Promise<boolean> {
+    const { leaving, replicator, stores } = this.#deps
+    const { channel } = replicator
+    if (leaving.state !== 'waits' || stores.sizeBytes === 0 || channel.voters.count < TOLERANT_VOTERS_MIN) return false
+    const inSyncIds = this.#inSyncIds ?? []
+    if (!this.#follower.isOneOf(inSyncIds)) return false
+    const otherIds = inSyncIds.filter((runId) => runId !== this.#follower.runId)
+    const kept = Promise.withResolvers<false>()
+    const answers = channel.otherAddresses().map(async (address) => {
+      const status = await this.#ask(address)
+      if (keepsCache(status, otherIds)) kept.resolve(false)
+      return status
+    })
+    return Promise.race([kept.promise, Promise.all(answers).then((others) => isCopyNeeded(otherIds, others))])
+  }
+
+  #ask(address: string): Promise<CopyStatus | null> {
+    return this.#deps.replicator.channel.ask(address, { type: 'cache-status' }, ASK_MS)
+  }
+}

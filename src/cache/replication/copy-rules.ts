@@ -1,0 +1,72 @@
+// The rules that keep the cache through a rollout: which copy a node loads, when it is ready, and when it may stop. Has no side effects.
+import type { ServiceResponseTo } from '../../peers/service-messages.ts'
+
+export type CopyStatus = Omit<ServiceResponseTo<'cache-status'>, 'type'>
+
+/** How long a node that starts waits for a cache that no node serves. */
+const UNSERVED_MS_MAX = 30_000
+/** A primary of 0.6.0 or earlier does not tell its size, so only another attempt shows whether the cache fits. */
+const BLIND_RETRY_MS = 30_000
+
+/** The memory for all copies on a node. The heap has room for a second copy next to a full cache. */
+export const roomFor = (sizeBytesMax: number): number => 2 * sizeBytesMax
+
+interface Arrival {
+  /** The size of a full cache while this node leads. */
+  readonly sizeBytesMax: number
+  readonly arrivedBytes: number
+  /** The copy that the node already has. */
+  readonly old: { readonly sizeBytes: number; readonly isInSync: () => boolean } | null
+}
+
+export type Admission = 'continue' | 'dropOld' | 'startOver' | 'decline'
+
+/** What to do with a copy of which a part has arrived. */
+export function admissionOf({ arrivedBytes, old, sizeBytesMax }: Arrival): Admission {
+  if (old === null) return arrivedBytes > roomFor(sizeBytesMax) ? 'decline' : 'continue'
+  const totalBytes = old.sizeBytes + arrivedBytes
+  if (totalBytes <= sizeBytesMax) return 'continue'
+  // A new primary may need the old copy, until this one has removed it from the in-sync set.
+  if (!old.isInSync()) return 'dropOld'
+  return totalBytes > roomFor(sizeBytesMax) ? 'startOver' : 'continue'
+}
+
+/** Whether a node that has declined a copy asks for another. `leader` is null if it has been silent for `silentMs` since then. */
+export function triesAgain(leader: CopyStatus | null, sizeBytesMax: number, silentMs: number): boolean {
+  return leader === null ? silentMs >= BLIND_RETRY_MS : leader.sizeBytes <= roomFor(sizeBytesMax)
+}
+
+interface Start {
+  /** The node serves the cache, or follows the primary. */
+  readonly hasCache: boolean
+  /** It is receiving a copy, or has declined one. */
+  readonly hasSeenCopy: boolean
+  /** How long it has known that there is no primary. A silent leader proves nothing. */
+  readonly unservedMs: number
+  /** The nodes with a copy wait to stop, so load balancers need another node. */
+  readonly areHoldersLeaving: boolean
+}
+
+/** A rollout continues when the node is ready. So it is only ready without the cache if durable data may have no other ready node. */
+export function isReadyWith({ areHoldersLeaving, hasCache, hasSeenCopy, unservedMs }: Start): boolean {
+  return hasCache || areHoldersLeaving || (!hasSeenCopy && unservedMs >= UNSERVED_MS_MAX)
+}
+
+/** Whether a member that stays has every acknowledged write. */
+export const keepsCache = (member: CopyStatus | null, inSyncIds: readonly number[]): boolean =>
+  member?.plan === 'stays' && inSyncIds.includes(member.runId)
+
+/**
+ * Whether the nodes that stay need the copy of one that wants to stop. `otherIds` is the rest of the in-sync set, and `others` has null for
+ * each silent member. Nodes change their plan before they ask, so of two that ask at the same time, at least one sees the other's.
+ */
+export function isCopyNeeded(otherIds: readonly number[], others: readonly (CopyStatus | null)[]): boolean {
+  const staying = others.filter((one) => one?.plan === 'stays')
+  // If all nodes stop, their files keep the cache.
+  if (staying.length === 0 || staying.some((one) => keepsCache(one, otherIds))) return false
+  const holders = otherIds.map((runId) => others.find((one) => one?.runId === runId))
+  // Releases up to 0.6.0 do not answer.
+  if (others.includes(null) && holders.includes(undefined)) return false
+  // A slow follower only returns to the in-sync set when another copy has left it.
+  return !(staying.some((one) => one?.hasCache) && holders.some((one) => one?.plan === 'waits'))
+}
