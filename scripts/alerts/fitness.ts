@@ -7,6 +7,8 @@ import type { AlertRule } from './rule.ts'
 const ALWAYS_0 = lasting(0, 40)
 
 const SLOW = ours('insi_peer_slow')
+/** Has the most frequent cause, because each change of a label would restart the alert. */
+const SLOW_NODE = `topk by (peer) (1, sum by (peer, cause) (count_over_time(${SLOW}[10m]))) and on (peer) ${SLOW}`
 const WAS_SLOW = `max by (peer) (max_over_time(${SLOW}[5m]))`
 const RTT = ours('insi_peer_rtt_seconds')
 /** A link that has always been long is not slow. */
@@ -163,7 +165,7 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
     severity: 'warning',
     // It must fire before the warnings that it replaces.
     for: '3m',
-    expression: `max by (peer, cause) (${SLOW}) or (${SLOW_LINKS})`,
+    expression: `(${SLOW_NODE}) or (${SLOW_LINKS})`,
     summary:
       `{{ if $labels.cause }}${slowText('{{ $labels.peer }}', '{{ $labels.cause }}')}.{{ else }}` +
       'The round trip from {{ $labels.pod }} to {{ $labels.peer }} takes {{ $value | humanizeDuration }}.{{ end }}',
@@ -171,8 +173,12 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
     companions: ['InsiReplicationSlow', 'InsiEventLoopSlow', 'InsiLatencyHigh', 'InsiLeaderChanges'],
     cases: [
       {
-        when: 'the cluster finds one node slow',
-        series: [...slowNetwork('_ 1x30'), ...roundTrips('0.001 0.25x30')],
+        when: 'the cluster finds one node slow, and briefly names another cause',
+        series: [
+          ...slowNetwork('_ 1x17 stale 1x10'),
+          ...onNodes('insi_peer_slow', [`${lasting('_', 19)} 1 stale`], 'peer="RELEASE-2",cause="disk"'),
+          ...roundTrips('0.001 0.25x30'),
+        ],
         pendingAtMinute: 3,
         atMinute: 20,
         fires: [

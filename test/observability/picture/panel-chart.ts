@@ -100,7 +100,9 @@ async function tableChart(panel: Panel, question: Question): Promise<EChartsOpti
 async function alertChart(question: Question): Promise<EChartsOption> {
   const alerts = await question.prometheus.query('ALERTS', question.range.endSeconds)
   const lines = alerts.map(({ metric }) =>
-    ['alertname', 'alertstate', 'cause', 'severity', 'pod', 'tenant'].flatMap((one) => metric[one] ?? []).join(', '),
+    ['alertname', 'alertstate', 'severity', 'pod', 'peer', 'cause', 'tenant']
+      .flatMap((one) => metric[one] ?? [])
+      .join(', '),
   )
   const textStyle = { fontSize: 11, color: alerts.length === 0 ? GRAY : COLORS.orange }
   return { title: { text: lines.join('\n') || 'No alerts', left: 8, top: 34, textStyle } }
