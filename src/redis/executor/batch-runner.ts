@@ -40,6 +40,8 @@ export interface BatchResult {
   readonly delivered: Promise<unknown> | undefined
   /** What the commands of an ordinary batch have reported, in all attempts. */
   readonly runningMs: number
+  /** How long the commit of an ordinary batch has taken. 0 without one. */
+  readonly commitMs: number
 }
 
 /** A batch while it runs. */
@@ -52,6 +54,7 @@ interface Run {
   readonly endings: Map<Pending, Ending>
   delivered?: Promise<unknown>
   runningMs: number
+  commitMs: number
 }
 
 export class BatchRunner {
@@ -78,11 +81,11 @@ export class BatchRunner {
     const [{ isLocal, request }] = batch
     if (space !== undefined) return this.#owners[space].run(request.entityId, () => this.#asOwner(batch, state, others))
     const claim = isLocal ? null : new BatchClaim(this.#deps, request.entityId, request.term, state.spaces)
-    const run: Run = { batch, state, claim, endings: new Map(), runningMs: 0 }
+    const run: Run = { batch, state, claim, endings: new Map(), runningMs: 0, commitMs: 0 }
     const ending = await this.#attempts(run).catch((error: unknown) => this.#endingAfter(run, error))
     claim?.end()
     for (const one of batch) if (!run.endings.has(one)) run.endings.set(one, ending)
-    return { endings: run.endings, delivered: run.delivered, runningMs: run.runningMs }
+    return { endings: run.endings, delivered: run.delivered, runningMs: run.runningMs, commitMs: run.commitMs }
   }
 
   /** A thread cannot be paused, so whatever it finds out halfway arrives as an error. */
@@ -135,7 +138,9 @@ export class BatchRunner {
         return outcomes.length === 0 ? [] : { one, request: one.request, outcomes, changed: effects.changed[at] ?? [] }
       })
       const receiptsOf = (isOnlyCache: boolean) => (claim === null ? [] : this.#receipts.ofBatch(ran, isOnlyCache))
+      const ranMs = this.#deps.clock.monotonicMs()
       if (await attempt.commit(effects, open, receiptsOf)) {
+        run.commitMs = this.#deps.clock.monotonicMs() - ranMs
         keyReads.addOfJobs(entityId, effects.tally)
         for (const { changed, one, outcomes } of ran)
           endings.set(one, {

@@ -17,11 +17,12 @@ import { reportOfQueue, reportOfStopped, reportsFormat } from './command-reports
 import { SEED_COUNT, workFormat } from './formats.ts'
 import type { Work } from './formats.ts'
 import { LargeTurns } from './large-turns.ts'
-import { poolOf } from './pending-request.ts'
+import { canShare, poolOf, sharesBatchWith } from './pending-request.ts'
 import type { Batch, JobsAnswer, JobsRequest, Pending } from './pending-request.ts'
 import { Receipts } from './receipts.ts'
 import { firstState, isBrief, nextStep } from './request-state.ts'
 import type { Ending, RequestState } from './request-state.ts'
+import { ReturningLanes } from './returning-lanes.ts'
 import { TokenPace } from './token-pace.ts'
 
 const REQUESTS_PER_BATCH_MAX = 8
@@ -42,8 +43,8 @@ export class Executor {
   readonly #runner: BatchRunner
   readonly #turns: LargeTurns
   readonly #pace: TokenPace
-  /** By entity and pool. Only contains those that have requests. */
-  readonly #queues = new Map<string, Queued[]>()
+  /** By entity and pool. Only contains those that have or expect requests. */
+  readonly #queues = new Map<string, { readonly queue: Queued[]; readonly lanes: ReturningLanes }>()
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps
@@ -135,37 +136,42 @@ export class Executor {
   #inQueue(one: Pending, turn: RequestState['turn']): Promise<void> {
     if (turn === 'held') one.state = { ...must(one.state, 'it has no answer yet'), turn }
     const id = `${one.request.entityId} ${poolOf(one)}`
-    const queue = this.#queues.get(id)
+    const { lanes, queue } = this.#queues.get(id) ?? {}
     return new Promise((leave) => {
       if (queue === undefined) void this.#runQueue(id, [{ one, turn, leave }])
       // Other entities may be waiting for its turn.
       else queue[turn === 'held' ? 'unshift' : 'push']({ one, turn, leave })
+      lanes?.onQueued()
     })
   }
 
   async #runQueue(id: string, queue: Queued[]): Promise<void> {
-    this.#queues.set(id, queue)
+    const lanes = new ReturningLanes(this.#deps.clock, queue)
+    this.#queues.set(id, { queue, lanes })
     for (let next = queue[0]; next !== undefined;) {
       const first: Pending = next.one
-      await this.#runBatch(batchOf(first, queue), queue)
+      const batch = batchOf(first, queue)
+      const commitMs = await this.#runBatch(batch, queue)
       for (const queued of queue.splice(0)) {
         if (queued.one.state?.turn === queued.turn && !this.#pace.isCoolingDown(queued.one)) queue.push(queued)
         else queued.leave()
       }
+      const returned = lanes.after(batch, commitMs)
+      if (returned !== undefined) await returned
       // However many tokens are waiting, an API key waits for only one of their batches.
       next = (first.isToken ? queue.find(({ one }) => !one.isToken) : undefined) ?? queue[0]
     }
     this.#queues.delete(id)
   }
 
-  /** Signed tokens pay for their time in a thread. A large job also delays its entity while it commits. */
-  async #runBatch(batch: Batch, queue: readonly Queued[]): Promise<void> {
+  /** Signed tokens pay for their time in a thread. A large job also delays its entity while it commits. Resolves with `commitMs`. */
+  async #runBatch(batch: Batch, queue: readonly Queued[]): Promise<number> {
     const [first] = batch
     const { state, time } = first
     const { clock } = this.#deps
     const startMs = clock.monotonicMs()
     const startUsedMs = time?.usedMs ?? 0
-    const { delivered, endings, runningMs } = await this.#runner.run(batch)
+    const { commitMs, delivered, endings, runningMs } = await this.#runner.run(batch)
     const durationMs = clock.monotonicMs() - startMs
     const isLarge = state?.turn === 'held'
     if (time !== undefined) this.#pace.charge(first, isLarge ? durationMs : time.usedMs - startUsedMs)
@@ -176,6 +182,7 @@ export class Executor {
       advance(one, ending)
     }
     if (delivered !== undefined) await delivered
+    return commitMs
   }
 }
 
@@ -201,13 +208,7 @@ function reportsOf({ queueRunningMs, reports = [], wantsReports }: Pending): Buf
   return wantsReports && all.length > 0 ? reportsFormat.encode(all) : null
 }
 
-/** A commit is checked against one API key. The slow jobs of tokens each have their own time. */
 function batchOf(first: Pending, queue: readonly Queued[]): Batch {
-  const canShare = ({ state, time }: Pending): boolean => state?.shares === 'batch' && time?.isBrief !== false
-  const kindOf = ({ isLocal, isToken, request }: Pending): string =>
-    `${isLocal} ${isToken} ${request.term} ${request.keyUuid}`
-  const others = canShare(first)
-    ? queue.filter(({ one }) => one !== first && canShare(one) && kindOf(one) === kindOf(first))
-    : []
+  const others = canShare(first) ? queue.filter(({ one }) => one !== first && sharesBatchWith(first, one)) : []
   return [first, ...others.slice(0, REQUESTS_PER_BATCH_MAX - 1).map(({ one }) => one)]
 }

@@ -38,3 +38,14 @@ export type Batch = readonly [Pending, ...Pending[]]
 
 /** Values and the cache do not wait for each other, and callers that may write do not wait for the others. */
 export const poolOf = ({ isReader, request }: Pending): Pool => `${request.space}-${isReader ? 'readers' : 'writers'}`
+
+/** The slow jobs of tokens each have their own time. */
+export const canShare = ({ state, time }: Pending): boolean => state?.shares === 'batch' && time?.isBrief !== false
+
+/** Whether `one` could join a batch like that of `first`. A commit is checked against one API key. */
+export const sharesBatchWith = (first: Pending, one: Pending): boolean =>
+  canShare(one) &&
+  one.isLocal === first.isLocal &&
+  one.isToken === first.isToken &&
+  one.request.term === first.request.term &&
+  one.request.keyUuid === first.request.keyUuid

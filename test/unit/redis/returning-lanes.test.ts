@@ -1,0 +1,49 @@
+// Which requests share the executor's next batch, and how long it waits for the lanes that it has just answered.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { systemRandom } from '../../../src/base/random.ts'
+import { BatchRunner } from '../../../src/redis/executor/batch-runner.ts'
+import { Executor } from '../../../src/redis/executor/executor.ts'
+import type { ExecutorDeps } from '../../../src/redis/executor/executor.ts'
+import type { Work } from '../../../src/redis/executor/formats.ts'
+import type { JobsRequest } from '../../../src/redis/executor/pending-request.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
+
+const WORK = { auditOrigin: '', parcelId: 0, isToken: false, isReader: false } as Work
+const original = Object.getOwnPropertyDescriptors(BatchRunner.prototype)
+afterAll(() => Object.defineProperties(BatchRunner.prototype, original))
+
+/** `a0` is a request from node a at 0 ms, or a batch with it that starts then. Node x has another API key. */
+async function batchesOf(commitMs: number, arrivals: string): Promise<string> {
+  const clock = new VirtualClock()
+  const batches: string[] = []
+  BatchRunner.prototype.run = async (batch) => {
+    batches.push(`${batch.map(({ address }) => address).join('')}${clock.monotonicMs()}`)
+    await new Promise<void>((resolve) => clock.after(commitMs, resolve))
+    const endings = new Map(batch.map((one) => [one, { type: 'committed', outcomes: [] } as const]))
+    return { commitMs, endings, delivered: undefined, runningMs: 0 }
+  }
+  const replicator = { term: 1, channel: { respond() {} } }
+  const executor = new Executor({ clock, random: systemRandom, replicator, services: {} } as unknown as ExecutorDeps)
+  for (let ms = 0; ms < 3 * commitMs; ms += 1) {
+    const node = arrivals.split(' ').find((one) => Number(one.slice(1)) === ms)?.[0]
+    const request = { entityId: 1, keyUuid: node === 'x' ? 'other' : 'key', sequence: ms, space: 'value', term: 1 }
+    if (node !== undefined)
+      void executor.run({ ...request, laneId: Uint8Array.from(Buffer.from(node)) } as JobsRequest, node, WORK)
+    await nextTurn()
+    clock.advance(1)
+    await nextTurn()
+  }
+  return batches.join(' ')
+}
+
+test.each([
+  ['lanes that return at once join the next batch', 24, 'a0 b5 a25 a50 b51', 'a0 ba25 ab51'],
+  ['a lane that does not return costs an eighth of a commit', 24, 'a0 b5', 'a0 b27'],
+  ['it costs at most 5 ms', 80, 'a0 b5', 'a0 b85'],
+  ['nothing waits if commits are fast', 7, 'a0 b5', 'a0 b7'],
+  ['a single client that changes nodes does not wait', 24, 'a0 b25 c50', 'a0 b25 c50'],
+  ['nothing waits beside another API key', 24, 'a0 b5 x6', 'a0 b24 x48'],
+  ['another API key ends the wait', 24, 'a0 b5 x25', 'a0 b25 x49'],
+])('%s', async (_name, commitMs, arrivals, batches) => {
+  expect(await batchesOf(commitMs, arrivals)).toBe(batches)
+})
