@@ -1,7 +1,8 @@
-// Handles SIGHUP. It ends a program, except under nohup, but a node first stops cleanly.
-import { fstatSync, readSync, statSync } from 'node:fs'
+// How a program ends. SIGHUP ends it, except under nohup, but a node first stops cleanly.
+import { existsSync, fstatSync, readSync, statSync } from 'node:fs'
 
 const STDIN = 0
+const SHELL = '/bin/sh'
 let hasHungUp = false
 
 /** Node.js undoes nohup when it starts. */
@@ -24,7 +25,15 @@ export function hangup(): Promise<string> {
 /** After a hangup, the process ends by that signal, so that a supervisor restarts it. Node.js would also abort on a closed terminal. */
 export function exit(code: number): never {
   if (hasHungUp) process.once('exit', () => process.removeAllListeners('SIGHUP').kill(process.pid, 'SIGHUP'))
+  else process.once('exit', abandonLookups)
   process.exit(code)
+}
+
+export const isLookingUp = (): boolean => process.getActiveResourcesInfo().includes('GetAddrInfoReqWrap')
+
+/** Node.js would wait for every name lookup, and cannot cancel one. Replacing the program ends their threads, and keeps the exit code. */
+function abandonLookups(code: number): void {
+  if (isLookingUp() && existsSync(SHELL)) process.execve?.(SHELL, [SHELL, '-c', `exit ${code}`], {})
 }
 
 /** GNU nohup replaces the input from a terminal with a /dev/null that is only open for writing. */

@@ -5,4 +5,5 @@ import { prepareNode } from './prepare-node.ts'
 prepareNode('insi-reconciler')
 
 const { main } = await import('./reconciler/main.ts')
-process.exit(await main(process.argv.slice(2)))
+const { exit } = await import('./hangup.ts')
+exit(await main(process.argv.slice(2)))

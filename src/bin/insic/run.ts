@@ -3,13 +3,15 @@ import { addAbortSignal } from 'node:stream'
 import type { Terminal } from '../../cli/cli-process.ts'
 import { runCli } from '../../cli/main.ts'
 import { mayColor, processEnvironment } from '../../config/environment.ts'
-import { respectNohup } from '../hangup.ts'
+import { exit, isLookingUp, respectNohup } from '../hangup.ts'
+import { shareLookups } from '../share-lookups.ts'
 
 /** Resolves with the exit code. */
 export async function runInsic(words: readonly string[]): Promise<number> {
   const environment = processEnvironment()
   watchOutput()
-  return runCli(words, {
+  shareLookups()
+  const code = await runCli(words, {
     terminal: terminal(),
     stdout: process.stdout,
     stderr: process.stderr,
@@ -26,6 +28,9 @@ export async function runInsic(words: readonly string[]): Promise<number> {
     interruption,
     endBySignal: () => caught && process.kill(process.pid, caught),
   })
+  // A lookup that is no longer needed would delay the exit, and with it the stop of a pod.
+  if (isLookingUp()) process.stdout.write('', () => process.stderr.write('', () => exit(code)))
+  return code
 }
 
 function terminal(): Terminal | undefined {

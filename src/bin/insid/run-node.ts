@@ -12,8 +12,9 @@ import { stderrLines, stdoutLines } from '../../logging/line-output.ts'
 import type { RunningNode } from '../../node/node.ts'
 import { diskSpaceOf } from '../../storage/disk-space.ts'
 import { isNoSpace, isOutOfFiles } from '../../storage/shortage.ts'
-import { hangup } from '../hangup.ts'
+import { exit, hangup } from '../hangup.ts'
 import { stopRequested } from '../program.ts'
+import { logLookups } from '../share-lookups.ts'
 import { bannerOf } from './banner.ts'
 import type { BannerContext, ListeningNode } from './banner.ts'
 import { levelOf, openLogger } from './open-logger.ts'
@@ -62,11 +63,12 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   const context: StartContext = { nodeId, node, configPath, dataDirectory }
   const log = await openLogger(config, nodeId)
   const nodeLog = log.child({ node: nodeId })
+  logLookups(nodeLog)
   process.on('uncaughtException', (error) => {
     nodeLog.error({ error }, 'uncaught error, the process will exit')
-    process.exit(1)
+    exit(1)
   })
-  if (isSupervised) process.on('disconnect', () => process.exit(1))
+  if (isSupervised) process.on('disconnect', () => exit(1))
   reloadLevelOnSignal(log, options.reload)
   keepNewObjectsYoung()
   systemClock.every(HEAP_CHECK_MS, allowGarbage, { unref: true })
@@ -74,7 +76,7 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   const request = stopRequested(() => {
     // A supervised node can receive the same signal from its parent and from the terminal.
     if (isSupervised) return
-    if (endLinger === undefined) process.exit(1)
+    if (endLinger === undefined) exit(1)
     endLinger()
   })
   const stop = Promise.race([request, hangup()])

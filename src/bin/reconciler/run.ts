@@ -18,8 +18,10 @@ import { Reconciler } from '../../reconciler/reconciler.ts'
 import { RaftAccess } from '../../reconciler/raft-access.ts'
 import { hostOf } from '../../reconciler/render.ts'
 import type { Addressing } from '../../reconciler/render.ts'
+import { exit } from '../hangup.ts'
 import { insiVersion } from '../insid/version.ts'
 import { stopRequested } from '../program.ts'
+import { logLookups, shareLookups } from '../share-lookups.ts'
 import { Credentials, readCa } from './credentials.ts'
 import { describePass } from './describe-pass.ts'
 import type { Flags } from './flags.ts'
@@ -38,6 +40,8 @@ export async function run(flags: Flags): Promise<number> {
     color: mayColor(processEnvironment(), process.stderr),
     secrets: credentials.confidential,
   })
+  shareLookups()
+  logLookups(log)
   const metrics = new ReconcilerMetrics({ version: insiVersion(), runtimeVersion: process.version })
   const denials = new Denials(systemClock, (request, isDenied) => {
     metrics.set('insi_reconciler_denied', isDenied ? 1 : 0, { request })
@@ -116,7 +120,7 @@ async function serve(
   const listening = await ops.listen(address)
   log.info({ statefulset: flags.statefulset, namespace, port: listening }, 'started the reconciler')
   const stopping = new AbortController()
-  void stopRequested(() => process.exit(1)).then((signal) => {
+  void stopRequested(() => exit(1)).then((signal) => {
     log.info({ signal }, 'stopping')
     stopping.abort()
   })

@@ -7,6 +7,7 @@ import type { LookupFunction } from 'node:net'
 import { addAbortSignal, pipeline } from 'node:stream'
 import type { Readable } from 'node:stream'
 import type { Clock } from '../../base/clock.ts'
+import { NameLookups } from '../../base/name-lookups.ts'
 import { ANSWER_BYTES_MAX, CONNECT_TIMEOUT_MS_DEFAULT, SOCKETS_PER_ORIGIN_MAX } from '../options.ts'
 import { TransportFailure, describeFailure } from './transport.ts'
 import type { Answer, Exchange, StreamBody, Transport } from './transport.ts'
@@ -30,16 +31,18 @@ export interface NodeTransportOptions {
 export class NodeTransport implements Transport {
   readonly #options: NodeTransportOptions
   readonly #agents = new Map<string, Agent>()
+  readonly #lookups: NameLookups
   #isClosed = false
 
   constructor(options: NodeTransportOptions) {
     this.#options = options
+    this.#lookups = new NameLookups((...words) => this.#lookup(...words), options.clock)
   }
 
   exchange(exchange: Exchange): Promise<Answer> {
     if (this.#isClosed) return Promise.reject(new TransportFailure('closed', 'the client is closed'))
     if (exchange.signal?.aborted === true) return Promise.reject(exchange.signal.reason as Error)
-    return send(this.#request(exchange), exchange, this.#options)
+    return send(this.#request(exchange), exchange, this.#options, this.#lookups)
   }
 
   close(): void {
@@ -59,7 +62,7 @@ export class NodeTransport implements Transport {
     if (agent === undefined) {
       agent = createAgent(module, {
         keepAlive: true,
-        lookup: (...words) => this.#lookup(...words),
+        lookup: this.#lookups.lookup,
         proxyEnv: this.#options.proxyEnv,
         maxSockets: exchange.isStream === true ? Number.POSITIVE_INFINITY : SOCKETS_PER_ORIGIN_MAX,
         ...(isTls ? { rejectUnauthorized: this.#options.skipVerify !== true } : {}),
@@ -106,6 +109,7 @@ function send(
   request: ClientRequest,
   { body, extendsTimeout = false, isStream = false, signal, timeoutMs, url }: Exchange,
   { clock, connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT }: NodeTransportOptions,
+  lookups: NameLookups,
 ): Promise<Answer> {
   const { promise, reject, resolve } = Promise.withResolvers<Answer>()
   let isConnected = false
@@ -135,7 +139,8 @@ function send(
   }
   const connectTimer = clock.after(connectTimeoutMs, () => {
     if (isConnected || request.socket === null) return
-    fail(new TransportFailure('refused', `no connection within ${connectTimeoutMs} ms`))
+    const missing = lookups.isAwaited(url.hostname) ? `DNS answer for ${url.hostname}` : 'connection'
+    fail(new TransportFailure('refused', `no ${missing} within ${connectTimeoutMs} ms`))
   })
   signal?.addEventListener('abort', onAbort, { once: true })
   request.once('socket', (socket) => {

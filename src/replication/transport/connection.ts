@@ -227,10 +227,13 @@ export class PeerConnection {
 
   /** Checks the deadlines. `forgivenMs` is the time during which this process was not running. */
   sweep(nowMs: number, forgivenMs: number): void {
+    if (this.#socket.destroyed) return
     this.#deadlineMs += forgivenMs
     this.#lastReceivedMs += forgivenMs
     if (nowMs >= this.#deadlineMs) {
-      if (this.#state === 'connecting') this.destroy('handshake_timeout', 'the handshake took too long')
+      if (this.#socket.connecting && this.#socket.localPort === undefined)
+        this.destroy('lost', 'the DNS lookup took too long')
+      else if (this.#state === 'connecting') this.destroy('handshake_timeout', 'the handshake took too long')
       else if (this.#state === 'ending') this.destroy('lost', 'the peer did not close the connection')
       else this.destroy('silent', 'the peer does not respond')
       return

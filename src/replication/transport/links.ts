@@ -173,7 +173,8 @@ export class PeerLinks {
         this.#carry(rival, connection.addresses)
         return
       }
-      for (const address of rival.addresses) connection.addresses.add(address)
+      // After an outdated DNS answer, the rival can lead to another node, which keeps its own address.
+      if (rival.hello?.nodeId === hello.nodeId) for (const address of rival.addresses) connection.addresses.add(address)
     }
     this.#carry(connection, connection.addresses)
   }
