@@ -27,6 +27,10 @@ import { healthcheck } from './healthcheck.ts'
 import { ensureOwnConfig, writeNewConfig } from './new-config.ts'
 import type { StoppedNode } from './stopped-node.ts'
 
+// This file becomes a bundle with its own copy of these modules, and run.ts needs their state.
+export { exit } from '../hangup.ts'
+export { shareLookups } from '../share-lookups.ts'
+
 /** Without a configuration, a node accepts connections only from this machine. */
 const OWN_HOST_DEFAULT = '127.0.0.1'
 

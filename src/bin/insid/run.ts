@@ -1,16 +1,15 @@
 // Runs insid and ends the process with its exit code.
 import { enlargeThreadPool } from '../../config/environment.ts'
 import { exit, respectNohup } from '../hangup.ts'
-import { shareLookups } from '../share-lookups.ts'
 
 export async function runInsid(words: readonly string[]): Promise<never> {
   enlargeThreadPool()
   respectNohup()
-  shareLookups()
   // Until the node is running, a stop signal ends the process immediately. After that, stopRequested() handles it. A command, such as
   // verify-backup, must not look successful then.
   const isCommand = /^[a-z]/.test(words[0] ?? '')
   if (!isCommand) for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => exit(0))
-  const { main } = await import('./main.ts')
-  exit(await main(words))
+  const program = await import('./main.ts')
+  program.shareLookups()
+  return program.exit(await program.main(words))
 }
