@@ -1,5 +1,5 @@
 // Runs the code that decides about backup locations through random disasters. See "Test restores" in CONTRIBUTING.md.
-import { runCount } from '../support/run-count.ts'
+import { HAS_ALL_CASES, runCount } from '../support/run-count.ts'
 import { runScenario } from './restores/disasters.ts'
 import type { Fault, Scenario } from './restores/disasters.ts'
 import type { Rule } from './restores/ledger.ts'
@@ -7,7 +7,7 @@ import { loadPreviousRelease } from './restores/previous-release.ts'
 import { CURRENT } from './restores/release.ts'
 
 const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
-const SEED_COUNT = Number(process.env['SEEDS'] ?? runCount(3_000))
+const SEED_COUNT = Number(process.env['SEEDS'] ?? (HAS_ALL_CASES ? 3_000 : 100))
 const TIMEOUT_MS = 3_600_000
 const PREVIOUS = await loadPreviousRelease()
 
