@@ -9,6 +9,7 @@ import { NODE_STATE } from '../../scripts/boards/states.ts'
 import { ALERT_GROUPS, alertsOn } from '../../scripts/chart-alerts.ts'
 import type { AlertRule, Platform } from '../../scripts/chart-alerts.ts'
 import { renderRules } from '../../scripts/generate-chart-rules.ts'
+import { HAS_ALL_CASES } from '../support/run-count.ts'
 import { caseFile, mistakenlyWritten, namedRules, rulesWith, withNames } from './alert-rules.ts'
 import { QUIET_SCENES } from './alert-scenes.ts'
 import { promtool, requirePrometheus } from './prometheus.ts'
@@ -152,18 +153,19 @@ describe.each(['kubernetes', 'machines'] as const)('on %s', (platform) => {
     expect(await promtool('test', 'rules', await written('quiet.yaml', file))).toContain('SUCCESS')
   })
 
-  test(
-    'inverting any operator or dropping the `for` duration of an alert makes one of its cases fail',
-    async () => {
-      // The others have the same operators and cases as on Kubernetes.
-      const own = platform === 'kubernetes' ? rules : alertsOn(platform, alerts.filter(differsOnMachines))
-      const mistaken = own.flatMap(mistakenlyWritten)
-      expect(mistaken).not.toEqual([])
-      expect(rules.flatMap(mistakenlyWritten).length).toBeGreaterThan(2 * rules.length)
-      const report = await runCases(platform, mistaken, 'mistake').catch(({ message }: Error) => message)
-      const unnoticed = mistaken.filter((_, at) => !report.includes(`name: mistake ${at}, `))
-      expect(unnoticed.map((rule) => `${rule.name} for ${rule.for}: ${rule.expression}`)).toEqual([])
-    },
-    MUTATION_TIMEOUT_MS,
-  )
+  if (HAS_ALL_CASES)
+    test(
+      'inverting any operator or dropping the `for` duration of an alert makes one of its cases fail',
+      async () => {
+        // The others have the same operators and cases as on Kubernetes.
+        const own = platform === 'kubernetes' ? rules : alertsOn(platform, alerts.filter(differsOnMachines))
+        const mistaken = own.flatMap(mistakenlyWritten)
+        expect(mistaken).not.toEqual([])
+        expect(rules.flatMap(mistakenlyWritten).length).toBeGreaterThan(2 * rules.length)
+        const report = await runCases(platform, mistaken, 'mistake').catch(({ message }: Error) => message)
+        const unnoticed = mistaken.filter((_, at) => !report.includes(`name: mistake ${at}, `))
+        expect(unnoticed.map((rule) => `${rule.name} for ${rule.for}: ${rule.expression}`)).toEqual([])
+      },
+      MUTATION_TIMEOUT_MS,
+    )
 })

@@ -5,4 +5,6 @@ export default {
   ...base,
   rootDir: '../..',
   testMatch: ['<rootDir>/test/valkey/**/*.test.ts'],
+  // `.ci/run` gives these tests a low priority.
+  testTimeout: 300_000,
 }

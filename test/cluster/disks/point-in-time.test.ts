@@ -166,83 +166,86 @@ test(
   TIMEOUT_MS,
 )
 
-test(
-  'a point inside a large commit has all of it or nothing',
-  async () => {
-    const plan = await planOfFlush()
-    const pages = await Promise.all(plan.segments.map((segment) => readSegment(folder(), segment)))
-    const commands = pages
-      .flat()
-      .flatMap((page) => page.entries())
-      .filter(({ kind }) => kind === 'command')
-    const scratch = { directory: cluster.layout.home, signal: new AbortController().signal }
-    for (const [type, values] of [
-      ['commit.stage', 1],
-      ['commit.step', KEY_COUNT + 1],
-    ]) {
-      const progress: string[] = []
-      const through =
-        commands.find(({ data }) => directOf(must(decodeCommand(data), 'it is valid')).type === type)?.index ?? 0
-      expect(
-        await replayLog({ ...plan, through }, scratch, (backup) =>
-          drillRestore(backup, scratch.directory, scratch.signal, (text) => progress.push(text)),
-        ),
-      ).toMatchObject({ values })
-      expect(progress.join()).toMatch(/MiB of data read,.*read back from the disk/)
-    }
-  },
-  TIMEOUT_MS,
-)
+if (HAS_ALL_CASES)
+  test(
+    'a point inside a large commit has all of it or nothing',
+    async () => {
+      const plan = await planOfFlush()
+      const pages = await Promise.all(plan.segments.map((segment) => readSegment(folder(), segment)))
+      const commands = pages
+        .flat()
+        .flatMap((page) => page.entries())
+        .filter(({ kind }) => kind === 'command')
+      const scratch = { directory: cluster.layout.home, signal: new AbortController().signal }
+      for (const [type, values] of [
+        ['commit.stage', 1],
+        ['commit.step', KEY_COUNT + 1],
+      ]) {
+        const progress: string[] = []
+        const through =
+          commands.find(({ data }) => directOf(must(decodeCommand(data), 'it is valid')).type === type)?.index ?? 0
+        expect(
+          await replayLog({ ...plan, through }, scratch, (backup) =>
+            drillRestore(backup, scratch.directory, scratch.signal, (text) => progress.push(text)),
+          ),
+        ).toMatchObject({ values })
+        expect(progress.join()).toMatch(/MiB of data read,.*read back from the disk/)
+      }
+    },
+    TIMEOUT_MS,
+  )
 
-test(
-  'a wrong point, a damaged segment and a wrong hash are refused',
-  async () => {
-    await expect(copyAt('--before', String((await planOfFlush()).through))).rejects.toThrow('not the ID of a record')
-    await expect(copyAt('--at', '2020-01-01T00:00:00Z')).rejects.toThrow('before the beginning')
-    await expect(copyAt('--at', '2020-01-01 00:00')).rejects.toThrow('with its zone')
-    const segment = must((await planOfFlush()).segments[0], 'there is one')
-    const name = path.join(place, 'log', objectName(segment))
-    const [intact, pages] = [await readFile(name), await readSegment(folder(), segment)]
-    await writeFile(name, intact.subarray(0, -20))
-    await expect(copyAt('--before', flushId)).rejects.toThrow('is damaged')
-    await writeFile(
-      name,
-      pages.map((page) =>
-        encodePage(
-          { ...segment, after: page.after, through: page.through, clusterId: '', files: [], stateHash: 1 },
-          page.entries(),
+if (HAS_ALL_CASES)
+  test(
+    'a wrong point, a damaged segment and a wrong hash are refused',
+    async () => {
+      await expect(copyAt('--before', String((await planOfFlush()).through))).rejects.toThrow('not the ID of a record')
+      await expect(copyAt('--at', '2020-01-01T00:00:00Z')).rejects.toThrow('before the beginning')
+      await expect(copyAt('--at', '2020-01-01 00:00')).rejects.toThrow('with its zone')
+      const segment = must((await planOfFlush()).segments[0], 'there is one')
+      const name = path.join(place, 'log', objectName(segment))
+      const [intact, pages] = [await readFile(name), await readSegment(folder(), segment)]
+      await writeFile(name, intact.subarray(0, -20))
+      await expect(copyAt('--before', flushId)).rejects.toThrow('is damaged')
+      await writeFile(
+        name,
+        pages.map((page) =>
+          encodePage(
+            { ...segment, after: page.after, through: page.through, clusterId: '', files: [], stateHash: 1 },
+            page.entries(),
+          ),
         ),
-      ),
-    )
-    await expect(copyAt('--before', flushId)).rejects.toThrow('other data than the cluster had')
-    await writeFile(name, intact)
-  },
-  TIMEOUT_MS,
-)
-
-test(
-  'a damaged object is named, and prevents a restore in place that would need it for the way back',
-  async () => {
-    const { base, objects, segments } = await planOfFlush()
-    // The archiver may be replacing a later one, which changes nothing.
-    let last = segments[0]
-    for (const segment of segments) if (!(await readSegment(folder(), segment)).every(isQuiet)) last = segment
-    for (const [object, flag] of [
-      [base, '--as=copy'],
-      [objects.find(({ timeMs }) => timeMs === 0), '--as=copy'],
-      [last, '--yes'],
-    ] as const) {
-      const name = `log/${objectName(must(object, 'there is one'))}`
-      const intact = await readFile(place + name)
-      await writeFile(place + name, intact.subarray(0, -20))
-      await expect(root('entity', 'restore', 'shop', place, '--before', flushId, flag)).rejects.toThrow(
-        `${name} is damaged`,
       )
-      await writeFile(place + name, intact)
-    }
-  },
-  TIMEOUT_MS,
-)
+      await expect(copyAt('--before', flushId)).rejects.toThrow('other data than the cluster had')
+      await writeFile(name, intact)
+    },
+    TIMEOUT_MS,
+  )
+
+if (HAS_ALL_CASES)
+  test(
+    'a damaged object is named, and prevents a restore in place that would need it for the way back',
+    async () => {
+      const { base, objects, segments } = await planOfFlush()
+      // The archiver may be replacing a later one, which changes nothing.
+      let last = segments[0]
+      for (const segment of segments) if (!(await readSegment(folder(), segment)).every(isQuiet)) last = segment
+      for (const [object, flag] of [
+        [base, '--as=copy'],
+        [objects.find(({ timeMs }) => timeMs === 0), '--as=copy'],
+        [last, '--yes'],
+      ] as const) {
+        const name = `log/${objectName(must(object, 'there is one'))}`
+        const intact = await readFile(place + name)
+        await writeFile(place + name, intact.subarray(0, -20))
+        await expect(root('entity', 'restore', 'shop', place, '--before', flushId, flag)).rejects.toThrow(
+          `${name} is damaged`,
+        )
+        await writeFile(place + name, intact)
+      }
+    },
+    TIMEOUT_MS,
+  )
 
 if (HAS_ALL_CASES)
   test(
@@ -293,16 +296,17 @@ if (HAS_ALL_CASES)
     TIMEOUT_MS,
   )
 
-test(
-  'a restore from a backup says that the log has more, and latest has that',
-  async () => {
-    await root('cluster', 'backup', place)
-    await (await redis(shop)).send('SET', 'after the backup', 1)
-    await archivedUntil(Date.now())
-    expect(await root('entity', 'restore', 'shop', place, '--as', 'copy')).toMatch(
-      /later writes, up to 20.*--at latest/,
-    )
-    expect(await (await copyAt('--at', 'latest')).send('GET', 'after the backup')).toBe('1')
-  },
-  TIMEOUT_MS,
-)
+if (HAS_ALL_CASES)
+  test(
+    'a restore from a backup says that the log has more, and latest has that',
+    async () => {
+      await root('cluster', 'backup', place)
+      await (await redis(shop)).send('SET', 'after the backup', 1)
+      await archivedUntil(Date.now())
+      expect(await root('entity', 'restore', 'shop', place, '--as', 'copy')).toMatch(
+        /later writes, up to 20.*--at latest/,
+      )
+      expect(await (await copyAt('--at', 'latest')).send('GET', 'after the backup')).toBe('1')
+    },
+    TIMEOUT_MS,
+  )

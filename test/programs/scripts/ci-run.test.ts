@@ -45,7 +45,7 @@ afterEach(() => rmSync(home, { recursive: true }))
 async function run(line: string, variables: Record<string, string> = {}) {
   writeFileSync(path.join(home, 'visited'), '')
   // It gets its own process group, so that CTRL_C reaches nothing else.
-  const child = spawn(inCheckout('.ci/run'), line.split(' '), {
+  const child = spawn(inCheckout('.ci/run'), line.match(/\S+/g) ?? [], {
     detached: true,
     env: { ...environment(), ...variables },
   })
@@ -117,7 +117,7 @@ test('Kubernetes does not start unasked, and the files that cannot run on kind c
   expect(await run('kube machines')).toMatchObject({ visited: '', results: [unasked, unasked] })
 })
 
-test('the usual run stops at the first failure, remembers nothing, and keeps the times of files', async () => {
+test('without --all, it stops at the first failure, remembers nothing, and keeps the times of files', async () => {
   await run('--all lint')
   expect(await run('lint test image long sim', { ON_b: 'false' })).toMatchObject({
     code: 1,
@@ -130,4 +130,52 @@ test('the usual run stops at the first failure, remembers nothing, and keeps the
     /^( +[\d.]+ s wall +[\d.]+ s processor {2}[abc]\.test\.js\n){3}$/,
   )
   expect(await run('--all test')).toMatchObject({ visited: 'test' })
+})
+
+describe('the usual run', () => {
+  const TOOLS =
+    'shellcheck actionlint helm valkey-server redis-cli make node sidekiq minio tinyproxy chromium prometheus'
+  /** The step `observability` runs the commands in ON_waiting. */
+  const QUICK_NPM = `echo 'Tests: 1 passed'; case $2 in lint) visit lint;; test:observability) visit waiting;; esac`
+  const until = (condition: string): string => `timeout 60 sh -c 'until ${condition}; do sleep 0.05; done'`
+  const meet = (other: string): string => until(`grep -q ${other} ../visited`)
+
+  beforeEach(() => {
+    for (const name of TOOLS.split(' ')) writeFileSync(path.join(home, name), '#!/bin/sh', { mode: 0o755 })
+    writeFileSync(path.join(home, 'npm'), `#!/bin/sh\n${QUICK_NPM}`)
+    // Otherwise, it would install nginx.
+    writeFileSync(
+      inCheckout('.ci/run'),
+      readFileSync(inCheckout('.ci/run'), 'utf8').replaceAll('/usr/sbin/nginx', 'sh'),
+    )
+  })
+
+  test('runs every step, and works while others wait', async () => {
+    const steps = (await run('--list')).output.trim().split(' ')
+    const ran = await run('', { ON_lint: meet('waiting'), ON_waiting: meet('lint') })
+    expect(ran).toMatchObject({ code: 0, last: expect.stringMatching(/^\d+ passed, 0 failed$/) })
+    expect(ran.output.match(/(?<=^== )\w+$/gm)?.toSorted()).toEqual(steps.toSorted())
+    expect(ran.results).toHaveLength(steps.length)
+  })
+
+  test.each([
+    ['lint', 'waiting'],
+    ['waiting', 'lint'],
+  ])('starts no step after a failure in %s', async (failing, other) => {
+    const ran = await run('', {
+      [`ON_${failing}`]: `${meet(other)}; false`,
+      [`ON_${other}`]: until('grep -q FAILED build/ci/results.*'),
+    })
+    expect(ran).toMatchObject({ code: 1, last: expect.stringMatching(/ 1 failed$/) })
+    expect(ran.output).not.toMatch(/== (shell|s3|long)/)
+  })
+
+  test('ends both running steps at Ctrl-C', async () => {
+    const ran = await run('', {
+      ON_lint: until('false').replace('60', '--foreground 60'),
+      ON_waiting: `${meet('lint')}; ${CTRL_C}`,
+    })
+    expect(ran.code).not.toBe(0)
+    expect(ran.output).not.toMatch(/== (lint has ended|s3|long)/)
+  })
 })

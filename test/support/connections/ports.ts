@@ -5,7 +5,9 @@ const FIRST_PORT = 13_000
 const PORTS_OF_A_WORKER = 1_000
 const WORKERS_MAX = 16
 
-const worker = Number(process.env['JEST_WORKER_ID'] ?? 1) % WORKERS_MAX
+/** `.ci/run` sets this for one of two suites that run at the same time. */
+const offset = Number(process.env['CI_WORKER_OFFSET'] ?? 0)
+const worker = (offset + Number(process.env['JEST_WORKER_ID'] ?? 1)) % WORKERS_MAX
 let next = Math.floor(Math.random() * PORTS_OF_A_WORKER)
 
 /** Returns `count` free ports on 127.0.0.1. */
