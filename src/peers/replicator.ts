@@ -79,8 +79,11 @@ export interface PeerChannel {
   readonly nextLeaderAddress?: string | undefined
   /** The primary of `term` says which other members have the whole cache. They are preferred as the next leader. */
   setCacheHolders?(term: number, addresses: readonly string[]): void
-  /** Tries to hand over to one of these holders of the cache. Resolves with false if it has not tried, as after a transfer to this node. */
-  passLeadershipTo?(addresses: readonly string[]): Promise<boolean>
+  /**
+   * Hands over to one of these holders of the cache, and resolves with whether that has worked. A leader that was chosen by a transfer
+   * stays, unless it is too small for the cache.
+   */
+  passLeadershipTo?(addresses: readonly string[], isTooSmall: boolean): Promise<boolean>
   /** Calls `callback` after everything that is ready to run now. */
   schedule(callback: () => void): void
 }

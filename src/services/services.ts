@@ -19,7 +19,7 @@ import type { BackupServiceDeps } from './cluster/backups.ts'
 import type { BlobStorage } from './blobs/blob-storage.ts'
 import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './core/caller.ts'
-import { ClusterService, handOverTo } from './cluster/cluster.ts'
+import { ClusterService } from './cluster/cluster.ts'
 import type { ClusterAdmin } from './cluster/cluster.ts'
 import { StopPhases } from './cluster/stop-phases.ts'
 import { createAdminTenants } from './entities/admin-tenants.ts'
@@ -147,7 +147,6 @@ export function createServices(given: ServicesDeps) {
     evicts: evict,
     proposalTimeoutMs,
     leaving,
-    handOver: (address) => handOverTo(admin, address),
   })
   const cacheGuard = cacheGroup.guard
   const locks = new LockWaits({ clock, reader, replicator })

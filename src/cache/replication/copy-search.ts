@@ -19,22 +19,17 @@ const STALL_MS = CHUNK_TIMEOUT_MS + ASK_MS
 /** The same if another member has a copy as well. */
 const NEXT_HOLDER_MS = 3_000
 
-/** Makes the member with this Raft address the leader of the cluster. Resolves with whether that has worked. */
-export type HandOver = (address: string) => Promise<boolean>
-
 export class CopySearch {
   readonly #clock: Clock
   readonly #channel: PeerChannel
   readonly #follower: CacheFollower
-  readonly #handOver: HandOver
   #waitedMs = 0
   #hasFoundHolder = false
   /** For the log: the Raft addresses that did not answer the last attempt, and when the search ends without progress. */
   status: { readonly silentNodes?: readonly string[]; readonly emptyInSeconds?: number } = {}
 
   /** Use one search for each leadership. */
-  constructor(clock: Clock, channel: PeerChannel, follower: CacheFollower, handOver: HandOver) {
-    this.#handOver = handOver
+  constructor(clock: Clock, channel: PeerChannel, follower: CacheFollower) {
     this.#clock = clock
     this.#channel = channel
     this.#follower = follower
@@ -55,11 +50,11 @@ export class CopySearch {
       // The transfer gets its own time.
       ;[this.#hasFoundHolder, this.#waitedMs] = [true, 0]
       // The leadership moves faster than a copy.
-      if ((await channel.passLeadershipTo?.(holders)) === true) return true
+      if (await this.#handOver(holders, false)) return true
     }
     for (const address of holders) {
       // A node that is too small for the cache cannot lead it.
-      if (this.#follower.declined !== null && (await this.#counted(STALL_MS, this.#handOver(address)))) return true
+      if (this.#follower.declined !== null && (await this.#handOver([address], true))) return true
       if (this.#follower.declined?.term === term) continue
       const stallMs = address === holders.at(-1) ? STALL_MS : NEXT_HOLDER_MS
       if (await this.#counted(stallMs, this.#fetch(address, term, stallMs))) return true
@@ -73,6 +68,10 @@ export class CopySearch {
     const silentNodes = addresses.filter((_, at) => answers[at] === null)
     this.status = { silentNodes, emptyInSeconds: Math.ceil(leftMs / 1_000) }
     return leftMs > 0
+  }
+
+  #handOver(holders: readonly string[], isTooSmall: boolean): Promise<boolean> {
+    return this.#counted(STALL_MS, this.#channel.passLeadershipTo?.(holders, isTooSmall) ?? Promise.resolve(false))
   }
 
   /** Counts at most `durationMsMax`. The rest was progress, or a pause of this process, which says nothing about the others. */

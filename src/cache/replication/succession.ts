@@ -14,7 +14,6 @@ import type { CacheParts } from '../parts.ts'
 import { StoredCache } from '../stored-cache.ts'
 import type { CacheFollower } from './follower.ts'
 import { CopySearch, POLL_MS } from './copy-search.ts'
-import type { HandOver } from './copy-search.ts'
 import type { CopyStatus } from './copy-rules.ts'
 import { CachePrimary, noPrimary } from './primary.ts'
 import { GrantedLeases } from './leases.ts'
@@ -35,7 +34,6 @@ export interface CacheGroupDeps
   readonly localClock: Clock
   /** Whether the cache makes room by itself when it is full. If not, it rejects new data. */
   readonly evicts: boolean
-  readonly handOver: HandOver
   readonly leaving: { readonly state: CopyStatus['plan'] }
 }
 
@@ -121,7 +119,7 @@ export class CacheSuccession {
     this.#isHeldBack = false
     this.#yield()
     if (channel.leadsSinceMs === null) return
-    const search = new CopySearch(this.#deps.clock, channel, this.#follower, this.#deps.handOver)
+    const search = new CopySearch(this.#deps.clock, channel, this.#follower)
     const report = (): void => {
       const details = this.isInUse ? {} : search.status
       if (this.isWaiting) this.#deps.log.warn({ waitingFor: this.#awaited, ...details }, 'the cache has no leader yet')

@@ -79,9 +79,9 @@ export class ServiceChannel {
     this.nextLeaderAddress = undefined
   }
 
-  async passLeadershipTo(addresses: readonly string[]): Promise<boolean> {
+  async passLeadershipTo(addresses: readonly string[], isTooSmall: boolean): Promise<boolean> {
     const member = this.#deps.member()
-    if (member === null || member.raft.wasChosen) return false
+    if (member === null || (member.raft.wasChosen && !isTooSmall)) return false
     const { raft } = member
     member.setCacheHolders(raft.term, addresses)
     const target = this.#ids().otherVoters.find(
@@ -89,7 +89,7 @@ export class ServiceChannel {
     )
     if (target === undefined || member.tell(() => raft.transferLeadership(target)) !== true) return false
     await this.#waitWhile(() => raft.isTransferring, this.#deps.options.electionTimeoutMs)
-    return true
+    return raft.role !== 'leader'
   }
 
   async #waitWhile(isWaiting: () => boolean, timeoutMs: number): Promise<void> {

@@ -203,20 +203,6 @@ export class ClusterService {
   }
 }
 
-/** Makes the member with this Raft address the leader. Resolves with whether that has worked. */
-export async function handOverTo(admin: ClusterAdmin, address: string): Promise<boolean> {
-  try {
-    const target = (await admin.view()).members.find(
-      ({ raftAddress, role }) => raftAddress === address && role === 'voter',
-    )
-    if (target !== undefined) await admin.step({ type: 'transfer', target: target.nodeId }, false)
-    return target !== undefined
-  } catch (error) {
-    if (!(error instanceof InsiError)) throw error
-    return false
-  }
-}
-
 function stateOf({ leader, quorum, members }: ClusterView, areDisksFull: boolean): ClusterStatus['state'] {
   if (leader === null || (quorum.margin ?? -1) < 0) return 'no_quorum'
   // A single voter cannot have a spare one. With more, none may be missing, even if all that are left work.

@@ -205,11 +205,6 @@ export class CacheWorld {
       random: this.#random,
       evicts: true,
       leaving: node.leaving,
-      handOver: async (address) => {
-        const target = this.nodes.find((one) => one.address === address)
-        if (target !== undefined && this.allowsHandovers) this.elect(target)
-        return node.leadsSinceMs === null
-      },
       proposalTimeoutMs: REPLICA_DEFAULTS.proposalTimeoutMs,
       gate,
       storedCache,
@@ -366,6 +361,12 @@ export class CacheWorld {
       memberCount: nodes.length,
       otherAddresses,
       respond: (type, responder) => void responders.set(type, responder as unknown as Responder),
+      // The scenarios choose their leaders.
+      passLeadershipTo: async (addresses, isTooSmall) => {
+        const target = this.nodes.find(({ address }) => addresses.includes(address))
+        if (target !== undefined && isTooSmall && this.allowsHandovers) this.elect(target)
+        return node.leadsSinceMs === null
+      },
       schedule: (callback) => void this.#clockOf(node).after(0, callback),
       ask: (address, request, timeoutMs) => this.#ask(node, address, request, timeoutMs) as never,
     }
