@@ -138,7 +138,7 @@ test(
   async () => {
     for (let [seed, count] = [FIRST_SEED, 0]; count < REPLIES; seed += 1) count += await compare(seed)
   },
-  300_000 + REPLIES * 5,
+  60_000 + REPLIES * 5,
 )
 
 test(
@@ -147,7 +147,7 @@ test(
     for (let [seed, count] = [FIRST_SEED, 0]; count < REPLIES / 10; seed += 1)
       count += await compare(seed, new RandomStringParts(seed))
   },
-  300_000 + REPLIES * 5,
+  60_000 + REPLIES * 5,
 )
 
 test.each([

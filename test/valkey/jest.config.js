@@ -5,6 +5,4 @@ export default {
   ...base,
   rootDir: '../..',
   testMatch: ['<rootDir>/test/valkey/**/*.test.ts'],
-  // `.ci/run` gives these tests a low priority.
-  testTimeout: 300_000,
 }
