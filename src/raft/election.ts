@@ -74,7 +74,8 @@ export function tickElection(core: Core, mayCampaign: boolean): void {
   if (core.nowTick % (READ_ANSWER_ELECTION_TIMEOUTS * core.options.electionTicks) === 0) {
     for (const requestId of core.forwardedReads.takeExpired()) core.outbox.answerRead(requestId, null)
   }
-  const yieldedTicks = core.avoided.includes(core.id) ? core.options.electionTicks : 0
+  // After a broken connection, this puts an avoided voter behind all others.
+  const yieldedTicks = core.avoided.includes(core.id) ? core.voters.length * core.options.heartbeatTicks : 0
   if (
     core.electionElapsedTicks >=
     core.electionTimeoutTicks + yieldedTicks + (core.leader === null ? 0 : core.patienceTicks)

@@ -189,7 +189,7 @@ function leadershipToGo({ placed, refusals }: Context): Ruling {
       pod?.isRunning === true &&
       !pod.isTerminating,
   )
-  const target = fit.at(-1)
+  const target = fit.findLast(({ member }) => member.slow === undefined) ?? fit.at(-1)
   const { nodeId } = leading.member
   if (target !== undefined) {
     const reason = `${nodeId} is the leader, but is no longer needed`

@@ -48,14 +48,14 @@ const response = tagged({
 const results = struct({ requestId: uint, results: bytes, isWhole: boolean, phasesMs: list(double) })
 const failure = struct({ requestId: uint, error: struct({ code: string, message: string, outcomeUnknown: boolean }) })
 
-/** Most of the latest samples lie between these two. */
-const span = { lowMs: double, highMs: double }
+/** Most of the latest samples lie between these two. Null until there are enough. */
+const span = nullable(struct({ lowMs: double, highMs: double }))
 const pace = struct({
-  sync: nullable(struct(span)),
+  sync: span,
   /** How long work waits for the event loop. */
-  wait: nullable(struct(span)),
+  wait: span,
   /** The round trips to other members. */
-  links: list(struct({ to: string, usualMs: double, ...span })),
+  links: list(struct({ to: string, usualMs: double, span })),
   /** The processor time that the process uses, and its traffic with other nodes. */
   cores: double,
   bytesPerSecond: double,

@@ -374,7 +374,10 @@ export const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
     pace: fc.record({
       sync: fc.option(fc.record({ lowMs: double, highMs: double })),
       wait: fc.option(fc.record({ lowMs: double, highMs: double })),
-      links: fc.array(fc.record({ to: text, usualMs: double, lowMs: double, highMs: double }), { maxLength: 4 }),
+      links: fc.array(
+        fc.record({ to: text, usualMs: double, span: fc.option(fc.record({ lowMs: double, highMs: double })) }),
+        { maxLength: 4 },
+      ),
       cores: double,
       bytesPerSecond: double,
       isCopying: fc.boolean(),

@@ -245,7 +245,9 @@ export class InSyncSet {
   }
 
   #findCommon(): number {
-    let common = this.#last.index
+    // Under steady writes, a slow member only catches up if they wait for it.
+    const { nextLeaderAddress = '' } = this.#deps.channel
+    let common = this.#members.get(nextLeaderAddress)?.point?.index ?? this.#last.index
     for (const runIds of [this.#recorded, this.#proposed]) {
       for (const runId of runIds) {
         if (runId !== this.#deps.runId) common = Math.min(common, this.#pointOf(runId)?.index ?? 0)
@@ -358,8 +360,9 @@ export class InSyncSet {
     const { nextLeaderAddress, slowAddress } = this.#deps.channel
     const isPresent = ({ address, answeredMs, point, slowUntilMs }: Member): boolean => {
       if (point === null || point.index < Math.max(this.#commonIndex, this.#firstIndex)) return false
+      if (address === nextLeaderAddress) return true
       const isBehind = isLate && point.index < first.index
-      const counts = address === nextLeaderAddress || slowBeforeMs >= (address === slowAddress ? Infinity : slowUntilMs)
+      const counts = slowBeforeMs >= (address === slowAddress ? Infinity : slowUntilMs)
       return isStrict ? !isBehind && counts : !isBehind || nowMs - answeredMs <= delayMs
     }
     const present = members.filter(isPresent).flatMap(({ runId }) => runId ?? [])

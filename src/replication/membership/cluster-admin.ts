@@ -69,8 +69,8 @@ interface ReplicaAdminDeps extends Pick<
   readonly snapshotBytesOf: (member: MemberId) => number | undefined
   readonly slow: MemberFacts['slow']
   readonly isAvoided: MemberFacts['isAvoided']
-  /** Waits for a while until a member has the whole cache. */
-  readonly awaitCache: (member: MemberId) => Promise<void>
+  /** See ServiceChannel. */
+  readonly withCacheOn: (member: MemberId, transfer: () => Promise<void>) => Promise<void>
   /** Why the node no longer serves requests, or null. */
   readonly refusal: () => InsiError | null
 }
@@ -242,14 +242,18 @@ export class ReplicaAdmin {
     if (term !== result.term) throw noLeader()
   }
 
-  async #transfer(target: MemberId): Promise<void> {
+  #transfer(target: MemberId): Promise<void> {
+    return this.#deps.withCacheOn(target, () => this.#transferNow(target))
+  }
+
+  async #transferNow(target: MemberId): Promise<void> {
     const { identity, options, raft, tell } = this.#deps
-    await this.#deps.awaitCache(target)
-    const isStarted = tell((core) => core.transferLeadership(target))
+    const electionsMax = this.#deps.slow() === null ? 1 : TRANSFER_ELECTIONS_MAX
+    const isStarted = tell((core) => core.transferLeadership(target, electionsMax))
     if (isStarted !== true) throw notReady(`${target} cannot become the leader now`)
     const hasMoved = await this.#waitUntil(
       () => ![null, undefined, identity.memberId].includes(raft()?.leader),
-      TRANSFER_ELECTIONS_MAX * options.electionTimeoutMs,
+      (electionsMax - 1 + TRANSFER_ELECTIONS_MAX) * options.electionTimeoutMs,
     )
     if (!hasMoved) throw new InsiError('TRANSFER_FAILED', `${target} did not become the leader in time`)
   }

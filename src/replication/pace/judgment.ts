@@ -34,7 +34,7 @@ const [PROBATION_ROUNDS_MIN, PROBATION_ROUNDS_MAX] = [MINUTE / 2, 8 * MINUTE]
 /** After a handover, no leader is blamed for this long. The pause grows by the factor with each handover. */
 const [PAUSE_ROUNDS_MIN, PAUSE_FACTOR] = [MINUTE / 2, 4]
 /** A handover counts as this many more if the slowness has followed the leadership. */
-const FOLLOWED_HANDOVERS = 3
+const FOLLOWED_HANDOVERS = 1
 /** Relapses and handovers are forgotten after this long without a reason for another one. */
 const FORGET_ROUNDS = 60 * MINUTE
 
@@ -52,8 +52,9 @@ export function judge(before: Judgment, evidence: Evidence): Judgment {
   const handovers = reviewHandovers(before.handovers, leader, suspects)
   const former = before.slow?.member
   if (former !== leader && isPaused(handovers)) suspects.delete(leader)
-  // A slow leader does the most harm.
-  const member = [leader, former, ...suspects.keys()].find((one) => one !== undefined && suspects.has(one))
+  const all = [leader, former ?? leader, ...suspects.keys()].filter((one) => suspects.has(one))
+  // A slow leader does the most harm, and a follower's slow disk the least.
+  const member = all.find((one) => one === leader || suspects.get(one) !== 'disk') ?? all[0]
   const cause = suspects.get(member ?? '')
   if (member === undefined || cause === undefined) {
     const calmRounds = before.calmRounds + (paces.get(former ?? '')?.isCopying === true ? 0 : 1)
@@ -102,10 +103,13 @@ export function suspectsIn({ paces, voters }: Evidence): Map<MemberId, SlowCause
     const others = voters.flatMap((one) => (one === member ? [] : (paces.get(one) ?? [])))
     const agree = (accuses: (other: Pace) => boolean): boolean =>
       others.filter(accuses).length >= Math.max(2, majorityOf(voters.length))
+    const hasDoubled = others.some(({ links }) =>
+      links.some(({ span, to, usualMs }) => to === member && (span?.lowMs ?? 0) > 2 * usualMs),
+    )
     // A starved process also notices late that a sync has ended or a message has arrived, so that cause comes first.
     if (agree((other) => standsOut(pace.wait?.lowMs, other.wait?.highMs) && !worksHarder(pace, other)))
       suspects.set(member, 'processor')
-    else if (agree((other) => hasSlowerLink(member, pace, other) && !sendsMore(pace, other)))
+    else if (hasDoubled && agree((other) => hasSlowerLink(member, pace, other) && !sendsMore(pace, other)))
       suspects.set(member, 'network')
     else if (agree((other) => standsOut(pace.sync?.lowMs, other.sync?.highMs))) suspects.set(member, 'disk')
   }
@@ -125,12 +129,14 @@ function sendsMore({ bytesPerSecond }: Pace, other: Pace): boolean {
   return bytesPerSecond > Math.max(BUSY_BYTES_PER_SECOND, BUSY_TRAFFIC_FACTOR * other.bytesPerSecond)
 }
 
-/** Whether the round trips from `other` to `member` have more than doubled, and grown much more than those on its best other link. */
+/** Whether the round trips from `other` to `member` have grown much more than those on its best other link. */
 function hasSlowerLink(member: MemberId, pace: Pace, other: Pace): boolean {
   const link = other.links.find(({ to }) => to === member)
-  if (link === undefined || pace.wait === null) return false
+  if (!link?.span || pace.wait === null) return false
   const ownMs = WAITS_PER_ROUND_TRIP * pace.wait.highMs + (worksHarder(pace, other) ? BUSY_ANSWER_MS : 0)
-  const grownMs = link.lowMs - link.usualMs - ownMs
-  const othersMs = other.links.flatMap((one) => (one === link ? [] : one.highMs - one.usualMs))
-  return grownMs > link.usualMs && standsOut(grownMs, Math.min(...othersMs))
+  const grownMs = link.span.lowMs - link.usualMs - ownMs
+  const othersMs = other.links.flatMap((one) =>
+    one === link || one.span === null ? [] : one.span.highMs - one.usualMs,
+  )
+  return standsOut(grownMs, Math.min(...othersMs))
 }

@@ -41,6 +41,11 @@ class Link {
     return Math.min(this.#shortest.currentMs, this.#shortest.previousMs)
   }
 
+  /** A new process has no previous period, so it takes what the other end remembers. */
+  inherit(usualMs: number): void {
+    if (this.#shortest.previousMs === Infinity) this.#shortest.previousMs = usualMs
+  }
+
   add(sentMs: number, nowMs: number): void {
     // One pause delays all messages that are on their way, but counts only once.
     if (sentMs < this.#answeredMs) return
@@ -96,6 +101,10 @@ export class PaceMeter {
     link.add(sentMs, this.#deps.clock.monotonicMs())
   }
 
+  noteUsualRoundTrip(member: MemberId, usualMs: number): void {
+    this.#links.get(member)?.inherit(usualMs)
+  }
+
   /** Call this regularly while the node sends or receives all data. */
   noteCopying(): void {
     this.#copyingRounds = SAMPLE_COUNT
@@ -121,10 +130,7 @@ export class PaceMeter {
     return {
       sync: this.#syncs.span,
       wait: this.#waits.span,
-      links: [...this.#links].flatMap(([to, { samples, usualMs }]) => {
-        const { span } = samples
-        return span === null ? [] : { to, usualMs, ...span }
-      }),
+      links: [...this.#links].map(([to, { samples, usualMs }]) => ({ to, usualMs, span: samples.span })),
       cores: (now.processorMs - first.processorMs) / totalMs,
       bytesPerSecond: (1_000 * (now.trafficBytes - first.trafficBytes)) / totalMs,
       isCopying: this.#copyingRounds > 0,

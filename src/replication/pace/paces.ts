@@ -17,7 +17,7 @@ import type { Ranking } from './successors.ts'
 /** A report counts for this many rounds. */
 const REPORT_ROUNDS = 10
 /** A member that gets the leadership although it is slow keeps it this long, so that a scale-down can remove the others. */
-const CHOSEN_ROUNDS = 60
+const CHOSEN_ROUNDS = 20
 const NO_RANKING: Ranking = { avoided: [], hasGoodSuccessor: false }
 
 type PaceMessage = PeerMessageOf<'PaceReport' | 'PaceEcho' | 'SuccessorReport'>
@@ -96,7 +96,7 @@ export class Paces {
         isFit: active && this.#reports.get(id)?.isFit !== false,
         hasCache: hasCache(id),
         isSlow: this.slow?.member === id || this.#suspects.includes(id),
-        distanceMs: links?.find(({ to }) => to === id)?.usualMs,
+        distanceMs: links?.find(({ span, to }) => to === id && span !== null)?.usualMs,
       })),
     )
     broadcast({ type: 'SuccessorReport', avoided: this.ranking.avoided })
@@ -108,6 +108,7 @@ export class Paces {
       const { isFit, judgment, pace, sentMs, startedMs } = message
       this.#deps.send(from, { type: 'PaceEcho', sentMs, startedMs })
       this.#reports.set(from, { pace, isFit, round: this.#round })
+      for (const { to, usualMs } of pace.links) if (to === this.#deps.self) this.meter.noteUsualRoundTrip(from, usualMs)
       if (isFromLeader) this.#adopt(judgment)
     } else if (message.type === 'PaceEcho') {
       if (message.startedMs === this.#startedMs) this.meter.noteRoundTrip(from, message.sentMs)
@@ -136,7 +137,9 @@ export class Paces {
     if (before !== null) logger.info({ member: before.member }, 'a node no longer counts as slow')
     if (slow === null) return
     const pace = this.#reports.get(slow.member)?.pace
-    const spans = { disk: [pace?.sync], processor: [pace?.wait], network: pace?.links ?? [] }[slow.cause]
+    const spans = { disk: [pace?.sync], processor: [pace?.wait], network: pace?.links.map(({ span }) => span) ?? [] }[
+      slow.cause
+    ]
     const delayMs = Math.round(Math.max(0, ...spans.map((one) => one?.lowMs ?? 0)))
     logger.warn({ ...slow, delayMs }, 'a node is much slower than the others')
   }

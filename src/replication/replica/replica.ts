@@ -380,7 +380,7 @@ export class Replica {
       snapshotBytesOf: (member) => this.#member?.snapshotBytesOf(member),
       slow: () => this.#member?.paces.slow ?? null,
       isAvoided: (member) => this.#member?.paces.ranking.avoided.includes(member) === true,
-      awaitCache: (member) => this.channel.awaitCacheOn(member),
+      withCacheOn: (member, transfer) => this.channel.withCacheOn(member, transfer),
       refusal: () => this.#refusal,
     })
   }

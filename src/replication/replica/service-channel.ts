@@ -72,11 +72,11 @@ export class ServiceChannel {
     this.#deps.member()?.setCacheHolders(term, addresses)
   }
 
-  /** Asks the cache to take a member back into its in-sync set, and waits for that for a while. */
-  async awaitCacheOn(id: MemberId): Promise<void> {
+  /** Runs `transfer` once the cache has taken the member back into its in-sync set, or has failed to do so in time. */
+  async withCacheOn(id: MemberId, transfer: () => Promise<void>): Promise<void> {
     this.nextLeaderAddress = this.#deps.addresses.addressOf(id)
     await this.#waitWhile(() => this.#deps.member()?.hasCache(id) === false, CACHE_WAIT_MS)
-    this.nextLeaderAddress = undefined
+    await transfer().finally(() => (this.nextLeaderAddress = undefined))
   }
 
   async passLeadershipTo(addresses: readonly string[], isTooSmall: boolean): Promise<boolean> {

@@ -31,7 +31,7 @@ async function start(nodeCount = 3, distantAt?: number) {
     expect(await cluster.finish(send(node, command, 'k'))).not.toBeNull()
     return clock.monotonicMs() - startMs
   }
-  return { clock, cluster, durationOf, first, leader, outcome, second, world }
+  return { clock, cluster, durationOf, first, leader, outcome, second, send, world }
 }
 
 const NOTHING = { blamed: [], electionCount: 0 }
@@ -73,9 +73,47 @@ test('a slow node that is given the leadership keeps it long enough for a scale-
   await clock.run(10_000)
   const { plan } = await cluster.finish(replicaOf(leader).admin.step({ type: 'transfer', target: first.nodeId }, false))
   expect(plan.warnings).toEqual([expect.stringContaining('disk is still slow')])
-  await clock.run(20_000)
+  await clock.run(8_000)
   expect(first.role).toBe('leader')
   await cluster.until('it hands over', () => first.role === 'follower')
+})
+
+test.each([100, 200])(
+  'a chosen node that is %d ms slower gets the cache and leads, under steady writes',
+  async (delayMs) => {
+    const { clock, cluster, first, leader, send, world } = await start()
+    slowDown(world, first, 'network', delayMs)
+    await clock.run(10_000)
+    clock.every(20, () => void send(leader, 'INCR', 'k').catch(() => null))
+    await clock.run(500)
+    void replicaOf(leader)
+      .admin.step({ type: 'transfer', target: first.nodeId }, false)
+      .catch(() => null)
+    expect(await clock.run(4_000, () => first.role === 'leader')).toBe(true)
+    expect(cluster.pick('follower').cache?.storedCache.inSyncIds).toContain(first.services?.cacheGroup.copy?.runId)
+  },
+)
+
+test('a slow network is still known after a rollout', async () => {
+  const { clock, cluster, first, world } = await start()
+  slowDown(world, first, 'network', 100)
+  for (const node of cluster.nodes) {
+    await clock.run(3_000)
+    await cluster.stop(node)
+    await cluster.start(node)
+  }
+  await clock.run(12_000)
+  expect(statusOf(first).slowNode).toEqual({ nodeId: first.nodeId, cause: 'network' })
+})
+
+test('if the leader and the only near voter are killed, a distant one does not wait for an election timeout', async () => {
+  const cluster = new ScenarioCluster(5, { electionTimeoutMs: 3_000 })
+  const distant = cluster.nodes.slice(2)
+  for (const node of distant) slowDown(cluster.world, node, 'network', 60)
+  await cluster.settled()
+  await cluster.clock.run(8_000)
+  for (const at of [0, 1]) cluster.node(at).kill()
+  expect(await cluster.clock.run(2_000, () => distant.some(({ role }) => role === 'leader'))).toBe(true)
 })
 
 test('the handovers stop if the slowness follows the leadership', async () => {

@@ -22,7 +22,7 @@ function evidence(changes: Changes, voters = THREE, leader = 'a'): Evidence {
   const paceOf = (id: string): Pace => ({
     sync: span(2),
     wait: span(0),
-    links: reporting.flatMap((to) => (to === id ? [] : { to, usualMs: 1, ...span(1 + delayOf(id) + delayOf(to)) })),
+    links: reporting.flatMap((to) => (to === id ? [] : { to, usualMs: 1, span: span(1 + delayOf(id) + delayOf(to)) })),
     cores: 0.1,
     bytesPerSecond: 0,
     isCopying: false,
@@ -31,7 +31,7 @@ function evidence(changes: Changes, voters = THREE, leader = 'a'): Evidence {
   return { leader, voters, paces: new Map(reporting.map((id) => [id, paceOf(id)])) }
 }
 
-const link = (to: string, ms: number) => ({ to, usualMs: 1, ...span(ms) })
+const link = (to: string, ms: number, usualMs = 1) => ({ to, usualMs, span: span(ms) })
 
 test.each<[string, Changes, object]>([
   ['a slow disk under load', { a: { ...SLOW_DISK, cores: 0.8 } }, { a: 'disk' }],
@@ -39,6 +39,16 @@ test.each<[string, Changes, object]>([
   ['a starved process', { b: { ...SLOW_DISK, delayMs: 80, wait: span(40) } }, { b: 'processor' }],
   ['a busy leader', { a: { delayMs: 150, wait: span(40), cores: 0.5 } }, {}],
   ['a leader that fills its own link', { a: { delayMs: 200, bytesPerSecond: 50e6 } }, {}],
+  [
+    'a slow network beside a distant member',
+    { b: { links: [link('a', 120), link('c', 150, 150)] }, c: { links: [link('a', 270, 150), link('b', 150, 150)] } },
+    { a: 'network' },
+  ],
+  [
+    'a longer route to a distant member',
+    { a: { links: [link('b', 1), link('c', 200, 150)] }, b: { links: [link('a', 1), link('c', 200, 150)] } },
+    {},
+  ],
   ['two slow disks', { a: SLOW_DISK, b: SLOW_DISK }, {}],
   ['a disk that is slower, but fast enough', { a: { sync: span(20) } }, {}],
   ['a member of an earlier release', { c: null }, {}],
@@ -48,9 +58,10 @@ test.each<[string, Changes, object]>([
   expect(Object.fromEntries(suspectsIn(evidence(changes)))).toEqual(suspects)
 })
 
-test('only one member is slow at a time, and the leader comes first', () => {
+test('only one member is slow at a time, and the one that delays clients comes first', () => {
   const first = judge(NO_JUDGMENT, evidence({ c: SLOW_DISK }, FIVE))
   expect(judge(first, evidence({ b: SLOW_DISK, c: SLOW_DISK }, FIVE)).slow?.member).toBe('c')
+  expect(judge(first, evidence({ b: { delayMs: 100 }, c: SLOW_DISK }, FIVE)).slow?.member).toBe('b')
   expect(judge(first, evidence({ a: SLOW_DISK, c: SLOW_DISK }, FIVE)).slow?.member).toBe('a')
 })
 
@@ -66,7 +77,7 @@ test('each relapse doubles the time until a member is taken back, up to eight mi
 })
 
 test.each([
-  ['at once', 10, 2],
+  ['at once', 10, 3],
   ['after two minutes', 240, 6],
   ['after more than an hour', HOUR + 100, 2],
 ])('if each leader gets slow %s, three hours have few handovers', (_name, healthyRounds, expectedCount) => {
