@@ -120,7 +120,7 @@ remove() {
 }
 
 case ${1:-} in
-  on | off | plug | unplug | boot) require_cluster; choose "${2:-}"; "$1" "${3:-}" ;;
+  on | off | plug | unplug | boot) choose "${2:-}"; require_cluster; "$1" "${3:-}" ;;
   load)
     require_cluster
     docker save --output "$home/images.tar" "${@:2}"

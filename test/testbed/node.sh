@@ -8,7 +8,9 @@ pause_image=localhost/pause:1
 export PATH=$home/bin:$PATH KUBECONFIG=$pki/admin.kubeconfig
 
 fail() { echo "${0##*/}: $1" >&2; exit 1; }
-usage() { sed -n '1d; /^#/!q; s/^# \?//p' "$0" >&2; exit 2; }
+print_help() { sed -n '1d; /^#/!q; s/^# \?//p' "$0"; }
+usage() { print_help >&2; exit 2; }
+if [ "${1:-}" = --help ]; then print_help; exit 0; fi
 require_cluster() { [ -r "$KUBECONFIG" ] || fail 'This needs root, and a cluster from "cluster.sh up".'; }
 ctr_of() { ctr --address "$1/containerd.sock" --namespace k8s.io "${@:2}"; } # NODE_DIRECTORY ARGUMENT...
 

@@ -2,7 +2,11 @@
 # Serves the default storage class for cluster.sh. Each volume is a folder in the given directory of the node m0.
 # They are `local` volumes, so that fsGroup and node affinity work as with a real disk.
 set -u
-root=${1:?cluster.sh starts this script}
+# shellcheck source=test/testbed/node.sh
+source "$(dirname "$(realpath "$0")")/node.sh"
+[[ ${1:-} == /* ]] || usage
+require_cluster
+root=$1
 provisioner=insi.test/folders
 
 create() { # PHASE PROVISIONER NAMESPACE CLAIM UID CLASS ACCESS_MODES SIZE
