@@ -202,9 +202,11 @@ export class CacheGroup {
       try {
         // The primary may have sent a newer copy.
         if (this.#follower.hasCopy || this.#follower.isReceiving) return await saved.remove()
-        const runId = await loadCopy(machine, saved, replicator.channel.startNumber, () => this.#admit() === 'continue')
-        if (runId === 'declined') this.#follower.decline(null)
-        else if (runId !== null) this.#follower.restore(runId)
+        const file = await loadCopy(machine, saved, replicator.channel.startNumber, () => this.#admit() === 'continue')
+        if (file === null) return
+        if (file.isLoaded) return this.#follower.restore(file.runId)
+        this.#follower.keptFile = { runId: file.runId, saved }
+        this.#follower.decline(null)
       } catch (error) {
         log.warn({ reason: messageOf(error) }, 'this node has lost its copy of the cache')
       }

@@ -252,7 +252,11 @@ const OPS_ROUTES: readonly Route[] = [
     'ok, or one line per check with ?verbose',
     '200 if the node knows the leader, is up to date and is not about to stop, otherwise 503. Stays 200 for a few seconds during an election. With `?rollout`, also 200 between the leave gate and the stop signal, and while a node without a cluster makes way for the next pod.',
   ),
-  probe('startupz', 'ok', '200 once the node has been ready for the first time, 503 before that.'),
+  probe(
+    'startupz',
+    'ok',
+    '200 once the node has been ready for the first time, or has found that the cache does not fit into its memory. 503 before that.',
+  ),
   probe('metrics', 'Prometheus text format', 'All node metrics except those for individual tenants.'),
   {
     ...probe(

@@ -117,6 +117,20 @@ test('a node that is cut off from its cluster, or is catching up, stays alive ho
   expect((await get('/readyz')).text).toContain('999993 committed entries have not been applied yet')
 })
 
+test('a node that has declined the cache has started, and only stays ready once it has had a copy', async () => {
+  const statusesWith = (facts: Record<string, boolean>): Promise<number[]> => {
+    for (const [name, value] of Object.entries(facts))
+      Object.defineProperty(node.services.cacheGroup.guard, name, { value, configurable: true })
+    return Promise.all(['/readyz', '/startupz', '/livez'].map(async (path) => (await get(path)).status))
+  }
+  const declined = await statusesWith({ hasDeclined: true, isReady: false, lacksCopy: true })
+  expect(await statusesWith({ isReady: true })).toEqual([200, 200, 200])
+  expect(await statusesWith({ isReady: false })).toEqual([503, 200, 200])
+  expect(declined).toEqual([503, 200, 200])
+  await statusesWith({ hasDeclined: false, isReady: true, lacksCopy: false })
+  expect(await statusesWith({ isReady: false, lacksCopy: true })).toEqual([200, 200, 200])
+})
+
 test('a node that has never been ready has not started', async () => {
   const fresh = await HttpNode.start({ clock: new VirtualClock() })
   fresh.replicator.changeStatus({ role: 'joining', leader: null })

@@ -32,6 +32,7 @@ export class CopyGuard {
   #heard: { readonly term: number; readonly atMs: number; readonly status: CopyStatus } | null = null
   #unservedSinceMs: number | null = null
   #wasNeeded = false
+  #wasStandingIn = false
 
   constructor(deps: CacheGroupDeps, follower: CacheFollower, succession: CacheSuccession) {
     this.#deps = deps
@@ -75,16 +76,27 @@ export class CopyGuard {
     return this.#inSyncIds === null || this.#succession.isWaiting || this.#leader?.hasCache === false
   }
 
-  /** Only matters until the node has been ready once. */
+  get hasDeclined(): boolean {
+    return this.#follower.declined !== null
+  }
+
+  /** If such a node is ready, it only stands in for those with a copy. */
+  get lacksCopy(): boolean {
+    return !this.#hasCache && this.#inSyncIds !== null
+  }
+
+  /** Only matters until the node has been ready with a copy. */
   get isReady(): boolean {
     if (!this.#succession.isStarted) return false
-    const { declined, hasCopy, isReceiving } = this.#follower
+    const { hasCopy, isReceiving } = this.#follower
     const sinceMs = this.#unservedSinceMs
     return isReadyWith({
       hasCache: this.#hasCache,
-      hasSeenCopy: this.#inSyncIds !== null && !hasCopy && (isReceiving || declined !== null),
+      isReceiving: this.#inSyncIds !== null && !hasCopy && isReceiving,
+      hasDeclined: this.hasDeclined,
+      wasStandingIn: this.#wasStandingIn,
       unservedMs: sinceMs !== null && this.#isUnserved ? this.#deps.clock.monotonicMs() - sinceMs : 0,
-      areHoldersLeaving: this.#leader?.isNeeded === true,
+      leader: this.#leader,
     })
   }
 
@@ -94,18 +106,26 @@ export class CopyGuard {
     const roomBytes = roomFor(this.#deps.sizeBytesMax)
     const sizeBytes = this.#leader?.sizeBytes ?? 0
     const size = sizeBytes > roomBytes ? ` of ${Math.ceil(sizeBytes / MIB)} MiB` : ''
+    const text = `the cache${size} does not fit into this node's memory, which has room for ${Math.floor(roomBytes / MIB)} MiB`
+    const file = this.#follower.keptFile
+    if (file === null || !this.#isUnserved || this.#inSyncIds?.includes(file.runId) !== true)
+      return { text, cure: 'Give the node more memory, or delete cache entries.' }
     return {
-      text: `the cache${size} does not fit into this node's memory, which has room for ${Math.floor(roomBytes / MIB)} MiB`,
-      cure: 'Give the node more memory, or delete cache entries.',
+      text: `${text}. No node serves the cache, but its entries are kept in a file`,
+      cure: `Give the node more memory. To give up the cache instead, delete ${file.saved.path} and restart the node.`,
     }
   }
 
   /** Call this about once a second. */
   async poll(): Promise<void> {
-    const { clock, replicator, sizeBytesMax } = this.#deps
+    const { clock, log, replicator, sizeBytesMax } = this.#deps
     const { channel, term } = replicator
     if (this.#hasCache || !this.#isUnserved) this.#unservedSinceMs = null
     else this.#unservedSinceMs ??= clock.monotonicMs()
+    const isStandingIn = this.lacksCopy && this.isReady
+    const problem = isStandingIn && !this.#wasStandingIn ? this.problem : null
+    if (problem !== null) log.warn({}, `${problem.text}. ${problem.cure}`)
+    this.#wasStandingIn = isStandingIn
     if (this.#hasCache || channel.leaderAddress === null) return
     const status = await this.#ask(channel.leaderAddress)
     const nowMs = clock.monotonicMs()

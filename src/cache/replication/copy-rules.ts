@@ -1,15 +1,24 @@
 // The rules that keep the cache through a rollout: which copy a node loads, when it is ready, and when it may stop. Has no side effects.
-import type { ServiceResponseTo } from '../../peers/service-messages.ts'
+import type { CachePoint, ServiceResponseTo } from '../../peers/service-messages.ts'
 
 export type CopyStatus = Omit<ServiceResponseTo<'cache-status'>, 'type'>
 
 /** How long a node that starts waits for a cache that no node serves. */
 const UNSERVED_MS_MAX = 30_000
+/** The same after it has declined a copy. An ordinary change of the leader takes less. */
+const DECLINED_UNSERVED_MS_MAX = 5_000
 /** A primary of 0.6.0 or earlier does not tell its size, so only another attempt shows whether the cache fits. */
 const BLIND_RETRY_MS = 30_000
 
 /** The memory for all copies on a node. The heap has room for a second copy next to a full cache. */
 export const roomFor = (sizeBytesMax: number): number => 2 * sizeBytesMax
+
+/** How a node that has declined answers `cache-join`. No primary has term 0, so every release takes this for an outdated copy. */
+export const declinedPoint = (fileRunId = 0): CachePoint => ({ index: fileRunId, term: 0 })
+
+/** Whether a member with these points has every acknowledged write in a file that it cannot load. */
+export const hasInSyncFile = ([point]: readonly CachePoint[], inSyncIds: readonly number[]): boolean =>
+  point?.term === 0 && inSyncIds.includes(point.index)
 
 interface Arrival {
   /** The size of a full cache while this node leads. */
@@ -39,17 +48,20 @@ export function triesAgain(leader: CopyStatus | null, sizeBytesMax: number, sile
 interface Start {
   /** The node serves the cache, or follows the primary. */
   readonly hasCache: boolean
-  /** It is receiving a copy, or has declined one. */
-  readonly hasSeenCopy: boolean
+  readonly isReceiving: boolean
+  readonly hasDeclined: boolean
+  /** It was ready without the cache a moment ago. */
+  readonly wasStandingIn: boolean
   /** How long it has known that there is no primary. A silent leader proves nothing. */
   readonly unservedMs: number
-  /** The nodes with a copy wait to stop, so load balancers need another node. */
-  readonly areHoldersLeaving: boolean
+  readonly leader: CopyStatus | null
 }
 
 /** A rollout continues when the node is ready. So it is only ready without the cache if durable data may have no other ready node. */
-export function isReadyWith({ areHoldersLeaving, hasCache, hasSeenCopy, unservedMs }: Start): boolean {
-  return hasCache || areHoldersLeaving || (!hasSeenCopy && unservedMs >= UNSERVED_MS_MAX)
+export function isReadyWith({ hasCache, hasDeclined, isReceiving, leader, unservedMs, wasStandingIn }: Start): boolean {
+  if (hasCache || leader?.isNeeded === true) return true
+  if (wasStandingIn && !(leader?.hasCache === true && leader.plan === 'stays')) return true
+  return hasDeclined ? unservedMs >= DECLINED_UNSERVED_MS_MAX : !isReceiving && unservedMs >= UNSERVED_MS_MAX
 }
 
 /** Whether a member that stays has every acknowledged write. */

@@ -3,6 +3,7 @@
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
+import { hasInSyncFile } from './copy-rules.ts'
 import type { CacheFollower } from './follower.ts'
 import { CHUNK_TIMEOUT_MS } from './whole-copy.ts'
 
@@ -25,8 +26,9 @@ export class CopySearch {
   readonly #follower: CacheFollower
   #waitedMs = 0
   #hasFoundHolder = false
+  #hasFoundFile = false
   /** For the log: the Raft addresses that did not answer the last attempt, and when the search ends without progress. */
-  status: { readonly silentNodes?: readonly string[]; readonly emptyInSeconds?: number } = {}
+  status: { readonly silentNodes?: readonly string[]; readonly emptyInSeconds?: number; readonly reason?: string } = {}
 
   /** Use one search for each leadership. */
   constructor(clock: Clock, channel: PeerChannel, follower: CacheFollower) {
@@ -59,10 +61,17 @@ export class CopySearch {
       const stallMs = address === holders.at(-1) ? STALL_MS : NEXT_HOLDER_MS
       if (await this.#counted(stallMs, this.#fetch(address, term, stallMs))) return true
     }
+    const members = [this.#follower, ...answers.filter((one) => one !== null)]
+    if (members.some(({ points }) => hasInSyncFile(points, inSyncIds))) {
+      // Only the operator gives up such a file.
+      ;[this.#hasFoundFile, this.#waitedMs] = [true, 0]
+      this.status = { reason: 'a node has too little memory for its cache file. The cluster status says what to do' }
+      return true
+    }
     const isComing = holders.length > 0 || answers.some((one) => one?.isLoading === true)
     if (!isComing && !answers.includes(null)) return false
-    const emptyCount = answers.filter((one) => one?.points.length === 0).length + (this.#follower.hasCopy ? 0 : 1)
-    const hasCrashed = !isComing && emptyCount > channel.memberCount / 2
+    const emptyCount = members.filter(({ points }) => points.length === 0).length
+    const hasCrashed = !isComing && !this.#hasFoundFile && emptyCount > channel.memberCount / 2
     this.#waitedMs += POLL_MS
     const leftMs = (hasCrashed ? CRASH_PATIENCE_MS : PATIENCE_MS) - this.#waitedMs
     const silentNodes = addresses.filter((_, at) => answers[at] === null)

@@ -9,7 +9,9 @@ import type { InstallingSnapshot } from '../../state/snapshots/installing-snapsh
 import type { CacheMachine } from '../cache-machine.ts'
 import type { CacheParts } from '../parts.ts'
 import { forgetKeys, isSame, sizeOfBatch, touches } from './batches.ts'
+import { declinedPoint } from './copy-rules.ts'
 import type { Admission } from './copy-rules.ts'
+import type { SavedCache } from './whole-copy.ts'
 
 const RUN_IDS = 2 ** 47
 const REACH_MS_MAX = 5_000
@@ -61,6 +63,8 @@ export class CacheFollower {
   joinedTerm = 0
   /** The last copy was too large. This node takes no other one in `term`. Null once it has a copy. */
   declined: { readonly atMs: number; readonly term: number | null } | null = null
+  /** The file that was too large, until this node has another copy. */
+  keptFile: { readonly runId: number; readonly saved: SavedCache } | null = null
   #isStopped = false
   readonly #schedule: PeerChannel['schedule']
 
@@ -114,6 +118,11 @@ export class CacheFollower {
     this.#point = point
     if (point !== null) this.declined = null
     if (isMoved) this.#onMoved(point !== null)
+    if (point === null || this.keptFile === null) return
+    const { saved } = this.keptFile
+    this.keptFile = null
+    // A file that remains is harmless, because the record says whether it is up to date.
+    void this.exclusively(() => saved.remove().catch(() => {}))
   }
 
   /** Notes that a copy was too large. `term` is null for that in this node's file. */
@@ -149,9 +158,14 @@ export class CacheFollower {
       if (!this.obeys(term)) return null
       await this.#copy?.incoming.abort()
       this.#copy = null
-      const points = this.#point === null ? [] : [this.#point, ...this.#pending.map(({ through }) => through)]
-      return { points, runId: this.runId, isLoading: false }
+      return { points: this.points, runId: this.runId, isLoading: false }
     })
+  }
+
+  /** Where a primary can continue this copy. Empty if the node has lost its memory. */
+  get points(): CachePoint[] {
+    if (this.#point !== null) return [this.#point, ...this.#pending.map(({ through }) => through)]
+    return this.declined === null ? [] : [declinedPoint(this.keptFile?.runId)]
   }
 
   get recent(): readonly CacheBatch[] {

@@ -65,6 +65,8 @@ async function sendEnd({ channel, clock, term }: Source, address: string, part: 
 
 /** Where a node keeps its copy while it restarts. The file begins with the ID of the copy and the number of the start. */
 export interface SavedCache {
+  readonly path: string
+  overwriteStart(head: Uint8Array): Promise<void>
   read(): AsyncIterable<Buffer>
   remove(): Promise<void>
   write(chunks: AsyncIterable<Uint8Array>): Promise<void>
@@ -72,16 +74,23 @@ export interface SavedCache {
 
 const NUMBER_BYTES = 6
 
+function headOf(runId: number, startNumber: number): Buffer {
+  const head = Buffer.alloc(2 * NUMBER_BYTES)
+  head.writeUIntBE(runId, 0, NUMBER_BYTES)
+  head.writeUIntBE(startNumber, NUMBER_BYTES, NUMBER_BYTES)
+  return head
+}
+
 /**
- * Loads and removes the file. Resolves with the ID of the copy, or with null if there is none from the previous start. `fits` is asked after
- * each chunk.
+ * Loads and removes the file. Resolves with null if there is none from the previous start. `fits` is asked after each chunk. A file that does
+ * not fit stays valid for the next start, so this process must not confirm any write under its ID.
  */
 export async function loadCopy(
   machine: CacheMachine,
   saved: SavedCache,
   startNumber: number,
   fits: () => boolean,
-): Promise<number | 'declined' | null> {
+): Promise<{ readonly runId: number; readonly isLoaded: boolean } | null> {
   let incoming: InstallingSnapshot | null = null
   let runId = 0
   try {
@@ -96,15 +105,16 @@ export async function loadCopy(
       }
       if (!fits()) break
     }
+    if (incoming !== null && !fits()) {
+      await saved.overwriteStart(headOf(runId, startNumber))
+      await incoming.abort()
+      return { runId, isLoaded: false }
+    }
     await saved.remove()
     if (incoming === null) return null
-    if (!fits()) {
-      await incoming.abort()
-      return 'declined'
-    }
     await incoming.verify()
     await incoming.commitConverted(undefined)
-    return runId
+    return { runId, isLoaded: true }
   } catch (error) {
     await incoming?.abort()
     throw error
@@ -118,10 +128,7 @@ export async function saveCopy(
 ): Promise<void> {
   const snapshot = await machine.openSnapshot()
   const chunks = async function* (): AsyncGenerator<Uint8Array> {
-    const head = Buffer.alloc(2 * NUMBER_BYTES)
-    head.writeUIntBE(runId, 0, NUMBER_BYTES)
-    head.writeUIntBE(startNumber, NUMBER_BYTES, NUMBER_BYTES)
-    yield head
+    yield headOf(runId, startNumber)
     yield* snapshot.chunks(CHUNK_BYTES)
   }
   try {

@@ -45,7 +45,7 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       sendHealth(ctx, readiness.ready, verbose ? checkLines(readiness) : firstFault(readiness))
     },
     'ops.startupz': (ctx) => {
-      const started = health.started()
+      const started = health.passesStartup()
       sendHealth(ctx, started, started ? '' : firstFault(health.readiness()))
     },
     'ops.metrics': async (ctx) => sendText(ctx, 200, await metrics.text(), metrics.contentType),
@@ -86,7 +86,12 @@ function sendHealth(ctx: RequestContext, ok: boolean, lines: string): void {
 }
 
 function checkLines({ checks }: Readiness): string {
-  return checks.map(({ name, ok, text }) => `[${ok ? '+' : '-'}] ${name}${text === '' ? '' : `: ${text}`}\n`).join('')
+  return checks
+    .map(({ cure, name, ok, text }) => {
+      const advice = cure === undefined ? '' : `. ${cure}`
+      return `[${ok ? '+' : '-'}] ${name}${text === '' ? '' : `: ${text}`}${advice}\n`
+    })
+    .join('')
 }
 
 function firstFault({ checks }: Readiness): string {

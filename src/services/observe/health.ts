@@ -26,7 +26,7 @@ const READINESS_GRACE_MS = 5_000
 interface HealthServiceDeps extends Parts<'clock' | 'replicator'> {
   readonly leaving: Pick<StopPhases, 'isStopping' | 'state'>
   readonly scrubber: Pick<Scrubber, 'status'>
-  readonly cacheGuard: Pick<CopyGuard, 'isReady' | 'problem'>
+  readonly cacheGuard: Pick<CopyGuard, 'hasDeclined' | 'isReady' | 'lacksCopy' | 'problem'>
   readonly declared: { readonly refusedCount: number }
 }
 
@@ -60,6 +60,7 @@ export interface Readiness {
 export class HealthService {
   readonly #deps: HealthServiceDeps
   #started = false
+  #wasReadyWithCache = false
   /** Whether the node had a problem at the last sample that others may not have. Without a leader, none of them is ready. */
   isWorseThanOthers = false
   #leaderSeenMs = Number.NEGATIVE_INFINITY
@@ -122,6 +123,7 @@ export class HealthService {
     ]
     const ready = checks.every((check) => check.ok)
     if (ready) this.#started = true
+    if (ready) this.#wasReadyWithCache ||= !this.#deps.cacheGuard.lacksCopy
     this.#wasReady = checks.every(({ name, ok }) => ok || name === 'serving')
     this.isWorseThanOthers =
       this.#started && checks.some(({ name, ok }) => !ok && name !== 'leader' && name !== 'serving')
@@ -150,6 +152,11 @@ export class HealthService {
   /** True once the node has been ready for the first time. */
   started(): boolean {
     return this.#started || this.readiness().ready
+  }
+
+  /** A restart does not help a node that has no room for the cache. */
+  passesStartup(): boolean {
+    return this.started() || this.#deps.cacheGuard.hasDeclined
   }
 
   /** During the preStop hook, Kubernetes forwards what a load balancer still sends to this machine only if the pod passes its probe. */
@@ -198,18 +205,18 @@ export class HealthService {
     const isSpike = this.#wasReady && (isReached || isInTime)
     if ((lag > READINESS_LAG_ENTRIES_MAX && !isSpike) || isStuck)
       return { name, ok: false, text, runbook: 'InsiApplyLag' }
-    if (this.#started) return { name, ok: true, text: '' }
+    if (this.#wasReadyWithCache) return { name, ok: true, text: '' }
     // While clients write, it may never have applied everything.
-    if (lag > 0 && !(isReached && isInTime)) return { name, ok: false, text }
+    if (!this.#started && lag > 0 && !(isReached && isInTime)) return { name, ok: false, text }
     const ok = this.#deps.cacheGuard.isReady
     return { name, ok, text: ok ? '' : 'this node does not have the cache yet' }
   }
 
-  /** A node that was ready stays so without a copy, because the leader answers its reads. */
+  /** A node that was ready with a copy stays so without one, because the leader answers its reads. */
   #cache(): HealthCheck[] {
     const { cacheGuard } = this.#deps
     const { problem } = cacheGuard
-    return problem === null ? [] : [{ name: 'cache', ok: this.#started || cacheGuard.isReady, ...problem }]
+    return problem === null ? [] : [{ name: 'cache', ok: this.#wasReadyWithCache || cacheGuard.isReady, ...problem }]
   }
 
   /** An election only makes the node unready if it takes too long. */

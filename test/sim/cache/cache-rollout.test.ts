@@ -94,12 +94,56 @@ test.each([true, false])('a small leader hands over, or else empties the cache. 
   expect([isReady(c), await read(b, 'x')]).toEqual(works ? [false, 'kept'] : [true, undefined])
 })
 
-test('a cluster whose nodes are all too small is ready with an empty cache', async () => {
-  const { a, pass, read, restart, world } = await prepare()
-  await restart(...world.nodes)
-  world.elect(a)
+test('nodes that are all too small are ready, and keep their files until one has room', async () => {
+  const { a, b, c, pass, read, restart, shrink, world } = await prepare()
+  await restart(a, b, c)
+  await restart(a, b, c)
+  world.elect(b)
+  await pass(70_000)
+  expect([world.nodes.every(isReady), processOf(b).group.isWaiting]).toEqual([true, true])
+  expect(guardOf(c).problem?.cure).toMatch(/more memory.*delete \/data\/cache/)
+  world.sizeBytesMax = Infinity
+  await restart(a)
+  expect(await read(a, 'x')).toBe('kept')
   await pass(2_000)
-  expect([world.nodes.every(isReady), await read(a, 'x')]).toEqual([true, undefined])
+  expect([isReady(b), isReady(c)]).toEqual([false, false])
+  await shrink()
+  await pass(5_000)
+  expect([isReady(b), b.saved.length]).toEqual([true, 0])
+})
+
+test('the cache is given up with the last up-to-date file, and an outdated one never counts', async () => {
+  const { a, b, c, pass, read, restart, submit, world } = await prepare()
+  await restart(b, c)
+  await submit(a, set('x', 'newer'))
+  await restart(a)
+  world.sizeBytesMax = Infinity
+  await restart(b)
+  world.elect(b)
+  await pass(70_000)
+  expect(processOf(b).group.isWaiting).toBe(true)
+  a.saved = []
+  await restart(a)
+  expect([await read(b, 'x'), world.nodes.every(isReady)]).toEqual([undefined, true])
+})
+
+test('nodes that have declined wait for the last copy, and are only ready until it is back', async () => {
+  const { a, b, c, mayStop, pass, read, restart, world } = await prepare()
+  await restart(b, c)
+  await mayStop(a)
+  await pass(2_000)
+  await world.run(world.end(a))
+  world.elect(b)
+  for (const waitMs of [1, 2_000, 40_000]) {
+    await pass(waitMs)
+    expect([isReady(b), isReady(c)]).toEqual([true, true])
+  }
+  world.sizeBytesMax = Infinity
+  a.leaving.state = 'stays'
+  await restart(a)
+  expect(await read(a, 'x')).toBe('kept')
+  await pass(2_000)
+  expect([isReady(b), isReady(c)]).toEqual([false, false])
 })
 
 test('nodes are ready while the leader keeps waiting for the only copy', async () => {

@@ -228,7 +228,9 @@ export class CacheWorld {
     const { process } = node
     if (process === null) return
     await process.group.stop()
+    const { saved } = node
     this.kill(node)
+    node.saved = saved
     await process.group.save(this.#fileOf(node))
   }
 
@@ -272,6 +274,8 @@ export class CacheWorld {
   #fileOf(node: CacheNode): SavedCache {
     const pause = (): Promise<void> => new Promise((resolve) => this.clock.after(FILE_CHUNK_MS, resolve))
     return {
+      path: '/data/cache',
+      overwriteStart: async (head) => node.saved[0]?.set(head),
       async *read() {
         for (const chunk of node.saved) {
           await pause()

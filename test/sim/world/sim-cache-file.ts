@@ -2,7 +2,12 @@
 import type { SavedCache } from '../../../src/cache/replication/whole-copy.ts'
 
 export class SimCacheFile implements SavedCache {
+  readonly path = 'cache'
   #chunks: Buffer[] = []
+
+  async overwriteStart(head: Uint8Array): Promise<void> {
+    this.#chunks[0]?.set(head)
+  }
 
   async *read(): AsyncIterable<Buffer> {
     for (const chunk of this.#chunks) yield chunk
