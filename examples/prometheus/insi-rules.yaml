@@ -339,6 +339,17 @@ groups:
           summary: All cache entries were lost {{ $value | humanizeDuration }} ago.
           description: Values are not affected. Applications have to fill the cache again. Find out why the nodes lost their memory.
           runbook: docs/runbooks/InsiCacheEmptied.md
+      - alert: InsiCacheDoesNotFit
+        expr: (max by (pod) (insi_cache_copy_declined{namespace="insi",pod!=""}) > 0) unless on () (ALERTS{namespace="insi",release="insi",alertstate="firing",alertname=~"InsiCacheNoLeader|InsiNodeDown|InsiPeerSlow"} unless on () (ALERTS{namespace="insi",release="insi",alertstate="firing",alertname=~"InsiCacheDoesNotFit"}))
+        for: 15m
+        labels:
+          severity: warning
+          namespace: insi
+          release: insi
+        annotations:
+          summary: '{{ $labels.pod }} has too little memory for the cache.'
+          description: Give the node more memory, or delete cache entries. Do not restart another node until then.
+          runbook: docs/runbooks/InsiCacheDoesNotFit.md
       - alert: InsiDeclarationRefused
         expr: max(insi_declarations_refused{namespace="insi",pod!=""}) > 0
         for: 15m

@@ -384,6 +384,32 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
     ],
   },
   {
+    name: 'InsiCacheDoesNotFit',
+    severity: 'warning',
+    for: '15m',
+    expression: `max by (pod) (${ours('insi_cache_copy_declined')}) > 0`,
+    summary: '{{ $labels.pod }} has too little memory for the cache.',
+    advice: 'Give the node more memory, or delete cache entries. Do not restart another node until then.',
+    cases: [
+      {
+        when: 'a rollout has stopped at a node with less memory',
+        series: [onPod('insi_cache_copy_declined', 'RELEASE-2', lasting(1, 40))],
+        pendingAtMinute: 5,
+        atMinute: 20,
+        fires: [{ labels: { pod: 'RELEASE-2' }, summary: 'RELEASE-2 has too little memory for the cache.' }],
+      },
+      {
+        when: 'a distant node stays out of sync',
+        series: [
+          onPod('insi_cache_copies_out_of_sync', 'RELEASE-0', lasting(1, 40)),
+          onPod('insi_cache_copy_declined', 'RELEASE-2', lasting(0, 40)),
+        ],
+        atMinute: 20,
+        fires: [],
+      },
+    ],
+  },
+  {
     name: 'InsiDeclarationRefused',
     severity: 'warning',
     for: '15m',

@@ -82,6 +82,7 @@ const PRECEDENCE: readonly Precedence[] = [
   },
   { alerts: ['InsiFollowerLag'], yieldTo: SLOWNESS, unless: `on (peer) ${SLOW_NODE}` },
   { alerts: ['InsiLatencyHigh'], yieldTo: SLOWNESS, unless: `on () (${SLOW_NODE} unless on () ${OTHERS_ARE_SLOW})` },
+  { alerts: ['InsiCacheDoesNotFit'], yieldTo: ['InsiCacheNoLeader', 'InsiNodeDown', 'InsiPeerSlow'] },
 ]
 
 /** These alerts report an effect. Their summaries also say what is wrong with each node. */

@@ -322,6 +322,10 @@ export const TENANT_SERIES = seriesTable({
     unit: 'count',
     help: 'Members that writes to the cache do not wait for, because they are down, too slow, or still receiving their copy.',
   },
+  insi_cache_copy_declined: {
+    unit: 'none',
+    help: '1 while this node has no copy of the cache, because it does not fit into its memory.',
+  },
   insi_cache_emptied_timestamp_seconds: {
     help: 'When this node found that all cache entries were lost, as a Unix timestamp. 0 if that has not happened since it started.',
   },

@@ -253,6 +253,7 @@ export async function tenantReadings({ services, state }: Pick<NodeParts, 'servi
     insi_cache_size_bytes: cache.sizeBytes,
     insi_cache_limit_bytes: cache.sizeBytesMax,
     insi_cache_evicts: cache.evicts,
+    insi_cache_copy_declined: cacheGroup.guard.hasDeclined,
     insi_cache_copies_out_of_sync: cache.outOfSyncCount,
     insi_cache_emptied_timestamp_seconds: cache.emptiedAtMs / MS_PER_SECOND,
     insi_cache_entries: state.reader.cacheEntryCount,

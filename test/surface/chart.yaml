@@ -483,6 +483,7 @@ monitoring:
           - InsiNotProtected
           - InsiSharedMachine
           - InsiStopBlocked
+          - InsiCacheDoesNotFit
       default: '[]'
     runbookBaseUrl:
       type: string

@@ -415,6 +415,9 @@ metrics:
   insi_cache_copies_out_of_sync:
     type: gauge
     unit: count
+  insi_cache_copy_declined:
+    type: gauge
+    unit: none
   insi_cache_emptied_timestamp_seconds:
     type: gauge
     unit: seconds
@@ -669,6 +672,7 @@ alerts:
   InsiClockSkew: warning
   InsiCacheNoLeader: critical
   InsiCacheEmptied: warning
+  InsiCacheDoesNotFit: warning
   InsiDeclarationRefused: warning
   InsiVersionSkew: warning
   InsiOverloaded: warning

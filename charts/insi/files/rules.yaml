@@ -361,6 +361,17 @@ groups:
           summary: All cache entries were lost {{ $value | humanizeDuration }} ago.
           description: Values are not affected. Applications have to fill the cache again. Find out why the nodes lost their memory.
           runbook: docs/runbooks/InsiCacheEmptied.md
+      - alert: InsiCacheDoesNotFit
+        expr: (max by (pod) (insi_cache_copy_declined{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0) unless on () (ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiCacheNoLeader|InsiNodeDown|InsiPeerSlow"} unless on () (ALERTS{namespace="NAMESPACE",release="RELEASE",alertstate="firing",alertname=~"InsiCacheDoesNotFit"}))
+        for: 15m
+        labels:
+          severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: '{{ $labels.pod }} has too little memory for the cache.'
+          description: Give the node more memory, or delete cache entries. Do not restart another node until then.
+          runbook: docs/runbooks/InsiCacheDoesNotFit.md
       - alert: InsiDeclarationRefused
         expr: max(insi_declarations_refused{namespace="NAMESPACE",pod=~"RELEASE-[0-9]+"}) > 0
         for: 15m
