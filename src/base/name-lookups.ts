@@ -1,5 +1,5 @@
 // Lets a name lookup outlast the attempt to connect that has started it. The next attempt joins it or gets its answer, so no deadline has to
-// be longer than a lookup. Each name then also takes only one thread of libuv's pool, which gives lookups at most half of its threads.
+// be longer than a lookup. Each name then also takes at most two threads of libuv's pool, which gives lookups at most half of its threads.
 import type { LookupFunction } from 'node:net'
 import type { Clock } from './clock.ts'
 import type { Log, LogFields } from './log.ts'
@@ -9,17 +9,30 @@ import { RecentMap } from './recent-map.ts'
 const SLOW_MS = 1_000
 /** Longer than the pauses between attempts. */
 const KEPT_MS = 60_000
+/** A kept answer is used if the name server has not given a new one by then. */
+const REFRESH_MS = 200
+/** The second lookup of a name starts if the first is slow, because that one may hang although the name server works again. */
+const RUNNING_MAX = 2
 const LOG_INTERVAL_MS = 60_000
 const NAMES_MAX = 1_024
 
 type Done = Parameters<LookupFunction>[2]
+
+interface Running {
+  readonly host: string
+  readonly waiting: Set<Done>
+  count: number
+  /** When the latest lookup has started, and the latest one that has ended. */
+  startedMs: number
+  answeredMs: number
+}
 
 export class NameLookups {
   readonly #resolve: LookupFunction
   readonly #clock: Clock
   readonly #log: Pick<Log, 'warn'> | undefined
   /** By name and options. */
-  readonly #running = new Map<string, { readonly host: string; readonly waiting: Done[] }>()
+  readonly #running = new Map<string, Running>()
   readonly #slowAnswers = new RecentMap<string, { readonly answer: Parameters<Done>; readonly atMs: number }>(NAMES_MAX)
   readonly #loggedMs = new RecentMap<string, number>(NAMES_MAX)
 
@@ -31,35 +44,51 @@ export class NameLookups {
 
   readonly lookup: LookupFunction = (host, options, done) => {
     const id = JSON.stringify([host, options])
+    const nowMs = this.#clock.monotonicMs()
+    const running = this.#running.get(id) ?? {
+      host,
+      waiting: new Set(),
+      count: 0,
+      startedMs: -Infinity,
+      answeredMs: -Infinity,
+    }
+    const isDue = running.answeredMs === running.startedMs || nowMs - running.startedMs >= SLOW_MS
+    if (isDue && running.count < RUNNING_MAX) this.#start(id, running, options)
+    const waiter: Done = (...answer) => {
+      if (running.waiting.delete(waiter)) done(...answer)
+    }
+    running.waiting.add(waiter)
     const kept = this.#slowAnswers.get(id)
-    const ageMs = this.#clock.monotonicMs() - (kept?.atMs ?? -Infinity)
-    // Even with a kept answer, because the address may have changed.
-    if (ageMs >= SLOW_MS && !this.#running.has(id)) this.#start(id, host, options)
-    if (kept !== undefined && ageMs < KEPT_MS) this.#clock.after(0, () => done(...kept.answer))
-    else this.#running.get(id)?.waiting.push(done)
+    if (kept !== undefined && nowMs - kept.atMs < KEPT_MS)
+      this.#clock.after(REFRESH_MS, () => waiter(...kept.answer), { unref: true })
   }
 
   isAwaited(host: string): boolean {
-    return [...this.#running.values()].some((one) => one.host === host && one.waiting.length > 0)
+    return [...this.#running.values()].some((one) => one.host === host && one.waiting.size > 0)
   }
 
-  #start(id: string, host: string, options: Parameters<LookupFunction>[1]): void {
+  #start(id: string, running: Running, options: Parameters<LookupFunction>[1]): void {
     const startMs = this.#clock.monotonicMs()
-    const waiting: Done[] = []
+    const { host, waiting } = running
     const finish: Done = (...answer) => {
       const [error] = answer
       const atMs = this.#clock.monotonicMs()
       const durationMs = Math.round(atMs - startMs)
       timer.cancel()
-      this.#running.delete(id)
-      if (!error && durationMs >= SLOW_MS) this.#slowAnswers.set(id, { answer, atMs })
-      else this.#slowAnswers.delete(id)
+      running.count -= 1
+      if (running.count === 0) this.#running.delete(id)
       if (error) this.#warn(host, { error: error.code, durationMs }, 'a DNS lookup has failed')
-      for (const done of waiting) done(...answer)
+      if (startMs < running.answeredMs) return
+      running.answeredMs = startMs
+      if (!error && durationMs >= SLOW_MS) this.#slowAnswers.set(id, { answer, atMs })
+      else if (error?.code !== 'EAI_AGAIN') this.#slowAnswers.delete(id)
+      for (const done of Array.from(waiting)) done(...answer)
     }
     // A replacement for dns.lookup() may answer synchronously.
     this.#resolve(host, options, (...answer) => queueMicrotask(() => finish(...answer)))
-    this.#running.set(id, { host, waiting })
+    running.count += 1
+    running.startedMs = startMs
+    this.#running.set(id, running)
     const onSlow = (): void => this.#warn(host, { waitedMs: SLOW_MS }, 'a DNS lookup is slow')
     const timer = this.#clock.after(SLOW_MS, onSlow, { unref: true })
   }

@@ -33,7 +33,13 @@ export const isLookingUp = (): boolean => process.getActiveResourcesInfo().inclu
 
 /** Node.js would wait for every name lookup, and cannot cancel one. Replacing the program ends their threads, and keeps the exit code. */
 function abandonLookups(code: number): void {
-  if (isLookingUp() && existsSync(SHELL)) process.execve?.(SHELL, [SHELL, '-c', `exit ${code}`], {})
+  if (!isLookingUp() || !existsSync(SHELL)) return
+  // This skips the cleanup of Node.js, and the next program may use the same pipes.
+  for (const stream of [process.stdin, process.stdout, process.stderr]) {
+    const handle = Reflect.get(stream, '_handle') as { setBlocking?(isBlocking: boolean): void } | null | undefined
+    handle?.setBlocking?.(true)
+  }
+  process.execve?.(SHELL, [SHELL, '-c', `exit ${code}`], {})
 }
 
 /** GNU nohup replaces the input from a terminal with a /dev/null that is only open for writing. */

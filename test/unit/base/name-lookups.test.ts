@@ -64,6 +64,31 @@ test('a slow answer is used until the next one arrives, for at most a minute', a
   expect(found).toEqual(['old', 'old', 'new'])
 })
 
+test('a fast answer wins over a kept one', async () => {
+  const { answer, ask, found } = create()
+  ask()
+  await answer(1_100, 'old')
+  ask()
+  await answer(10, 'new')
+  expect(found).toEqual(['old', 'new'])
+})
+
+test('a lookup that hangs does not block the next one, and a name has at most two', async () => {
+  const { answer, ask, clock, found } = create()
+  for (let count = 0; count < 3; count += 1) {
+    ask()
+    clock.advance(2_000)
+  }
+  expect(asked).toHaveLength(2)
+  asked.reverse()
+  await answer(0, 'new')
+  expect(found).toEqual(['new', 'new', 'new'])
+  await answer(0, 'old')
+  ask()
+  clock.advance(500)
+  expect(found.at(-1)).toBe('new')
+})
+
 test('a slow or failing name is logged once a minute', async () => {
   const { answer, ask, found, lines } = create()
   for (let count = 0; count < 20; count += 1) {
