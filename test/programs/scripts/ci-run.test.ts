@@ -85,6 +85,14 @@ test('a pass counts only for the same clean tree and the same cases', async () =
   expect([await visited(), await visited()]).toEqual(['ci sim', 'ci'])
 })
 
+test('a pass does not count if `install` has last built another tree', async () => {
+  await run('install')
+  writeFileSync(inCheckout('new'), '')
+  commit()
+  await run('--all sim')
+  expect(await run('--all install sim')).toMatchObject({ visited: 'ci sim' })
+})
+
 test('what passes after the tree has changed is not remembered', async () => {
   await run('--all long sim', { ON_b: 'touch new' })
   rmSync(inCheckout('new'))
