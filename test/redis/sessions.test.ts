@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:tls'
+import { decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { makeCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
@@ -368,8 +369,11 @@ describe('messages', () => {
     const mayPropose = Promise.withResolvers<void>()
     let isReserving = false
     replicator.propose = async (command) => {
-      isReserving = true
-      await mayPropose.promise
+      // The subscribers of earlier tests cause proposals too.
+      if (JSON.stringify(decodeCommand(command)).includes('subscription.acquire')) {
+        isReserving = true
+        await mayPropose.promise
+      }
       return SingleNodeReplicator.prototype.propose.call(replicator, command)
     }
     void leaving.line('SUBSCRIBE a')

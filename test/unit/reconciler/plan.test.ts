@@ -94,6 +94,19 @@ describe('what the planner does', () => {
       },
       'transfer insi-0',
     ],
+    [
+      'a surplus leader and a slow node',
+      {
+        set: set(3),
+        pods: terminating(3),
+        members: voters.map((one) => ({
+          ...one,
+          isLeader: one.nodeId === 'insi-4',
+          ...(one.nodeId === 'insi-0' && { slow: 'disk' as const }),
+        })),
+      },
+      'transfer insi-1',
+    ],
     ['terminating pods', { set: set(3), pods: terminating(3), members: voters }, 'remove insi-4'],
     [
       'pods that are gone',
