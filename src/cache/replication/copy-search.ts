@@ -27,6 +27,8 @@ export class CopySearch {
   #waitedMs = 0
   #hasFoundHolder = false
   #hasFoundFile = false
+  /** The members that had an in-sync file when they last said what they have. */
+  #withFile: readonly string[] = []
   /** For the log: the Raft addresses that did not answer the last attempt, and when the search ends without progress. */
   status: { readonly silentNodes?: readonly string[]; readonly emptyInSeconds?: number; readonly reason?: string } = {}
 
@@ -62,7 +64,11 @@ export class CopySearch {
       if (await this.#counted(stallMs, this.#fetch(address, term, stallMs))) return true
     }
     const members = [this.#follower, ...answers.filter((one) => one !== null)]
-    if (members.some(({ points }) => hasInSyncFile(points, inSyncIds))) {
+    this.#withFile = addresses.filter((address, at) => {
+      const answer = answers[at]
+      return answer?.isLoading === false ? hasInSyncFile(answer.points, inSyncIds) : this.#withFile.includes(address)
+    })
+    if (this.#withFile.length > 0 || hasInSyncFile(this.#follower.points, inSyncIds)) {
       // Only the operator gives up such a file.
       ;[this.#hasFoundFile, this.#waitedMs] = [true, 0]
       this.status = { reason: 'a node has too little memory for its cache file. The cluster status says what to do' }

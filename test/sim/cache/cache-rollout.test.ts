@@ -127,6 +127,20 @@ test('the cache is given up with the last up-to-date file, and an outdated one n
   expect([await read(b, 'x'), world.nodes.every(isReady)]).toEqual([undefined, true])
 })
 
+test('the leader waits for the node with the last file for as long as it takes to give it more memory', async () => {
+  const { a, b, c, pass, read, restart, submit, world } = await prepare()
+  await restart(b, c)
+  await submit(a, set('x', 'newer'))
+  await restart(a)
+  world.elect(b)
+  await pass(10_000)
+  await world.run(world.end(a))
+  await pass(70_000)
+  world.sizeBytesMax = Infinity
+  await restart(a)
+  expect(await read(a, 'x')).toBe('newer')
+})
+
 test('nodes that have declined wait for the last copy, and are only ready until it is back', async () => {
   const { a, b, c, mayStop, pass, read, restart, world } = await prepare()
   await restart(b, c)
