@@ -1,5 +1,5 @@
 // Lets a name lookup outlast the attempt to connect that has started it. The next attempt joins it or gets its answer, so no deadline has to
-// be longer than a lookup. Each name then also takes at most two threads of libuv's pool, which gives lookups at most half of its threads.
+// be longer than a lookup. Each name then also takes only one or two threads of libuv's pool, which gives lookups at most half of its threads.
 import type { LookupFunction } from 'node:net'
 import type { Clock } from './clock.ts'
 import type { Log, LogFields } from './log.ts'
@@ -11,8 +11,6 @@ const SLOW_MS = 1_000
 const KEPT_MS = 60_000
 /** A kept answer is used if the name server has not given a new one by then. */
 const REFRESH_MS = 200
-/** The second lookup of a name starts if the first is slow, because that one may hang although the name server works again. */
-const RUNNING_MAX = 2
 const LOG_INTERVAL_MS = 60_000
 const NAMES_MAX = 1_024
 
@@ -31,12 +29,15 @@ export class NameLookups {
   readonly #resolve: LookupFunction
   readonly #clock: Clock
   readonly #log: Pick<Log, 'warn'> | undefined
+  readonly #runningMax: number
   /** By name and options. */
   readonly #running = new Map<string, Running>()
   readonly #slowAnswers = new RecentMap<string, { readonly answer: Parameters<Done>; readonly atMs: number }>(NAMES_MAX)
   readonly #loggedMs = new RecentMap<string, number>(NAMES_MAX)
 
-  constructor(resolve: LookupFunction, clock: Clock, log?: Pick<Log, 'warn'>) {
+  /** `runningMax` is for each name. Another lookup starts if the first is slow, because that one may hang although DNS works again. */
+  constructor(resolve: LookupFunction, clock: Clock, log?: Pick<Log, 'warn'>, runningMax = 1) {
+    this.#runningMax = runningMax
     this.#resolve = resolve
     this.#clock = clock
     this.#log = log
@@ -53,7 +54,7 @@ export class NameLookups {
       answeredMs: -Infinity,
     }
     const isDue = running.answeredMs === running.startedMs || nowMs - running.startedMs >= SLOW_MS
-    if (isDue && running.count < RUNNING_MAX) this.#start(id, running, options)
+    if (isDue && running.count < this.#runningMax) this.#start(id, running, options)
     const waiter: Done = (...answer) => {
       if (running.waiting.delete(waiter)) done(...answer)
     }

@@ -6,11 +6,16 @@ import { NameLookups } from '../base/name-lookups.ts'
 
 let currentLog: Log | undefined
 
-/** Call this once, at the start of a program. */
-export function shareLookups(): void {
+/** Call this once, at the start of a program. With the default pool of threads, two lookups of one name would block all others. */
+export function shareLookups(runningMax = 1): void {
   const dns = process.getBuiltinModule('node:dns')
   const { isIP } = process.getBuiltinModule('node:net')
-  const { lookup } = new NameLookups(dns.lookup, systemClock, { warn: (...line) => currentLog?.warn(...line) })
+  const { lookup } = new NameLookups(
+    dns.lookup,
+    systemClock,
+    { warn: (...line) => currentLog?.warn(...line) },
+    runningMax,
+  )
   dns.lookup = new Proxy<typeof dns.lookup>(dns.lookup, {
     // Sockets always pass options.
     apply: (original: LookupFunction, _, words: Parameters<LookupFunction>) =>

@@ -10,6 +10,6 @@ export async function runInsid(words: readonly string[]): Promise<never> {
   const isCommand = /^[a-z]/.test(words[0] ?? '')
   if (!isCommand) for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => exit(0))
   const program = await import('./main.ts')
-  program.shareLookups()
+  program.shareLookups(2)
   return program.exit(await program.main(words))
 }

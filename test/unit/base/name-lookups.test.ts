@@ -28,7 +28,7 @@ function create() {
   const clock = new VirtualClock()
   const lines: unknown[] = []
   const found: unknown[] = []
-  const { lookup } = new NameLookups(held, clock, { warn: (...line) => void lines.push(line) })
+  const { lookup } = new NameLookups(held, clock, { warn: (...line) => void lines.push(line) }, 2)
   const ask = (): void => {
     lookup(HOST, {}, (error, address) => found.push(error?.code ?? address))
     clock.advance(1)
