@@ -29,7 +29,7 @@ const READ_WITHOUT_CONFIRMATION: PlantedBug = {
 
 const UNKNOWN_REPORTED_AS_FAILED: PlantedBug = {
   name: 'unknown outcome reported as a failure',
-  seed: 11,
+  seed: 16,
   activate: () =>
     replaceMethod(PendingProposals.prototype, 'reject', (original) => {
       return function rejectAsFailed(this: PendingProposals, proposal, error) {
@@ -54,7 +54,7 @@ const UNKNOWN_TRIED_AGAIN: PlantedBug = {
 /** A follower concludes that its writes were never logged, and sends them again. */
 const OWN_WRITES_OVERLOOKED: PlantedBug = {
   name: 'own writes overlooked in the log',
-  seed: 12,
+  seed: 13,
   activate: () =>
     replaceMethod(Forwarder.prototype, 'onApplied', (original) => {
       return function withoutNotes(this: Forwarder, entries) {
@@ -172,7 +172,7 @@ const VOTE_NOT_PERSISTED: PlantedBug = { name: 'vote not persisted', seed: 29, w
 /** Tells the client that a write was rejected because of full disks, but logs it anyway. */
 const REFUSED_BUT_LOGGED: PlantedBug = {
   name: 'write rejected because of full disks, but logged',
-  seed: 17,
+  seed: 37,
   activate: () => {
     const refused = new Set<string>()
     const nameOf = (command: Uint8Array): string => Buffer.from(command).toString('base64')

@@ -33,7 +33,7 @@ function restamped(entry: Entry, clock: Clock): Entry {
 
 const TXN_APPLIED_PARTLY: PlantedBug = {
   name: 'txn applied partially',
-  seed: 3,
+  seed: 4,
   activate: () =>
     replaceMethod(PendingWrites.prototype, 'rollback', () => {
       return function keepInstead(this: PendingWrites) {
@@ -124,7 +124,7 @@ const GAP_NOT_ANNOUNCED: PlantedBug = {
 
 const STREAM_OUTLIVES_KEY: PlantedBug = {
   name: 'subscriber stays connected after its API key is deleted',
-  seed: 192,
+  seed: 227,
   activate: () =>
     replaceMethod(EventHub.prototype, 'onApplied', (original) => {
       return function passOver(this: EventHub, changes) {

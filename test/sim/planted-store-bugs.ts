@@ -23,7 +23,7 @@ export const PLANTED_STORE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'backup lacks what has not been written',
-    seed: 6,
+    seed: 8,
     application: largeCommits,
     symptom: /in a backup has an old value|a visible half/,
     activate: () => {
@@ -67,7 +67,7 @@ export const PLANTED_STORE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'thread does not wait for what has not been written',
-    seed: 18,
+    seed: 29,
     application: largeCommits,
     symptom: /a lost write|an old value|a visible half/,
     activate: () => replaceMethod(StateReader.prototype, 'written', () => () => undefined),
