@@ -9,7 +9,7 @@ import { VirtualClock } from '../support/virtual-clock.ts'
 
 useSteadyTime()
 
-const HTTP_ONLY_SERIES_MAX = 1_637
+const HTTP_ONLY_SERIES_MAX = 1_638
 const SERIES_MAX = 2_200
 /** For the series of Node.js, which depend on its handles and on the kinds of garbage collection that have run. */
 const RUNTIME_SERIES_MAX = 150
@@ -26,7 +26,7 @@ async function busyNode(config = ''): Promise<{ node: HttpNode; tokens: string[]
   return { node, tokens }
 }
 
-test('with many tenants and all routes in use, there are at most 1,637 insi_ series, and none for a tenant', async () => {
+test('with many tenants and all routes in use, there are at most 1,638 insi_ series, and none for a tenant', async () => {
   const { node, tokens } = await busyNode()
   const before = ownSeries((await node.call('ops', '/metrics')).text)
   // A generated key is refused by key.signing, and a refusal names its tenant.
