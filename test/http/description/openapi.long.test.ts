@@ -79,12 +79,14 @@ test.each(ROUTES.filter(({ stream }) => stream))('the frames of $name are descri
   const { alias } = (await call('alias/set', {})).json() as { readonly alias: string }
   const url = `http://127.0.0.1:${node.port('public')}${path}?topic=t&command=["GET","news"]&command=["NONE"]`
   const { body, headers, status } = await fetch(url, { headers: { Authorization: alias, Accept: 'text/event-stream' } })
+  // fetch() cancels an unused body when its response is garbage collected.
+  const chunks = body!.pipeThrough(new TextDecoderStream())
   checkAnswer('GET', path, { status, headers: Object.fromEntries(headers), text: '' })
   for (const route of ['set', 'cache/set']) await call(route, { key: 'news', value: 'news', ttl_ms: 600_000 })
   await call('blob/set?key=news', 'content')
   await call('events', { topic: 't', data: 'news' })
   let received = ''
-  for await (const chunk of body!.pipeThrough(new TextDecoderStream())) {
+  for await (const chunk of chunks) {
     received += chunk
     if (received.includes('news')) await call('alias/delete', { alias })
   }
