@@ -98,7 +98,7 @@ describe('scripts/release.ts', () => {
     const commands = stdout.split('\n').filter((line) => line.startsWith('+ '))
     expect(status).toBe(0)
     expect(commands.map((line) => /\+ (\S+ \S+(?: (?:build|inspect|create))?)/.exec(line)?.[1])).toEqual([
-      'npx node scripts/chart-immutable-fields.ts',
+      'node scripts/chart-immutable-fields.ts',
       'cosign public-key',
       'docker buildx',
       'docker buildx',
