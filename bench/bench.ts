@@ -35,7 +35,7 @@ Compares three nodes with etcd and Valkey.
   --only TEXT      measure only the rows that contain TEXT
 To measure something else instead:
   --compare COMMIT processor time per operation, compared with another commit. With --only TEXT, only the rows that contain TEXT
-  --quick          with --compare, fewer and shorter rounds: about three minutes instead of twenty
+  --quick          with --compare, fewer and shorter rounds: about ten minutes
   --distance       latency and BullMQ across simulated zones, regions and disks, compared with etcd and Valkey. Needs Linux and cc.
                    Takes --only, --runs and --warm-up. With --compare COMMIT, also measures that commit
   --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
