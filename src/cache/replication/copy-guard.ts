@@ -80,7 +80,7 @@ export class CopyGuard {
     return this.#follower.declined !== null
   }
 
-  /** If such a node is ready, it only stands in for those with a copy. */
+  /** Such a node is ready only while the nodes with a copy cannot take clients. */
   get lacksCopy(): boolean {
     return !this.#hasCache && this.#inSyncIds !== null
   }

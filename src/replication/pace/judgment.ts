@@ -16,7 +16,7 @@ export interface Evidence {
   readonly paces: ReadonlyMap<MemberId, Pace>
 }
 
-/** A member stands out if its good samples take this many times as long as the bad ones of the others, plus the margin. */
+/** A member is suspected if its fastest sample exceeds FACTOR times the slowest sample of the others, plus MARGIN_MS. */
 const FACTOR = 3
 const MARGIN_MS = 20
 /** A round trip to a member can include this many waits for its event loop. */
