@@ -5,9 +5,9 @@ import type { Clock } from './clock.ts'
 import type { Log, LogFields } from './log.ts'
 import { RecentMap } from './recent-map.ts'
 
-/** A faster answer is not kept, so a changed address is used at once. */
+/** Only an answer that takes this long is kept. While DNS is fast, a changed address is therefore used at once. */
 const SLOW_MS = 1_000
-/** Longer than the pauses between attempts. */
+/** How long a slow answer is kept. This must outlast the pause between two attempts to connect. */
 const KEPT_MS = 60_000
 /** A kept answer is used if the name server has not given a new one by then. */
 const REFRESH_MS = 200

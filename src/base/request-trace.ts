@@ -9,7 +9,7 @@ const DECIMALS = 3
 
 /** Phases entered with enter() follow each other. Phases reported with add() can overlap them. */
 export class RequestTrace {
-  /** The client has asked for it. No reply waits for any other trace. */
+  /** Whether the client has asked for the trace. Only then may its reply wait for the leader's durations. */
   readonly isRequested: boolean
   readonly #clock: Clock
   readonly #startedMs: number

@@ -91,7 +91,7 @@ export interface ReadOptions extends CallOptions {
 
 /** An option that only the client itself passes. It is called after each round of attempts that will be repeated. */
 export const ON_RETRY = Symbol('onRetry')
-/** Another such option: how long to wait for a rate limit, an election or an overload, whatever the retry policy says. */
+/** An internal option: how long to wait for a rate limit, an election or an overload, whatever the retry policy says. */
 export const PATIENCE = Symbol('patience')
 export interface RetryOptions {
   readonly [PATIENCE]?: number

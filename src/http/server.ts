@@ -55,18 +55,18 @@ const LINGER_MS = 1_000
 /** How often a stopping listener looks for connections that have become idle. */
 const IDLE_SWEEP_INTERVAL_MS = 20
 
-/** A stopping listener closes its port after two turns of the event loop that are this short together, and bring no connection. */
+/** If two turns of the event loop together take less than this and bring no connection, none is waiting to be accepted. */
 const LULL_MS = 0.1
 
 /** Sockets that are receiving a file. There is no time limit as long as data keeps arriving. */
-const receiving = new WeakSet<Duplex>()
+const socketsWithLongBody = new WeakSet<Duplex>()
 
 /** Call this for a request whose body can take longer than requestTimeoutMs. The caller must end it if nothing arrives. */
 export function allowLongBody(request: http.IncomingMessage): void {
   const { socket } = request
-  receiving.add(socket)
+  socketsWithLongBody.add(socket)
   // The client can send more requests on the same connection.
-  request.once('close', () => receiving.delete(socket))
+  request.once('close', () => socketsWithLongBody.delete(socket))
 }
 
 const CLIENT_ERROR_CODES: Readonly<Record<string, ErrorCode>> = {
@@ -88,6 +88,7 @@ export class HttpServer {
    */
   readonly #silent = new Map<string, { readonly socket: Socket; readonly sinceMs: number }>()
   readonly #guard: ConnectionGuard
+  /** Starts to serve the connections that acceptInBatches() has accepted but still holds back. */
   readonly #serveAccepted: () => void
   #crowdCheck: Timer | undefined
 
@@ -119,7 +120,7 @@ export class HttpServer {
       if (guard.admit(request, response)) response.writeHead(EXPECTATION_FAILED).end()
     })
     this.server.on('clientError', (error, socket) => answerClientError(error, socket, deps.clock, guard))
-    this.server.on('connection', (socket: Socket) => this.#hold(socket))
+    this.server.on('connection', (socket: Socket) => this.#track(socket))
     this.server.on(options.tls === null ? 'connection' : 'secureConnection', (socket: Socket) => guard.watch(socket))
     this.server.on('upgrade', (_request, socket: Duplex) => {
       this.#silent.delete(peerOf(socket as Socket))
@@ -149,7 +150,7 @@ export class HttpServer {
     this.server.setSecureContext({ ...material, ...TLS_SETTINGS })
   }
 
-  #hold(socket: Socket): void {
+  #track(socket: Socket): void {
     const peer = peerOf(socket)
     this.#sockets.add(socket)
     this.#silent.set(peer, { socket, sinceMs: this.#clock.monotonicMs() })
@@ -170,13 +171,16 @@ export class HttpServer {
     for (const socket of this.#guard.idleSince(latestMs).slice(0, excessCount - silent.length)) socket.destroy()
   }
 
-  /** Its first request may be on its way, and the client could not tell whether it was applied. */
-  #isNew(socket: Socket): boolean {
+  /** A new connection may have a request on its way. If the node closed it, the client could not tell whether that was applied. */
+  #awaitsFirstRequest(socket: Socket): boolean {
     const silent = this.#silent.get(peerOf(socket))
     return silent !== undefined && this.#clock.monotonicMs() - silent.sinceMs < SILENCE_MS_MAX
   }
 
-  /** Closing a port resets the connections that wait to be accepted, although their clients have already sent requests. */
+  /**
+   * Accepts connections until none is waiting, or time runs out. Closing the port would reset the waiting ones, although their clients
+   * have already sent requests.
+   */
   async #acceptWaiting(): Promise<void> {
     let arrivedCount = 0
     this.server.on('connection', () => (arrivedCount += 1))
@@ -205,7 +209,7 @@ export class HttpServer {
     const closeIdle = (): void => {
       // A proxy sends requests on its idle connections until a new one is refused.
       if (isLeaving && phases.isProxySending && this.#clock.monotonicMs() < proxyEndMs) return
-      this.#guard.closeIdle((socket) => isLeaving && this.#isNew(socket))
+      this.#guard.closeIdle((socket) => isLeaving && this.#awaitsFirstRequest(socket))
     }
     closeIdle()
     const sweep = this.#clock.every(IDLE_SWEEP_INTERVAL_MS, closeIdle)
@@ -253,7 +257,7 @@ const URL_ADVICE =
 
 /** Requests that cannot be parsed never reach the application, so the error response is written here, in the usual format. */
 function answerClientError(error: NodeJS.ErrnoException, socket: Duplex, clock: Clock, guard: ConnectionGuard): void {
-  if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && receiving.has(socket)) return
+  if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && socketsWithLongBody.has(socket)) return
   // Before the TLS handshake, nothing can be sent.
   if (error.code === 'ECONNRESET' || error.code === 'ERR_TLS_HANDSHAKE_TIMEOUT' || !socket.writable) {
     socket.destroy()

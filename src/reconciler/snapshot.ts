@@ -68,7 +68,7 @@ export interface PodView {
   readonly isStarting?: boolean
   /** Its node has passed the startup probe. */
   readonly hasStarted?: boolean
-  /** Its data outlasts it. */
+  /** Its data is on a volume claim, and survives the pod. */
   readonly hasClaim?: boolean
   /** It has to leave its machine, as in a drain. */
   readonly isEvicted?: boolean

@@ -1,7 +1,7 @@
 // Converts between wall-clock times and the times in an archived log, which are those of the cluster. Has no side effects.
 import { SLOWDOWN } from '../../base/time-excess.ts'
 
-/** From this entry and this time of the cluster on, that time had this excess. It then shrinks at a known rate. */
+/** Records how far the cluster's time was ahead of the wall clocks at one entry. From there on, the excess shrinks at a known rate. */
 export interface ExcessMark {
   readonly cluster: string
   readonly through: number

@@ -36,7 +36,7 @@ interface NodeFacts extends RestoreSettings {
 /** Where a node finds the members of its cluster, including itself. */
 export interface Hosts {
   readonly members: readonly (readonly [memberId: string, raftAddress: string])[]
-  /** Otherwise, the node may be a copy that its cluster is about to reject. */
+  /** A node that has had no leader yet may be a copy that its cluster is about to reject. */
   readonly hasHadLeader: boolean
 }
 

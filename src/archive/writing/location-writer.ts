@@ -139,7 +139,7 @@ export class LocationWriter {
     const self = view.clusters.find((one) => one.cluster === cluster)
     if (self === undefined) return null
     const verdict = await this.continuity.peek(view, self)
-    // A process that was admitted before the addresses changed has given those signs itself.
+    // Recent activity in the location indicates a running original, unless this process was admitted earlier and caused it.
     const isInUse = this.#admittedWith === undefined && startedMs < (lastSignMs(self) ?? -Infinity) + SILENCE_MS
     return verdict === 'continues' && !isInUse ? null : new Elsewhere(ELSEWHERE, verdict === 'undone')
   }

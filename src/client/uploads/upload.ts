@@ -24,7 +24,7 @@ const ATTEMPTS_WITHOUT_PROGRESS_MAX = 8
 const PROGRESS_STEPS = 20
 const PROGRESS_BYTES_MIN = 256 * KIB
 const CANCEL_MS_MAX = 2_000
-/** For an upload that has begun, because a stream cannot start again. */
+/** Once an upload has begun, it waits longer for a busy cluster, because a stream cannot be read again. */
 const PATIENT = { [PATIENCE]: 60_000 }
 /** How proxies end a request that is too slow or too large. */
 const PROXY_LIMIT_STATUSES: readonly (number | undefined)[] = [408, 413, 499]
@@ -150,7 +150,10 @@ async function sendParts(
   return (await http.ask(BLOBS.commit, target, begun.options)).revision
 }
 
-/** Whatever has become of a part, only the commit changes the file. */
+/**
+ * The error for a part that has failed. The upload's outcome is certain even if the part's is not, because only the commit changes the
+ * file.
+ */
 function notStored(failure: ClientError | undefined): ClientError {
   if (failure === undefined)
     return new ClientError('UPLOAD_EXPIRED', 'the earlier parts of the file were lost. Upload it again')

@@ -14,7 +14,7 @@ const nameOf = (ctx: RequestContext, extent: Extent, key: Buffer): string =>
   `${callerOf(ctx).entityId} ${extent} ${key.toString('latin1')}`
 
 export class OvertakenUploads {
-  /** When the latest request to change each of them has arrived. */
+  /** For each key or prefix, when the latest request to change it arrived. */
   readonly #changedMs = new RecentMap<string, number>(CHANGES_MAX, ({ length }) =>
     Math.ceil(length / NAME_CHARS_PER_ENTRY),
   )

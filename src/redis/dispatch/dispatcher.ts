@@ -102,7 +102,7 @@ export class Dispatcher implements Dispatching {
     const turn = this.#followAbandoned()
     if (turn === undefined) return this.#run(group, true)
     return turn.then(() => {
-      // What it has sent before it left can share the commit.
+      // The other commands that the client sent before it left can share this commit.
       if (this.#connection.hasLeft) group.push(...this.#connection.following(isGroupable))
       return this.#run(group, true)
     })

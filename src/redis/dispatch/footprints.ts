@@ -9,7 +9,7 @@ import { word } from '../protocol/arguments.ts'
 import { isGroupable } from './groups.ts'
 
 const NO_WRITES: ReadonlySet<AccessName | null> = new Set([null, 'get', 'iterate', 'count', 'subscribe'] as const)
-/** More may be split into several commits, or take the way of long strings. */
+/** Beyond these limits, the way is unknown: the commands may be split into several commits, or be stored as long strings. */
 const [WAY_COMMANDS_MAX, WAY_BYTES_MAX] = [100, 512 * 1024]
 
 const isWrite = ({ access, name, script }: TableEntry): boolean =>

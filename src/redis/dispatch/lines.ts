@@ -44,10 +44,10 @@ export function enterLine(connection: RedisConnection, requests: readonly Reques
     })
   }
   if (kind !== 'other') return ticket
-  return ticket instanceof Promise ? ticket.then(left) : left(ticket)
+  return ticket instanceof Promise ? ticket.then(withoutPlace) : withoutPlace(ticket)
 }
 
-function left(ticket: Ticket): Ticket {
+function withoutPlace(ticket: Ticket): Ticket {
   ticket.leave()
   return ticket
 }

@@ -4,11 +4,11 @@ import type { Clock } from '../../base/clock.ts'
 import { sharesBatchWith } from './pending-request.ts'
 import type { Batch, Pending } from './pending-request.ts'
 
-/** Of the usual time of a commit. This is lost if a lane has no more jobs. */
+/** The longest wait, as a share of the usual time of a commit. That time is wasted if a lane has no more jobs. */
 const WAIT_SHARE = 1 / 4
-/** Lanes rarely return in less than the minimum. */
+/** A wait below the minimum is skipped, because lanes rarely return that fast. */
 const [WAIT_MS_MIN, WAIT_MS_MAX] = [2, 10]
-/** Of the latest commit in the usual time. */
+/** The usual time is a moving average, in which the latest commit has this weight. */
 const LATEST_WEIGHT = 1 / 4
 
 /** For one queue of the executor. */

@@ -420,7 +420,7 @@ export class RedisConnection {
     if (this.hasLeft) this.destroy()
   }
 
-  /** Call this before such a wait, and the result after it. Writes of other connections do not wait with it. */
+  /** Call this before a long wait, and call the returned function after it. Writes of other connections need not wait for this one. */
   readonly beginLongWait = (): (() => void) => {
     const { writer } = this.dispatcher.order
     writer.setDroppable(true)

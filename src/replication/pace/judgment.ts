@@ -12,7 +12,7 @@ export type Judgment = PeerMessageOf<'PaceReport'>['judgment']
 export interface Evidence {
   readonly leader: MemberId
   readonly voters: readonly MemberId[]
-  /** Of the members that have reported recently. Earlier releases never do. */
+  /** The paces of the members that have reported recently. Releases up to 0.6.0 do not report. */
   readonly paces: ReadonlyMap<MemberId, Pace>
 }
 
@@ -28,15 +28,15 @@ const [BUSY_CORES, BUSY_EXTRA_CORES] = [0.2, 0.1]
 /** A member with this much traffic, and this many times that of the others, may have filled its own link. */
 const [BUSY_BYTES_PER_SECOND, BUSY_TRAFFIC_FACTOR] = [8_000_000, 1.5]
 
-const MINUTE = 120
+const ROUNDS_PER_MINUTE = 120
 /** How long a slow member must be normal. It doubles with each relapse. */
-const [PROBATION_ROUNDS_MIN, PROBATION_ROUNDS_MAX] = [MINUTE / 2, 8 * MINUTE]
+const [PROBATION_ROUNDS_MIN, PROBATION_ROUNDS_MAX] = [ROUNDS_PER_MINUTE / 2, 8 * ROUNDS_PER_MINUTE]
 /** After a handover, no leader is blamed for this long. The pause grows by the factor with each handover. */
-const [PAUSE_ROUNDS_MIN, PAUSE_FACTOR] = [MINUTE / 2, 4]
+const [PAUSE_ROUNDS_MIN, PAUSE_FACTOR] = [ROUNDS_PER_MINUTE / 2, 4]
 /** A handover counts as this many more if the slowness has followed the leadership. */
 const FOLLOWED_HANDOVERS = 1
 /** Relapses and handovers are forgotten after this long without a reason for another one. */
-const FORGET_ROUNDS = 60 * MINUTE
+const FORGET_ROUNDS = 60 * ROUNDS_PER_MINUTE
 
 export const NO_JUDGMENT: Judgment = {
   slow: null,
@@ -116,7 +116,7 @@ export function suspectsIn({ paces, voters }: Evidence): Map<MemberId, SlowCause
   return suspects
 }
 
-/** False if either is unknown. */
+/** Whether `durationMs` is much longer than `otherMs`. False if either is unknown. */
 export function standsOut(durationMs = 0, otherMs = Infinity): boolean {
   return durationMs > FACTOR * otherMs + MARGIN_MS
 }

@@ -34,7 +34,7 @@ export class Paces {
   ranking = NO_RANKING
   readonly #deps: PacesDeps
   readonly #reports = new Map<MemberId, { readonly pace: Pace; readonly isFit: boolean; readonly round: number }>()
-  /** An answer to an earlier process of this node has another one. */
+  /** Identifies this process in its reports, so that it can ignore the echoes that were meant for an earlier one. */
   readonly #startedMs: number
   #judgment = NO_JUDGMENT
   #suspects: readonly MemberId[] = []

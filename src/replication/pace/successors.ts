@@ -16,7 +16,7 @@ export interface Candidate {
 export interface Ranking {
   /** The candidates that should let the others go first. */
   readonly avoided: readonly MemberId[]
-  /** The others have the cache, and nothing is wrong with them. */
+  /** Whether a candidate that is not avoided is fit, has the cache and is not slow. */
   readonly hasGoodSuccessor: boolean
 }
 

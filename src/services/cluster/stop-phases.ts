@@ -28,7 +28,7 @@ export class StopPhases {
   readonly #drainTimeoutMs: number
   #signaledAtMs: number | undefined
   #drainingAtMs: number | undefined
-  #untilMs = Number.NEGATIVE_INFINITY
+  #leavingUntilMs = Number.NEGATIVE_INFINITY
   #releasedAtMs: number | null = null
   #probedAtMs = Number.NEGATIVE_INFINITY
   #isProbedAgain = false
@@ -42,7 +42,7 @@ export class StopPhases {
 
   /** A node that `waits` for the quorum closes connections, but is ready. One that is `released` is not ready. Both still serve. */
   get state(): 'stays' | 'waits' | 'released' {
-    if (this.#clock.monotonicMs() >= this.#untilMs) return 'stays'
+    if (this.#clock.monotonicMs() >= this.#leavingUntilMs) return 'stays'
     return this.#releasedAtMs === null ? 'waits' : 'released'
   }
 
@@ -89,7 +89,7 @@ export class StopPhases {
     return Math.max(this.#proxyLingerEndMs, this.#releasedAtMs + (isProbed ? PROBED_LINGER_MS : proxiedMs))
   }
 
-  /** Call this for each successful readiness check. A script that waits for the node ends after the first one. */
+  /** Call this for each successful readiness check. Only repeated checks indicate a load balancer, because a script stops after one. */
   noteProbe(): void {
     const nowMs = this.#clock.monotonicMs()
     this.#isProbedAgain = nowMs - this.#probedAtMs <= PROBE_INTERVAL_MS_MAX
@@ -100,7 +100,7 @@ export class StopPhases {
     this.#proxiedAtMs = this.#clock.monotonicMs()
   }
 
-  /** The leave gate was asked, or has answered. */
+  /** Call this when the leave gate is asked, and when it answers. The state returns to `stays` after LEAVE_HOLD_MS. */
   noteGate(isReleased = this.state === 'released'): void {
     this.#enter(isReleased, LEAVE_HOLD_MS)
   }
@@ -140,6 +140,6 @@ export class StopPhases {
     const nowMs = this.#clock.monotonicMs()
     if (!isReleased) this.#releasedAtMs = null
     else if (this.state !== 'released') this.#releasedAtMs = nowMs
-    this.#untilMs = nowMs + holdMs
+    this.#leavingUntilMs = nowMs + holdMs
   }
 }

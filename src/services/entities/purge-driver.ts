@@ -113,7 +113,7 @@ export class PurgeDriver {
     log.warn({ entityId }, 'the restore of an entity was interrupted, so its data will be removed')
   }
 
-  /** Otherwise, a restart of an idle cluster would extend all TTLs. */
+  /** Whether a command is due that only saves the cluster's time. Without it, a restart of an idle cluster would extend all TTLs. */
   #isTimeUnsaved(): boolean {
     const { reader, replicator } = this.#deps
     if (replicator.timeExcessMs === 0) return false

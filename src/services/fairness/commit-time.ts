@@ -53,7 +53,7 @@ export class CommitTime {
   readonly #fastestSyncMs = new RecentMinimum()
   readonly #allSyncs = new Average()
   readonly #roundTripMs = new RecentMinimum()
-  /** Of the slowest disk that a commit has to wait for. */
+  /** The sync time of the slowest disk that a commit has to wait for. */
   #quorumSyncMs = 0
   #askedMs = -Infinity
 

@@ -9,7 +9,7 @@ export class NodeWindow<Line extends { readonly entityId: number }> {
   readonly #wake: (line: Line) => void
   /** In the order in which they get a place. */
   readonly #waiting = new Set<Line>()
-  /** After a stall, it is replaced. Earlier work keeps the old one, so it cannot free new places. */
+  /** The work in progress. A stall replaces this map. Older work keeps the old one, so it cannot free new places. */
   #unitsByTenant = new Map<number, number>()
   #begunMs = 0
 
@@ -22,7 +22,7 @@ export class NodeWindow<Line extends { readonly entityId: number }> {
     return this.#waiting.size + this.#unitsByTenant.size === 0
   }
 
-  /** If there is none, the line is woken when it is the next one. */
+  /** Queues the line, and returns whether it may begin now. If not, it is woken once it is first in the queue. */
   hasPlaceFor(line: Line): boolean {
     const [first] = this.#waiting.add(line)
     if (first !== line) return false
@@ -55,7 +55,7 @@ export class NodeWindow<Line extends { readonly entityId: number }> {
     if (this.#waiting.delete(line)) this.#wakeFirst()
   }
 
-  /** Frees all places if none has been given out since then. */
+  /** Frees all places if none has been given out since `sinceMs`. */
   emptyIfStalled(sinceMs: number): void {
     if (this.#begunMs < sinceMs) this.#unitsByTenant = new Map()
   }

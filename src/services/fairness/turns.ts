@@ -5,7 +5,7 @@ import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
-interface Line {
+interface TurnQueue {
   /** Total weight of the running work. */
   running: number
   readonly waiting: Fifo<{ readonly weight: number; readonly begin: () => void }>
@@ -15,7 +15,7 @@ interface Line {
 interface Patience<Key> {
   readonly clock: Clock
   readonly waitMsMax: number
-  /** The time up to this one does not count. */
+  /** Waiting before this time does not count toward `waitMsMax`. */
   readonly excusedUntilMs?: (entityId: Key) => number
 }
 
@@ -35,7 +35,7 @@ const tooManyWaiting = (): Error =>
 export class Turns<Key = EntityId> {
   readonly #limits: TurnLimits<Key>
   /** Only contains entities that have work. */
-  readonly #lines = new Map<Key, Line>()
+  readonly #queues = new Map<Key, TurnQueue>()
 
   constructor(limits: TurnLimits<Key>) {
     this.#limits = limits
@@ -49,11 +49,11 @@ export class Turns<Key = EntityId> {
     const { patience, waitingMax } = this.#limits
     const weight = Math.max(1, requestedWeight)
     const sinceMs = patience?.clock.monotonicMs() ?? 0
-    const line = this.#lines.get(entityId) ?? { running: 0, waiting: new Fifo() }
-    this.#lines.set(entityId, line)
-    if (line.waiting.length === 0 && this.#fits(line, weight)) line.running += weight
-    else if (line.waiting.length >= waitingMax) throw tooManyWaiting()
-    else await new Promise<void>((begin) => line.waiting.push({ weight, begin }))
+    const queue = this.#queues.get(entityId) ?? { running: 0, waiting: new Fifo() }
+    this.#queues.set(entityId, queue)
+    if (queue.waiting.length === 0 && this.#fits(queue, weight)) queue.running += weight
+    else if (queue.waiting.length >= waitingMax) throw tooManyWaiting()
+    else await new Promise<void>((begin) => queue.waiting.push({ weight, begin }))
     try {
       const startMs = Math.max(sinceMs, patience?.excusedUntilMs?.(entityId) ?? sinceMs)
       if (patience !== undefined && patience.clock.monotonicMs() - startMs > patience.waitMsMax) {
@@ -61,32 +61,32 @@ export class Turns<Key = EntityId> {
       }
       return await work()
     } finally {
-      line.running -= weight
-      assert(line.running >= 0, 'only work that has begun can end')
-      this.#beginNext(entityId, line)
+      queue.running -= weight
+      assert(queue.running >= 0, 'only work that has begun can end')
+      this.#beginNext(entityId, queue)
     }
   }
 
   /** Whether work would begin at once. */
   isFree(entityId: Key): boolean {
-    const line = this.#lines.get(entityId)
-    return line === undefined || (line.waiting.length === 0 && this.#fits(line, 1))
+    const queue = this.#queues.get(entityId)
+    return queue === undefined || (queue.waiting.length === 0 && this.#fits(queue, 1))
   }
 
-  #fits({ running }: Line, weight: number): boolean {
+  #fits({ running }: TurnQueue, weight: number): boolean {
     return running === 0 || running + weight <= this.#limits.runningMax
   }
 
-  #beginNext(entityId: Key, line: Line): void {
+  #beginNext(entityId: Key, queue: TurnQueue): void {
     for (
-      let next = line.waiting.first;
-      next !== undefined && this.#fits(line, next.weight);
-      next = line.waiting.first
+      let next = queue.waiting.first;
+      next !== undefined && this.#fits(queue, next.weight);
+      next = queue.waiting.first
     ) {
-      line.waiting.shift()
-      line.running += next.weight
+      queue.waiting.shift()
+      queue.running += next.weight
       next.begin()
     }
-    if (line.running === 0) this.#lines.delete(entityId)
+    if (queue.running === 0) this.#queues.delete(entityId)
   }
 }

@@ -19,28 +19,28 @@ const ALMOST_ALONE = { turnUnits: 64, backlogUnits: 32, backlogMs: 90 }
 const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
 /** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
 const FOLLOWER_FACTOR = 1.5
-/** The least part of these that a line gets. */
-const PART_MIN = 1 / 8
+/** The busy lines of a tenant divide its allowance, but each gets at least this part. */
+const ALLOWANCE_PART_MIN = 1 / 8
 /** Large work makes its line skip at most this many turns. */
 const SKIPPED_TURNS_MAX = 8
 /** Beside other tenants, work of more than two windows keeps its place for this part of the delay that it has caused. */
 const REST = { part: 1 / 2, msMax: 100 }
 /** The large writes of all tenants together may fill `units`, plus `unitsPerMs` for the time that a commit takes. */
-const CROWD = { units: 192, unitsPerMs: 8 }
-/** A line may have this much in progress without waiting for those. */
-const OWN_UNITS_MAX = 32
-/** A new window assumes that the cluster does this much. */
+const NODE_WINDOW = { units: 192, unitsPerMs: 8 }
+/** A line may have this much in progress without waiting for the node's window. */
+const EXEMPT_UNITS_MAX = 32
+/** The throughput that a new line assumes, until its own work has been timed. */
 const FIRST_UNITS_PER_MS = 4
 /** If none of a line's work ends for this much longer than a commit takes, it waits for something else, and no longer fills the window. */
 export const STALL_MS = 1_000
 const CHECK_MS = 100
-/** Work whose client has left is dropped once it has waited this long. A stall of a second does not reach the usual time. */
+/** How long work whose client has left may wait before it is dropped, by the load of its line. `usual` outlasts a short stall. */
 const ABANDONED_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 0 }
-/** A shorter wait is no sign of an overload. */
+/** Dropped work only indicates an overload if it has waited at least this long. */
 const OVERLOAD_WAIT_MS_MIN = 50
 /** A line in which no work ends for this long has paused. */
 const PAUSE_MS_MIN = 300
-/** A line is overloaded for this long after such a drop. The newest requests then come first, because the older ones would be too late. */
+/** How long a line counts as overloaded after a drop. It then serves the newest requests first, whose clients are still waiting. */
 const OVERLOADED_MS = 1_000
 const IDLE_MS_MAX = 10_000
 
@@ -73,16 +73,17 @@ interface Waiting extends PromiseWithResolvers<Ticket> {
   readonly client: Client | undefined
 }
 
-class Line {
+class WorkLine {
   readonly waiting = new Fifo<Waiting>()
   readonly entityId: EntityId
   /** Only for large writes. */
-  nodeWindow: NodeWindow<Line> | undefined
+  nodeWindow: NodeWindow<WorkLine> | undefined
   windowUnits: number
-  /** After a stall, it is replaced. Earlier tickets keep the old one, so they cannot free new places. */
+  /** The work in progress. A stall replaces this counter. Old tickets keep the old one, so they cannot free new places. */
   running = { units: 0 }
+  /** The work that has begun in this turn, plus what earlier turns have begun beyond their allowance. */
   turnUnits = 0
-  /** The average of what its work has added at its end. */
+  /** The average of the `moreUnits` that its tickets have ended with. New work is expected to add as much. */
   moreUnits = 0
   progressMs = 0
   pausedMs = -Infinity
@@ -93,7 +94,7 @@ class Line {
     this.windowUnits = windowUnits
   }
 
-  /** It is busy if clients wait for it, and no pause explains that. */
+  /** A line is `busy` if the client of its newest request is still waiting, and no recent pause explains the backlog. */
   loadAt(nowMs: number): keyof typeof ABANDONED_MS_MAX {
     if (nowMs < this.overloadedUntilMs) return 'overloaded'
     const hasPaused = nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < ABANDONED_MS_MAX.usual
@@ -106,18 +107,19 @@ class Line {
   }
 }
 
+/** Each combination of these has a separate line. */
 const lineId = (entityId: EntityId, kind: WorkKind, isLarge: boolean, canRefuse: boolean): number =>
   4 * (entityId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + 2 * Number(isLarge) + Number(canRefuse)
 
 export class WorkLines {
   readonly #deps: WorkLinesDeps
-  readonly #lines = new Map<number, Line>()
+  readonly #lines = new Map<number, WorkLine>()
   /** The lines in which work waits. */
-  readonly #busy = new Set<Line>()
+  readonly #busy = new Set<WorkLine>()
   /** The lines that need the next turn. */
-  #due = new Set<Line>()
-  readonly #nodeWindows = new Map<WorkKind, NodeWindow<Line>>()
-  /** Unlike the windows, a stall does not reset it. */
+  #due = new Set<WorkLine>()
+  readonly #nodeWindows = new Map<WorkKind, NodeWindow<WorkLine>>()
+  /** The tickets that have not given up their place. A stall does not reset this count, so it reveals a leaked ticket. */
   #ticketCount = 0
   #checks: Timer | undefined
   #tidiedMs = 0
@@ -128,8 +130,11 @@ export class WorkLines {
     for (const kind of WRITE_KINDS) {
       // Jobs can be slow for their own reasons.
       const unitsMax = (): number =>
-        Math.min(deps.windowUnitsMax, kind === 'job' ? Infinity : CROWD.units + CROWD.unitsPerMs * this.#commitMs)
-      this.#nodeWindows.set(kind, new NodeWindow(unitsMax, (line) => this.#needTurn(line)))
+        Math.min(
+          deps.windowUnitsMax,
+          kind === 'job' ? Infinity : NODE_WINDOW.units + NODE_WINDOW.unitsPerMs * this.#commitMs,
+        )
+      this.#nodeWindows.set(kind, new NodeWindow(unitsMax, (line) => this.#requestTurn(line)))
     }
   }
 
@@ -145,9 +150,11 @@ export class WorkLines {
     sinceMs?: number,
   ): Ticket | Promise<Ticket> {
     const nowMs = this.#deps.clock.monotonicMs()
-    const id = lineId(entityId, kind, units > SMALL_UNITS_MAX, client !== undefined)
+    const isLarge = units > SMALL_UNITS_MAX
+    const canRefuse = client !== undefined
+    const id = lineId(entityId, kind, isLarge, canRefuse)
     const line = this.#lines.get(id) ?? this.#open(id, entityId, nowMs)
-    if (units > SMALL_UNITS_MAX) line.nodeWindow = this.#nodeWindows.get(kind)
+    if (isLarge) line.nodeWindow = this.#nodeWindows.get(kind)
     if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
     if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs)) return this.#begin(line, units, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<Ticket>()
@@ -157,7 +164,7 @@ export class WorkLines {
     if (line.waiting.length > 1) return promise
     share.busyLineCount += 1
     this.#busy.add(line)
-    this.#needTurn(line)
+    this.#requestTurn(line)
     this.#checks ??= this.#deps.clock.every(CHECK_MS, () => this.#check(), { unref: true })
     return promise
   }
@@ -171,13 +178,13 @@ export class WorkLines {
     return !this.hasBacklog && this.#ticketCount === 0 && this.#nodeWindows.values().every(({ isEmpty }) => isEmpty)
   }
 
-  #open(id: number, entityId: EntityId, nowMs: number): Line {
+  #open(id: number, entityId: EntityId, nowMs: number): WorkLine {
     if (nowMs - this.#tidiedMs > IDLE_MS_MAX) {
       this.#tidiedMs = nowMs
       for (const [one, { progressMs, waiting }] of this.#lines)
         if (waiting.length === 0 && nowMs - progressMs > IDLE_MS_MAX) this.#lines.delete(one)
     }
-    const line = new Line(entityId, Math.min(this.#deps.windowUnitsMax, FIRST_UNITS_PER_MS * this.#commitMs))
+    const line = new WorkLine(entityId, Math.min(this.#deps.windowUnitsMax, FIRST_UNITS_PER_MS * this.#commitMs))
     this.#lines.set(id, line)
     return line
   }
@@ -187,29 +194,29 @@ export class WorkLines {
   }
 
   /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
-  #allowanceOf({ entityId }: Line, nowMs: number): typeof SHARED {
+  #allowanceOf({ entityId }: WorkLine, nowMs: number): typeof SHARED {
     const { channel, shares } = this.#deps
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
-    const { busyLineCount, farLineCount } = shares.of(entityId)
+    const { busyLineCount, remoteBusyLineCount } = shares.of(entityId)
     const backlogUnits = SHARED.backlogUnits * (channel.leadsSinceMs === null ? FOLLOWER_FACTOR : 1)
-    const partOf = (count: number): number => Math.max(PART_MIN, 1 / Math.max(1, count))
+    const partOf = (count: number): number => Math.max(ALLOWANCE_PART_MIN, 1 / Math.max(1, count))
     return {
       turnUnits: SHARED.turnUnits * partOf(busyLineCount),
-      backlogUnits: backlogUnits * partOf(Math.max(1, busyLineCount) + farLineCount),
+      backlogUnits: backlogUnits * partOf(Math.max(1, busyLineCount) + remoteBusyLineCount),
       backlogMs: SHARED.backlogMs,
     }
   }
 
-  #hasRoom(line: Line, units: number, nowMs: number): boolean {
+  #hasRoom(line: WorkLine, units: number, nowMs: number): boolean {
     const { backlogUnits, turnUnits } = this.#allowanceOf(line, nowMs)
     if (line.turnUnits < turnUnits && line.running.units < Math.max(line.windowUnits, backlogUnits))
-      return line.running.units + units <= OWN_UNITS_MAX || (line.nodeWindow?.hasPlaceFor(line) ?? true)
+      return line.running.units + units <= EXEMPT_UNITS_MAX || (line.nodeWindow?.hasPlaceFor(line) ?? true)
     line.nodeWindow?.withdraw(line)
     return false
   }
 
-  #begin(line: Line, knownUnits: number, startMs: number): Ticket {
+  #begin(line: WorkLine, knownUnits: number, startMs: number): Ticket {
     const { clock, shares } = this.#deps
     const { entityId, running } = line
     // Sixteenths can be added and subtracted without rounding errors.
@@ -219,7 +226,7 @@ export class WorkLines {
     running.units += units
     line.turnUnits += units
     shares.add(entityId, knownUnits, startMs)
-    if (line.turnUnits >= this.#allowanceOf(line, startMs).turnUnits / 2) this.#needTurn(line)
+    if (line.turnUnits >= this.#allowanceOf(line, startMs).turnUnits / 2) this.#requestTurn(line)
     const free = line.nodeWindow?.take(line, units, startMs)
     const leave = (): void => {
       free?.()
@@ -227,7 +234,7 @@ export class WorkLines {
       running.units -= units
       assert(running.units >= 0, 'a line frees only the places that it has taken')
       units = 0
-      if (line.waiting.length > 0) this.#needTurn(line)
+      if (line.waiting.length > 0) this.#requestTurn(line)
     }
     const end = (moreUnits = 0): void => {
       const nowMs = clock.monotonicMs()
@@ -237,7 +244,7 @@ export class WorkLines {
       free?.()
       line.noteProgress(nowMs)
       line.moreUnits += (moreUnits - line.moreUnits) / 8
-      this.#adapt(line, units, nowMs - startMs, nowMs)
+      this.#resizeWindow(line, units, nowMs - startMs, nowMs)
       const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))
       if (restMs >= 1 && units > 2 * line.windowUnits && shares.isShared(nowMs))
         clock.after(restMs, leave, { unref: true })
@@ -250,7 +257,7 @@ export class WorkLines {
    * The rule of FAST TCP. The window settles where the line keeps the cluster busy, and has `backlogUnits` queued on top of that. Lines on
    * different nodes see a similar delay, so fixed backlogs give them similar shares without a coordinator.
    */
-  #adapt(line: Line, units: number, durationMs: number, nowMs: number): void {
+  #resizeWindow(line: WorkLine, units: number, durationMs: number, nowMs: number): void {
     const { backlogMs, backlogUnits } = this.#allowanceOf(line, nowMs)
     const before = Math.max(line.windowUnits, backlogUnits)
     const ratio = durationMs === 0 ? 2 : Math.min(2, (this.#commitMs + backlogMs) / durationMs)
@@ -260,7 +267,7 @@ export class WorkLines {
     line.windowUnits = before + (wanted - before) * Math.min(1, units / before)
   }
 
-  #needTurn(line: Line): void {
+  #requestTurn(line: WorkLine): void {
     if (this.#due.size === 0) this.#deps.channel.schedule(() => this.#takeTurn())
     this.#due.add(line)
   }
@@ -279,11 +286,11 @@ export class WorkLines {
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
         else next.resolve(this.#begin(line, next.units, nowMs))
       }
-      if (line.turnUnits >= turnUnits) this.#needTurn(line)
+      if (line.turnUnits >= turnUnits) this.#requestTurn(line)
     }
   }
 
-  #take(line: Line, isNewest = false): Waiting {
+  #take(line: WorkLine, isNewest = false): Waiting {
     const next = (isNewest ? line.waiting.pop() : line.waiting.shift()) as Waiting
     const share = this.#deps.shares.of(line.entityId)
     share.waitingCount -= 1
@@ -295,8 +302,8 @@ export class WorkLines {
     return next
   }
 
-  /** Also notes if that shows an overload. */
-  #isLate(line: Line, { client, sinceMs }: Pick<Waiting, 'client' | 'sinceMs'>, nowMs: number): boolean {
+  /** Whether work has waited too long to run. If its client has left, this can also mark the line as overloaded. */
+  #isLate(line: WorkLine, { client, sinceMs }: Pick<Waiting, 'client' | 'sinceMs'>, nowMs: number): boolean {
     if (client === undefined) return false
     const earliestMs = nowMs - (client.destroyed ? ABANDONED_MS_MAX[line.loadAt(nowMs)] : WAITING_MS_MAX)
     if (sinceMs >= earliestMs || this.#deps.excusedUntilMs(line.entityId) >= earliestMs) return false
@@ -304,13 +311,14 @@ export class WorkLines {
     return true
   }
 
+  /** Runs regularly while work waits. Empties the windows that have stalled, and gives each busy line a turn. */
   #check(): void {
     const nowMs = this.#deps.clock.monotonicMs()
     void this.#deps.commitTime.askVoters(this.#deps.channel)
     for (const window of this.#nodeWindows.values()) window.emptyIfStalled(nowMs - 2 * STALL_MS - this.#commitMs)
     for (const line of this.#busy) {
       if (nowMs - line.progressMs > STALL_MS + this.#commitMs) line.running = { units: 0 }
-      this.#needTurn(line)
+      this.#requestTurn(line)
     }
     if (this.#busy.size > 0) return
     this.#checks?.cancel()

@@ -10,7 +10,7 @@ export const ACTIVE_MS = 3_000
 const [ASK_INTERVAL_MS, ASK_UNITS_MIN] = [500, 64]
 /** Tenants that do less than this together are almost idle, such as a health check or a worker without jobs. */
 const IDLE_UNITS_PER_SECOND_MAX = 2.5
-/** So is one that has had no work for this long, because a single script can weigh more than that. */
+/** A tenant also counts as almost idle after a pause of this length, because a single script can exceed the rate above. */
 const IDLE_MS_MIN = 500
 const HALF_LIFE_MS = 2_000
 const FORGET_MS = 60_000
@@ -28,7 +28,7 @@ class Share {
   waitingCount = 0
   /** Its lines in which work waits, here and on the other nodes. */
   busyLineCount = 0
-  farLineCount = 0
+  remoteBusyLineCount = 0
 
   add(units: number, nowMs: number): void {
     if (nowMs - this.activeMs >= 1) [this.#recentUnits, this.activeMs] = [this.#recentAt(nowMs), nowMs]
@@ -89,7 +89,7 @@ export class WorkShares {
     if (this.totalUnits - this.#askedUnits < ASK_UNITS_MIN || nowMs - this.#askedMs < ASK_INTERVAL_MS) return
     this.#askedMs = nowMs
     this.#askedUnits = this.totalUnits
-    void this.#lookAround(nowMs)
+    void this.#refreshNeighbors(nowMs)
   }
 
   /** The tenants with the most work on this node. */
@@ -121,17 +121,17 @@ export class WorkShares {
     return { reports: all.flatMap((one) => one ?? []), silentCount: all.filter((one) => one === undefined).length }
   }
 
-  async #lookAround(nowMs: number): Promise<void> {
+  async #refreshNeighbors(nowMs: number): Promise<void> {
     const { reports } = await this.#ofOthers()
     this.#heardMs = nowMs
     const rates = new Map<EntityId, number>()
     for (const [entityId, share] of this.#shares) {
-      share.farLineCount = 0
+      share.remoteBusyLineCount = 0
       if (nowMs - share.activeMs < IDLE_MS_MIN || share.busyLineCount > 0) rates.set(entityId, share.perSecondAt(nowMs))
       if (share.waitingCount === 0 && nowMs - share.activeMs > FORGET_MS) this.#shares.delete(entityId)
     }
     for (const { busyLineCount, entityId, idleMs, perSecond } of reports) {
-      this.of(entityId).farLineCount += busyLineCount
+      this.of(entityId).remoteBusyLineCount += busyLineCount
       if (idleMs < IDLE_MS_MIN || busyLineCount > 0) rates.set(entityId, (rates.get(entityId) ?? 0) + perSecond)
     }
     const [, ...others] = [...rates.values()].sort((a, b) => b - a)

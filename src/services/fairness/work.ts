@@ -5,16 +5,16 @@ export const BYTES_PER_UNIT = 4 * 1024
 
 export const UNITS = {
   httpRequest: 1,
-  /** No commit slows these down, so fewer must fit into a turn. */
+  /** A refused request does not wait for a commit. It counts double, so that fewer of them fit into a turn. */
   refusal: 2,
   /** The commands that a Redis client has sent together. */
   redisRequest: 1 / 4,
   operation: 1 / 8,
   jsonValue: 1 / 32,
   delivery: 1 / 16,
-  /** Of a script, a long command or a list. */
+  /** Each millisecond that a script, a long command or a list runs. */
   runningMs: 2,
-  /** Of a request that is alone in its line. A client that sends little because its replies are slow must not look idle. */
+  /** Each millisecond of a request that is alone in its line. Otherwise, a client that waits for slow replies would look idle. */
   awaitedMs: 1 / 200,
   receivedByte: 1 / BYTES_PER_UNIT,
   /** Replies and files do not pass through the log. */

@@ -19,21 +19,24 @@ interface Abandoned {
 const allOf = async (promises: Iterable<Promise<void> | undefined>): Promise<void> =>
   void (await Promise.all([...new Set(promises)].filter((one) => one !== undefined)))
 
-/** The abandoned writes of one tenant in one realm. Each map has the latest. */
+/** The abandoned writes of one tenant to its keys, its files or its settings. The maps have the latest write of each name or prefix. */
 class Backlog {
   readonly #byName = new Map<string, Abandoned>()
   readonly #byPrefix = new Map<string, Abandoned>()
   #allEnded: Promise<void> | undefined
-  /** Without signed tokens, so that the users of an application cannot hold up all of its scripts. */
-  #ownEnded: Promise<void> | undefined
-  /** The latest ones that have the same way. `begun` also waits for the end of all earlier ones. */
+  /** Like #allEnded, but leaves out the writes of signed tokens. The users of an application must not hold up all of its scripts. */
+  #apiKeyWritesEnded: Promise<void> | undefined
+  /** The latest run of writes that take the same way. `begun` resolves once they have begun, and all writes before them have ended. */
   #latest: Omit<Abandoned, 'ended'> | undefined
   count = 0
   hasJobs = false
 
-  /** With a `way`, it only waits for the beginning of writes that have the same. Otherwise each of them would need its own commit. */
+  /**
+   * Resolves when the writes that overlap with this footprint have ended. Those that take the same `way` only have to begin, because a
+   * way keeps its order. They can then share a commit.
+   */
   after({ findsKeys, names, prefixes }: Footprint, way: string | null): Promise<void> {
-    const isAlike = (one: Pick<Abandoned, 'way'> | undefined): boolean => way !== null && one?.way === way
+    const takesSameWay = (one: Pick<Abandoned, 'way'> | undefined): boolean => way !== null && one?.way === way
     const found = new Set<Abandoned | undefined>()
     const lengths = new Set(this.#byPrefix.keys().map(({ length }) => length))
     for (const name of [...names, ...prefixes]) {
@@ -45,11 +48,15 @@ class Backlog {
       const isCovered = startsWithOneOf([...prefixes])
       for (const [name, one] of [...this.#byName, ...this.#byPrefix]) if (isCovered(name)) found.add(one)
     }
-    const all = isAlike(this.#latest) ? this.#latest?.begun : prefixes.size > 0 ? this.#allEnded : this.#ownEnded
-    return allOf([isWide ? all : undefined, ...found.values().map((one) => (isAlike(one) ? one?.begun : one?.ended))])
+    const ended = prefixes.size > 0 ? this.#allEnded : this.#apiKeyWritesEnded
+    const all = takesSameWay(this.#latest) ? this.#latest?.begun : ended
+    return allOf([
+      isWide ? all : undefined,
+      ...found.values().map((one) => (takesSameWay(one) ? one?.begun : one?.ended)),
+    ])
   }
 
-  /** Resolves when it has been removed again. */
+  /** Keeps the write in the backlog until it has ended, and then resolves. */
   async add({ grants, tokenId }: Author, footprint: Footprint, write: Abandoned): Promise<void> {
     const { names, prefixes } = footprint.within(grants)
     if (names.length + prefixes.length === 0) return
@@ -63,7 +70,7 @@ class Backlog {
     const before = this.#latest?.way === one.way ? this.#latest.begun : this.#allEnded
     this.#latest = { way: one.way, begun: allOf([before, one.begun]) }
     this.#allEnded = allOf([this.#allEnded, one.ended])
-    if (tokenId === undefined) this.#ownEnded = allOf([this.#ownEnded, one.ended])
+    if (tokenId === undefined) this.#apiKeyWritesEnded = allOf([this.#apiKeyWritesEnded, one.ended])
     await one.ended
     for (const [map, keys] of places) for (const key of keys) if (map.get(key) === one) map.delete(key)
   }
@@ -91,7 +98,7 @@ export class AbandonedWrites {
     await this.#backlogs.get(entityId)?.get(footprint.realm)?.after(footprint, null)
   }
 
-  /** Resolves when the write may begin. */
+  /** Registers a write whose client has left. Resolves when it may begin. */
   add(author: Later<Author | null>, described: Later<Footprint | null>, own: Omit<Abandoned, 'way'>): Promise<void> {
     const added = Promise.all([author, described, this.#identified]).then(([known, footprint]) => {
       if (this.#identified === added) this.#identified = undefined
@@ -151,7 +158,7 @@ export class Writer {
     await this.#left?.turn
   }
 
-  /** `footprint` covers all that may still run. */
+  /** Call this when the client has left. `footprint` must cover all of its writes that may still run. */
   leave(author: Later<Author | null>, footprint: Later<Footprint | null>): void {
     this.end()
     void Promise.resolve(footprint).then((known) => (this.#footprint = known))

@@ -11,10 +11,10 @@ const latin1Of = (text: string): string => Buffer.from(text).toString('latin1')
 
 export class Footprint {
   readonly realm: 'keys' | 'files' | 'settings'
-  /** Of keys, in any database, and of topics. */
+  /** The names of its keys, whatever their database, and of its topics. */
   readonly names = new Set<string>()
   readonly prefixes = new Set<string>()
-  /** A script can use more than the keys that it declares. */
+  /** True if it may use keys that it does not name, as a script can. */
   findsKeys = false
   /** Writes with the same way reach the log in the order in which they begin. Null if that is not known. */
   way: 'direct' | 'mixed' | 'job' | null = null
