@@ -20,8 +20,8 @@ export interface Log {
   info(fields: LogFields, message: string): void
   warn(fields: LogFields, message: string): void
   error(fields: LogFields, message: string): void
-  /** Returns a log that adds `fields` to each line. */
-  child(fields: LogFields): Log
+  /** Returns a log that adds `fields` to each line. With `level`, it has that minimum level, whatever is configured. */
+  child(fields: LogFields, level?: LogLevel): Log
 }
 
 /** A log whose level can be changed at runtime, including the level of all child logs. */

@@ -80,7 +80,7 @@ function sumOf(loads: NodeRequests['load']): TotalLoad {
 export function authorOf({ by }: AuditEntry): string {
   if (by === null) return 'insid'
   if (by.role !== undefined) return `${by.key} [${by.role}]`
-  const key = by.kind === 'alias' ? 'alias' : by.key
+  const key = [by.kind === 'alias' ? 'alias' : by.key, by.via === 'token' && 'token'].filter(Boolean).join(', ')
   return key === '' ? by.entity : `${by.entity} (${key})`
 }
 

@@ -124,6 +124,8 @@ export const CLUSTER = {
   backup: route('read', ROOT, {
     name: 'cluster.backup',
     path: '/cluster/backup',
+    audited: true,
+    reveals: 'data',
     answer: 'binary: a manifest, then the state; see docs/BACKUP.md',
     produces: BINARY_CONTENT_TYPE,
     errors: ['BACKUP_UNDER_WAY', 'NODE_STOPPING', 'NODE_QUARANTINED'],
@@ -134,6 +136,7 @@ export const CLUSTER = {
     name: 'cluster.log',
     countedAs: 'cluster.backup',
     path: '/cluster/log',
+    reveals: 'changes',
     fields: [
       optionalField('after', 'revision', 'The index of the last entry that the client has.'),
       optionalField('archived_ms', 'size', 'The latest time that the archive can restore, for the metrics.'),
@@ -151,6 +154,7 @@ export const CLUSTER = {
     name: 'cluster.logBase',
     countedAs: 'cluster.backup',
     path: '/cluster/log/base',
+    reveals: 'data',
     answer: 'binary: a manifest, then the state',
     produces: BINARY_CONTENT_TYPE,
     errors: ['BACKUP_UNDER_WAY', 'NO_LEADER', 'READ_TIMEOUT'],
@@ -160,6 +164,7 @@ export const CLUSTER = {
     name: 'cluster.logFile',
     countedAs: 'cluster.backup',
     path: '/cluster/log/file',
+    reveals: 'changes',
     fields: [
       requiredField('content_id', 'member', 'The ID of the content, as 32 hexadecimal digits.'),
       requiredField('size_bytes', 'size', 'Its size.'),

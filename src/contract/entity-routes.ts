@@ -95,6 +95,7 @@ export const ALIASES = {
   add: route('write', TENANT, {
     name: 'alias.set',
     path: '/alias/set',
+    reveals: 'keys',
     methods: ['GET', 'POST'],
     audited: true,
     output: object({ alias: TOKEN }),
@@ -113,6 +114,7 @@ export const ALIASES = {
   list: route('read', TENANT, {
     name: 'alias.list',
     path: '/alias/list',
+    reveals: 'keys',
     output: object({ aliases: nullableList(TOKEN) }),
     meaning:
       "Lists the caller's aliases. When called with an alias, lists all aliases of its parent key. A key that was replaced sees none that outlast it. `aliases` is null if there are none.",
@@ -213,6 +215,7 @@ export const KEYS = {
   create: route('write', ADMIN, {
     name: 'admin.api.create',
     path: '/admin/api/create',
+    reveals: 'keys',
     audited: true,
     fields: [requiredField('key_name', 'name', '1 to 128 characters after trimming. Names do not have to be unique.')],
     output: object({ name: named('key_name', string('<as given>')), key: TOKEN, sameName: optional(count(1)) }),
@@ -234,6 +237,7 @@ export const KEYS = {
 export const ENTITY_ENSURE = route('write', ADMIN, {
   name: 'admin.api.ensure',
   path: '/admin/api/ensure',
+  reveals: 'keys',
   isExact: true,
   audited: true,
   fields: [
@@ -306,6 +310,7 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
 export const ENTITY_RESTORE = route('write', ROOT, {
   name: 'admin.entity.restore',
   path: '/admin/entity/restore',
+  reveals: 'keys',
   isExact: true,
   audited: true,
   methods: ['POST', 'PUT'],

@@ -68,6 +68,7 @@ export const INSIGHT = {
   entity: route('read', VIEWER, {
     name: 'admin.insight.entity',
     path: '/admin/insight/entity',
+    reveals: 'keys',
     fields: [requiredField('root_api_key', 'token', TENANT_REFERENCE)],
     output: object({ entity: ENTITY }),
     errors: ['API_KEY_NOT_FOUND', 'KEY_IS_ALIAS', 'ENTITY_AMBIGUOUS'],
@@ -76,6 +77,7 @@ export const INSIGHT = {
   entities: route('read', VIEWER, {
     name: 'admin.insight.entities',
     path: '/admin/insight/entities',
+    reveals: 'keys',
     fields: [OFFSET, { ...COUNT, meaning: 'Maximum number to return. 0 or absent returns all, at most 10000.' }],
     output: object({ entities: nullableList(ENTITY), nextOffset: nullable(count(10_000)) }),
     meaning:
@@ -85,6 +87,7 @@ export const INSIGHT = {
   entityByAlias: route('read', VIEWER, {
     name: 'admin.insight.entityByAlias',
     path: '/admin/insight/entity_by_alias',
+    reveals: 'keys',
     fields: [requiredField('alias', 'token', 'The alias to look up, or its ID.')],
     output: object({ entity: ENTITY }),
     errors: ['ALIAS_NOT_FOUND'],
@@ -119,6 +122,8 @@ const AUDIT_RECORD = object({
       keyId: nullable(string('insi_AY7qX3…')),
       /** Only for an operator key. */
       role: optional(choice(...ROLES)),
+      /** `console` if root has acted for a tenant there. `token` if the request had a token that the key has signed. */
+      via: optional(choice('console', 'token')),
     }),
   ),
   address: nullable(string('192.0.2.1')),

@@ -81,6 +81,7 @@ export const ENTITY_KEYS = {
   create: route('write', GROUP, {
     name: 'key.create',
     path: '/keys/create',
+    reveals: 'keys',
     isExact: true,
     audited: true,
     fields: [
@@ -159,6 +160,7 @@ export const ENTITY_KEYS = {
     name: 'key.signing',
     needs: null,
     path: '/keys/signing-key',
+    reveals: 'keys',
     countedAs: 'key.own',
     output: NEW_KEY,
     meaning:
@@ -167,6 +169,7 @@ export const ENTITY_KEYS = {
   rotate: route('write', GROUP, {
     name: 'key.rotate',
     path: '/keys/rotate',
+    reveals: 'keys',
     isExact: true,
     audited: true,
     fields: [TARGET, OVERLAP],
@@ -190,6 +193,7 @@ export const ENTITY_ROTATE = route('write', ROOT, {
   name: 'admin.api.rotate',
   countedAs: 'key.rotate',
   path: '/admin/api/rotate',
+  reveals: 'keys',
   isExact: true,
   audited: true,
   fields: [requiredField('tenant', 'token', TENANT_REFERENCE), OVERLAP],
@@ -222,6 +226,7 @@ export const OPERATOR_KEYS = {
     name: 'admin.operator.create',
     countedAs: 'key.create',
     path: '/admin/operators/create',
+    reveals: 'keys',
     isExact: true,
     audited: true,
     fields: [

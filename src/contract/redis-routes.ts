@@ -86,6 +86,8 @@ export const UNKNOWN_OUTCOME_REPLY = 'ERR The outcome is unknown: the command ma
 export interface RedisRequest {
   readonly token: string
   readonly address: string
+  /** Root uses the tenant's key, in the console. */
+  readonly isRootActing?: boolean | undefined
   readonly commands: readonly (readonly Uint8Array[])[]
   readonly isTransaction: boolean
   /** Ends the commands. */

@@ -94,10 +94,15 @@ export interface Route extends Input {
   readonly unreplicated?: true
   /** Repeating the request has no further effect, so it accepts any Idempotency-Key without remembering it. */
   readonly repeatable?: true
-  /** Each request that changes something is recorded in the audit log. */
+  /** Each request that changes something, or begins a backup, is recorded in the audit log. */
   readonly audited?: true
   /** Why requests that change something are not in the audit log. */
   readonly unaudited?: string
+  /**
+   * The response can contain API keys, the data of all tenants, or their changes, which the archiver polls. The node logs who asks for them,
+   * at any log level.
+   */
+  readonly reveals?: 'keys' | 'data' | 'changes'
   /** The route whose metrics it shares, to keep the number of series low. */
   readonly countedAs?: string
   /** Responds with a WebSocket or an event stream. The key can also be sent in the query or in a subprotocol. */

@@ -17,9 +17,8 @@ export function useSession({ services }: HttpDeps, listener: Listener): Middlewa
       throw insiError('ROUTE_NOT_FOUND')
     }
     if (isFromConsole && isFromOwnPage(ctx)) {
-      const name = `${sessionCookieName(ctx)}=`
-      const cookie = headers.cookie?.split('; ').find((one) => one.startsWith(name))
-      const session = cookie === undefined ? undefined : await services.consoleSessions.open(cookie.slice(name.length))
+      const cookie = sessionCookieOf(ctx)
+      const session = cookie === undefined ? undefined : await services.consoleSessions.open(cookie)
       ctx.state.session =
         session === undefined || entityKey === undefined
           ? (session ?? null)
@@ -40,7 +39,7 @@ async function forEntity(
   const owner = await authenticator.authenticateAnyone(session.apiKey)
   if (owner.kind !== 'root') throw insiError('ROOT_REQUIRED')
   // It is still root's session, and ends when root signs out.
-  return { ...session, apiKey, isOver: () => session.isOver(owner) }
+  return { ...session, apiKey, isRootActing: true, isOver: () => session.isOver(owner) }
 }
 
 /** Rejects a request if its user has signed out. Must come after authentication. */
@@ -48,6 +47,17 @@ export const checkSession: Middleware = (ctx, next) => {
   const { caller, session } = ctx.state
   if (session !== null && caller !== null && session.isOver(caller)) throw insiError('AUTHENTICATION_FAILED')
   return next()
+}
+
+/** Whether the console only asks if it has to show its form. That is not a login. */
+export function isBeforeSignIn(ctx: RequestContext): boolean {
+  return ctx.req.headers.authorization === CONSOLE_API_KEY && sessionCookieOf(ctx) === undefined
+}
+
+function sessionCookieOf(ctx: RequestContext): string | undefined {
+  const name = `${sessionCookieName(ctx)}=`
+  const cookie = ctx.req.headers.cookie?.split('; ').find((one) => one.startsWith(name))
+  return cookie?.slice(name.length)
 }
 
 /** Contains the port, because browsers send cookies to all ports of a host, and several clusters may be forwarded to the same computer. */

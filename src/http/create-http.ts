@@ -61,7 +61,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
   const appDeps: AppDeps = {
     ...deps,
     trustedProxies,
-    logAccess: accessLog(deps.log, deps.logLevel),
+    logAccess: accessLog(deps),
     node: {
       nodeId: deps.nodeId,
       trustedProxies,

@@ -63,7 +63,7 @@ async function prettySink(destination: DestinationStream, colorize: boolean): Pr
   }
 }
 
-/** `control` is shared with all child loggers. pino's own level is not. */
+/** `control` is shared with child loggers. pino's own level is not. */
 function logOf(logger: Logger, control: { readonly level: LogLevel }, redactor: Redactor): Log {
   const writer = (level: LogLevel) => (fields: LogFields, message: string) => {
     if (SEVERITY[level] >= SEVERITY[control.level]) logger[level](redactor.fields(fields), redactor.text(message))
@@ -73,6 +73,6 @@ function logOf(logger: Logger, control: { readonly level: LogLevel }, redactor: 
     info: writer('info'),
     warn: writer('warn'),
     error: writer('error'),
-    child: (fields) => logOf(logger.child(redactor.fields(fields)), control, redactor),
+    child: (fields, level) => logOf(logger.child(redactor.fields(fields)), level ? { level } : control, redactor),
   }
 }

@@ -6,7 +6,7 @@ import { ROUTES } from '../contract/routes.ts'
 import type { RateClass } from '../peers/service-messages.ts'
 import type { Caller } from './core/caller.ts'
 import type { AuditService } from './observe/audit.ts'
-import type { AuditOrigin } from './core/audit-note.ts'
+import type { RequestOrigin } from './core/audit-note.ts'
 import type { OperationKind, OperationsService } from './observe/operation-rates.ts'
 import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './observe/request-history.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
@@ -57,7 +57,7 @@ export function createAdmission(parts: AdmissionParts) {
     },
 
     /** The caller for a request whose changes are recorded in the audit log, if its route says so. */
-    audited(caller: Caller, { audited }: Route, origin: () => AuditOrigin): Caller {
+    audited(caller: Caller, { audited }: Route, origin: () => RequestOrigin): Caller {
       return audited === true ? { ...caller, audit: audit.trailOf(caller, origin()) } : caller
     },
 

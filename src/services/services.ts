@@ -53,6 +53,7 @@ import { LockWaits } from './core/lock-waits.ts'
 import { LogFeed } from './cluster/log-feed.ts'
 import type { LogFeedDeps } from './cluster/log-feed.ts'
 import { AuditService } from './observe/audit.ts'
+import { failedLoginLog } from './observe/failed-logins.ts'
 import type { ClusterHistory } from './observe/cluster-history.ts'
 import { HealthService } from './observe/health.ts'
 import { LongestCollections } from './observe/longest-collections.ts'
@@ -175,7 +176,7 @@ export function createServices(given: ServicesDeps) {
   const apiKeyKeeper = new ApiKeyKeeper({ ...loggingAs('keys'), secret })
   const lease = new AuthorizationLease({ clock: localClock, replicator })
   const revocations = new Revocations(loggingAs('revocations'))
-  const audit = new AuditService(loggingAs('audit'))
+  const audit = new AuditService({ ...shared, log: given.log.child({ part: 'audit' }, 'info') })
   const creators = new Creators(loggingAs('entities'))
   const declarations = createDeclarations({ ...shared, creators, secret, revocations }, config)
   const declared = new DeclaredEntities({ ...loggingAs('entities'), audit, declarations }, config.entities)
@@ -312,6 +313,7 @@ export function createServices(given: ServicesDeps) {
     limits: createLimits(forApiKeys),
     settings: createSettings(forApiKeys, declarations),
     audit,
+    logFailedLogin: failedLoginLog(loggingAs('logins'), secret),
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
     logFeed,

@@ -173,6 +173,12 @@ test('so does each change of the members', async () => {
   expect(joined).toMatchObject({ action: 'cluster.add' })
 })
 
+test('so does a backup, which contains its own record', async () => {
+  const [entry, { text }] = await recordOf('cluster.backup', ROOT_KEY, {})
+  expect(entry).toMatchObject({ action: 'cluster.backup', by: { kind: 'root' } })
+  expect(text).toContain('r-cluster.backup')
+})
+
 test('no audited route is missing here', () => {
   const audited = ROUTES.filter((route) => route.audited === true).map(({ name }) => name)
   // entity-restore.test.ts has a backup, and checks its record.

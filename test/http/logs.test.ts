@@ -78,7 +78,7 @@ test.each(FORMATS.slice(0, 2 * runCount(LOG_LEVELS.length)))(
       const at = text().indexOf(secret)
       expect(at === -1 ? '' : text().slice(Math.max(0, at - 200), at + 100)).toBe('')
     }
-    expect(text().includes('request')).toBe(level !== 'error')
+    expect(text().includes('request failed')).toBe(level !== 'error')
   },
 )
 
@@ -141,7 +141,7 @@ test('at a high rate of internal errors only some are logged, and the next line 
   node.replicator.refuseWith('INTERNAL')
   const fail = () => node.call('public', '/db/api/v1/set', { token, body: { key: 'a', value: '1' } })
   for (let count = 0; count < FAILURE_LINES_PER_SECOND_MAX + 7; count += 1) expect((await fail()).status).toBe(500)
-  expect(lines()).toHaveLength(FAILURE_LINES_PER_SECOND_MAX)
+  expect(lines().filter(({ level }) => level === 'error')).toHaveLength(FAILURE_LINES_PER_SECOND_MAX)
   clock.advance(1_000)
   await fail()
   expect(lines().at(-1)).toMatchObject({ msg: 'internal error in a request', skipped: 7 })

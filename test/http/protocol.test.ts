@@ -157,7 +157,8 @@ test('the access log contains no token, query or body', async () => {
   await get('get?key=very-private')
   await post('set', { key: 'very-private', value: 'very-private' })
   await node.call('public', '/db/api/v1/get?key=very-private', { token: 'very-private' })
-  expect(lines).toHaveLength(3)
+  // The failed login has a second line.
+  expect(lines).toHaveLength(4)
   expect(lines.join('\n')).not.toContain('very-private')
   expect(lines.join('\n')).not.toContain(ROOT_KEY)
   expect(lines[0]).toContain('"path":"/db/api/v1/get"')

@@ -2709,6 +2709,9 @@ insi/client:
                   role?:
                     - admin
                     - viewer
+                  via?:
+                    - console
+                    - token
               address: string | null
               requestId: string | null
               nodeId: string

@@ -2421,6 +2421,9 @@ routes:
               role?:
                 - viewer
                 - admin
+              via?:
+                - console
+                - token
           address: string or null
           request_id: string or null
           node_id: string

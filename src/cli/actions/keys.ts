@@ -58,6 +58,11 @@ export function overlapOf(context: CommandContext): number | undefined {
 export async function rotateKey(context: CommandContext): Promise<void> {
   const overlapMs = overlapOf(context)
   printKey(context, await new Keys(context.http()).rotate(argument(context, 0), { overlapMs }))
+  if (context.format === 'json') return
+  const end = overlapMs === 0 ? 'no longer work' : `work for up to ${textFlag(context, 'overlap')}`
+  context.output.warn(
+    `The old API key and its tokens ${end}. Other API keys and aliases stay valid, even if they were created with it. After a leak, run: insic --root tenant rotate TENANT --now`,
+  )
 }
 
 export async function deleteKey(context: CommandContext): Promise<void> {

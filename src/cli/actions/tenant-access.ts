@@ -30,7 +30,7 @@ export async function rotateTenant(context: CommandContext): Promise<void> {
   context.result(lines, ENTITY_ROTATE.output.toWire(rotated))
   if (hasChosenKey)
     output.warn(
-      'Its chosen API key still works. Change it in its declaration, or with --key-file or --revoke-key of insic tenant ensure',
+      'Its chosen API key still works. Change it in its declaration, or with --key-file or --revoke-key of insic tenant ensure. After a leak, run this command again afterward, because that key can get the new aliases',
     )
 }
 

@@ -126,7 +126,10 @@ export const TENANT_COMMANDS = commandsOf('root', {
     args: [TENANT],
     flags: OVERLAP_FLAGS,
     flagsAround: true,
-    examples: { 'insic --root tenant rotate shop --overlap 1h': 'its applications have an hour to switch' },
+    examples: {
+      'insic --root tenant rotate shop --overlap 1h': 'its applications have an hour to switch',
+      'insic --root tenant rotate shop --now': 'after a leak',
+    },
     load: async () => (await import('../actions/tenant-access.ts')).rotateTenant,
   },
   'tenant restore': {
@@ -268,13 +271,14 @@ export const KEY_COMMANDS = commandsOf('key', {
   },
   'key rotate': {
     summary: 'Replace an API key with a new one that has the same permissions.',
+    details: 'API keys and aliases that were created with it stay valid. After a leak, use insic --root tenant rotate.',
     args: [KEY],
     failure: 'Rotating the key failed',
     flags: [...OVERLAP_FLAGS, KEY_ONLY],
     flagsAround: true,
     examples: {
       'insic key rotate insi_...': 'both work for a day',
-      'insic key rotate $INSI_API_KEY --now': 'after a leak; also works for your own API key',
+      'insic key rotate $INSI_API_KEY --now': 'the old one stops at once',
     },
     load: async () => (await import('../actions/keys.ts')).rotateKey,
   },

@@ -36,7 +36,7 @@ export function targetText({ details, target }: AuditEntry): string {
 
 /** The names of a tenant's own API keys only say how they were made. */
 export function authorText(record: AuditEntry): string {
-  return record.by?.kind === 'entity' ? record.by.entity : authorOf(record)
+  return authorOf(record.by?.kind === 'entity' ? { ...record, by: { ...record.by, key: '' } } : record)
 }
 
 /** Example: `disk: 1.0 KiB; subscribers: unlimited`. */

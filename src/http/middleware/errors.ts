@@ -1,4 +1,4 @@
-// Converts every thrown error to a response, and logs the details that a 500 hides.
+// Converts every thrown error to a response, and logs failed logins and the details that a 500 hides.
 import { HintedError, InsiError, limitNameOf } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
@@ -7,12 +7,16 @@ import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { faultOf } from '../../services/observe/limit-list.ts'
 import { sendError } from '../answers.ts'
+import { isBeforeSignIn } from '../console-session.ts'
 import type { HttpDeps, RequestContext } from '../context.ts'
 import { isFromUpstash } from '../redis-json.ts'
 import { refuseStream } from '../event-stream.ts'
+import { presentedTextOf } from './authenticate.ts'
 import { RequestAborted, RequestStalled } from './body.ts'
+import { clientAddressOf } from './filter-address.ts'
 import { hintOf } from './hints.ts'
 
+const UNAUTHORIZED = 401
 const INTERNAL_ERROR = 500
 const CLIENT_CLOSED_REQUEST = 499
 
@@ -34,11 +38,13 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
       return
     }
     const { status, headers, code, message } = errorAnswer(error)
-    const { caller, endpoint, requestId } = ctx.state
+    const { caller, endpoint, node, requestId } = ctx.state
     const details = error instanceof InsiError ? error.details : undefined
     const failure = { code, text: message, details, limit: limitNameOf(error) }
     ctx.state.fault = faultOf(failure, services.memory)
     if (endpoint !== null) services.refusals.note(caller, failure, endpoint.route.name, requestId)
+    if (status === UNAUTHORIZED && endpoint !== null && !isBeforeSignIn(ctx))
+      services.logFailedLogin(presentedTextOf(ctx), clientAddressOf(ctx, node.trustedProxies), endpoint.route.name)
     // Programs search the message, so it never contains the name of a tenant.
     const explained = (text: string): string => services.refusals.explained(text, caller, failure)
     const skipped = status === INTERNAL_ERROR ? lines.take(clock.monotonicMs()) : null
@@ -66,7 +72,7 @@ function errorAnswer(error: unknown) {
   // A 500 must not reveal internal details. They are in the log, under the request ID.
   const message = known && status !== INTERNAL_ERROR ? error.message : meaning
   const headers = known ? detailHeaders(code, error.details) : []
-  if (status === 401) headers.push('WWW-Authenticate', 'Bearer')
+  if (status === UNAUTHORIZED) headers.push('WWW-Authenticate', 'Bearer')
   if (status === 503 && retryable) headers.push('Retry-After', UNAVAILABLE_RETRY_SECONDS)
   return { status, headers, code, message }
 }

@@ -1,7 +1,7 @@
 // Observes every request: sets up its ID and state, measures its time, and reports its result to the metrics, the access log, the load
 // history and the list of slow requests.
 import { LineBudget } from '../../base/log.ts'
-import type { Log, LogLevel, LogLevelControl } from '../../base/log.ts'
+import type { LogLevel } from '../../base/log.ts'
 import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
@@ -154,19 +154,24 @@ export const LOGGED_PATH_CHARS_MAX = 200
 
 /**
  * The access log has one line per request as long as there are few requests. At higher rates, only a limited number of lines per second is
- * written, and the next line says how many were skipped. Logging every request would cost more than serving it.
+ * written, and the next line says how many were skipped. Logging every request would cost more than serving it. Administration has its own
+ * lines, so that applications cannot hide it.
  */
-export function accessLog(log: Log, control: LogLevelControl): AppDeps['logAccess'] {
-  const budgets = {
+export function accessLog({ log, logLevel, reader }: HttpDeps): AppDeps['logAccess'] {
+  const newBudgets = () => ({
     warn: new LineBudget(FAILURE_LINES_PER_SECOND_MAX),
     info: new LineBudget(ACCESS_LINES_PER_SECOND_MAX),
     debug: new LineBudget(DEBUG_ACCESS_LINES_PER_SECOND_MAX),
-  }
+  })
+  const [ordinary, administration] = [newBudgets(), newBudgets()]
   return (ctx, durationMs, nowMs) => {
-    const level = levelOf(ctx, control.level)
+    const { caller, endpoint, session } = ctx.state
+    const isAdministration = caller !== null && (endpoint?.route.auth === 'root' || session?.isRootActing)
+    const budgets = isAdministration ? administration : ordinary
+    const level = levelOf(ctx, logLevel.level)
     const skipped = level === null ? null : budgets[level].take(nowMs)
     if (level === null || skipped === null) return
-    const fields = fieldsOf(ctx, durationMs)
+    const fields = fieldsOf(ctx, durationMs, reader)
     log[level](skipped === 0 ? fields : { ...fields, skipped }, level === 'warn' ? 'request failed' : 'request')
   }
 }
@@ -190,8 +195,8 @@ function loggedPathOf({ req }: RequestContext): string {
 }
 
 /** The query, the body and the token are never logged, because they contain the caller's data. */
-function fieldsOf(ctx: RequestContext, durationMs: number) {
-  const { caller, requestId } = ctx.state
+function fieldsOf(ctx: RequestContext, durationMs: number, reader: HttpDeps['reader']) {
+  const { caller, requestId, session } = ctx.state
   return {
     requestId,
     method: ctx.req.method,
@@ -200,5 +205,6 @@ function fieldsOf(ctx: RequestContext, durationMs: number) {
     durationMs: Math.round(durationMs * 1000) / 1000,
     client: clientAddressOf(ctx, ctx.state.node.trustedProxies) || undefined,
     entity: caller === null ? undefined : caller.kind === 'root' ? 'root' : (caller.role ?? caller.keyUuid),
+    by: session?.isRootActing ? 'root' : caller?.role && reader.key(caller.presentedKeyUuid)?.name,
   }
 }

@@ -37,6 +37,7 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
   const clientOf = (ctx: RequestContext) => ({
     token: presentedToken(ctx) ?? '',
     address: clientAddressOf(ctx, trustedProxies),
+    isRootActing: ctx.state.session?.isRootActing,
   })
   const repliesBytesMax = redisRepliesBytesMax(limits.redisValueSizeBytesMax)
   const parsedBytesMax = routeBodyBytesMax(REDIS.command, limits.valueSizeBytesMax)

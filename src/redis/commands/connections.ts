@@ -55,6 +55,7 @@ async function hello(connection: RedisConnection, [, version, ...options]: reado
     } else throw new RedisError(`${SYNTAX_ERROR} in HELLO option '${option.toLowerCase()}'`)
   }
   if (!connection.isLoggedIn) {
+    connection.logFailedLogin()
     throw new RedisError(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be ' +
         'used to authenticate the client and select the RESP protocol version at the same time',

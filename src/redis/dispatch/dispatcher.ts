@@ -161,9 +161,11 @@ export class Dispatcher implements Dispatching {
     if (HTTP_WORDS.has(name)) return connection.quit()
     const named = COMMANDS.get(name)
     const isQueued = transaction.isOpen && !hasFlag(named, 'not-queued')
+    const lacksLogin = !isLoggedIn && !hasFlag(named, 'before-login')
+    if (lacksLogin && this.#outage === null) connection.logFailedLogin()
     try {
       if (received instanceof Error) throw received
-      if (!isLoggedIn && !hasFlag(named, 'before-login')) throw this.#outage ?? new RedisError(NO_AUTH)
+      if (lacksLogin) throw this.#outage ?? new RedisError(NO_AUTH)
       if (isSubscriber && !hasFlag(named, 'while-subscribed')) {
         const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
         throw new RedisError(`ERR Can't execute '${name.toLowerCase()}': only ${allowed} are allowed in this context`)
@@ -412,7 +414,10 @@ export class Dispatcher implements Dispatching {
     if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== connection.database.number)
       connection.hasDatabase = false
     connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${connection.errorText(error)}`)
-    if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') connection.endSoon()
+    if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') {
+      connection.logFailedLogin()
+      connection.endSoon()
+    }
   }
 
   /** Clients of a single Redis survive LOADING and a closed connection. Returns whether the client gets these. */

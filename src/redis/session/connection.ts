@@ -298,6 +298,7 @@ export class RedisConnection {
       address,
       requestId: `redis-${id}`,
       nodeId: deps.nodeId,
+      isRootActing: this.request?.isRootActing,
     }))
   }
 
@@ -458,6 +459,7 @@ export class RedisConnection {
       caller = await this.deps.services.authenticator.authenticate(token)
     } catch (error) {
       if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error
+      this.logFailedLogin(token)
       const { reason } = error.details
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
@@ -467,6 +469,11 @@ export class RedisConnection {
     this.#setCaller(caller)
     this.#token = token
     this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
+  }
+
+  /** Also for a command without a login, or with a key that has become invalid. HTTP logs its own failures. */
+  logFailedLogin(token = this.#token ?? ''): void {
+    if (!this.memory.isForRequest) this.deps.services.logFailedLogin(token, this.address)
   }
 
   /** For a connection in memory whose caller needs no login. */

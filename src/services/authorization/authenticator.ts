@@ -16,7 +16,13 @@ import { GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts
 import type { Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import type { AuthorizationLease } from './revocations.ts'
-import { expiredToken, isSignedToken, refusedToken, verifySignedToken } from './signed-tokens.ts'
+import {
+  SIGNED_TOKEN_CHARS_MAX,
+  expiredToken,
+  isSignedToken,
+  refusedToken,
+  verifySignedToken,
+} from './signed-tokens.ts'
 import type { SignedToken } from './signed-tokens.ts'
 import type { TokenSecret } from './token-secret.ts'
 import { keyIdOf, parseKeyId, parseToken, roleOf, tokenDigest } from './tokens.ts'
@@ -26,8 +32,6 @@ const TOKEN_ID_BYTES = 18
 /** This must be shorter than the overview timeout of the console and insic. */
 const CONFIRMATION_WAIT_MS = 2_000
 
-/** Longest possible signed token. */
-const SIGNED_TOKEN_CHARS_MAX = 4 * 1024
 /** A node caches verified tokens, to avoid computing a MAC for every request: two for each connection, and at least this many. */
 const TOKEN_CACHE_ENTRIES_MIN = 10_000
 /** A longer token counts several times. */

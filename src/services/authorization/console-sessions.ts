@@ -14,6 +14,8 @@ export interface ConsoleSession {
   /** Not verified yet. */
   readonly apiKey: string
   readonly sessionId: Buffer
+  /** The session is root's, and `apiKey` is that of the tenant that root has opened. */
+  readonly isRootActing?: true
   /**
    * Whether the session has expired or its user has signed out. `caller` must have been authenticated with the API key. Only then does this
    * node's state contain all ended sessions.

@@ -30,6 +30,8 @@ import { arePatternsSmall, areRulesSmall, isUploadType } from './grants.ts'
 import { parseKeyId } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
+/** Longest possible signed token. */
+export const SIGNED_TOKEN_CHARS_MAX = 4 * 1024
 /** How far the application's clock can be ahead. */
 const CLOCK_TOLERANCE_MS = 60_000
 
@@ -76,6 +78,14 @@ export function isSignedToken(token: string): boolean {
   return token.includes('.')
 }
 
+/** The key that a token names, without any proof. Undefined for other text. */
+export function claimedSignerOf(text: string): TokenContent | undefined {
+  return text.length <= SIGNED_TOKEN_CHARS_MAX && isSignedToken(text) ? signerIn(headerOf(text) ?? {}) : undefined
+}
+
+const headerOf = (token: string) => jsonIn(Buffer.from(token.slice(0, token.indexOf('.')), 'base64url').toString())
+const signerIn = ({ kid }: Readonly<Record<string, unknown>>) => (typeof kid === 'string' ? parseKeyId(kid) : undefined)
+
 /** Resolves with undefined if the text is not a token. Otherwise, a refusal says what is wrong with it. */
 export async function verifySignedToken(
   token: string,
@@ -83,10 +93,10 @@ export async function verifySignedToken(
 ): Promise<SignedToken | undefined> {
   // Loaded on demand, because only some applications use signed tokens.
   const { compactVerify } = await import('jose')
-  const header = jsonIn(Buffer.from(token.slice(0, token.indexOf('.')), 'base64url').toString())
+  const header = headerOf(token)
   if (header === undefined) return undefined
   if (header['alg'] !== 'HS256') throw refusedToken('The token must be signed with HS256')
-  const content = typeof header['kid'] === 'string' ? parseKeyId(header['kid']) : undefined
+  const content = signerIn(header)
   if (content === undefined)
     throw refusedToken(`The header "kid" must be the first ${KEY_ID_CHARS} characters of a tenant's generated API key`)
   const isLink = header['typ'] === LINK_TOKEN_TYPE

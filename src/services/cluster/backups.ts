@@ -23,6 +23,9 @@ const BACKUP_CHUNK_BYTES = 256 * 1024
 const SHORT_DISK_DURATION_MS_MAX = 2 * 60 * 60_000
 const ROOM_CHECK_MS = 10_000
 
+/** A backup must work even if its audit record cannot be stored. */
+const RECORD_WAIT_MS_MAX = 1_000
+
 /** How much a backup reads before it sends an empty piece as a sign of life. Clients give up after a minute without data. */
 const SIGN_BYTES = 64 * 1024 * 1024
 const NO_PIECE = Buffer.alloc(0)
@@ -102,6 +105,15 @@ export class BackupService {
       await barrier()
       const origin = this.#usableOrigin()
       client?.onWait()
+      const noted = caller.audit?.note({ action: 'cluster.backup', entity: null, target: null, details: {} })
+      // A record that follows the backup would count as a write that the backup lacks.
+      if (noted !== undefined && consistency !== 'local') {
+        await new Promise<void>((resolve) => {
+          const limit = clock.after(RECORD_WAIT_MS_MAX, resolve)
+          void noted.then(() => limit.cancel()).then(resolve)
+        })
+        signal.throwIfAborted()
+      }
       releaseContent = blobs.keepContent(endForRoom)
       const snapshot = await snapshots.openSnapshot(kind, barrier, async (entityId) => {
         client?.onWait()

@@ -9,7 +9,12 @@ export const VALUES_DELETED = 'values.delete'
 export type AuditNote = Omit<AuditEntry, 'id' | 'time'>
 export type AuditChange = Pick<AuditNote, 'action' | 'entity' | 'target' | 'details'>
 export type AuditDetails = AuditNote['details']
-export type AuditOrigin = Pick<AuditNote, 'address' | 'requestId' | 'nodeId'>
+type AuditOrigin = Pick<AuditNote, 'address' | 'requestId' | 'nodeId'>
+
+export interface RequestOrigin extends AuditOrigin {
+  /** Root uses the tenant's key, in the console. */
+  readonly isRootActing?: boolean | undefined
+}
 
 /** Records the changes of one request. */
 export interface AuditTrail {

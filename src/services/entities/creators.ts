@@ -124,6 +124,8 @@ export class Creators {
         this.#unsaved.set(createdAtMs, [...known, { tenant, admin: by.key }])
     } else if (
       by?.kind === 'root' &&
+      // With a tenant's key, root replaces only one key.
+      by.via === undefined &&
       action === 'key.rotate' &&
       parseKeyId(String(details['new_key_id']))?.kind === 'entity'
     ) {

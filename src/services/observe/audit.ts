@@ -1,14 +1,16 @@
 // The audit log: describes the changes of a request for it, lists its records, and writes them to the log of the node that handled the
-// request.
+// request. Also logs who asks for all data or API keys.
 import { ORIGIN_ACTIONS } from '../../archive/catalog/origins.ts'
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { Repeats } from '../../base/repeats.ts'
 import { LIMIT_CHANGES } from '../../contract/entity-routes.ts'
 import type { AUDIT, AuditEntry } from '../../contract/insight-routes.ts'
 import { ITERATE_LIMIT_DEFAULT, REVISION_MAX } from '../../contract/limits.ts'
 import type { ParsedInputOf } from '../../contract/parsed-input.ts'
-import type { Consistency, OutputOf } from '../../contract/route.ts'
+import type { Consistency, OutputOf, Route } from '../../contract/route.ts'
 import { shownKey } from '../../state/apply/records.ts'
 import type { Change, ChangeListener } from '../../state/changes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
@@ -19,12 +21,16 @@ import type { AuditRecord } from '../../state/tables/audit-table.ts'
 import { permissionsOf } from '../authorization/grants.ts'
 import { keyIdOf, roleOf } from '../authorization/tokens.ts'
 import { VALUES_DELETED, encodeAuditNote } from '../core/audit-note.ts'
-import type { AuditChange, AuditNote, AuditOrigin, AuditTrail } from '../core/audit-note.ts'
+import type { AuditChange, AuditNote, AuditTrail, RequestOrigin } from '../core/audit-note.ts'
 import type { Caller } from '../core/caller.ts'
 import type { CommonParts } from '../core/parts.ts'
 
 /** Log lines per second for audit records caused by tenants. Those caused by root are always logged. */
 const AUDIT_LINES_PER_SECOND_MAX = 100
+/** Log lines per second about the requests of one tenant for API keys. */
+const REVEALING_LINES_PER_SECOND_MAX = 20
+const REMEMBERED_TENANTS_MAX = 1_024
+const POLL_LINE_INTERVAL_MS = 60_000
 
 const KEY_ID_PREFIX = 'insi_'
 
@@ -39,14 +45,36 @@ interface FlushedPrefix {
 export class AuditService implements ChangeListener {
   readonly #deps: CommonParts
   readonly #tenantLines = new LineBudget(AUDIT_LINES_PER_SECOND_MAX)
+  readonly #revealingLines = new RecentMap<EntityId, LineBudget>(REMEMBERED_TENANTS_MAX)
+  readonly #polls = new Repeats(POLL_LINE_INTERVAL_MS)
 
   constructor(deps: CommonParts) {
     this.#deps = deps
   }
 
   /** Describes the changes of a request. */
-  trailOf(caller: Caller, origin: AuditOrigin): AuditTrail {
-    return requestTrail(this.#deps, caller.entityId, { ...origin, by: senderOf(caller, this.#deps.reader) })
+  trailOf(caller: Caller, { isRootActing, ...origin }: RequestOrigin): AuditTrail {
+    const by = senderOf(caller, isRootActing, this.#deps.reader)
+    return requestTrail(this.#deps, caller.entityId, { ...origin, by })
+  }
+
+  /** Call this before a route with `reveals` answers. It stores nothing, so it needs no quorum and pushes no record out. */
+  logRevealing({ name, reveals }: Route, caller: Caller, { address, isRootActing, requestId }: RequestOrigin): void {
+    const { clock, log, reader } = this.#deps
+    const by = senderOf(caller, isRootActing, reader)
+    const budget = by.kind === 'root' ? undefined : this.#revealingLinesOf(caller)
+    const counts =
+      by.kind === 'root' && reveals !== 'changes'
+        ? {}
+        : this.#polls.take([name, address, by.keyId].join(), clock.monotonicMs(), budget)
+    if (counts !== null)
+      log.info({ route: name, by: withShortIds(by), address, requestId, ...counts }, 'request for all data or API keys')
+  }
+
+  #revealingLinesOf({ entityId }: Caller): LineBudget {
+    const budget = this.#revealingLines.get(entityId) ?? new LineBudget(REVEALING_LINES_PER_SECOND_MAX)
+    this.#revealingLines.set(entityId, budget)
+    return budget
   }
 
   /**
@@ -175,7 +203,7 @@ function entryOf(
   }
 }
 
-function withShortIds(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
+export function withShortIds(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(fields).map(([name, value]) => {
       const isId = /^keyId$|key_id$/.test(name) && typeof value === 'string'
@@ -185,7 +213,9 @@ function withShortIds(fields: Readonly<Record<string, unknown>>): Record<string,
 }
 
 /** For a later step of a bulk deletion, `continues` is the log index of the first one. */
-function requestTrail(deps: CommonParts, entityId: EntityId, origin: AuditTrail['origin'], continues = 0): AuditTrail {
+function requestTrail(deps: CommonParts, callerId: EntityId, origin: AuditTrail['origin'], continues = 0): AuditTrail {
+  // A tenant must not be able to push out what root has done for it.
+  const entityId = origin.by?.kind === 'root' ? ROOT_ENTITY_ID : callerId
   const noteOf = (change: AuditChange): Buffer =>
     encodeAuditNote({ ...change, ...origin }, deps.replicator.timeExcessMs)
   return {
@@ -209,10 +239,17 @@ function requestTrail(deps: CommonParts, entityId: EntityId, origin: AuditTrail[
 }
 
 /** Who sent a request. */
-function senderOf({ entityId, kind, presentedKeyUuid, role }: Caller, reader: StateReader): AuditNote['by'] {
-  if (kind === 'root') return { kind, entity: 'root', key: '', keyId: null }
+function senderOf(
+  caller: Caller,
+  isRootActing: boolean | undefined,
+  reader: StateReader,
+): NonNullable<AuditNote['by']> {
+  const { entityId, kind, presentedKeyUuid, role, tokenId } = caller
+  if (kind === 'root' || isRootActing)
+    return { kind: 'root', entity: 'root', key: '', keyId: null, ...(isRootActing && { via: 'console' }) }
+  const key = reader.key(presentedKeyUuid)?.name ?? ''
   const keyId = keyIdOf({ kind, keyUuid: presentedKeyUuid })
-  return { kind, entity: nameOf(entityId, reader), key: reader.key(presentedKeyUuid)?.name ?? '', keyId, role }
+  return { kind, entity: nameOf(entityId, reader), key, keyId, role, ...(tokenId !== undefined && { via: 'token' }) }
 }
 
 function changeOf(command: DirectCommand, reader: StateReader): AuditChange {

@@ -220,7 +220,7 @@ export interface OnceCommand extends Timed {
 /** Runs a command, and adds a record to the audit log if it changes anything. */
 export interface AuditedCommand extends Timed {
   readonly type: 'audited'
-  /** The entity whose key was used. */
+  /** The entity that has acted. The record counts toward its share of the audit log. */
   readonly entityId: EntityId
   /** JSON text that describes who did what. At most 65,535 bytes. See services/core/audit-note.ts. */
   readonly note: Uint8Array

@@ -52,7 +52,7 @@ test(
     }
     await Promise.all(Array.from({ length: AT_ONCE }, client))
     expect(cluster.process('node0')?.exitCode).toBe(null)
-    expect(cluster.output('node0')).not.toContain('"level"')
+    expect(cluster.output('node0')).not.toContain('"level":"error"')
     await eventually('nothing is left', async () => {
       const { text } = await cluster.call('node0', '/metrics', { private: true })
       const { usage } = (await cluster.call('node0', '/db/api/v1/limits', { token: broken })).json() as {

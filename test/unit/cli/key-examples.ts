@@ -33,6 +33,9 @@ const LISTED_KEYS = [
   },
 ]
 
+const afterRotation = (end: string): string =>
+  `${TIME} level=WARN msg="The old API key and its tokens ${end}. Other API keys and aliases stay valid, even if they were created with it. After a leak, run: insic --root tenant rotate TENANT --now"\n`
+
 export const KEY_EXAMPLES: readonly CommandExample[] = [
   {
     words: ['--root', 'api', 'add', 'My App'],
@@ -174,6 +177,7 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
     answer: json({ id: 'insi_new', key: 'insi_new_secret' }),
     sent: ['keys/rotate', { key: 'insi_id', overlap_ms: 86_400_000 }],
     stdout: 'insi_new_secret\n',
+    stderr: afterRotation('work for up to 24h'),
     json: { id: 'insi_new', key: 'insi_new_secret' },
   },
   {
@@ -181,6 +185,7 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
     answer: json({ id: 'insi_new', key: 'insi_new_secret' }),
     sent: ['keys/rotate', { key: 'insi_id', overlap_ms: 0 }],
     stdout: 'insi_new_secret\n',
+    stderr: afterRotation('no longer work'),
     json: { id: 'insi_new', key: 'insi_new_secret' },
   },
   {
