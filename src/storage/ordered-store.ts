@@ -95,6 +95,13 @@ export interface StoreFigures {
 /** Waits between two steps of a compaction. Resolves with whether to continue. */
 export type CompactionRest = () => Promise<boolean>
 
+export interface RewriteProgress {
+  /** How much is done, from 0 to 1. */
+  readonly share: number
+  /** If this is set, pause before the next step. */
+  readonly waitsFor?: 'reads' | 'writes'
+}
+
 /** What another thread needs to read a store. */
 export interface StoreAddress {
   /** The entry point of the `level` package. */
@@ -141,6 +148,8 @@ export interface OrderedStore {
    * was ended early.
    */
   compact(rest?: CompactionRest): Promise<boolean>
+  /** For a store with files: removes everything from them that has been deleted or replaced so far. It can be abandoned after any step. */
+  rewrite?(): AsyncGenerator<RewriteProgress>
   /**
    * Whether iterators of snapshots are open. LevelDB keeps the tables that existed when they were created, so compacting everything would
    * double the size of the store.

@@ -13,6 +13,7 @@ import type {
   OrderedStore,
   RangeOptions,
   ReplaceableStore,
+  RewriteProgress,
   SharedStore,
   StoreFigures,
   StoreIterator,
@@ -125,6 +126,11 @@ export class WriteBehindStore implements OrderedStore {
 
   compact(rest?: CompactionRest): Promise<boolean> {
     return this.behind.compact(rest)
+  }
+
+  async *rewrite(): AsyncGenerator<RewriteProgress> {
+    await this.written()
+    yield* this.behind.rewrite?.() ?? []
   }
 
   get hasLongReads(): boolean {

@@ -29,11 +29,13 @@ export interface Part {
 }
 
 /** The parts cover all keys. `text` is the property leveldb.sstables. */
-export function partsOf(text: string): Part[] {
+export const partsOf = (text: string): Part[] => partsOfTables(tablesIn(text))
+
+export function partsOfTables(all: readonly TableEnd[]): Part[] {
   const parts: Part[] = []
   let start: Buffer = BEFORE_ALL_KEYS
   let tables: TableEnd[] = []
-  for (const table of tablesIn(text).toSorted((a, b) => Buffer.compare(a.largestKey, b.largestKey))) {
+  for (const table of all.toSorted((a, b) => Buffer.compare(a.largestKey, b.largestKey))) {
     tables.push(table)
     if (sizeOf(tables) < PART_BYTES) continue
     parts.push({ start, end: table.largestKey, tables })

@@ -28,6 +28,7 @@ import type {
   CompactionRest,
   OrderedStore,
   RangeOptions,
+  RewriteProgress,
   StoreEntry,
   StoreFigures,
   StoreIterator,
@@ -35,6 +36,7 @@ import type {
   WriteOp,
 } from '../ordered-store.ts'
 import { EMPTY_VALUE, STORED_EMPTY_VALUE, SharedLevel, addressOf, valueOf } from './shared-level.ts'
+import { rewriteTables } from './table-rewrite.ts'
 
 /** Size of LevelDB's cache for uncompressed blocks. */
 const CACHE_SIZE_BYTES = 16 * 1024 * 1024
@@ -79,6 +81,8 @@ export class LevelStore implements OrderedStore {
    */
   readonly #loading = new Map<number, unknown>()
   #isCompact = false
+  /** All snapshots, iterators and loads that are open. */
+  readonly #reads = new Set<unknown>()
   readonly #longReads = new Set<StoreIterator>()
   /** Started on first use. */
   #scans: ScanThread | undefined
@@ -162,7 +166,9 @@ export class LevelStore implements OrderedStore {
     const writing = this.#writing
     const keys = all.filter((key) => writing === null || this.#writtenOp(writing, key) === undefined).map(bufferOf)
     for (const key of keys) this.#loading.set(hashOfBytes(key), keys)
+    this.#reads.add(keys)
     const values: (Buffer | undefined)[] | null = await this.#db.getMany(keys).catch(() => null)
+    this.#reads.delete(keys)
     let sizeBytes = 0
     for (const [at, key] of keys.entries()) {
       const isUnchanged = this.#loading.get(hashOfBytes(key)) === keys && this.#loading.delete(hashOfBytes(key))
@@ -182,7 +188,7 @@ export class LevelStore implements OrderedStore {
 
   iterate(range: RangeOptions): StoreIterator {
     const { rest, search } = this.#searchIn(range)
-    return guarded(() => iteratorOf(this.#db, rest, search))
+    return this.#tracked(guarded(() => iteratorOf(this.#db, rest, search)))
   }
 
   scan(range: RangeOptions): StoreIterator {
@@ -190,7 +196,9 @@ export class LevelStore implements OrderedStore {
     if (this.#isClosing) throw closed()
     if (this.#scans === undefined || this.#scans.isEnded) this.#scans = ScanThread.start(this.#shared?.address)
     const { rest, search } = this.#searchIn(range)
-    return new LevelIterator(this.#scans?.scan(iteratorOptions(rest)) ?? iterateForLong(this, rest), search)
+    return this.#tracked(
+      new LevelIterator(this.#scans?.scan(iteratorOptions(rest)) ?? iterateForLong(this, rest), search),
+    )
   }
 
   /** Skips a part of the range that is known to be empty. */
@@ -200,32 +208,47 @@ export class LevelStore implements OrderedStore {
   }
 
   batch(ops: readonly WriteOp[], options: { readonly sync: boolean }): Promise<void> {
-    // Batches are written one at a time, because the links must be numbered in the order in which LevelDB receives them.
-    const written = this.#tail.then(async () => {
+    const written = this.#inTurn(async () => {
       await this.#write(ops)
       return options.sync ? this.#beginFlush() : null
     })
-    this.#tail = written.catch(() => {})
     return written.then((flush) => flush?.ended)
+  }
+
+  /** Batches are written one at a time, because the links must be numbered in the order in which LevelDB receives them. */
+  #inTurn<Result>(write: () => Promise<Result>): Promise<Result> {
+    const written = this.#tail.then(write)
+    this.#tail = written.catch(() => {})
+    return written
   }
 
   snapshot(): StoreSnapshot {
     const snapshot = guarded(() => this.#db.snapshot())
+    this.#reads.add(snapshot)
     const read = (key: Uint8Array): Buffer | undefined =>
       guarded(() => valueOf(this.#db.getSync<Buffer, Buffer>(bufferOf(key), { snapshot })))
     return {
       get: (key) => this.coldReads.lookUp(key, read),
       iterate: (range) => this.#longRead(guarded(() => iteratorOf(this.#db, range, undefined, snapshot))),
-      close: () => snapshot.close(),
+      close: () => {
+        this.#reads.delete(snapshot)
+        return snapshot.close()
+      },
     }
   }
 
   #longRead(iterator: StoreIterator): StoreIterator {
     this.#longReads.add(iterator)
+    return this.#tracked(iterator)
+  }
+
+  #tracked(iterator: StoreIterator): StoreIterator {
+    this.#reads.add(iterator)
     return {
       next: (countMax, sizeBytesMax) => iterator.next(countMax, sizeBytesMax),
       skip: (countMax) => iterator.skip(countMax),
       close: () => {
+        this.#reads.delete(iterator)
         this.#longReads.delete(iterator)
         return iterator.close()
       },
@@ -270,6 +293,22 @@ export class LevelStore implements OrderedStore {
       if (!(await mayContinue())) return false
     }
     return true
+  }
+
+  rewrite(): AsyncGenerator<RewriteProgress> {
+    const whileOpen = (work: () => Promise<void>) => (this.#isClosing ? Promise.reject(closed()) : work())
+    const touch = async (key: Buffer): Promise<void> => {
+      const value = valueOf<Buffer | undefined>(await this.#db.get(key, { fillCache: false }).catch(fail))
+      await this.#write([value === undefined ? { type: 'del', key } : { type: 'put', key, value }])
+    }
+    return rewriteTables({
+      directory: this.#db.location,
+      reads: this.#reads,
+      isSettled: () => this.#pace.isSettled,
+      touch: (key) => whileOpen(() => this.#inTurn(() => touch(key))),
+      flush: () => whileOpen(() => this.batch([], { sync: true })),
+      compactRange: (start, end) => whileOpen(() => this.#db.compactRange(start, end).catch(fail)),
+    })
   }
 
   #parts(): Part[] {

@@ -91,12 +91,13 @@ function numberAfter(record: Buffer | undefined): bigint {
   return record === undefined ? -1n : numberOf(record) + BigInt(record.readUInt32LE(8))
 }
 
-/** Reads the records of a file of any size in small parts. Throws a DamagedFile. */
-export async function* logRecordsIn(file: string): AsyncGenerator<readonly Buffer[]> {
+/** Reads the records of a file of any size in small parts. A later call with the same `cursor` continues after them. Throws a DamagedFile. */
+export async function* logRecordsIn(file: string, cursor = { offset: 0 }): AsyncGenerator<readonly Buffer[]> {
   const handle = await open(file)
   try {
     let sizeBytes = PART_SIZE_BYTES
-    for (let offset = 0, isLast = false; !isLast;) {
+    for (let isLast = false; !isLast;) {
+      const { offset } = cursor
       const position = offset - (offset % BLOCK_SIZE_BYTES)
       const { buffer, bytesRead } = await handle.read({ buffer: Buffer.allocUnsafe(sizeBytes), position })
       isLast = bytesRead < sizeBytes
@@ -106,7 +107,7 @@ export async function* logRecordsIn(file: string): AsyncGenerator<readonly Buffe
       yield records
       // If there was none, the next record is longer than the part.
       sizeBytes = records.length > 0 ? PART_SIZE_BYTES : 2 * sizeBytes
-      offset = position + endAt
+      cursor.offset = position + endAt
     }
   } finally {
     await handle.close()

@@ -18,29 +18,52 @@ const FIELDS = {
   previousLog: 9,
 }
 
+export interface Table {
+  readonly level: number
+  readonly number: number
+  readonly sizeBytes: number
+  readonly smallestKey: Buffer
+  readonly largestKey: Buffer
+}
+
 /** A database's files, by number. */
 export interface LiveFiles {
-  /** Sizes in bytes. */
-  readonly tables: ReadonlyMap<number, number>
+  readonly tables: ReadonlyMap<number, Table>
   /** The oldest write-ahead log that is still needed, or 0. */
   readonly logNumber: number
 }
 
-/**
- * Reads the manifest of the database in `directory`. Throws MalformedBytes. LevelDB only starts a new manifest when it opens the database, so
- * it can have grown to gigabytes.
- */
+/** Reads the manifest of the database in `directory`. Throws MalformedBytes. */
 export async function readManifest(directory: string): Promise<LiveFiles> {
-  const name = await readFile(path.join(directory, 'CURRENT'), 'latin1')
-  if (!/^MANIFEST-\d+\n$/.test(name)) throw new DamagedFile('CURRENT does not refer to a manifest')
-  const files = { tables: new Map<number, number>(), logNumber: 0 }
-  for await (const records of logRecordsIn(path.join(directory, name.trimEnd()))) {
-    for (const record of records) applyChange(files, new ByteReader(record))
-  }
-  return files
+  return (await Manifest.open(directory)).read()
 }
 
-function applyChange(files: { tables: Map<number, number>; logNumber: number }, change: ByteReader): void {
+/** LevelDB only starts a new manifest when it opens the database, so it can have grown to gigabytes. Each record is only read once. */
+export class Manifest {
+  readonly #file: string
+  readonly #cursor = { offset: 0 }
+  readonly #files = { tables: new Map<number, Table>(), logNumber: 0 }
+
+  private constructor(file: string) {
+    this.#file = file
+  }
+
+  static async open(directory: string): Promise<Manifest> {
+    const name = await readFile(path.join(directory, 'CURRENT'), 'latin1')
+    if (!/^MANIFEST-\d+\n$/.test(name)) throw new DamagedFile('CURRENT does not refer to a manifest')
+    return new Manifest(path.join(directory, name.trimEnd()))
+  }
+
+  /** The next call changes the result. */
+  async read(): Promise<LiveFiles> {
+    for await (const records of logRecordsIn(this.#file, this.#cursor)) {
+      for (const record of records) applyChange(this.#files, new ByteReader(record))
+    }
+    return this.#files
+  }
+}
+
+function applyChange(files: { tables: Map<number, Table>; logNumber: number }, change: ByteReader): void {
   const { tables } = files
   while (!change.atEnd) {
     const field = change.varint()
@@ -53,10 +76,8 @@ function applyChange(files: { tables: Map<number, number>; logNumber: number }, 
       change.varint()
       tables.delete(change.varint())
     } else if (field === FIELDS.added) {
-      change.varint()
-      tables.set(change.varint(), change.varint())
-      skipText(change)
-      skipText(change)
+      const [level, number, sizeBytes] = [change.varint(), change.varint(), change.varint()]
+      tables.set(number, { level, number, sizeBytes, smallestKey: readKey(change), largestKey: readKey(change) })
     } else if (Object.values(FIELDS).includes(field)) change.varint()
     else throw new DamagedFile('it contains an invalid record')
   }
@@ -64,4 +85,9 @@ function applyChange(files: { tables: Map<number, number>; logNumber: number }, 
 
 function skipText(reader: ByteReader): void {
   reader.raw(reader.varint())
+}
+
+/** A copy, without the sequence number and the type at its end. */
+function readKey(reader: ByteReader): Buffer {
+  return Buffer.from(reader.raw(reader.varint()).subarray(0, -8))
 }

@@ -164,6 +164,12 @@ export async function removeLeftovers(directory: string): Promise<number | undef
   return named
 }
 
+/** The names of the stores in `directory` other than the current one. */
+export async function unusedStores(directory: string): Promise<string[]> {
+  const current = nameOf((await readCurrent(directory)) ?? FIRST_GENERATION)
+  return (await readdir(directory)).filter((name) => name !== current && !name.startsWith(CURRENT_FILE))
+}
+
 /** Whether any table or write-ahead log of a store has content. */
 async function hasRecords(location: string): Promise<boolean> {
   for (const name of (await readdir(location).catch(missingAsUndefined)) ?? []) {
