@@ -5,6 +5,14 @@ import type { ServiceRequest, ServiceRequestType, ServiceResponder, ServiceRespo
 /** Read barriers that can wait on a node. */
 export const READ_WAITERS_MAX = 65_536
 
+/** The segments of the log that existed at some moment. */
+export interface EndedSegments {
+  /** Their last entry, or 0. It can grow until the log has been written once more. */
+  lastIndex(): number
+  /** Whether their files are gone. */
+  isRemoved(): boolean
+}
+
 export interface Replicator {
   /** Exchanges messages with the services of other nodes. */
   readonly channel: PeerChannel
@@ -25,7 +33,11 @@ export interface Replicator {
   awaitArchiver?(through: number, durationMs: number): void
   /** Keeps the entries that the archiver needs while it stores a base with this index, and until it has caught up. Call the result at the end. */
   keepLogForArchiver?(index: number): ((isDelivered: boolean) => void) | undefined
-  /** Call this regularly while the node sends all its data, so that it is not taken for slow. */
+  /** Makes the log begin a new segment after its next write. */
+  endLogSegment?(): EndedSegments
+  /** Begins to truncate the log toward `index`, however short it is. Does nothing while anyone needs these entries. */
+  truncateLogThrough?(index: number): void
+  /** Call this regularly while the node sends or rewrites all its data, so that it is not taken for slow. */
   noteCopying?(): void
   /** The node's own state may be missing data, so reads must wait for a barrier. */
   readonly isRepairing: boolean

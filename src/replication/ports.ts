@@ -1,5 +1,6 @@
 // The interfaces that the replica needs: the replicated state, a durable log and a transport. In production they are implemented with
 // LevelDB, files and TLS. The simulation uses memory, seeded message loss and virtual time.
+import type { EndedSegments } from '../peers/replicator.ts'
 import type { Entry, HardState, LogIndex, MemberId, RaftLog, SnapshotMeta, Term } from '../raft/types.ts'
 import type { PeerMessage } from './peer-messages.ts'
 
@@ -84,6 +85,8 @@ export interface DurableLog extends RaftLog {
   flush(hardState: HardState | null): Promise<{ index: LogIndex; term: Term }>
   /** Removes whole segments before `base.index` and durably stores `base`. `base.index` must be durable. */
   cutTo(base: SnapshotMeta): Promise<void>
+  /** Begins a new segment after the next write, so that a truncation can remove all entries so far from the disk. */
+  endSegment(): EndedSegments
   close(): Promise<void>
 }
 

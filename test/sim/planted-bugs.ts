@@ -140,6 +140,10 @@ class PassingLog implements DurableLog {
     return this.inner.flush(hardState)
   }
 
+  endSegment() {
+    return this.inner.endSegment()
+  }
+
   cutTo(base: SnapshotMeta): Promise<void> {
     return this.inner.cutTo(base)
   }

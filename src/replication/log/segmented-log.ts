@@ -4,6 +4,7 @@ import { assert, must } from '../../base/assert.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { silentLog, type Log } from '../../base/log.ts'
 import type { Random } from '../../base/random.ts'
+import type { EndedSegments } from '../../peers/replicator.ts'
 import { encodeMembership } from '../../raft/membership.ts'
 import type { Entry, HardState, LogIndex, SnapshotMeta, Term } from '../../raft/types.ts'
 import type { Disk } from '../../storage/disk.ts'
@@ -61,6 +62,10 @@ export class SegmentedLog implements DurableLog {
   #writing: Position = NOWHERE
   /** There are changes that have not been written yet. */
   #dirty = false
+  /** The next write is the last one to this segment. */
+  #ending: LogSegment | null = null
+  /** The sequence number of the newest segment whose file this process has removed. */
+  #removedSequence = 0
   /** Settles when the current flush or truncation has finished. Null if there is none. Never rejects. */
   #busy: Promise<unknown> | null = null
   #failure: InsiError | null = null
@@ -210,6 +215,16 @@ export class SegmentedLog implements DurableLog {
     })
   }
 
+  endSegment(): EndedSegments {
+    this.#ending = this.#current()
+    const { sequence } = this.#ending.header
+    const segments = [...this.#segments]
+    return {
+      lastIndex: () => segments.findLast(({ lastIndex }) => lastIndex !== undefined)?.lastIndex ?? 0,
+      isRemoved: () => this.#removedSequence >= sequence,
+    }
+  }
+
   /** Waits for the current flush. Changes that have not been flushed are lost. All later calls throw STORAGE_FAILED. */
   close(): Promise<void> {
     this.#closed ??= this.#close()
@@ -286,13 +301,14 @@ export class SegmentedLog implements DurableLog {
     this.#writing = { index: this.lastIndex, term: this.#terms.lastTerm }
     // Determine this before the write, because truncations made during the write are not durable when it ends.
     const unneeded = this.#takeUnneeded()
-    if (segment.sizeBytes >= this.#segmentSizeBytes) this.#addSegment(segment)
+    if (segment.sizeBytes >= this.#segmentSizeBytes || segment === this.#ending) this.#addSegment(segment)
     else this.#buffer.startBatch(segment)
     try {
       if (segment.file === null) await this.#writer.create(segment)
       await this.#writer.write(segment, startBytes, batch.chunks)
       this.#durable = this.#writing
       await this.#writer.removeSegments(unneeded)
+      this.#removedSequence = unneeded.at(-1)?.header.sequence ?? this.#removedSequence
     } catch (error) {
       throw this.#fail('written', error)
     }

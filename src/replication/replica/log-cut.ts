@@ -52,13 +52,26 @@ export function planCut(shape: LogShape, limits: LogCutLimits): LogIndex | null 
   const isTooLarge = entryCount > HELD_BACK_FACTOR * logEntriesMax || sizeBytes > HELD_BACK_FACTOR * logSizeBytesMax
   const forFollowers = isTooLarge ? Number.POSITIVE_INFINITY : neededAfter
   const forTransfers = isTooLarge && !hasRoom ? Number.POSITIVE_INFINITY : pinnedAfter
-  const usualCount = Math.min(logEntriesMax, Math.ceil(logSizeBytesMax / averageSizeBytesOf(shape)))
+  const usualCount = usualCountOf(shape, limits)
   // Each truncation syncs the state, which is not worth it for the few entries that a receiver has just stored.
   if (forTransfers < wantedIndexOf(shape, limits) && forTransfers - baseIndex < usualCount / 4) return null
-  // Writes wait while segments are deleted, so a long log is truncated in steps.
-  const stepEnd = baseIndex + HELD_BACK_FACTOR * usualCount
-  const target = Math.min(wantedIndexOf(shape, limits), forFollowers, forTransfers, stepEnd)
+  const target = Math.min(wantedIndexOf(shape, limits), forFollowers, forTransfers, stepEndOf(shape, limits))
   return target > baseIndex ? target : null
+}
+
+/** Like planCut(), for an operator who wants the entries up to `index` removed. It never takes any from those who need them. */
+export function planCutThrough(index: LogIndex, shape: LogShape, limits: LogCutLimits): LogIndex | null {
+  const isUnneeded = index <= Math.min(shape.appliedIndex, shape.neededAfter, shape.pinnedAfter)
+  return isUnneeded && index > shape.baseIndex ? Math.min(index, stepEndOf(shape, limits)) : null
+}
+
+/** Writes wait while segments are deleted, so a long log is truncated in steps. */
+function stepEndOf(shape: LogShape, limits: LogCutLimits): LogIndex {
+  return shape.baseIndex + HELD_BACK_FACTOR * usualCountOf(shape, limits)
+}
+
+function usualCountOf(shape: LogShape, { logEntriesMax, logSizeBytesMax }: LogCutLimits): number {
+  return Math.min(logEntriesMax, Math.ceil(logSizeBytesMax / averageSizeBytesOf(shape)))
 }
 
 function averageSizeBytesOf({ baseIndex, lastIndex, sizeBytes }: LogShape): number {
@@ -109,10 +122,17 @@ export class LogCutter {
 
   /** Truncates the log if necessary. Called after each applied batch and at regular intervals. */
   cutIfDue(appliedIndex: LogIndex): void {
+    if (!this.isLogShort) this.#begin(appliedIndex, planCut)
+  }
+
+  cutThrough(index: LogIndex): void {
+    this.#begin(this.#deps.state.appliedIndex, (shape, limits) => planCutThrough(index, shape, limits))
+  }
+
+  #begin(appliedIndex: LogIndex, plan: typeof planCut): void {
     const { clock, logger, runBetweenBatches, state } = this.#deps
-    if (this.isLogShort) return
     const limits = this.#limits
-    if (this.#isCutting || clock.monotonicMs() < this.#retryAtMs || planCut(this.#shape(appliedIndex), limits) === null)
+    if (this.#isCutting || clock.monotonicMs() < this.#retryAtMs || plan(this.#shape(appliedIndex), limits) === null)
       return
     this.#isCutting = true
     const startedMs = clock.monotonicMs()
@@ -120,7 +140,7 @@ export class LogCutter {
     const synced = state.sync()
     const cut = (): void =>
       runBetweenBatches(async () => {
-        await this.#cut(await synced, startedMs)
+        await this.#cut(await synced, startedMs, plan)
         this.#isCutting = false
       })
     void synced.then(cut, (error: unknown) => {
@@ -155,11 +175,11 @@ export class LogCutter {
     }
   }
 
-  async #cut(syncedIndex: LogIndex, startedMs: number): Promise<void> {
+  async #cut(syncedIndex: LogIndex, startedMs: number, plan: typeof planCut): Promise<void> {
     const { clock, pins, log, logger, membershipAt, observer } = this.#deps
     // If the disk was slow, the log may have grown a lot in the meantime, or a snapshot may have replaced it.
     const shape = this.#shape(Math.min(syncedIndex, log.durableIndex))
-    const target = planCut(shape, this.#limits)
+    const target = plan(shape, this.#limits)
     if (target === null) return
     const isForFollower = target === shape.neededAfter && target < shape.pinnedAfter
     const isComplete = isForFollower || target === wantedIndexOf(shape, this.#limits)

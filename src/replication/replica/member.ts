@@ -144,6 +144,10 @@ export class ReplicaMember {
     return holders?.term !== this.raft.term || holders.addresses.includes(this.#deps.addresses.addressOf(member) ?? '')
   }
 
+  truncateLogThrough(index: number): void {
+    this.#cutter.cutThrough(index)
+  }
+
   requestTurn(): void {
     this.#loop.requestTurn()
   }

@@ -5,6 +5,7 @@ import type { Timer } from '../../base/clock.ts'
 import { asError, InsiError, messageOf } from '../../base/errors.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { Raft } from '../../raft/raft.ts'
+import type { EndedSegments } from '../../peers/replicator.ts'
 import type { Entry, RaftStatus } from '../../raft/types.ts'
 import { alignLogWithState, assertFresh } from '../membership/bootstrap.ts'
 import { ReplicaAdmin } from '../membership/cluster-admin.ts'
@@ -177,6 +178,14 @@ export class Replica {
   keepLogForArchiver(index: number): EndOfCopy | undefined {
     const after = Math.max(this.#deps.log.base.index, Math.min(index, this.#archivedIndex))
     return this.#member?.pins.begin(ARCHIVER, after)
+  }
+
+  endLogSegment(): EndedSegments {
+    return this.#deps.log.endSegment()
+  }
+
+  truncateLogThrough(index: number): void {
+    this.#member?.truncateLogThrough(index)
   }
 
   noteCopying(): void {

@@ -65,6 +65,9 @@ class ManualLog extends MemoryLog implements DurableLog {
     return this.#end !== null
   }
 
+  endSegment(): never {
+    throw new Error('the loop does not end segments')
+  }
   async cutTo(): Promise<void> {}
   async close(): Promise<void> {}
 }

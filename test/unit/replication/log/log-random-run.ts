@@ -26,7 +26,7 @@ interface Dying {
 export type LogStep =
   | { readonly type: 'append'; readonly count: number; readonly sizeBytes: number; readonly newTerm: boolean }
   | { readonly type: 'truncate' | 'cut' | 'beginFlush' | 'finishFlush'; readonly at: number }
-  | { readonly type: 'close' }
+  | { readonly type: 'close' | 'endSegment' }
   | { readonly type: 'reset'; readonly ahead: number }
   | { readonly type: 'flush'; readonly vote: string | null }
   | ({ readonly type: 'crash' | 'kill' } & Dying)
@@ -101,6 +101,8 @@ export class LogRandomRun {
         await this.#finishFlush()
         this.#beginFlush(this.#nextHardState(step.vote))
         return this.#finishFlush()
+      case 'endSegment':
+        return void this.#log.endSegment()
       case 'close':
         await this.#finishFlush()
         await this.#fixture.run(this.#log.close())
