@@ -1,11 +1,13 @@
 // Inspects, changes and backs up the cluster. Every call requires the root key.
 import { CLUSTER } from '../contract/cluster-routes.ts'
+import { COMPACTION_PROGRESS } from '../contract/cluster-view.ts'
 import type { ClusterMember, ClusterStatus, StepOutcome, StepPlan } from '../contract/cluster-view.ts'
 import { ENTITY_RESTORE } from '../contract/entity-routes.ts'
 import type { RestoredEntity } from '../contract/entity-routes.ts'
+import type { ErrorCode } from '../contract/errors.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
-import { requireArgument } from './errors.ts'
+import { ClientError, requireArgument } from './errors.ts'
 import { TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
@@ -16,6 +18,12 @@ const RESTORE_STALL_MS_MAX = 2 * 60 * 60_000
 
 /** `safe`: the cluster can keep its quorum without the node. */
 export type LeaveOutcome = OutputOf<typeof CLUSTER.leave>
+
+interface CompactOptions extends CallOptions {
+  /** Do not wait for the archiver. The archive can get a gap. */
+  readonly ignoreArchive?: boolean | undefined
+  readonly onProgress?: ((progress: { readonly nodeId: string; readonly text: string }) => void) | undefined
+}
 
 type StepName = StepPlan['action']
 /** One change, such as `{ action: 'remove', nodeId: 'node2' }`. `incarnation` is required if the node has more than one. */
@@ -83,6 +91,30 @@ export class Cluster extends Resource {
    */
   async backup(options: ReadOptions = {}): Promise<AsyncIterable<Uint8Array>> {
     return this.http.open(CLUSTER.backup, {}, options)
+  }
+
+  /**
+   * Removes deleted and overwritten data from the files of all nodes. Resolves with the files that each has left alone. Aborting it is safe.
+   * MEMBER_NOT_READY, DISK_FULL.
+   */
+  async compact(options: CompactOptions = {}): Promise<{ nodeId: string; left: readonly string[] }[]> {
+    const { ignoreArchive, onProgress, ...others } = checked(options, 'ignoreArchive', 'onProgress')
+    const decoder = new TextDecoder()
+    const nodes = []
+    let rest = ''
+    for await (const chunk of await this.http.open(CLUSTER.compact, { ignoreArchive }, others)) {
+      const messages = (rest + decoder.decode(chunk, { stream: true })).split('\n\n')
+      rest = messages.pop() ?? ''
+      for (const message of messages) {
+        const progress = COMPACTION_PROGRESS.fromWire(JSON.parse(message.slice('data:'.length)))
+        const { errorType, left = [], nodeId = '', state, text } = progress
+        if (state === 'done') return nodes
+        if (state === 'failed') throw new ClientError(errorType as ErrorCode, text)
+        if (state === 'node_done') nodes.push({ nodeId, left })
+        onProgress?.({ nodeId, text })
+      }
+    }
+    throw new ClientError('CONNECTION_LOST', 'The connection ended before all nodes were compacted')
   }
 
   #step({ action, ...step }: ClusterStep, plan: boolean, options: CallOptions): Promise<StepOutcome> {

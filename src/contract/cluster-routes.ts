@@ -121,6 +121,20 @@ export const CLUSTER = {
     meaning:
       'Prepares this node for shutdown. Hands over leadership if necessary and responds once the cluster can keep its quorum and its cache without this node, or with `safe` set to false after the timeout. If several nodes ask at the same time, they are released one by one. A released node keeps serving, but fails `/readyz` for 30 s. `others_stay` means that the node is needed by a voter that is not stopping, and `all_leave` that every voter has asked to stop.',
   }),
+  compact: route('write', ROOT, {
+    name: 'cluster.compact',
+    countedAs: 'cluster.backup',
+    path: '/cluster/compact',
+    isExact: true,
+    unreplicated: true,
+    audited: true,
+    fields: [optionalField('ignore_archive', 'boolean', 'Do not wait for the archiver. The archive can get a gap.')],
+    answer: 'an event stream with the progress',
+    produces: 'text/event-stream',
+    errors: ['NO_LEADER', 'READ_TIMEOUT', 'MEMBER_NOT_READY', 'DISK_FULL'],
+    meaning:
+      'Removes deleted and overwritten data from the files of all members, one at a time. Each message is JSON with a `state` and a `text`. `working` and `node_done` have a `node_id`, and `node_done` lists in `left` what it has not touched. The compaction has only succeeded if the last message is `done`. `failed` has an `error_type`. Closing the connection interrupts it.',
+  }),
   backup: route('read', ROOT, {
     name: 'cluster.backup',
     path: '/cluster/backup',

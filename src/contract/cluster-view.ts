@@ -170,3 +170,16 @@ export interface WitnessReport extends TenantReport {
 
 /** The problem that every new cluster has for a moment. */
 export const NO_BASE_YET = 'the archiver has not stored a full copy of the data yet'
+
+/** A message in the response to `cluster/compact`. */
+export const COMPACTION_PROGRESS = object({
+  state: choice('working', 'node_done', 'done', 'failed'),
+  /** Absent in the last message. */
+  nodeId: optional(string('node0')),
+  text: string('truncating the log'),
+  /** With `node_done`: the files that may still have deleted data. */
+  left: optional(listOf(string())),
+  /** With `failed`. */
+  errorType: optional(string('DISK_FULL')),
+})
+export type CompactionProgress = ValueOf<typeof COMPACTION_PROGRESS>

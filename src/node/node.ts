@@ -23,9 +23,11 @@ import { createHttp } from '../http/create-http.ts'
 import type { HttpListeners } from '../http/create-http.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import {
+  CACHE_FILE,
   Founder,
   adoptRestored,
   freeSpace,
+  leftoversIn,
   openData,
   restoredNode,
   settleReplacement,
@@ -205,7 +207,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     unref: true,
   })
   parts.add('commit time', async () => pings.cancel())
-  const cacheFile = new ChunkFile(path.join(directory, 'cache'))
+  const cacheFile = new ChunkFile(path.join(directory, CACHE_FILE))
   // Another node leads by then, so that writing the file delays no one.
   parts.add('cache file', async () => services.cacheGroup.save(cacheFile))
   parts.add('replica', () => replica.stop())
@@ -231,6 +233,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     appliedEntries: (...range) => replica.appliedEntries(...range),
     snapshots: state,
     blobFiles,
+    dataDirectory: { space: () => disk.space(), leftovers: () => leftoversIn(directory) },
     commitTime,
     version,
     machineLoad: machineLoadOf(directory, systemClock),

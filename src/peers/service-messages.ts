@@ -179,6 +179,10 @@ export const SERVICE_REQUESTS = {
   'sync-time': struct({}),
   /** Asks a member about its copy of the cache. See cache/replication/copy-guard.ts. */
   'cache-status': struct({}),
+  /** Asks a member to join a compaction, or to take its next step. See services/cluster/compaction. */
+  compaction: struct({ memberId: string, runId: uint, isFirst: boolean, ignoresArchive: boolean }),
+  /** Asks a member how far the log is archived. */
+  archived: struct({}),
 }
 
 /** The response to each type of request, in the same order. */
@@ -276,6 +280,10 @@ export const SERVICE_RESPONSES = {
     /** It cannot stop, because the others need its copy. */
     isNeeded: boolean,
   }),
+  /** `text`: what it does, or why it has failed. `full`: it has failed for lack of room. */
+  compaction: struct({ state: choice(['working', 'done', 'failed', 'full']), text: string, left: list(string) }),
+  /** Null if it knows of no archive. */
+  archived: struct({ index: nullable(uint) }),
 }
 
 /** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */

@@ -17,6 +17,7 @@ import { BALLAST_FILE } from '../storage/disk-reserve.ts'
 export const LOG_DIRECTORY = 'log'
 export const STATE_DIRECTORY = 'state'
 export const RETIRED_DIRECTORY = 'retired'
+export const CACHE_FILE = 'cache'
 const TRIAL_DIRECTORY = 'trial'
 /** Not copied for a trial, because they are not needed to open the data. */
 const OMITTED: readonly string[] = [

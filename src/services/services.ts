@@ -21,6 +21,8 @@ import { BlobService } from './blobs/blobs.ts'
 import type { Caller } from './core/caller.ts'
 import { ClusterService } from './cluster/cluster.ts'
 import type { ClusterAdmin } from './cluster/cluster.ts'
+import { CompactionService } from './cluster/compaction/compaction.ts'
+import type { DataDirectory } from './cluster/compaction/node-steps.ts'
 import { StopPhases } from './cluster/stop-phases.ts'
 import { createAdminTenants } from './entities/admin-tenants.ts'
 import { Creators } from './entities/creators.ts'
@@ -110,6 +112,8 @@ export interface ServicesDeps
   readonly commitTime?: CommitTime
   /** The content of blobs. */
   readonly blobFiles: BlobStorage
+  /** Absent if the node has no real files. */
+  readonly dataDirectory?: DataDirectory
   /** Release version. */
   readonly version: string
   /** Measures this node's machine. */
@@ -317,6 +321,7 @@ export function createServices(given: ServicesDeps) {
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
     logFeed,
+    compaction: new CompactionService({ ...loggingAs('compaction'), blobs, logFeed, scrubber }),
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
     overview: () =>

@@ -187,6 +187,13 @@ export async function hasContent(root: string, contentId: string): Promise<boole
   return (await fs.stat(path.join(root, CONTENT, contentId)).catch(missingAsUndefined)) !== undefined
 }
 
+/** A pattern for the files below `root` that are being written, if there are any. */
+export async function unfinishedContent(root: string): Promise<string | undefined> {
+  for await (const { name } of await fs.opendir(path.join(root, CONTENT)))
+    if (name.endsWith(UNFINISHED)) return path.join(CONTENT, `*${UNFINISHED}`)
+  return undefined
+}
+
 /** Complete content that is open for reading. It stays readable even if it is removed. */
 class Content {
   readonly sizeBytes: number

@@ -79,6 +79,14 @@ async function recordOf(name: string, token: string, body: unknown): Promise<[En
   return [found[0]!, answer]
 }
 
+// Comes first, because it would wait for deleted tenants, which this node does not purge.
+test('a compaction has a record for its start, and one for its success', async () => {
+  expect((await call('cluster.compact', ROOT_KEY, {})).text).toMatch(/"state":"done".*\n\n$/)
+  tried.add('cluster.compact')
+  const recordOfStage = (stage: string) => ({ action: 'cluster.compact', address: CLIENT, details: { stage } })
+  expect((await page({ limit: 2 })).records).toMatchObject(['finished', 'started'].map(recordOfStage))
+})
+
 test('each audited route leaves one record that says who changed what', async () => {
   const [created, answer] = await recordOf('admin.api.create', ROOT_KEY, { key_name: 'shop' })
   const { key } = answer.json() as { readonly key: string }

@@ -207,6 +207,7 @@ test('every write accepts the header or says that it cannot', async () => {
     'cluster.demote',
     'cluster.remove',
     'cluster.leaveGate',
+    'cluster.compact',
     'cluster.checkLocation',
     'cluster.testify',
     'cluster.makeWay',

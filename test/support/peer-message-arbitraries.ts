@@ -130,6 +130,14 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: fc.constantFrom('cache-join' as const, 'cache-fetch' as const), term: uint }),
   fc.record({ type: type('cache-copy'), term: uint, part: uint, data: bytes }),
   fc.record({ type: type('cache-status') }),
+  fc.record({
+    type: type('compaction'),
+    memberId: fc.string(),
+    runId: uint,
+    isFirst: fc.boolean(),
+    ignoresArchive: fc.boolean(),
+  }),
+  fc.record({ type: type('archived') }),
   fc.record({ type: type('cache-used'), keys: fc.array(fewBytes, { maxLength: 3 }) }),
   fc.record({ type: type('declarations') }),
   fc.record({ type: type('cache-lease'), term: uint, runId: uint }),
@@ -264,6 +272,13 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   }),
   fc.record({ type: type('cache-fetch'), isDone: fc.boolean() }),
   fc.record({ type: type('cache-used') }),
+  fc.record({
+    type: type('compaction'),
+    state: fc.constantFrom('working', 'done', 'failed', 'full'),
+    text: fc.string(),
+    left: fc.array(fc.string()),
+  }),
+  fc.record({ type: type('archived'), index: fc.option(uint) }),
   fc.record({
     type: type('cache-status'),
     runId: fc.nat(),

@@ -2654,6 +2654,23 @@ insi/client:
           reason: string
           othersStay?: boolean
           allLeave?: boolean
+    compact:
+      required arguments: '0'
+      argument 1:
+        ignoreArchive?: boolean
+        onProgress?:
+          required arguments: '1'
+          argument 1:
+            nodeId: string
+            text: string
+          returns: void
+        signal?: AbortSignal
+        timeoutMs?: number
+      returns:
+        Promise of:
+          Array of:
+            nodeId: string
+            left: readonly string[]
   Insight:
     entity:
       required arguments: '1'

@@ -2974,6 +2974,23 @@ routes:
       reason: string
       others_stay?: boolean
       all_leave?: boolean
+  cluster.compact:
+    path: /db/api/v1/cluster/compact
+    methods:
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    fields:
+      ignore_archive: boolean
+    status: '200'
+    response: not JSON
+    errors:
+      - NO_LEADER
+      - READ_TIMEOUT
+      - MEMBER_NOT_READY
+      - DISK_FULL
   cluster.backup:
     path: /db/api/v1/cluster/backup
     methods:

@@ -585,6 +585,10 @@ insic:
         - '[node]'
       flags:
         --plan: no value
+    cluster compact:
+      requires: --root
+      flags:
+        --ignore-archive: no value
     cluster backup:
       requires: --root <destination>
       flags:

@@ -101,6 +101,15 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     examples: { 'insic --root cluster transfer node1': 'makes node1 the leader' },
     load: async () => (await import('../actions/cluster.ts')).stepCommand('transfer'),
   },
+  'cluster compact': {
+    summary: 'Remove deleted and overwritten data from the files of all nodes.',
+    details:
+      'Takes one node at a time, while all keep serving. Exits with 0 only if it has reached every member. You can interrupt and repeat it. Backups and the archive keep their copies.',
+    flags: [flag('--ignore-archive', 'Do not wait for the archiver. The archive can get a gap.')],
+    failure: 'The compaction is incomplete',
+    examples: { 'insic --root cluster compact': 'shows the progress, and names what it leaves' },
+    load: async () => (await import('../actions/compact.ts')).compact,
+  },
   'cluster backup': {
     summary: 'Back up the whole cluster to a file without downtime.',
     details:

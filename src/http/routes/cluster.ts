@@ -1,23 +1,28 @@
 // The routes that root uses to inspect the cluster, change its membership and back it up.
 import { pipeline } from 'node:stream/promises'
 import type { Timer } from '../../base/clock.ts'
+import { InsiError } from '../../base/errors.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
-import type { StepPlan } from '../../contract/cluster-view.ts'
+import { COMPACTION_PROGRESS } from '../../contract/cluster-view.ts'
+import type { CompactionProgress, StepPlan } from '../../contract/cluster-view.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Backup, BackupKind } from '../../services/cluster/backups.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { publicStatusOf } from '../../services/observe/public-views.ts'
-import { binaryHeaders } from '../answers.ts'
+import { binaryHeaders, streamHeaders } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { consistencyOf } from '../field-types.ts'
+import { checkIgnored } from '../ignored-fields.ts'
 import { parseInput } from '../input.ts'
 import { callerOf } from '../middleware/authenticate.ts'
-import { REQUEST_WORDS, invalidField, readFields } from '../request-fields.ts'
+import { REQUEST_WORDS, bodyFields, invalidField, readFields } from '../request-fields.ts'
 import type { FieldWords } from '../request-fields.ts'
-import { abortSignalOf, routeHandler } from '../route-handler.ts'
+import { abortSignalOf, routeHandler, writerOf } from '../route-handler.ts'
 
 /** Longer than a node waits for a leader, which it reports in the status. Shorter than clients wait for the status. */
 const STATUS_WAIT_MS_MAX = 7_000
+/** Progress that has not changed is sent again after this time, so that proxies keep the connection. */
+const PROGRESS_REPEAT_MS = 5_000
 
 const JOIN_WORDS: FieldWords = { ...REQUEST_WORDS, missing: () => 'Missing followerId or followerAddr parameters' }
 
@@ -68,6 +73,7 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
         value: value ?? '',
       }),
     ),
+    'cluster.compact': (ctx) => compact(ctx, deps),
     'cluster.backup': (ctx) => sendBackup(ctx, deps, 'backup'),
     'cluster.logBase': (ctx) => sendBackup(ctx, deps, 'base'),
     'cluster.log': async (ctx) => {
@@ -84,6 +90,33 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
       await pipeline(blobs.contentWithId(contentId, sizeBytes), ctx.res).catch(() => ctx.res.destroy())
     },
   }
+}
+
+async function compact(ctx: RequestContext, { clock, services }: HttpDeps): Promise<void> {
+  const { res } = ctx
+  const { audit } = writerOf(ctx, CLUSTER.compact)
+  const fields = bodyFields(ctx, REQUEST_WORDS)
+  checkIgnored(ctx, fields, CLUSTER.compact)
+  const { ignoreArchive } = parseInput(fields, CLUSTER.compact)
+  let sent = { json: '', atMs: 0 }
+  const send = (progress: CompactionProgress): void => {
+    const next = { json: JSON.stringify(COMPACTION_PROGRESS.toWire(progress)), atMs: clock.monotonicMs() }
+    if (next.json === sent.json && next.atMs < sent.atMs + PROGRESS_REPEAT_MS) return
+    if (!res.headersSent) res.writeHead(200, streamHeaders(ctx))
+    res.write(`data: ${next.json}\n\n`)
+    sent = next
+  }
+  try {
+    for await (const progress of services.compaction.compact(ignoreArchive, audit)) {
+      if (res.destroyed) break
+      send(progress)
+      if (progress.state === 'working' && services.leaving.isStopping) throw insiError('NODE_STOPPING')
+    }
+  } catch (error) {
+    if (!res.headersSent || !(error instanceof InsiError)) throw error
+    send({ state: 'failed', text: error.message, errorType: error.code })
+  }
+  res.end()
 }
 
 async function sendBackup(ctx: RequestContext, { clock, services }: HttpDeps, kind: BackupKind): Promise<void> {

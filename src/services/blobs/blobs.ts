@@ -287,6 +287,11 @@ export class BlobService {
     this.#deps.keeper.awaitArchiver(through, durationMs)
   }
 
+  /** See ContentKeeper.unused(). */
+  unusedContent(which: 'known' | 'on the disk'): Promise<Set<string>> {
+    return this.#deps.keeper.unused(which)
+  }
+
   /** See ContentKeeper.pin(). */
   keepContent(onShort: () => void): () => void {
     return this.#deps.keeper.pin(onShort)

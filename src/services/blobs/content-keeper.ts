@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import type { Timer } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
+import { insiError } from '../../contract/errors.ts'
 import { BLOB_COMMIT_MS_MAX } from '../../contract/limits.ts'
 import type { Change } from '../../state/changes.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
@@ -154,6 +155,21 @@ export class ContentKeeper {
   awaitArchiver(through: number, durationMs: number): void {
     this.#delaysUntilMs = this.#deps.clock.monotonicMs() + durationMs
     this.#archiver = { through, untilMs: this.#delaysUntilMs }
+  }
+
+  /** The content that no blob has and that waits for its removal. `on the disk` first compares all files with the state. */
+  unused(which: 'known' | 'on the disk'): Promise<Set<string>> {
+    const found = this.#work.then(async () => {
+      if (this.#isStopped) throw insiError('NODE_STOPPING')
+      if (which === 'on the disk') {
+        await this.#sweep()
+        if (!this.#isUpToDate) throw insiError('MEMBER_NOT_READY', 'its files changed faster than it could check them')
+      }
+      const ending = [...this.#unclaimed].flatMap(([contentId, untilMs]) => (untilMs < Infinity ? contentId : []))
+      return new Set([...this.#delayed.keys(), ...ending])
+    })
+    this.#do(async () => void (await found))
+    return found
   }
 
   #missedChanges(): void {

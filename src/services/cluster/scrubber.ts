@@ -50,6 +50,7 @@ export class Scrubber {
   readonly #deps: ScrubberDeps
   readonly #abortion = new AbortController()
   #ended: Promise<void> = Promise.resolve()
+  #recordBytesPerSecond = SCRUB_RECORDS_BYTES_PER_SECOND
   #progress: Omit<ScrubStatus, 'lostValueCount'> = {
     part: 'waiting',
     checkedFileCount: 0,
@@ -74,6 +75,11 @@ export class Scrubber {
   async stop(): Promise<void> {
     this.#abortion.abort(insiError('NODE_STOPPING'))
     await this.#ended
+  }
+
+  /** Speeds up a check of the records that is in progress, because it keeps old tables on the disk. */
+  hurry(): void {
+    this.#recordBytesPerSecond = HURRIED_BYTES_PER_SECOND
   }
 
   /** Checks everything once, at the normal speed. Throws InsiError STATE_CORRUPT or RECORD_CORRUPT. */
@@ -126,7 +132,7 @@ export class Scrubber {
     this.#update({ part: 'records' })
     const snapshot = await source.openSnapshot()
     const shrunkBytes = source.contentBytes * SHRUNK_SHARE
-    let bytesPerSecond = SCRUB_RECORDS_BYTES_PER_SECOND
+    this.#recordBytesPerSecond = SCRUB_RECORDS_BYTES_PER_SECOND
     let bytesUntilLook = 0
     try {
       for await (const { length } of snapshot.chunks(SCRUB_CHUNK_BYTES)) {
@@ -135,10 +141,10 @@ export class Scrubber {
         this.#update({ checkedBytes: { ...checkedBytes, records: checkedBytes.records + length } })
         // Once a second, because it adds up all entities.
         if ((bytesUntilLook -= length) <= 0) {
-          bytesUntilLook = bytesPerSecond
-          if (source.contentBytes < shrunkBytes) bytesPerSecond = HURRIED_BYTES_PER_SECOND
+          bytesUntilLook = this.#recordBytesPerSecond
+          if (source.contentBytes < shrunkBytes) this.hurry()
         }
-        await this.#pause((length / bytesPerSecond) * MS_PER_SECOND)
+        await this.#pause((length / this.#recordBytesPerSecond) * MS_PER_SECOND)
       }
     } finally {
       await snapshot.close()

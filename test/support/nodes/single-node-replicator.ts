@@ -89,7 +89,7 @@ export class SingleNodeReplicator implements Replicator {
     const { appliedIndex } = this.#state
     return {
       nodeId: 'node0',
-      memberId: '6f0fd7a4-3b0a-4b43-9d5c-0f3a2f6c8c11',
+      memberId: 'node0/6f0fd7a4-3b0a-4b43-9d5c-0f3a2f6c8c11',
       clusterId: 'c2d8b6b0-57a5-4d6e-8f4b-7f6b2f1f2f10',
       role: 'leader',
       term: TERM,

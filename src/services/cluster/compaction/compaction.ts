@@ -1,0 +1,171 @@
+// Takes all members through the steps of node-steps.ts, one at a time. A node only works while it is asked, so a compaction ends with its
+// request, and leaves nothing to clean up.
+import { delay } from '../../../base/clock.ts'
+import { InsiError, messageOf } from '../../../base/errors.ts'
+import type { Config } from '../../../config/config.ts'
+import type { ClusterMember, CompactionProgress } from '../../../contract/cluster-view.ts'
+import { insiError } from '../../../contract/errors.ts'
+import type { ServiceRequestOf, ServiceResponseTo } from '../../../peers/service-messages.ts'
+import type { AuditTrail } from '../../core/audit-note.ts'
+import type { Parts } from '../../core/parts.ts'
+import type { ClusterAdmin } from '../cluster.ts'
+import type { LogFeed } from '../log-feed.ts'
+import { NodeSteps, requireRoom } from './node-steps.ts'
+import type { StepsDeps } from './node-steps.ts'
+
+/** A node answers after this time, even if its step takes longer. */
+const STEP_WAIT_MS = 500
+const ANSWER_MS_MAX = 5_000
+/** Once the work has begun, a member can miss so many answers in a row. */
+const ATTEMPTS_MAX = 5
+
+type Request = ServiceRequestOf<'compaction'>
+type Answer = ServiceResponseTo<'compaction'>
+
+interface CompactionDeps extends StepsDeps, Parts<'random'> {
+  readonly clusterAdmin: Pick<ClusterAdmin, 'view'>
+  readonly config: Pick<Config, 'backup'>
+  readonly logFeed: Pick<LogFeed, 'archivedMs' | 'archiver'>
+}
+
+/** This node's part in a compaction. */
+interface Run {
+  readonly id: number
+  readonly steps: AsyncGenerator<string, string[]>
+  answer: Answer
+}
+
+export class CompactionService {
+  readonly #deps: CompactionDeps
+  #run: Run | undefined
+  /** The step in progress, which can belong to an earlier run. Never rejects. */
+  #step: Promise<unknown> | undefined
+
+  constructor(deps: CompactionDeps) {
+    this.#deps = deps
+    deps.replicator.channel.respond('compaction', (request) => this.#answer(request))
+    deps.replicator.channel.respond('archived', ({ type }) => ({ type, index: this.#ownArchivedIndex }))
+  }
+
+  /** Yields nothing before all members have agreed. Rejects with NO_LEADER, MEMBER_NOT_READY or DISK_FULL. */
+  async *compact(ignoresArchive: boolean, audit?: AuditTrail): AsyncGenerator<CompactionProgress> {
+    const run = { type: 'compaction', runId: this.#deps.random.int(2 ** 32), ignoresArchive } as const
+    const done = new Set<string>()
+    const note = (stage: string) =>
+      audit?.note({
+        action: 'cluster.compact',
+        entity: null,
+        target: null,
+        details: { stage, ...(ignoresArchive && { ignore_archive: true }) },
+      })
+    // A member that joins in the meantime can get the log of one that is not compacted yet.
+    for (let members; (members = await this.#membersExcept(done)).length > 0;) {
+      await Promise.all(members.map((member) => this.#ask(member, { ...run, isFirst: true })))
+      if (done.size === 0) await note('started')
+      for (const member of members) {
+        yield* this.#follow(member, { ...run, isFirst: false })
+        done.add(member.memberId)
+      }
+    }
+    await note('finished')
+    yield { state: 'done', text: `Compacted ${done.size === 1 ? 'the only node' : `all ${done.size} nodes`}.` }
+  }
+
+  /** The leader is last, because the others may still need its log. */
+  async #membersExcept(done: ReadonlySet<string>): Promise<ClusterMember[]> {
+    await this.#deps.replicator.readBarrier()
+    const { leader, members } = await this.#deps.clusterAdmin.view()
+    if (leader === null) throw insiError('NO_LEADER')
+    return members.filter(({ memberId }) => !done.has(memberId)).sort((a, b) => Number(a.isLeader) - Number(b.isLeader))
+  }
+
+  async *#follow(member: ClusterMember, request: Omit<Request, 'memberId'>): AsyncGenerator<CompactionProgress> {
+    const { nodeId } = member
+    for (;;) {
+      const { left, state, text } = await this.#ask(member, request)
+      if (state === 'done') return yield { state: 'node_done', nodeId, text, left }
+      yield { state: 'working', nodeId, text }
+    }
+  }
+
+  async #ask({ memberId, nodeId, raftAddress }: ClusterMember, asked: Omit<Request, 'memberId'>): Promise<Answer> {
+    const { clock, replicator } = this.#deps
+    const request = { ...asked, memberId }
+    const failure = (reason: string, code: 'DISK_FULL' | 'MEMBER_NOT_READY' = 'MEMBER_NOT_READY'): InsiError =>
+      insiError(code, `${nodeId} cannot be compacted: ${reason}`)
+    for (let attempt = 1; ; attempt += 1) {
+      const { channel } = replicator
+      const address = channel.appliedMembers?.others.find((one) => one.memberId === memberId)?.address ?? raftAddress
+      const isSelf = memberId === replicator.status().memberId
+      const answer = await (isSelf ? this.#answer(request) : channel.ask(address, request, ANSWER_MS_MAX))
+      if (answer?.state === 'full') throw failure(answer.text, 'DISK_FULL')
+      if (answer?.state === 'failed') throw failure(answer.text)
+      if (answer !== null) return answer
+      if (request.isFirst) throw failure('it does not respond, or runs a release before 0.7.0')
+      if (attempt === ATTEMPTS_MAX) throw failure('it does not respond')
+      await delay(clock, STEP_WAIT_MS)
+    }
+  }
+
+  async #answer(request: Request): Promise<Answer> {
+    const { clock, replicator } = this.#deps
+    if (request.memberId !== replicator.status().memberId) return answerOf('failed', 'another member has its address')
+    if (request.isFirst) return this.#begin(request).catch(failureOf)
+    const run = this.#run
+    if (run?.id !== request.runId) return answerOf('failed', run ? 'another compaction has begun' : 'it has restarted')
+    if (run.answer.state !== 'working') return run.answer
+    replicator.noteCopying?.()
+    this.#step ??= this.#advance(run).finally(() => (this.#step = undefined))
+    await Promise.race([this.#step, delay(clock, STEP_WAIT_MS)])
+    return run.answer
+  }
+
+  async #begin({ ignoresArchive, runId }: Request): Promise<Answer> {
+    // This comes first, because a node with a full disk cannot pass the barrier.
+    await requireRoom(this.#deps)
+    await this.#deps.replicator.readBarrier()
+    const steps = new NodeSteps(this.#deps, ignoresArchive ? null : () => this.#archivedIndex()).run()
+    this.#run = { id: runId, steps, answer: answerOf('working', 'starting') }
+    return this.#run.answer
+  }
+
+  async #advance(run: Run): Promise<void> {
+    const { log } = this.#deps
+    try {
+      const { done, value } = await run.steps.next()
+      run.answer = done === true ? answerOf('done', 'done', value) : answerOf('working', value)
+      if (done === true) log.info({ leftCount: value.length }, 'removed deleted data from the files of this node')
+    } catch (error) {
+      run.answer = failureOf(error)
+      log.warn({ reason: run.answer.text }, 'could not remove deleted data from the files of this node')
+    }
+  }
+
+  /** Null if this node knows of no archive. */
+  get #ownArchivedIndex(): number | null {
+    const { config, logFeed } = this.#deps
+    return logFeed.archiver?.through ?? (config.backup.archiveLog || logFeed.archivedMs > 0 ? 0 : null)
+  }
+
+  /** The archiver may not reach every node, and one that has restarted has forgotten it. */
+  async #archivedIndex(): Promise<number> {
+    const { channel } = this.#deps.replicator
+    const others = channel.otherAddresses().map(async (address) => {
+      const answer = await channel.ask(address, { type: 'archived' }, ANSWER_MS_MAX)
+      if (answer === null) throw insiError('MEMBER_NOT_READY', `it cannot reach the member at ${address}`)
+      return answer.index
+    })
+    const known = [this.#ownArchivedIndex, ...(await Promise.all(others))].filter((index) => index !== null)
+    return known.length === 0 ? Infinity : Math.max(...known)
+  }
+}
+
+function answerOf(state: Answer['state'], text: string, left: readonly string[] = []): Answer {
+  return { type: 'compaction', state, text, left }
+}
+
+function failureOf(error: unknown): Answer {
+  const code = error instanceof InsiError ? error.code : ''
+  if (code === 'STORAGE_CLOSED') return answerOf('failed', 'it is stopping, or has received a new copy of the data')
+  return answerOf(code === 'DISK_FULL' ? 'full' : 'failed', messageOf(error))
+}

@@ -1,0 +1,184 @@
+// The steps that remove deleted data from the files of one node. Each yields what it does or waits for, and only continues when it is asked
+// to. See docs/architecture/erasure.md.
+import { delay } from '../../../base/clock.ts'
+import type { InsiError } from '../../../base/errors.ts'
+import { insiError } from '../../../contract/errors.ts'
+import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../../contract/limits.ts'
+import type { EntityId } from '../../../state/commands/commands.ts'
+import { ExpiryRounds } from '../../../state/expiry-rounds.ts'
+import type { StateMachine } from '../../../state/state-machine.ts'
+import { diskThresholds } from '../../../storage/disk-space.ts'
+import type { DiskSpace } from '../../../storage/disk-space.ts'
+import type { BlobService } from '../../blobs/blobs.ts'
+import type { CommonParts } from '../../core/parts.ts'
+import type { Scrubber } from '../scrubber.ts'
+
+const POLL_MS = 200
+/** A compaction fails if the archive gets no further for so long. */
+const ARCHIVE_STALL_MS = 60_000
+const MIB = 2 ** 20
+const WAITS = {
+  reads: 'waiting for a long read, such as a backup',
+  writes: 'waiting until the database has caught up with the writes',
+}
+
+export interface DataDirectory {
+  space(): Promise<DiskSpace | null>
+  /** Describes the files that may have deleted data, and that a compaction does not touch. */
+  leftovers(): Promise<string[]>
+}
+
+export interface StepsDeps extends CommonParts {
+  readonly blobs: Pick<BlobService, 'awaitArchiver' | 'unusedContent'>
+  /** Absent if the node has no real files. */
+  readonly dataDirectory?: DataDirectory
+  readonly scrubber: Pick<Scrubber, 'hurry'>
+  readonly snapshots: Pick<StateMachine, 'loaded'>
+}
+
+/** The last entry that is archived. Infinity if the cluster has no archive. */
+export type ArchivedIndex = () => Promise<number>
+
+export class NodeSteps {
+  readonly #deps: StepsDeps
+  /** Null if the archive may get a gap. */
+  readonly #archivedIndex: ArchivedIndex | null
+  readonly #beganMs: number
+
+  /** The state must have all writes that were acknowledged before the compaction began. */
+  constructor(deps: StepsDeps, archivedIndex: ArchivedIndex | null) {
+    this.#deps = deps
+    this.#archivedIndex = archivedIndex
+    this.#beganMs = deps.clock.nowMs()
+  }
+
+  /** Returns what it has left. */
+  async *run(): AsyncGenerator<string, string[]> {
+    yield* this.#finishDeletions()
+    yield* this.#truncateLog()
+    yield* this.#removeContent()
+    yield* this.#rewriteTables()
+    return (await this.#deps.dataDirectory?.leftovers()) ?? []
+  }
+
+  /** Waits for the records that outlive a deletion. */
+  async *#finishDeletions(): AsyncGenerator<string> {
+    const { clock, reader, snapshots } = this.#deps
+    const tables = () => snapshots.loaded.tables
+    for (const { entityId, status } of reader.listEntities(0, Infinity)) {
+      if (status !== 'deleting') continue
+      while (reader.entity(entityId) !== undefined) yield* this.#wait('removing the data of deleted tenants')
+    }
+    for (const entityId of tables().locks.entityIds()) {
+      const lock = () => tables().locks.committed(entityId)
+      const { id } = lock()
+      while (lock().id === id && lock().next < lock().count) yield* this.#wait('waiting for a large command')
+    }
+    const expired = 'removing expired keys and deleted collections'
+    while (reader.entitiesWithExpiredFields(this.#beganMs).length > 0) yield* this.#wait(expired)
+    yield* this.#sweep(expired, () => tables().expiry.dueEntities(this.#beganMs))
+    // The pages of a collection expire when its head is removed.
+    const sweptMs = clock.nowMs()
+    yield* this.#sweep(expired, () => tables().expiry.dueEntities(sweptMs))
+    // The remembered reply of GETDEL or LPOP has the deleted value.
+    const forgottenMs = this.#beganMs + IDEMPOTENCY_AHEAD_MS_MAX + IDEMPOTENCY_WINDOW_MS
+    const replies = 'waiting up to three minutes for the replies that are kept for retries'
+    while (tables().resultExpiry.dueEntities(forgottenMs).length > 0) {
+      const nowMs = clock.nowMs()
+      yield* this.#sweep(replies, () => tables().resultExpiry.dueEntities(nowMs))
+      yield* this.#wait(replies)
+    }
+  }
+
+  /** The leader does this too. But this node may only have an estimate of the next expiration, which takes a sweep to correct. */
+  async *#sweep(text: string, due: () => readonly EntityId[]): AsyncGenerator<string> {
+    const { clock, proposer, snapshots } = this.#deps
+    const rounds = new ExpiryRounds(clock, snapshots)
+    while (due().length > 0) {
+      await rounds.run(due(), (command) => proposer.submit(command)).catch(ignorePassing)
+      yield* this.#wait(text)
+    }
+  }
+
+  async *#truncateLog(): AsyncGenerator<string> {
+    const { proposer, replicator } = this.#deps
+    const segments = replicator.endLogSegment?.()
+    while (segments?.isRemoved() === false) {
+      // Segments only begin and are only removed when the log is written.
+      await proposer.writeBarrier().catch(ignorePassing)
+      yield* this.#wait('truncating the log')
+      const lastIndex = segments.lastIndex()
+      yield* this.#awaitArchive(lastIndex)
+      replicator.truncateLogThrough?.(lastIndex)
+    }
+  }
+
+  async *#awaitArchive(index: number): AsyncGenerator<string> {
+    const { blobs, clock, replicator } = this.#deps
+    if (this.#archivedIndex === null) {
+      for (const keeper of [blobs, replicator]) keeper.awaitArchiver?.(0, 0)
+      return
+    }
+    for (let last = { index: -1, atMs: 0 }; ; yield* this.#wait('waiting until the log is archived')) {
+      const archived = { index: await this.#archivedIndex(), atMs: clock.monotonicMs() }
+      if (archived.index >= index) return
+      if (archived.index > last.index) last = archived
+      if (archived.atMs - last.atMs < ARCHIVE_STALL_MS) continue
+      const advice = 'Start the archiver. If you no longer need the archive, add --ignore-archive'
+      throw insiError('MEMBER_NOT_READY', `its log is not archived. ${advice}`)
+    }
+  }
+
+  async *#removeContent(): AsyncGenerator<string> {
+    const { blobs } = this.#deps
+    const text = 'removing deleted files, which can wait for a minute or for a running backup'
+    yield 'looking for deleted files'
+    let unused = await blobs.unusedContent('on the disk')
+    while (unused.size > 0) {
+      do yield* this.#wait(text)
+      while (!unused.isDisjointFrom(await blobs.unusedContent('known')))
+      // A removal can fail.
+      unused = unused.intersection(await blobs.unusedContent('on the disk'))
+    }
+  }
+
+  async *#rewriteTables(): AsyncGenerator<string> {
+    const { clock, scrubber, snapshots } = this.#deps
+    let waitCount = 0
+    let startedMs = clock.monotonicMs()
+    for await (const { share, waitsFor } of snapshots.loaded.store.rewrite?.() ?? []) {
+      const text = `rewriting the database, ${10 * Math.floor(10 * share)}%`
+      scrubber.hurry()
+      waitCount = waitsFor === undefined ? 0 : waitCount + 1
+      if (waitsFor === undefined) {
+        // Leaves half of the time to clients.
+        await delay(clock, clock.monotonicMs() - startedMs)
+        yield text
+        await requireRoom(this.#deps)
+      } else yield* this.#wait(waitCount * POLL_MS > 2_000 ? WAITS[waitsFor] : text)
+      startedMs = clock.monotonicMs()
+    }
+  }
+
+  async *#wait(text: string): AsyncGenerator<string> {
+    yield text
+    await delay(this.#deps.clock, POLL_MS)
+  }
+}
+
+/** Rejects with DISK_FULL if rewriting tables could take the room that writes need. */
+export async function requireRoom({ dataDirectory, replicator, snapshots }: StepsDeps): Promise<void> {
+  const space = await dataDirectory?.space()
+  if (!space) return
+  const { ampleBytes, compactionBytes, shortBytes } = diskThresholds(space.sizeBytes)
+  const tablesBytes = snapshots.loaded.store.figures()?.tablesSizeBytes ?? 0
+  const neededBytes = Math.max(ampleBytes, shortBytes + Math.min(compactionBytes, tablesBytes))
+  if (space.freeBytes >= neededBytes && replicator.status().diskRoom === 'ample') return
+  const [free, needed] = [space.freeBytes, neededBytes].map((sizeBytes) => Math.floor(sizeBytes / MIB))
+  throw insiError('DISK_FULL', `its disk has ${free} MiB free, and needs ${needed} MiB`)
+}
+
+/** For proposals that are repeated until they have had their effect. */
+function ignorePassing(error: InsiError): void {
+  if (error.code !== 'OUTCOME_UNKNOWN' && error.code !== 'OVERLOADED') throw error
+}
