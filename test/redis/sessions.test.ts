@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
+import type { Socket } from 'node:net'
 import { connect } from 'node:tls'
 import { decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { makeCertificate } from '../support/certificates.ts'
@@ -364,8 +365,9 @@ describe('messages', () => {
   test('do not keep the place of a client that leaves while it subscribes', async () => {
     const { replicator, services } = node.http
     const countBefore = services.events.hub.count
+    const accepted = once(node.server.server, 'connection')
     const leaving = await node.connect(token)
-    const openCount = node.server.connectionCount
+    const [socket] = (await accepted) as [Socket]
     const mayPropose = Promise.withResolvers<void>()
     let isReserving = false
     replicator.propose = async (command) => {
@@ -379,7 +381,7 @@ describe('messages', () => {
     void leaving.line('SUBSCRIBE a')
     await eventually('the node is reserving a place', () => isReserving || undefined)
     leaving.socket.resetAndDestroy()
-    await eventually('the connection is closed', () => node.server.connectionCount < openCount || undefined)
+    await eventually('the connection is closed', () => socket.closed || undefined)
     mayPropose.resolve()
     Reflect.deleteProperty(replicator, 'propose')
     await client.line('SUBSCRIBE a')
