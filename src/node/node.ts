@@ -62,9 +62,10 @@ import { BlobFiles } from '../storage/blob-files.ts'
 import { ChunkFile } from '../storage/chunk-file.ts'
 import { lockDirectory } from '../storage/directory-lock.ts'
 import { DiskReserve, reservedDisk } from '../storage/disk-reserve.ts'
-import { boundedByDisk, diskSpaceOf } from '../storage/disk-space.ts'
+import { boundedByDisk, diskSpaceOf, roomToRewrite } from '../storage/disk-space.ts'
 import type { DiskSpace } from '../storage/disk-space.ts'
 import type { Disk } from '../storage/disk.ts'
+import { FlagFile } from '../storage/flag-file.ts'
 import { markerOf } from '../storage/marker-file.ts'
 import { NodeDisk } from '../storage/node-disk.ts'
 import { endSetAside } from '../storage/set-aside.ts'
@@ -233,7 +234,11 @@ async function start(context: StartContext): Promise<RunningNode> {
     appliedEntries: (...range) => replica.appliedEntries(...range),
     snapshots: state,
     blobFiles,
-    dataDirectory: { space: () => disk.space(), leftovers: () => leftoversIn(directory) },
+    wasArchived: await FlagFile.open(disk, 'archived'),
+    dataDirectory: {
+      roomToRewrite: async (tablesBytes) => roomToRewrite(await disk.space(), tablesBytes),
+      leftovers: () => leftoversIn(directory),
+    },
     commitTime,
     version,
     machineLoad: machineLoadOf(directory, systemClock),

@@ -7,7 +7,14 @@ import { unusedStores } from '../storage/leveldb/replaceable-level-store.ts'
 import { KEPT_PREFIX, SET_ASIDE_DIRECTORY } from '../storage/set-aside.ts'
 import { CACHE_FILE, LOG_DIRECTORY, RETIRED_DIRECTORY, STATE_DIRECTORY } from './node-files.ts'
 
-const USED: readonly string[] = [LOG_DIRECTORY, STATE_DIRECTORY, ...BLOB_DIRECTORIES, LOCK_DIRECTORY, 'tls']
+const USED: readonly string[] = [
+  LOG_DIRECTORY,
+  STATE_DIRECTORY,
+  ...BLOB_DIRECTORIES,
+  LOCK_DIRECTORY,
+  'tls',
+  'lost+found',
+]
 /** By the beginning of the name. */
 const MEANINGS = Object.entries({
   [SET_ASIDE_DIRECTORY]: 'data that was set aside for a repair',

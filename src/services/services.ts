@@ -94,7 +94,9 @@ const WINDOW_BYTES_MAX = 16 * 1024 * 1024
 
 /** `clock` shows the time of this node, not of the cluster. */
 export interface ServicesDeps
-  extends Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'>, Pick<LogFeedDeps, 'appliedEntries' | 'hosts'> {
+  extends
+    Parts<'clock' | 'random' | 'log' | 'reader' | 'replicator'>,
+    Pick<LogFeedDeps, 'appliedEntries' | 'hosts' | 'wasArchived'> {
   readonly config: Config
   readonly clusterAdmin: ClusterAdmin
   readonly snapshots: Pick<StateMachine, 'checkFiles' | 'contentBytes' | 'loaded' | 'openSnapshot' | 'spans'>
@@ -321,7 +323,7 @@ export function createServices(given: ServicesDeps) {
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
     logFeed,
-    compaction: new CompactionService({ ...loggingAs('compaction'), blobs, logFeed, scrubber }),
+    compaction: new CompactionService({ ...loggingAs('compaction'), blobs, cacheGroup, logFeed, scrubber }),
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
     overview: () =>

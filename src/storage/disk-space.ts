@@ -72,6 +72,14 @@ export function diskThresholds(sizeBytes: number) {
   }
 }
 
+/** The free space with which a database of `tablesBytes` can be rewritten without making the node short of space. */
+export function roomToRewrite(space: DiskSpace | null, tablesBytes: number) {
+  if (space === null) return null
+  const { ampleBytes, compactionBytes, shortBytes } = diskThresholds(space.sizeBytes)
+  const neededBytes = Math.max(ampleBytes, shortBytes + Math.min(compactionBytes, tablesBytes))
+  return { freeBytes: space.freeBytes, neededBytes }
+}
+
 /** Size of LevelDB's memtables. It determines how much space compactions need, so it is smaller on small disks. */
 export function writeBufferBytes(diskSizeBytes: number): number {
   return Math.min(WRITE_BUFFER_BYTES_MAX, Math.max(MIB / 4, Math.floor(diskSizeBytes * WRITE_BUFFER_DISK_SHARE)))

@@ -1,16 +1,35 @@
 // cluster compact: shows the progress of each node, and what is left at the end.
 import { Cluster } from '../../client/cluster.ts'
+import { ClientError } from '../../client/errors.ts'
+import { CommandFailure } from '../command.ts'
 import type { CommandContext } from '../command.ts'
+
+const REASONS: Readonly<Record<string, string>> = {
+  OUTCOME_UNKNOWN: 'The connection was lost. Run it again',
+  ROUTE_NOT_FOUND: 'It needs the private port of a node with release 0.7.0 or later',
+}
 
 export async function compact(context: CommandContext): Promise<void> {
   let shown = ''
-  const nodes = await new Cluster(context.http()).compact({
+  const signal = context.interruption()
+  const compaction = new Cluster(context.http()).compact({
+    signal,
     ignoreArchive: context.flags['ignore-archive'] === true,
     onProgress: ({ nodeId, text }) => {
       const line = `${nodeId}: ${text}`
       if (line !== shown) context.inform((shown = line))
     },
   })
+  const nodes = await compaction.catch((cause: unknown) => {
+    const reason = signal.aborted
+      ? 'It was interrupted'
+      : cause instanceof ClientError
+        ? REASONS[cause.code]
+        : undefined
+    if (reason === undefined) throw cause
+    throw new CommandFailure([`Error: The compaction is incomplete. ${reason}.`], { cause })
+  })
+  nodes.sort((one, other) => one.nodeId.localeCompare(other.nodeId, 'en', { numeric: true }))
   const lines = [
     `Deleted and overwritten data is gone from ${nodes.map(({ nodeId }) => nodeId).join(', ')}.`,
     ...nodes.flatMap(({ left, nodeId }) =>

@@ -104,7 +104,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
   'cluster compact': {
     summary: 'Remove deleted and overwritten data from the files of all nodes.',
     details:
-      'Takes one node at a time, while all keep serving. Exits with 0 only if it has reached every member. You can interrupt and repeat it. Backups and the archive keep their copies.',
+      'Takes one node at a time, while all keep serving. Exits with 0 only if every member was compacted. You can interrupt and repeat it. Backups and the archive keep their copies.',
     flags: [flag('--ignore-archive', 'Do not wait for the archiver. The archive can get a gap.')],
     failure: 'The compaction is incomplete',
     examples: { 'insic --root cluster compact': 'shows the progress, and names what it leaves' },

@@ -15,7 +15,7 @@ import { consistencyOf } from '../field-types.ts'
 import { checkIgnored } from '../ignored-fields.ts'
 import { parseInput } from '../input.ts'
 import { callerOf } from '../middleware/authenticate.ts'
-import { REQUEST_WORDS, bodyFields, invalidField, readFields } from '../request-fields.ts'
+import { REQUEST_WORDS, invalidField, readFields } from '../request-fields.ts'
 import type { FieldWords } from '../request-fields.ts'
 import { abortSignalOf, routeHandler, writerOf } from '../route-handler.ts'
 
@@ -95,7 +95,7 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
 async function compact(ctx: RequestContext, { clock, services }: HttpDeps): Promise<void> {
   const { res } = ctx
   const { audit } = writerOf(ctx, CLUSTER.compact)
-  const fields = bodyFields(ctx, REQUEST_WORDS)
+  const fields = readFields(ctx)
   checkIgnored(ctx, fields, CLUSTER.compact)
   const { ignoreArchive } = parseInput(fields, CLUSTER.compact)
   let sent = { json: '', atMs: 0 }

@@ -36,6 +36,8 @@ export interface LogFeedDeps extends Parts<'clock' | 'log' | 'replicator'> {
   readonly backup: Config['backup']
   /** The entries [from, to), as far as they fit. Undefined if the log does not have them. */
   readonly appliedEntries?: (from: number, to: number, sizeBytesMax: number) => readonly LogEntry[] | undefined
+  /** Remembers across restarts that an archiver has reported. */
+  readonly wasArchived?: { readonly isSet: boolean; set(isSet: boolean): void }
   readonly hosts?: () => Hosts
   readonly snapshots: Pick<StateMachine, 'loaded' | 'spans'>
   readonly blobs: Pick<BlobService, 'awaitArchiver' | 'delayRemovals'>
@@ -105,6 +107,7 @@ export class LogFeed {
     const { clock, replicator } = this.#deps
     // After a restore, the archiver first reports about the previous cluster.
     if (archivedMs === null || replicator.status().clusterId?.startsWith(archivedCluster ?? '') !== true) return
+    this.#deps.wasArchived?.set(true)
     // An archiver that has not asked the location yet knows nothing.
     if (archivedIndex === null && problem === null) return void (this.archivedMs ||= 1)
     const wallMs = archivedMs > replicator.timeExcessMs ? archivedMs - replicator.timeExcessMs : archivedMs
@@ -113,8 +116,24 @@ export class LogFeed {
     const through = Math.max(archivedIndex ?? 0, this.archiver?.through ?? 0)
     this.isBaseUnknown = archivedIndex === 0
     this.archiver = { through, problem, atMs: clock.monotonicMs() }
-    if (problem === null)
-      for (const keeper of [this.#deps.blobs, replicator]) keeper.awaitArchiver?.(through, SUCCESSOR_WAIT_MS)
+    if (problem === null) this.keepAfter(through)
+  }
+
+  /** The last entry that is known to be archived. Null if this node knows of no archive. */
+  get archivedIndex(): number | null {
+    const { backup, wasArchived } = this.#deps
+    return backup.archiveLog || (wasArchived?.isSet ?? this.archiver !== null) ? (this.archiver?.through ?? 0) : null
+  }
+
+  /** Keeps the entries and files after `through` for the archiver. */
+  keepAfter(through: number, durationMs = SUCCESSOR_WAIT_MS): void {
+    for (const keeper of [this.#deps.blobs, this.#deps.replicator]) keeper.awaitArchiver?.(through, durationMs)
+  }
+
+  /** Keeps nothing for the archiver until it reports again. */
+  forgetArchive(): void {
+    this.#deps.wasArchived?.set(false)
+    this.keepAfter(0, 0)
   }
 
   /**

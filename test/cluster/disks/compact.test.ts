@@ -10,10 +10,11 @@ import type { InsidProcess } from '../insid-process.ts'
 
 const TIMEOUT_MS = 300_000
 const SUCCESS = expect.objectContaining({ code: 0 })
+const SKIPPED_MS = 300_000
 /** Lets the test skip the minutes for which replies are kept. */
 const CLOCK = `const { now } = Date
-  let aheadMs = 0
-  process.on('SIGURG', () => (aheadMs += 200_000))
+  let aheadMs = Number(process.env.AHEAD_MS ?? 0)
+  process.on('SIGURG', () => (aheadMs += ${SKIPPED_MS}))
   Date.now = () => now() + aheadMs`
 const DURABLE = ['kept', 'value', 'overwritten', 'expired', 'field', 'collection', 'popped', 'file', 'tenant'] as const
 const markers = Object.fromEntries([...DURABLE, 'cache'].map((name) => [name, newMarker()])) as Record<
@@ -43,6 +44,12 @@ const shows = (program: InsidProcess, text: string) =>
   eventually(`it shows "${text}"`, () => program.output.stderr.includes(text) || undefined, { timeoutMs: TIMEOUT_MS })
 const found = () => Promise.all(cluster.nodeIds.map((nodeId) => markersIn(cluster.dataOf(nodeId), markers)))
 
+let aheadMs = 0
+function skipAhead(): void {
+  aheadMs += SKIPPED_MS
+  for (const nodeId of cluster.nodeIds) cluster.process(nodeId)?.kill('SIGURG')
+}
+
 async function send(key: string, ...commands: string[]): Promise<unknown> {
   const client = await RedisClient.open(cluster.node('node1').redisPort, key)
   const replies = []
@@ -64,14 +71,14 @@ test(
       `SADD set ${members}`,
       `RPUSH list ${markers.popped} stays`,
     )
-    await send(former, `SET key ${markers.tenant}`)
+    await send(former, `SET key ${markers.tenant}`, 'SELECT 1', `SET key ${markers.cache}`)
     await succeed('cache', 'set', 'key', markers.cache)
     await writeFile(`${cluster.layout.home}/file`, markers.file)
     await succeed('file', 'upload', 'file', 'file')
     await eventually('all nodes have it', async () => (await found()).every((one) => one.includes('file')) || undefined)
     expect(await found()).toEqual(cluster.nodeIds.map(() => DURABLE))
 
-    await succeed('cache', 'delete', 'key')
+    await succeed('cache', 'getdel', 'key')
     await succeed('file', 'delete', 'file')
     const place = `${cluster.layout.home}/backups/`
     start('cluster', 'archive', place)
@@ -90,7 +97,7 @@ test(
     expect((await interrupted.ended).code).not.toBe(0)
     const repeated = start('cluster', 'compact')
     await shows(repeated, 'kept for retries')
-    for (const nodeId of cluster.nodeIds) cluster.process(nodeId)?.kill('SIGURG')
+    skipAhead()
     const result = { ...(await repeated.ended), ...repeated.output }
     expect(await writer.stop()).toMatchObject({ failed: 0 })
     expect(result).toEqual(SUCCESS)
@@ -101,11 +108,45 @@ test(
     // After a gap, the archiver would have stored another base.
     expect(await bases()).toEqual([base])
     await succeed('tenant', 'restore', 'shop', place, '--at', 'latest', '--as', 'copy')
+    programs[0]?.kill('SIGKILL')
     await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)))
-    cluster.startAll()
+    aheadMs += SKIPPED_MS
+    for (const nodeId of cluster.nodeIds) cluster.start(nodeId, { AHEAD_MS: String(aheadMs) })
     await cluster.ready()
     expect(await writer.lost(targets)).toEqual([])
     expect(await send(shop, 'MGET kept value overwritten')).toEqual([markers.kept, null, '1'])
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'nodes that have restarted still wait for the archiver, until it is ignored once',
+  async () => {
+    await cluster.set('node0', 'not', 'archived')
+    const waiting = start('cluster', 'compact')
+    await shows(waiting, 'until the log is archived')
+    await succeed('cluster', 'compact', '--ignore-archive')
+    expect((await waiting.ended).code).toBe(1)
+    const { text } = await cluster.call('node0', '/db/api/v1/cluster/compact', { private: true, method: 'POST' })
+    expect(text).toContain('"state":"done"')
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'a node that stops afterward saves no deleted cache entry',
+  async () => {
+    await cluster.call('node0', '/db/api/v1/cache/set', { body: { key: 'key', value: markers.cache } })
+    const time = (Date.now() + aheadMs).toString(16).padStart(12, '0')
+    const headers = { 'idempotency-key': `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000` }
+    const { text } = await cluster.call('node0', '/db/api/v1/cache/getdel', { body: { key: 'key' }, headers })
+    expect(text).toContain(markers.cache)
+    const compaction = start('cluster', 'compact')
+    await shows(compaction, 'kept for retries')
+    skipAhead()
+    expect((await compaction.ended).code).toBe(0)
+    await cluster.end('node2', 'SIGTERM')
+    expect(await markersIn(cluster.dataOf('node2'), markers)).toEqual(['kept'])
   },
   TIMEOUT_MS,
 )

@@ -4,6 +4,7 @@ import { delay } from '../../../src/base/clock.ts'
 import type { CompactionProgress } from '../../../src/contract/cluster-view.ts'
 import { requireRoom } from '../../../src/services/cluster/compaction/node-steps.ts'
 import type { StepsDeps } from '../../../src/services/cluster/compaction/node-steps.ts'
+import { roomToRewrite } from '../../../src/storage/disk-space.ts'
 import { runCount } from '../../support/run-count.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import { ScenarioCluster, statusOf } from './scenario-cluster.ts'
@@ -25,9 +26,9 @@ async function withSecret(seed = 1): Promise<[SimNode, SimNode, SimNode]> {
 }
 
 /** Resolves with `done`, or with the error's message. */
-async function compact(node: SimNode, onProgress = (_: CompactionProgress): unknown => 0, ignoresArchive = false) {
+async function compact(node: SimNode, onProgress?: (progress: CompactionProgress) => unknown, ignoresArchive = false) {
   try {
-    for await (const progress of servicesOf(node).compaction.compact(ignoresArchive)) await onProgress(progress)
+    for await (const progress of servicesOf(node).compaction.compact(ignoresArchive)) await onProgress?.(progress)
     return 'done'
   } catch (error) {
     return (error as Error).message
@@ -55,8 +56,9 @@ test('a second compaction ends the first', async () => {
   expect(await cluster.finish(must(second, 'it has begun'))).toBe('done')
 })
 
-test('the log stays until it is archived, also if only one node knows the archiver', async () => {
-  const [leader] = await withSecret()
+test('the log stays until it is archived, also if the archiver now reaches only one node', async () => {
+  const [leader, follower] = await withSecret()
+  servicesOf(follower).logFeed.keepAfter(1)
   const report = (through: number) => (servicesOf(leader).logFeed.archiver = { through, problem: null, atMs: 0 })
   report(1)
   const stalled = compact(leader)
@@ -71,8 +73,10 @@ test('the log stays until it is archived, also if only one node knows the archiv
 test('a disk needs room for the tables that are rewritten, besides its reserve', async () => {
   const withFree = (freeMib: number) =>
     requireRoom({
-      dataDirectory: { space: async () => ({ freeBytes: freeMib * 2 ** 20, sizeBytes: 10 * 2 ** 30 }) },
-      replicator: { status: () => ({ diskRoom: 'ample' }) },
+      dataDirectory: {
+        roomToRewrite: async (tablesBytes) =>
+          roomToRewrite({ freeBytes: freeMib * 2 ** 20, sizeBytes: 10 * 2 ** 30 }, tablesBytes),
+      },
       snapshots: { loaded: { store: { figures: () => ({ tablesSizeBytes: 9 * 2 ** 30 }) } } },
     } as StepsDeps)
   await expect(withFree(500)).rejects.toThrow('its disk has 500 MiB free, and needs 522 MiB')

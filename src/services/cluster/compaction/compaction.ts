@@ -1,15 +1,13 @@
 // Takes all members through the steps of node-steps.ts, one at a time. A node only works while it is asked, so a compaction ends with its
 // request, and leaves nothing to clean up.
 import { delay } from '../../../base/clock.ts'
-import { InsiError, messageOf } from '../../../base/errors.ts'
-import type { Config } from '../../../config/config.ts'
+import { HintedError, InsiError, messageOf } from '../../../base/errors.ts'
 import type { ClusterMember, CompactionProgress } from '../../../contract/cluster-view.ts'
 import { insiError } from '../../../contract/errors.ts'
 import type { ServiceRequestOf, ServiceResponseTo } from '../../../peers/service-messages.ts'
 import type { AuditTrail } from '../../core/audit-note.ts'
 import type { Parts } from '../../core/parts.ts'
 import type { ClusterAdmin } from '../cluster.ts'
-import type { LogFeed } from '../log-feed.ts'
 import { NodeSteps, requireRoom } from './node-steps.ts'
 import type { StepsDeps } from './node-steps.ts'
 
@@ -24,8 +22,6 @@ type Answer = ServiceResponseTo<'compaction'>
 
 interface CompactionDeps extends StepsDeps, Parts<'random'> {
   readonly clusterAdmin: Pick<ClusterAdmin, 'view'>
-  readonly config: Pick<Config, 'backup'>
-  readonly logFeed: Pick<LogFeed, 'archivedMs' | 'archiver'>
 }
 
 /** This node's part in a compaction. */
@@ -44,7 +40,7 @@ export class CompactionService {
   constructor(deps: CompactionDeps) {
     this.#deps = deps
     deps.replicator.channel.respond('compaction', (request) => this.#answer(request))
-    deps.replicator.channel.respond('archived', ({ type }) => ({ type, index: this.#ownArchivedIndex }))
+    deps.replicator.channel.respond('archived', ({ type }) => ({ type, index: this.#deps.logFeed.archivedIndex }))
   }
 
   /** Yields nothing before all members have agreed. Rejects with NO_LEADER, MEMBER_NOT_READY or DISK_FULL. */
@@ -92,7 +88,7 @@ export class CompactionService {
     const { clock, replicator } = this.#deps
     const request = { ...asked, memberId }
     const failure = (reason: string, code: 'DISK_FULL' | 'MEMBER_NOT_READY' = 'MEMBER_NOT_READY'): InsiError =>
-      insiError(code, `${nodeId} cannot be compacted: ${reason}`)
+      new HintedError(code, `${nodeId} cannot be compacted: ${reason}`, 'See docs/ERASURE.md, and run it again.')
     for (let attempt = 1; ; attempt += 1) {
       const { channel } = replicator
       const address = channel.appliedMembers?.others.find((one) => one.memberId === memberId)?.address ?? raftAddress
@@ -141,21 +137,15 @@ export class CompactionService {
     }
   }
 
-  /** Null if this node knows of no archive. */
-  get #ownArchivedIndex(): number | null {
-    const { config, logFeed } = this.#deps
-    return logFeed.archiver?.through ?? (config.backup.archiveLog || logFeed.archivedMs > 0 ? 0 : null)
-  }
-
-  /** The archiver may not reach every node, and one that has restarted has forgotten it. */
+  /** The archiver may not reach every node. */
   async #archivedIndex(): Promise<number> {
     const { channel } = this.#deps.replicator
     const others = channel.otherAddresses().map(async (address) => {
       const answer = await channel.ask(address, { type: 'archived' }, ANSWER_MS_MAX)
-      if (answer === null) throw insiError('MEMBER_NOT_READY', `it cannot reach the member at ${address}`)
+      if (answer === null) throw insiError('MEMBER_NOT_READY', `another member (${address}) does not respond`)
       return answer.index
     })
-    const known = [this.#ownArchivedIndex, ...(await Promise.all(others))].filter((index) => index !== null)
+    const known = [this.#deps.logFeed.archivedIndex, ...(await Promise.all(others))].filter((index) => index !== null)
     return known.length === 0 ? Infinity : Math.max(...known)
   }
 }

@@ -2,34 +2,43 @@
 // to. See docs/architecture/erasure.md.
 import { delay } from '../../../base/clock.ts'
 import type { InsiError } from '../../../base/errors.ts'
+import type { CacheGroup } from '../../../cache/cache-group.ts'
+import type { CacheState } from '../../../cache/cache-state.ts'
 import { insiError } from '../../../contract/errors.ts'
 import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../../contract/limits.ts'
 import type { EntityId } from '../../../state/commands/commands.ts'
 import { ExpiryRounds } from '../../../state/expiry-rounds.ts'
 import type { StateMachine } from '../../../state/state-machine.ts'
-import { diskThresholds } from '../../../storage/disk-space.ts'
-import type { DiskSpace } from '../../../storage/disk-space.ts'
 import type { BlobService } from '../../blobs/blobs.ts'
 import type { CommonParts } from '../../core/parts.ts'
+import type { LogFeed } from '../log-feed.ts'
 import type { Scrubber } from '../scrubber.ts'
 
 const POLL_MS = 200
 /** A compaction fails if the archive gets no further for so long. */
 const ARCHIVE_STALL_MS = 60_000
 const MIB = 2 ** 20
+/** Shorter waits are not reported. */
+const QUIET_POLLS = 10
 const WAITS = {
+  replies: 'waiting a few minutes for the replies that are kept for retries',
+  followers: 'waiting for a node or the archiver that still needs the log',
   reads: 'waiting for a long read, such as a backup',
   writes: 'waiting until the database has caught up with the writes',
 }
 
 export interface DataDirectory {
-  space(): Promise<DiskSpace | null>
+  /** Null if the file system does not report its size. */
+  roomToRewrite(tablesBytes: number): Promise<{ readonly freeBytes: number; readonly neededBytes: number } | null>
   /** Describes the files that may have deleted data, and that a compaction does not touch. */
   leftovers(): Promise<string[]>
 }
 
 export interface StepsDeps extends CommonParts {
-  readonly blobs: Pick<BlobService, 'awaitArchiver' | 'unusedContent'>
+  readonly blobs: Pick<BlobService, 'unusedContent'>
+  readonly cacheGroup: Pick<CacheGroup, 'isLeading'>
+  readonly cacheState: Pick<CacheState, 'machine'>
+  readonly logFeed: Pick<LogFeed, 'archivedIndex' | 'forgetArchive' | 'keepAfter'>
   /** Absent if the node has no real files. */
   readonly dataDirectory?: DataDirectory
   readonly scrubber: Pick<Scrubber, 'hurry'>
@@ -44,12 +53,15 @@ export class NodeSteps {
   /** Null if the archive may get a gap. */
   readonly #archivedIndex: ArchivedIndex | null
   readonly #beganMs: number
+  /** When all earlier results have expired. That of GETDEL or LPOP has the deleted value. */
+  readonly #forgottenMs: number
 
   /** The state must have all writes that were acknowledged before the compaction began. */
   constructor(deps: StepsDeps, archivedIndex: ArchivedIndex | null) {
     this.#deps = deps
     this.#archivedIndex = archivedIndex
     this.#beganMs = deps.clock.nowMs()
+    this.#forgottenMs = this.#beganMs + IDEMPOTENCY_AHEAD_MS_MAX + IDEMPOTENCY_WINDOW_MS
   }
 
   /** Returns what it has left. */
@@ -58,6 +70,7 @@ export class NodeSteps {
     yield* this.#truncateLog()
     yield* this.#removeContent()
     yield* this.#rewriteTables()
+    yield* this.#finishCacheDeletions()
     return (await this.#deps.dataDirectory?.leftovers()) ?? []
   }
 
@@ -80,13 +93,24 @@ export class NodeSteps {
     // The pages of a collection expire when its head is removed.
     const sweptMs = clock.nowMs()
     yield* this.#sweep(expired, () => tables().expiry.dueEntities(sweptMs))
-    // The remembered reply of GETDEL or LPOP has the deleted value.
-    const forgottenMs = this.#beganMs + IDEMPOTENCY_AHEAD_MS_MAX + IDEMPOTENCY_WINDOW_MS
-    const replies = 'waiting up to three minutes for the replies that are kept for retries'
-    while (tables().resultExpiry.dueEntities(forgottenMs).length > 0) {
+    while (tables().resultExpiry.dueEntities(this.#forgottenMs).length > 0) {
       const nowMs = clock.nowMs()
-      yield* this.#sweep(replies, () => tables().resultExpiry.dueEntities(nowMs))
-      yield* this.#wait(replies)
+      yield* this.#sweep(WAITS.replies, () => tables().resultExpiry.dueEntities(nowMs))
+      yield* this.#wait(WAITS.replies)
+    }
+  }
+
+  /** The cache is in memory, but a node that stops writes it to a file. The primary removes these records from all copies. */
+  async *#finishCacheDeletions(): AsyncGenerator<string> {
+    const { cacheGroup, cacheState, clock } = this.#deps
+    const nowMs = clock.nowMs()
+    while (cacheGroup.isLeading) {
+      const { expiry, fieldExpiry, resultExpiry } = cacheState.machine.loaded.tables
+      const hasExpired = [expiry, fieldExpiry].some((index) => index.dueEntities(nowMs).length > 0)
+      const hasDeparted = cacheState.machine.reader.departedEntities.length > 0
+      if (hasExpired || hasDeparted) yield* this.#wait('removing deleted data from the cache')
+      else if (resultExpiry.dueEntities(this.#forgottenMs).length > 0) yield* this.#wait(WAITS.replies)
+      else return
     }
   }
 
@@ -103,10 +127,10 @@ export class NodeSteps {
   async *#truncateLog(): AsyncGenerator<string> {
     const { proposer, replicator } = this.#deps
     const segments = replicator.endLogSegment?.()
-    while (segments?.isRemoved() === false) {
+    for (let count = 0; segments?.isRemoved() === false; count += 1) {
       // Segments only begin and are only removed when the log is written.
-      await proposer.writeBarrier().catch(ignorePassing)
-      yield* this.#wait('truncating the log')
+      if (count % QUIET_POLLS === 0) await proposer.writeBarrier().catch(ignorePassing)
+      yield* this.#wait(count > 2 * QUIET_POLLS ? WAITS.followers : 'truncating the log')
       const lastIndex = segments.lastIndex()
       yield* this.#awaitArchive(lastIndex)
       replicator.truncateLogThrough?.(lastIndex)
@@ -114,14 +138,12 @@ export class NodeSteps {
   }
 
   async *#awaitArchive(index: number): AsyncGenerator<string> {
-    const { blobs, clock, replicator } = this.#deps
-    if (this.#archivedIndex === null) {
-      for (const keeper of [blobs, replicator]) keeper.awaitArchiver?.(0, 0)
-      return
-    }
+    const { clock, logFeed } = this.#deps
+    if (this.#archivedIndex === null) return logFeed.forgetArchive()
     for (let last = { index: -1, atMs: 0 }; ; yield* this.#wait('waiting until the log is archived')) {
       const archived = { index: await this.#archivedIndex(), atMs: clock.monotonicMs() }
-      if (archived.index >= index) return
+      if (archived.index === Infinity) return
+      if (archived.index >= index) return logFeed.keepAfter(archived.index)
       if (archived.index > last.index) last = archived
       if (archived.atMs - last.atMs < ARCHIVE_STALL_MS) continue
       const advice = 'Start the archiver. If you no longer need the archive, add --ignore-archive'
@@ -130,11 +152,12 @@ export class NodeSteps {
   }
 
   async *#removeContent(): AsyncGenerator<string> {
-    const { blobs } = this.#deps
-    const text = 'removing deleted files, which can wait for a minute or for a running backup'
+    const { blobs, reader } = this.#deps
+    const text = 'waiting until no backup or archive needs the deleted files'
     yield 'looking for deleted files'
     let unused = await blobs.unusedContent('on the disk')
     while (unused.size > 0) {
+      yield* this.#awaitArchive(reader.appliedIndex)
       do yield* this.#wait(text)
       while (!unused.isDisjointFrom(await blobs.unusedContent('known')))
       // A removal can fail.
@@ -155,7 +178,7 @@ export class NodeSteps {
         await delay(clock, clock.monotonicMs() - startedMs)
         yield text
         await requireRoom(this.#deps)
-      } else yield* this.#wait(waitCount * POLL_MS > 2_000 ? WAITS[waitsFor] : text)
+      } else yield* this.#wait(waitCount > QUIET_POLLS ? WAITS[waitsFor] : text)
       startedMs = clock.monotonicMs()
     }
   }
@@ -167,14 +190,10 @@ export class NodeSteps {
 }
 
 /** Rejects with DISK_FULL if rewriting tables could take the room that writes need. */
-export async function requireRoom({ dataDirectory, replicator, snapshots }: StepsDeps): Promise<void> {
-  const space = await dataDirectory?.space()
-  if (!space) return
-  const { ampleBytes, compactionBytes, shortBytes } = diskThresholds(space.sizeBytes)
-  const tablesBytes = snapshots.loaded.store.figures()?.tablesSizeBytes ?? 0
-  const neededBytes = Math.max(ampleBytes, shortBytes + Math.min(compactionBytes, tablesBytes))
-  if (space.freeBytes >= neededBytes && replicator.status().diskRoom === 'ample') return
-  const [free, needed] = [space.freeBytes, neededBytes].map((sizeBytes) => Math.floor(sizeBytes / MIB))
+export async function requireRoom({ dataDirectory, snapshots }: StepsDeps): Promise<void> {
+  const room = await dataDirectory?.roomToRewrite(snapshots.loaded.store.figures()?.tablesSizeBytes ?? 0)
+  if (!room || room.freeBytes >= room.neededBytes) return
+  const [free, needed] = [Math.floor(room.freeBytes / MIB), Math.ceil(room.neededBytes / MIB)]
   throw insiError('DISK_FULL', `its disk has ${free} MiB free, and needs ${needed} MiB`)
 }
 

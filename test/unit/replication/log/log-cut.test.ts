@@ -1,7 +1,7 @@
 // Decides when and how far to truncate the log.
 import { setImmediate as turn } from 'node:timers/promises'
 import { silentLog } from '../../../../src/base/log.ts'
-import { LogCutter, lowestMatchIndex, planCut } from '../../../../src/replication/replica/log-cut.ts'
+import { LogCutter, lowestMatchIndex, planCut, planCutThrough } from '../../../../src/replication/replica/log-cut.ts'
 import type { LogShape } from '../../../../src/replication/replica/log-cut.ts'
 import { LogPins } from '../../../../src/replication/replica/log-pins.ts'
 import type { ReplicaLog } from '../../../../src/replication/replica/replica-log.ts'
@@ -231,4 +231,13 @@ test('entries that are not archived are kept for a limited time', () => {
   expect(pins.lowestIndex(0)).toBe(7)
   clock.advance(1_000)
   expect(pins.lowestIndex(0)).toBe(Infinity)
+})
+
+test('a truncation on request takes a short log, but no entry that anyone needs', () => {
+  const limits = { logEntriesMax: 100, logSizeBytesMax: 1e9, logRetainedEntries: 100 }
+  const log = { baseIndex: 0, lastIndex: 20, sizeBytes: 200, sizeBytesAfterCut: 0, hasRoom: false }
+  const unneeded = { ...log, appliedIndex: 10, neededAfter: 10, pinnedAfter: 10 }
+  expect(planCutThrough(10, unneeded, limits)).toBe(10)
+  for (const change of [{ appliedIndex: 9 }, { neededAfter: 9 }, { pinnedAfter: 9 }, { baseIndex: 10 }])
+    expect(planCutThrough(10, { ...unneeded, ...change }, limits)).toBeNull()
 })
