@@ -351,7 +351,10 @@ export class CacheGroup {
         if (!isNoLeader(error)) throw error
         if (clock.monotonicMs() >= endMs) {
           const hasLeader = this.#deps.replicator.status().leader !== null
-          throw hasLeader ? new InsiError('READ_TIMEOUT', 'the leader is busy, or still taking over the cache') : error
+          const reason = this.#follower.declined
+            ? 'the cache does not fit into the memory of this node, and no leader serves it'
+            : 'the leader is busy, or still taking over the cache'
+          throw hasLeader ? new InsiError('READ_TIMEOUT', reason) : error
         }
         await delay(clock, POLL_MS)
       }
