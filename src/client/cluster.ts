@@ -20,7 +20,7 @@ const RESTORE_STALL_MS_MAX = 2 * 60 * 60_000
 export type LeaveOutcome = OutputOf<typeof CLUSTER.leave>
 
 interface CompactOptions extends CallOptions {
-  /** Do not wait for the archiver. The archive can get a gap. */
+  /** Forget the archiver until it runs again. The archive can get a gap. */
   readonly ignoreArchive?: boolean | undefined
   readonly onProgress?: ((progress: { readonly nodeId: string; readonly text: string }) => void) | undefined
 }
@@ -100,7 +100,7 @@ export class Cluster extends Resource {
   async compact(options: CompactOptions = {}): Promise<{ nodeId: string; left: readonly string[] }[]> {
     const { ignoreArchive, onProgress, ...others } = checked(options, 'ignoreArchive', 'onProgress')
     const decoder = new TextDecoder()
-    const nodes = []
+    const nodes = new Map<string, readonly string[]>()
     let rest = ''
     for await (const chunk of await this.http.open(CLUSTER.compact, { ignoreArchive }, others)) {
       const messages = (rest + decoder.decode(chunk, { stream: true })).split('\n\n')
@@ -108,9 +108,9 @@ export class Cluster extends Resource {
       for (const message of messages) {
         const progress = COMPACTION_PROGRESS.fromWire(JSON.parse(message.slice('data:'.length)))
         const { errorType, left = [], nodeId = '', state, text } = progress
-        if (state === 'done') return nodes
+        if (state === 'done') return Array.from(nodes, ([id, files]) => ({ nodeId: id, left: files }))
         if (state === 'failed') throw new ClientError(errorType as ErrorCode, text)
-        if (state === 'node_done') nodes.push({ nodeId, left })
+        if (state === 'node_done') nodes.set(nodeId, left)
         onProgress?.({ nodeId, text })
       }
     }

@@ -128,7 +128,9 @@ export const CLUSTER = {
     isExact: true,
     unreplicated: true,
     audited: true,
-    fields: [optionalField('ignore_archive', 'boolean', 'Do not wait for the archiver. The archive can get a gap.')],
+    fields: [
+      optionalField('ignore_archive', 'boolean', 'Forget the archiver until it runs again. The archive can get a gap.'),
+    ],
     answer: 'an event stream with the progress',
     produces: 'text/event-stream',
     errors: ['NO_LEADER', 'READ_TIMEOUT', 'MEMBER_NOT_READY', 'DISK_FULL'],

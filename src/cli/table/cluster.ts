@@ -105,7 +105,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     summary: 'Remove deleted and overwritten data from the files of all nodes.',
     details:
       'Takes one node at a time, while all keep serving. Exits with 0 only if every member was compacted. You can interrupt and repeat it. Backups and the archive keep their copies.',
-    flags: [flag('--ignore-archive', 'Do not wait for the archiver. The archive can get a gap.')],
+    flags: [flag('--ignore-archive', 'Forget the archiver until it runs again. The archive can get a gap.')],
     failure: 'The compaction is incomplete',
     examples: { 'insic --root cluster compact': 'shows the progress, and names what it leaves' },
     load: async () => (await import('../actions/compact.ts')).compact,

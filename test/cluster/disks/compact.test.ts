@@ -134,7 +134,7 @@ test(
 )
 
 test(
-  'a node that stops afterward saves no deleted cache entry',
+  'a node that stops afterward saves no deleted cache entry, also if the leader has changed',
   async () => {
     await cluster.call('node0', '/db/api/v1/cache/set', { body: { key: 'key', value: markers.cache } })
     const time = (Date.now() + aheadMs).toString(16).padStart(12, '0')
@@ -143,6 +143,8 @@ test(
     expect(text).toContain(markers.cache)
     const compaction = start('cluster', 'compact')
     await shows(compaction, 'kept for retries')
+    await succeed('cluster', 'transfer')
+    await shows(compaction, `${await cluster.leader()}: waiting a few minutes`)
     skipAhead()
     expect((await compaction.ended).code).toBe(0)
     await cluster.end('node2', 'SIGTERM')

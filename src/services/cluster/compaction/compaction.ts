@@ -2,7 +2,7 @@
 // request, and leaves nothing to clean up.
 import { delay } from '../../../base/clock.ts'
 import { HintedError, InsiError, messageOf } from '../../../base/errors.ts'
-import type { ClusterMember, CompactionProgress } from '../../../contract/cluster-view.ts'
+import type { ClusterMember, ClusterView, CompactionProgress } from '../../../contract/cluster-view.ts'
 import { insiError } from '../../../contract/errors.ts'
 import type { ServiceRequestOf, ServiceResponseTo } from '../../../peers/service-messages.ts'
 import type { AuditTrail } from '../../core/audit-note.ts'
@@ -54,8 +54,16 @@ export class CompactionService {
         target: null,
         details: { stage, ...(ignoresArchive && { ignore_archive: true }) },
       })
-    // A member that joins in the meantime can get the log of one that is not compacted yet.
-    for (let members; (members = await this.#membersExcept(done)).length > 0;) {
+    for (let term = 0; ;) {
+      const view = await this.#view()
+      // A new member can have the log of one that was not compacted yet. A new leader has not checked the cache.
+      const members = view.members.filter(
+        ({ isLeader, memberId }) => !done.has(memberId) || (isLeader && view.term !== term),
+      )
+      if (members.length === 0) break
+      term = view.term
+      // The others may still need the leader's log.
+      members.sort((one, other) => Number(one.isLeader) - Number(other.isLeader))
       await Promise.all(members.map((member) => this.#ask(member, { ...run, isFirst: true })))
       if (done.size === 0) await note('started')
       for (const member of members) {
@@ -67,12 +75,11 @@ export class CompactionService {
     yield { state: 'done', text: `Compacted ${done.size === 1 ? 'the only node' : `all ${done.size} nodes`}.` }
   }
 
-  /** The leader is last, because the others may still need its log. */
-  async #membersExcept(done: ReadonlySet<string>): Promise<ClusterMember[]> {
+  async #view(): Promise<ClusterView> {
     await this.#deps.replicator.readBarrier()
-    const { leader, members } = await this.#deps.clusterAdmin.view()
-    if (leader === null) throw insiError('NO_LEADER')
-    return members.filter(({ memberId }) => !done.has(memberId)).sort((a, b) => Number(a.isLeader) - Number(b.isLeader))
+    const view = await this.#deps.clusterAdmin.view()
+    if (view.leader === null) throw insiError('NO_LEADER')
+    return view
   }
 
   async *#follow(member: ClusterMember, request: Omit<Request, 'memberId'>): AsyncGenerator<CompactionProgress> {

@@ -17,6 +17,8 @@ import type { Scrubber } from '../scrubber.ts'
 const POLL_MS = 200
 /** A compaction fails if the archive gets no further for so long. */
 const ARCHIVE_STALL_MS = 60_000
+/** The expired fields of a damaged hash are never removed. */
+const FIELDS_WAIT_MS_MAX = 600_000
 const MIB = 2 ** 20
 /** Shorter waits are not reported. */
 const QUIET_POLLS = 10
@@ -36,7 +38,7 @@ export interface DataDirectory {
 
 export interface StepsDeps extends CommonParts {
   readonly blobs: Pick<BlobService, 'unusedContent'>
-  readonly cacheGroup: Pick<CacheGroup, 'isLeading'>
+  readonly cacheGroup: Pick<CacheGroup, 'isLeading' | 'readBarrier'>
   readonly cacheState: Pick<CacheState, 'machine'>
   readonly logFeed: Pick<LogFeed, 'archivedIndex' | 'forgetArchive' | 'keepAfter'>
   /** Absent if the node has no real files. */
@@ -88,7 +90,13 @@ export class NodeSteps {
       while (lock().id === id && lock().next < lock().count) yield* this.#wait('waiting for a large command')
     }
     const expired = 'removing expired keys and deleted collections'
-    while (reader.entitiesWithExpiredFields(this.#beganMs).length > 0) yield* this.#wait(expired)
+    for (const endMs = clock.monotonicMs() + FIELDS_WAIT_MS_MAX; ; yield* this.#wait(expired)) {
+      const [entityId] = reader.entitiesWithExpiredFields(this.#beganMs)
+      if (entityId === undefined) break
+      if (clock.monotonicMs() < endMs) continue
+      const tenant = reader.entity(entityId)?.name ?? 'root'
+      throw insiError('MEMBER_NOT_READY', `a hash of ${tenant} still has expired fields. If it is damaged, delete it`)
+    }
     yield* this.#sweep(expired, () => tables().expiry.dueEntities(this.#beganMs))
     // The pages of a collection expire when its head is removed.
     const sweptMs = clock.nowMs()
@@ -102,12 +110,15 @@ export class NodeSteps {
 
   /** The cache is in memory, but a node that stops writes it to a file. The primary removes these records from all copies. */
   async *#finishCacheDeletions(): AsyncGenerator<string> {
-    const { cacheGroup, cacheState, clock } = this.#deps
+    const { cacheGroup, cacheState, clock, replicator } = this.#deps
+    // A new leader has to become the primary first.
+    if (replicator.status().role === 'leader') await cacheGroup.readBarrier()
     const nowMs = clock.nowMs()
+    const departed = new Set(cacheState.machine.reader.departedEntities)
     while (cacheGroup.isLeading) {
       const { expiry, fieldExpiry, resultExpiry } = cacheState.machine.loaded.tables
       const hasExpired = [expiry, fieldExpiry].some((index) => index.dueEntities(nowMs).length > 0)
-      const hasDeparted = cacheState.machine.reader.departedEntities.length > 0
+      const hasDeparted = cacheState.machine.reader.departedEntities.some((one) => departed.has(one))
       if (hasExpired || hasDeparted) yield* this.#wait('removing deleted data from the cache')
       else if (resultExpiry.dueEntities(this.#forgottenMs).length > 0) yield* this.#wait(WAITS.replies)
       else return
