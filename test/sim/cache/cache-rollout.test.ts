@@ -102,6 +102,7 @@ test('nodes that are all too small are ready, and keep their files until one has
   await pass(70_000)
   expect([world.nodes.every(isReady), processOf(b).group.isWaiting]).toEqual([true, true])
   expect(guardOf(c).problem?.cure).toMatch(/more memory.*delete \/data\/cache/)
+  await expect(read(c, 'x')).rejects.toThrow('does not fit')
   world.sizeBytesMax = Infinity
   await restart(a)
   expect(await read(a, 'x')).toBe('kept')

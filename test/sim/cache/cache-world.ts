@@ -379,6 +379,7 @@ export class CacheWorld {
       get term() {
         return node.term
       },
+      status: () => ({ leader: channel.leadsSinceMs === null && channel.leaderAddress === null ? null : {} }),
       readBarrier: async () => {
         this.onBarrier(node)
         const followers = this.nodes.filter(
