@@ -266,6 +266,13 @@ export function createServices(given: ServicesDeps) {
   })
   const rates = new RateLimiter({ clock, reader, channel, observer })
   const addresses = new AddressLimiter({ clock, observer }, config.rateLimiters)
+  const strain = watchStrain({
+    clock: localClock,
+    channel,
+    lines,
+    shares,
+    connectionCount: () => rooms.public.count + rooms.redis.count,
+  })
   const traffic = createTraffic(localClock)
   return {
     /** Shows the cluster's time. */
@@ -323,7 +330,7 @@ export function createServices(given: ServicesDeps) {
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
     logFeed,
-    compaction: new CompactionService({ ...loggingAs('compaction'), blobs, cacheGroup, logFeed, scrubber }),
+    compaction: new CompactionService({ ...loggingAs('compaction'), blobs, cacheGroup, logFeed, scrubber, strain }),
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
     overview: () =>
@@ -350,13 +357,7 @@ export function createServices(given: ServicesDeps) {
     /** The node starts and stops it. */
     upkeep: together([
       nodeMemory,
-      watchStrain({
-        clock: localClock,
-        channel,
-        lines,
-        shares,
-        connectionCount: () => rooms.public.count + rooms.redis.count,
-      }),
+      strain,
       purgeDriver,
       largeCommits,
       apiKeyKeeper,

@@ -28,14 +28,20 @@ export function watchStrain({ channel, clock, connectionCount, lines, shares }: 
     const nowMs = clock.monotonicMs()
     const isLate = nowMs - checkedMs - CHECK_MS >= LATE_MS_MIN && shares.totalUnits - checkedUnits >= UNITS_MIN
     ;[checkedMs, checkedUnits] = [nowMs, shares.totalUnits]
-    const isStrained = isLate || lines.hasBacklog || connectionCount() >= CONNECTIONS_MIN
-    if (!isStrained || nowMs - toldMs < TELL_INTERVAL_MS) return
+    if (isLate || lines.hasBacklog || connectionCount() >= CONNECTIONS_MIN) tell()
+  }
+
+  function tell(): void {
+    const nowMs = clock.monotonicMs()
+    if (nowMs - toldMs < TELL_INTERVAL_MS) return
     toldMs = nowMs
     bePatient()
     for (const address of channel.otherAddresses()) void channel.ask(address, { type: 'strained' }, TELL_INTERVAL_MS)
   }
 
   return {
+    /** Call this regularly during other work that can make the node pause. */
+    tell,
     start: () => void (timer = clock.every(CHECK_MS, check, { unref: true })),
     stop: () => timer?.cancel(),
   }

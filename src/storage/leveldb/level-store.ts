@@ -208,6 +208,9 @@ export class LevelStore implements OrderedStore {
   }
 
   batch(ops: readonly WriteOp[], options: { readonly sync: boolean }): Promise<void> {
+    // A flush can wait for a compaction. A second one must not hold up all writes in the meantime.
+    if (options.sync && ops.length === 0 && this.#flushing !== null)
+      return this.#flushing.then(() => (this.#isClosing ? Promise.reject(closed()) : this.batch(ops, options)))
     const written = this.#inTurn(async () => {
       await this.#write(ops)
       return options.sync ? this.#beginFlush() : null

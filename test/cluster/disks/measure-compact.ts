@@ -2,6 +2,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import bundlePrograms from '../../support/bundle-programs.ts'
+import { RedisClient } from '../../support/connections/redis-client.ts'
 import { markersIn, newMarker } from '../../support/nodes/markers.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
@@ -23,7 +24,8 @@ async function measure(name: string, work: Promise<unknown>): Promise<void> {
   const startedMs = performance.now()
   for (let at = 0; !state.isOver; at += 1) {
     const dueMs = startedMs + at * REQUEST_INTERVAL_MS
-    if (dueMs > performance.now()) await setTimeout(Math.ceil(dueMs - performance.now()))
+    const earlyMs = Math.ceil(dueMs - performance.now())
+    if (earlyMs > 0) await setTimeout(earlyMs)
     const [nodeId, key] = [`node${at % 3}`, `key${randomInt(KEY_COUNT)}`]
     const sent = at % 2 === 0 ? cluster.set(nodeId, key, newValue()) : cluster.call(nodeId, `/db/api/v1/get?key=${key}`)
     const ended = sent.then(({ status }) => (state.errorCount += Number(status !== 200)))
@@ -37,7 +39,8 @@ async function measure(name: string, work: Promise<unknown>): Promise<void> {
 }
 
 try {
-  const client = await cluster.redis('node0')
+  const client = await RedisClient.open(cluster.node('node0').redisPort)
+  await client.send('AUTH', cluster.rootKey)
   const markers = { deleted: newMarker() }
   const deletedKeys: string[] = []
   for (let first = 0; first < KEY_COUNT; first += KEYS_PER_COMMAND) {

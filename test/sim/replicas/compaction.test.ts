@@ -48,6 +48,19 @@ test('it takes one node at a time, the leader last, and no follower needs a snap
   expect(cluster.nodes.map(({ state }) => state?.installedSnapshot)).toEqual([null, null, null])
 })
 
+test('a leader that pauses while it is compacted stays the leader', async () => {
+  const [leader, follower] = await withSecret()
+  const { term } = statusOf(leader)
+  let pause: Promise<void> | undefined
+  const pauseOnce = ({ nodeId }: CompactionProgress) => {
+    if (nodeId !== leader.nodeId || pause !== undefined) return
+    leader.pause()
+    pause = delay(cluster.clock, 1_000).then(() => leader.resume())
+  }
+  expect(await cluster.finish(compact(follower, pauseOnce))).toBe('done')
+  expect([pause !== undefined, statusOf(leader).term]).toEqual([true, term])
+})
+
 test('a second compaction ends the first', async () => {
   const [leader, follower] = await withSecret()
   let second: Promise<string> | undefined

@@ -22,6 +22,7 @@ type Answer = ServiceResponseTo<'compaction'>
 
 interface CompactionDeps extends StepsDeps, Parts<'random'> {
   readonly clusterAdmin: Pick<ClusterAdmin, 'view'>
+  readonly strain: { tell(): void }
 }
 
 /** This node's part in a compaction. */
@@ -118,6 +119,8 @@ export class CompactionService {
     if (run?.id !== request.runId) return answerOf('failed', run ? 'another compaction has begun' : 'it has restarted')
     if (run.answer.state !== 'working') return run.answer
     replicator.noteCopying?.()
+    // LevelDB blocks lookups, and with them the event loop, while it deletes the replaced tables.
+    this.#deps.strain.tell()
     this.#step ??= this.#advance(run).finally(() => (this.#step = undefined))
     await Promise.race([this.#step, delay(clock, STEP_WAIT_MS)])
     return run.answer
