@@ -17,7 +17,7 @@ import { keyIdOf, operatorKeyOf, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { isRepeated, newUuid } from '../core/idempotency.ts'
-import { overlapFor, requireMayCreate, requireNotSuccessor } from './replaced-keys.ts'
+import { isPlaceholder, overlapFor, requireMayCreate, requireNotSuccessor } from './replaced-keys.ts'
 
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
@@ -160,12 +160,14 @@ export function createAliases(deps: ApiKeyParts) {
     async list(caller: Caller, consistency: Consistency): Promise<string[]> {
       await readGate.enter(caller, consistency)
       if (caller.kind === 'root') return []
+      const codec = await secret.needed()
+      readGate.requireAccess(caller)
       const entity = reader.entity(caller.entityId)
       if (entity === undefined) return []
       // A key that has been replaced must not learn an alias that outlasts it.
       const endOf = (keyUuid: string): number => reader.key(keyUuid)?.expiresAtMs || Infinity
       const otherKeyUuids = entity.otherKeyUuids.filter((one) => endOf(one) <= endOf(caller.presentedKeyUuid))
-      return aliasTokens(secret, await secret.needed(), { ...entity, otherKeyUuids }, reader)
+      return aliasTokens(secret, codec, { ...entity, otherKeyUuids }, reader)
     },
   }
 }
@@ -178,8 +180,9 @@ export function aliasTokens(
   reader: StateReader,
 ): string[] {
   return otherKeyUuids
-    .filter((keyUuid) => reader.key(keyUuid)?.kind === 'alias')
-    .map((keyUuid) => secret.issuedToken(codec, { kind: 'alias', keyUuid }))
+    .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
+    .filter((key) => key.kind === 'alias' && !isPlaceholder(key))
+    .map(({ keyUuid }) => secret.issuedToken(codec, { kind: 'alias', keyUuid }))
     .sort()
 }
 

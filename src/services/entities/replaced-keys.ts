@@ -11,6 +11,11 @@ const EARLY_END_MS = 5_000
 export const isReplaced = ({ createdAtMs, expiresAtMs, ttlMs }: KeyRecord): boolean =>
   expiresAtMs !== expiryOf(ttlMs, createdAtMs)
 
+/** Marks an alias that only exists between two steps of a rotation. Nobody is told its token. */
+export const PLACEHOLDER_DIGEST = Buffer.alloc(32)
+export const isPlaceholder = ({ kind, tokenDigest }: KeyRecord): boolean =>
+  kind === 'alias' && PLACEHOLDER_DIGEST.equals(tokenDigest)
+
 const canManage = ({ grant }: Pick<KeyRecord, 'grant'>): boolean =>
   grant?.rules.some(({ permissions }) => permissions.includes('manage')) === true
 
@@ -29,6 +34,7 @@ export function requireMayCreate(reader: StateReader, caller: Caller, created: P
 
 /** A key that can manage others must end early even if it expires during the overlap, so that isReplaced() recognizes it. */
 export function overlapFor(key: KeyRecord, overlapMs: number, nowMs: number): number {
+  if (isPlaceholder(key)) return 0
   if (!canManage(key) || key.expiresAtMs === 0 || isReplaced(key)) return overlapMs
   const leftMs = Math.max(0, key.expiresAtMs - nowMs)
   return Math.min(overlapMs, Math.floor(Math.max(leftMs - EARLY_END_MS, leftMs / 2)))

@@ -11,11 +11,15 @@ import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import { tokenDigest } from '../authorization/tokens.ts'
 import { isRepeated, newUuid, once, stepOf } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
-import { isReplaced, overlapFor } from './replaced-keys.ts'
+import { PLACEHOLDER_DIGEST, isPlaceholder, isReplaced, overlapFor } from './replaced-keys.ts'
 
 /** Whoever has an old key can create others until it is replaced. The next round finds those. */
-const ROUNDS_MAX = 5
+const ROUNDS_MAX = 6
 const STEPS_MAX = ROUNDS_MAX * (2 * KEYS_PER_ENTITY_MAX + 1)
+
+const isLastingAlias = (key: KeyRecord): boolean => key.kind === 'alias' && !isReplaced(key) && !isPlaceholder(key)
+
+type Purpose = 'key' | 'unused' | 'placeholder'
 
 /** Afterward, only a chosen key and the returned ones outlast the overlap. A repeated request completes the first one. */
 export async function rotateAll(
@@ -26,12 +30,12 @@ export async function rotateAll(
 ): Promise<OutputOf<typeof ENTITY_ROTATE>> {
   const codec = await secret.needed()
   await replicator.readBarrier()
-  const uuidOf = (purpose: 'key' | 'unused', step: number): string => newUuid(root, `${purpose} ${step}`, random)
+  const uuidOf = (purpose: Purpose, step: number): string => newUuid(root, `${purpose} ${step}`, random)
   const isRepeat = isRepeated(root, reader)
   const first = isRepeat ? reader.key(uuidOf('key', 0)) : undefined
   if (isRepeat && first === undefined) throw insiError('IDEMPOTENCY_KEY_EXPIRED')
   const { entityId } = first ?? authenticator.resolve(authenticator.tenantKeyOf(tenant)).entity
-  const earlier = (purpose: 'key' | 'unused') =>
+  const earlier = (purpose: Purpose) =>
     new Set(Array.from({ length: isRepeat ? STEPS_MAX : 0 }, (_, step) => uuidOf(purpose, step)))
   // Only a rotation can shorten an overlap, so a key that already has a successor gets an unused one.
   const created = { key: earlier('key'), unused: earlier('unused') }
@@ -48,14 +52,16 @@ export async function rotateAll(
   const hasRoomFor = (count: number): boolean => allKeys().length - 1 + count <= KEYS_PER_ENTITY_MAX
   const remove = (keyUuid: string) => proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), entityId, keyUuid })
 
-  function newKey({ kind }: KeyRecord, purpose: 'key' | 'unused', step: number) {
+  function newKey({ kind }: KeyRecord, purpose: Purpose, step: number) {
     const keyUuid = uuidOf(purpose, step)
-    created[purpose].add(keyUuid)
-    return { timeMs: clock.nowMs(), entityId, keyUuid, tokenDigest: tokenDigest(codec.make({ kind, keyUuid })) }
+    const fields = { timeMs: clock.nowMs(), entityId, keyUuid }
+    if (purpose !== 'placeholder') created[purpose].add(keyUuid)
+    const isHidden = kind === 'alias' && purpose !== 'key'
+    return { ...fields, tokenDigest: isHidden ? PLACEHOLDER_DIGEST : tokenDigest(codec.make({ kind, keyUuid })) }
   }
 
   /** Resolves with the UUID of the successor, or undefined if the old key is gone. */
-  async function rotate(old: KeyRecord, purpose: 'key' | 'unused', step: number): Promise<string | undefined> {
+  async function rotate(old: KeyRecord, purpose: Purpose, step: number): Promise<string | undefined> {
     const { keyUuid: newKeyUuid, ...fields } = newKey(old, purpose, step)
     const rotation = {
       ...fields,
@@ -97,11 +103,13 @@ export async function rotateAll(
       const left = oldKeys(round)
       if (left.length === 0) return
       const hasRoom = hasRoomFor(2 * left.length)
+      // An old alias could list the new ones, so those are only created in the next round.
+      const hasListers = left.filter(({ kind }) => kind === 'alias').length > 1 && left.some(isLastingAlias)
       const replace = (key: KeyRecord): Promise<unknown> => {
         if (isReplaced(key)) return rotate(key, 'unused', nextStep())
+        if (hasListers && key.kind === 'alias') return rotate(key, 'placeholder', nextStep())
         return key.ttlMs === 0 ? rotate(key, 'key', nextStep()) : replaceTemporary(key, hasRoom, nextStep)
       }
-      // All at once, because an old alias could list the new ones.
       await Promise.all(left.map(replace))
     }
     throw new Error('its keys keep changing')

@@ -14,6 +14,7 @@ interface Reply {
   readonly id: string
   readonly outcome: string
   readonly warning?: string
+  readonly aliases?: string[]
   readonly other_keys: { key: string; name: string }[]
   readonly problems: { text: string }[]
 }
@@ -133,6 +134,52 @@ test('a replaced key can delete old keys, but cannot end new ones', async () => 
     }
   }
   expect(await call('key.delete', own, { key: old[1] })).toMatchObject({ status: 200 })
+})
+
+test.each([0, HOUR_MS])(
+  'no old alias leads to a new one, between any two steps of a rotation with an overlap of %d ms',
+  async (overlapMs) => {
+    const { key: own } = await ensure(ROOT_KEY)
+    for (let count = 0; count < 3; count++) await call('alias.set', own)
+    const known = new Set((await call('alias.list', own)).aliases)
+    const { proposer } = node.services
+    const submit = proposer.submit.bind(proposer)
+    let listed: Promise<unknown> = Promise.resolve()
+    proposer.submit = (...command) => {
+      const result = listed.then(async () => {
+        for (const alias of known) for (const one of (await call('alias.list', alias)).aliases ?? []) known.add(one)
+        return submit(...command)
+      })
+      listed = result
+      return result
+    }
+    const rotated = await call('admin.api.rotate', ROOT_KEY, { tenant: 'billing', overlap_ms: overlapMs })
+    expect([known.size, rotated.other_keys.length]).toEqual([3, 3])
+    const valid = [...rotated.other_keys.map(({ key }) => key), ...(overlapMs > 0 ? known : [])]
+    expect((await call('alias.list', rotated.key)).aliases).toEqual(valid.sort())
+  },
+)
+
+test.each([2, 3, 4, 5])('a rotation that fails at its step %d loses no alias', async (failing) => {
+  const { key: own } = await ensure(ROOT_KEY)
+  for (let count = 0; count < 2; count++) await call('alias.set', own)
+  const { proposer } = node.services
+  const submit = proposer.submit.bind(proposer)
+  let step = 0
+  proposer.submit = (...command) => (++step === failing ? Promise.reject(insiError('NO_LEADER')) : submit(...command))
+  const rotate = () => call('admin.api.rotate', ROOT_KEY, { tenant: 'billing', overlap_ms: 0 })
+  expect((await rotate()).status).not.toBe(200)
+  const { key, other_keys: successors } = await rotate()
+  expect(successors).toHaveLength(2)
+  expect((await call('alias.list', key)).aliases).toEqual(successors.map((one) => one.key).sort())
+})
+
+test('an alias that ends during its local read lists nothing', async () => {
+  const { key: own } = await ensure(ROOT_KEY)
+  await call('alias.set', own)
+  const caller = await node.services.authenticator.authenticateAnyone((await call('alias.list', own)).aliases![0]!)
+  await call('admin.api.rotate', ROOT_KEY, { tenant: 'billing', overlap_ms: 0 })
+  await expect(node.services.aliases.list(caller, 'local')).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
 })
 
 test('the warning also covers a key that the admin has created during the overlap', async () => {
