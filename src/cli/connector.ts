@@ -1,6 +1,7 @@
 // Creates clients from flags and environment variables. Direct mode connects to one address, config mode to the nodes in cluster.yaml.
 import { isLoopbackHost } from '../base/address.ts'
 import { systemClock } from '../base/clock.ts'
+import { HAS_SOFT_LIMITS } from '../client/options.ts'
 import type { ClientOptions, EndpointOptions } from '../client/options.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import { NodeTransport } from '../client/transport/node-transport.ts'
@@ -28,6 +29,7 @@ const TOTAL_TIMEOUT_MS = 14_000
 const PATIENT_RETRY = { roundsMax: 1_000, backoffMinMs: 100, backoffMaxMs: 2_000, retryAfterMaxMs: 60_000 }
 /** The server forgets idempotency keys after two minutes. */
 const PATIENT_TIMEOUT_MS = 100_000
+const SOFT_LIMITS = { [HAS_SOFT_LIMITS]: true }
 
 interface ConnectorOptions {
   /** See CliCommand. */
@@ -90,6 +92,7 @@ export class Connector {
         apiKey,
         retry: isPatient ? PATIENT_RETRY : RETRY,
         totalTimeoutMs: isPatient ? PATIENT_TIMEOUT_MS : TOTAL_TIMEOUT_MS,
+        ...SOFT_LIMITS,
         onServerTiming,
         consistency: this.#globals.consistency,
       })

@@ -22,7 +22,7 @@ export interface EndpointOptions {
 export interface RetryPolicy {
   /**
    * Maximum number of rounds. By default 10, and 4 until a node has responded for the first time. A write that may have taken effect is
-   * repeated until `totalTimeoutMs` if necessary, to learn its outcome. 1 disables all retries, except within a large upload.
+   * repeated until `totalTimeoutMs` if necessary, to learn its outcome. 1 disables retries, but a large upload still resumes.
    */
   readonly roundsMax: number
   readonly backoffMinMs: number
@@ -41,7 +41,7 @@ export interface ClientOptions {
   readonly apiKey: ApiKey
   /** Timeout of one HTTP request. Default 10,000, and 7,000 to open a watch, a subscription or a live view. */
   readonly timeoutMs?: number
-  /** How long after its start a call can still be retried. Default 30,000. A large upload that has begun waits up to a minute. */
+  /** How long after its start a call can still be retried. Default 30,000, and up to a minute for the parts of a large upload. */
   readonly totalTimeoutMs?: number
   readonly retry?: Partial<RetryPolicy>
   /**
@@ -91,8 +91,10 @@ export interface ReadOptions extends CallOptions {
 
 /** An option that only the client itself passes. It is called after each round of attempts that will be repeated. */
 export const ON_RETRY = Symbol('onRetry')
-/** An internal option: how long to wait for a rate limit, an election or an overload, whatever the retry policy says. */
+/** An internal option: how long to wait for a rate limit, an election or an overload, unless the application has set limits. */
 export const PATIENCE = Symbol('patience')
+/** An internal option of a client: its limits for retries are not the user's choice, so PATIENCE can exceed them. */
+export const HAS_SOFT_LIMITS = Symbol('hasSoftLimits')
 export interface RetryOptions {
   readonly [PATIENCE]?: number
   readonly [ON_RETRY]?: (error: ClientError) => void

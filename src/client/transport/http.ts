@@ -10,6 +10,7 @@ import { ClientError, requireKnown } from '../errors.ts'
 import {
   CLIENT_OPTIONS,
   FIRST_ROUNDS_MAX,
+  HAS_SOFT_LIMITS,
   ON_RETRY,
   PATIENCE,
   REDIRECTS_MAX,
@@ -274,7 +275,7 @@ export class HttpClient {
     const { signal, waitForReady = false } = options
     const totalTimeoutMs = waitForReady ? Infinity : (this.#options.totalTimeoutMs ?? TOTAL_TIMEOUT_MS_DEFAULT)
     let deadlineMs = this.#clock.monotonicMs() + totalTimeoutMs
-    const patientUntilMs = this.#clock.monotonicMs() + (options[PATIENCE] ?? 0)
+    const patientUntilMs = this.#clock.monotonicMs() + (this.#hasOwnLimits ? 0 : (options[PATIENCE] ?? 0))
     for (let round = 1; ; round++) {
       const outcome = await this.#round(isRepeatable, send, isConclusive, deadlineMs).finally(() => this.#leave(route))
       if ('value' in outcome) return outcome.value
@@ -301,6 +302,15 @@ export class HttpClient {
       await this.#enter(route)
       deadlineMs += this.#clock.monotonicMs() - waitingSinceMs
     }
+  }
+
+  /** Whether the application has said how long calls may be retried. */
+  get #hasOwnLimits(): boolean {
+    const { retry, totalTimeoutMs } = this.#options
+    return (
+      (totalTimeoutMs ?? retry?.roundsMax ?? retry?.retryAfterMaxMs) !== undefined &&
+      !(HAS_SOFT_LIMITS in this.#options)
+    )
   }
 
   /** Until a node has responded, a wrong address is more likely than a restart. */

@@ -19,6 +19,9 @@ export function blobOf(bytes: unknown): Blob {
   return new Blob([isPlain ? (view as Uint8Array<ArrayBuffer>) : view.slice()])
 }
 
+const isByteArray = (chunk: unknown): chunk is number[] =>
+  Array.isArray(chunk) && chunk.every((one: unknown) => typeof one === 'number' && one === (one & 0xff))
+
 /** Copy each chunk before you read the next one, because the stream may use its buffer again. */
 export async function* bytesIn(chunks: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
   const encoder = new TextEncoder()
@@ -29,7 +32,7 @@ export async function* bytesIn(chunks: AsyncIterable<unknown>): AsyncGenerator<U
     const text = isText ? half + chunk : half
     half = isText && /[\ud800-\udbff]/.test(text.slice(-1)) ? text.slice(-1) : ''
     if (text !== half) yield encoder.encode(text.slice(0, text.length - half.length))
-    if (!isText) yield viewOf(chunk)
+    if (!isText) yield isByteArray(chunk) ? Uint8Array.from(chunk) : viewOf(chunk)
   }
   if (half !== '') yield encoder.encode(half)
 }

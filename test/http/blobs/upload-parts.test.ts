@@ -4,6 +4,7 @@ import { EventEmitter, on } from 'node:events'
 import { Readable } from 'node:stream'
 import { systemClock } from '../../../src/base/clock.ts'
 import { connect } from '../../../src/client/client.ts'
+import { HAS_SOFT_LIMITS } from '../../../src/client/options.ts'
 import { FetchTransport } from '../../../src/client/transport/fetch-transport.ts'
 import { TransportFailure } from '../../../src/client/transport/transport.ts'
 import type { Answer, Exchange } from '../../../src/client/transport/transport.ts'
@@ -29,6 +30,7 @@ afterAll(() => node.stop())
 function clientWith(
   intercept: (sizeKib: number, count: number) => Answer | void | Promise<void> = () => {},
   interceptOthers: (route: string | undefined) => Answer | void = () => {},
+  limits: object = { retry: { backoffMinMs: 1, backoffMaxMs: 1, roundsMax: 1 }, [HAS_SOFT_LIMITS]: true },
 ) {
   const real = new FetchTransport(systemClock)
   const sizesKib: number[] = []
@@ -41,7 +43,7 @@ function clientWith(
   }
   const { blobs } = connect(`http://127.0.0.1:${node.port('public')}`, token, {
     transport: { exchange, close: () => {} },
-    retry: { backoffMinMs: 1, backoffMaxMs: 1, roundsMax: 1 },
+    ...limits,
     clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs },
   })
   const stored = async (): Promise<Buffer> => Buffer.concat(await Readable.from((await blobs.get('a')) ?? []).toArray())
@@ -147,6 +149,25 @@ test.each([
     return count > 1 ? refusal : undefined
   })
   await expect(refused.blobs.set('a', slowStream())).rejects.toMatchObject({ code })
+})
+
+test.each([
+  [{}, 'stored'],
+  [{ totalTimeoutMs: 2_000 }, 'NO_LEADER'],
+  [{ retry: { roundsMax: 1 } }, 'NO_LEADER'],
+  [{ retry: { retryAfterMaxMs: 0 } }, 'NO_LEADER'],
+])('with the options %j, an upload that meets an outage of 31 s ends as %s', async (limits, outcome) => {
+  const commits = [refusalOf('NO_LEADER', 503)]
+  const refuseLate = (): Answer | undefined => {
+    skippedMs += 31_000
+    return commits.pop()
+  }
+  const { blobs } = clientWith(undefined, refuseLate, limits)
+  const ended = blobs.set('a', Readable.from([CONTENT])).then(
+    () => 'stored',
+    (error: { readonly code: string }) => error.code,
+  )
+  expect(await ended).toBe(outcome)
 })
 
 test('a commit that finds no leader is repeated, although it has already claimed the parts', async () => {

@@ -71,6 +71,8 @@ export const CONTENTS: Readonly<Record<string, Case>> = {
       [`a stream with ${name}`, [(elsewhere) => webStreamOf(chunkOf(elsewhere)), outcome]],
     ]),
   ),
+  'a stream with arrays of bytes': [() => each([97, 98], [], [99]), 'abc'],
+  'a stream with an array of texts': [() => each(['97']), REFUSED],
   'a stream with a Blob': [() => each(TEXT, new Blob([TEXT])), REFUSED],
   'a stream that reuses its buffer': [reusing, TEXT],
   'a file that reuses its buffer': [() => ({ size: 8, stream: reusing, slice: () => {} }), TEXT],
