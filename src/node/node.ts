@@ -293,7 +293,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   // After the listeners are closed, so that nothing arrives anymore.
   parts.add('uploads', () => leaving.within(leaving.storingMs, services.blobs.staged.keep()))
   const urls = await listen(context, http, tls !== null, async () => {
-    isHandedOver = await services.logFeed.handOver(leaving)
+    isHandedOver = await services.logFeed.handOver(leaving, services.protection.canUseLocation)
   })
   const redisAddress =
     redis === null || redisBinding === null ? null : await listenForRedis(context, redis, redisBinding)

@@ -140,8 +140,8 @@ export class LogFeed {
    * Call this when the node takes no more writes. If an archiver is storing the log, waits a moment for it. Resolves with true if it has
    * certainly stored every write that this node has acknowledged.
    */
-  async handOver(phases: StopPhases): Promise<boolean> {
-    const { backup, clock, log, replicator, snapshots } = this.#deps
+  async handOver(phases: StopPhases, canUseLocation: boolean): Promise<boolean> {
+    const { clock, log, replicator, snapshots } = this.#deps
     const startedMs = clock.monotonicMs()
     if (!this.archiver?.through || startedMs - this.archiver.atMs > ARCHIVER_SILENCE_MS) return false
     this.#isStopping = true
@@ -152,11 +152,10 @@ export class LogFeed {
     const isStored = (): boolean => (this.archiver?.through ?? 0) >= index
     const isGone = (): boolean => clock.monotonicMs() - (this.archiver?.atMs ?? 0) > ASKING_MS_MAX
     // The node then needs the remaining time to store the writes itself.
-    const takesOver = (): boolean => isGone() && backup.location !== null && phases.drainingMs === 0
+    const takesOver = (): boolean => isGone() && canUseLocation && phases.drainingMs === 0
     while (!(isStored() && (this.#hasToldStop || isGone())) && !takesOver() && clock.monotonicMs() < endMs)
       await delay(clock, STOP_POLL_MS)
-    if (!isStored() && backup.location === null)
-      log.warn({}, 'the node stops before the archiver has stored its last writes')
+    if (!isStored() && !canUseLocation) log.warn({}, 'the node stops before the archiver has stored its last writes')
     return hasAll && isStored()
   }
 }

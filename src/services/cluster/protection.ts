@@ -47,6 +47,11 @@ export class ProtectionService {
     return archiver?.problem === null && this.#silenceMs < STORING_MS.silence && this.#lagMs < STORING_MS.lag
   }
 
+  /** Whether this node could store its last writes itself. */
+  get canUseLocation(): boolean {
+    return this.#deps.backup.location !== null && this.#access === null
+  }
+
   /** Takes the result of a check of the node's own access. `restores`: this node would restore the cluster. */
   noteAccess(fault: AccessFault | null, restores: boolean): void {
     const { log } = this.#deps

@@ -47,8 +47,9 @@ test('protection is unknown while a new archiver looks for its base', async () =
 })
 
 test.each([
-  ['/backups/', 7_500, 7_500],
-  ['/backups/', 0, 5_000],
+  ['usable', 7_500, 7_500],
+  ['usable', 0, 5_000],
+  ['faulty', 7_500, 8_800],
   [null, 7_500, 8_800],
 ])('with the location %s, a wait for a silent archiver from %d ms ends at %d ms', async (location, fromMs, endMs) => {
   const clock = new VirtualClock()
@@ -65,7 +66,7 @@ test.each([
   phases.beginDrain()
   clock.advance(fromMs)
   feed.archiver = { through: 8, problem: null, atMs: clock.monotonicMs() - 2_000 }
-  const handedOver = feed.handOver(phases)
+  const handedOver = feed.handOver(phases, location === 'usable')
   do await nextTurn()
   while (clock.step())
   expect([await handedOver, clock.monotonicMs() - signalMs]).toEqual([false, endMs])
