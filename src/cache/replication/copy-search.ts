@@ -19,6 +19,9 @@ const FETCH_MS_MAX = 3_600_000
 const STALL_MS = CHUNK_TIMEOUT_MS + ASK_MS
 /** The same if another member has a copy as well. */
 const NEXT_HOLDER_MS = 3_000
+const KEPT_FILE = 'a node has too little memory for its cache file. The cluster status says what to do'
+const SILENT_HOLDER =
+  'a node with the cache file does not respond. Start it with more memory. To give up its file, restart this node'
 
 export class CopySearch {
   readonly #clock: Clock
@@ -64,6 +67,7 @@ export class CopySearch {
       if (await this.#counted(stallMs, this.#fetch(address, term, stallMs))) return true
     }
     const members = [this.#follower, ...answers.filter((one) => one !== null)]
+    const silentNodes = addresses.filter((_, at) => answers[at] === null)
     this.#withFile = addresses.filter((address, at) => {
       const answer = answers[at]
       return answer?.isLoading === false ? hasInSyncFile(answer.points, inSyncIds) : this.#withFile.includes(address)
@@ -71,7 +75,9 @@ export class CopySearch {
     if (this.#withFile.length > 0 || hasInSyncFile(this.#follower.points, inSyncIds)) {
       // Only the operator gives up such a file.
       ;[this.#hasFoundFile, this.#waitedMs] = [true, 0]
-      this.status = { reason: 'a node has too little memory for its cache file. The cluster status says what to do' }
+      const silentHolders = silentNodes.filter((address) => this.#withFile.includes(address))
+      this.status =
+        silentHolders.length === 0 ? { reason: KEPT_FILE } : { silentNodes: silentHolders, reason: SILENT_HOLDER }
       return true
     }
     const isComing = holders.length > 0 || answers.some((one) => one?.isLoading === true)
@@ -81,7 +87,6 @@ export class CopySearch {
     const hasCrashed = !isComing && !this.#hasFoundFile && emptyCount > channel.memberCount / 2
     this.#waitedMs += POLL_MS
     const leftMs = (hasCrashed ? CRASH_PATIENCE_MS : PATIENCE_MS) - this.#waitedMs
-    const silentNodes = addresses.filter((_, at) => answers[at] === null)
     this.status = { silentNodes, emptyInSeconds: Math.ceil(leftMs / 1_000) }
     return leftMs > 0
   }

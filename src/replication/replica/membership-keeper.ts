@@ -18,6 +18,8 @@ const REMOVED_NOTICE_INTERVAL_MS = 500
  * from a deposed leader with an outdated membership, and the node's vote may be needed.
  */
 const REMOVED_QUIET_MS = 10_000
+/** A member without a known address gets this many checks to connect before a warning. */
+const UNLISTED_CHECKS_MAX = 10
 
 export class MembershipKeeper {
   readonly #parts: MemberParts
@@ -25,6 +27,8 @@ export class MembershipKeeper {
   #nextAddressCheckMs = 0
   #nextRemovedNoticeMs = 0
   #quietUntilMs = 0
+  /** For how many checks each member has had no known address. */
+  #unlisted = new Map<MemberId, number>()
   #reportedTo: readonly Member[] = []
 
   constructor(parts: MemberParts, time: ClusterTime) {
@@ -50,6 +54,7 @@ export class MembershipKeeper {
     this.#nextAddressCheckMs = nowMs + ADDRESS_CHECK_INTERVAL_MS
     this.#correctOwnAddress()
     this.#introduce()
+    this.#warnOfUnlisted()
     this.#keepFormats(nowMs)
   }
 
@@ -73,6 +78,19 @@ export class MembershipKeeper {
    */
   #introduce(): void {
     for (const to of this.#others()) this.#parts.send(to, { type: 'Introduction' })
+  }
+
+  #warnOfUnlisted(): void {
+    const { addresses, logger } = this.#parts
+    const unlisted = this.#others().filter((id) => addresses.addressOf(id) === undefined)
+    this.#unlisted = new Map(unlisted.map((id) => [id, (this.#unlisted.get(id) ?? 0) + 1]))
+    for (const [id, checkCount] of this.#unlisted) {
+      if (checkCount !== UNLISTED_CHECKS_MAX) continue
+      logger.warn(
+        { peer: nodeIdOf(id) },
+        'a member is missing from cluster.yaml, so an election can fail. Add it and restart, or remove the member',
+      )
+    }
   }
 
   #reportVersions(): void {

@@ -29,6 +29,23 @@ test('writes continue within 2 s after the leader is killed', async () => {
   expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2_000)
 })
 
+test('a node warns once about a member that was deleted from its configuration and does not call', async () => {
+  const cluster = new ScenarioCluster(3)
+  const [leader, ...others] = await cluster.settled()
+  const warned = (): unknown[] =>
+    log.lines.filter(({ message }) => message.includes('is missing from')).map(({ fields }) => fields)
+  await cluster.clock.run(15_000)
+  expect(warned()).toEqual([])
+  for (const node of others) {
+    node.crash()
+    configure(node, { peers: node.options.peers.filter(({ nodeId }) => nodeId === leader.nodeId) })
+  }
+  await cluster.start(...others)
+  await cluster.clock.run(30_000)
+  expect(warned()).toHaveLength(2)
+  for (const { nodeId } of others) expect(warned()).toContainEqual({ peer: nodeId })
+})
+
 describe('a leader that shuts down cleanly', () => {
   test('is replaced without an election timeout', async () => {
     const cluster = new ScenarioCluster(3, { electionTimeoutMs: 5_000 })
