@@ -1,6 +1,7 @@
 // Lua scripts. The replies and errors are those of Valkey 9.1, unless a test says otherwise.
 import { ReplyWriter } from '../../src/redis/protocol/reply-writer.ts'
 import { Lua } from '../../src/redis/lua/lua.ts'
+import { replaceMethod } from '../sim/replace-method.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
@@ -308,8 +309,15 @@ test('if the key is deleted while scripts wait for a rate limit, each still has 
   const slow = await node.connect(slowKey)
   const commands = Array.from({ length: 5 }, () => ['EVAL', 'return 1', 0])
   await slow.sendAll(commands)
+  const { admission } = node.http.services
+  // The key is deleted during the wait, however long the deletion takes.
+  const restore = replaceMethod(admission, 'limitKey', (limitKey) => async (...request) => {
+    restore()
+    const verdict = await limitKey(...request)
+    await node.http.call('public', '/db/api/v1/keys/delete', { token: key, body: { key: slowKey } })
+    return verdict
+  })
   const late = slow.sendAll(commands)
-  await node.http.call('public', '/db/api/v1/keys/delete', { token: key, body: { key: slowKey } })
   const refused = new Error('NOAUTH The API key was deleted or has expired')
   expect(await late).toEqual(commands.map(() => refused))
 })
