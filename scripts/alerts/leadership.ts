@@ -16,9 +16,10 @@ const WAS_UNSEEN = `group(last_over_time(${firing(['InsiMetricsAbsent'])}[5m])) 
 const NO_LEADER =
   `(max(${HAS_LEADER}) == 0 unless (max(${ours('insi_raft_term')}) == 0 unless (${HAS_FIRED} or ${WAS_UNSEEN})))` +
   ` or (${HAS_FIRED} and ${leaderWithin('1d')} unless max(${HAS_LEADER}))`
+const KEEPS_FAILING = `max(resets(${ours('up')}[10m])) >= 3`
 /** InsiMetricsAbsent misses an outage if it is disabled, or if crashing nodes respond now and then. */
 const UNREPORTED =
-  `${leaderWithin('1h')} == 1 and max(${ours('up')}) == 0 unless ${leaderWithin('2m')} == 1` +
+  `${leaderWithin('1h')} == 1 and max(${ours('up')}) == 0 unless (${leaderWithin('2m')} == 1 unless ${KEEPS_FAILING})` +
   ` unless group(${firing(['InsiMetricsAbsent'])})`
 const SUMMARY = 'The nodes that Prometheus reaches have no leader, so writes to them fail.'
 

@@ -24,6 +24,10 @@ const HEALTHY: Phase = ['led', 2]
 const ABSENT = '{alertname="InsiMetricsAbsent"}'
 const NO_LEADER = '{alertname="InsiNoLeader"}'
 const ARCHIVED = onNodes('insi_log_archived_timestamp_seconds', ['1+15x7 stale'])
+const RESTART: Phase[] = [
+  ['failed', 1],
+  ['led', 0.25],
+]
 const CRASHES = Array.from({ length: 8 }, (): Phase[] => [
   ['failed', 0.5],
   ['leaderless', 0.25],
@@ -56,6 +60,12 @@ const SCENES: readonly Scene[] = [
     { 5: null },
   ],
   ['nodes crash, but respond now and then', scraped(HEALTHY, ...CRASHES), { 5: NO_LEADER }],
+  ['the only node restarts twice', scraped(HEALTHY, ...RESTART, ...RESTART, HEALTHY), { 6: null }],
+  [
+    'the only node keeps crashing after it has served',
+    scraped(HEALTHY, ...RESTART, ...RESTART, ...RESTART),
+    { 5: NO_LEADER },
+  ],
   ['nodes without a leader are stopped', scraped(HEALTHY, ['leaderless', 1], ['gone', 1]), { 6: NO_LEADER }],
   ['InsiMetricsAbsent is disabled', scraped(HEALTHY, ['failed', 4]), { 5: NO_LEADER }, 'InsiMetricsAbsent'],
   ...(['failed', 'gone', 'leaderless'] as const).map((sight): Scene => [
