@@ -460,7 +460,8 @@ test('the cluster page names a tenant at its quota, and says what to do', async 
   const page = await opened('#page=cluster', cluster.rootKey)
   await shows(page, 'requests of small were refused, because they would have exceeded the disk quota')
   expect(await text(page)).toMatch(/Failures tolerated.*Refused requests.*requests of small/s)
-  expect(await text(page)).not.toContain('All nodes are working')
+  await shows(page, 'but requests were refused in the last five minutes')
+  expect(await text(page)).not.toContain('All nodes are working.')
   await page.run(
     "[...document.querySelectorAll('.problem')].find((one) => one.innerText.includes('of small')).querySelector('button').click()",
   )
