@@ -275,7 +275,7 @@ export class HttpClient {
     const { signal, waitForReady = false } = options
     const totalTimeoutMs = waitForReady ? Infinity : (this.#options.totalTimeoutMs ?? TOTAL_TIMEOUT_MS_DEFAULT)
     let deadlineMs = this.#clock.monotonicMs() + totalTimeoutMs
-    const patientUntilMs = this.#clock.monotonicMs() + (this.#hasOwnLimits ? 0 : (options[PATIENCE] ?? 0))
+    const patientUntilMs = this.#clock.monotonicMs() + Math.min(options[PATIENCE] ?? 0, this.#patienceMsMax)
     for (let round = 1; ; round++) {
       const outcome = await this.#round(isRepeatable, send, isConclusive, deadlineMs).finally(() => this.#leave(route))
       if ('value' in outcome) return outcome.value
@@ -304,13 +304,12 @@ export class HttpClient {
     }
   }
 
-  /** Whether the application has said how long calls may be retried. */
-  get #hasOwnLimits(): boolean {
-    const { retry, totalTimeoutMs } = this.#options
-    return (
-      (totalTimeoutMs ?? retry?.roundsMax ?? retry?.retryAfterMaxMs) !== undefined &&
-      !(HAS_SOFT_LIMITS in this.#options)
-    )
+  /** Patience ends at the application's own timeout. An application that has asked for fewer retries gets none. */
+  get #patienceMsMax(): number {
+    if (HAS_SOFT_LIMITS in this.#options) return Infinity
+    const { retryAfterMaxMs, roundsMax } = this.#policy
+    if (roundsMax < RETRY_DEFAULT.roundsMax || retryAfterMaxMs < RETRY_DEFAULT.retryAfterMaxMs) return 0
+    return this.#options.totalTimeoutMs ?? Infinity
   }
 
   /** Until a node has responded, a wrong address is more likely than a restart. */

@@ -153,6 +153,7 @@ test.each([
 
 test.each([
   [{}, 'stored'],
+  [{ retry: { roundsMax: 100 } }, 'stored'],
   [{ totalTimeoutMs: 2_000 }, 'NO_LEADER'],
   [{ retry: { roundsMax: 1 } }, 'NO_LEADER'],
   [{ retry: { retryAfterMaxMs: 0 } }, 'NO_LEADER'],
