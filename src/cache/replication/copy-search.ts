@@ -21,7 +21,7 @@ const STALL_MS = CHUNK_TIMEOUT_MS + ASK_MS
 const NEXT_HOLDER_MS = 3_000
 const KEPT_FILE = 'a node has too little memory for its cache file. The cluster status says what to do'
 const SILENT_HOLDER =
-  'a node with the cache file does not respond. Start it with more memory. To give up its file, restart this node'
+  'a node with the cache file does not respond. Start it with more memory. To give up its file, restart the leader'
 
 export class CopySearch {
   readonly #clock: Clock

@@ -177,7 +177,7 @@ test.each([2, 3, 4, 5])('a rotation that fails at its step %d loses no alias', a
 test('an alias that ends during its local read lists nothing', async () => {
   const { key: own } = await ensure(ROOT_KEY)
   await call('alias.set', own)
-  const caller = await node.services.authenticator.authenticateAnyone((await call('alias.list', own)).aliases![0]!)
+  const caller = await node.services.authenticator.authenticateAnyone((await call('alias.list', own)).aliases![0])
   await call('admin.api.rotate', ROOT_KEY, { tenant: 'billing', overlap_ms: 0 })
   await expect(node.services.aliases.list(caller, 'local')).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
 })

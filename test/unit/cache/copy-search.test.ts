@@ -21,5 +21,5 @@ test('the search names a node with the kept cache file once that node is silent'
   await search.attempt(1, [7])
   expect(search.status.silentNodes).toBeUndefined()
   expect(await search.attempt(1, [7])).toBe(true)
-  expect(search.status).toEqual({ silentNodes: ['b:1'], reason: expect.stringContaining('restart this node') })
+  expect(search.status).toEqual({ silentNodes: ['b:1'], reason: expect.stringContaining('restart the leader') })
 })
