@@ -4,13 +4,13 @@ import type { Archive } from '../archive/archive.ts'
 import { DamagedHistory } from '../archive/catalog/history.ts'
 import type { Mark } from '../archive/catalog/history.ts'
 import { originsOf } from '../archive/catalog/origins.ts'
-import { IDLE_MS_MAX } from '../archive/catalog/timelines.ts'
+import { IDLE_MS_MAX, SILENCE_MS } from '../archive/catalog/timelines.ts'
 import type { Hosts } from '../archive/formats/log-page.ts'
 import { openDirectory } from '../archive/location.ts'
 import { watchAccess } from '../archive/writing/access-watch.ts'
 import { storeLastWrites } from '../archive/writing/last-writes.ts'
 import { LocationWatch } from '../archive/writing/location-watch.ts'
-import { REFUSAL_MS, Refused } from '../archive/writing/location-writer.ts'
+import { REFUSAL_MS, RecentlyUsed, Refused } from '../archive/writing/location-writer.ts'
 import { delay, systemClock as clock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -64,6 +64,7 @@ export class LocationDuties {
   readonly #deps: DutiesDeps
   readonly #location: string
   readonly #stopping = new AbortController()
+  readonly #startedAtMs = clock.monotonicMs()
   /** Opened once, because its client remembers credentials whose source may be gone when the node stops. */
   #archive: Archive | undefined
   #looking: Promise<unknown> | undefined
@@ -156,7 +157,10 @@ export class LocationDuties {
           config.backup,
         )
       }
+      const { hasHadLeader } = hosts()
       isStartNoted ||= await watch.noteStart(encodeURIComponent(nodeId))
+      // Until the location has the new addresses, a sign of life would look like that of an original.
+      if (!isStartNoted && !hasHadLeader) return void (isLookOwed = true)
       const { quarantined, role } = replica.status()
       // A diverged node would keep marking the stored entries as undone.
       if (quarantined !== null || (!isDefaultLeader && role !== 'leader')) return void (protection.finding = undefined)
@@ -214,12 +218,13 @@ export class LocationDuties {
       // A sign of life must not come after the mark of the stop.
       await Promise.race([this.#looking, delay(clock, TICK_MS)])
       for (; ; await delay(clock, TICK_MS)) {
+        const mayHaveOwnSigns = clock.monotonicMs() < this.#startedAtMs + SILENCE_MS
         try {
           await storeLastWrites(deps)
           return isUrgent ? log.info({ through }, 'the archive has all writes of this node') : undefined
         } catch (error) {
           if (!isUrgent) return log.debug({ reason: messageOf(error) }, 'could not note the stop in the location')
-          const isFinal = !isPassing(error)
+          const isFinal = error instanceof RecentlyUsed ? !mayHaveOwnSigns : !isPassing(error)
           log.warn({ reason: messageOf(error) }, `could not store the last writes${isFinal ? '' : ', will retry'}`)
           if (isFinal) return
         }

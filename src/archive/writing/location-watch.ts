@@ -55,7 +55,7 @@ export class LocationWatch {
   /** Takes back the mark of the node's last stop. Resolves with false if that may be the mark of its original. */
   async noteStart(nodeId: string): Promise<boolean> {
     const { archive, cluster } = this.#deps
-    if ((await this.#writer.refusalAsClone()) !== null) return false
+    if (!(await this.#writer.noteMove())) return false
     await removeMarks(archive, stopsOf(await readMarks(archive, cluster), nodeId)).catch(unlessDenied)
     return true
   }

@@ -59,6 +59,13 @@ export class Refused extends ArchiveError {
 /** The cluster may be a clone, so it must not even change a mark. */
 export class Elsewhere extends Refused {}
 
+/** The only evidence of an original is a recent sign of life. A cluster that has moved after a crash left that itself. */
+export class RecentlyUsed extends Elsewhere {
+  constructor() {
+    super(`${ELSEWHERE}. If it has just moved, this ends within a minute`, false)
+  }
+}
+
 export interface WriterView extends View {
   /** Undefined for a cluster that the location does not know yet. */
   readonly self: StoredCluster | undefined
@@ -130,8 +137,16 @@ export class LocationWriter {
     return view
   }
 
+  /** Stores the new addresses of a cluster that has moved. Resolves with false if it may be a clone, or needs a leader first. */
+  async noteMove(): Promise<boolean> {
+    if (!(await this.#home.isElsewhere())) return true
+    if (this.#deps.hosts?.()?.hasHadLeader !== true || (await this.#refusalAsClone()) !== null) return false
+    await this.#home.update()
+    return true
+  }
+
   /** A cluster at other addresses has moved, unless the location shows that the original has continued. */
-  async refusalAsClone(): Promise<Elsewhere | null> {
+  async #refusalAsClone(): Promise<Elsewhere | null> {
     if (!(await this.#home.isElsewhere())) return null
     const { archive, clock, cluster } = this.#deps
     const startedMs = clock.nowMs()
@@ -139,13 +154,15 @@ export class LocationWriter {
     const self = view.clusters.find((one) => one.cluster === cluster)
     if (self === undefined) return null
     const verdict = await this.continuity.peek(view, self)
+    if (verdict !== 'continues') return new Elsewhere(ELSEWHERE, verdict === 'undone')
     // Recent activity in the location indicates a running original, unless this process was admitted earlier and caused it.
     const isInUse = this.#admittedWith === undefined && startedMs < (lastSignMs(self) ?? -Infinity) + SILENCE_MS
-    return verdict === 'continues' && !isInUse ? null : new Elsewhere(ELSEWHERE, verdict === 'undone')
+    // Another member may have noted the move during the survey.
+    return isInUse && (await this.#home.isElsewhere()) ? new RecentlyUsed() : null
   }
 
   async #requireHome(): Promise<void> {
-    const refusal = await this.refusalAsClone()
+    const refusal = await this.#refusalAsClone()
     if (refusal === null) return
     this.#admittedWith = undefined
     throw refusal

@@ -8,11 +8,13 @@ const ELSEWHERE = /at other addresses/
 let original: ProcessCluster
 let clone: ProcessCluster
 let location: string
+let options: Record<string, string>
 
 beforeEach(async () => {
   original = await ProcessCluster.create({ nodeCount: 1 })
   clone = await ProcessCluster.create({ nodeCount: 1 })
   await mkdir((location = `${original.layout.home}/backups/`))
+  options = { INSI_BACKUP_LOCATION: location, INSI_BACKUP_ARCHIVE_LOG: 'true', INSI_BACKUP_RESTORE: 'latest' }
 })
 afterEach(() => Promise.all([original.destroy(), clone.destroy()]))
 
@@ -26,8 +28,8 @@ async function startAndWrite(cluster: ProcessCluster, key: string, environment =
   expect((await cluster.set('node0', key, 'x')).status).toBe(200)
 }
 
-async function stopAndCopy(): Promise<void> {
-  await original.end('node0', 'SIGTERM')
+async function stopAndCopy(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+  await original.end('node0', signal)
   await cp(original.dataOf('node0'), clone.dataOf('node0'), { recursive: true })
 }
 
@@ -56,7 +58,6 @@ test('a cluster that has moved with its disks keeps making backups', async () =>
 })
 
 test('a cloned node and its archiver change nothing, so the original restores exactly its own writes', async () => {
-  const options = { INSI_BACKUP_LOCATION: location, INSI_BACKUP_ARCHIVE_LOG: 'true', INSI_BACKUP_RESTORE: 'latest' }
   await startAndWrite(original, 'before', options)
   await stopAndCopy()
   await startAndWrite(original, 'after', options)
@@ -78,4 +79,18 @@ test('a cloned node and its archiver change nothing, so the original restores ex
   await rm(`${original.layout.home}/data`, { recursive: true })
   await startAndWrite(original, 'restored', options)
   expect(await Promise.all(['after', 'staged'].map((key) => original.get('node0', key)))).toEqual(['x', undefined])
+})
+
+test('a node that stops right after a crash and a move stores its last writes', async () => {
+  await startAndWrite(original, 'first', options)
+  await original.end('node0', 'SIGTERM')
+  await startAndWrite(original, 'before', options)
+  await eventually('it gives a sign of life', async () => (await stored()).find((name) => name.endsWith('.alive')))
+  await stopAndCopy('SIGKILL')
+  await startAndWrite(clone, 'moved', options)
+  await clone.end('node0', 'SIGTERM')
+
+  await rm(`${clone.layout.home}/data`, { recursive: true })
+  await startAndWrite(clone, 'restored', options)
+  expect(await clone.get('node0', 'moved')).toBe('x')
 })

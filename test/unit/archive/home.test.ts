@@ -1,5 +1,8 @@
 // Which changes of addresses a location follows, and which it takes for a clone.
+import { readMarks, writeMark } from '../../../src/archive/catalog/history.ts'
+import { LocationWatch } from '../../../src/archive/writing/location-watch.ts'
 import { Elsewhere, LocationWriter } from '../../../src/archive/writing/location-writer.ts'
+import type { WriterDeps } from '../../../src/archive/writing/location-writer.ts'
 import { systemClock as clock } from '../../../src/base/clock.ts'
 import { Storage } from '../../sim/restores/storage.ts'
 
@@ -53,4 +56,31 @@ test('an archiver that keeps running follows a move and reports it, and its sign
   await writerAt(site).admit(settings)
   await expect(writerAt({ address: 'clone:1' }).admit(settings)).rejects.toThrow(Elsewhere)
   expect(warnings).toEqual([expect.stringContaining('old:1')])
+})
+
+test('a node that starts after a move does not look like a running original to its own programs', async () => {
+  const cluster = 'aaaaaaaa'
+  const timeMs = clock.nowMs() + 3_600_000
+  const storage = new Storage()
+  storage.put(`history/${cluster}.hosts`, 'a old:1\n')
+  storage.put(`log/${cluster}-1-2-${timeMs}.log`, '')
+  const archive = storage.archive('', async () => {})
+  await writeMark(archive, { cluster, kind: 'stop', through: 2, timeMs, voter: { nodeId: 'a', count: 1 } })
+  const settings = { restore: null, restoreCluster: null }
+  for (const hasHadLeader of [false, true]) {
+    const deps: WriterDeps = {
+      archive,
+      clock,
+      cluster,
+      owner: null,
+      origins: async () => [],
+      hosts: () => ({ members: [['a', 'new:1']], hasHadLeader }),
+      applied: async () => ({ through: 2, spans: [], isCurrent: hasHadLeader }),
+      readSpans: async () => [],
+    }
+    const isNoted = await new LocationWatch(deps, settings).noteStart('a')
+    expect(await new LocationWriter(deps).admit(settings)).toMatchObject({ self: { cluster } })
+    expect(isNoted).toBe(hasHadLeader)
+  }
+  expect(await readMarks(archive, cluster)).toEqual([])
 })
