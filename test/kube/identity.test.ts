@@ -82,7 +82,7 @@ test(
     const before = await release.members('insi-0')
     await release.underLoad('a second pod claims to be insi-1', { through: pods(3) }, async () => {
       await startImpostor('twin', 'insi')
-      await logHas('twin', 'duplicate_node')
+      await logHas('twin', 'another insi-1 is running with a different disk')
       await expect(release.proxied('pods/twin:9090', '/readyz')).rejects.toThrow('ServiceUnavailable')
       await release.kubectl('delete', 'pod', 'twin')
     })
