@@ -21,7 +21,7 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
   mem_limit: 1g
-  stop_grace_period: 30s
+  stop_grace_period: 60s
 
 services:
   # Builds the image, and generates the instance secret on the first start. To use your own, set INSI_INSTANCE_SECRET in examples/.env.

@@ -64,7 +64,8 @@ export class LocationDuties {
   readonly #deps: DutiesDeps
   readonly #location: string
   readonly #stopping = new AbortController()
-  readonly #startedAtMs = clock.monotonicMs()
+  /** This node has given no sign of life since then. */
+  #silentSinceMs = clock.monotonicMs()
   /** Opened once, because its client remembers credentials whose source may be gone when the node stops. */
   #archive: Archive | undefined
   #looking: Promise<unknown> | undefined
@@ -165,6 +166,7 @@ export class LocationDuties {
       // A diverged node would keep marking the stored entries as undone.
       if (quarantined !== null || (!isDefaultLeader && role !== 'leader')) return void (protection.finding = undefined)
       const finding = await watch.look()
+      if (isStartNoted) this.#silentSinceMs = clock.monotonicMs()
       hasLooked = !watch.isBehind
       protection.finding = hasLooked ? finding : undefined
       isLookOwed = !hasLooked
@@ -218,7 +220,7 @@ export class LocationDuties {
       // A sign of life must not come after the mark of the stop.
       await Promise.race([this.#looking, delay(clock, TICK_MS)])
       for (; ; await delay(clock, TICK_MS)) {
-        const mayHaveOwnSigns = clock.monotonicMs() < this.#startedAtMs + SILENCE_MS
+        const mayHaveOwnSigns = clock.monotonicMs() < this.#silentSinceMs + SILENCE_MS
         try {
           await storeLastWrites(deps)
           return isUrgent ? log.info({ through }, 'the archive has all writes of this node') : undefined
