@@ -25,10 +25,14 @@ afterAll(() => cluster.destroy())
 async function stepCountForScript(): Promise<number> {
   const client = await RedisClient.open(cluster.node(follower).redisPort, await cluster.createKey())
   await client.send('EVAL', SCRIPT, 1, 'report', 1)
-  for (let stepCount = 1e6; ; stepCount *= 2) {
+  const timeMs = async (stepCount: number): Promise<number> => {
     const startMs = performance.now()
     await client.send('EVAL', SCRIPT, 1, 'report', stepCount)
-    const tookMs = performance.now() - startMs
+    return performance.now() - startMs
+  }
+  for (let stepCount = 1e6; ; stepCount *= 2) {
+    // A single pause of a busy machine would make the script far too short.
+    const tookMs = Math.min(await timeMs(stepCount), await timeMs(stepCount), await timeMs(stepCount))
     if (tookMs > SCRIPT_MS / 4) return Math.round((stepCount * SCRIPT_MS) / tookMs)
   }
 }
