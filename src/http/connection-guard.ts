@@ -56,6 +56,8 @@ export class ConnectionGuard {
   readonly #waitingBytesMax: number
   /** For the waiting requests of all connections. */
   #waitingBytes = 0
+  /** For those of connections that were closed to make room. They stay in memory until this turn of the event loop ends. */
+  #closingBytes = 0
   #sweep: Timer | undefined
 
   constructor(clock: Clock, options: GuardOptions) {
@@ -114,6 +116,7 @@ export class ConnectionGuard {
     held.waitingBytes += waitingBytes
     this.#waitingBytes += waitingBytes
     // At once, because thousands of requests can arrive in one turn of the event loop.
+    if (waitingBytes > 0 && this.#closingBytes > this.#waitingBytesMax) this.#closeForMemory(socket)
     if (this.#waitingBytes > this.#waitingBytesMax) this.#bound(this.#waitingBytesMax, (_, one) => one.waitingBytes)
     if (socket.destroyed) return false
     if (held.underWay.length >= PIPELINED_REQUESTS_MAX) {
@@ -208,12 +211,29 @@ export class ConnectionGuard {
     let totalBytes = sizes.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
     if (totalBytes <= bytesMax) return
     for (const { socket, sizeBytes } of sizes.toSorted((one, other) => other.sizeBytes - one.sizeBytes)) {
-      this.#note(socket, 'waitingMemory')
-      socket.destroy()
-      this.release(socket)
+      this.#closeForMemory(socket)
       totalBytes -= sizeBytes
       if (totalBytes <= bytesMax / 2) return
     }
+  }
+
+  #closeForMemory(socket: Socket): void {
+    const sizeBytes = this.#sockets.get(socket)?.waitingBytes ?? 0
+    this.#note(socket, 'waitingMemory')
+    this.#closingBytes += sizeBytes
+    socket.once('close', () => (this.#closingBytes -= sizeBytes)).destroy()
+    discardLaterRequests(socket)
+    this.release(socket)
+  }
+}
+
+/** Node.js parses all that it has read from a closed socket, and would keep each request until the turn ends. It has no public way to stop. */
+function discardLaterRequests(socket: Socket): void {
+  const { parser } = socket as { parser?: { onIncoming: (request: { upgrade: boolean }) => number } | null }
+  if (!parser) return
+  parser.onIncoming = (request) => {
+    request.upgrade = false
+    return 0
   }
 }
 

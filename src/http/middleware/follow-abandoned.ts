@@ -36,11 +36,15 @@ export function followAbandoned(deps: HttpDeps): Middleware {
   }
 }
 
-/** Call this when the client has left, before Node.js handles the close. If the request is a complete write, it still runs. */
+/** Whether it is a complete write, which still runs when its client has left. */
+export const outlivesClient = (ctx: RequestContext): boolean =>
+  ctx.req.complete && !ctx.res.headersSent && isOfTenant(ctx)
+
+/** Call this when the client has left, before Node.js handles the close. */
 export function abandon(ctx: RequestContext, deps: HttpDeps): void {
   const { req, state } = ctx
   const { abandoned, authenticator } = deps.services
-  if (!req.complete || ctx.res.headersSent || !isOfTenant(ctx) || state.writer?.hasLeft === true) return
+  if (!outlivesClient(ctx) || state.writer?.hasLeft === true) return
   // Node.js would discard the part of the body that has not been read yet.
   const destroy = req.destroy.bind(req)
   req.destroy = (error?: NodeJS.ErrnoException) => (error?.code === 'ECONNRESET' ? req : destroy(error))

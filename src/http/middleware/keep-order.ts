@@ -3,8 +3,11 @@ import type { Socket } from 'node:net'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { RequestAborted } from './body.ts'
-import { abandon } from './follow-abandoned.ts'
+import { abandon, outlivesClient } from './follow-abandoned.ts'
 import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
+
+/** What a write needs in addition once its client has left, for its place among the others. */
+const ABANDONED_BYTES = 8 * 1024
 
 /** A request that has not finished. */
 interface Turn {
@@ -14,7 +17,7 @@ interface Turn {
   isStream: boolean
   /** Null unless the request is waiting. */
   begin: (() => void) | null
-  /** Its memory, if it keeps waiting after the socket has closed. */
+  /** Its memory, if it keeps waiting after its client has left. */
   held?: HeldBytes
   isDropped?: boolean
 }
@@ -24,18 +27,23 @@ export function keepOrder(deps: HttpDeps): Middleware {
   const { memory, refusals } = deps.services
   const lines = new WeakMap<Socket, Turn[]>()
   const keepsWaiting = (turn: Turn, socket: Socket): boolean => {
-    const { req, state } = turn.ctx
-    if (state.writer === null) return false
+    const { req } = turn.ctx
     const owner = ownersOfSockets.get(socket) ?? null
     const held = memory.requests.begin(owner)
-    if (held.add(memoryOfRequest(req) + req.readableLength)) turn.held = held
+    if (held.add(memoryOfRequest(req) + ABANDONED_BYTES + req.readableLength)) turn.held = held
     else refusals.note(owner, 'requestMemory', 'connection')
     return turn.held !== undefined
   }
   const newLine = (socket: Socket): Turn[] => {
     const line: Turn[] = []
     lines.set(socket, line)
-    const leave = (): void => line.forEach(({ ctx }) => abandon(ctx, deps))
+    const leave = (): void => {
+      for (const turn of line) {
+        // This comes first, because an abandoned write needs memory until all earlier ones of its keys have ended.
+        if (turn.begin !== null && outlivesClient(turn.ctx)) turn.isDropped ??= !keepsWaiting(turn, socket)
+        if (turn.isDropped !== true) abandon(turn.ctx, deps)
+      }
+    }
     socket.once('end', () => {
       leave()
       // Other writes may wait for these, so they must not wait until the client reads.
@@ -44,7 +52,7 @@ export function keepOrder(deps: HttpDeps): Middleware {
     socket.prependOnceListener('close', () => {
       leave()
       for (const turn of line) {
-        turn.isDropped = turn.begin !== null && !keepsWaiting(turn, socket)
+        turn.isDropped ??= turn.begin !== null
         if (turn.isDropped) turn.begin?.()
         // With some releases of Node.js, a response that was queued behind another one never ends.
         turn.isStream ||= !turn.isWrite

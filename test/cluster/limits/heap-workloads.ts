@@ -132,6 +132,11 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'pipelined requests': (tenant, scale) =>
     tenant.ask(100 * scale, () => tenant.request('/set', { key: 'k', value: 'v' }).repeat(99)),
 
+  'thousands of tiny pipelined requests, and then an upgrade': (tenant, scale) => {
+    const upgrade = tenant.request('/events/subscribe?topic=a', {}, 'Connection: upgrade\r\nUpgrade: websocket\r\n')
+    return tenant.ask(100 * scale, () => 'GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(1_500) + upgrade)
+  },
+
   'subscribers with many patterns': (tenant, scale) =>
     tenant.ask(250 * scale, (at) => {
       const topics = times(32, (one) => `topic=${at}-${one}.${'a.'.repeat(14)}*`)
