@@ -93,7 +93,7 @@ export class KeysPage {
 
 interface Entries {
   readonly key: string
-  readonly entries: readonly { readonly fields: { readonly n: string } }[]
+  readonly entries: readonly { readonly id: string; readonly fields: { readonly n: string } }[]
   readonly gap: boolean
 }
 
@@ -136,6 +136,8 @@ export class StreamsPage {
     this.#last.set(`${key}:n`, last)
     this.#since = position
     last.hasGap ||= gap
+    // A stream that was created and deleted before the page saw any of it leaves no trace. See docs/LIVE.md.
+    if (key === 'replaced' && last.number === 0 && entries[0]?.id === '0-1') last.hasGap = true
     if (gap) trace.reach(`gap in a ${key} stream`)
     for (const number of numbers) {
       if (number <= last.number) trace.violate(`a page has got entry ${number} of ${key} after ${last.number}`)
