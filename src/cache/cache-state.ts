@@ -2,6 +2,7 @@
 import { insiError } from '../contract/errors.ts'
 import { BOTH_SPACES, UNLIMITED } from '../contract/limits.ts'
 import type { EntityId } from '../state/commands/commands.ts'
+import type { Pause } from '../state/pending-writes.ts'
 import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import type { CacheResidence, StateReader } from '../state/state-reader.ts'
@@ -28,16 +29,17 @@ export interface CacheState {
 }
 
 /** `state`: the replicated state, whose readers find cache entries here from now on. */
-export async function openCacheState(state: StateMachine, sizeBytesMax: number): Promise<CacheState> {
+export async function openCacheState(state: StateMachine, sizeBytesMax: number, pause?: Pause): Promise<CacheState> {
   const { reader } = state
   const stores = new ReplaceableMemoryStore()
   const useOrder = new UseOrder()
   const residence = { isInMemory: false }
-  const machine = await CacheMachine.openEmpty(stores, {
+  const parts = {
     entities: new SharedEntities(reader),
     useOrder,
     allowsStringPieces: () => reader.has('stringPieces'),
-  })
+  }
+  const machine = await CacheMachine.openEmpty(stores, parts, pause)
   const storedCache = new StoredCacheReader(() => state.loaded)
   const gate = new CacheGate(reader, storedCache)
   state.gate = gate

@@ -56,6 +56,7 @@ import type { HealthService } from '../services/observe/health.ts'
 import { createServices } from '../services/services.ts'
 import type { Services } from '../services/services.ts'
 import { COMMAND_VERSION } from '../state/commands/command-codec.ts'
+import { fairPause } from '../state/fair-pause.ts'
 import { STATE_HASH_INTERVAL } from '../state/state-hash.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import { BlobFiles } from '../storage/blob-files.ts'
@@ -220,7 +221,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   const services = createServices({
     hosts,
     config,
-    cacheState: await openCacheState(state, Math.floor(heapBytes * HEAP_SHARES.cache)),
+    cacheState: await openCacheState(state, Math.floor(heapBytes * HEAP_SHARES.cache), fairPause(systemClock)),
     heapBytes,
     isInKubernetes: isInKubernetes(),
     socketsMax: context.socketsMax,

@@ -1,10 +1,12 @@
 // Access to a node's data directory: opens its identity, its log and its state, locks it, and tries things out on a copy of it.
 import { cp, link, mkdir, readdir, rm } from 'node:fs/promises'
 import path from 'node:path'
+import { systemClock } from '../base/clock.ts'
 import { systemRandom } from '../base/random.ts'
 import { SegmentedLog } from '../replication/log/segmented-log.ts'
 import type { SegmentedLogOptions } from '../replication/log/segmented-log.ts'
 import { NodeIdentity } from '../replication/membership/identity.ts'
+import { fairPause } from '../state/fair-pause.ts'
 import { StateMachine } from '../state/state-machine.ts'
 import { lockDirectory, LOCK_DIRECTORY } from '../storage/directory-lock.ts'
 import type { Disk } from '../storage/disk.ts'
@@ -42,7 +44,7 @@ export async function openState(
   options?: Parameters<typeof ReplaceableLevelStore.open>[1],
 ): Promise<StateMachine> {
   const stores = await ReplaceableLevelStore.open(path.join(directory, STATE_DIRECTORY), options)
-  return StateMachine.open(new WriteBehindStores(stores))
+  return StateMachine.open(new WriteBehindStores(stores), { pause: fairPause(systemClock) })
 }
 
 /** Opens the readable part of a damaged state. */

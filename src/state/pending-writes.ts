@@ -24,7 +24,7 @@ export const BATCH_KEYS_MAX = 1_024
 /** Reading or writing a small record takes about as long as copying this much. */
 const ACCESS_BYTES = 8 * 1024
 
-/** How much work a batch does before it yields to the rest of the node. This takes 2 to 5 ms. */
+/** How much work a batch does before it can yield to the rest of the node. This takes 2 to 5 ms. */
 export const UNPAUSED_BYTES_MAX = 2 * 1024 * 1024
 
 /** Used instead of an entity ID, so that the state machine takes turns with the entities when records are fetched. */

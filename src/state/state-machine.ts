@@ -1,5 +1,5 @@
 // The deterministic state machine. It applies log entries, returns their results, and writes the changes to the store in batches. It
-// implements the ReplicatedState interface of replication. Nothing here depends on a clock, random numbers or the configuration, so
+// implements the ReplicatedState interface of replication. No result depends on a clock, random numbers or the configuration, so
 // replicas that apply the same entries have identical data.
 import { assert } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
