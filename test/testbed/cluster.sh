@@ -29,6 +29,11 @@ forward_rule=(FORWARD --source 100.64.0.0/14 --destination 100.64.0.0/14 --jump 
 programs=(etcd kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy coredns kubectl helm)
 
 is_running() { [ -e "$run/$1.pid" ] && kill -0 "$(<"$run/$1.pid")" 2>/dev/null; }
+is_any_running() {
+  local part
+  for part in "${programs[@]}" containerd; do ! is_running "$part" || return 0; done
+  return 1
+}
 
 start() { # PART
   local command=("$1")
@@ -90,7 +95,7 @@ check_host() { # DIRECTORY
     command -v "$program" >/dev/null || missing+=("$program")
   done
   [ "${#missing[@]}" -eq 0 ] || fail "These programs are missing: ${missing[*]}. See test/README.md."
-  [ ! -e "$home" ] || fail "There is already a test cluster. To delete it, run \"$0 down\"."
+  if is_any_running; then fail "There is already a test cluster. To delete it, run \"$0 down\"."; fi
   if pgrep --exact --ns $$ --nslist net kubelet >/dev/null; then fail 'This host already runs Kubernetes.'; fi
 }
 
@@ -136,6 +141,7 @@ make_pause_image() { # It holds the namespaces of each pod. catatonit needs no l
 up() { # DIRECTORY
   local part
   check_host "$1"
+  if [ -e "$home" ]; then echo 'Deleting an earlier test cluster, which no longer runs.'; (down); fi
   echo "Starting Kubernetes on this host. \"$0 --help\" says what that changes, and how to undo it."
   trap down EXIT
   mkdir -p "$home/bin" "$pki" "$run"
