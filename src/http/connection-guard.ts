@@ -16,6 +16,9 @@ import { memoryOfRequest, ownersOfSockets } from './middleware/hold-memory.ts'
 export const UNFINISHED_HEADERS_BYTES_MAX = 32 * 1024 * 1024
 const WAITING_REQUESTS_BYTES_MAX = 128 * 1024 * 1024
 
+/** About 15 waiting requests. In a flood, such a connection is among the last to be closed. */
+const SHORT_PIPELINE_BYTES_MAX = 128 * 1024
+
 /** How often connections are checked for unread responses and incomplete headers. */
 const SWEEP_INTERVAL_MS = 250
 
@@ -56,7 +59,7 @@ export class ConnectionGuard {
   readonly #waitingBytesMax: number
   /** For the waiting requests of all connections. */
   #waitingBytes = 0
-  /** For those of connections that were closed to make room. They stay in memory until this turn of the event loop ends. */
+  /** For the waiting requests of connections that were just closed. They stay in memory until this turn of the event loop ends. */
   #closingBytes = 0
   #sweep: Timer | undefined
 
@@ -116,7 +119,8 @@ export class ConnectionGuard {
     held.waitingBytes += waitingBytes
     this.#waitingBytes += waitingBytes
     // At once, because thousands of requests can arrive in one turn of the event loop.
-    if (waitingBytes > 0 && this.#closingBytes > this.#waitingBytesMax) this.#closeForMemory(socket)
+    const closingBytesMax = this.#waitingBytesMax * (held.waitingBytes > SHORT_PIPELINE_BYTES_MAX ? 1 : 2)
+    if (waitingBytes > 0 && this.#closingBytes > closingBytesMax) this.#closeForMemory(socket)
     if (this.#waitingBytes > this.#waitingBytesMax) this.#bound(this.#waitingBytesMax, (_, one) => one.waitingBytes)
     if (socket.destroyed) return false
     if (held.underWay.length >= PIPELINED_REQUESTS_MAX) {

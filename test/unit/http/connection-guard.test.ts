@@ -1,6 +1,9 @@
 // Tests the guard with real connections and a clock controlled by the test.
+import { once } from 'node:events'
+import http from 'node:http'
 import net from 'node:net'
 import type { Socket } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { ConnectionGuard } from '../../../src/http/connection-guard.ts'
 import { eventually } from '../../support/eventually.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
@@ -61,4 +64,42 @@ test('a connection that has become a WebSocket is not closed', () => {
   guard.release(socket)
   clock.advance(2 * ANSWER_TIMEOUT_MS)
   expect(socket.destroyed).toBe(false)
+})
+
+describe('a flood of pipelined requests in one turn', () => {
+  const HEAP_BYTES = 64 * 1024 * 1024
+  const request = (path: string, headers = '') => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`
+
+  /** Sends each text on its own connection. Returns how many requests had to wait, and the last connection's replies. */
+  async function sendAtOnce(texts: string[]): Promise<{ waitingCount: number; replies: string }> {
+    const limited = new ConnectionGuard(clock, { answerTimeoutMs: ANSWER_TIMEOUT_MS, heapBytes: HEAP_BYTES })
+    let [waitingCount, acceptedCount] = [0, 0]
+    const listener = http.createServer((incoming, response) => {
+      if (response.socket === null) waitingCount++
+      if (limited.admit(incoming, response)) setImmediate(() => response.end('served'))
+    })
+    listener.on('connection', (accepted) => (limited.watch(accepted), acceptedCount++))
+    await once(listener.listen(0, '127.0.0.1'), 'listening')
+    const { port } = listener.address() as net.AddressInfo
+    const senders = texts.map(() => net.connect(port, '127.0.0.1').on('error', () => {}))
+    await eventually('all are connected', () =>
+      acceptedCount === texts.length && senders.every((one) => !one.connecting) ? true : undefined,
+    )
+    senders.forEach((one, at) => one.write(texts[at]!))
+    const replies = await text(senders.at(-1)!).catch(() => '')
+    for (const one of senders) one.destroy()
+    await once(listener.close(), 'close')
+    return { waitingCount, replies }
+  }
+  const short = request('/quiet').repeat(9) + request('/quiet', 'Connection: close\r\n')
+
+  test('does not close a short pipeline beside it', async () => {
+    const { replies } = await sendAtOnce([...Array<string>(20).fill(request('/a').repeat(1_500)), short])
+    expect(replies.match(/served/g)).toHaveLength(10)
+  })
+
+  test('stays within a quarter of the heap if it consists of short pipelines', async () => {
+    const { waitingCount } = await sendAtOnce(Array<string>(400).fill(short))
+    expect(waitingCount * 8 * 1024).toBeLessThan(HEAP_BYTES / 4)
+  })
 })
