@@ -64,7 +64,7 @@ export class LocationDuties {
   readonly #deps: DutiesDeps
   readonly #location: string
   readonly #stopping = new AbortController()
-  /** This node has given no sign of life since then. */
+  /** The latest time at which this node may have given a sign of life. */
   #silentSinceMs = clock.monotonicMs()
   /** Opened once, because its client remembers credentials whose source may be gone when the node stops. */
   #archive: Archive | undefined
