@@ -31,7 +31,7 @@ programs=(etcd kube-apiserver kube-controller-manager kube-scheduler kubelet kub
 is_running() { [ -e "$run/$1.pid" ] && kill -0 "$(<"$run/$1.pid")" 2>/dev/null; }
 is_any_running() {
   local part
-  for part in "${programs[@]}" containerd; do ! is_running "$part" || return 0; done
+  for part in "${programs[@]}" containerd up; do ! is_running "$part" || return 0; done
   return 1
 }
 
@@ -145,6 +145,7 @@ up() { # DIRECTORY
   echo "Starting Kubernetes on this host. \"$0 --help\" says what that changes, and how to undo it."
   trap down EXIT
   mkdir -p "$home/bin" "$pki" "$run"
+  echo $$ >"$run/up.pid"
   for part in "${programs[@]}"; do ln -s "$(realpath "$1")/$part" "$home/bin"; done
   make_pause_image >/dev/null
   make_network
@@ -157,6 +158,7 @@ up() { # DIRECTORY
   wait_for "$dir/log/kubelet.log" kubectl wait --for=condition=Ready node/m0
   wait_for "$dir/log/coredns.log" curl --fail --noproxy '*' "http://$host_address:8181/ready"
   wait_for "$dir/log/provisioner.log" kubectl get storageclass standard
+  rm "$run/up.pid"
   trap - EXIT
 }
 
