@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir, userInfo } from 'node:os'
 import path from 'node:path'
+import { createInterface } from 'node:readline'
 import { freePorts } from '../test/support/connections/ports.ts'
 
 export interface Target {
@@ -88,9 +89,15 @@ async function stopAll(
   if (folder !== null) rmSync(folder, { recursive: true, force: true })
 }
 
-function launch(launcher: readonly string[], command: readonly string[], errors: 'ignore' | 'inherit'): ChildProcess {
+function launch(launcher: readonly string[], command: readonly string[], errors: 'ignore' | 'pipe'): ChildProcess {
   const [program = '', ...words] = [...launcher, ...command]
-  return spawn(program, words, { stdio: ['ignore', 'ignore', errors] })
+  const child = spawn(program, words, { stdio: ['ignore', 'ignore', errors] })
+  if (child.stderr === null) return child
+  createInterface(child.stderr).on('line', (line) => {
+    // Nodes log these at every level.
+    if (!line.includes('"part":"audit"')) console.error(line)
+  })
+  return child
 }
 
 function pidsOf(children: readonly ChildProcess[]): number[] {
@@ -154,7 +161,7 @@ export async function startInsi(
       image === undefined
         ? [process.execPath, path.join(sourceOf(at), 'src/bin/insid.ts')]
         : ['docker', 'run', ...flags, `--env=INSI_HOME=${folder}/data`, `--name=${containerOf(at)}`, image]
-    return launch(surroundings.launcher(at), [...command, '--as', `node${at}`, '--config', file], 'inherit')
+    return launch(surroundings.launcher(at), [...command, '--as', `node${at}`, '--config', file], 'pipe')
   }
   const children = Array.from({ length: count }, (_, at) => startNode(at))
   const token = rootKey(SECRET)
