@@ -94,7 +94,7 @@ function launch(launcher: readonly string[], command: readonly string[], errors:
   const child = spawn(program, words, { stdio: ['ignore', 'ignore', errors] })
   if (child.stderr === null) return child
   createInterface(child.stderr).on('line', (line) => {
-    // Nodes log these at every level.
+    // Nodes log audit lines at every level, and they would bury the progress.
     if (!line.includes('"part":"audit"')) console.error(line)
   })
   return child

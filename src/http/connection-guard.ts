@@ -16,7 +16,7 @@ import { memoryOfRequest, ownersOfSockets } from './middleware/hold-memory.ts'
 export const UNFINISHED_HEADERS_BYTES_MAX = 32 * 1024 * 1024
 const WAITING_REQUESTS_BYTES_MAX = 128 * 1024 * 1024
 
-/** About 15 waiting requests. In a flood, such a connection is among the last to be closed. */
+/** About 15 waiting requests. In a flood, such a connection is spared until the closed ones hold twice the limit. */
 const SHORT_PIPELINE_BYTES_MAX = 128 * 1024
 
 /** How often connections are checked for unread responses and incomplete headers. */

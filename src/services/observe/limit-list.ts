@@ -611,7 +611,7 @@ export const LIMITS = {
     name: 'memory limit for pipelined HTTP requests and incomplete headers',
     size: () => `1/${1 / HEAP_SHARES.pipelined} and 1/${1 / HEAP_SHARES.unfinishedHeaders} of the heap, at most`,
     remedy: 'more memory',
-    effect: 'Connections are closed, starting with the largest',
+    effect: 'Connections are closed, starting with the largest. A flood can briefly use three times as much',
   },
   arrivingMemory: {
     reason: 'capacity',

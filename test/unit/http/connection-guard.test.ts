@@ -70,12 +70,15 @@ describe('a flood of pipelined requests in one turn', () => {
   const HEAP_BYTES = 64 * 1024 * 1024
   const request = (path: string, headers = '') => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`
 
-  /** Sends each text on its own connection. Returns how many requests had to wait, and the last connection's replies. */
+  /** Sends each text on its own connection. Returns the most requests that had to wait in one turn, and the last connection's replies. */
   async function sendAtOnce(texts: string[]): Promise<{ waitingCount: number; replies: string }> {
     const limited = new ConnectionGuard(clock, { answerTimeoutMs: ANSWER_TIMEOUT_MS, heapBytes: HEAP_BYTES })
-    let [waitingCount, acceptedCount] = [0, 0]
+    let [waitingCount, inTurnCount, acceptedCount] = [0, 0, 0]
     const listener = http.createServer((incoming, response) => {
-      if (response.socket === null) waitingCount++
+      if (response.socket === null) {
+        if (inTurnCount === 0) setImmediate(() => (inTurnCount = 0))
+        waitingCount = Math.max(waitingCount, ++inTurnCount)
+      }
       if (limited.admit(incoming, response)) setImmediate(() => response.end('served'))
     })
     listener.on('connection', (accepted) => (limited.watch(accepted), acceptedCount++))
