@@ -1,5 +1,5 @@
-// Sentinel clients with their defaults continue while any one node is killed, frozen or cut off. The programs in sentinel/ get the API key
-// and the ports. Each client keeps incrementing a key, reads it back, and prints both numbers.
+// Sentinel clients continue while any one node is killed, frozen or cut off. The programs in sentinel/ get the API key and the
+// ports. Each client keeps incrementing a key, reads it back, and prints both numbers.
 // To run less, set CLIENTS=ioredis,Redisson, and choose a fault with -t.
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
@@ -13,6 +13,7 @@ const NODE_CLIENTS = [
   'ioredis',
   'ioredis-one-address',
   'ioredis-failoverDetector',
+  'ioredis-six',
   'ioredis-other-name',
   'node-redis',
   'node-redis-one-address',
