@@ -13,7 +13,7 @@ import { COMMON_VALUES, Release } from './release.ts'
 
 export const SOON = { timeoutMs: 400_000, pollMs: 1_000 }
 const ADD_INTERVAL_MS = 100
-const MORE_JOBS = 50
+export const MORE_JOBS = 50
 const VALUES = [
   ...COMMON_VALUES,
   'replicaCount=3',
