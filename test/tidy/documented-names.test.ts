@@ -20,6 +20,7 @@ const EXEMPT = new Set([
   '--bigkeys',
   '--memkeys',
   'sentinelCommandTimeout',
+  'sentinelReconnectStrategy',
   // These only look like options.
   'camelCase',
   'limits.set',
