@@ -1,6 +1,6 @@
 // Takes three nodes back in time and forward again by changing one value, while the manifests are applied every 20 s, as self-heal does.
 import { requireCluster } from '../support/cluster-tools.ts'
-import { GitRelease, MORE_JOBS, reported } from '../support/git-release.ts'
+import { GitRelease, reported } from '../support/git-release.ts'
 import { report } from '../support/release.ts'
 
 requireCluster()
@@ -86,11 +86,13 @@ test(
     const keptCount = git.added.length
     let old = ''
     let oldCount = 0
+    let sentCount = 0
     // The application keeps writing while the nodes stop.
     await git.addingJobs(async () => {
       const replacing = replaceWith(time)
       await reported(git.release, 'replacement', /has stopped|has replaced/)
       oldCount = git.added.length
+      sentCount = git.sentCount
       old = await replacing
     })
     const inNewCluster = git.added.slice(oldCount)
@@ -101,9 +103,11 @@ test(
     await sync()
     await reported(git.release, 'replacement', /^$/)
     expect(await replaceWith(old)).toBe(past)
-    // The first ones are in both clusters if the old one has stored them, but has stopped before its replies.
+    // The client sends a job again if the old cluster stops before it replies, so that job can be in both.
     const missing = await git.missingJobs()
-    expect(missing).toEqual(inNewCluster.slice(-Math.max(missing.length, MORE_JOBS)))
+    const inBoth = inNewCluster.filter((number) => number <= sentCount && !missing.includes(number))
+    report(`jobs in both clusters: ${inBoth.length}`)
+    expect(missing).toEqual(inNewCluster.slice(inBoth.length))
     git.added = git.added.slice(0, oldCount)
   },
   TIMEOUT_MS,

@@ -13,7 +13,7 @@ import { COMMON_VALUES, Release } from './release.ts'
 
 export const SOON = { timeoutMs: 400_000, pollMs: 1_000 }
 const ADD_INTERVAL_MS = 100
-export const MORE_JOBS = 50
+const MORE_JOBS = 50
 const VALUES = [
   ...COMMON_VALUES,
   'replicaCount=3',
@@ -54,10 +54,11 @@ export class GitRelease {
   keys: readonly string[]
   /** The numbers of the acknowledged jobs. */
   added: number[] = []
+  /** The number of the latest job, whether or not it was acknowledged. */
+  sentCount = 0
   /** The application runs outside the cluster and has no DNS, so the service keeps this address. */
   host = ''
   #password = ''
-  #sentCount = 0
 
   private constructor(minio: Minio, key: string) {
     this.minio = minio
@@ -161,7 +162,7 @@ export class GitRelease {
     const connection = new Redis(options).on('error', () => {})
     const queue = new Queue<number>('orders', { connection }).on('error', () => {})
     const timer = setInterval(() => {
-      const number = ++this.#sentCount
+      const number = ++this.sentCount
       queue.add('job', number).then(
         () => this.added.push(number),
         () => {},
