@@ -1,5 +1,6 @@
 // Counts through Sentinel clients. See sentinel.test.ts.
 import { Redis } from 'ioredis'
+import type { RedisOptions } from 'ioredis'
 import { Redis as Redis6 } from 'ioredis-6'
 import { createSentinel } from 'redis'
 import { delay, systemClock } from '../../../src/base/clock.ts'
@@ -27,20 +28,18 @@ async function count(name: string, connect: () => Client | Promise<Client>): Pro
 }
 
 const login = { name: 'insi-cluster', password, sentinelPassword: password }
-const printError = (error: unknown): void => print(`ioredis: ${String(error)}`)
+const detector = { failoverDetector: true, sentinelCommandTimeout: 2_000 }
+const printError = (name: string) => (error: unknown) => print(`${name}: ${String(error)}`)
 const ioredis =
-  (
-    sentinels: typeof all,
-    more: { name?: string; failoverDetector?: true; sentinelReconnectStrategy?: () => null } = {},
-  ) =>
+  (sentinels: typeof all, more: Pick<RedisOptions, 'name' | 'sentinelReconnectStrategy'> = {}) =>
   () =>
-    new Redis({ sentinels, ...login, ...more }).on('error', printError)
+    new Redis({ sentinels, ...login, ...more }).on('error', printError('ioredis 5'))
 
 const nodeRedis =
   (sentinelRootNodes: typeof all, name = 'insi-cluster') =>
   () =>
     createSentinel({ name, sentinelRootNodes, nodeClientOptions: { password }, sentinelClientOptions: { password } })
-      .on('error', (error) => print(`node-redis: ${String(error)}`))
+      .on('error', printError('node-redis'))
       .on('topology-change', (change) =>
         print(`node-redis, ${sentinelRootNodes.length} of ${name}: ${JSON.stringify(change)}`),
       )
@@ -50,8 +49,10 @@ await Promise.all([
   count('ioredis', ioredis(all)),
   count('ioredis-one-address', ioredis(all.slice(0, 1))),
   // In version 5, the detector ends the process if it reconnects to a node that is cut off.
-  count('ioredis-failoverDetector', ioredis(all, { failoverDetector: true, sentinelReconnectStrategy: () => null })),
-  count('ioredis-six', () => new Redis6({ sentinels: all, ...login, failoverDetector: true }).on('error', printError)),
+  count('ioredis-failoverDetector', ioredis(all, { ...detector, sentinelReconnectStrategy: () => null })),
+  count('ioredis-six', () =>
+    new Redis6({ sentinels: all, ...login, ...detector }).on('error', printError('ioredis 6')),
+  ),
   count('ioredis-other-name', ioredis(all, { name: 'insi' })),
   count('node-redis', nodeRedis(all)),
   count('node-redis-one-address', nodeRedis(all.slice(0, 1))),
