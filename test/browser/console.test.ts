@@ -46,7 +46,14 @@ const urlOf = (nodeId: string, port: 'publicPort' | 'privatePort'): string =>
   `http://127.0.0.1:${cluster.node(nodeId)[port]}`
 
 async function signedIn(token = key, nodeId = 'node0', hash = ''): Promise<Page> {
-  const page = await chromium.open(`${nodeId === 'node0' ? proxy.url : urlOf(nodeId, 'privatePort')}/${hash}`)
+  const url = `${nodeId === 'node0' ? proxy.url : urlOf(nodeId, 'privatePort')}/`
+  // After a restart, a proxy does not use the node until its next health check.
+  await eventually('the console is served', async () => {
+    const response = await fetch(url)
+    await response.arrayBuffer()
+    return response.ok || undefined
+  })
+  const page = await chromium.open(`${url}${hash}`)
   await shows(page, 'Sign in')
   await submit(page, { key: token })
   await shows(page, 'Sign out')
