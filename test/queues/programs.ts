@@ -23,7 +23,12 @@ export function programsWithCelery(version: string, home: string) {
 }
 
 export function starterFor(home: string, ...more: string[]) {
-  const python = { PYTHONPATH: [home, ...more, import.meta.dirname].join(':'), PYTHONPYCACHEPREFIX: home }
+  const python = {
+    PYTHONPATH: [home, ...more, import.meta.dirname].join(':'),
+    PYTHONPYCACHEPREFIX: home,
+    // Without bytecode, each start compiles Celery and the standard library again.
+    PYTHONDONTWRITEBYTECODE: '',
+  }
   return (url: string, ...command: [string, ...string[]]) =>
     new ExampleProgram(command, { ...process.env, ...python, REDIS_URL: url })
 }

@@ -9,6 +9,8 @@ import { fileOf, programsIn } from './programs.ts'
 
 const KILL_COUNT = Number(process.env['LEADER_KILLS'] ?? 2)
 const TIMEOUT_MS = 120_000
+/** For installing and starting the programs. It only ends what hangs. */
+const START_TIMEOUT_MS = 600_000
 /** The node of all producers and workers. */
 const HOME = 'node0'
 
@@ -31,7 +33,7 @@ beforeAll(async () => {
     start(urls.celery, 'python3', '-m', 'celery', '--app', 'celery_jobs', 'worker', '--concurrency', '2'),
     start(urls.sidekiq, 'sidekiq', '--require', fileOf('sidekiq-jobs.rb')),
   ]
-}, 600_000)
+}, START_TIMEOUT_MS)
 afterAll(async () => {
   for (const worker of workers) await worker.kill()
   await cluster.destroy()
@@ -100,11 +102,14 @@ function batches(
 }
 
 /** Waits until each producer has finished its current batch and another one. */
-async function progress(producers: Record<string, { readonly output: string }>): Promise<void> {
+async function progress(
+  producers: Record<string, { readonly output: string }>,
+  timeoutMs = TIMEOUT_MS / 2,
+): Promise<void> {
   const checks = Object.entries(producers).map(async ([name, producer]) => {
     const goal = producer.output.length + 2 * 'done\n'.length
     const isReached = () => producer.output.length >= goal || undefined
-    await eventually(`${name} finishes its jobs`, isReached, { timeoutMs: TIMEOUT_MS / 2 })
+    await eventually(`${name} finishes its jobs`, isReached, { timeoutMs })
     expect(`${name}: ${producer.output.replaceAll('done\n', '')}`).toBe(`${name}: `)
   })
   await Promise.all(checks)
@@ -161,7 +166,7 @@ test(
     await using sidekiqLoad = sidekiq('load')
 
     const producers = { list, sortedSet, bullmq, celeryLoad, sidekiqLoad }
-    await progress(producers)
+    await progress(producers, START_TIMEOUT_MS)
     for (let round = 0; round < KILL_COUNT; round += 1) {
       const leader = await otherLeader()
       await cluster.kill(leader)
@@ -170,7 +175,7 @@ test(
       await cluster.ready()
     }
   },
-  TIMEOUT_MS * (KILL_COUNT + 1),
+  START_TIMEOUT_MS + TIMEOUT_MS * (KILL_COUNT + 1),
 )
 
 test(
