@@ -4,7 +4,7 @@
 #
 #     npm start        (or: insid --host --config cluster.yaml)
 #
-# docs/CONFIG.md describes all options. `insid --new-cfg my.yaml` creates a file for three nodes with a new secret.
+# docs/reference/CONFIG.md describes all options. `insid --new-cfg my.yaml` creates a file for three nodes with a new secret.
 
 # Everything that protects the server is derived from this secret, including the root key. With `generated`, the first start creates
 # one in insiHome. To allow connections from other machines, replace it with the output of: openssl rand -base64 32

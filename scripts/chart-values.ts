@@ -219,7 +219,7 @@ export const CHART_VALUES: ValueTree = {
   config: field(
     configSchema({ type: 'object', additionalProperties: false, properties: jsonSchema()['properties'] }),
     {},
-    'Options for cluster.yaml (see docs/CONFIG.md), such as {logging: {level: debug}}. A change restarts the pods one at a time. The chart itself sets the nodes, secrets, tls and the data directory.',
+    'Options for cluster.yaml (see docs/reference/CONFIG.md), such as {logging: {level: debug}}. A change restarts the pods one at a time. The chart itself sets the nodes, secrets, tls and the data directory.',
   ),
   tls: group('TLS for the two HTTP listeners and for Redis clients.', {
     enabled: boolean(false, 'Enable TLS. Set existingSecret or certManager as well.'),
@@ -299,7 +299,7 @@ export const CHART_VALUES: ValueTree = {
   }),
   resources: object(
     { requests: { cpu: '100m', memory: '1Gi' }, limits: { memory: '2Gi' } },
-    'Resource requests and limits of the nodes. The heap gets 60% of the memory limit, and the cache of all tenants together 15%: about 300 MiB of 2Gi, which is enough for one tenant with the default quota of 250 MiB. For a larger cache, set the limit to seven times its size, and request half of that. Each entry needs about 250 bytes more than its quota counts (docs/MEMORY.md). A memory request above the limit is lowered to the limit.',
+    'Resource requests and limits of the nodes. The heap gets 60% of the memory limit, and the cache of all tenants together 15%: about 300 MiB of 2Gi, which is enough for one tenant with the default quota of 250 MiB. For a larger cache, set the limit to seven times its size, and request half of that. Each entry needs about 250 bytes more than its quota counts (docs/reference/MEMORY.md). A memory request above the limit is lowered to the limit.',
   ),
   pod: group('Labels, scheduling, security and environment of the pods.', {
     labels: strings('Labels for the pods of the nodes.'),

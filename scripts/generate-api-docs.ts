@@ -1,4 +1,4 @@
-// Writes the routes, operations and errors in docs/API-REFERENCE.md from src/contract. A test fails if you change the contract without
+// Writes the routes, operations and errors in docs/reference/API-REFERENCE.md from src/contract. A test fails if you change the contract without
 // running this script.
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -13,7 +13,7 @@ import { ROUTES } from '../src/contract/routes.ts'
 import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-const FILE = 'docs/API-REFERENCE.md'
+const FILE = 'docs/reference/API-REFERENCE.md'
 /** The section "Databases and binary keys" explains these for all routes that have `key_encoding`. */
 const KEY_FIELDS = ['db', 'key_encoding']
 
@@ -171,7 +171,7 @@ function errorTable(): string {
       meaning,
       hint,
     ])
-  return tableOf(['Code', 'Status', 'Retry', '[Fault](OBSERVABILITY.md#the-service-level)', 'Message', 'Hint'], rows)
+  return tableOf(['Code', 'Status', 'Retry', '[Fault](../OBSERVABILITY.md#the-service-level)', 'Message', 'Hint'], rows)
 }
 
 const tableOf: typeof table = (heads, rows) =>

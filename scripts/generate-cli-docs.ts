@@ -1,4 +1,4 @@
-// Renders docs/CLI.md from the command table.
+// Renders docs/reference/CLI.md from the command table.
 import type { CliCommand } from '../src/cli/command.ts'
 import { nameOf, EXIT } from '../src/cli/command.ts'
 import { COMMANDS, GROUPS } from '../src/cli/commands.ts'
@@ -33,7 +33,7 @@ const COMMON_FLAGS = [...Map.groupBy(ALL_FLAGS, textOf).values()]
   .flatMap((uses) => uses.slice(0, 1))
 const isCommon = (flag: FlagSpec): boolean => COMMON_FLAGS.some((common) => textOf(common) === textOf(flag))
 
-/** Returns the current content of docs/CLI.md. */
+/** Returns the current content of docs/reference/CLI.md. */
 export function renderCliDocs(): Promise<GeneratedFile> {
   const parts = [
     '# insic',
@@ -79,7 +79,7 @@ export function renderCliDocs(): Promise<GeneratedFile> {
     'The following commands also still work, but `insic help` does not list them.',
     ...REPLACED_COMMANDS.flatMap(renderCommand),
   ]
-  return markdownFile('docs/CLI.md', parts.join('\n\n'))
+  return markdownFile('docs/reference/CLI.md', parts.join('\n\n'))
 }
 
 function renderCommand(command: CliCommand): string[] {

@@ -1,4 +1,4 @@
-// Writes docs/cluster.schema.json and the option tables of docs/CONFIG.md from src/config/schema.ts.
+// Writes docs/cluster.schema.json and the option tables of docs/reference/CONFIG.md from src/config/schema.ts.
 // A test fails if you change the schema without running this script.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
@@ -19,10 +19,13 @@ import type { GeneratedFile } from './markdown.ts'
 
 /** Returns the current content of the generated files. */
 export async function renderConfigDocs(): Promise<GeneratedFile[]> {
-  const reference = await readFile(path.join(ROOT, 'docs/CONFIG.md'), 'utf8')
+  const reference = await readFile(path.join(ROOT, 'docs/reference/CONFIG.md'), 'utf8')
   return [
     { path: 'docs/cluster.schema.json', content: `${JSON.stringify(jsonSchema(), null, 2)}\n` },
-    await markdownFile('docs/CONFIG.md', replaceSection(reference, 'options', optionTables(), 'src/config/schema.ts')),
+    await markdownFile(
+      'docs/reference/CONFIG.md',
+      replaceSection(reference, 'options', optionTables(), 'src/config/schema.ts'),
+    ),
   ]
 }
 

@@ -1,4 +1,4 @@
-// The tables in docs/LIMITS.md and docs/TENANTS.md.
+// The tables in docs/reference/LIMITS.md and docs/TENANTS.md.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { parseConfig } from '../src/config/load.ts'
@@ -10,7 +10,7 @@ import type { Limit, Remedy } from '../src/services/observe/limit-list.ts'
 import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-const FILE = 'docs/LIMITS.md'
+const FILE = 'docs/reference/LIMITS.md'
 const QUOTAS_FILE = 'docs/TENANTS.md'
 const SOURCE = 'src/services/observe/limit-list.ts'
 const CHART_HEAP_BYTES = 1_228 * 2 ** 20

@@ -1,4 +1,4 @@
-// Writes docs/METRICS.md from the catalog of metrics. A test fails if you change the catalog without running this script.
+// Writes docs/reference/METRICS.md from the catalog of metrics. A test fails if you change the catalog without running this script.
 import {
   HTTP_SERIES,
   RAFT_SERIES,
@@ -34,10 +34,10 @@ const SECTIONS: readonly (readonly [title: string, table: SeriesTable])[] = [
   ['insi-reconciler: /metrics on port 9090', RECONCILER_SERIES],
 ]
 
-/** Returns the current content of docs/METRICS.md. */
+/** Returns the current content of docs/reference/METRICS.md. */
 export function renderMetricsDocs(): Promise<GeneratedFile> {
   const sections = SECTIONS.map(([title, series]) => `## ${title}\n\n${tableOf(series)}`)
-  return markdownFile('docs/METRICS.md', [HEAD, ...sections].join('\n\n'))
+  return markdownFile('docs/reference/METRICS.md', [HEAD, ...sections].join('\n\n'))
 }
 
 function tableOf(catalog: SeriesTable): string {

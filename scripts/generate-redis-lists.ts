@@ -1,4 +1,4 @@
-// The lists of Redis commands in docs/REDIS-REFERENCE.md and in the client.
+// The lists of Redis commands in docs/reference/REDIS-REFERENCE.md and in the client.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { onlyReads } from '../src/redis/commands/access.ts'
@@ -6,7 +6,7 @@ import { COMMANDS } from '../src/redis/commands/table.ts'
 import { ROOT, code, markdownFile, replaceSection } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-const FILE = 'docs/REDIS-REFERENCE.md'
+const FILE = 'docs/reference/REDIS-REFERENCE.md'
 const TITLES: Readonly<Record<string, string>> = {
   string: 'Strings',
   bitmap: 'Bits',

@@ -45,7 +45,7 @@ async function measureSize(scene: Scene, only: string): Promise<void> {
   for (const row of ROWS) if (only.split(',').some((text) => row.title.includes(text))) await printRow(scene, row)
 }
 
-/** Prints a table; see docs/MEMORY.md. */
+/** Prints a table; see docs/reference/MEMORY.md. */
 export async function measureLarge(settings: Settings): Promise<void> {
   const { keptFolder, memoryMiB, only, seconds, sizesGB } = settings
   console.log(`Each node has ${memoryMiB} MiB without swap, and a heap of ${await checkedHeapMiB(settings)} MiB.`)

@@ -42,8 +42,8 @@ tenants: {}
 # If tenants is empty, create the tenant default, with the Secret RELEASE-default. Needs the reconciler.
 defaultTenant: true
 
-# Options for cluster.yaml (see docs/CONFIG.md), such as {logging: {level: debug}}. A change restarts the pods one at
-# a time. The chart itself sets the nodes, secrets, tls and the data directory.
+# Options for cluster.yaml (see docs/reference/CONFIG.md), such as {logging: {level: debug}}. A change restarts the
+# pods one at a time. The chart itself sets the nodes, secrets, tls and the data directory.
 config: {}
 
 # TLS for the two HTTP listeners and for Redis clients.
@@ -130,7 +130,7 @@ ingress:
 # Resource requests and limits of the nodes. The heap gets 60% of the memory limit, and the cache of all tenants
 # together 15%: about 300 MiB of 2Gi, which is enough for one tenant with the default quota of 250 MiB. For a larger
 # cache, set the limit to seven times its size, and request half of that. Each entry needs about 250 bytes more than
-# its quota counts (docs/MEMORY.md). A memory request above the limit is lowered to the limit.
+# its quota counts (docs/reference/MEMORY.md). A memory request above the limit is lowered to the limit.
 resources:
   requests:
     cpu: 100m

@@ -1,4 +1,4 @@
-// The table of all commands. Usage, help, docs/CLI.md and the completion scripts are generated from it.
+// The table of all commands. Usage, help, docs/reference/CLI.md and the completion scripts are generated from it.
 import { underFormerName } from './command.ts'
 import type { CliCommand } from './command.ts'
 import { ACTIVITY_COMMANDS } from './table/activity.ts'

@@ -26,7 +26,7 @@ import type { WatchOptions } from './watch.ts'
 /** What the keys of a group use together. */
 export type KeyGroup = OutputOf<StoreRoutes['groups']>['groups'][number]
 
-/** A database, and how its keys are written. See "Databases and binary keys" in docs/API-REFERENCE.md. */
+/** A database, and how its keys are written. See "Databases and binary keys" in docs/reference/API-REFERENCE.md. */
 export type KeyScope = Pick<InputOf<StoreRoutes['count']>, 'db' | 'keyEncoding'>
 
 /** Stores text or bytes under text keys, which are listed in byte order. Writes return their revision. */

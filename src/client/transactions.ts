@@ -8,7 +8,7 @@ import { isTooLargeForProxy } from './errors.ts'
 import type { CallOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 
-/** One operation: `op`, and the parameters of the method with that name. See "Operations" in docs/API-REFERENCE.md. */
+/** One operation: `op`, and the parameters of the method with that name. See "Operations" in docs/reference/API-REFERENCE.md. */
 export type Operation = InputOfVariant<typeof OPERATIONS>
 
 /** A condition of a txn. `then` runs only if all of them are true. */

@@ -212,7 +212,7 @@ export function confineWeakNodes(draft: Draft, keys: readonly DeclaredKey[], war
 const SECRET_HINT =
   'Generate a new secret and replace the current one with it:\n' +
   '    openssl rand -base64 32\n' +
-  'If other nodes already use the current one, see "The instance secret" in docs/CONFIG.md.\n' +
+  'If other nodes already use the current one, see "The instance secret" in docs/reference/CONFIG.md.\n' +
   'For a local test, bind every listener to 127.0.0.1 instead.'
 
 const PREVIOUS_SECRET_HINT =
@@ -233,7 +233,7 @@ function checkSecrets(draft: Draft, { hasCluster, nodeId }: Start, faults: Fault
     if (stray !== null) {
       warnings.push(
         `${name} ${stray}, and this changes the keys that are derived from it. For a new cluster, save only the secret. An existing cluster ` +
-          'needs it unchanged. To replace it, see "The instance secret" in docs/CONFIG.md',
+          'needs it unchanged. To replace it, see "The instance secret" in docs/reference/CONFIG.md',
       )
     }
     const isSafe = reachable === undefined && (!isBehindProxy || secret === GENERATED_SECRET)
@@ -245,7 +245,7 @@ function checkSecrets(draft: Draft, { hasCluster, nodeId }: Start, faults: Fault
     const isAccepted =
       wasAccepted(secret ?? '', weakness) && (canJoin || name === 'previousInstanceSecret' || hasCluster())
     if (reachable === undefined || isAccepted) {
-      warnings.push(`${message}. To replace it, see "The instance secret" in docs/CONFIG.md`)
+      warnings.push(`${message}. To replace it, see "The instance secret" in docs/reference/CONFIG.md`)
       continue
     }
     faults.push({

@@ -35,7 +35,7 @@ export async function withOwnSecret(loaded: LoadedConfig): Promise<LoadedConfig>
     const instanceSecret = await readFile(file, 'utf8')
     const warning =
       'the data was created with an instanceSecret that is published in the source code of Insi, so every program and web page on this ' +
-      'machine could know the root key. To replace the secret, see "The instance secret" in docs/CONFIG.md'
+      'machine could know the root key. To replace the secret, see "The instance secret" in docs/reference/CONFIG.md'
     return {
       config: Object.freeze({ ...config, instanceSecret }),
       warnings: instanceSecret === PUBLISHED_SECRET ? [...warnings, warning] : warnings,

@@ -1,4 +1,4 @@
-// All options of cluster.yaml with their type, default, unit and description. The loader, docs/CONFIG.md and
+// All options of cluster.yaml with their type, default, unit and description. The loader, docs/reference/CONFIG.md and
 // docs/cluster.schema.json are based on this file.
 import * as z from 'zod'
 import { LOG_LEVELS } from '../base/log.ts'
@@ -301,7 +301,7 @@ export const clusterSchema = z.strictObject({
   }),
   defaultApiKey: option(string().optional(), {
     description:
-      'Declares the tenant `default` with this API key. See [Declared tenants](TENANTS.md#declared-tenants).',
+      'Declares the tenant `default` with this API key. See [Declared tenants](../TENANTS.md#declared-tenants).',
     secret: true,
   }),
   rootPrefix: option(string().prefault('root'), {

@@ -25,7 +25,7 @@ const HEADERS = [
   optionalField(
     'content_disposition',
     'text',
-    'The `Content-Disposition` of downloads. See [Headers of files](FILES.md#headers-of-files).',
+    'The `Content-Disposition` of downloads. See [Headers of files](../FILES.md#headers-of-files).',
   ),
   optionalField('cache_control', 'text', 'The `Cache-Control` of downloads.'),
   optionalField('content_language', 'text', 'The `Content-Language` of downloads.'),
@@ -70,7 +70,7 @@ export const BLOBS = {
     ],
     header: REVISION_HEADER,
     errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
-    meaning: 'Uploads a file. See [Files](FILES.md#files).',
+    meaning: 'Uploads a file. See [Files](../FILES.md#files).',
   }),
   get: route('read', group('blob', 'read'), {
     name: 'blob.get',
@@ -104,7 +104,7 @@ export const BLOBS = {
     output: RECEIVED,
     errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
     meaning:
-      'Uploads a part of a file. The part is ignored unless it starts where the last one ended. See [Resumable uploads](FILES.md#resumable-uploads).',
+      'Uploads a part of a file. The part is ignored unless it starts where the last one ended. See [Resumable uploads](../FILES.md#resumable-uploads).',
   }),
   received: route('read', group('blob', 'write'), {
     name: 'blob.received',
@@ -174,7 +174,7 @@ export const BLOBS = {
     ],
     header: REVISION_HEADER,
     errors: ['KEY_NOT_FOUND', 'BLOB_UNAVAILABLE', ...COMMIT_ERRORS],
-    meaning: 'Copies a file with its type and its headers. See [Move and copy files](FILES.md#move-and-copy-files).',
+    meaning: 'Copies a file with its type and its headers. See [Move and copy files](../FILES.md#move-and-copy-files).',
   }),
   move: route('write', group('blob', 'write'), {
     name: 'blob.move',
@@ -185,7 +185,7 @@ export const BLOBS = {
     fields: [KEY, TARGET, OVERWRITE],
     header: REVISION_HEADER,
     errors: ['KEY_NOT_FOUND', 'BLOB_EXISTS', 'BLOB_CHANGED', 'DISK_LIMIT_EXCEEDED', 'DISK_FULL', 'UPGRADE_PENDING'],
-    meaning: 'Gives a file another key, in one step. See [Move and copy files](FILES.md#move-and-copy-files).',
+    meaning: 'Gives a file another key, in one step. See [Move and copy files](../FILES.md#move-and-copy-files).',
   }),
   delete: route('write', group('blob', 'write'), {
     name: 'blob.delete',
@@ -242,6 +242,7 @@ export const BLOBS = {
     fields: WATCHED,
     answer: STREAM_ANSWER,
     errors: ['WATCH_TOO_OLD', 'UPGRADE_REQUIRED', 'ORIGIN_NOT_ALLOWED', 'TOO_MANY_CONNECTIONS'],
-    meaning: 'Streams uploads and deletions of files, without their content. See [Watch keys](EVENTS.md#watch-keys).',
+    meaning:
+      'Streams uploads and deletions of files, without their content. See [Watch keys](../EVENTS.md#watch-keys).',
   }),
 } as const

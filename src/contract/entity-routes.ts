@@ -88,7 +88,7 @@ export const PING = route('node', TENANT, {
     uptime: string('2m53.8s'),
   }),
   meaning:
-    'Checks that an API key is valid and shows which node answered. All values are strings. `leader` is empty if there is no leader, and in responses to [API keys with permissions](API.md#api-keys-with-permissions).',
+    'Checks that an API key is valid and shows which node answered. All values are strings. `leader` is empty if there is no leader, and in responses to [API keys with permissions](../API.md#api-keys-with-permissions).',
 })
 
 export const ALIASES = {
@@ -303,7 +303,7 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
     'ENTITY_AMBIGUOUS',
   ],
   meaning:
-    'Makes sure that the tenant exists with these limits, and returns its API key: `api_key`, or else the generated one. Repeating the request changes nothing. An admin can only set `limits`, creates a tenant that is not declared, and gets only the ID of the key if the tenant exists. See [Declared tenants](TENANTS.md#declared-tenants).',
+    'Makes sure that the tenant exists with these limits, and returns its API key: `api_key`, or else the generated one. Repeating the request changes nothing. An admin can only set `limits`, creates a tenant that is not declared, and gets only the ID of the key if the tenant exists. See [Declared tenants](../TENANTS.md#declared-tenants).',
 })
 
 /** Separate from the others, because applications do not need it. */

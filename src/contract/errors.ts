@@ -1,5 +1,5 @@
 // The catalog of all errors: the meaning and HTTP status of each code, whose fault it is, whether a retry can help, and what the caller can do.
-// docs/API-REFERENCE.md has the same list, and a test keeps the two in sync.
+// docs/reference/API-REFERENCE.md has the same list, and a test keeps the two in sync.
 import { InsiError } from '../base/errors.ts'
 import type { ErrorDetails } from '../base/errors.ts'
 import {

@@ -47,7 +47,7 @@ export const KEY_ENCODING = optionalField(
   'keyEncoding',
   '`base64` or `escaped`: how keys and prefixes are written, also in the response. Needed for keys that are not text.',
 )
-/** See "Databases and binary keys" in docs/API-REFERENCE.md. */
+/** See "Databases and binary keys" in docs/reference/API-REFERENCE.md. */
 export const SCOPE = [DB, KEY_ENCODING] as const
 const META = optionalField(
   'meta',
@@ -342,7 +342,7 @@ function watch(noun: Noun) {
     fields: [...WATCHED, ...SCOPE],
     answer: STREAM_ANSWER,
     errors: ['WATCH_TOO_OLD', 'UPGRADE_REQUIRED', 'ORIGIN_NOT_ALLOWED', 'TOO_MANY_CONNECTIONS'],
-    meaning: 'Streams changes to keys as they are applied. See [Watch keys](EVENTS.md#watch-keys).',
+    meaning: 'Streams changes to keys as they are applied. See [Watch keys](../EVENTS.md#watch-keys).',
   })
 }
 

@@ -1,4 +1,4 @@
-// The table of HTTP routes. The server's listeners, docs/API-REFERENCE.md, the OpenAPI description and the bad-input tests are all based on it. A
+// The table of HTTP routes. The server's listeners, docs/reference/API-REFERENCE.md, the OpenAPI description and the bad-input tests are all based on it. A
 // route that is not here does not exist.
 import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'

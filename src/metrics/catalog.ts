@@ -1,4 +1,4 @@
-// All metrics of a node with their type, unit, labels and help text. docs/METRICS.md is generated from this catalog, and dashboards
+// All metrics of a node with their type, unit, labels and help text. docs/reference/METRICS.md is generated from this catalog, and dashboards
 // and alerts are checked against it. Names end with their unit, counters with `_total`, and durations are in seconds.
 import { seriesTable } from './series.ts'
 

@@ -1,7 +1,7 @@
 // Every page of the manual is two clicks from the README.
 import { documents } from './source-files.ts'
 
-const pages = documents.filter(({ path }) => /^(docs\/[^/]+|README\.md)$/.test(path))
+const pages = documents.filter(({ path }) => /^(docs\/(reference\/)?[^/]+|README\.md)$/.test(path))
 const textOf = (file: string): string => pages.find(({ path }) => path === file)?.text ?? ''
 
 test('the README links to the index, and the index to every page', () => {

@@ -1,4 +1,4 @@
-// Makes random commands for collections and bits. They avoid the differences that docs/REDIS-REFERENCE.md lists, and replies that depend on chance.
+// Makes random commands for collections and bits. They avoid the differences that docs/reference/REDIS-REFERENCE.md lists, and replies that depend on chance.
 import type { SeededRandom } from '../support/seeded-random.ts'
 import type { Command } from './random-commands.ts'
 

@@ -1,4 +1,4 @@
-// Makes random commands, valid and invalid. They avoid the differences that docs/REDIS-REFERENCE.md lists, and replies that depend on the clock.
+// Makes random commands, valid and invalid. They avoid the differences that docs/reference/REDIS-REFERENCE.md lists, and replies that depend on the clock.
 import { SeededRandom } from '../support/seeded-random.ts'
 import { RandomCollectionCommands } from './random-collection-commands.ts'
 

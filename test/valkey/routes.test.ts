@@ -161,7 +161,7 @@ test('the reference lists exactly the commands of Valkey that are missing', asyn
   const missing = all.filter(([name = '', child]) =>
     child === undefined ? !COMMANDS.has(name) : child !== 'HELP' && COMMANDS.get(name)?.children?.has(child) === false,
   )
-  const page = await readFile(new URL('../../docs/REDIS-REFERENCE.md', import.meta.url), 'utf8')
+  const page = await readFile(new URL('../../docs/reference/REDIS-REFERENCE.md', import.meta.url), 'utf8')
   const table = /^## What does not work[^|]*((?:\|.*\n)+)/m.exec(page)![1]!
 
   expect(Array.from(table.matchAll(/`(.+?)`/g), ([, name]) => name!).toSorted()).toEqual(

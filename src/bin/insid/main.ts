@@ -76,7 +76,7 @@ Examples:
   insid restore --as node0 /backups/          create a new cluster from the newest backup
   insid verify-backup /backups/ --max-age 26h test the newest backup, for example from cron
 
-See docs/CONFIG.md for all options and their environment variables. Flags also work with a single dash: -config my.yaml.
+See docs/reference/CONFIG.md for all options and their environment variables. Flags also work with a single dash: -config my.yaml.
 `
 
 /** Runs the command in `argv`, which excludes the program and the script. Resolves with the exit code. */

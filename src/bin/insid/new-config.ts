@@ -92,7 +92,7 @@ permittedIPs: []
 })
 
 const singleNode = (host: string): Sample => ({
-  introduction: '# A single node. docs/CONFIG.md describes all options.\n',
+  introduction: '# A single node. docs/reference/CONFIG.md describes all options.\n',
   home: '.',
   nodes: [
     {

@@ -243,7 +243,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
   requests: {
     summary: 'Show the load over the last hour and the slowest requests.',
     details:
-      'READ MS and WRITE MS are the 99th percentile latencies of reads and writes on the slowest node. To see where a slow write spends its time, see "Find out why a request is slow" in docs/API-REFERENCE.md. With -o json, prints the numbers for each node in ten-second intervals.',
+      'READ MS and WRITE MS are the 99th percentile latencies of reads and writes on the slowest node. To see where a slow write spends its time, see "Find out why a request is slow" in docs/reference/API-REFERENCE.md. With -o json, prints the numbers for each node in ten-second intervals.',
     flags: [
       flag('--rows <n>', 'Number of slow requests to show.', { type: 'integer', isCount: true, defaultText: '10' }),
     ],
@@ -254,7 +254,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
   audit: {
     summary: 'Show who changed API keys, limits or cluster members, or flushed a database.',
     details:
-      'The newest change comes first. With -o json, also prints the IDs of the API keys and requests. See "Audit log" in docs/API-REFERENCE.md.',
+      'The newest change comes first. With -o json, also prints the IDs of the API keys and requests. See "Audit log" in docs/reference/API-REFERENCE.md.',
     flags: [
       flag('--since <duration>', 'Only changes within this period, such as 24h.'),
       flag('--tenant <name>', 'Only changes to this tenant.', { formerName: 'entity' }),

@@ -327,7 +327,7 @@ export const TRANSACTION_COMMANDS = commandsOf('key', {
   batch: {
     summary: 'Run several operations in one request. Each one succeeds or fails independently.',
     details:
-      'The file contains a list of operations, or an object with an "operations" field. See "Operations" in docs/API-REFERENCE.md. Exits with 1 if any operation was rejected. The others still take effect.',
+      'The file contains a list of operations, or an object with an "operations" field. See "Operations" in docs/reference/API-REFERENCE.md. Exits with 1 if any operation was rejected. The others still take effect.',
     args: [FILE],
     examples: {
       'insic batch operations.json': 'prints one line per operation',
@@ -338,7 +338,7 @@ export const TRANSACTION_COMMANDS = commandsOf('key', {
   txn: {
     summary: 'Run a transaction: check conditions, then run one of two lists of operations atomically.',
     details:
-      'The file contains an object with the fields "compare", "then" and "else". See "Operations" in docs/API-REFERENCE.md. Exits with 0 if all comparisons succeeded and 3 if not. Exits with 1 if an operation was rejected, in which case nothing was changed.',
+      'The file contains an object with the fields "compare", "then" and "else". See "Operations" in docs/reference/API-REFERENCE.md. Exits with 0 if all comparisons succeeded and 3 if not. Exits with 1 if an operation was rejected, in which case nothing was changed.',
     args: [FILE],
     examples: {
       'insic txn transfer.json': 'prints which list was run',

@@ -1,4 +1,4 @@
-// Builds the OpenAPI 3.1 description of the API from the route table. It is the machine-readable version of docs/API-REFERENCE.md.
+// Builds the OpenAPI 3.1 description of the API from the route table. It is the machine-readable version of docs/reference/API-REFERENCE.md.
 import { BLOBS } from '../blob-routes.ts'
 import { ERRORS } from '../errors.ts'
 import type { ErrorCode } from '../errors.ts'

@@ -1,6 +1,6 @@
 // Guesses whether a write comes from a queue's worker, and may therefore use the margin above a quota. Commands that take jobs are known
 // from the table of commands. The writes here look like those of any other client. Do not add more guesses: each also matches the data of
-// other applications. docs/REDIS-REFERENCE.md lists them.
+// other applications. docs/reference/REDIS-REFERENCE.md lists them.
 import { latin1Of } from '../../base/latin1.ts'
 import type { Space } from '../../contract/limits.ts'
 import { isPageKey } from '../../state/collection-records.ts'

@@ -1,4 +1,4 @@
-// Divides the memory of a node between the things that clients can make it hold. docs/MEMORY.md lists them.
+// Divides the memory of a node between the things that clients can make it hold. docs/reference/MEMORY.md lists them.
 import { LimitError } from '../../base/errors.ts'
 import {
   ARRIVING_BYTES_MAX,

@@ -1,5 +1,5 @@
 // Every limit that refuses or disconnects a client: its name, its size, how to raise it, and which errors report it. refusals.ts puts that
-// into errors, the log and the problems of the node, and `npm run generate` into docs/LIMITS.md.
+// into errors, the log and the problems of the node, and `npm run generate` into docs/reference/LIMITS.md.
 //
 // To add a limit, add an entry. Pass its key to the LimitError or RedisError, or to Refusals.note() if it closes a connection. A limit with
 // its own error code only needs `isCauseOf`. test/tidy/limit-errors.test.ts finds the errors that name no limit.

@@ -13,7 +13,7 @@ export const EVENT_STREAM = 'Accept: text/event-stream\r\n'
 /** Answers that show a mistake in a workload, which then does not load the node. */
 const MISTAKE = /^HTTP\/1\.1 4(00|05|15)|^-(ERR (unknown|syntax|Protocol|Error)|WRONGPASS|NOPERM)/m
 export const MIB = 1024 * 1024
-/** What docs/MEMORY.md asks for. */
+/** What docs/reference/MEMORY.md asks for. */
 export const HEAP_MIB_MIN = 256
 /** So that clients are as fast as they can be. */
 const NO_RATE_LIMITS =

@@ -1,4 +1,4 @@
-// Everything with which one tenant could fill the heap of a node. docs/MEMORY.md lists the limits that prevent it.
+// Everything with which one tenant could fill the heap of a node. docs/reference/MEMORY.md lists the limits that prevent it.
 import { createHmac } from 'node:crypto'
 import { KEY_ID_CHARS } from '../../../src/contract/limits.ts'
 import { EVENT_STREAM, MIB, exchange } from './heap-cluster.ts'

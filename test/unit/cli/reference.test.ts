@@ -1,4 +1,4 @@
-// docs/CLI.md describes all commands, and their examples are valid.
+// docs/reference/CLI.md describes all commands, and their examples are valid.
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { nameOf } from '../../../src/cli/command.ts'
@@ -6,7 +6,7 @@ import { COMMANDS, findCommand } from '../../../src/cli/commands.ts'
 import { REPLACED_COMMANDS } from '../../../src/cli/table/admin.ts'
 
 const DESCRIBED = [...COMMANDS, ...REPLACED_COMMANDS]
-const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/CLI.md')
+const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/reference/CLI.md')
 
 test('the document describes each command once', () => {
   const headings = [...readFileSync(DOCUMENT, 'utf8').matchAll(/^#### insic (.*)$/gm)].map((match) => match[1])

@@ -77,7 +77,7 @@ async function set(connection: RedisConnection, args: readonly Buffer[]): Promis
   for (const [name, value] of pairsOf('config|set', textsOf(args.slice(1)))) {
     if (lower(name) === NOTIFY) notifyBits = notifyBitsOf(value)
     else if (current.get(lower(name)) !== lower(value))
-      refuse(name, `Clients can only change ${NOTIFY}. See docs/CONFIG.md`)
+      refuse(name, `Clients can only change ${NOTIFY}. See docs/reference/CONFIG.md`)
   }
   if (notifyBits === undefined) return
   await connection.deps.services.settings
