@@ -95,7 +95,7 @@ function run(program: string, words: readonly string[]): Promise<string> {
   })
 }
 
-/** Prints two tables; see docs/PERFORMANCE.md. */
+/** Prints two tables; see docs/reference/PERFORMANCE.md. */
 export async function measureBackup(): Promise<void> {
   const folder = mkdtempSync(path.join(tmpdir(), 'insi-bench-'))
   const target = await asTenant(await startInsi(1, folder, true))
@@ -130,7 +130,7 @@ export async function measureBackup(): Promise<void> {
   }
 }
 
-/** Prints one line; see docs/PERFORMANCE.md. */
+/** Prints one line; see docs/reference/PERFORMANCE.md. */
 export async function measureRestore(): Promise<void> {
   const folder = mkdtempSync(path.join(tmpdir(), 'insi-bench-'))
   const target = await asTenant(await startInsi(1, folder, true), 2 * ARCHIVED.valueCount * VALUE_BYTES)

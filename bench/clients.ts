@@ -176,7 +176,7 @@ async function killLeader(title: string, takerCount: number): Promise<string> {
   }
 }
 
-/** Prints two tables; see docs/PERFORMANCE.md. */
+/** Prints two tables; see docs/reference/PERFORMANCE.md. */
 export async function measureClients(only: string): Promise<void> {
   process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --max-old-space-size=${HEAP_MIB}`
   console.log('In parentheses: the processor time of the nodes.')

@@ -98,7 +98,7 @@ async function fanOut(target: Target, count: number): Promise<string> {
   return `| ${row.join(' | ')} |`
 }
 
-/** Prints both tables; see docs/PERFORMANCE.md. */
+/** Prints both tables; see docs/reference/PERFORMANCE.md. */
 export async function measureEvents(): Promise<void> {
   const target = await asTenant(await startInsi(1))
   try {

@@ -165,7 +165,7 @@ async function measureWatchers({ target, share, measure }: Bench): Promise<void>
   agent.destroy()
 }
 
-/** Prints a table; see docs/PERFORMANCE.md. */
+/** Prints a table; see docs/reference/PERFORMANCE.md. */
 export async function measureGrowth(keysMax: number): Promise<void> {
   const timesUs = new Map<string, number[]>()
   const node = await startInsi(1)

@@ -71,7 +71,7 @@ async function fill(target: Target, valueCount: number): Promise<void> {
   await Promise.all(Array.from({ length: BATCHES_AT_ONCE }, write))
 }
 
-/** Prints a table; see docs/PERFORMANCE.md. */
+/** Prints a table; see docs/reference/PERFORMANCE.md. */
 export async function measureMemory(
   valueCount: number,
   requestsOf: (url: string, token: string) => Record<'set' | 'get', LoadRequest>,

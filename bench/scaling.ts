@@ -6,7 +6,7 @@ import { asTenant, cpuMs, startInsi } from './targets.ts'
 const CONNECTIONS = 64
 const WARM_UP_SECONDS = 5
 
-/** `requestsFor` returns the same requests as `--http`. Prints a table. See docs/PERFORMANCE.md. */
+/** `requestsFor` returns the same requests as `--http`. Prints a table. See docs/reference/PERFORMANCE.md. */
 export async function measureScaling(
   requestsFor: (url: string, token: string) => Record<'set' | 'get', LoadRequest>,
   seconds: number,

@@ -59,7 +59,7 @@ async function storesValue(url: string): Promise<boolean> {
   return response?.ok === true
 }
 
-/** Prints a table; see docs/PERFORMANCE.md. */
+/** Prints a table; see docs/reference/PERFORMANCE.md. */
 export async function measureStartup(): Promise<void> {
   console.log('| | ms (median) | fastest | slowest | resident MiB | private MiB |\n|---|---|---|---|---|---|')
   for (const [name, command] of Object.entries(WAYS)) {

@@ -1,5 +1,5 @@
 // The alerts and recording rules. `npm run generate` creates the rules of the chart, those for machines without Kubernetes, and
-// docs/ALERTS.md from them.
+// docs/reference/ALERTS.md from them.
 import { DISK_ALERTS } from './alerts/disks.ts'
 import { FITNESS_ALERTS } from './alerts/fitness.ts'
 import { NODE_ALERTS } from './alerts/nodes.ts'

@@ -444,7 +444,7 @@ export const CHART_VALUES: ValueTree = {
     ),
   }),
   monitoring: group(
-    'Metrics and alerts (docs/ALERTS.md) for the Prometheus Operator, and dashboards for Grafana. PodMonitors and the PrometheusRule are created only if their CRDs are installed.',
+    'Metrics and alerts (docs/reference/ALERTS.md) for the Prometheus Operator, and dashboards for Grafana. PodMonitors and the PrometheusRule are created only if their CRDs are installed.',
     {
       enabled: boolean(false, 'Create the PodMonitors, the PrometheusRule and the dashboards.'),
       labels: strings(

@@ -45,7 +45,7 @@ To install it from a checkout, with your own image, run \`helm install insi char
 - [KUBERNETES-REFERENCE.md](../../docs/reference/KUBERNETES-REFERENCE.md): ports, Secrets and the reconciler's status
 - [REPLACE-REDIS-CHART.md](../../docs/REPLACE-REDIS-CHART.md): the chart as a dependency of your own
 - [CONFIG.md](../../docs/reference/CONFIG.md): the options for \`config\`
-- [ALERTS.md](../../docs/ALERTS.md), [METRICS.md](../../docs/reference/METRICS.md) and [OBSERVABILITY.md](../../docs/OBSERVABILITY.md): the alerts, metrics and dashboards that \`monitoring\` installs
+- [ALERTS.md](../../docs/reference/ALERTS.md), [METRICS.md](../../docs/reference/METRICS.md) and [OBSERVABILITY.md](../../docs/OBSERVABILITY.md): the alerts, metrics and dashboards that \`monitoring\` installs
 
 ## Values
 

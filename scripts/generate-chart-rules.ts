@@ -1,4 +1,4 @@
-// Writes the Prometheus rules of the chart, those for machines without Kubernetes, and docs/ALERTS.md, from scripts/alerts/.
+// Writes the Prometheus rules of the chart, those for machines without Kubernetes, and docs/reference/ALERTS.md, from scripts/alerts/.
 import { stringify } from 'yaml'
 import { ALERT_GROUPS, RECORDING_RULES, alertsOn, expressionOn } from './chart-alerts.ts'
 import type { AlertRule, Platform, RecordingRule } from './chart-alerts.ts'
@@ -73,7 +73,7 @@ const TITLES: Readonly<Record<string, string>> = {
 }
 
 const lineOf = (rule: AlertRule): string =>
-  `- [${rule.name}](runbooks/${rule.name}.md) (**${rule.severity}**, ${rule.for === '0m' ? 'immediately' : `after ${rule.for}`}): ${plainSummary(rule)}`
+  `- [${rule.name}](../runbooks/${rule.name}.md) (**${rule.severity}**, ${rule.for === '0m' ? 'immediately' : `after ${rule.for}`}): ${plainSummary(rule)}`
 
 export function renderAlertsDocument(): string {
   const sections = Object.entries(ALERT_GROUPS).map(
@@ -84,11 +84,11 @@ export function renderAlertsDocument(): string {
 
 # Alerts
 
-On Kubernetes, [the Helm chart installs the alerts](KUBERNETES.md#monitoring) for the Prometheus Operator. Without the operator, use \`scrape.yaml\` and \`rules.yaml\` in \`charts/insi/files\`, and replace \`NAMESPACE\` and \`RELEASE\` in both.
+On Kubernetes, [the Helm chart installs the alerts](../KUBERNETES.md#monitoring) for the Prometheus Operator. Without the operator, use \`scrape.yaml\` and \`rules.yaml\` in \`charts/insi/files\`, and replace \`NAMESPACE\` and \`RELEASE\` in both.
 
 On machines without Kubernetes, copy the two files in \`examples/prometheus\`. \`prometheus.yml\` lists the nodes, and \`insi-rules.yaml\` contains the alerts, except those about the reconciler. If your Prometheus already has a configuration, copy only the scrape jobs from ours. The alerts need the labels \`namespace\` and \`pod\` that these jobs set.
 
-The labels \`namespace\` and \`release\` of an alert say which cluster it is about, and so does [\`cluster\`](OBSERVABILITY.md#several-releases) if your series have it. The alerts about failed and slow requests check HTTP and Redis clients separately, so that busy clients of one kind cannot hide the problems of the other.
+The labels \`namespace\` and \`release\` of an alert say which cluster it is about, and so does [\`cluster\`](../OBSERVABILITY.md#several-releases) if your series have it. The alerts about failed and slow requests check HTTP and Redis clients separately, so that busy clients of one kind cannot hide the problems of the other.
 
 Each alert has a runbook that explains what it means, how to find the cause, how to fix it, and how to tell that it is resolved. To link the alerts to their runbooks, set \`monitoring.alerts.runbookBaseUrl\` to the URL of your copy of \`docs/runbooks\`.
 
@@ -113,5 +113,5 @@ ${records.join('\n')}\`\`\`
 export const renderAlertFiles = (): GeneratedFile[] => [
   { path: 'charts/insi/files/rules.yaml', content: renderRules('kubernetes') },
   { path: 'examples/prometheus/insi-rules.yaml', content: renderRules('machines') },
-  { path: 'docs/ALERTS.md', content: renderAlertsDocument() },
+  { path: 'docs/reference/ALERTS.md', content: renderAlertsDocument() },
 ]

@@ -1,10 +1,10 @@
-// Copies figures from docs/PERFORMANCE.md to the README, so that each is written down only once.
+// Copies figures from docs/reference/PERFORMANCE.md to the README, so that each is written down only once.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { ROOT, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
-const SOURCE = 'docs/PERFORMANCE.md'
+const SOURCE = 'docs/reference/PERFORMANCE.md'
 
 /** The name in the README, and that of its row in the table for zones. */
 const COMPARISONS = [

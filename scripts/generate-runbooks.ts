@@ -23,7 +23,7 @@ export const plainSummary = ({ summary }: AlertRule): string =>
 function introductionOf(page: string): string {
   const names = toolsOf(page).map(code).join(', ')
   if (names === '') return 'The commands assume a release `insi` in the namespace `insi`.'
-  return `First [prepare your shell](../ALERTS.md#prepare-your-shell), which defines ${names}.`
+  return `First [prepare your shell](../reference/ALERTS.md#prepare-your-shell), which defines ${names}.`
 }
 
 const listOf = (title: string, names: readonly string[]): string =>

@@ -276,8 +276,8 @@ backup:
       cpu: '1'
       memory: 512Mi
 
-# Metrics and alerts (docs/ALERTS.md) for the Prometheus Operator, and dashboards for Grafana. PodMonitors and the
-# PrometheusRule are created only if their CRDs are installed.
+# Metrics and alerts (docs/reference/ALERTS.md) for the Prometheus Operator, and dashboards for Grafana. PodMonitors
+# and the PrometheusRule are created only if their CRDs are installed.
 monitoring:
   # Create the PodMonitors, the PrometheusRule and the dashboards.
   enabled: false

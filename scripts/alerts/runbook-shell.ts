@@ -1,4 +1,4 @@
-// The shell functions that the commands of the runbooks use. docs/ALERTS.md has all of them. The console shows those of one runbook.
+// The shell functions that the commands of the runbooks use. docs/reference/ALERTS.md has all of them. The console shows those of one runbook.
 import type { Platform } from '../chart-alerts.ts'
 
 /** The body of each function. */
@@ -60,7 +60,7 @@ export const shellSetup = (names: readonly string[]): string =>
 
 ${definitionsOf(names, 'kubernetes')}
 
-This one is for machines that are set up as in [MACHINES.md](MACHINES.md) and named after their nodes. In all commands, replace \`insi-0\` and so on with these names.
+This one is for machines that are set up as in [MACHINES.md](../MACHINES.md) and named after their nodes. In all commands, replace \`insi-0\` and so on with these names.
 
 ${definitionsOf(names, 'machines')}
 

@@ -28,6 +28,6 @@ describe('the alerts', () => {
     const names = alerts.map(({ name }) => name)
     expect(new Set(names).size).toBe(names.length)
     const document = renderAlertsDocument()
-    expect(names.filter((name) => !document.includes(`[${name}](runbooks/${name}.md)`))).toEqual([])
+    expect(names.filter((name) => !document.includes(`[${name}](../runbooks/${name}.md)`))).toEqual([])
   })
 })

@@ -99,7 +99,7 @@ function dataLines({ checkedAt, lostValues, nodeId }: ClusterStatus['data']): Li
   if (lostValues === 0) return checked
   return [
     ...checked,
-    { text: `Lost:    ${lostValues} damaged values. See InsiValuesLost in docs/ALERTS.md.`, color: 'red' },
+    { text: `Lost:    ${lostValues} damaged values. See docs/runbooks/InsiValuesLost.md.`, color: 'red' },
   ]
 }
 
@@ -188,7 +188,7 @@ function problemLines(found: readonly ClusterMember[]): Line[] {
 
 function slowLines(found: readonly ClusterMember[]): Line[] {
   return found.flatMap(({ nodeId, slow }): Line[] =>
-    slow ? [{ text: `Warning: ${slowText(nodeId, slow)}. See InsiPeerSlow in docs/ALERTS.md.`, color: 'yellow' }] : [],
+    slow ? [{ text: `Warning: ${slowText(nodeId, slow)}. See docs/runbooks/InsiPeerSlow.md.`, color: 'yellow' }] : [],
   )
 }
 
