@@ -1,4 +1,4 @@
-# Traefik in front of three nodes. Copy this and traefik-routes.yaml to /etc/traefik. See docs/PROXIES.md.
+# Traefik in front of three nodes. Copy this and traefik-routes.yaml to /etc/traefik. See docs/reference/PROXIES.md.
 global:
   checkNewVersion: false
   sendAnonymousUsage: false

@@ -236,7 +236,7 @@ export const OPERATOR_KEYS = {
     ],
     output: NEW_KEY,
     errors: ['INVALID_NAME', 'KEY_LIMIT_REACHED'],
-    meaning: `Creates an [operator key](../OPERATORS.md). This is the only response that contains it. A cluster can have ${OPERATOR_KEYS_MAX}.`,
+    meaning: `Creates an [operator key](OPERATORS.md). This is the only response that contains it. A cluster can have ${OPERATOR_KEYS_MAX}.`,
   }),
   list: route('read', ROOT, {
     name: 'admin.operator.list',

@@ -22,7 +22,7 @@ const fileOf = (cluster: string): string => `${cluster}.hosts`
 
 export const ELSEWHERE =
   'the location is used by a cluster with the same ID at other addresses, so nothing is stored there. ' +
-  'If this cluster is a copy, give it its own location. If it runs on older disks and should replace that cluster, run insid recover-alone. See docs/COPIES.md'
+  'If this cluster is a copy, give it its own location. If it runs on older disks and should replace that cluster, run insid recover-alone. See docs/reference/COPIES.md'
 
 export class Home {
   readonly #deps: HomeDeps
@@ -55,7 +55,7 @@ export class Home {
   #warn(left: readonly string[]): void {
     const warning =
       `this cluster takes over a backup location that was last used from ${left.join(', ')}. That is expected after a move. ` +
-      "If this cluster is a copy, the original's backups now fail. See docs/COPIES.md"
+      "If this cluster is a copy, the original's backups now fail. See docs/reference/COPIES.md"
     if (left.length > 0 && warning !== this.#warning) this.#deps.onMove?.((this.#warning = warning))
   }
 

@@ -202,7 +202,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
 export const OPERATOR_COMMANDS = commandsOf('root', {
   'operator add': {
     summary: 'Create a key for someone who looks after the cluster.',
-    details: 'With this key in INSI_API_KEY or in a context, commands need no --root. See docs/OPERATORS.md.',
+    details: 'With this key in INSI_API_KEY or in a context, commands need no --root. See docs/reference/OPERATORS.md.',
     args: [parameter('<name>', 'Who uses the key. The audit log shows it.')],
     flags: [
       flag(

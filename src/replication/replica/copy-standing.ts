@@ -47,7 +47,7 @@ export class CopyStanding {
   #announce(): void {
     this.problem =
       `this node is a copy of ${this.#deps.identity.nodeId}, which was already running elsewhere, so it stays out of the cluster. ` +
-      'To replace the original or to run a separate cluster, see docs/COPIES.md'
+      'To replace the original or to run a separate cluster, see docs/reference/COPIES.md'
     this.#deps.logger.error({}, this.problem)
   }
 

@@ -62,7 +62,7 @@ const FOREIGN_NODE_MS = 30_000
 const TOO_OLD =
   'rejected a peer that runs a release before 0.1.0. Upgrade all nodes to 0.1.0 first, or stop all nodes and start them with this release'
 
-const COPY = 'rejected a copy of a running member. Stop it, or see docs/COPIES.md'
+const COPY = 'rejected a copy of a running member. Stop it, or see docs/reference/COPIES.md'
 
 export class TlsPeerTransport implements PeerTransport {
   readonly counters: PeerTransportCounters = newPeerTransportCounters()

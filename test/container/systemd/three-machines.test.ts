@@ -131,9 +131,9 @@ step('the cluster is protected once the nodes own the backups', async () => {
   await site.copyExamples(manual)
   await site.onAll('rm cluster.yaml')
   await underLoad(async () => {
-    await site.run('node0', manual.block('BACKUP', 'If the backups belong to root'))
+    await site.run('node0', manual.block('UPGRADING', 'If the backups belong to root'))
     await site.status(/node0: it cannot write to the backup location.*EROFS/s)
-    await oneAtATime(manual.block('BACKUP', 'If the backups belong to root', 1))
+    await oneAtATime(manual.block('UPGRADING', 'If the backups belong to root', 1))
   })
   await site.protected()
 })

@@ -12,7 +12,7 @@ import { documents, filesBelow } from '../../tidy/source-files.ts'
 import { run } from '../../unit/cli/run.ts'
 
 /** These describe every command, or what earlier releases did. */
-const NOT_ADVICE = /^(docs\/(reference\/(CLI|API-REFERENCE)|UPGRADING.*)\.md|CHANGELOG\.md|src\/cli\/table\/.*)$/
+const NOT_ADVICE = /^(docs\/(reference\/(CLI|API-REFERENCE)|UPGRADING)\.md|CHANGELOG\.md|src\/cli\/table\/.*)$/
 const LINES = [
   ...documents,
   ...filesBelow('charts', ['.txt', '.yaml']),

@@ -96,7 +96,11 @@ export class CompactionService {
     const { clock, replicator } = this.#deps
     const request = { ...asked, memberId }
     const failure = (reason: string, code: 'DISK_FULL' | 'MEMBER_NOT_READY' = 'MEMBER_NOT_READY'): InsiError =>
-      new HintedError(code, `${nodeId} cannot be compacted: ${reason}`, 'See docs/ERASURE.md, and run it again.')
+      new HintedError(
+        code,
+        `${nodeId} cannot be compacted: ${reason}`,
+        'See docs/reference/ERASURE.md, and run it again.',
+      )
     for (let attempt = 1; ; attempt += 1) {
       const { channel } = replicator
       const address = channel.appliedMembers?.others.find((one) => one.memberId === memberId)?.address ?? raftAddress
