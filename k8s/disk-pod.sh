@@ -17,7 +17,7 @@ ours+=,app.kubernetes.io/name=$named
 set=$(names statefulset)
 [ -n "$set" ] || stop "the namespace $namespace has no release $release"
 
-suspend='If Argo CD, Flux or another tool applies the manifests, suspend the sync first: see "Suspend the sync" in docs/GITOPS.md.'
+suspend='If Argo CD, Flux or another tool applies the manifests, suspend the sync first: see "Suspend the sync" in docs/reference/GITOPS.md.'
 scale_down="kubectl -n $namespace scale statefulset/$set --replicas=0"
 # Ends the script if the StatefulSet is no longer scaled to 0. Deletes POD first, because it would keep a node from its disk.
 require_scaled_down() { # [POD]

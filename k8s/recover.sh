@@ -12,7 +12,7 @@ usage="k8s/recover.sh [options]: continue with the data that survived the loss o
   --timeout SECONDS      time limit for reading each disk (default: none, once its pod has started)
 The script stops all nodes to read their disks. It refuses to recover a cluster that still works. If most disks still belong to the
 cluster, it continues only if you confirm that they are snapshots (docs/RESTORE.md).
-Needs kubectl. If Argo CD or Flux applies the manifests, suspend the sync first (docs/GITOPS.md)."
+Needs kubectl. If Argo CD or Flux applies the manifests, suspend the sync first (docs/reference/GITOPS.md)."
 namespace=insi release=insi confirmed='' lost='' timeout=''
 refuse() { printf '%s\n\n%s\n' "$1" "$usage" >&2; exit 2; }
 

@@ -13,7 +13,7 @@ usage="k8s/restore.sh [options] SOURCE: create a new cluster from a backup
   --at TIME              use the archived log up to its end (latest), or a time such as 2026-11-23T09:15:00Z
   --before ID            use the archived log, and stop just before this audit record
   --timeout SECONDS      time limit for the restore (default: none, once its pod has started)
-Install the release first, with replicaCount=0. Needs kubectl. If Argo CD or Flux applies it, suspend the sync (docs/GITOPS.md).
+Install the release first, with replicaCount=0. Needs kubectl. If Argo CD or Flux applies it, suspend the sync (docs/reference/GITOPS.md).
 With the chart value backup.restore, the cluster restores itself without this script. See docs/KUBERNETES-BACKUP.md.
 Examples:
   k8s/restore.sh --claim insi-backups .                       the newest backup in the claim

@@ -43,7 +43,7 @@ To install it from a checkout, with your own image, run \`helm install insi char
 - [KUBERNETES-OPERATIONS.md](../../docs/KUBERNETES-OPERATIONS.md): scaling, upgrades and disks
 - [KUBERNETES-BACKUP.md](../../docs/KUBERNETES-BACKUP.md) and [FAILURES.md](../../docs/FAILURES.md): backups, restores and recovery
 - [KUBERNETES-REFERENCE.md](../../docs/reference/KUBERNETES-REFERENCE.md): ports, Secrets and the reconciler's status
-- [REPLACE-REDIS-CHART.md](../../docs/REPLACE-REDIS-CHART.md): the chart as a dependency of your own
+- [REPLACE-REDIS-CHART.md](../../docs/reference/REPLACE-REDIS-CHART.md): the chart as a dependency of your own
 - [CONFIG.md](../../docs/reference/CONFIG.md): the options for \`config\`
 - [ALERTS.md](../../docs/reference/ALERTS.md), [METRICS.md](../../docs/reference/METRICS.md) and [OBSERVABILITY.md](../../docs/OBSERVABILITY.md): the alerts, metrics and dashboards that \`monitoring\` installs
 

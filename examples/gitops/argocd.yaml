@@ -1,4 +1,4 @@
-# Insi with Argo CD 3.2 or newer. See docs/GITOPS.md.
+# Insi with Argo CD 3.2 or newer. See docs/reference/GITOPS.md.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:

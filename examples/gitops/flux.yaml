@@ -1,4 +1,4 @@
-# Insi with Flux 2.8 or newer. kustomization.yaml adds the values. See docs/GITOPS.md.
+# Insi with Flux 2.8 or newer. kustomization.yaml adds the values. See docs/reference/GITOPS.md.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: OCIRepository
 metadata:

@@ -1,4 +1,4 @@
-# The values of a production cluster, for argocd.yaml and flux.yaml. See docs/GITOPS.md.
+# The values of a production cluster, for argocd.yaml and flux.yaml. See docs/reference/GITOPS.md.
 replicaCount: 3
 image:
   registry: registry.example.org

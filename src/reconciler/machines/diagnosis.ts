@@ -71,7 +71,7 @@ export function sharedMachineOf({ pods, raft, set }: Snapshot, mayMove = true): 
     if (machine === undefined || voters.length - sharing.length >= majorityOf(voters.length)) continue
     const name = sharing.at(-1)?.name ?? ''
     const risk = `The machine ${machine} runs ${sharing.length} of ${voters.length} voters, so the cluster stops if it fails`
-    if (!mayMove) return `${risk}. Once all nodes are healthy, see docs/KUBERNETES-MACHINES.md`
+    if (!mayMove) return `${risk}. Once all nodes are healthy, see docs/reference/KUBERNETES-MACHINES.md`
     return `${risk}. If another machine has room, move ${name}: run \`kubectl cordon ${machine}\`, ${replaceDisk(set, name)} and \`kubectl uncordon ${machine}\``
   }
   return null

@@ -142,7 +142,7 @@ const CASES: readonly Case[] = [
     'fault',
     { trouble: 'no_volume' },
     (pod) =>
-      `${pod.name} has not started: ${pod.obstacle}. The Events of ${pod.name} say what is missing: ${describe(pod)}. For a FailedMount of its disk, see docs/KUBERNETES-MACHINES.md`,
+      `${pod.name} has not started: ${pod.obstacle}. The Events of ${pod.name} say what is missing: ${describe(pod)}. For a FailedMount of its disk, see docs/reference/KUBERNETES-MACHINES.md`,
   ],
   ['fault', { hasObstacle: true }, (pod) => `${pod.name} has not started: ${pod.obstacle}. See ${describe(pod)}`],
   // The scheduler says nothing while it waits for a new volume.

@@ -23,7 +23,7 @@ test('the values for load balancers let a node serve for another minute', async 
 test('the packaged chart is pushed to where Argo CD and Flux look for it', async () => {
   using folder = mkdtempDisposableSync(`${tmpdir()}/insi-package-`)
   await helm('package', CHART, '--destination', folder.path)
-  const [, file, registry] = /helm push build\/(\S+) oci:\/\/(\S+)/.exec(textOf('docs/GITOPS.md')) ?? []
+  const [, file, registry] = /helm push build\/(\S+) oci:\/\/(\S+)/.exec(textOf('docs/reference/GITOPS.md')) ?? []
   expect(readdirSync(folder.path)).toEqual([file])
   expect(textOf('examples/gitops/argocd.yaml')).toContain(`repoURL: ${registry}\n`)
   expect(textOf('examples/gitops/flux.yaml')).toContain(`url: oci://${registry}/insi\n`)
