@@ -1,4 +1,4 @@
-// The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/GO.md).
+// The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/reference/GO.md).
 //
 //	go run . add 'Buy milk'
 //	go run . list

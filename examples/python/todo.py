@@ -1,4 +1,4 @@
-"""The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/PYTHON.md).
+"""The to-do list of examples/todo on the command line. First generate a client in this directory (see docs/reference/PYTHON.md).
 
 python3 examples/python/todo.py add 'Buy milk'
 python3 examples/python/todo.py list

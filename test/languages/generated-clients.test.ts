@@ -167,8 +167,8 @@ failure.mesage`
 describe('in Python', () => {
   beforeAll(async () => {
     await run('python3 -m venv python')
-    await run(exampleOf('PYTHON.md', 'sh'))
-    writeFileSync(path.join(directory, 'app.py'), exampleOf('PYTHON.md', 'python'))
+    await run(exampleOf('reference/PYTHON.md', 'sh'))
+    writeFileSync(path.join(directory, 'app.py'), exampleOf('reference/PYTHON.md', 'python'))
     copyFileSync(path.join(ROOT, 'examples/python/todo.py'), path.join(directory, 'todo.py'))
   })
 
@@ -204,14 +204,14 @@ print(Error.from_dict(dict(error_type="NO_LEADER", message="", hint="", request_
 describe('in Go', () => {
   beforeAll(async () => {
     rmSync(path.join(directory, 'insi'), { recursive: true, force: true })
-    writeFileSync(path.join(directory, 'main.go'), exampleOf('GO.md', 'go'))
-    await run(exampleOf('GO.md', 'sh'))
+    writeFileSync(path.join(directory, 'main.go'), exampleOf('reference/GO.md', 'go'))
+    await run(exampleOf('reference/GO.md', 'sh'))
     copyFileSync(path.join(ROOT, 'examples/go/todo.go'), path.join(directory, 'todo.go'))
     await run('go build -o todo todo.go; go build -o app main.go')
   })
 
   test('the client has all declarations of the released one, and its programs work', async () => {
-    await run(`cd released; mkdir -p insi; ${/^go run .*/m.exec(exampleOf('GO.md', 'sh'))?.[0]}`)
+    await run(`cd released; mkdir -p insi; ${/^go run .*/m.exec(exampleOf('reference/GO.md', 'sh'))?.[0]}`)
     // Each field is printed with the name of its type.
     await expectNothingLost(
       String.raw`awk '/^(type|const|func) /{ owner = $1 == "func" ? "" : $2; print } /^\t[A-Z]/ && owner { $1 = $1; print owner, $0 }' insi/insi.go`,

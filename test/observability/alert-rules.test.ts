@@ -70,7 +70,7 @@ test('an outage of one of two clusters fires InsiNoLeader only for that one, and
 })
 
 test('the alert in ON-CALL.md fires once for a growing queue, and not for long, short or shrinking ones', async () => {
-  const page = await readFile(path.join(import.meta.dirname, '../../docs/ON-CALL.md'), 'utf8')
+  const page = await readFile(path.join(import.meta.dirname, '../../docs/reference/ON-CALL.md'), 'utf8')
   const rule_files = [await written('queue.yaml', /```yaml\n(groups:.*?)```/s.exec(page)?.[1] ?? '')]
   const lengths = { growing: '2000+50x40', long: '9000x40', short: '1+1x40', shrinking: '9000-50x40' }
   const input_series = ['insi-0', 'insi-1', 'insi-2'].flatMap((pod) => [

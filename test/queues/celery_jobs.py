@@ -7,7 +7,7 @@ import time
 from celery import Celery, chord
 
 app = Celery("celery_jobs", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
-# See docs/DEAD-MACHINES.md.
+# See docs/reference/DEAD-MACHINES.md.
 app.conf.result_backend_always_retry = True
 
 

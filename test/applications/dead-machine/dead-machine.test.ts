@@ -1,4 +1,4 @@
-// Runs trial.ts with the settings in docs/DEAD-MACHINES.md. Each line `SETTINGS HEADING` in a program is replaced by the code of that section.
+// Runs trial.ts with the settings in docs/reference/DEAD-MACHINES.md. Each line `SETTINGS HEADING` in a program is replaced by the code of that section.
 import { execFileSync } from 'node:child_process'
 import { mkdtempDisposableSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { waitDeadlineMs } from '../../support/deadlines.ts'
 import { ROOT } from '../../support/programs.ts'
 
 const HERE = import.meta.dirname
-const PAGE = readFileSync(`${ROOT}/docs/DEAD-MACHINES.md`, 'utf8')
+const PAGE = readFileSync(`${ROOT}/docs/reference/DEAD-MACHINES.md`, 'utf8')
 const settingsOf = (_line: string, heading: string): string =>
   /^```\w+\n(.*?)^```$/ms.exec(PAGE.split(`\n## ${heading}\n`)[1]!)![1]!
 
