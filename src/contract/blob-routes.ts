@@ -70,7 +70,7 @@ export const BLOBS = {
     ],
     header: REVISION_HEADER,
     errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
-    meaning: 'Uploads a file. See [Files](../FILES.md#files).',
+    meaning: 'Uploads a file. See [Files](../FILES.md#store-files).',
   }),
   get: route('read', group('blob', 'read'), {
     name: 'blob.get',

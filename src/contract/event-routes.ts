@@ -68,7 +68,7 @@ export const EVENTS = {
       'TOO_MANY_CONNECTIONS',
     ],
     meaning:
-      'Streams the events of a topic as they are published. See [Events and watches](../EVENTS.md#events-and-watches). The stream starts after the event whose ID is in the `X-Insi-Since` header.',
+      'Streams the events of a topic as they are published. See [Events and watches](../EVENTS.md#publish-and-subscribe). The stream starts after the event whose ID is in the `X-Insi-Since` header.',
   }),
   purge: route('write', GROUP, {
     name: 'event.purge',

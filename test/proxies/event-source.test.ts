@@ -43,12 +43,12 @@ async function openExamples(token: string) {
     await page.run(`globalThis.issued = '${token}'${APPLICATION}${example}`)
     return page
   }
-  const events = eventSourceExample(proxy.url, 'docs/EVENTS.md', 'Receive events')
-  const view = eventSourceExample(proxy.url, 'docs/LIVE.md', 'Without the client')
+  const events = eventSourceExample(proxy.url, 'Receive events')
+  const view = eventSourceExample(proxy.url, 'Without the client')
   return {
     events: await open(events),
     crossOrigin: await open(events, cluster.publicUrl('node0')),
-    keys: await open(eventSourceExample(proxy.url, 'docs/EVENTS.md', 'Keep a copy of keys')),
+    keys: await open(eventSourceExample(proxy.url, 'Keep a copy of keys')),
     view: await open(view),
     stream: await open(view.replace("'HGETALL', 'job:1'", () => "'XREAD', 'STREAMS', 'orders', '$'")),
   }

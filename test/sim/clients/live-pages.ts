@@ -136,7 +136,7 @@ export class StreamsPage {
     this.#last.set(`${key}:n`, last)
     this.#since = position
     last.hasGap ||= gap
-    // A stream that was created and deleted before the page saw any of it leaves no trace. See docs/LIVE.md.
+    // A stream that was created and deleted before the page saw any of it leaves no trace. See docs/reference/LIVE-REFERENCE.md.
     if (key === 'replaced' && last.number === 0 && entries[0]?.id === '0-1') last.hasGap = true
     if (gap) trace.reach(`gap in a ${key} stream`)
     for (const number of numbers) {

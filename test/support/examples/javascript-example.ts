@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
 const ROOT = path.resolve(import.meta.dirname, '../../..')
+const LIVE_REFERENCE = 'docs/reference/LIVE-REFERENCE.md'
 
 /** Returns the first example after `heading`. */
 function exampleOf(document: string, heading = ''): string {
@@ -32,11 +33,11 @@ export function javascriptExample(url: string, key: string): string {
   return own
 }
 
-/** The function `follow` from docs/EVENTS.md, and the example after `heading` that calls it. */
-export function eventSourceExample(url: string, document: string, heading: string): string {
-  const follow = exampleOf('docs/EVENTS.md', '\n## EventSource\n').replace('http://localhost:8080', url)
-  if (!follow.includes(url)) throw new Error('docs/EVENTS.md has no EventSource with an address')
-  return follow + exampleOf(document, `# ${heading}\n`)
+/** The function `follow` from docs/reference/LIVE-REFERENCE.md, and the example after `heading` that calls it. */
+export function eventSourceExample(url: string, heading: string): string {
+  const follow = exampleOf(LIVE_REFERENCE, '\n## EventSource\n').replace('http://localhost:8080', url)
+  if (!follow.includes(url)) throw new Error(`${LIVE_REFERENCE} has no EventSource with an address`)
+  return follow + exampleOf(LIVE_REFERENCE, `# ${heading}\n`)
 }
 
 /** The examples of the documents about pages, without those for a backend. */
@@ -44,6 +45,7 @@ export function pageExamples(): string[] {
   return ['docs/LIVE.md', 'docs/TOKENS.md', 'src/client/README.md']
     .flatMap((document) => [...readFileSync(path.join(ROOT, document), 'utf8').matchAll(/^```[jt]sx?\n(.*?)^```$/gms)])
     .map(([, code = '']) => code)
+    .concat(exampleOf(LIVE_REFERENCE, '# Without the client\n'))
     .filter((code) => !code.includes('process.env'))
     .map((code) => (code.startsWith('const insi = connect') ? `import { connect } from 'insi-client'\n${code}` : code))
 }
