@@ -1,12 +1,29 @@
-// Every page of the manual is two clicks from the README.
+// Every page of the manual is two clicks from the README. Pages for contributors are reached from CONTRIBUTING.md.
+import path from 'node:path'
 import { documents } from './source-files.ts'
 
-const pages = documents.filter(({ path }) => /^(docs\/(reference\/)?[^/]+|README\.md)$/.test(path))
-const textOf = (file: string): string => pages.find(({ path }) => path === file)?.text ?? ''
+const FOR_CONTRIBUTORS = ['docs/ARCHITECTURE.md', 'docs/RELEASING.md']
 
-test('the README links to the index, and the index to every page', () => {
-  expect(textOf('README.md')).toContain('](docs/README.md)')
-  const index = textOf('docs/README.md')
-  const names = pages.map(({ path }) => path.replace('docs/', '')).filter((name) => name !== 'README.md')
-  expect(names.filter((name) => !index.includes(`](${name})`))).toEqual([])
+const pagesLike = (pattern: RegExp): string[] => documents.map((page) => page.path).filter((name) => pattern.test(name))
+
+/** The files that a page links to, relative to the checkout. */
+function linksOf(name: string): string[] {
+  const text = documents.find((page) => page.path === name)?.text ?? ''
+  return (text.match(/(?<=\]\()[^)#]+/g) ?? []).map((link) => path.posix.join(name, '..', link))
+}
+
+const forUsers = pagesLike(/^docs\/(reference\/)?[^/]+$/).filter(
+  (name) => name !== 'docs/README.md' && !FOR_CONTRIBUTORS.includes(name),
+)
+
+test.each([
+  ['README.md', ['docs/README.md', 'docs/reference/ALERTS.md', 'CONTRIBUTING.md']],
+  ['docs/README.md', forUsers],
+  ['docs/reference/ALERTS.md', pagesLike(/^docs\/runbooks\/Insi/)],
+  ['CONTRIBUTING.md', FOR_CONTRIBUTORS],
+  ['docs/ARCHITECTURE.md', pagesLike(/^docs\/architecture\//)],
+])('%s links to all its pages', (index, pages) => {
+  const links = linksOf(index)
+  expect(pages).not.toEqual([])
+  expect(pages.filter((page) => !links.includes(page))).toEqual([])
 })
