@@ -6,7 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { CURES } from '../src/services/observe/health.ts'
-import { notesOf, shellSetup, toolsOf } from './alerts/runbook-shell.ts'
+import { standaloneRunbook } from './alerts/standalone-runbook.ts'
 import { CONSOLE_LICENSES, noteBundled, writeLicenses } from './bundling/licenses.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '..')
@@ -46,17 +46,13 @@ const styles: Plugin = {
       return { contents: `${before}root.adoptedStyleSheets${after}`, loader: 'js' }
     }),
 }
-/** The runbooks of the problems that the console shows, without what is only useful for alerts. */
+/** The runbooks of the problems that the console shows. */
 const runbooks: Plugin = {
   name: 'runbooks',
   setup: ({ onLoad, onResolve }) => {
     onResolve({ filter: /^insi-runbooks$/ }, ({ path: name }) => ({ path: name, namespace: 'runbooks' }))
     onLoad({ filter: /./, namespace: 'runbooks' }, () => {
-      const texts = Object.keys(CURES).map((name) => {
-        const text = readFileSync(path.join(ROOT, `docs/runbooks/${name}.md`), 'utf8')
-        const page = text.slice(text.indexOf('## What it means'))
-        return [name, shellSetup(toolsOf(page)) + notesOf(page) + page] as const
-      })
+      const texts = Object.keys(CURES).map((name) => [name, standaloneRunbook(name)] as const)
       return { contents: JSON.stringify(Object.fromEntries(texts)), loader: 'json' }
     })
   },

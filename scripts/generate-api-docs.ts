@@ -171,7 +171,7 @@ function errorTable(): string {
       meaning,
       hint,
     ])
-  return tableOf(['Code', 'Status', 'Retry', '[Fault](../OBSERVABILITY.md#the-service-level)', 'Message', 'Hint'], rows)
+  return tableOf(['Code', 'Status', 'Retry', '[Fault](ALERTS.md#the-service-level)', 'Message', 'Hint'], rows)
 }
 
 const tableOf: typeof table = (heads, rows) =>

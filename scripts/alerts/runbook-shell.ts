@@ -39,6 +39,14 @@ const TOOLS: Readonly<Record<string, Readonly<Record<Platform, string>>>> = {
   },
 }
 
+const NOTES: Readonly<Record<string, string>> = {
+  insic: 'Where a command has `TENANT`, write the name of a tenant.',
+  tenant:
+    '`tenant` is `insic` with the API key of a tenant. Before you use it, run `KEY=$(insic tenant show TENANT --key-only)`.',
+  erase:
+    '`erase` gives a node an empty disk, to which it copies all data from the others. It deletes nothing until the cluster has confirmed that it can do without the node.',
+}
+
 export const ALL_TOOLS: readonly string[] = Object.keys(TOOLS)
 
 /** The names of the functions that a runbook calls. */
@@ -56,7 +64,7 @@ function definitionsOf(names: readonly string[], platform: Platform): string {
 
 /** Tells the reader how to define these functions. */
 export const shellSetup = (names: readonly string[]): string =>
-  `Paste one of these two blocks into your shell first. This one is for Kubernetes, and assumes a release \`insi\` in the namespace \`insi\`. \`insic\` runs in the pod \`insi-0\`. If that is the node with the problem, set \`NODE=insi-1\`.
+  `Paste one of these two blocks into your shell. This one is for Kubernetes, and assumes a release \`insi\` in the namespace \`insi\`. \`insic\` runs in the pod \`insi-0\`. If that is the node with the problem, set \`NODE=insi-1\`.
 
 ${definitionsOf(names, 'kubernetes')}
 
@@ -64,12 +72,4 @@ This one is for machines that are set up as in [MACHINES.md](../MACHINES.md) and
 
 ${definitionsOf(names, 'machines')}
 
-${names.includes('tenant') ? 'Before you use `tenant`, run `KEY=$(insic tenant show NAME --key-only)`.\n\n' : ''}`
-
-const ERASE_NOTE =
-  '`erase` gives a node an empty disk, to which it copies all data from the others. It deletes nothing until the cluster has confirmed that it can do without the node.\n\n'
-const TENANT_NOTE = 'Replace `TENANT` with the name of a tenant.\n\n'
-
-/** What the reader must know about the commands of a runbook. */
-export const notesOf = (page: string): string =>
-  (/\berase insi-/.test(page) ? ERASE_NOTE : '') + (/ TENANT\b/.test(page) ? TENANT_NOTE : '')
+${names.flatMap((name) => NOTES[name] ?? []).join('\n\n')}`

@@ -25,7 +25,7 @@ function blockOf(block: string, at: number): ComponentChildren {
   if (at % 2 === 1) return <pre key={at}>{block}</pre>
   return block
     .trim()
-    .split(/\n\n+|\n(?=- )/)
+    .split(/\n\n+|\n(?=- |\d\. )/)
     .map((line) =>
       line.startsWith('#') ? (
         <h3 key={line}>{line.replace(/^#+ /, '')}</h3>

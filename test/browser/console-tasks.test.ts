@@ -362,7 +362,7 @@ test('find out why a node is unhealthy, and see the activity of a tenant without
   await cluster.kill('node2')
   await shows(page, 'node2, connection: the node does not respond')
   await press(page, 'What to do')
-  await shows(page, 'Diagnose')
+  await shows(page, 'Restart a node that hangs')
   await shop.redis(['RPUSH', 'parcels', 'one'])
   await page.run("location.hash = '#page=tenants&find=shop'")
   await press(page, 'Activity')

@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { parseAllDocuments } from 'yaml'
+import { standaloneRunbook } from '../../scripts/alerts/standalone-runbook.ts'
 import { ALERT_GROUPS, RECORDING_RULES, alertsOn } from '../../scripts/chart-alerts.ts'
 import { parseCommandWords, requireCount, parseGlobalFlags } from '../../src/cli/command-line.ts'
 import { findCommand } from '../../src/cli/commands.ts'
@@ -9,9 +10,10 @@ import { CURES } from '../../src/services/observe/health.ts'
 import { faultsOf } from './series-check.ts'
 
 const RUNBOOKS = path.resolve(import.meta.dirname, '../../docs/runbooks')
-const HEADINGS = ['What it means', 'Impact', 'Diagnose', 'Fix', 'Resolved when']
 const alerts = Object.values(ALERT_GROUPS).flat()
-const pages = new Map(alerts.map(({ name }) => [name, readFileSync(path.join(RUNBOOKS, `${name}.md`), 'utf8')]))
+const SHARED_STEPS = 'README'
+const pageNames = [...alerts.map(({ name }) => name), SHARED_STEPS]
+const pages = new Map(pageNames.map((name) => [name, readFileSync(path.join(RUNBOOKS, `${name}.md`), 'utf8')]))
 const records = RECORDING_RULES.map(({ record }) => record)
 
 /** The problems of all pages, each with the name of its page. */
@@ -76,22 +78,23 @@ function unknownObjects(command: string, known: ReadonlySet<string>): string[] {
 
 test('there is exactly one page for each alert', () => {
   const files = readdirSync(RUNBOOKS).sort()
-  expect(files).toEqual(alerts.map(({ name }) => `${name}.md`).sort())
+  expect(files).toEqual(pageNames.map((name) => `${name}.md`).sort())
 })
 
 test('there is a page for each problem that nodes report themselves', () => {
   expect(Object.keys(CURES).filter((name) => !pages.has(name))).toEqual([])
 })
 
-test('each page explains the meaning, the impact, the diagnosis, the fix, and when it is resolved', () => {
-  const faults = faultsOfPages((page) => {
-    const sections = page.split(/^## /m).slice(1)
-    const headings = sections.map((section) => section.split('\n')[0] ?? '')
-    const empty = sections.filter((section) => section.split('\n').slice(1).join('').trim() === '')
-    const isWhole = headings.join() === HEADINGS.join() && empty.length === 0
-    return isWhole && blocks(page, 'sh').length > 0 ? [] : [headings.join()]
-  })
-  expect(faults).toEqual([])
+test('each page begins with what to do', () => {
+  const others = alerts.filter(({ name }) => !/^## Fix\n\n[^#]/.test(pages.get(name)?.split(/^(?=## )/m)[1] ?? ''))
+  expect(others.map(({ name }) => name)).toEqual([])
+})
+
+test('in the console, a page includes the shared steps that it links to, and their shell functions', () => {
+  const page = standaloneRunbook('InsiDiskFull')
+  expect(page).toContain('k8s/grow-disks.sh')
+  expect(page).toContain('erase() {')
+  expect(page).not.toContain('## Renew the certificate')
 })
 
 test('every insic command exists, with flags that it supports', () => {
@@ -113,7 +116,8 @@ function silentlyOnKubernetes(page: string): string[] {
 }
 
 test('pages for alerts that also exist without Kubernetes say which commands need it, and no page uses npx', () => {
-  const everywhere = alertsOn('machines', alerts).map(({ name }) => pages.get(name) ?? '')
+  const names = [...alertsOn('machines', alerts).map(({ name }) => name), SHARED_STEPS]
+  const everywhere = names.map((name) => pages.get(name) ?? '')
   expect(everywhere.flatMap(silentlyOnKubernetes)).toEqual([])
   // Outside a checkout, npx would ask the public registry for a package called insic, and run it with the root key.
   expect(faultsOfPages((page) => page.match(/\bnpx\b/g) ?? [])).toEqual([])
@@ -130,15 +134,6 @@ test('every object in a kubectl command belongs to the chart', () => {
   expect(faults).toEqual([])
   expect(unknownObjects('kubectl -n insi rollout restart statefulset/insy', known)).toEqual(['statefulset/insy'])
   expect(unknownObjects('kubectl -n insi logs insi-9', known)).toEqual(['pod/insi-9'])
-})
-
-test('every query uses series that exist', () => {
-  const faults = faultsOfPages((page) =>
-    blocks(page, 'promql')
-      .slice(1)
-      .flatMap((query) => faultsOf(query.trim(), records)),
-  )
-  expect(faults).toEqual([])
 })
 
 test('every series in the text exists', () => {

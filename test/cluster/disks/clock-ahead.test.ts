@@ -1,4 +1,4 @@
-// All clocks are two hours ahead for a moment. Follows docs/runbooks/InsiClockSkew.md afterward.
+// All clocks are two hours ahead for a moment. Follows docs/reference/CLOCKS.md afterward.
 import { readdir } from 'node:fs/promises'
 import { timeText } from '../../../src/base/time-text.ts'
 import { eventually } from '../../support/eventually.ts'
