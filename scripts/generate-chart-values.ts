@@ -20,7 +20,7 @@ function schemaOf(tree: ValueTree, prefix = '', more: Record<string, unknown> = 
   const moved = Object.entries(MOVED_VALUES).flatMap(([name, place]) => {
     const last = name.slice(prefix.length)
     return name.startsWith(prefix) && !last.includes('.')
-      ? [[last, { const: `absent, because it ${place === null ? 'no longer exists' : `is now ${place}`}` }]]
+      ? [[last, { const: `absent: ${place === null ? 'this chart has no such value' : `use ${place} instead`}` }]]
       : []
   })
   const properties = { ...current, ...Object.fromEntries(moved) }

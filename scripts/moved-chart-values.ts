@@ -1,4 +1,4 @@
-// Chart values of earlier releases, with the value that replaces each, or null if none does. The errors of the chart name the new place.
+// Values that other charts or earlier releases have, with the one to use instead, or null if there is none. The chart's errors name it.
 
 export const MOVED_VALUES: Readonly<Record<string, string | null>> = {
   affinity: 'pod.affinity',

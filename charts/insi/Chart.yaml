@@ -14,10 +14,3 @@ annotations:
   artifacthub.io/images: |
     - name: insi
       image: insi:0.8.0
-  artifacthub.io/changes: |
-    - kind: added
-      description: A cluster of one, three or five nodes that you can scale up and down
-    - kind: added
-      description: An HTTPRoute, an Ingress, TLS with cert-manager, backups, and patches for any object (objectPatches)
-    - kind: added
-      description: Alerts, dashboards and monitors, and a Job that creates the instance secret

@@ -176,7 +176,7 @@ describe('the rendered chart', () => {
     ['resources.limits.memory=230M', /resources.limits.memory=230M is too low.* at least 224Mi/],
     ['commonLabels.app\\.kubernetes\\.io/name=x', 'commonLabels must not contain app.kubernetes.io/name'],
     ['pod.labels.app\\.kubernetes\\.io/component=x', 'pod.labels must not contain app.kubernetes.io/component'],
-    ['podLabels.team=blue', "/podLabels': value must be 'absent, because it is now pod.labels'"],
+    ['podLabels.team=blue', "/podLabels': value must be 'absent: use pod.labels instead'"],
     ['replicacount=3', /'replicacount' not allowed[^]*value must be one of 'replicaCount'/],
     ['image.tagg=1', 'tagg'],
     ['replicaCount=three', 'replicaCount'],
