@@ -4,8 +4,8 @@
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml
 #
-# The image is insi:0.8.0. If yours has another name, replace it first. Applications find the address and an API key in the Secret
-# insi-default.
+# No image is published, so first build insi:0.8.0 as in docs/KUBERNETES.md. If yours has another name, replace it below.
+# Applications find the address and an API key in the Secret insi-default.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

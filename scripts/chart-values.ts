@@ -210,7 +210,7 @@ export const CHART_VALUES: ValueTree = {
       additionalProperties: TENANT,
     },
     {},
-    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/KUBERNETES.md.',
+    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/reference/KUBERNETES-REFERENCE.md.',
   ),
   defaultTenant: boolean(
     true,
@@ -299,7 +299,7 @@ export const CHART_VALUES: ValueTree = {
   }),
   resources: object(
     { requests: { cpu: '100m', memory: '1Gi' }, limits: { memory: '2Gi' } },
-    'Resource requests and limits of the nodes. The heap gets 60% of the memory limit, and the cache of all tenants together 15%: about 300 MiB of 2Gi, which is enough for one tenant with the default quota of 250 MiB. For a larger cache, set the limit to seven times its size, and request half of that. Each entry needs about 250 bytes more than its quota counts (docs/reference/MEMORY.md). A memory request above the limit is lowered to the limit.',
+    'Resource requests and limits of the nodes. A busy node can use about two cores, so raise the CPU request for production. The heap gets 60% of the memory limit, and the cache of all tenants together 15%: about 300 MiB of 2Gi, which is enough for one tenant with the default quota of 250 MiB. For a larger cache, set the limit to seven times its size, and request half of that. Each entry needs about 250 bytes more than its quota counts (docs/reference/MEMORY.md). A memory request above the limit is lowered to the limit.',
   ),
   pod: group('Labels, scheduling, security and environment of the pods.', {
     labels: strings('Labels for the pods of the nodes.'),

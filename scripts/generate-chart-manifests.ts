@@ -14,8 +14,8 @@ const HEAD = `# Three Insi nodes in the namespace insi, without Helm. Generated 
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml
 #
-# The image is insi:0.8.0. If yours has another name, replace it first. Applications find the address and an API key in the Secret
-# insi-default.
+# No image is published, so first build insi:0.8.0 as in docs/KUBERNETES.md. If yours has another name, replace it below.
+# Applications find the address and an API key in the Secret insi-default.
 `
 
 export function renderChart(words: readonly string[], chart = CHART): string {

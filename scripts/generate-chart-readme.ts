@@ -29,20 +29,20 @@ function introduction({ description, version, kubeVersion }: ChartFile): string 
 
 ${description}.
 
-The chart needs Kubernetes ${kubeVersion.replace('>=', '').replace('.0-0', '')} or newer and Helm 3 or 4. To install it from the registry to which the chart and its image were [released](../../docs/RELEASING.md):
+The chart needs Kubernetes ${kubeVersion.replace('>=', '').replace('.0-0', '')} or newer and Helm 3 or 4. **No image is published, so you build it yourself.** Run this in a checkout of the repository, with the name of your registry:
 
 \`\`\`sh
-helm install insi oci://registry.example.org/charts/insi --version ${version} --namespace insi --create-namespace --wait \\
-  --set image.registry=registry.example.org
+docker build -t registry.example.org/insi:${version} .
+docker push registry.example.org/insi:${version}
+helm install insi charts/insi --namespace insi --create-namespace --wait --set image.registry=registry.example.org
 helm test insi --namespace insi   # writes, reads and sends events through each node
 \`\`\`
 
-To install it from a checkout, with your own image, run \`helm install insi charts/insi\` with the same flags.
-
-- [KUBERNETES.md](../../docs/KUBERNETES.md): tenants, clients, TLS and monitoring
-- [KUBERNETES-OPERATIONS.md](../../docs/KUBERNETES-OPERATIONS.md): scaling, upgrades and disks
+- [KUBERNETES.md](../../docs/KUBERNETES.md): tenants, clients, TLS, monitoring and the production checklist
 - [KUBERNETES-BACKUP.md](../../docs/KUBERNETES-BACKUP.md) and [FAILURES.md](../../docs/FAILURES.md): backups, restores and recovery
+- [KUBERNETES-OPERATIONS.md](../../docs/KUBERNETES-OPERATIONS.md): upgrades, scaling, disks and machines
 - [KUBERNETES-REFERENCE.md](../../docs/reference/KUBERNETES-REFERENCE.md): ports, Secrets and the reconciler's status
+- [GITOPS.md](../../docs/reference/GITOPS.md): the chart in your registry, Argo CD and Flux
 - [REPLACE-REDIS-CHART.md](../../docs/reference/REPLACE-REDIS-CHART.md): the chart as a dependency of your own
 - [CONFIG.md](../../docs/reference/CONFIG.md): the options for \`config\`
 - [ALERTS.md](../../docs/reference/ALERTS.md), [METRICS.md](../../docs/reference/METRICS.md) and [OBSERVABILITY.md](../../docs/OBSERVABILITY.md): the alerts, metrics and dashboards that \`monitoring\` installs

@@ -35,12 +35,9 @@ afterAll(() => release.remove())
 const bash = (block: string): Promise<string> => run('bash', ['-euc', block])
 const documented = (heading: string): string[] =>
   documentedCommands(heading, release.namespace, [...COMMON_VALUES, ...BACKUPS])
-const [BACK_UP, RESTORE] = ['Backup and restore', 'Restore everything']
 /** Runs the documented command for an immediate backup, and returns its output. */
-async function backUp(): Promise<string> {
-  const said = await bash(documented(BACK_UP)[1] ?? '')
-  await release.kubectl('delete', 'job', 'backup-now')
-  return said
+function backUp(): Promise<string> {
+  return bash(documented('Check the backups')[0] ?? '')
 }
 /** When the CronJob last succeeded, in seconds since the epoch. 0: never. */
 async function lastSuccess(): Promise<number> {
@@ -90,7 +87,7 @@ step('a cluster that has lost all disks is restored from its backup with the doc
   expect(await backUp()).toContain(`Restored:  2 tenants, ${acknowledged} values,`)
   await seenByReconciler(await successAfter(0))
 
-  const [giveUp = ''] = documented(RESTORE).filter((block) => block.includes('replaceCluster'))
+  const [giveUp = ''] = documented('Restore everything').filter((block) => block.includes('replaceCluster'))
   await release.loseAllDisks()
   const startMs = performance.now()
   await bash(giveUp)
@@ -116,7 +113,7 @@ step('a cluster that has lost all disks is restored from its backup with the doc
   await release.expectKept(writer, pods(3))
   // An ordinary upgrade, even one that is rolled back, does not stop the nodes again.
   const running = await release.uidsOf(pods(3))
-  await bash(documented(BACK_UP)[0]?.replace(/^kubectl[^]*^EOF$/m, '') ?? '')
+  await bash(documented('Backups in a volume')[0]?.replace(/^kubectl[^]*^EOF$/m, '') ?? '')
   await helm('rollback', 'insi', '--namespace', release.namespace, '--wait')
   expect(await release.uidsOf(pods(3))).toEqual(running)
   // The claim now contains backups of two clusters.
@@ -139,11 +136,9 @@ step('a new cluster does not start empty beside the backups in a claim', async (
 })
 
 step('the data of one tenant is restored from the claim with the documented commands', async () => {
-  const [copy = '', restore = ''] = documented('Restore the data of one tenant')
+  const [copy = '', restore = ''] = documented('Restore a tenant from a file')
   const home = await mkdtemp(path.join(tmpdir(), 'insi-home-'))
-  await bash(
-    `HOME=${home}; ${copy.replace('cat /backups/insi-....insi', `sh -c 'cat "$(ls -t /backups/*.insi | head -n 1)"'`)}`,
-  )
+  await bash(`HOME=${home}; ${copy}`)
   const said = await bash(`HOME=${home}; ${restore.replace(' myapp ', ' load ')}`)
   await rm(home, { recursive: true })
   expect(said).toMatch(/Entity: +myapp-yesterday\n[^]*Values: +[1-9]/)

@@ -23,7 +23,7 @@ const documented = (heading: string): string[] => documentedCommands(heading, re
 const replicas = (): Promise<string> => release.field('statefulset/insi', '.spec.replicas')
 /** The documented way to change an option. */
 const changeOption = (option: string): Promise<string> =>
-  bash((documented('Upgrade and change options')[0] ?? '').replace('config.logging.level=debug', option))
+  bash((documented('Change options')[0] ?? '').replace('config.logging.level=debug', option))
 
 async function installOlderChart(): Promise<void> {
   const older = await mkdtemp(path.join(tmpdir(), 'insi-chart-'))

@@ -38,7 +38,7 @@ step('the commands for the first steps install a cluster, store a value and test
 })
 
 step('the commands for an Ingress and for monitoring create them', async () => {
-  await bash(documented('Connect clients')[0] ?? '')
+  await bash(documented('From outside Kubernetes')[1] ?? '')
   await bash(documented('Monitoring')[0] ?? '')
   await release.rolledOut()
   expect(await kinds('ingress,configmap')).toMatch(/ingress.*\/insi\n[^]*configmap\/insi-dashboards/)
@@ -46,7 +46,7 @@ step('the commands for an Ingress and for monitoring create them', async () => {
 
 step('the commands for an upgrade replace the image and roll it back', async () => {
   await older.create(...imageValues(previousImage()))
-  const [, forth = '', back = ''] = documentedCommands('Upgrade and change options', older.namespace)
+  const [, forth = '', back = ''] = documentedCommands('Upgrade', older.namespace)
   const images = (): Promise<string[]> =>
     Promise.all(pods(3).map((pod) => older.field(`pod/${pod}`, '.spec.containers[0].image')))
   await bash(forth.replace(/image\.tag=\S+/, imageValues(IMAGE).join()))
@@ -57,6 +57,6 @@ step('the commands for an upgrade replace the image and roll it back', async () 
 })
 
 step('the commands to delete everything leave nothing behind', async () => {
-  await bash(documented('Disks')[0] ?? '')
+  await bash(documented('Uninstall')[0] ?? '')
   expect(await kubectl('get', 'namespace', release.namespace, '--ignore-not-found')).toBe('')
 })

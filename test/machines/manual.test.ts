@@ -1,4 +1,4 @@
-// Follows docs/reference/KUBERNETES-MACHINES.md with local volumes and the default values.
+// Follows docs/KUBERNETES-OPERATIONS.md and docs/reference/KUBERNETES-MACHINES.md with local volumes and the default values.
 import { kubectl, run } from '../kube/support/cluster-tools.ts'
 import { documentedCommands } from '../kube/support/documented-commands.ts'
 import { reported } from '../kube/support/git-release.ts'
@@ -15,7 +15,7 @@ const release = new Release()
 const machineOf = (pod: string): Promise<string> => release.field(`pod/${pod}`, '.spec.nodeName')
 
 function commands(heading: string, pod: string, name: string): string[] {
-  const blocks = documentedCommands(heading, release.namespace, [], 'reference/KUBERNETES-MACHINES.md')
+  const blocks = documentedCommands(heading, release.namespace)
   return blocks.join('').replaceAll('MACHINE', name).replaceAll('insi-2', pod).split('\n')
 }
 

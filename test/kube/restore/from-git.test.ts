@@ -103,7 +103,7 @@ step('a copy with the same values waits without backup.restore, and then changes
 
 step('the documented copy has the data', async () => {
   await git.createNamespace(copy)
-  const [commands = ''] = documentedCommands('Restore beside production', copy.namespace)
+  const [, commands = ''] = documentedCommands('Restore beside production', copy.namespace)
   const install = commands.replace(`${copy.namespace}-copy`, copy.namespace)
   await run('bash', ['-euc', `${install.trim()} --set ${COMMON_VALUES.join()}`])
   expect(await git.missingJobs(await copy.field('service/insi', '.spec.clusterIP'))).toEqual([])

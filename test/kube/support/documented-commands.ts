@@ -4,7 +4,13 @@ import path from 'node:path'
 
 const DOCS = path.resolve(import.meta.dirname, '../../../docs')
 
-const KUBERNETES_GUIDES = ['KUBERNETES.md', 'KUBERNETES-OPERATIONS.md', 'KUBERNETES-BACKUP.md']
+const KUBERNETES_PAGES = [
+  'KUBERNETES.md',
+  'KUBERNETES-OPERATIONS.md',
+  'KUBERNETES-BACKUP.md',
+  'reference/KUBERNETES-MACHINES.md',
+  'reference/KUBERNETES-REFERENCE.md',
+]
 
 /** Returns a section's own shell blocks, adapted to a release in this namespace. Adds `values` to each helm command. */
 export function documentedCommands(
@@ -13,7 +19,7 @@ export function documentedCommands(
   values: readonly string[] = [],
   page?: string,
 ): string[] {
-  const pages = page === undefined ? KUBERNETES_GUIDES : [page]
+  const pages = page === undefined ? KUBERNETES_PAGES : [page]
   const sections = pages.flatMap((name) => readFileSync(path.join(DOCS, name), 'utf8').split(/^#{2,3} /m))
   const section = sections.find((text) => text.startsWith(`${heading}\n`))
   if (section === undefined) throw new Error(`there is no section ${heading} in ${pages.join(', ')}`)
