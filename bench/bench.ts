@@ -19,11 +19,13 @@ import { measureKills } from './kills.ts'
 import { measureLarge } from './large/large.ts'
 import { measureMemory } from './memory.ts'
 import { measureNoisy } from './noisy/noisy.ts'
+import { measureRecovery } from './recovery/recovery.ts'
 import { measureRetries } from './retries.ts'
 import { measureScaling } from './scaling.ts'
 import { measureSlowNode } from './slow-node/slow-node.ts'
 import { measureStartup } from './startup.ts'
 import { measureSteadyJobs } from './steady-jobs.ts'
+import { ROOT } from './targets.ts'
 import { parseCommandLine, refuseCommandLine, wholeNumber } from '../scripts/command-line.ts'
 
 const HELP = `npm run bench -- [options]
@@ -42,15 +44,22 @@ To measure something else instead:
   --clients        10,000 clients on one node: memory for each, latency of another tenant, and their return after the leader is killed.
                    Needs Linux, and ulimit -n 20000. With --only TEXT, only the rows that contain TEXT
   --http           throughput and latency of HTTP on one node and three, compared with a bare server and etcd's gateway
-  --connections N  with --http or --compare, connections of the load generator (default 64)
+  --connections N  with --http or --compare, connections of the load generator (default 64). With --recovery, the most that it
+                   opens, and the clients that reconnect (default 10000)
   --collections    the cost of commands on small and large collections
   --disk           bytes written for each small commit. Needs Linux, and an idle disk for TMPDIR
   --events         event fan-out, and the memory of idle subscribers
   --growth         how the cost of common operations grows with the amount of data
   --keys N         keys at the largest size for --growth, values for --memory, or members for --collections (default 1000000)
-  --noisy          a quiet tenant beside each kind of busy one, two busy tenants, twenty tenants, overload, and an almost idle
+  --noisy          a quiet tenant beside each kind of busy one, two busy tenants, twenty tenants, and an almost idle
                    tenant on uneven disks. Needs Linux, cc and ulimit -n 20000. Takes --seconds and --only 'TEXT|TEXT', such as
                    'slow disks: 50 kB'. With --compare COMMIT, also measures that commit
+  --recovery       whether a cluster comes back after an overload, a stall or another trouble, while clients time out and retry,
+                   compared with etcd and Valkey. Fails if Insi does not. Needs Linux, cc and ulimit -n 20000. Takes
+                   --only 'TEXT|TEXT', also with the whole name of any combination. --only '?' lists the names
+  --series         with --recovery, also print the counts of each second
+  --no-peers       with --recovery, leave out etcd and Valkey
+  --checkout DIR   with --recovery, run the nodes from another checkout, which has its dependencies
   --slow-node      latency on the healthy nodes while one has a slow disk, network or processor, compared with etcd. Also the
                    harmless cases, in which the leader must stay and no node may be blamed. Needs Linux and cc. Takes
                    --only 'TEXT|TEXT', and --quick for about 30 s a row instead of 50
@@ -83,7 +92,7 @@ const options = parseCommandLine(
   {
     seconds: { type: 'string', default: '3' },
     runs: { type: 'string', default: '3' },
-    connections: { type: 'string', default: '64' },
+    connections: { type: 'string' },
     'warm-up': { type: 'string', default: '8' },
     only: { type: 'string', default: '' },
     compare: { type: 'string' },
@@ -110,6 +119,10 @@ const options = parseCommandLine(
     growth: { type: 'boolean', default: false },
     keys: { type: 'string', default: '1000000' },
     noisy: { type: 'boolean', default: false },
+    recovery: { type: 'boolean', default: false },
+    series: { type: 'boolean', default: false },
+    'no-peers': { type: 'boolean', default: false },
+    checkout: { type: 'string', default: ROOT },
     'slow-node': { type: 'boolean', default: false },
     nodes: { type: 'string', default: '3,5' },
     retries: { type: 'boolean', default: false },
@@ -122,7 +135,7 @@ const options = parseCommandLine(
 )
 const seconds = wholeNumber('seconds', options.seconds, 1, HELP)
 const runCount = wholeNumber('runs', options.runs, 1, HELP)
-const connectionCount = wholeNumber('connections', options.connections, 1, HELP)
+const connectionCount = wholeNumber('connections', options.connections ?? (options.recovery ? '10000' : '64'), 1, HELP)
 const killCount = wholeNumber('kills', options.kills, 0, HELP)
 const warmUpSeconds = wholeNumber('warm-up', options['warm-up'], 0, HELP)
 
@@ -139,6 +152,16 @@ function nodeCounts(): number[] {
 }
 
 async function main(): Promise<void> {
+  if (options.recovery) {
+    const { checkout, only, series: hasSeries } = options
+    return measureRecovery({
+      checkout,
+      connectionsMax: connectionCount,
+      hasPeers: !options['no-peers'],
+      hasSeries,
+      only,
+    })
+  }
   if (options['slow-node'])
     return measureSlowNode({ isQuick: options.quick, nodeCounts: nodeCounts(), only: options.only })
   if (options.distance) return measureDistance({ commit: options.compare, only: options.only, runCount, warmUpSeconds })

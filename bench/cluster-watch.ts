@@ -1,4 +1,5 @@
 // Polls the status of a cluster, and records each new leader and each node that is blamed for being slow.
+import { setTimeout } from 'node:timers/promises'
 import { SECRET, rootKey, type Target } from './targets.ts'
 
 const [INTERVAL_MS, TIMEOUT_MS] = [250, 5_000]
@@ -13,6 +14,14 @@ export interface ClusterWatch {
   /** Times count from now on. Earlier events get negative ones. */
   readonly begin: () => void
   readonly leader: () => string | undefined
+}
+
+/** Nodes already serve requests while they are learners. */
+export async function untilAllVote({ pids, privateUrl, token }: Target): Promise<void> {
+  for (const signal = AbortSignal.timeout(30_000); ; await setTimeout(100)) {
+    const answer = await fetch(`${privateUrl}/db/api/v1/cluster/status`, { headers: { authorization: token }, signal })
+    if (((await answer.json()) as { quorum?: { active: number } }).quorum?.active === pids.length) return
+  }
 }
 
 export async function watched<Result>({ nodes = [] }: Target, work: (watch: ClusterWatch) => Promise<Result>) {

@@ -14,7 +14,6 @@ import { ROOT, asTenant, startInsi } from '../targets.ts'
 import type { Target } from '../targets.ts'
 import { measureCrowd } from './crowd.ts'
 import { NEIGHBORS } from './neighbors.ts'
-import { measureOverload } from './overload.ts'
 import { doorOf, startIdleWorker, startPing, startQuiet } from './quiet.ts'
 
 const WARM_UP_MS = 1_500
@@ -155,21 +154,12 @@ async function printRows(ours: Target, other: Target, { commit, only, seconds }:
     })
   for (const [version, cluster] of commit === undefined
     ? [['here', ours] as const]
-    : [['here', ours] as const, [`at ${commit}`, other] as const]) {
+    : [['here', ours] as const, [`at ${commit}`, other] as const])
     if (isWanted('twenty tenants'))
       await sayWatched(
         cluster,
         async () => `Twenty tenants with pipelines, ${version}: ${await measureCrowd(cluster, seconds)}`,
       )
-    if (!isWanted('overload')) continue
-    await setTimeout(ACTIVE_MS)
-    await sayWatched(cluster, async () => {
-      const capacity = await alone(cluster, '256 HTTP writers')
-      const quiet = await startQuiet(await asTenant(cluster, 0, 'quiet'))
-      const outcome = await measureOverload(doorOf(await asTenant(cluster)), capacity)
-      return `Overload, ${version}: ${outcome}. The quiet tenant had ${(await quiet.stop()).errorCount} errors`
-    })
-  }
 }
 
 /** What an almost idle tenant costs a busy one, and what the busy one costs a quiet one. */

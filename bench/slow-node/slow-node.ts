@@ -2,8 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { setTimeout } from 'node:timers/promises'
-import { watched } from '../cluster-watch.ts'
+import { untilAllVote, watched } from '../cluster-watch.ts'
 import { checkOut } from '../compare.ts'
 import { simulate, type Simulation } from '../distance/simulation.ts'
 import { ROOT, asTenant, findEtcd, startEtcd, startInsi, type Target } from '../targets.ts'
@@ -50,14 +49,6 @@ export async function measureSlowNode({ isQuick, nodeCounts, only }: Settings): 
         })
   } finally {
     rmSync(folder, { recursive: true, force: true })
-  }
-}
-
-/** Nodes already serve requests while they are learners. */
-async function untilAllVote({ pids, privateUrl, token }: Target): Promise<void> {
-  for (const signal = AbortSignal.timeout(30_000); ; await setTimeout(100)) {
-    const answer = await fetch(`${privateUrl}/db/api/v1/cluster/status`, { headers: { authorization: token }, signal })
-    if (((await answer.json()) as { quorum?: { active: number } }).quorum?.active === pids.length) return
   }
 }
 
