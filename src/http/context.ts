@@ -17,7 +17,7 @@ import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import type { ReplacementOrder } from '../contract/cluster-routes.ts'
 import type { ReplacementReport, WitnessReport } from '../contract/cluster-view.ts'
-import type { Ticket } from '../services/fairness/work-lines.ts'
+import type { PlaceInLine } from '../services/fairness/work-lines.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import type { Database } from '../state/database-keys.ts'
@@ -101,7 +101,7 @@ export interface RequestState {
   /** When it began to wait for such writes. */
   waitingSinceMs: number | undefined
   /** Set once it has passed its tenant's line. */
-  ticket: Ticket | null
+  ticket: PlaceInLine | null
   /** Lets the requests begin that wait for this one on its connection. */
   endTurn: (() => void) | null
   /** The size of the response's body, unless that is a stream. */

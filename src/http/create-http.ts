@@ -90,7 +90,13 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const room = rooms[name]
     const onFull = (): void => void refusals.note(null, room.refusal(room.countMax), 'connection')
     const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, room, onFull }
-    const server = new HttpServer(app.listener(), deps, { ...options, phases: leaving })
+    const server = new HttpServer(app.listener(), deps, {
+      ...options,
+      phases: leaving,
+      schedule: (callback) => deps.replicator.channel.schedule(callback),
+      lines: isPublic ? deps.services.lines : undefined,
+      onDropped: () => onLimit(null, 'waitingRequests'),
+    })
     if (isPublic) serveSockets(app, server.server, deps.clock)
     return server
   }

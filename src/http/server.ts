@@ -13,7 +13,7 @@ import type { ErrorCode } from '../contract/errors.ts'
 import { HEADER_BYTES_MAX, LISTEN_BACKLOG } from '../contract/limits.ts'
 import type { StopPhases } from '../services/cluster/stop-phases.ts'
 import { acceptInBatches } from '../services/fairness/accepting.ts'
-import type { ListenerRoom } from '../services/fairness/connection-room.ts'
+import type { Accepting } from '../services/fairness/accepting.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { ConnectionGuard } from './connection-guard.ts'
@@ -21,7 +21,7 @@ import type { GuardOptions } from './connection-guard.ts'
 import type { HttpDeps } from './context.ts'
 import { errorBody } from './middleware/errors.ts'
 
-export interface HttpServerOptions extends GuardOptions {
+export interface HttpServerOptions extends GuardOptions, Omit<Accepting, 'clock'> {
   readonly host: string
   readonly port: number
   /** Null for plain HTTP. */
@@ -29,7 +29,6 @@ export interface HttpServerOptions extends GuardOptions {
   readonly headersTimeoutMs: number
   readonly requestTimeoutMs: number
   readonly keepAliveTimeoutMs: number
-  readonly room: ListenerRoom
   /** Called for each connection for which there is no room. */
   readonly onFull?: () => void
   readonly phases: StopPhases
@@ -126,7 +125,7 @@ export class HttpServer {
       this.#silent.delete(peerOf(socket as Socket))
       guard.release(socket as Socket)
     })
-    this.#serveAccepted = acceptInBatches(this.server, options.room)
+    this.#serveAccepted = acceptInBatches(this.server, { ...options, clock: deps.clock })
   }
 
   get connectionCount(): number {

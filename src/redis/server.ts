@@ -42,7 +42,14 @@ export class RedisServer {
       certificate === null
         ? net.createServer(settings, accept)
         : tls.createServer({ ...settings, ...certificate, ...TLS_SETTINGS, handshakeTimeout }, accept)
-    acceptInBatches(this.server, deps.services.rooms.redis, TURNED_AWAY_MAX)
+    acceptInBatches(this.server, {
+      clock: deps.clock,
+      room: deps.services.rooms.redis,
+      extraCount: TURNED_AWAY_MAX,
+      schedule: (callback) => deps.replicator.channel.schedule(callback),
+      lines: deps.services.lines,
+      onDropped: () => deps.services.refusals.note(null, 'waitingRequests', 'connection'),
+    })
     this.server.on('drop', () => this.#noteFull())
     // For example, a client that does not use TLS.
     this.server.on('tlsClientError', (_error, socket: Socket) => socket.destroy())

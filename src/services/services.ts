@@ -40,6 +40,7 @@ import { Outlets } from './events/outlets.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
 import { createConnectionRooms } from './fairness/connection-room.ts'
+import { Deadlines } from './fairness/deadlines.ts'
 import { NodeMemory, UNMEASURED } from './fairness/node-memory.ts'
 import type { ProcessMemory } from './fairness/node-memory.ts'
 import { AbandonedWrites } from './keys/abandoned-writes.ts'
@@ -164,6 +165,7 @@ export function createServices(given: ServicesDeps) {
   const memory = createClientMemory(given.heapBytes, commandBytesMax, given.socketsMax)
   const nodeMemory = new NodeMemory(localClock, given.processMemory ?? UNMEASURED, Object.values(memory))
   const shares = new WorkShares(localClock, channel)
+  const deadlines = new Deadlines(localClock, locks.excusedUntilMs)
   const lines = new WorkLines({
     clock: localClock,
     channel,
@@ -171,9 +173,9 @@ export function createServices(given: ServicesDeps) {
     shares,
     // A parsed request needs twice its size.
     windowUnitsMax: Math.min(WINDOW_BYTES_MAX, memory.requests.accountBytesMax / 4) / BYTES_PER_UNIT,
-    excusedUntilMs: locks.excusedUntilMs,
+    deadlines,
   })
-  const shared = { ...given, clock, localClock, commandOf, lines, locks, memory, shares, proposer, readGate }
+  const shared = { ...given, clock, localClock, commandOf, deadlines, lines, locks, memory, shares, proposer, readGate }
   const loggingAs = (part: string) => ({ ...shared, log: given.log.child({ part }) })
 
   const { instanceSecret, previousInstanceSecret, rootPrefix } = config
@@ -288,6 +290,7 @@ export function createServices(given: ServicesDeps) {
     leaving,
     nodeMemory,
     abandoned: new AbandonedWrites({ clock: localClock, proposer, replicator }),
+    deadlines,
     lines,
     shares,
     admission: createAdmission({

@@ -10,5 +10,6 @@ export default {
     '<rootDir>/test/cluster/company-ca.test.ts',
     '<rootDir>/test/http/tls/node-trust.test.ts',
     '<rootDir>/test/unit/archive/compression.long.test.ts',
+    '<rootDir>/test/unit/services/fairness/accepting.test.ts',
   ],
 }

@@ -5,7 +5,7 @@ import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { KEY_DELETED } from '../../services/core/read-gate.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
-import type { Ticket } from '../../services/fairness/work-lines.ts'
+import type { PlaceInLine } from '../../services/fairness/work-lines.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/fairness/work.ts'
 import type { WorkKind } from '../../services/fairness/work.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
@@ -55,11 +55,18 @@ export function waitInLine(
 ): Promise<void> | undefined {
   const { caller } = state
   if (caller === null || isOperators(caller, state.endpoint?.route) || state.ticket !== null) return undefined
-  const keep = (ticket: Ticket): undefined => {
+  const keep = (ticket: PlaceInLine): undefined => {
     state.ticket = ticket
     if (kind === 'other') ticket.leave()
   }
-  const ticket = services.lines.enter(caller.entityId, kind, units, req.socket, state.waitingSinceMs)
+  const { socket } = req
+  const client = {
+    canBeRefused: true,
+    get isGone() {
+      return socket.destroyed
+    },
+  }
+  const ticket = services.lines.enter(caller.entityId, kind, units, client, state.waitingSinceMs)
   if (!(ticket instanceof Promise)) return keep(ticket)
   state.trace?.enter('line')
   return ticket.then((given) => {

@@ -3,7 +3,7 @@ import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { mayBeLoad, waitedForLog } from '../../services/core/busy-log.ts'
-import type { Ticket } from '../../services/fairness/work-lines.ts'
+import type { PlaceInLine } from '../../services/fairness/work-lines.ts'
 import { UNITS } from '../../services/fairness/work.ts'
 import type { Later } from '../commands/call.ts'
 import { hasFlag, isForWorkers, waitOf } from '../commands/command.ts'
@@ -55,7 +55,7 @@ export class Dispatcher implements Dispatching {
   readonly #meter: Meter
   #regrouping: Regrouping | undefined
   #answerCount = 0
-  #ticket: Ticket | undefined
+  #ticket: PlaceInLine | undefined
   /** The size of the unsent replies when the current commands began. */
   #repliedBytes = 0
   /** A command gets no reply, so the following ones must not get any either. */

@@ -1,7 +1,7 @@
 // Makes commands wait in their tenant's line. See services/fairness/work-lines.ts.
 import type { Duplex } from 'node:stream'
 import { asError } from '../../base/errors.ts'
-import type { Ticket } from '../../services/fairness/work-lines.ts'
+import type { PlaceInLine } from '../../services/fairness/work-lines.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/fairness/work.ts'
 import type { WorkKind } from '../../services/fairness/work.ts'
 import type { Later } from '../commands/call.ts'
@@ -20,7 +20,7 @@ export const refusableSockets = new WeakMap<RedisConnection, Duplex>()
 const PREPARING: ReadonlySet<string> = new Set(['select', 'multi', 'exec', 'ping', 'client|info'])
 
 /** Undefined if the commands use no data. */
-export function enterLine(connection: RedisConnection, requests: readonly Request[]): Later<Ticket> | undefined {
+export function enterLine(connection: RedisConnection, requests: readonly Request[]): Later<PlaceInLine> | undefined {
   const socket = connection.memory.isForRequest ? refusableSockets.get(connection) : undefined
   if (socket && !requests.every(({ command }) => PREPARING.has(command.fullName))) refusableSockets.delete(connection)
   const first = requests.find(({ command }) => command.access !== null)
@@ -33,12 +33,19 @@ export function enterLine(connection: RedisConnection, requests: readonly Reques
   }
   const byteUnits = sizeBytes * UNITS.receivedByte
   const units = UNITS.redisRequest + ((operationCount * UNITS.operation + byteUnits) * requests.length) / weighedCount
-  const kind = kindOf(first, requests, byteUnits)
-  const client = socket && connection.request?.client?.socket
+  const kind = kindOf(first, requests, byteUnits, connection.caller.tokenId !== undefined)
+  const isGone = (): boolean => connection.hasLeft && (connection.hasNoReader || !connection.isInPipeline)
+  const client = {
+    canBeRefused: socket !== undefined,
+    get isGone() {
+      return isGone()
+    },
+  }
   let ticket = connection.deps.services.lines.enter(connection.caller.entityId, kind, units, client)
-  if (socket && ticket instanceof Promise) {
+  if (ticket instanceof Promise) {
     ticket = ticket.catch((error: unknown) => {
-      socket.destroy(asError(error))
+      if (socket) socket.destroy(asError(error))
+      else connection.noteLimit('waitingRequests')
       connection.destroy()
       throw new RedisError('ERR the connection was closed')
     })
@@ -47,15 +54,21 @@ export function enterLine(connection: RedisConnection, requests: readonly Reques
   return ticket instanceof Promise ? ticket.then(withoutPlace) : withoutPlace(ticket)
 }
 
-function withoutPlace(ticket: Ticket): Ticket {
+function withoutPlace(ticket: PlaceInLine): PlaceInLine {
   ticket.leave()
   return ticket
 }
 
-function kindOf({ command, context }: Request, requests: readonly Request[], byteUnits: number): WorkKind {
+function kindOf(
+  { command, context }: Request,
+  requests: readonly Request[],
+  byteUnits: number,
+  isOfToken: boolean,
+): WorkKind {
   if (command.serve ?? command.list ?? command.wait) return 'other'
   if (requests.every(onlyReads)) return workKindOf(context.space, true)
   if (requests.every(isDirect)) return workKindOf(command.access === 'publish' ? 'value' : context.space, false)
-  // The executor commits one batch of a tenant at a time, so only the bytes of jobs need a window.
-  return byteUnits > SMALL_UNITS_MAX ? 'job' : 'other'
+  if (byteUnits > SMALL_UNITS_MAX) return 'largeJob'
+  // The slow jobs of tokens wait for their own turns, and must not keep others from theirs.
+  return isOfToken ? 'other' : `${context.space}Job`
 }

@@ -5,6 +5,7 @@ import type { Random } from '../../base/random.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { ClientMemory } from '../fairness/client-memory.ts'
+import type { Deadlines } from '../fairness/deadlines.ts'
 import type { WorkLines } from '../fairness/work-lines.ts'
 import type { WorkShares } from '../fairness/work-shares.ts'
 import type { LockWaits } from './lock-waits.ts'
@@ -24,6 +25,7 @@ interface AllParts {
   readonly commandOf: TranslateOperation
   readonly locks: LockWaits
   readonly memory: ClientMemory
+  readonly deadlines: Deadlines
   readonly lines: WorkLines
   readonly shares: WorkShares
 }
@@ -31,4 +33,4 @@ interface AllParts {
 export type Parts<Name extends keyof AllParts> = Pick<AllParts, Name>
 
 /** What most services depend on. */
-export type CommonParts = Omit<AllParts, 'commandOf' | 'lines' | 'locks' | 'memory' | 'shares'>
+export type CommonParts = Omit<AllParts, 'commandOf' | 'deadlines' | 'lines' | 'locks' | 'memory' | 'shares'>

@@ -1,37 +1,115 @@
-// Makes a listener accept connections quickly, as long as it has room for them. Node.js accepts only one in each turn of the event loop.
-// If each were served at once, every turn would be long, and thousands of clients would need a minute to connect.
+// Decides when a listener serves the connections that it has accepted. See docs/architecture/requests.md.
+//
+// Node.js accepts only one connection in each turn of the event loop. If each were served at once, every turn would be long, and thousands of
+// clients would need a minute to connect. In an overload, clients give up while they wait, and open new connections. Serving those in order
+// would take all the time and help nobody, even after the load has fallen.
 import type { Server, Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
+import type { Clock } from '../../base/clock.ts'
+import { Fifo } from '../../base/fifo.ts'
+import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
+import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST } from './deadlines.ts'
+import { socketInternals } from './socket-internals.ts'
 
-/** While connections keep arriving, this many are accepted before they are served together. */
+/** While connections keep arriving, this many are accepted before any are served. */
 const BATCH_COUNT_MAX = 64
+/** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
+const SHORT_BACKLOG = 128
+/** While the clients that are already connected give up, more would not help. The listener then serves one in this time. */
+const PACE_MS = 20
+/** For each connection that is served, so that other work gets its turn. */
+const DROPPED_COUNT_MAX = 256
+
+export interface Accepting {
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
+  readonly room: ListenerRoom
+  /** Sockets that are accepted beyond the room. */
+  readonly extraCount?: number
+  /** Runs a callback in the next turn of the event loop. */
+  readonly schedule?: (callback: () => void) => void
+  /** Absent if the requests of this listener wait in no line. */
+  readonly lines?: { readonly isOverloaded: boolean } | undefined
+  /** Called for each connection that is closed because its client has left. Nothing that it has sent runs. */
+  readonly onDropped?: () => void
+}
 
 /**
- * Call this after all listeners for `connection` have been added. `extraCount` sockets are accepted beyond the room. Returns a function that
- * serves the current batch at once. Without it, closing the port drops that batch.
+ * Call this after all listeners for `connection` have been added. Returns a function that serves the waiting connections at once. Without
+ * it, closing the port drops them.
  */
-export function acceptInBatches(server: Server, room: ListenerRoom, extraCount = 0): () => void {
+export function acceptInBatches(server: Server, options: Accepting): () => void {
+  const { clock, extraCount = 0, lines, onDropped, room, schedule = setImmediate } = options
   const listeners = server.listeners('connection') as ((this: Server, socket: Socket) => void)[]
-  const waiting: Socket[] = []
-  const serve = (seenCount: number): void => {
-    if (waiting.length > seenCount && waiting.length < BATCH_COUNT_MAX) return void setImmediate(serve, waiting.length)
+  const waiting = new Fifo<Socket>()
+  let arrivedCount = 0
+  /** Since when connections have been waiting without a break, here or in the kernel. */
+  let busySinceMs: number | null = null
+  /** A connection has been dropped since then. */
+  let isOverloaded = false
+
+  function setOverloaded(isNow: boolean): void {
+    if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)
+    isOverloaded = isNow
+  }
+
+  /** Returns false if it was dropped. */
+  function serve(socket: Socket): boolean {
+    const mayDrop = busySinceMs !== null && clock.monotonicMs() - busySinceMs >= GONE_CONNECTION_MS_MAX
+    const state = !server.listening ? 'silent' : mayDrop ? socketInternals.stateOf(socket) : 'connected'
+    if (state !== 'connected') {
+      socket.destroy()
+      if (state === 'silent') return false
+      setOverloaded(true)
+      onDropped?.()
+      return false
+    }
     // TLS would pause the sockets that it creates.
     Object.assign(server, { pauseOnConnect: false })
-    for (const socket of waiting.splice(0)) {
-      if (!server.listening) socket.destroy()
-      else for (const listener of listeners) listener.call(server, socket)
-      if (!(server instanceof TlsServer)) socket.resume()
-    }
+    for (const listener of listeners) listener.call(server, socket)
+    if (!(server instanceof TlsServer)) socket.resume()
     Object.assign(server, { pauseOnConnect: true })
+    return true
   }
+
+  function serveOne(end: 'shift' | 'pop'): void {
+    for (let count = 0; count < DROPPED_COUNT_MAX; count += 1) {
+      const socket = waiting[end]()
+      if (socket === undefined || serve(socket)) return
+    }
+  }
+
+  function serveAll(): void {
+    while (waiting.length > 0) serveOne('shift')
+  }
+
+  function takeTurn(seenCount = 0): void {
+    const count = arrivedCount
+    const isArriving = count > seenCount
+    if (isArriving && count < BATCH_COUNT_MAX) return void schedule(() => takeTurn(count))
+    arrivedCount = 0
+    const isPaced = isOverloaded && lines?.isOverloaded === true
+    if (isOverloaded) {
+      for (let at = 0; at < NEWEST_PER_OLDEST && !isPaced; at += 1) serveOne('pop')
+      serveOne('shift')
+    } else serveAll()
+    if (!isArriving && waiting.length === 0) {
+      busySinceMs = null
+      setOverloaded(false)
+    } else if (isPaced) clock.after(PACE_MS, () => takeTurn(), { unref: true })
+    else schedule(() => takeTurn())
+  }
+
   // Node.js reads these for each new connection.
   Object.assign(server, { pauseOnConnect: true })
   Object.defineProperty(server, 'maxConnections', { get: () => room.countMax + extraCount })
   server.removeAllListeners('connection').on('connection', (socket: Socket) => {
     room.count += 1
     socket.once('close', () => (room.count -= 1))
-    if (waiting.push(socket) === 1) setImmediate(serve, 0)
+    waiting.push(socket)
+    arrivedCount += 1
+    if (busySinceMs === null) schedule(() => takeTurn())
+    busySinceMs ??= clock.monotonicMs()
   })
-  return () => serve(waiting.length)
+  return serveAll
 }

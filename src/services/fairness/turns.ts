@@ -1,6 +1,5 @@
 // Lets each entity do a limited amount of work at a time. The rest is queued.
 import { assert } from '../../base/assert.ts'
-import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
@@ -11,18 +10,11 @@ interface TurnQueue {
   readonly waiting: Fifo<{ readonly weight: number; readonly begin: () => void }>
 }
 
-/** How long work may wait. After that, its client may have given up and would not expect it to take effect. */
-interface Patience<Key> {
-  readonly clock: Clock
-  readonly waitMsMax: number
-  /** Waiting before this time does not count toward `waitMsMax`. */
-  readonly excusedUntilMs?: (entityId: Key) => number
-}
-
 interface TurnLimits<Key> {
   readonly runningMax: number
   readonly waitingMax: number
-  readonly patience?: Patience<Key>
+  /** Called when work arrives. The result says whether it has waited too long since. Default: never. */
+  readonly deadlineOf?: (entityId: Key) => () => boolean
 }
 
 const tooManyWaiting = (): Error =>
@@ -46,19 +38,16 @@ export class Turns<Key = EntityId> {
    * if its turn comes too late. In both cases, `work` does not run.
    */
   async run<Result>(entityId: Key, work: () => Promise<Result>, requestedWeight = 1): Promise<Result> {
-    const { patience, waitingMax } = this.#limits
+    const { deadlineOf, waitingMax } = this.#limits
     const weight = Math.max(1, requestedWeight)
-    const sinceMs = patience?.clock.monotonicMs() ?? 0
+    const isLate = deadlineOf?.(entityId)
     const queue = this.#queues.get(entityId) ?? { running: 0, waiting: new Fifo() }
     this.#queues.set(entityId, queue)
     if (queue.waiting.length === 0 && this.#fits(queue, weight)) queue.running += weight
     else if (queue.waiting.length >= waitingMax) throw tooManyWaiting()
     else await new Promise<void>((begin) => queue.waiting.push({ weight, begin }))
     try {
-      const startMs = Math.max(sinceMs, patience?.excusedUntilMs?.(entityId) ?? sinceMs)
-      if (patience !== undefined && patience.clock.monotonicMs() - startMs > patience.waitMsMax) {
-        throw tooManyWaiting()
-      }
+      if (isLate?.() === true) throw tooManyWaiting()
       return await work()
     } finally {
       queue.running -= weight

@@ -4,19 +4,24 @@ import { assert } from '../../base/assert.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
-import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { CommitTime } from './commit-time.ts'
+import { LineLoad, NEWEST_PER_OLDEST } from './deadlines.ts'
+import type { Client, Deadlines, WaitingWork } from './deadlines.ts'
 import { NodeWindow } from './node-window.ts'
 import type { WorkShares } from './work-shares.ts'
-import { SMALL_UNITS_MAX, UNITS, WORK_KINDS, WRITE_KINDS } from './work.ts'
+import { JOB_KINDS, SMALL_UNITS_MAX, UNITS, WORK_KINDS, WRITE_KINDS } from './work.ts'
 import type { WorkKind } from './work.ts'
 
 /** A tenant may begin `turnUnits` in one turn. It may queue `backlogUnits` in the cluster, plus as much as is done in `backlogMs`. */
 const SHARED = { turnUnits: 16, backlogUnits: 24, backlogMs: 0 }
 const ALMOST_ALONE = { turnUnits: 64, backlogUnits: 32, backlogMs: 90 }
 const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
+/** While clients give up, the backlog stays in the line, where it can be dropped. */
+const WASTEFUL_BACKLOG_UNITS_MAX = 32
+/** A job also waits for the executor's previous batch, and for its way there. */
+const JOB_WAIT_COMMITS = 2
 /** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
 const FOLLOWER_FACTOR = 1.5
 /** The busy lines of a tenant divide its allowance, but each gets at least this part. */
@@ -34,14 +39,6 @@ const FIRST_UNITS_PER_MS = 4
 /** If none of a line's work ends for this much longer than a commit takes, it waits for something else, and no longer fills the window. */
 export const STALL_MS = 1_000
 const CHECK_MS = 100
-/** How long work whose client has left may wait before it is dropped, by the load of its line. `usual` outlasts a short stall. */
-const ABANDONED_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 0 }
-/** Dropped work only indicates an overload if it has waited at least this long. */
-const OVERLOAD_WAIT_MS_MIN = 50
-/** A line in which no work ends for this long has paused. */
-const PAUSE_MS_MIN = 300
-/** How long a line counts as overloaded after a drop. It then serves the newest requests first, whose clients are still waiting. */
-const OVERLOADED_MS = 1_000
 const IDLE_MS_MAX = 10_000
 
 interface WorkLinesDeps {
@@ -50,60 +47,42 @@ interface WorkLinesDeps {
   readonly commitTime: CommitTime
   readonly shares: WorkShares
   readonly windowUnitsMax: number
-  /** Waiting up to this time does not count against a request. */
-  readonly excusedUntilMs: (entityId: EntityId) => number
+  readonly deadlines: Deadlines
 }
 
-/** The socket of a client that can be refused. */
-interface Client {
-  readonly destroyed: boolean
-}
-
-/** Work that has begun. */
-export interface Ticket {
-  /** Gives up its place in the window without ending, because it will take long for a reason other than load. */
+/** What work holds in its line's window once it has begun. */
+export interface PlaceInLine {
+  /** Gives it up without ending, because it will take long for a reason other than load. */
   leave(): void
   /** `moreUnits` is the work that was not known before, such as the size of the reply. */
   end(moreUnits?: number): void
 }
 
-interface Waiting extends PromiseWithResolvers<Ticket> {
+interface Waiting extends WaitingWork, PromiseWithResolvers<PlaceInLine> {
   readonly units: number
-  readonly sinceMs: number
-  readonly client: Client | undefined
 }
 
 class WorkLine {
   readonly waiting = new Fifo<Waiting>()
+  readonly load = new LineLoad()
   readonly entityId: EntityId
+  readonly isForJobs: boolean
   /** Only for large writes. */
   nodeWindow: NodeWindow<WorkLine> | undefined
   windowUnits: number
-  /** The work in progress. A stall replaces this counter. Old tickets keep the old one, so they cannot free new places. */
+  /** The work in progress. A stall replaces this counter. Old places keep the old one, so they cannot free new ones. */
   running = { units: 0 }
   /** The work that has begun in this turn, plus what earlier turns have begun beyond their allowance. */
   turnUnits = 0
-  /** The average of the `moreUnits` that its tickets have ended with. New work is expected to add as much. */
+  /** The average of the `moreUnits` that its places have ended with. New work is expected to add as much. */
   moreUnits = 0
-  progressMs = 0
-  pausedMs = -Infinity
-  overloadedUntilMs = -Infinity
+  /** How much work it has taken from `waiting`. */
+  takenCount = 0
 
-  constructor(entityId: EntityId, windowUnits: number) {
+  constructor(entityId: EntityId, kind: WorkKind, windowUnits: number) {
     this.entityId = entityId
+    this.isForJobs = JOB_KINDS.has(kind)
     this.windowUnits = windowUnits
-  }
-
-  /** A line is `busy` if the client of its newest request is still waiting, and no recent pause explains the backlog. */
-  loadAt(nowMs: number): keyof typeof ABANDONED_MS_MAX {
-    if (nowMs < this.overloadedUntilMs) return 'overloaded'
-    const hasPaused = nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < ABANDONED_MS_MAX.usual
-    return !hasPaused && this.waiting.newest()?.client?.destroyed === false ? 'busy' : 'usual'
-  }
-
-  noteProgress(nowMs: number): void {
-    if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
-    this.progressMs = nowMs
   }
 }
 
@@ -119,8 +98,8 @@ export class WorkLines {
   /** The lines that need the next turn. */
   #due = new Set<WorkLine>()
   readonly #nodeWindows = new Map<WorkKind, NodeWindow<WorkLine>>()
-  /** The tickets that have not given up their place. A stall does not reset this count, so it reveals a leaked ticket. */
-  #ticketCount = 0
+  /** The places that are taken. A stall does not reset this count, so it reveals a leak. */
+  #placeCount = 0
   #checks: Timer | undefined
   #tidiedMs = 0
 
@@ -132,32 +111,29 @@ export class WorkLines {
       const unitsMax = (): number =>
         Math.min(
           deps.windowUnitsMax,
-          kind === 'job' ? Infinity : NODE_WINDOW.units + NODE_WINDOW.unitsPerMs * this.#commitMs,
+          kind === 'largeJob' ? Infinity : NODE_WINDOW.units + NODE_WINDOW.unitsPerMs * this.#commitMs,
         )
       this.#nodeWindows.set(kind, new NodeWindow(unitsMax, (line) => this.#requestTurn(line)))
     }
   }
 
-  /**
-   * Returns a promise only if the work has to wait. With a `client`, that rejects with OVERLOADED once it has waited too long, counted
-   * from `sinceMs`. All other work waits as long as it takes, in the order of its arrival.
-   */
+  /** Returns a promise only if the work has to wait. That rejects with OVERLOADED if the work is late, counted from `sinceMs`. */
   enter(
     entityId: EntityId,
     kind: WorkKind,
     units: number,
     client?: Client,
     sinceMs?: number,
-  ): Ticket | Promise<Ticket> {
+  ): PlaceInLine | Promise<PlaceInLine> {
     const nowMs = this.#deps.clock.monotonicMs()
     const isLarge = units > SMALL_UNITS_MAX
-    const canRefuse = client !== undefined
+    const canRefuse = client?.canBeRefused === true
     const id = lineId(entityId, kind, isLarge, canRefuse)
-    const line = this.#lines.get(id) ?? this.#open(id, entityId, nowMs)
+    const line = this.#lines.get(id) ?? this.#open(id, entityId, kind, nowMs)
     if (isLarge) line.nodeWindow = this.#nodeWindows.get(kind)
     if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
-    if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs)) return this.#begin(line, units, nowMs)
-    const { promise, reject, resolve } = Promise.withResolvers<Ticket>()
+    if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs)) return this.#begin(line, units, client, nowMs)
+    const { promise, reject, resolve } = Promise.withResolvers<PlaceInLine>()
     line.waiting.push({ promise, reject, resolve, units, sinceMs: sinceMs ?? nowMs, client })
     const share = this.#deps.shares.of(entityId)
     share.waitingCount += 1
@@ -173,18 +149,24 @@ export class WorkLines {
     return this.#busy.size > 0
   }
 
-  /** Whether nothing waits, and every ticket has given up its place. */
-  get isEmpty(): boolean {
-    return !this.hasBacklog && this.#ticketCount === 0 && this.#nodeWindows.values().every(({ isEmpty }) => isEmpty)
+  /** Whether work waits in a line whose clients give up. */
+  get isOverloaded(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs()
+    return this.#busy.values().some(({ load }) => load.isOverloaded(nowMs))
   }
 
-  #open(id: number, entityId: EntityId, nowMs: number): WorkLine {
+  /** Whether nothing waits, and every place has been given up. */
+  get isEmpty(): boolean {
+    return !this.hasBacklog && this.#placeCount === 0 && this.#nodeWindows.values().every(({ isEmpty }) => isEmpty)
+  }
+
+  #open(id: number, entityId: EntityId, kind: WorkKind, nowMs: number): WorkLine {
     if (nowMs - this.#tidiedMs > IDLE_MS_MAX) {
       this.#tidiedMs = nowMs
-      for (const [one, { progressMs, waiting }] of this.#lines)
-        if (waiting.length === 0 && nowMs - progressMs > IDLE_MS_MAX) this.#lines.delete(one)
+      for (const [one, { load, waiting }] of this.#lines)
+        if (waiting.length === 0 && nowMs - load.progressMs > IDLE_MS_MAX) this.#lines.delete(one)
     }
-    const line = new WorkLine(entityId, Math.min(this.#deps.windowUnitsMax, FIRST_UNITS_PER_MS * this.#commitMs))
+    const line = new WorkLine(entityId, kind, Math.min(this.#deps.windowUnitsMax, FIRST_UNITS_PER_MS * this.#commitMs))
     this.#lines.set(id, line)
     return line
   }
@@ -193,8 +175,21 @@ export class WorkLines {
     return this.#deps.commitTime.expectedMs(this.#deps.channel.leadsSinceMs !== null)
   }
 
+  #allowanceOf(line: WorkLine, nowMs: number): typeof SHARED {
+    const share = this.#shareOf(line, nowMs)
+    const isWasteful = line.load.isWasteful(nowMs)
+    if (!isWasteful && !line.isForJobs) return share
+    // The executor commits one batch of a tenant at a time, so its neighbors need no protection from small jobs.
+    const { backlogMs, backlogUnits } = line.isForJobs ? ALONE : share
+    return {
+      turnUnits: share.turnUnits,
+      backlogUnits: isWasteful ? Math.min(backlogUnits, WASTEFUL_BACKLOG_UNITS_MAX) : backlogUnits,
+      backlogMs: backlogMs + (line.isForJobs ? JOB_WAIT_COMMITS * this.#commitMs : 0),
+    }
+  }
+
   /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
-  #allowanceOf({ entityId }: WorkLine, nowMs: number): typeof SHARED {
+  #shareOf({ entityId }: WorkLine, nowMs: number): typeof SHARED {
     const { channel, shares } = this.#deps
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
@@ -216,21 +211,21 @@ export class WorkLines {
     return false
   }
 
-  #begin(line: WorkLine, knownUnits: number, startMs: number): Ticket {
+  #begin(line: WorkLine, knownUnits: number, client: Client | undefined, startMs: number): PlaceInLine {
     const { clock, shares } = this.#deps
     const { entityId, running } = line
     // Sixteenths can be added and subtracted without rounding errors.
     let units = Math.ceil(16 * (knownUnits + line.moreUnits)) / 16
-    if (running.units === 0) line.noteProgress(startMs)
-    this.#ticketCount += Math.sign(units)
+    if (running.units === 0) line.load.noteProgress(startMs)
+    this.#placeCount += Math.sign(units)
     running.units += units
     line.turnUnits += units
     shares.add(entityId, knownUnits, startMs)
-    if (line.turnUnits >= this.#allowanceOf(line, startMs).turnUnits / 2) this.#requestTurn(line)
+    if (line.turnUnits >= this.#shareOf(line, startMs).turnUnits / 2) this.#requestTurn(line)
     const free = line.nodeWindow?.take(line, units, startMs)
     const leave = (): void => {
       free?.()
-      this.#ticketCount -= Math.sign(units)
+      this.#placeCount -= Math.sign(units)
       running.units -= units
       assert(running.units >= 0, 'a line frees only the places that it has taken')
       units = 0
@@ -242,7 +237,7 @@ export class WorkLines {
       if (units + moreUnits > 0) shares.add(entityId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
       if (units === 0) return
       free?.()
-      line.noteProgress(nowMs)
+      line.load.noteEnd(client, nowMs - startMs, nowMs)
       line.moreUnits += (moreUnits - line.moreUnits) / 8
       this.#resizeWindow(line, units, nowMs - startMs, nowMs)
       const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))
@@ -277,14 +272,16 @@ export class WorkLines {
     const due = this.#due
     this.#due = new Set()
     for (const line of due) {
-      const { turnUnits } = this.#allowanceOf(line, nowMs)
+      const { turnUnits } = this.#shareOf(line, nowMs)
       line.turnUnits = Math.min(Math.max(0, line.turnUnits - turnUnits), SKIPPED_TURNS_MAX * turnUnits)
       while (line.waiting.first && this.#isLate(line, line.waiting.first, nowMs))
         this.#take(line).reject(WAITED_TOO_LONG)
       while (line.waiting.first && this.#hasRoom(line, line.waiting.first.units, nowMs)) {
-        const next = this.#take(line, nowMs < line.overloadedUntilMs)
+        line.takenCount += 1
+        const isNewest = line.load.isOverloaded(nowMs) && line.takenCount % (NEWEST_PER_OLDEST + 1) !== 0
+        const next = this.#take(line, isNewest)
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
-        else next.resolve(this.#begin(line, next.units, nowMs))
+        else next.resolve(this.#begin(line, next.units, next.client, nowMs))
       }
       if (line.turnUnits >= turnUnits) this.#requestTurn(line)
     }
@@ -302,13 +299,8 @@ export class WorkLines {
     return next
   }
 
-  /** Whether work has waited too long to run. If its client has left, this can also mark the line as overloaded. */
-  #isLate(line: WorkLine, { client, sinceMs }: Pick<Waiting, 'client' | 'sinceMs'>, nowMs: number): boolean {
-    if (client === undefined) return false
-    const earliestMs = nowMs - (client.destroyed ? ABANDONED_MS_MAX[line.loadAt(nowMs)] : WAITING_MS_MAX)
-    if (sinceMs >= earliestMs || this.#deps.excusedUntilMs(line.entityId) >= earliestMs) return false
-    if (client.destroyed && nowMs - sinceMs >= OVERLOAD_WAIT_MS_MIN) line.overloadedUntilMs = nowMs + OVERLOADED_MS
-    return true
+  #isLate(line: WorkLine, work: WaitingWork, nowMs: number): boolean {
+    return this.#deps.deadlines.isLate(line, work, line.waiting.newest(), nowMs)
   }
 
   /** Runs regularly while work waits. Empties the windows that have stalled, and gives each busy line a turn. */
@@ -317,7 +309,7 @@ export class WorkLines {
     void this.#deps.commitTime.askVoters(this.#deps.channel)
     for (const window of this.#nodeWindows.values()) window.emptyIfStalled(nowMs - 2 * STALL_MS - this.#commitMs)
     for (const line of this.#busy) {
-      if (nowMs - line.progressMs > STALL_MS + this.#commitMs) line.running = { units: 0 }
+      if (nowMs - line.load.progressMs > STALL_MS + this.#commitMs) line.running = { units: 0 }
       this.#requestTurn(line)
     }
     if (this.#busy.size > 0) return

@@ -28,13 +28,17 @@ export const WORK_KINDS = [
   'valueWrite',
   'cacheRead',
   'cacheWrite',
-  'job',
+  'valueJob',
+  'cacheJob',
+  'largeJob',
   'file',
   'refusal',
   'other',
 ] as const
 export type WorkKind = (typeof WORK_KINDS)[number]
-export const WRITE_KINDS: ReadonlySet<WorkKind> = new Set(['valueWrite', 'cacheWrite', 'job'])
+export const WRITE_KINDS: ReadonlySet<WorkKind> = new Set(['valueWrite', 'cacheWrite', 'largeJob'])
+/** For the executor, with few bytes. */
+export const JOB_KINDS: ReadonlySet<WorkKind> = new Set(['valueJob', 'cacheJob'])
 
 export function workKindOf(space: Space | 'blob' | undefined, isRead: boolean): WorkKind {
   if (space === 'cache') return isRead ? 'cacheRead' : 'cacheWrite'

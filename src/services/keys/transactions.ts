@@ -10,7 +10,6 @@ import {
   GUARDED_COMMANDS_MAX,
   OPERATIONS_BYTES_MAX,
   READ_BYTES_PER_REQUEST_MAX,
-  WAITING_MS_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
 } from '../../contract/limits.ts'
 import type { ParsedInputOf } from '../../contract/parsed-input.ts'
@@ -51,7 +50,7 @@ export interface TxnResult {
 }
 
 type TransactionServiceDeps = Parts<
-  'clock' | 'commandOf' | 'locks' | 'proposer' | 'reader' | 'readGate' | 'replicator'
+  'clock' | 'commandOf' | 'deadlines' | 'locks' | 'proposer' | 'reader' | 'readGate' | 'replicator'
 > & {
   readonly cacheGroup: Pick<CacheGroup, 'isBehind' | 'readWithValues'>
 }
@@ -92,7 +91,7 @@ export class TransactionService {
     this.#leaderReads = new Turns({
       runningMax: LEADER_READS_MAX,
       waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
-      patience: { clock: deps.clock, waitMsMax: WAITING_MS_MAX, excusedUntilMs: deps.locks.excusedUntilMs },
+      deadlineOf: deps.deadlines.startFor,
     })
   }
 

@@ -69,7 +69,7 @@ async function fillLines(): Promise<void> {
   const { entityId } = await authenticator.authenticate(token)
   for (const units of [4, 6])
     for (let count = 0; count < 384 / units; count += 1)
-      await lines.enter(entityId, 'valueWrite', units, { destroyed: false })
+      await lines.enter(entityId, 'valueWrite', units, { canBeRefused: true, isGone: false })
 }
 
 const EARLIER = {

@@ -2,6 +2,7 @@
 import { insiError } from '../../../src/contract/errors.ts'
 import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { overloaded } from '../../../src/replication/proposals/pending-proposals.ts'
+import type { Client } from '../../../src/services/fairness/deadlines.ts'
 import { STALL_MS } from '../../../src/services/fairness/work-lines.ts'
 import { BYTES_PER_UNIT } from '../../../src/services/fairness/work.ts'
 import type { WorkKind } from '../../../src/services/fairness/work.ts'
@@ -33,7 +34,7 @@ const isAlone = (client: RedisClient) =>
   )
 
 /** Fills a line with work that never ends. Resolves once the request from `send` waits behind it. */
-async function behindOthers<Sent>(kind: WorkKind, client: { destroyed: boolean } | undefined, send: () => Sent) {
+async function behindOthers<Sent>(kind: WorkKind, client: Client | undefined, send: () => Sent) {
   const { authenticator, lines, shares } = node.http.services
   const { entityId } = await authenticator.authenticate(token)
   for (let count = 0; count < 96; count += 1) await lines.enter(entityId, kind, 4, client)
@@ -43,7 +44,9 @@ async function behindOthers<Sent>(kind: WorkKind, client: { destroyed: boolean }
 }
 
 test('an HTTP write that waits too long is refused and changes nothing, while another tenant is served', async () => {
-  const { sent } = await behindOthers('valueWrite', { destroyed: false }, () => call('set', { key: 'k', value: 'v' }))
+  const { sent } = await behindOthers('valueWrite', { canBeRefused: true, isGone: false }, () =>
+    call('set', { key: 'k', value: 'v' }),
+  )
   expect((await call('set', { key: 'k', value: 'v' }, await node.http.createKey())).status).toBe(200)
   clock.advance(WAITING_MS_MAX + 100)
   expect(await sent).toMatchObject({ status: 503, headers: { 'retry-after': '1' } })
@@ -56,7 +59,7 @@ test.each([
   ['pipeline', [['SELECT', '0'], SET, ['PING'], ['HSET', 'h', 'f', 'v']]],
   ['multi-exec', [SET]],
 ])('Redis commands over HTTP that wait too long are refused and change nothing (%s)', async (route, commands) => {
-  const { sent } = await behindOthers('valueWrite', { destroyed: false }, () => call(route, commands))
+  const { sent } = await behindOthers('valueWrite', { canBeRefused: true, isGone: false }, () => call(route, commands))
   clock.advance(WAITING_MS_MAX + 100)
   expect(await sent).toMatchObject({ status: 503, headers: { 'retry-after': '1' } })
   expect((await call('pipeline', [['EXISTS', 'k', 'h']])).json()).toEqual([{ result: 0 }])
@@ -89,7 +92,7 @@ test('large bodies that a rate limit refuses are taken in slowly', async () => {
 
 test('a read whose key is replaced while it waits gets nothing', async () => {
   await call('set', { key: 'k', value: 'v' })
-  const { sent } = await behindOthers('valueRead', { destroyed: false }, () =>
+  const { sent } = await behindOthers('valueRead', { canBeRefused: true, isGone: false }, () =>
     call('get?consistency=local', { key: 'k' }),
   )
   const body = { tenant: token, overlap_ms: 0 }

@@ -1,4 +1,5 @@
 // Processing large requests in turns, so that one entity can neither fill the memory of a node nor delay others.
+import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
 import { Turns } from '../../../src/services/fairness/turns.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
@@ -57,7 +58,7 @@ test('work that is heavier than the limit runs alone, and light work does not ov
 
 test('work that has waited too long is rejected without running, because its client may have given up', async () => {
   const clock = new VirtualClock()
-  const turns = new Turns({ runningMax: 1, waitingMax: 3, patience: { clock, waitMsMax: 5_000 } })
+  const turns = new Turns({ runningMax: 1, waitingMax: 3, deadlineOf: new Deadlines(clock, () => 0).startFor })
   const first = Promise.withResolvers<void>()
   let runCount = 0
   const running = turns.run(1, () => first.promise)

@@ -3,11 +3,14 @@ import { delay } from '../../../../src/base/clock.ts'
 import { WAITING_MS_MAX } from '../../../../src/contract/limits.ts'
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
 import { CommitTime } from '../../../../src/services/fairness/commit-time.ts'
+import { Deadlines } from '../../../../src/services/fairness/deadlines.ts'
+import type { Client } from '../../../../src/services/fairness/deadlines.ts'
 import { STALL_MS, WorkLines } from '../../../../src/services/fairness/work-lines.ts'
 import { WorkShares } from '../../../../src/services/fairness/work-shares.ts'
 import { SimClock } from '../../../sim/world/sim-clock.ts'
 
 const UNITS_PER_MS = 8
+const connected = (canBeRefused = true) => ({ canBeRefused, isGone: false })
 
 function start(roundTripMs = 1) {
   const clock = new SimClock()
@@ -21,9 +24,10 @@ function start(roundTripMs = 1) {
   } as unknown as PeerChannel
   const [commitTime, shares] = [new CommitTime(clock), new WorkShares(clock, channel)]
   commitTime.noteRoundTrips([roundTripMs])
-  const lines = new WorkLines({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, excusedUntilMs: () => 0 })
+  const deadlines = new Deadlines(clock, () => 0)
+  const lines = new WorkLines({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, deadlines })
   let freeMs = 0
-  async function write(entityId: number, units: number, client?: { destroyed: boolean }): Promise<void> {
+  async function write(entityId: number, units: number, client?: Client): Promise<void> {
     const ticket = await lines.enter(entityId, 'valueWrite', units, client)
     freeMs = Math.max(freeMs, clock.monotonicMs()) + units / UNITS_PER_MS
     await delay(clock, freeMs - clock.monotonicMs() + roundTripMs)
@@ -84,7 +88,7 @@ test('only work whose client can be refused gives up, and the rest keeps its ord
   const [order, codes] = [[] as number[], new Set<string>()]
   for (let at = 0; at < 100; at += 1) {
     void write(1, 800).then(() => order.push(at))
-    write(1, 800, { destroyed: false }).catch(({ code }: { code: string }) => codes.add(code))
+    write(1, 800, connected()).catch(({ code }: { code: string }) => codes.add(code))
   }
   await clock.run(WAITING_MS_MAX)
   expect([...codes]).toEqual([])
@@ -107,30 +111,77 @@ test('work that never ends delays only its own line, and only for a moment', asy
   expect([await clock.run(STALL_MS, () => hasBegun), await clock.run(STALL_MS, () => hasBegun)]).toEqual([false, true])
 })
 
-test('at twice the capacity, it serves clients that still wait for their replies', async () => {
-  const { clock, write } = start()
-  let usefulUnits = 0
-  clock.every(5, () => {
-    const client = { destroyed: false }
-    clock.after(1_000, () => (client.destroyed = true))
-    write(1, 10 * UNITS_PER_MS, client).then(
-      () => (usefulUnits += client.destroyed ? 0 : 10 * UNITS_PER_MS),
-      () => {},
-    )
+describe.each([
+  ['can be refused', true],
+  ['cannot be refused', false],
+])('with clients that %s', (_name, canBeRefused) => {
+  /** Each request takes 2 ms. Its client gives up after `timeoutMs`, and tries twice more. */
+  function impatient(timeoutMs: number) {
+    const all = start()
+    const { clock, write } = all
+    const counts = { sent: 0, served: 0 }
+    const send = (leftCount = 2): void => {
+      const client = connected(canBeRefused)
+      const timer = clock.after(timeoutMs, () => {
+        client.isGone = true
+        if (leftCount > 0) send(leftCount - 1)
+      })
+      const served = (): void => {
+        timer.cancel()
+        counts.served += Number(!client.isGone)
+      }
+      write(1, 2 * UNITS_PER_MS, client).then(served, () => {})
+    }
+    async function offer(shareOfCapacity: number, durationMs: number): Promise<number> {
+      counts.sent = counts.served = 0
+      const sending = clock.every(2 / shareOfCapacity, () => ((counts.sent += 1), send()))
+      await clock.run(durationMs)
+      sending.cancel()
+      return counts.served / counts.sent
+    }
+    return { ...all, offer }
+  }
+
+  test.each([250, 1_000])('an overload leaves useful work, and ends with its cause (%d ms)', async (timeoutMs) => {
+    const { lines, offer } = impatient(timeoutMs)
+    expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
+    expect(lines.isOverloaded).toBe(true)
+    await offer(1 / 2, 4_000)
+    expect(await offer(1 / 2, 1_000)).toBeGreaterThan(0.99)
+    expect(lines.isOverloaded).toBe(false)
   })
-  await clock.run(8_000)
-  expect(usefulUnits).toBeGreaterThan(0.9 * 8_000 * UNITS_PER_MS)
+
+  test('a patient client is served during an overload', async () => {
+    const { clock, offer, write } = impatient(1_000)
+    await offer(2, 3_000)
+    const startMs = clock.monotonicMs()
+    const waitsMs: number[] = []
+    for (let count = 0; count < 50; count += 1)
+      void write(1, 2 * UNITS_PER_MS, connected(canBeRefused)).then(() => waitsMs.push(clock.monotonicMs() - startMs))
+    await offer(2, 3_000)
+    expect(waitsMs).toHaveLength(50)
+    expect(Math.max(...waitsMs)).toBeLessThan(2_000)
+  })
+})
+
+test('work whose client is gone still runs if no connected client waits behind it', async () => {
+  const { clock, write } = start()
+  let doneCount = 0
+  for (let at = 0; at < 100; at += 1)
+    void write(1, 800, { canBeRefused: false, isGone: true }).then(() => (doneCount += 1))
+  await clock.run(3 * WAITING_MS_MAX)
+  expect(doneCount).toBe(100)
 })
 
 test.each([0, 400])('a stall of a second drops nothing, with %d more connections that keep writing', async (count) => {
   const { clock, keepWriting, stall, write } = start()
   let [doneCount, droppedCount] = [0, 0]
   keepWriting(2, 1, 1)
-  const keepWaiting = (): void => void write(1, 4, { destroyed: false }).then(keepWaiting)
+  const keepWaiting = (): void => void write(1, 4, connected()).then(keepWaiting)
   for (let at = 0; at < count; at += 1) keepWaiting()
   const sending = clock.every(10, () => {
-    const client = { destroyed: false }
-    clock.after(100, () => (client.destroyed = true))
+    const client = connected()
+    clock.after(100, () => (client.isGone = true))
     write(1, 1, client).then(
       () => (doneCount += 1),
       () => (droppedCount += 1),
@@ -154,7 +205,7 @@ test('the large writes of many tenants share one window, and take turns', async 
 
 test('the stalled writes of one tenant do not fill that window', async () => {
   const { clock, lines } = start()
-  for (let count = 0; count < 20; count += 1) void lines.enter(1, 'job', 4_096)
+  for (let count = 0; count < 20; count += 1) void lines.enter(1, 'largeJob', 4_096)
   await clock.run(4 * STALL_MS)
-  expect(lines.enter(2, 'job', 100)).not.toBeInstanceOf(Promise)
+  expect(lines.enter(2, 'largeJob', 100)).not.toBeInstanceOf(Promise)
 })

@@ -1,0 +1,108 @@
+// Decides how long work may wait before it begins, and who goes first in an overload. See docs/architecture/requests.md.
+import type { Clock } from '../../base/clock.ts'
+import { WAITING_MS_MAX } from '../../contract/limits.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+
+/** How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. */
+const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 0 }
+/** The same for connections. It counts from when they began to wait without a break. */
+export const GONE_CONNECTION_MS_MAX = 2_000
+/** A line in which no work ends for this long has paused. */
+const PAUSE_MS_MIN = 300
+/** Work that has taken less than this says nothing about the load. Its client may never have meant to wait. */
+const TELLING_MS_MIN = 50
+/** How long a sign of overload counts. */
+const OVERLOADED_MS = 1_000
+/** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
+export const NEWEST_PER_OLDEST = 4
+
+/** Whom work is for. */
+export interface Client {
+  /** Whether it can be told to come back later. All others wait as long as it takes. */
+  readonly canBeRefused: boolean
+  /** It has left, and nothing shows that it still wants the work done. */
+  readonly isGone: boolean
+}
+
+export interface WaitingWork {
+  readonly sinceMs: number
+  /** Absent for the node's own work. */
+  readonly client: Client | undefined
+}
+
+/** What has recently happened in a line. */
+export class LineLoad {
+  progressMs = 0
+  pausedMs = -Infinity
+  /** When it has last finished work for a client that had given up. */
+  wastedMs = -Infinity
+  /** When it has last dropped such work after a wait. */
+  droppedMs = -Infinity
+
+  noteProgress(nowMs: number): void {
+    if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
+    this.progressMs = nowMs
+  }
+
+  noteEnd(client: Client | undefined, durationMs: number, nowMs: number): void {
+    this.noteProgress(nowMs)
+    if (durationMs >= TELLING_MS_MIN && client?.isGone === true) this.wastedMs = nowMs
+  }
+
+  /** Whether its backlog should wait in the line, where it can still be dropped. */
+  isWasteful(nowMs: number): boolean {
+    return nowMs - Math.max(this.wastedMs, this.droppedMs) < OVERLOADED_MS
+  }
+
+  isOverloaded(nowMs: number): boolean {
+    return nowMs - this.droppedMs < OVERLOADED_MS
+  }
+
+  hasPaused(nowMs: number): boolean {
+    return nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < GONE_MS_MAX.usual
+  }
+}
+
+export class Deadlines {
+  readonly #clock: Pick<Clock, 'monotonicMs'>
+  readonly #excusedUntilMs: (entityId: EntityId) => number
+
+  /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
+  constructor(clock: Pick<Clock, 'monotonicMs'>, excusedUntilMs: (entityId: EntityId) => number) {
+    this.#clock = clock
+    this.#excusedUntilMs = excusedUntilMs
+  }
+
+  /** How much longer work may wait before it is refused. Null is a client without a key. */
+  leftMs(entityId: EntityId | null, sinceMs: number): number {
+    const startMs = entityId === null ? sinceMs : Math.max(sinceMs, this.#excusedUntilMs(entityId))
+    return startMs + WAITING_MS_MAX - this.#clock.monotonicMs()
+  }
+
+  /** For work that begins to wait now. The result says whether it has waited too long. */
+  readonly startFor = (entityId: EntityId): (() => boolean) => {
+    const sinceMs = this.#clock.monotonicMs()
+    return () => this.leftMs(entityId, sinceMs) < 0
+  }
+
+  /**
+   * Whether work must leave its line without running. `newest` is the last in that line. Work that cannot be refused only makes way for a
+   * connected client. A drop is noted in `load`.
+   */
+  isLate(
+    { entityId, load }: { readonly entityId: EntityId; readonly load: LineLoad },
+    { client, sinceMs }: WaitingWork,
+    newest: WaitingWork | undefined,
+    nowMs: number,
+  ): boolean {
+    if (client === undefined) return false
+    const { canBeRefused, isGone } = client
+    let waitMsMax = !canBeRefused ? Infinity : isGone ? GONE_MS_MAX.usual : WAITING_MS_MAX
+    if (isGone && load.isOverloaded(nowMs)) waitMsMax = GONE_MS_MAX.overloaded
+    else if (isGone && newest?.client?.isGone === false)
+      waitMsMax = GONE_MS_MAX[load.hasPaused(nowMs) ? 'usual' : 'busy']
+    if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
+    if (isGone && nowMs - sinceMs >= TELLING_MS_MIN) load.droppedMs = nowMs
+    return true
+  }
+}

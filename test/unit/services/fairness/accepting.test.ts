@@ -1,0 +1,98 @@
+// Connections that wait for a listener, some of whose clients have left. `.ci/run oldest` also runs this, because it needs private parts of Node.js.
+import { once } from 'node:events'
+import http from 'node:http'
+import net from 'node:net'
+import tls from 'node:tls'
+import { acceptInBatches } from '../../../../src/services/fairness/accepting.ts'
+import type { Accepting } from '../../../../src/services/fairness/accepting.ts'
+import { createConnectionRooms } from '../../../../src/services/fairness/connection-room.ts'
+import { GONE_CONNECTION_MS_MAX } from '../../../../src/services/fairness/deadlines.ts'
+import { socketInternals } from '../../../../src/services/fairness/socket-internals.ts'
+import { makeAuthority } from '../../../../src/tls/certificate-issuer.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { VirtualClock } from '../../../support/virtual-clock.ts'
+
+type Protocol = 'tcp' | 'tls' | 'http'
+const GONE = Array.from({ length: 10 }, (_, at) => `gone${at}`)
+
+/** The listener takes no turn before `begin()`, so that all connections wait. */
+async function listen(protocol: Protocol, lines?: Accepting['lines']) {
+  const seen = { received: [] as string[], droppedCount: 0 }
+  const echo = (socket: net.Socket): void =>
+    void socket.on('error', () => {}).on('data', (data) => (seen.received.push(String(data)), socket.write(data)))
+  const period = { notBefore: new Date(0), notAfter: new Date(2e12) }
+  const server =
+    protocol === 'http'
+      ? http.createServer(({ url = '' }, response) => (seen.received.push(url.slice(1)), response.end()))
+      : protocol === 'tls'
+        ? tls.createServer(await makeAuthority(period), echo)
+        : net.createServer(echo)
+  const room = createConnectionRooms({ connectionsMax: 100, socketsMax: Infinity }).public
+  const clock = new VirtualClock()
+  const begun = Promise.withResolvers<void>()
+  const schedule = (callback: () => void): void => void begun.promise.then(() => setImmediate(callback))
+  acceptInBatches(server, { clock, lines, room, schedule, onDropped: () => (seen.droppedCount += 1) })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const address = { host: '127.0.0.1', port: (server.address() as net.AddressInfo).port }
+  const textOf = (name: string): string => (protocol === 'http' ? `GET /${name} HTTP/1.1\r\nHost: a\r\n\r\n` : name)
+  const accepted = async (connect: () => Promise<unknown>): Promise<void> =>
+    void (await Promise.all([once(server, 'connection'), connect()]))
+  const stay = (name: string) =>
+    accepted(() => {
+      const socket = protocol === 'tls' ? tls.connect({ ...address, rejectUnauthorized: false }) : net.connect(address)
+      socket.once('data', () => socket.destroy()).write(textOf(name))
+      return once(socket, 'connect')
+    })
+  const leave = (name: string) =>
+    accepted(() => {
+      const socket = net.connect(address).on('error', () => {})
+      return once(socket.end(name && textOf(name)).resume(), 'finish')
+    })
+  const end = async () => {
+    await eventually('all have closed', () => room.count === 0 || undefined)
+    server.close()
+    return seen
+  }
+  return { begin: begun.resolve, clock, end, leave, room, seen, server, stay }
+}
+
+async function crowd(protocol: Protocol, busyMs: number) {
+  const { begin, clock, end, leave, stay } = await listen(protocol)
+  await stay('oldest')
+  for (const name of GONE) await leave(name)
+  await stay('newest')
+  clock.advance(busyMs)
+  begin()
+  return end()
+}
+
+test('after a short stall, everything that was sent arrives', async () => {
+  const { droppedCount, received } = await crowd('tcp', GONE_CONNECTION_MS_MAX - 1)
+  expect([received.toSorted(), droppedCount]).toEqual([[...GONE, 'newest', 'oldest'], 0])
+})
+
+test.each(['tcp', 'tls', 'http'] as const)('an overload serves only the clients that still wait (%s)', async (one) => {
+  const { droppedCount, received } = await crowd(one, GONE_CONNECTION_MS_MAX)
+  expect([received.toSorted(), droppedCount]).toEqual([['newest', 'oldest'], GONE.length])
+})
+
+test('a probe that only connects is no sign of an overload', async () => {
+  const { begin, clock, end, leave } = await listen('tcp')
+  await leave('')
+  clock.advance(GONE_CONNECTION_MS_MAX)
+  begin()
+  expect((await end()).droppedCount).toBe(0)
+})
+
+test('without the private parts of Node.js, every client counts as connected', () => {
+  expect(socketInternals.stateOf(new net.Socket())).toBe('connected')
+  expect(() => socketInternals.setBacklog(new net.Server(), 1)).not.toThrow()
+})
+
+test('Node.js can change the length of the kernel’s queue', async () => {
+  const server = net.createServer()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const handle = (server as unknown as { _handle: { listen(backlog: number): number } })._handle
+  expect(handle.listen(1)).toBe(0)
+  server.close()
+})
