@@ -406,7 +406,21 @@ export function isErrorCode(code: string): code is ErrorCode {
 
 /** An operational error from the catalog. `message` defaults to the meaning of the code. `details` are shown to the caller. */
 export function insiError(code: ErrorCode, message?: string, details?: ErrorDetails): InsiError {
-  return new InsiError(code, message ?? ERRORS[code].meaning, details === undefined ? {} : { details })
+  const { fault, meaning } = ERRORS[code]
+  const create = (): InsiError => new InsiError(code, message ?? meaning, details === undefined ? {} : { details })
+  return fault === 'none' ? withoutStack(create) : create()
+}
+
+/** The stack of an ordinary answer is never shown, and would cost almost as much as a read. */
+function withoutStack(create: () => InsiError): InsiError {
+  const settings = Error as { stackTraceLimit?: unknown }
+  const { stackTraceLimit } = settings
+  settings.stackTraceLimit = 0
+  try {
+    return create()
+  } finally {
+    settings.stackTraceLimit = stackTraceLimit
+  }
 }
 
 /** Headers for the details of an error. Maps the name of the detail to the name of the header. */

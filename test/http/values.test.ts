@@ -36,6 +36,12 @@ describe.each(['', 'cache/'])('keys and values under %j', (space) => {
     }
   })
 
+  test('get reports a missing key like the other routes', async () => {
+    const answers = [await call(`${space}get?key=nothing`), await post(`${space}getdel`, { key: 'nothing' })]
+    const [read, removed] = answers.map((one) => ({ ...(one.json() as object), status: one.status }))
+    expect(read).toEqual({ ...removed, request_id: expect.stringMatching(/./) })
+  })
+
   test('a missing key is a 404, and deleting it succeeds', async () => {
     const read = await call(`${space}get?key=nothing`)
     expect([read.status, (read.json() as { readonly error_type: string }).error_type]).toEqual([404, 'KEY_NOT_FOUND'])

@@ -65,6 +65,12 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
   }
 }
 
+/** Many reads end like this, and an exception that passes through the middleware would make them much more expensive. */
+export function sendKeyNotFound(ctx: RequestContext): void {
+  const { meaning, status } = ERRORS.KEY_NOT_FOUND
+  sendError(ctx, status, errorBody('KEY_NOT_FOUND', meaning, ctx.state.requestId), [])
+}
+
 /** The response for anything that was thrown. Errors that are not in the catalog become INTERNAL. */
 function errorAnswer(error: unknown) {
   const known = error instanceof InsiError && isErrorCode(error.code)

@@ -17,6 +17,7 @@ import { keyScopeOf } from '../key-scope.ts'
 import { LONG_TEXT, sendLongJson } from '../long-answers.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { requireRights } from '../middleware/authorize.ts'
+import { sendKeyNotFound } from '../middleware/errors.ts'
 import { eachValue, payloadWords, queryFields, readFields } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 import { abortSignalOf, routeHandler } from '../route-handler.ts'
@@ -85,6 +86,7 @@ async function get(
   const meta = booleanField(fields, 'meta')
   const consistency = consistencyOf(ctx, fields)
   const record = await store.get(callerOf(ctx), (ctx.state.input = { key }), consistency)
+  if (record === undefined) return sendKeyNotFound(ctx)
   if (record.collection !== undefined) {
     const admit = (sizeBytes: number): number => (holdUntilRead(ctx, sizeBytes), sizeBytes)
     const long = await store.getLong(callerOf(ctx), { key, open, admit, signal: abortSignalOf(ctx.res) }, consistency)

@@ -178,8 +178,8 @@ export function createKeyValues(
       )
     },
 
-    /** The value with its revision and expiration. Rejects with KEY_NOT_FOUND if the key does not exist. A long string needs getLong(). */
-    get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord> {
+    /** The value with its revision and expiration. Undefined if the key does not exist. A long string needs getLong(). */
+    get(caller: Caller, { key }: RequestOf<'get'>, consistency: Consistency): Promise<StoredRecord | undefined> {
       return readGate.read(
         caller,
         consistency,
@@ -187,6 +187,7 @@ export function createKeyValues(
         (entries) => {
           const record = entries.get(space, caller.entityId, key, clock.nowMs())
           readGate.keyReads.count(caller.entityId, space, record !== undefined)
+          if (record === undefined) return undefined
           requireString(record)
           readGate.count(caller, record.value.length)
           return record

@@ -673,8 +673,10 @@ const OTHER_REASONS: Readonly<Record<string, RefusalReason>> = {
 /** A later release can send a name that this one does not have. */
 const BY_NAME: ReadonlyMap<string | undefined, Limit> = new Map(Object.entries(LIMITS))
 
+const WITH_OWN_CODE = [...BY_NAME.values()].filter(({ isCauseOf }) => isCauseOf !== undefined)
+
 export const limitOf = (failure: Failure, quotas: EntityLimits): Limit | undefined =>
-  BY_NAME.get(failure.limit) ?? BY_NAME.values().find(({ isCauseOf }) => isCauseOf?.(failure, quotas))
+  BY_NAME.get(failure.limit) ?? WITH_OWN_CODE.find(({ isCauseOf }) => isCauseOf?.(failure, quotas))
 
 /** The code decides, unless the error names a limit or blames the cluster in its details. */
 export function faultOf({ code, details, limit: name }: Failure, memory: ClientMemory): Fault {

@@ -1,6 +1,6 @@
 import { readFile, readdir } from 'node:fs/promises'
 import path from 'node:path'
-import { isErrorCode } from '../../../src/contract/errors.ts'
+import { insiError, isErrorCode } from '../../../src/contract/errors.ts'
 
 const SOURCES = path.resolve(import.meta.dirname, '../../../src')
 /** Errors that only occur in programs that use the client have their own catalog. */
@@ -19,4 +19,9 @@ test('all codes thrown by the server are in the catalog', async () => {
   }
   expect(unknown).toEqual([])
   expect(count).toBeGreaterThan(50)
+})
+
+test('only ordinary answers have no stack', () => {
+  expect(insiError('KEY_EXISTS').stack).not.toContain('error-codes.test.ts')
+  expect(insiError('INTERNAL').stack).toContain('error-codes.test.ts')
 })

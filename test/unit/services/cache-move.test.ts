@@ -14,7 +14,7 @@ const set = ({ cache }: Services, key: string, value: string): Promise<unknown> 
 
 const valueOf = async ({ cache }: Services, key: string): Promise<string | undefined> =>
   cache.get(ROOT_CALLER, { key: Buffer.from(key) }, 'linearizable').then(
-    ({ value }) => value.toString(),
+    (record) => record?.value.toString(),
     () => undefined,
   )
 

@@ -33,7 +33,7 @@ test('the entity that uses the most memory gives up cache entries, although its 
   const key = Buffer.from('page')
   await cache.set(modest, { key, value: Buffer.alloc(20_000) })
   for (let at = 0; at < 1_000; at += 1) await cache.set(greedy, { key: Buffer.from(`${at}`), value: Buffer.alloc(1) })
-  expect((await cache.get(modest, { key }, 'linearizable')).value.length).toBe(20_000)
+  expect((await cache.get(modest, { key }, 'linearizable'))?.value.length).toBe(20_000)
   expect(await cache.count(greedy, Buffer.alloc(0), 'linearizable')).toBeLessThan(500)
 })
 

@@ -43,8 +43,8 @@ test('an alias can write through any node while it exists', async () => {
   const caller = await authenticate(follower)
   expect(caller.kind).toBe('alias')
   await follower.services.values.set(caller, { key: KEY, value: VALUE })
-  const { value } = await leader.services.values.get(parent, { key: KEY }, 'local')
-  expect(value.toString()).toBe('v')
+  const record = await leader.services.values.get(parent, { key: KEY }, 'local')
+  expect(record?.value.toString()).toBe('v')
 })
 
 const WRITES: Readonly<Record<string, (node: ServiceNode, caller: Caller) => Promise<unknown>>> = {

@@ -28,7 +28,7 @@ test('values, deletions and reads still work while the cache is full', async () 
       { op: 'delete', space: 'cache', key },
     ]),
   ).toMatchObject([{ ok: false, code: 'CACHE_FULL' }, { ok: true }, { ok: true }])
-  expect((await values.get(ROOT_CALLER, { key: set.key }, 'linearizable')).value.toString()).toBe('2')
+  expect((await values.get(ROOT_CALLER, { key: set.key }, 'linearizable'))?.value.toString()).toBe('2')
 })
 
 test('a retry gets the complete result, although the cache was full at first', async () => {

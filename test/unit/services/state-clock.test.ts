@@ -36,10 +36,7 @@ async function twoNodes(): Promise<{ ahead: ServiceNode; right: ServiceNode; pas
 }
 
 const isThere = ({ services }: ServiceNode): Promise<boolean> =>
-  services.values.get(ROOT_CALLER, { key: KEY }, 'linearizable').then(
-    () => true,
-    () => false,
-  )
+  services.values.get(ROOT_CALLER, { key: KEY }, 'linearizable').then((record) => record !== undefined)
 
 test('a TTL has the right length on all nodes, even if one clock is an hour ahead', async () => {
   const { ahead, right, pass } = await twoNodes()
