@@ -143,7 +143,7 @@ export class CacheGroup {
   /** Whether this node's copy is missing or not in sync, so that the primary should answer its reads. */
   get isBehind(): boolean {
     const { channel, term } = this.#deps.replicator
-    if (channel.leaderAddress === null) return false
+    if (channel.leadership.leader !== 'other') return false
     const { hasCopy, isReceiving, joinedTerm } = this.#follower
     // This also asks for a lease again.
     return (
@@ -303,7 +303,7 @@ export class CacheGroup {
 
   get #leaseScope(): string {
     const { channel, term } = this.#deps.replicator
-    const { leadershipEpoch: epoch } = channel
+    const { epoch } = channel.leadership
     const { runId } = this.#follower
     if (this.#scope?.term !== term || this.#scope.epoch !== epoch || this.#scope.runId !== runId)
       this.#scope = { term, epoch, runId, text: `${term} ${epoch} ${runId}` }
@@ -314,13 +314,10 @@ export class CacheGroup {
     const { replicator } = this.#deps
     const { channel, term } = replicator
     const scope = this.#leaseScope
-    if (channel.leadsSinceMs !== null) return (await this.#confirmedPrimary()) === null ? null : scope
-    if (channel.leaderAddress === null) return null
-    const answer = channel.ask(
-      channel.leaderAddress,
-      { type: 'cache-lease', term, runId: this.#follower.runId },
-      CACHE_LEASE_MS,
-    )
+    const { address, leader } = channel.leadership
+    if (leader === 'self') return (await this.#confirmedPrimary()) === null ? null : scope
+    if (address === null) return null
+    const answer = channel.ask(address, { type: 'cache-lease', term, runId: this.#follower.runId }, CACHE_LEASE_MS)
     // So this node knows of all restores and deleted entities that are older than its lease.
     await replicator.readBarrier()
     const isGranted = (await answer)?.isGranted
@@ -350,7 +347,7 @@ export class CacheGroup {
       } catch (error) {
         if (!isNoLeader(error)) throw error
         if (clock.monotonicMs() >= endMs) {
-          const hasLeader = this.#deps.replicator.status().leader !== null
+          const hasLeader = this.#deps.replicator.channel.leadership.leader !== 'none'
           const reason = this.#follower.declined
             ? 'the cache does not fit into the memory of this node, and no leader serves it'
             : 'the leader is busy, or still taking over the cache'
@@ -408,12 +405,12 @@ export class CacheGroup {
   async #confirm(): Promise<boolean> {
     if (!this.#succession.isStarted) throw noPrimary()
     const { channel } = this.#deps.replicator
-    if (channel.leadsSinceMs !== null) return this.#confirmHere()
-    const { leaderAddress: address, leadershipEpoch: epoch } = channel
+    const { address, epoch, leader } = channel.leadership
+    if (leader === 'self') return this.#confirmHere()
     if (address === null) throw noPrimary()
     const answer = await channel.ask(address, { type: 'cache-read' }, ASK_MS)
     // What an earlier primary says may no longer hold.
-    if (channel.leadershipEpoch !== epoch) throw noPrimary()
+    if (channel.leadership.epoch !== epoch) throw noPrimary()
     if (answer?.isInMemory === false) {
       await this.#succession.leaveMemory()
       return false
@@ -437,10 +434,10 @@ export class CacheGroup {
 
   #reportUses(): void {
     const { replicator, useOrder } = this.#deps
-    const { leaderAddress } = replicator.channel
+    const { address } = replicator.channel.leadership
     const keys = useOrder.takeRead().map((key) => Buffer.from(key, 'latin1'))
-    if (leaderAddress === null || keys.length === 0) return
-    void replicator.channel.ask(leaderAddress, { type: 'cache-used', keys }, ASK_MS)
+    if (address === null || keys.length === 0) return
+    void replicator.channel.ask(address, { type: 'cache-used', keys }, ASK_MS)
   }
 
   #onApplied(changes: readonly Change[]): void {

@@ -94,8 +94,10 @@ export class ForwardedReads {
     const { channel } = replicator
     const request = { ...UNUSED, ...fields, type: 'cache-query', kind } as const
     const endMs = clock.monotonicMs() + ANSWER_MS_MAX
-    while (cacheGroup.isBehind && channel.leaderAddress !== null && clock.monotonicMs() < endMs) {
-      const answer = await channel.ask(channel.leaderAddress, request, kind === 'get' ? GET_MS : ANSWER_MS_MAX)
+    while (cacheGroup.isBehind && clock.monotonicMs() < endMs) {
+      const { address } = channel.leadership
+      if (address === null) break
+      const answer = await channel.ask(address, request, kind === 'get' ? GET_MS : ANSWER_MS_MAX)
       if (answer?.result === null) return null
       if (answer !== null)
         return (new ResultReader().read(answer.result, true)[0]?.[1] ?? null) as AnswerTo<Kind> | null

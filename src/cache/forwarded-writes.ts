@@ -77,11 +77,11 @@ export class ForwardedWrites {
 
   async #ask(address: string, write: TrackedWrite, { timeoutMs }: Attempt): Promise<WriteOutcome> {
     const { channel } = this.#deps.replicator
-    const epoch = channel.leadershipEpoch
+    const epoch = channel.leadership.epoch
     const answer = await channel.ask(address, { type: 'cache-propose', ...write }, timeoutMs)
     if (answer?.outcome === 'forgotten') return 'forgotten'
     // What an earlier leader says may no longer hold.
-    if (answer?.outcome === 'log' && channel.leadershipEpoch !== epoch) throw noPrimary()
+    if (answer?.outcome === 'log' && channel.leadership.epoch !== epoch) throw noPrimary()
     if (answer?.outcome === 'log') return null
     if (answer?.errorCode === 'OVERLOADED') throw tooManyCacheWrites()
     if (!answer?.result) throw errorOf(answer?.errorCode)

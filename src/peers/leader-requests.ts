@@ -66,7 +66,7 @@ export class LeaderRequests {
     const startMs = clock.monotonicMs()
     let endMs = startMs + (request.totalMs ?? WAIT_MS)
     let leaderEndMs = Infinity
-    const firstEpoch = this.#channel.leadershipEpoch
+    const firstEpoch = this.#channel.leadership.epoch
     /** The attempts that may have taken effect. */
     let open: Promise<Result | 'forgotten'>[] = []
     for (;;) {
@@ -81,17 +81,16 @@ export class LeaderRequests {
         continue
       }
       const timeoutMs = Math.max(WAIT_MS, endMs - clock.monotonicMs())
-      // The leader on this node answers in time.
-      const isHere = this.#channel.leadsSinceMs !== null
-      const { leaderAddress: address, leadershipEpoch } = this.#channel
+      const { address, epoch, leader } = this.#channel.leadership
       const attempt =
-        isHere || address !== null
+        leader !== 'none'
           ? request.attempt({ address, timeoutMs, canRepeat, isRepeated })
           : Promise.reject(insiError('NO_LEADER'))
       let outcome: Result | 'forgotten' | undefined
       let noLeader: InsiError | undefined
       try {
-        outcome = await (isHere || !canRepeat ? attempt : this.#briefly(attempt, startMs))
+        // The leader on this node answers in time.
+        outcome = await (leader === 'self' || !canRepeat ? attempt : this.#briefly(attempt, startMs))
       } catch (error) {
         const code = codeOf(error)
         if (code === 'NO_LEADER') noLeader = error as InsiError
@@ -102,13 +101,13 @@ export class LeaderRequests {
       if (outcome !== undefined && outcome !== 'forgotten' && (outcome !== null || !isRepeated)) return outcome
       if (outcome === 'forgotten' && !isRepeated) throw insiError('OUTCOME_UNKNOWN')
       // An attempt can run for long before its leader is lost. The wait for the next one only begins then.
-      if ((isHere || address !== null) && leadershipEpoch !== this.#channel.leadershipEpoch) leaderEndMs = Infinity
+      if (leader !== 'none' && epoch !== this.#channel.leadership.epoch) leaderEndMs = Infinity
       leaderEndMs = noLeader === undefined ? Infinity : Math.min(leaderEndMs, clock.monotonicMs() + WAIT_MS)
       const isLate = clock.monotonicMs() >= Math.min(endMs, leaderEndMs)
       if (outcome !== undefined || isLate) {
         const result = await lateResultOf(open)
         if (result !== undefined) return result
-        const hasSameLeader = (isHere || address !== null) && this.#channel.leadershipEpoch === firstEpoch
+        const hasSameLeader = leader !== 'none' && this.#channel.leadership.epoch === firstEpoch
         if (isLate) throw hasSameLeader ? insiError('OVERLOADED', NOT_ACCEPTED) : (noLeader ?? insiError('NO_LEADER'))
         open = []
       }
@@ -121,7 +120,7 @@ export class LeaderRequests {
     const nowMs = this.#clock.monotonicMs()
     const { promise, reject, resolve } = Promise.withResolvers<Outcome>()
     const waiting = {
-      epoch: this.#channel.leadershipEpoch,
+      epoch: this.#channel.leadership.epoch,
       untilMs: nowMs + Math.max(REPEAT_MS, (nowMs - startMs) / 2),
       giveUp: () => reject(insiError('OUTCOME_UNKNOWN')),
     }
@@ -134,7 +133,7 @@ export class LeaderRequests {
   /** Ends the wait for attempts that have gone to an earlier leader, or have had no response for too long. */
   #poll(): void {
     for (const { epoch, giveUp, untilMs } of this.#waiting) {
-      if (epoch !== this.#channel.leadershipEpoch || this.#clock.monotonicMs() >= untilMs) giveUp()
+      if (epoch !== this.#channel.leadership.epoch || this.#clock.monotonicMs() >= untilMs) giveUp()
     }
     if (this.#waiting.size > 0) return
     this.#timer?.cancel()

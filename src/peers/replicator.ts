@@ -52,19 +52,26 @@ export interface Replicator {
   readonly term: number
 }
 
+/** Who leads, as far as this node knows. A node that is joining, stopping or quarantined knows no leader. Each change makes a new object. */
+export type Leadership = (
+  { readonly leader: 'self' | 'none'; readonly address: null } | { readonly leader: 'other'; readonly address: string }
+) & {
+  /** Can be ahead of `Replicator.term`, which is durable. */
+  readonly term: number
+  /** Increases with every change of leader, term or role. */
+  readonly epoch: number
+  /**
+   * Since when this node has known the leader of this term, or no leader, in monotonic time. -Infinity for the first leader of a cluster,
+   * because no other node can have led before it.
+   */
+  readonly sinceMs: number
+}
+
 /** Lets the services of different nodes communicate. */
 export interface PeerChannel {
-  /**
-   * Monotonic time at which this node became the leader, or null if it is not the leader. -Infinity if it has led since the cluster was
-   * created, so that no other node can have been the leader before.
-   */
-  readonly leadsSinceMs: number | null
-  /** Increases with every change of leader, term or role. */
-  readonly leadershipEpoch: number
+  readonly leadership: Leadership
   /** How many times this node has started. */
   readonly startNumber: number
-  /** Address of the leader. Null if it is unknown or if this node is the leader. */
-  readonly leaderAddress: string | null
   /** Number of members in the cluster, including this node. */
   readonly memberCount: number
   readonly voters: Voters

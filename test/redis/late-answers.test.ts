@@ -12,6 +12,7 @@ import { Threads } from '../../src/redis/executor/threads.ts'
 import { FIELD_TTLS_VERSION } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
+import { ledBy } from '../support/nodes/leadership.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 
@@ -37,13 +38,12 @@ afterAll(async () => {
 /** Those of the node, with a term that tests can change and with other members of its channel. */
 function depsWith(changes: object) {
   const { parts, replicator: real, services } = node.http
-  const { commandVersion, leadsSinceMs } = real.channel
+  const { commandVersion } = real.channel
   const channel = {
     commandVersion,
-    leadsSinceMs,
+    leadership: ledBy('self'),
     memberCount: 3,
     voters: { count: 3 },
-    leadershipEpoch: 1,
     respond: () => {},
     schedule: setImmediate,
     ...changes,
@@ -68,8 +68,7 @@ function send(all = [LOCK], isLeaderUpgraded: true | null = true) {
   const attempts: { request: JobsRequest; answer: (response: ServiceResponseTo<'jobs'> | null) => void }[] = []
   const ask = (_address: string, request: JobsRequest) => new Promise((answer) => attempts.push({ request, answer }))
   const { deps, replicator } = depsWith({
-    leadsSinceMs: null,
-    leaderAddress: 'leader',
+    leadership: ledBy('leader'),
     leaderCommandVersion: FIELD_TTLS_VERSION - 1,
     ask,
   })
@@ -105,7 +104,7 @@ async function runOnLeader(request: JobsRequest): Promise<ServiceResponseTo<'job
 test('a late answer of an earlier attempt does not count after a later one was sent', async () => {
   const { attempt, outcome, replicator } = send()
   const first = await attempt(0)
-  replicator.channel.leadershipEpoch += 1
+  replicator.channel.leadership = ledBy('leader', 2)
   const second = await attempt(1)
   const outcomes = [outcomeFormat.encode({ ...EMPTY_OUTCOME, replies: [Buffer.from('$-1\r\n')] })]
   first.answer({ type: 'jobs', outcomes, isAlone: false, errorCode: '', reports: null, keepsTexts: false })
@@ -134,7 +133,7 @@ test.each([false, true])(
     const first = await attempt(0)
     if (hasRun) await runOnLeader(first.request)
     hasMoved = true
-    replicator.channel.leadershipEpoch += 1
+    replicator.channel.leadership = ledBy('leader', 2)
     const second = await attempt(1)
     second.answer(await runOnLeader(second.request))
 
@@ -198,7 +197,7 @@ test('a script is sent once to each leader that keeps it, and its transaction al
     sent.push(request.work.length > text.length ? 'text' : 'hash'),
     respond(request)
   )
-  const { deps, replicator } = depsWith({ leadsSinceMs: null, leaderAddress: 'leader', ask })
+  const { deps, replicator } = depsWith({ leadership: ledBy('leader'), ask })
   const sender = new JobSender(deps)
   let count = 0
   const runTwice = async (): Promise<string> => {

@@ -138,9 +138,9 @@ export class MixedCommands {
 
   async #write(primary: CachePrimary, command: Command, encoded: Uint8Array, holding: Holding): Promise<CommandResult> {
     const { clock, machine, reader, replicator } = this.#deps
-    const epoch = replicator.channel.leadershipEpoch
+    const epoch = replicator.channel.leadership.epoch
     // Another primary may already have changed the entries.
-    const isWanted = (): boolean => !primary.isEnded && replicator.channel.leadershipEpoch === epoch
+    const isWanted = (): boolean => !primary.isEnded && replicator.channel.leadership.epoch === epoch
     const direct = directOf(command)
     if (this.#isLocked(direct as BatchCommand, 'cache')) return LOCKED
     const isTxn = isAtomic(direct)

@@ -127,8 +127,9 @@ export class CopyGuard {
     const problem = isStandingIn && !this.#wasStandingIn ? this.problem : null
     if (problem !== null) log.warn({}, `${problem.text}. ${problem.cure}`)
     this.#wasStandingIn = isStandingIn
-    if (this.#hasCache || channel.leaderAddress === null) return
-    const status = await this.#ask(channel.leaderAddress)
+    const { address } = channel.leadership
+    if (this.#hasCache || address === null) return
+    const status = await this.#ask(address)
     const nowMs = clock.monotonicMs()
     if (status !== null) this.#heard = { term, atMs: nowMs, status }
     const { declined } = this.#follower

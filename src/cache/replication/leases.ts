@@ -85,8 +85,9 @@ export class GrantedLeases {
 
   /** How much longer a copy may have a lease. Zero or less if it has none. */
   leftMs(runId: number): number {
+    const { leader, sinceMs } = this.#channel.leadership
     // Earlier primaries confirmed that they led after each request, so all requests were made before this node was elected.
-    const inheritedEndMs = (this.#channel.leadsSinceMs ?? Number.POSITIVE_INFINITY) + CACHE_LEASE_WAIT_MS
+    const inheritedEndMs = (leader === 'self' ? sinceMs : Number.POSITIVE_INFINITY) + CACHE_LEASE_WAIT_MS
     return Math.max(inheritedEndMs, this.#endsMs.get(runId) ?? 0) - this.#clock.monotonicMs()
   }
 
@@ -94,7 +95,7 @@ export class GrantedLeases {
   async ended(runIds: readonly number[]): Promise<void> {
     for (;;) {
       const leftMs = Math.max(0, ...runIds.map((runId) => this.leftMs(runId)))
-      if (leftMs === 0 || this.#channel.leadsSinceMs === null || this.#channel.memberCount === 1) return
+      if (leftMs === 0 || this.#channel.leadership.leader !== 'self' || this.#channel.memberCount === 1) return
       await delay(this.#clock, leftMs)
     }
   }

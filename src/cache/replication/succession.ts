@@ -88,7 +88,7 @@ export class CacheSuccession {
 
   /** Whether this node should lead the cache, but is not ready. */
   get isWaiting(): boolean {
-    const isExpected = this.#deps.replicator.channel.leadsSinceMs !== null && !this.#isHeldBack
+    const isExpected = this.#deps.replicator.channel.leadership.leader === 'self' && !this.#isHeldBack
     return isExpected && (this.#primary === null || !this.#isWritable)
   }
 
@@ -114,11 +114,11 @@ export class CacheSuccession {
   /** Follows changes of the cluster's leader. */
   poll(): void {
     const { channel } = this.#deps.replicator
-    if (channel.leadershipEpoch === this.#epoch) return
-    this.#epoch = channel.leadershipEpoch
+    if (channel.leadership.epoch === this.#epoch) return
+    this.#epoch = channel.leadership.epoch
     this.#isHeldBack = false
     this.#yield()
-    if (channel.leadsSinceMs === null) return
+    if (channel.leadership.leader !== 'self') return
     const search = new CopySearch(this.#deps.clock, channel, this.#follower)
     const report = (): void => {
       const details = this.isInUse ? {} : search.status
@@ -148,7 +148,7 @@ export class CacheSuccession {
   async #lead(epoch: number, search: CopySearch): Promise<void> {
     const { clock, evicts, log, storedCache, replicator, sizeBytesMax } = this.#deps
     const isCurrent = (): boolean =>
-      this.#isStarted && replicator.channel.leadershipEpoch === epoch && replicator.term >= this.#newestTerm
+      this.#isStarted && replicator.channel.leadership.epoch === epoch && replicator.term >= this.#newestTerm
     while (isCurrent()) {
       let waitMs = POLL_MS
       try {
@@ -275,8 +275,8 @@ export class CacheSuccession {
 
   #createPrimary(term: number, recorded: readonly number[] | null): CachePrimary {
     const { replicator } = this.#deps
-    const epoch = replicator.channel.leadershipEpoch
-    const isCurrent = (): boolean => replicator.channel.leadershipEpoch === epoch
+    const epoch = replicator.channel.leadership.epoch
+    const isCurrent = (): boolean => replicator.channel.leadership.epoch === epoch
     this.#follower.startFrom(this.#follower.recent)
     return new CachePrimary({
       ...this.#deps,
@@ -315,7 +315,7 @@ export class CacheSuccession {
   /** Removes what is not needed: entries that are now in memory, expired ones, and those of deleted entities. */
   async #clean(epoch: number): Promise<void> {
     const { clock, log, replicator } = this.#deps
-    while (this.#primary !== null && replicator.channel.leadershipEpoch === epoch) {
+    while (this.#primary !== null && replicator.channel.leadership.epoch === epoch) {
       const primary = this.#primary
       try {
         await this.#stored.removeMoved(() => this.#primary === primary)

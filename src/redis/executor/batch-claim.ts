@@ -45,7 +45,7 @@ export class BatchClaim {
   /** False after its term. */
   readonly isWanted = (): boolean => {
     const { channel, term } = this.#deps.replicator
-    return channel.leadsSinceMs !== null && term === this.#term
+    return channel.leadership.leader === 'self' && term === this.#term
   }
 
   require(space: Space): void {

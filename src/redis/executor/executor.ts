@@ -128,7 +128,7 @@ export class Executor {
   async #pause({ isLocal, request }: Pending): Promise<void> {
     const { clock, replicator } = this.#deps
     await delay(clock, PAUSE_POLL_MS)
-    if (!isLocal && (replicator.term !== request.term || replicator.channel.leadsSinceMs === null))
+    if (!isLocal && (replicator.term !== request.term || replicator.channel.leadership.leader !== 'self'))
       throw insiError('NO_LEADER')
   }
 

@@ -49,7 +49,7 @@ export class FieldSweeper {
     this.#timer.cancel()
   }
 
-  readonly #isWanted = (): boolean => !this.#isStopped && this.#deps.replicator.channel.leadsSinceMs !== null
+  readonly #isWanted = (): boolean => !this.#isStopped && this.#deps.replicator.channel.leadership.leader === 'self'
 
   #look(): void {
     const { reader, services } = this.#deps

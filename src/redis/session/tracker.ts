@@ -154,9 +154,9 @@ export class Tracker {
   /** Call this regularly. */
   check(): void {
     const { caller, deps } = this.#connection
-    const { leaderAddress, leadsSinceMs } = deps.replicator.channel
+    const { leader } = deps.replicator.channel.leadership
     const cacheBits = deps.reader.entity(caller.entityId)?.cacheBits
-    if ((leaderAddress ?? leadsSinceMs) === null || cacheBits !== this.#cacheBits) this.forgetAll()
+    if (leader === 'none' || cacheBits !== this.#cacheBits) this.forgetAll()
     else if (deps.services.cacheGroup.isBehind) this.onMissed('cache')
     this.#cacheBits = cacheBits
     this.#ownWrites?.check()

@@ -21,7 +21,6 @@ import { MembershipKeeper } from './membership-keeper.ts'
 import { MissingState } from './repairing.ts'
 import { raftOptions } from '../replica-options.ts'
 import { nodeIdOf } from '../membership/peers.ts'
-import { LeaderChanges } from './member-parts.ts'
 import type { MemberDeps, MemberParts } from './member-parts.ts'
 import { ProposalRelay } from './proposal-relay.ts'
 import { SnapshotReceiver } from '../snapshots/snapshot-receiver.ts'
@@ -36,7 +35,6 @@ const FAREWELL_MS = 1_000
 
 export class ReplicaMember {
   readonly raft: Raft
-  readonly leaderChanges = new LeaderChanges()
   readonly appliedMembership: AppliedMembership
   readonly keeper: MembershipKeeper
   readonly rooms: DiskRooms
@@ -75,7 +73,6 @@ export class ReplicaMember {
       log: this.#log,
       raft: this.raft,
       fitness: this.#fitness,
-      leaderChanges: this.leaderChanges,
       send: (to, message) => this.#send(to, message),
       requestTurn: () => this.#loop.requestTurn(),
     }
@@ -346,10 +343,10 @@ export class ReplicaMember {
 
   /** Reports the changes made in this turn to the observer and the address book. */
   #noteChanges(): void {
-    const { addresses, clock, logger, observer, transport } = this.#deps
+    const { addresses, clock, leadership, logger, observer, transport } = this.#deps
     const { leader, role, term } = this.raft
     if (role !== this.#seen.role || term !== this.#seen.term || leader !== this.#seen.leader) {
-      this.leaderChanges.note(this.raft, clock.monotonicMs())
+      leadership.refresh()
       if (role === 'preCandidate' && this.#seen.role !== role) observer.onElection()
       observer.onRole({ role, term, leader: leader === null ? null : nodeIdOf(leader) })
       logger.info({ role, term, leader }, 'role')

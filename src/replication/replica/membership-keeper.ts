@@ -102,10 +102,10 @@ export class MembershipKeeper {
 
   /** Responds to a node that wants to become a member, or to a member that has moved to a new address. */
   onJoinRequest(from: PeerIdentity, request: PeerRequestOf<'join'>): PeerResponseTo<'join'> {
-    const { clock, clusterId, leaderChanges, logger, observer, options, raft, requestTurn } = this.#parts
+    const { clock, clusterId, leadership, logger, observer, options, raft, requestTurn } = this.#parts
     const status = raft.status()
-    const ledSinceMs = leaderChanges.ledSinceMs(raft.term)
-    const isLeaderNew = ledSinceMs === null || clock.monotonicMs() - ledSinceMs < options.electionTimeoutMs
+    const { leader, sinceMs } = leadership.current
+    const isLeaderNew = leader !== 'self' || clock.monotonicMs() - sinceMs < options.electionTimeoutMs
     const plan = planJoin(status, from.memberId, request, isLeaderNew)
     if (plan.type === 'accepted') {
       return { type: 'join', accepted: true, clusterId, membership: status.membership }

@@ -22,6 +22,7 @@ import type { ReplicaDeps, ReplicaOptions } from '../replica-options.ts'
 import { CopyGate } from './copy-gate.ts'
 import { CopyStanding } from './copy-standing.ts'
 import { Joining } from './joining.ts'
+import { LeadershipTracker } from './leadership-tracker.ts'
 import { ARCHIVER } from './log-pins.ts'
 import type { EndOfCopy } from './log-pins.ts'
 import { ReplicaMember } from './member.ts'
@@ -52,6 +53,7 @@ export class Replica {
   readonly #proposals: PendingProposals
   readonly #reads: ReadBarriers
   readonly #addresses: AddressBook
+  readonly #leadership: LeadershipTracker
   readonly #versions: CommandVersions
   readonly #requests: PeerRequests
   readonly #stopSignal = new AbortController()
@@ -87,6 +89,11 @@ export class Replica {
     this.#deps = deps
     this.#fatal = onFatal
     this.#addresses = new AddressBook(identity.memberId, options, identity.peers)
+    this.#leadership = new LeadershipTracker({
+      clock,
+      raft: () => (this.#refusal === null ? this.#member?.raft : undefined),
+      addressOf: (member) => (member === identity.memberId ? undefined : this.#addresses.addressOf(member)),
+    })
     this.#versions = new CommandVersions(identity.peers, logger)
     this.#proposals = new PendingProposals(options)
     this.#reads = new ReadBarriers(deps)
@@ -107,6 +114,7 @@ export class Replica {
       ...deps,
       member: () => (this.#refusal === null ? this.#member : null),
       addresses: this.#addresses,
+      leadership: this.#leadership,
       requests: this.#requests,
       versions: this.#versions,
     })
@@ -358,6 +366,7 @@ export class Replica {
       proposals: this.#proposals,
       reads: this.#reads,
       addresses: this.#addresses,
+      leadership: this.#leadership,
       versions: this.#versions,
       isCopying: () => this.channel.isCopying(),
       onDivergence: (reason) => this.#quarantine(reason, 'state'),
@@ -369,6 +378,7 @@ export class Replica {
     const nowMs = this.#deps.clock.monotonicMs()
     const hasLeader = (this.#member?.raft.leader ?? null) !== null
     this.#hasHadLeader ||= hasLeader
+    this.#leadership.refresh()
     this.#proposals.expire(nowMs, hasLeader)
     this.#reads.expire(nowMs, hasLeader, this.#deps.diskRoom.room === 'full')
     if (this.#quarantined !== null) return

@@ -2,6 +2,7 @@
 // full status. peers/replicator.ts describes the interface.
 import { delay } from '../../base/clock.ts'
 import type { AppliedMembers, Voters } from '../../contract/replica-status.ts'
+import type { Leadership } from '../../peers/replicator.ts'
 import type {
   ServiceRequest,
   ServiceRequestType,
@@ -14,6 +15,7 @@ import type { AddressBook } from '../membership/peers.ts'
 import type { PeerRequests } from '../peer-requests.ts'
 import { tickTiming } from '../replica-options.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
+import type { LeadershipTracker } from './leadership-tracker.ts'
 import type { ReplicaMember } from './member.ts'
 
 /** An election must still end before requests stop waiting for a leader. */
@@ -29,6 +31,7 @@ export interface ServiceChannelDeps extends Pick<
   /** Null while the node is joining or does not serve requests. */
   readonly member: () => ReplicaMember | null
   readonly addresses: AddressBook
+  readonly leadership: LeadershipTracker
   readonly requests: PeerRequests
   readonly versions: CommandVersions
 }
@@ -98,23 +101,12 @@ export class ServiceChannel {
     while (isWaiting() && clock.monotonicMs() < endMs) await delay(clock, POLL_MS)
   }
 
-  get leadsSinceMs(): number | null {
-    const member = this.#deps.member()
-    return member?.raft.role === 'leader' ? member.leaderChanges.ledSinceMs(member.raft.term) : null
-  }
-
-  get leadershipEpoch(): number {
-    return this.#deps.member()?.leaderChanges.epoch ?? 0
+  get leadership(): Leadership {
+    return this.#deps.leadership.current
   }
 
   get startNumber(): number {
     return this.#deps.identity.runs?.number ?? 0
-  }
-
-  get leaderAddress(): string | null {
-    const leader = this.#deps.member()?.raft.leader ?? null
-    if (leader === null || leader === this.#deps.identity.memberId) return null
-    return this.#deps.addresses.addressOf(leader) ?? null
   }
 
   get memberCount(): number {

@@ -63,7 +63,7 @@ export class ApiKeyKeeper {
 
   async #lead(): Promise<void> {
     const { clock, log, proposer, reader, replicator, secret } = this.#deps
-    if (replicator.status().role !== 'leader') return
+    if (replicator.channel.leadership.leader !== 'self') return
     // A new leader uses its own clock until it knows the cluster's time, so only the state's time counts.
     if (reader.expiredKeys(clock.nowMs()).length > 0) await proposer.writeBarrier()
     const expired = reader.expiredKeys(reader.timeMs).slice(0, KEYS_PER_ROUND_MAX)

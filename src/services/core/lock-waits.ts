@@ -91,9 +91,8 @@ export class LockWaits {
     const startMs = clock.monotonicMs()
     let ledMs = startMs
     const timer = clock.every(TIMEOUT_CHECK_MS, () => {
-      const { leaderAddress, leadsSinceMs } = replicator.channel
       const nowMs = clock.monotonicMs()
-      if (leadsSinceMs !== null || leaderAddress !== null) ledMs = nowMs
+      if (replicator.channel.leadership.leader !== 'none') ledMs = nowMs
       if (nowMs - ledMs > WAITING_MS_MAX) reject(insiError('NO_LEADER'))
       else if (nowMs - startMs > LARGE_COMMAND_WAIT_MS_MAX) reject(new HalfApplied())
     })

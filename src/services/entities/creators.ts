@@ -108,7 +108,8 @@ export class Creators {
     for (const [createdAtMs, creations] of this.#unsaved) {
       const [key, text] = [noteKeyOf(createdAtMs), JSON.stringify(creations)]
       if (noteAt(this.#deps, key)?.toString() === text) this.#unsaved.delete(createdAtMs)
-      else if (replicator.status().role === 'leader') await proposer.apply(noteCommand(key, text, clock.nowMs()))
+      else if (replicator.channel.leadership.leader === 'self')
+        await proposer.apply(noteCommand(key, text, clock.nowMs()))
     }
   }
 

@@ -160,7 +160,7 @@ function leaderTask(
   { intervalMs, isDue, name, step }: LeaderTaskOptions,
 ): RegularWork {
   let isStopping = false
-  const mayContinue = (): boolean => !isStopping && replicator.status().role === 'leader'
+  const mayContinue = (): boolean => !isStopping && replicator.channel.leadership.leader === 'self'
   const run = async (): Promise<void> => {
     try {
       while (mayContinue() && !(await step()));

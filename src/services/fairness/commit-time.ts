@@ -87,12 +87,12 @@ export class CommitTime {
   }
 
   /** Call this regularly while work waits. */
-  async askVoters(channel: Pick<PeerChannel, 'ask' | 'leaderAddress' | 'voters'>): Promise<void> {
+  async askVoters(channel: Pick<PeerChannel, 'ask' | 'leadership' | 'voters'>): Promise<void> {
     if (this.#clock.monotonicMs() - this.#askedMs < ASK_INTERVAL_MS) return
     this.#askedMs = this.#clock.monotonicMs()
     const { addresses, count, isSelfVoter } = channel.voters
     const answers = await Promise.all(addresses.map((one) => channel.ask(one, { type: 'sync-time' }, ASK_INTERVAL_MS)))
-    const leaderMs = answers[addresses.indexOf(channel.leaderAddress ?? '')]?.syncMs ?? 0
+    const leaderMs = answers[addresses.indexOf(channel.leadership.address ?? '')]?.syncMs ?? 0
     const knownMs = [...answers, isSelfVoter ? this : null].flatMap((one) => one?.syncMs ?? [])
     this.#quorumSyncMs = Math.max(leaderMs, ...knownMs.sort((a, b) => a - b).slice(0, Math.floor(count / 2) + 1))
   }

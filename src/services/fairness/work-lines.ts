@@ -172,7 +172,7 @@ export class WorkLines {
   }
 
   get #commitMs(): number {
-    return this.#deps.commitTime.expectedMs(this.#deps.channel.leadsSinceMs !== null)
+    return this.#deps.commitTime.expectedMs(this.#deps.channel.leadership.leader === 'self')
   }
 
   #allowanceOf(line: WorkLine, nowMs: number): typeof SHARED {
@@ -194,7 +194,7 @@ export class WorkLines {
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
     const { busyLineCount, remoteBusyLineCount } = shares.of(entityId)
-    const backlogUnits = SHARED.backlogUnits * (channel.leadsSinceMs === null ? FOLLOWER_FACTOR : 1)
+    const backlogUnits = SHARED.backlogUnits * (channel.leadership.leader === 'self' ? 1 : FOLLOWER_FACTOR)
     const partOf = (count: number): number => Math.max(ALLOWANCE_PART_MIN, 1 / Math.max(1, count))
     return {
       turnUnits: SHARED.turnUnits * partOf(busyLineCount),

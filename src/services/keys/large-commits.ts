@@ -97,9 +97,9 @@ export class LargeCommits {
   /** For a backup on any node. Holds back new commits, and waits briefly for the end of an entity's current one. Rejects with NO_LEADER. */
   async makeWayFor(entityId: EntityId): Promise<void> {
     const { clock, locks, replicator } = this.#deps
-    const { leaderAddress } = replicator.channel
-    if (leaderAddress === null) this.#holdBack()
-    else void replicator.channel.ask(leaderAddress, { type: 'backup-waits' }, HELD_BACK_MS)
+    const { address } = replicator.channel.leadership
+    if (address === null) this.#holdBack()
+    else void replicator.channel.ask(address, { type: 'backup-waits' }, HELD_BACK_MS)
     await Promise.race([locks.untilFree(entityId, BOTH_SPACES), delay(clock, POLL_MS)])
   }
 
@@ -267,7 +267,7 @@ export class LargeCommits {
     const { cacheGroup, log, reader, replicator } = this.#deps
     for (const name of this.#displaced.keys()) if (!this.#isAwaited(name)) this.#displaced.delete(name)
     const { channel, term } = replicator
-    const isWanted = (): boolean => channel.leadsSinceMs !== null && replicator.term === term
+    const isWanted = (): boolean => channel.leadership.leader === 'self' && replicator.term === term
     if (!reader.has('largeCommits') || !isWanted()) return undefined
     const ends = (cacheGroup.isLeading ? BOTH_SPACES : (['value'] as const))
       .flatMap((space) =>

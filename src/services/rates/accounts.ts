@@ -152,9 +152,9 @@ export class RateAccounts {
 
   /** While the leader is silent, payments find out when it is back. Without debts, an occasional request waits for it. */
   #mayWait(account: Account, nowMs: number): boolean {
-    const { leaderAddress, leadershipEpoch } = this.#deps.channel
-    if (leaderAddress === null || account.message === 'overdue') return false
-    if (this.#silentEpoch !== leadershipEpoch) return true
+    const { address, epoch } = this.#deps.channel.leadership
+    if (address === null || account.message === 'overdue') return false
+    if (this.#silentEpoch !== epoch) return true
     if (account.owed > 0 || nowMs - this.#probedMs < LEADER_PROBE_INTERVAL_MS) return false
     this.#probedMs = nowMs
     return true
@@ -197,12 +197,12 @@ export class RateAccounts {
 
   async #askLeader(accounts: readonly Account[], demands: TokenDemand[]): Promise<readonly TokenGrant[]> {
     const { channel, clock, onTokenRequest } = this.#deps
-    const { leaderAddress, leadershipEpoch } = channel
-    if (leaderAddress === null) return []
+    const { address, epoch } = channel.leadership
+    if (address === null) return []
     const isOverdue = (): boolean => accounts[0]?.message === 'overdue'
     const giveUp = (): void => {
       onTokenRequest('lost')
-      this.#silentEpoch = leadershipEpoch
+      this.#silentEpoch = epoch
       this.#probedMs = clock.monotonicMs()
       for (const account of accounts) {
         account.message = 'overdue'
@@ -210,7 +210,7 @@ export class RateAccounts {
       }
     }
     const timer = clock.after(GRANT_WAIT_MS, giveUp)
-    const response = await channel.ask(leaderAddress, { type: 'tokens', demands }, PAYMENT_WAIT_MS)
+    const response = await channel.ask(address, { type: 'tokens', demands }, PAYMENT_WAIT_MS)
     timer.cancel()
     if (isOverdue()) return response?.grants ?? []
     if (response === null) giveUp()

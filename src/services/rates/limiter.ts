@@ -83,16 +83,12 @@ export class RateLimiter {
   readonly #recalls = new RecentMap<number | string, Recall>(RATE_ENTRIES_MAX)
   readonly #recallDeps: RecallDeps
   readonly #accounts: RateAccounts
-  /** The latest leadership epoch seen by a request, and when it was first seen. */
-  #epoch: number
-  #epochSinceMs = Number.NEGATIVE_INFINITY
   /** Number of requests waiting for a bucket to fill, or for recalled credit. */
   #patientCount = 0
 
   constructor(deps: RateLimiterDeps) {
     this.#deps = deps
     const { channel, clock, observer } = deps
-    this.#epoch = channel.leadershipEpoch
     this.#accounts = new RateAccounts({
       clock,
       channel,
@@ -124,7 +120,6 @@ export class RateLimiter {
     const limit = this.#limitOf(subject)
     if (limit === null) return null
     if (limit === 0) return this.#verdict(NO_RATE_RETRY_MS, { limit, rateClass })
-    this.#noteLeadership()
     const asked: Asked = { entityId, rateClass, keyUuid, limit, count }
     const waitMs = this.#waitMs(asked)
     return typeof waitMs === 'number' ? this.#settle(waitMs, asked) : waitMs.then((ms) => this.#settle(ms, asked))
@@ -133,9 +128,9 @@ export class RateLimiter {
   /** 0 if the request is allowed, otherwise the time in milliseconds until it would be. */
   #waitMs(asked: Asked): number | Promise<number> {
     const { count, limit } = asked
-    const { leadsSinceMs } = this.#deps.channel
-    if (leadsSinceMs === null) return this.#accounts.admit(asked, limit, count)
-    const waitMs = this.#take(asked, limit, leadsSinceMs, count)
+    const { leader, sinceMs } = this.#deps.channel.leadership
+    if (leader !== 'self') return this.#accounts.admit(asked, limit, count)
+    const waitMs = this.#take(asked, limit, sinceMs, count)
     // A new leader still has the credit that it had as a follower.
     return waitMs > 0 && this.#isLeaderNew() && this.#accounts.borrow(asked, limit, count) ? 0 : waitMs
   }
@@ -163,20 +158,13 @@ export class RateLimiter {
     return this.#verdict(waitMs, asked)
   }
 
-  #noteLeadership(): void {
-    const { leadershipEpoch } = this.#deps.channel
-    if (leadershipEpoch === this.#epoch) return
-    this.#epoch = leadershipEpoch
-    this.#epochSinceMs = this.#deps.clock.monotonicMs()
-  }
-
   #isLeaderNew(): boolean {
     return this.#patienceLeftMs() > 0
   }
 
   #patienceLeftMs(): number {
     const { channel, clock } = this.#deps
-    return (channel.leadsSinceMs ?? this.#epochSinceMs) + NEW_LEADER_PATIENCE_MS - clock.monotonicMs()
+    return channel.leadership.sinceMs + NEW_LEADER_PATIENCE_MS - clock.monotonicMs()
   }
 
   #verdict(waitMs: number, { limit, rateClass }: Pick<Asked, 'limit' | 'rateClass'>): RateVerdict {
@@ -253,8 +241,9 @@ export class RateLimiter {
     const limit = this.#limitOf(subject)
     if (limit === null) return 0
     if (limit === 0) return NO_RATE_RETRY_MS
+    const { leader, sinceMs } = channel.leadership
     // This node may have become the leader while the request was waiting.
-    if (channel.leadsSinceMs !== null) return this.#take(subject, limit, channel.leadsSinceMs, count)
+    if (leader === 'self') return this.#take(subject, limit, sinceMs, count)
     const share = limit / Math.max(1, channel.memberCount)
     const burst = Math.max(1, share)
     // Credit that has been used is part of the allowance.
@@ -264,9 +253,9 @@ export class RateLimiter {
 
   /** Null if this node is not the leader. */
   #grantAll(demands: readonly TokenDemand[]): TokenGrant[] | null {
-    const { leadsSinceMs } = this.#deps.channel
-    if (leadsSinceMs === null) return null
-    this.#begin(leadsSinceMs)
+    const { leader, sinceMs } = this.#deps.channel.leadership
+    if (leader !== 'self') return null
+    this.#begin(sinceMs)
     const nowMs = this.#deps.clock.monotonicMs()
     return demands.map((demand) => {
       const { extra, waiting, whole } = demand
@@ -276,7 +265,7 @@ export class RateLimiter {
       // A node only asks if its own state has a higher limit, so one of the two is behind, and the node must ask again soon.
       if (limit === 0) return { granted: 0, waitMs: GRANT_WAIT_MS }
       if (!whole) return this.#grant(demand, limit, nowMs, waiting)
-      const waitMs = this.#take(demand, limit, leadsSinceMs, waiting + extra)
+      const waitMs = this.#take(demand, limit, sinceMs, waiting + extra)
       return { granted: waitMs === 0 ? waiting : 0, waitMs }
     })
   }

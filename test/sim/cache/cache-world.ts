@@ -19,6 +19,7 @@ import { SharedEntities } from '../../../src/cache/cache-state.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { UseOrder } from '../../../src/cache/use-order.ts'
 import { ReplaceableMemoryStore } from '../../../src/storage/memory-store.ts'
+import { ledBy } from '../../support/nodes/leadership.ts'
 import { REPLICA_DEFAULTS } from '../../support/nodes/replica-defaults.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
@@ -341,17 +342,13 @@ export class CacheWorld {
     const { nodes } = this
     const otherAddresses = (): string[] => this.nodes.filter((one) => one !== node).map(({ address }) => address)
     const channel: Partial<PeerChannel> = {
-      get leadsSinceMs() {
-        return node.leadsSinceMs
-      },
-      get leadershipEpoch() {
-        return node.epoch
+      get leadership() {
+        const { epoch, leader, leadsSinceMs } = node
+        if (leadsSinceMs !== null) return ledBy('self', epoch, leadsSinceMs)
+        return ledBy(leader === null || leader === node ? 'none' : leader.address, epoch)
       },
       get startNumber() {
         return node.startCount
-      },
-      get leaderAddress() {
-        return node.leader === null || node.leader === node ? null : node.leader.address
       },
       get commandVersion() {
         return Math.min(...nodes.map(({ commandVersion }) => commandVersion))
@@ -379,7 +376,6 @@ export class CacheWorld {
       get term() {
         return node.term
       },
-      status: () => ({ leader: channel.leadsSinceMs === null && channel.leaderAddress === null ? null : {} }),
       readBarrier: async () => {
         this.onBarrier(node)
         const followers = this.nodes.filter(

@@ -12,6 +12,7 @@ import { RateLimiter } from '../../../src/services/rates/limiter.ts'
 import type { RateVerdict } from '../../../src/services/rates/limiter.ts'
 import { SeededRandom } from '../seeded-random.ts'
 import { VirtualClock } from '../virtual-clock.ts'
+import { ledBy } from './leadership.ts'
 
 export const LATENCY_MS_MAX = 10
 const CHANCES = 1_000_000
@@ -53,7 +54,7 @@ export class RateCluster {
   readonly formerLimits = new Map<string, number>()
   readonly #nodeIds: readonly string[]
   #epoch = 1
-  #leadsSinceMs = Number.NEGATIVE_INFINITY
+  #sinceMs = Number.NEGATIVE_INFINITY
   readonly #random: SeededRandom
   readonly #requests = new Map<string, PeerRequests>()
 
@@ -87,7 +88,7 @@ export class RateCluster {
   setLeader(nodeId: string | null): void {
     this.leader = nodeId
     this.#epoch += 1
-    this.#leadsSinceMs = this.clock.monotonicMs()
+    this.#sinceMs = this.clock.monotonicMs()
   }
 
   /** Sends a request that counts as `count` requests. */
@@ -165,18 +166,11 @@ export class RateCluster {
 
   #channel(nodeId: string, startNumber: number, requests: PeerRequests): PeerChannel {
     const nodeIds = this.#nodeIds
-    const leadsSinceMs = (): number | null => (this.leader === nodeId ? this.#leadsSinceMs : null)
-    const leaderAddress = (): string | null => (this.leader === nodeId ? null : this.leader)
-    const epoch = (): number => this.#epoch
+    const leadership = () =>
+      ledBy(this.leader === nodeId ? 'self' : (this.leader ?? 'none'), this.#epoch, this.#sinceMs)
     return {
-      get leadsSinceMs() {
-        return leadsSinceMs()
-      },
-      get leadershipEpoch() {
-        return epoch()
-      },
-      get leaderAddress() {
-        return leaderAddress()
+      get leadership() {
+        return leadership()
       },
       voters: { count: 0, isSelfVoter: false, addresses: [] },
       memberCount: nodeIds.length,

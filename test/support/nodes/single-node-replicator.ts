@@ -5,6 +5,7 @@ import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
 import type { ReplicaStatus } from '../../../src/contract/replica-status.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
+import { ledBy } from './leadership.ts'
 
 interface Waiting {
   readonly command: Uint8Array
@@ -16,9 +17,7 @@ const TERM = 1
 
 /** The channel of a node that is the only member of its cluster. */
 const loneChannel = (): PeerChannel => ({
-  leadsSinceMs: Number.NEGATIVE_INFINITY,
-  leadershipEpoch: 1,
-  leaderAddress: null,
+  leadership: ledBy('self'),
   memberCount: 1,
   commandVersion: COMMAND_VERSION,
   leaderCommandVersion: COMMAND_VERSION,
@@ -64,6 +63,10 @@ export class SingleNodeReplicator implements Replicator {
 
   changeStatus(changes: Partial<ReplicaStatus>): void {
     this.#changes = changes
+    const { leader, role } = this.status()
+    const who = role === 'leader' ? 'self' : (leader?.raftAddress ?? 'none')
+    const { epoch, leader: before } = this.channel.leadership
+    if (who !== before) this.channel = { ...this.channel, leadership: ledBy(who, epoch + 1) }
   }
 
   propose(command: Uint8Array): Promise<unknown> {

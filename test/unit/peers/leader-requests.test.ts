@@ -4,15 +4,16 @@ import { insiError } from '../../../src/contract/errors.ts'
 import { LeaderRequests } from '../../../src/peers/leader-requests.ts'
 import type { PeerChannel } from '../../../src/peers/replicator.ts'
 import { SimClock } from '../../sim/world/sim-clock.ts'
+import { ledBy } from '../../support/nodes/leadership.ts'
 
 /** The first attempt finds no leader. The second one runs for a minute on this node, and then ends without a leader too. */
 async function outcomeAfter(hasNewLeader: boolean): Promise<unknown> {
   const clock = new SimClock()
-  const channel = { leadsSinceMs: 0, leaderAddress: null, leadershipEpoch: 1 }
+  const channel = { leadership: ledBy('self') }
   let count = 0
   const attempt = async (): Promise<object> => {
     count += 1
-    if (count === 2) await delay(clock, 60_000).then(() => (channel.leadershipEpoch += 1))
+    if (count === 2) await delay(clock, 60_000).then(() => (channel.leadership = ledBy('self', 2)))
     if (count <= 2 || !hasNewLeader) throw insiError('NO_LEADER')
     return { isDone: true }
   }

@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { silentLog } from '../../../src/base/log.ts'
 import { CompactionService } from '../../../src/services/cluster/compaction/compaction.ts'
+import { ledBy } from '../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 type Deps = ConstructorParameters<typeof CompactionService>[0]
@@ -47,6 +48,7 @@ async function compact({ archived, askedMember = 'a/1', has }: Situation) {
       endLogSegment: () => ({ isRemoved: () => has !== 'log' || isRemoved, lastIndex: () => LAST_INDEX }),
       truncateLogThrough: removeThrough,
       channel: {
+        leadership: ledBy('b:1'),
         respond: (type: string, respond: Respond) => responders.set(type, respond),
         otherAddresses: () => ['b:1'],
         ask: async () => archived,

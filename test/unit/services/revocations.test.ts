@@ -10,6 +10,7 @@ import type { AppliedMembers } from '../../../src/contract/replica-status.ts'
 import type { ServiceResponder } from '../../../src/peers/service-messages.ts'
 import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
 import { Revocations } from '../../../src/services/authorization/revocations.ts'
+import { ledBy } from '../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const OTHERS = [
@@ -31,9 +32,7 @@ class Peers {
   constructor() {
     const applied = (): AppliedMembers | undefined => this.applied
     const channel: PeerChannel = {
-      leadsSinceMs: null,
-      leadershipEpoch: 1,
-      leaderAddress: null,
+      leadership: ledBy('none'),
       voters: { count: 0, isSelfVoter: false, addresses: [] },
       memberCount: 3,
       commandVersion: 1,

@@ -291,7 +291,7 @@ export class JobSender {
   /** A leader that does not know a command would still run the rest of its transaction. */
   async #withdrawUnknown(address: string, taken: readonly Waiting[]): Promise<void> {
     const { questions, replicator } = this.#deps
-    const epoch = replicator.channel.leadershipEpoch
+    const epoch = replicator.channel.leadership.epoch
     if (epoch === this.#upgradedEpoch) return
     const isNew = (one: Waiting): boolean => uses(one, 'since-0.3.0') || uses(one, 'sets-field-ttls')
     const transactions = taken.filter((one) => one.job.commands.length > 1 && isNew(one))

@@ -112,7 +112,7 @@ export class NodeSteps {
   async *#finishCacheDeletions(): AsyncGenerator<string> {
     const { cacheGroup, cacheState, clock, replicator } = this.#deps
     // A new leader has to become the primary first.
-    if (replicator.status().role === 'leader') await cacheGroup.readBarrier()
+    if (replicator.channel.leadership.leader === 'self') await cacheGroup.readBarrier()
     const nowMs = clock.nowMs()
     const departed = new Set(cacheState.machine.reader.departedEntities)
     while (cacheGroup.isLeading) {

@@ -1,6 +1,7 @@
 // Requests that wait for a large commit continue as soon as its lock has ended. The clock only moves where a test says so.
 import { BOTH_SPACES, LARGE_COMMAND_WAIT_MS_MAX, WAITING_MS_MAX } from '../../../../src/contract/limits.ts'
 import type { Space } from '../../../../src/contract/limits.ts'
+import { ledBy } from '../../../support/nodes/leadership.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 
 async function lockedNode(space: Space) {
@@ -32,11 +33,11 @@ test('a snapshot without the lock ends the wait', async () => {
 })
 
 test.each([
-  { code: 'NO_LEADER', leadsSinceMs: null, limitMs: WAITING_MS_MAX },
-  { code: 'OVERLOADED', leadsSinceMs: 0, limitMs: LARGE_COMMAND_WAIT_MS_MAX },
-])('a wait fails with $code after $limitMs ms', async ({ code, leadsSinceMs, limitMs }) => {
+  { code: 'NO_LEADER', leader: 'none', limitMs: WAITING_MS_MAX },
+  { code: 'OVERLOADED', leader: 'self', limitMs: LARGE_COMMAND_WAIT_MS_MAX },
+])('a wait fails with $code after $limitMs ms', async ({ code, leader, limitMs }) => {
   const { clock, replicator, wait } = await lockedNode('value')
-  replicator.channel = { ...replicator.channel, leadsSinceMs }
+  replicator.channel = { ...replicator.channel, leadership: ledBy(leader) }
   clock.advance(limitMs + 1_000)
   await expect(wait).rejects.toMatchObject({ code })
 })

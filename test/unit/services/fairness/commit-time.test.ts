@@ -1,6 +1,7 @@
 // What a commit is expected to take on disks that vary, differ and stall.
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
 import { CommitTime } from '../../../../src/services/fairness/commit-time.ts'
+import { ledBy } from '../../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 function start() {
@@ -31,14 +32,14 @@ test('large syncs, a busy event loop and a stall hardly change that', () => {
 })
 
 test.each([
-  ['both followers are slow', null, { a: 100, b: 200 }, 300],
-  ['one follower is slow', null, { a: 1, b: 200 }, 60],
-  ['the fast follower is down', null, { b: 200 }, 600],
+  ['both followers are slow', 'self', { a: 100, b: 200 }, 300],
+  ['one follower is slow', 'self', { a: 1, b: 200 }, 60],
+  ['the fast follower is down', 'self', { b: 200 }, 600],
   ['the leader is slow', 'b', { a: 1, b: 200 }, 600],
-])('it counts the disks that a commit waits for: %s', async (_, leaderAddress, disks: Record<string, number>, ms) => {
+])('it counts the disks that a commit waits for: %s', async (_, leader, disks: Record<string, number>, ms) => {
   const { commitTime } = start()
   const ask = async (address: string) => (address in disks ? { syncMs: disks[address] } : null)
   const voters = { addresses: ['a', 'b'], count: 3, isSelfVoter: true }
-  await commitTime.askVoters({ ask: ask as PeerChannel['ask'], leaderAddress, voters })
+  await commitTime.askVoters({ ask: ask as PeerChannel['ask'], leadership: ledBy(leader), voters })
   expect(commitTime.expectedMs(true) / ms).toBeCloseTo(1, 1)
 })

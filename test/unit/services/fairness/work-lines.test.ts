@@ -8,6 +8,7 @@ import type { Client } from '../../../../src/services/fairness/deadlines.ts'
 import { STALL_MS, WorkLines } from '../../../../src/services/fairness/work-lines.ts'
 import { WorkShares } from '../../../../src/services/fairness/work-shares.ts'
 import { SimClock } from '../../../sim/world/sim-clock.ts'
+import { ledBy } from '../../../support/nodes/leadership.ts'
 
 const UNITS_PER_MS = 8
 const connected = (canBeRefused = true) => ({ canBeRefused, isGone: false })
@@ -16,7 +17,7 @@ function start(roundTripMs = 1) {
   const clock = new SimClock()
   const schedule = (callback: () => void): void => void clock.after(0.1, callback)
   const channel = {
-    leadsSinceMs: 0,
+    leadership: ledBy('self'),
     schedule,
     respond: () => {},
     otherAddresses: () => [],

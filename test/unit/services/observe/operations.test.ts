@@ -1,6 +1,7 @@
 // The operation rates of the whole cluster, as computed by one node.
 import { OPERATIONS_WAIT_MS, OperationsService } from '../../../../src/services/observe/operation-rates.ts'
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
+import { ledBy } from '../../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 const REPORT = { type: 'operations', rates: [5, 0, 0, 0, 0, 1], entities: [{ entityId: 7, perSecond: 20 }] }
@@ -11,9 +12,7 @@ function askingNode() {
   const answering = new Set(['a', 'b'])
   const asked: string[] = []
   const channel: PeerChannel = {
-    leadsSinceMs: null,
-    leadershipEpoch: 1,
-    leaderAddress: null,
+    leadership: ledBy('none'),
     voters: { count: 0, isSelfVoter: false, addresses: [] },
     memberCount: 3,
     commandVersion: 1,
