@@ -10,12 +10,27 @@ import { RESPONSE_HEADERS } from '../src/contract/openapi/headers.ts'
 import { COMPARISONS, OPERATIONS } from '../src/contract/transaction-routes.ts'
 import type { RequestField, Input, Route, Variants } from '../src/contract/route.ts'
 import { ROUTES } from '../src/contract/routes.ts'
-import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
+import { ROOT, code, commonItems, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
 const FILE = 'docs/reference/API-REFERENCE.md'
 /** The section "Databases and binary keys" explains these for all routes that have `key_encoding`. */
 const KEY_FIELDS = ['db', 'key_encoding']
+
+const USES_OF_COMMON_FIELD_MIN = 3
+/** A response or a list of errors that is longer is written only for the first route that has it. */
+const REPEATED_CHARS_MAX = 100
+
+const shortPathOf = (route: Route): string => code(route.path.replace('/db/api/v1/', ''))
+const cacheRouteOf = (route: Route): Route | undefined =>
+  ROUTES.find((other) => other.path.includes('/cache/') && other.path.replace('/cache/', '/') === route.path)
+/** A route of the cache is described together with the route for values. */
+const DESCRIBED = ROUTES.filter((route) => !ROUTES.some((other) => cacheRouteOf(other) === route))
+
+const allFieldsOf = (route: Route): RequestField[] => [...route.fields, ...(route.conditions ?? [])]
+const textOf = ({ name, type, meaning }: RequestField): string => `${name} ${wireType(type)} ${meaning}`
+const COMMON_FIELDS = commonItems(DESCRIBED.flatMap(allFieldsOf), textOf, USES_OF_COMMON_FIELD_MIN)
+const isCommon = (field: RequestField): boolean => COMMON_FIELDS.some((common) => textOf(common) === textOf(field))
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8')
 
@@ -28,7 +43,7 @@ export function renderApiDocs(): Promise<GeneratedFile> {
     ),
     operations: variantTable(OPERATIONS),
     comparisons: variantTable(COMPARISONS),
-    routes: [accessTable(), ...ROUTES.map(routeSection)].join('\n\n'),
+    routes: [accessTable(), commonFieldsSection(), ...DESCRIBED.map(routeSection)].join('\n\n'),
     errors: errorTable(),
   }
   let document = read(FILE)
@@ -37,8 +52,6 @@ export function renderApiDocs(): Promise<GeneratedFile> {
   }
   return markdownFile(FILE, document)
 }
-
-const anchorOf = (title: string): string => title.toLowerCase().replaceAll(' ', '-')
 
 const OPERATORS = { none: '', viewer: ' or an operator key', admin: " or an admin's key" }
 
@@ -50,42 +63,68 @@ function accessOf({ addressLimiter, auth, keyLimiter, listener }: Route): string
 function accessTable(): string {
   const groups = Map.groupBy(ROUTES, (route) => accessOf(route).join())
   const rows = [...groups].map(([access, routes]) => {
-    const paths = new Set(routes.map((route) => code(route.path.replace('/db/api/v1/', ''))))
+    const paths = new Set(routes.map(shortPathOf))
     return [...access.split(','), [...paths].join(', ')]
   })
   return table(['Listener', 'API key', 'Rate limit per key', 'Rate limit per address', 'Routes'], rows)
 }
 
-/** A route of the cache refers to the route for values, if that has the same fields. */
-function fieldsOf(route: Route): string[] {
-  const own = ownFieldsOf(route)
-  if (own.length === 0 || !route.path.includes('/cache/')) return own
-  const twin = ROUTES.find((other) => other.path === route.path.replace('/cache/', '/'))
-  if (twin === undefined || ownFieldsOf(twin).join() !== own.join()) return own
-  const anchor = anchorOf(titleOf(twin)).replaceAll(/[,/]/g, '')
-  return [`Has the same fields as [${code(twin.path)}](${path.basename(FILE)}#${anchor}).`]
+function commonFieldsSection(): string {
+  const rows = COMMON_FIELDS.map(({ name, type, meaning }) => [
+    code(name),
+    wireType(type),
+    KEY_FIELDS.includes(name) ? 'See [Databases and binary keys](#databases-and-binary-keys).' : meaning,
+  ])
+  return `### Common fields\n\n${tableOf(['Field', 'Type', 'Meaning'], rows)}`
 }
 
-function ownFieldsOf(route: Route): string[] {
-  const hasKeyFields = route.fields.some(({ name }) => name === 'key_encoding')
-  const keyFields = route.fields.filter(({ name }) => hasKeyFields && KEY_FIELDS.includes(name))
-  const ownFields = [...route.fields, ...(route.conditions ?? [])].filter((field) => !keyFields.includes(field))
-  const keyNames = keyFields.map(({ name }) => code(name)).join(' and ')
+function fieldsOf(route: Route): string[] {
+  const { common = [], own = [] } = Object.groupBy(allFieldsOf(route), (field) => (isCommon(field) ? 'common' : 'own'))
+  const names = common.map(({ name, required }) => code(name) + (required ? ' (required)' : ''))
   return [
-    ...(ownFields.length === 0 ? [] : [fieldTable(ownFields)]),
-    ...(hasKeyFields ? [`Accepts [${keyNames}](#databases-and-binary-keys).`] : []),
+    ...(common.length === 0 ? [] : [`[Fields](#common-fields): ${names.join(', ')}.`]),
+    ...(own.length === 0 ? [] : [fieldTable(own)]),
   ]
 }
 
 const titleOf = (route: Route): string => `${route.methods.join(', ')} ${route.path}`
+const errorsOf = (route: Route): string => `${route.errors.map(code).join(', ')}.`
+
+/** The text, or a link to an earlier route that has the same one. */
+function once(route: Route, describe: (route: Route) => string): string {
+  const text = describe(route)
+  const first = DESCRIBED.find((other) => describe(other) === text) ?? route
+  if (first === route || text.length <= REPEATED_CHARS_MAX) return text
+  const anchor = titleOf(first).toLowerCase().replaceAll(' ', '-').replaceAll(/[,/.]/g, '')
+  return `as for [${shortPathOf(first)}](#${anchor}).`
+}
+
+function cacheNoteOf(route: Route): string[] {
+  const cache = cacheRouteOf(route)
+  if (cache === undefined) return []
+  const requestOf = (one: Route): string => JSON.stringify([one.methods, fieldsOf(one)])
+  if (requestOf(cache) !== requestOf(route))
+    throw new Error(`${cache.path} has other fields, so it needs its own section`)
+  const expected: Route['errors'] = route.errors.map((name) =>
+    name === 'DISK_LIMIT_EXCEEDED' ? 'MEMORY_LIMIT_EXCEEDED' : name,
+  )
+  const sentences = [
+    `For the cache, use ${shortPathOf(cache)}.`,
+    ...(answerOf(cache) === answerOf(route) ? [] : [`Its response is ${answerOf(cache)}.`]),
+    ...expected.filter((name) => !cache.errors.includes(name)).map((name) => `It does not return ${code(name)}.`),
+    ...cache.errors.filter((name) => !expected.includes(name)).map((name) => `It can also return ${code(name)}.`),
+  ]
+  return [sentences.join(' ')]
+}
 
 function routeSection(route: Route): string {
   return [
     `### ${titleOf(route)}`,
     route.auth === 'root' ? `${route.meaning} Needs the root key${OPERATORS[route.role ?? 'none']}.` : route.meaning,
     ...fieldsOf(route),
-    `Response: ${answerOf(route)}`,
-    ...(route.errors.length === 0 ? [] : [`Errors: ${route.errors.map(errorOf).join(', ')}.`]),
+    `Response: ${once(route, answerOf)}`,
+    ...(route.errors.length === 0 ? [] : [`Errors: ${once(route, errorsOf)}`]),
+    ...cacheNoteOf(route),
   ].join('\n\n')
 }
 
@@ -113,12 +152,12 @@ function variantTable(variants: Variants): string {
   )
 }
 
-/** The names of the fields. `space` is explained above the table. */
+/** The names of the fields. `space` and the fields for keys are explained above the table. */
 function fieldNames({ exactlyOneOf, fields }: Input): string {
   const [first, second] = exactlyOneOf ?? []
   return fields
     .flatMap(({ name }) => {
-      if (name === 'space' || name === second) return []
+      if (name === 'space' || KEY_FIELDS.includes(name) || name === second) return []
       return name === first ? `\`${name}\` or \`${second}\`` : `\`${name}\``
     })
     .join(', ')
@@ -156,21 +195,18 @@ function exampleOf(schema: JsonObject): unknown {
   return Object.fromEntries(Object.entries(properties ?? {}).map(([name, one]) => [name, exampleOf(one)]))
 }
 
-function errorOf(name: Route['errors'][number]): string {
-  return `${ERRORS[name].status} ${code(name)}`
-}
-
+/** One row for all codes that differ in nothing else. */
 function errorTable(): string {
-  const rows = Object.entries(ERRORS)
+  const all = Object.entries(ERRORS)
     .toSorted(([, a], [, b]) => a.status - b.status)
-    .map(([name, { status, retryable, fault, meaning, hint }]) => [
-      code(name),
-      String(status),
-      retryable ? 'yes' : 'no',
-      fault,
-      meaning,
-      hint,
-    ])
+    .map(([name, { status, retryable, fault, meaning, hint }]) => ({
+      name,
+      cells: [String(status), retryable ? 'yes' : 'no', fault, meaning, hint],
+    }))
+  const rows = [...Map.groupBy(all, ({ cells }) => cells.join()).values()].map((errors) => [
+    errors.map(({ name }) => code(name)).join(', '),
+    ...(errors[0]?.cells ?? []),
+  ])
   return tableOf(['Code', 'Status', 'Retry', '[Fault](ALERTS.md#the-service-level)', 'Message', 'Hint'], rows)
 }
 

@@ -7,7 +7,7 @@ import type { FlagSpec } from '../src/cli/flags.ts'
 import { GLOBAL_FLAGS } from '../src/cli/command-line.ts'
 import { REPLACED_COMMANDS } from '../src/cli/table/admin.ts'
 import { MODES, PRECEDENCE, SCHEME_RULE, SHELL, VARIABLES, usageLine } from '../src/cli/usage.ts'
-import { code, markdownFile, table } from './markdown.ts'
+import { code, commonItems, markdownFile, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
 const EXIT_CODES: readonly (readonly [number, string])[] = [
@@ -24,14 +24,15 @@ const EXIT_CODES: readonly (readonly [number, string])[] = [
   [EXIT.noQuorum, '`cluster status`: the node that responds reaches no quorum.'],
 ]
 
-const textOf = (flag: FlagSpec): string => `${flagWord(flag)} ${flag.meaning}`
-const USES_OF_COMMON_FLAG_MIN = 10
-const ALL_FLAGS = COMMANDS.flatMap(({ flags = [] }) => flags)
-/** These are explained once, instead of with each command. */
-const COMMON_FLAGS = [...Map.groupBy(ALL_FLAGS, textOf).values()]
-  .filter((uses) => uses.length >= USES_OF_COMMON_FLAG_MIN)
-  .flatMap((uses) => uses.slice(0, 1))
-const isCommon = (flag: FlagSpec): boolean => COMMON_FLAGS.some((common) => textOf(common) === textOf(flag))
+/** An argument or a flag. */
+interface Parameter {
+  readonly name: string
+  readonly meaning: string
+}
+
+const lineOf = ({ name, meaning }: Parameter): string => `${code(name)}: ${meaning}`
+const CACHE = 'cache'
+const isCacheCommand = (command: CliCommand): boolean => command.path[0] === CACHE
 
 /** Returns the current content of docs/reference/CLI.md. */
 export function renderCliDocs(): Promise<GeneratedFile> {
@@ -52,8 +53,6 @@ export function renderCliDocs(): Promise<GeneratedFile> {
     '## Flags',
     'Put these flags before the command, or after its arguments. `redis`, `live` and `lock` accept them only before their arguments. Write `--name value` or `--name=value`. To turn off a boolean flag, write `--name=false`.',
     flagTable(GLOBAL_FLAGS),
-    'Many commands for keys also have these flags, which go after the command:',
-    flagTable(COMMON_FLAGS),
     '## Interactive shell',
     SHELL,
     'Type commands without `insic`, and quote arguments as in `sh`. Tab completes commands, flags and keys. The shell shows the missing arguments as you type. Ctrl-C ends `watch` and `subscribe`, and returns to the prompt, which shows the current context.',
@@ -69,37 +68,73 @@ export function renderCliDocs(): Promise<GeneratedFile> {
       EXIT_CODES.map(([exit, meaning]) => [String(exit), meaning]),
     ),
     '## Commands',
-    ...GROUPS.flatMap((group) => [`### ${group.title}`, ...group.commands.flatMap(renderCommand)]),
+    ...GROUPS.flatMap((group) => [`### ${group.title}`, ...renderGroup(group.commands)]),
     '## Older commands',
-    'These names still work, and so does `--entity` for `--tenant`:',
+    'These names work too, and so does `--entity` for `--tenant`:',
     table(
-      ['Older name', 'Today'],
+      ['Other name', 'Command'],
       COMMANDS.flatMap((one) => (one.formerName === undefined ? [] : [[code(one.formerName), code(nameOf(one))]])),
     ),
-    'The following commands also still work, but `insic help` does not list them.',
-    ...REPLACED_COMMANDS.flatMap(renderCommand),
+    'The following commands also work, but `insic help` does not list them.',
+    ...renderGroup(REPLACED_COMMANDS),
   ]
   return markdownFile('docs/reference/CLI.md', parts.join('\n\n'))
 }
 
-function renderCommand(command: CliCommand): string[] {
-  const parts = [`#### insic ${nameOf(command)}`, escape(command.summary), fenced(usageLine(command))]
+function parametersOf({ args, flags = [] }: CliCommand): Parameter[] {
+  const withDefault = (flag: FlagSpec): string =>
+    flag.defaultText === undefined ? meaningOf(flag) : `${meaningOf(flag)} Default: ${code(flag.defaultText)}.`
+  return [
+    ...args.map(({ name, meaning }) => ({ name, meaning: escape(meaning) })),
+    ...flags.map((flag) => ({ name: flagWord(flag), meaning: withDefault(flag) })),
+  ]
+}
+
+function renderGroup(commands: readonly CliCommand[]): string[] {
+  if (commands.every(isCacheCommand)) return renderCache(commands)
+  const common = commonItems(commands.flatMap(parametersOf), lineOf, 2).map(lineOf)
+  const introduction = common.length === 0 ? [] : ['Unless a command below says otherwise:', list(common)]
+  return [...introduction, ...commands.flatMap((command) => renderCommand(command, common))]
+}
+
+/** The commands for the cache are those for values, so this only lists what differs. */
+function renderCache(commands: readonly CliCommand[]): string[] {
+  const differences = commands.flatMap((command) => {
+    const twin = COMMANDS.find((other) => `${CACHE} ${nameOf(other)}` === nameOf(command))
+    if (twin === undefined || usageLine(twin) !== usageLine(command).replace(`${CACHE} `, ''))
+      throw new Error(`insic ${nameOf(command)} differs from the command for values, so it needs its own section`)
+    const ofTwin = parametersOf(twin).map(lineOf)
+    return parametersOf(command)
+      .map(lineOf)
+      .filter((line) => !ofTwin.includes(line))
+  })
+  return [
+    `These commands work like those for [values](#values): ${commands.map((command) => code(nameOf(command))).join(', ')}. These flags differ, except in \`export\` and \`import\`:`,
+    list([...new Set(differences)]),
+    fenced('insic cache set session:abc user:123 --ttl 30m\ninsic cache get session:abc'),
+  ]
+}
+
+function renderCommand(command: CliCommand, common: readonly string[]): string[] {
+  const parts = [`#### insic ${nameOf(command)}`, escape(command.summary)]
+  const parameters = parametersOf(command)
+  // The first `[flags]` stands for those that every command has.
+  const usage = usageLine(command).replace(' [flags]', '')
+  if (parameters.length > 0) parts.push(code(usage))
   if (command.details !== undefined) parts.push(escape(command.details))
-  if (command.args.length > 0) {
-    parts.push(list(command.args.map(({ name, meaning }) => `\`${name}\`: ${escape(meaning)}`)))
-  }
-  const { flags = [] } = command
-  const ownFlags = flags.filter((flag) => !isCommon(flag))
-  if (ownFlags.length > 0) parts.push(flagTable(ownFlags))
-  const unnamed = flags
-    .filter(isCommon)
-    .map(flagWord)
-    .filter((word) => !usageLine(command).includes(word))
-  if (unnamed.length > 0) parts.push(`Also accepts [${unnamed.map(code).join(' and ')}](#flags).`)
+  const own = parameters.filter((parameter) => !common.includes(lineOf(parameter)))
+  const unnamed = parameters.filter((parameter) => !own.includes(parameter) && !usage.includes(parameter.name))
+  const lines = own.map(lineOf)
+  if (unnamed.length > 0) lines.push(`${unnamed.map(({ name }) => code(name)).join(', ')}: See above.`)
+  if (lines.length > 0) parts.push(list(lines))
   const examples = Object.entries(command.examples)
   const width = Math.max(...examples.map(([line]) => line.length))
   parts.push(fenced(examples.map(([line, meaning]) => `${line.padEnd(width)}  # ${meaning}`).join('\n')))
   return parts
+}
+
+function meaningOf({ choices, meaning }: FlagSpec): string {
+  return escape(choices === undefined ? meaning : `${meaning} One of: ${choices.join(', ')}.`)
 }
 
 function flagTable(flags: readonly FlagSpec[]): string {
@@ -107,7 +142,7 @@ function flagTable(flags: readonly FlagSpec[]): string {
     ['Flag', 'Meaning', 'Default'],
     flags.map((flag) => [
       code(flagWord(flag)),
-      escape(flag.choices === undefined ? flag.meaning : `${flag.meaning} One of: ${flag.choices.join(', ')}.`),
+      meaningOf(flag),
       flag.defaultText === undefined ? '' : code(flag.defaultText),
     ]),
   )

@@ -13,7 +13,7 @@ import {
 } from '../src/config/options.ts'
 import type { Option } from '../src/config/options.ts'
 import { clusterSchema } from '../src/config/schema.ts'
-import { snakeCase, spellingsOf } from '../src/config/spelling.ts'
+import { spellingsOf } from '../src/config/spelling.ts'
 import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
@@ -94,36 +94,22 @@ function optionTables(): string {
     `### Top-level options\n\n${tableOf(top)}`,
     `### nodes\n\n${NODES_DESCRIPTION} Options of each node, under \`nodes.<id>\`:\n\n${tableOf(optionsOf(NODE_OPTIONS))}`,
     `### entities\n\n${ENTITIES_DESCRIPTION} Options of each tenant, under \`entities.<name>\`:\n\n${table(
-      ['Option', 'snake_case', 'Unit', 'Meaning'],
-      optionsOf(ENTITY_OPTIONS).map(({ description, name, path, unit }) => [
-        code(name),
-        code(path.map(snakeCase).join('.')),
-        unit,
-        description,
-      ]),
+      ['Option', 'Unit', 'Meaning'],
+      optionsOf(ENTITY_OPTIONS).map(({ description, name, unit }) => [code(name), unit, description]),
     )}`,
     ...sections.map((section) => `### ${section.name}\n\n${section.description}\n\n${tableOf(optionsOf(section))}`),
   ].join('\n\n')
 }
 
 function tableOf(options: readonly Option[]): string {
-  const ofNode = options.every((option) => NODE_OPTIONS.members.get(option.name) === option)
-  const heads = ['Option', 'snake_case', 'Environment', ...(ofNode ? [] : ['Flag']), 'Default', 'Unit', 'Meaning']
   const rows = options.map((option) => [
     code(option.name),
-    code(option.path.map(snakeCase).join('.')),
     code(option.environment),
-    ...(ofNode ? [] : [flagOf(option)]),
     defaultOf(option),
     option.unit,
-    option.description,
+    option.description + (option.flag ? ` Flag: ${code(option.flag)}.` : ''),
   ])
-  return table(heads, rows)
-}
-
-function flagOf(option: Option): string {
-  if (option.secret) return '–'
-  return code(option.flag ?? '--set')
+  return table(['Option', 'Environment', 'Default', 'Unit', 'Meaning'], rows)
 }
 
 function defaultOf(option: Option): string {

@@ -32,3 +32,15 @@ export function table(heads: readonly string[], rows: readonly (readonly string[
 }
 
 export const code = (text: string): string => `\`${text}\``
+
+/** For each name, the meaning that most items have, if at least `usesMin` do. A reference explains these once. */
+export function commonItems<Item extends { readonly name: string }>(
+  items: readonly Item[],
+  textOf: (item: Item) => string,
+  usesMin: number,
+): Item[] {
+  return [...Map.groupBy(items, ({ name }) => name).values()].flatMap((named) => {
+    const [uses = []] = [...Map.groupBy(named, textOf).values()].toSorted((a, b) => b.length - a.length)
+    return uses.length >= usesMin ? uses.slice(0, 1) : []
+  })
+}

@@ -9,8 +9,13 @@ const DESCRIBED = [...COMMANDS, ...REPLACED_COMMANDS]
 const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/reference/CLI.md')
 
 test('the document describes each command once', () => {
-  const headings = [...readFileSync(DOCUMENT, 'utf8').matchAll(/^#### insic (.*)$/gm)].map((match) => match[1])
-  expect(headings).toEqual(DESCRIBED.map(nameOf))
+  const document = readFileSync(DOCUMENT, 'utf8')
+  const headings = [...document.matchAll(/^#### insic (.*)$/gm)].map((match) => match[1])
+  const { cache = [], others = [] } = Object.groupBy(DESCRIBED.map(nameOf), (name) =>
+    name.startsWith('cache ') ? 'cache' : 'others',
+  )
+  expect(headings).toEqual(others)
+  expect(cache.filter((name) => !document.includes(`\`${name}\``))).toEqual([])
 })
 
 test('all examples are valid for their command', () => {
