@@ -1,12 +1,6 @@
-// Runs the commands of an HTTP request on a connection in memory, so that they have the permissions, limits and metrics of all others.
+// Runs the commands of an HTTP request in a session, so that they have the permissions, limits and metrics of all others.
 // Also reads long strings and the first fields of hashes for HTTP.
-import type { Socket } from 'node:net'
-import { Duplex } from 'node:stream'
-import { setImmediate } from 'node:timers/promises'
-import { asError } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
-import { OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
-import type { RedisRequest } from '../contract/redis-routes.ts'
 import type { OrderedRequest } from '../services/keys/abandoned-writes.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import { hasFlag, waitOf } from './commands/command.ts'
@@ -14,13 +8,10 @@ import { Hash } from './commands/hash.ts'
 import { readGroups } from './commands/streams/group-summary.ts'
 import { COMMANDS } from './commands/table.ts'
 import { HTTP_WORDS } from './dispatch/dispatcher.ts'
-import { refusableSockets } from './dispatch/lines.ts'
 import { OverlayPages } from './trees/overlay-pages.ts'
 import { word } from './protocol/arguments.ts'
-import { RedisError } from './protocol/errors.ts'
-import { ReplyWriter } from './protocol/reply-writer.ts'
-import { RedisConnection } from './session/connection.ts'
-import type { ConnectionDeps } from './session/connection.ts'
+import type { ConnectionDeps, RedisConnection } from './session/connection.ts'
+import { RequestClient } from './session/request-client.ts'
 import { Collection, decodeState } from './trees/collection.ts'
 import { readLong } from './trees/long-string.ts'
 
@@ -47,38 +38,8 @@ export async function runRequest(
   request: OrderedRequest,
   begin?: (connection: RedisConnection) => void,
 ): Promise<void> {
-  const { address, isTransaction, receive, signal, token } = request
-  const commands = request.commands as readonly (readonly Buffer[])[]
-  const out = new ReplyWriter()
-  if (isTransaction) out.list(['MULTI'])
-  for (const args of commands) {
-    requireBrief(args, isTransaction)
-    out.list(args)
-  }
-  if (isTransaction) out.list(['EXEC'])
-  const bytes = out.take()
-  // Running them copies them again.
-  if (bytes.length > OPERATIONS_BYTES_MAX) await setImmediate()
-  const socket = new MemorySocket(address, receive, signal)
-  const connection = new RedisConnection(socket as unknown as Socket, deps.nextId(), deps)
-  const gone = new Promise<void>((resolve) => (connection.onGone = resolve))
-  connection.memory.isForRequest = true
-  connection.request = request
-  if (begin === undefined) refusableSockets.set(connection, socket)
-  try {
-    if (begin === undefined) await connection.logIn(token)
-    else begin(connection)
-    // The client may have left in the meantime.
-    if (socket.destroyed) connection.memory.release()
-  } catch (error) {
-    socket.destroy()
-    throw error instanceof RedisError ? insiError('AUTHENTICATION_FAILED') : error
-  }
-  socket.push(bytes)
-  socket.push(null)
-  await gone
-  signal?.throwIfAborted()
-  if (socket.errored !== null) throw socket.errored
+  for (const args of request.commands as readonly (readonly Buffer[])[]) requireBrief(args, request.isTransaction)
+  await new RequestClient(request, deps).run(begin)
 }
 
 export const worksOverHttp = (name: string): boolean =>
@@ -96,28 +57,5 @@ function requireBrief(args: readonly Buffer[], isTransaction: boolean): void {
   // If its request timed out, the element that it has taken would be lost. In a transaction, nothing waits.
   if (!isTransaction && waitOf(command, args) !== null) {
     throw insiError('COMMAND_FAILED', `ERR ${name} cannot wait over HTTP. Use a command that does not block`)
-  }
-}
-
-/** Has what a connection needs from a socket. Its other side reads everything at once. */
-class MemorySocket extends Duplex {
-  readonly remoteAddress: string
-  readonly setNoDelay = (): void => {}
-  readonly setTimeout = (): void => {}
-
-  constructor(remoteAddress: string, receive: RedisRequest['receive'], signal: AbortSignal | undefined) {
-    super({
-      signal,
-      read: () => {},
-      write: (chunk: Buffer, _encoding, done) => {
-        try {
-          receive(chunk)
-        } catch (error) {
-          return done(asError(error))
-        }
-        return done()
-      },
-    })
-    this.remoteAddress = remoteAddress
   }
 }

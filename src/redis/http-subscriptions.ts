@@ -1,54 +1,92 @@
-// Runs SUBSCRIBE, PSUBSCRIBE or MONITOR for an HTTP request on a connection in memory, and sends its messages as Upstash's REST API does:
+// Runs SUBSCRIBE, PSUBSCRIBE or MONITOR for an HTTP request in a session, and sends its messages as Upstash's REST API does:
 //
 //   data: message,CHANNEL,TEXT
 import { isUtf8 } from 'node:buffer'
-import type { Socket } from 'node:net'
-import { Duplex } from 'node:stream'
+import { Writable } from 'node:stream'
 import { insiError } from '../contract/errors.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../contract/limits.ts'
 import type { RedisSubscription } from '../contract/redis-routes.ts'
-import { RedisError } from './protocol/errors.ts'
-import { ReplyWriter } from './protocol/reply-writer.ts'
-import { RedisConnection } from './session/connection.ts'
+import type { ReplyWriter } from './protocol/reply-writer.ts'
 import type { ConnectionDeps } from './session/connection.ts'
+import type { Outbox } from './session/outbox.ts'
+import { RequestClient } from './session/request-client.ts'
 
 const LINE_BREAKS = /[\r\n]/g
 
 /** Resolves when the subscription has ended. Rejects if it is refused, and then nothing has been sent. */
-export async function runSubscription(deps: ConnectionDeps, request: RedisSubscription): Promise<void> {
-  const { address, command, send, signal, token } = request
-  const messages = new MessageReader()
-  const socket = new Duplex({
-    signal,
-    read: () => {},
-    write: (chunk: Buffer, _encoding, done) => {
-      const lines = messages.add(chunk)
-      if (typeof lines === 'string') done(insiError('COMMAND_FAILED', lines))
-      else if (lines.length === 0) done()
-      else send(Buffer.concat(lines), () => done())
-    },
-  })
-  Object.assign(socket, { remoteAddress: address, setNoDelay: () => {}, setTimeout: () => {} })
-  const closed = new Promise((resolve) => socket.once('close', resolve))
-  socket.once('finish', () => socket.destroy())
-  const connection = new RedisConnection(socket as unknown as Socket, deps.nextId(), deps)
-  connection.memory.isForRequest = true
-  try {
-    await connection.logIn(token)
-    // The client may have left in the meantime.
-    if (socket.destroyed) connection.memory.release()
-  } catch (error) {
-    socket.destroy()
-    throw error instanceof RedisError ? insiError('AUTHENTICATION_FAILED') : error
+export function runSubscription(deps: ConnectionDeps, request: RedisSubscription): Promise<void> {
+  return new SubscriptionClient(request, deps).run()
+}
+
+/** It stays after its only command. Its reply waits in the outbox, like its messages. */
+class SubscriptionClient extends RequestClient {
+  readonly #stream: Writable
+  readonly #outbox: Outbox
+  readonly #closed: Promise<void>
+  #isEnding = false
+
+  constructor({ address, command, send, signal, token }: RedisSubscription, deps: ConnectionDeps) {
+    super({ address, commands: [command], isTransaction: false, receive: () => {}, signal, token }, deps)
+    const messages = new MessageReader()
+    this.#stream = new Writable({
+      write: (chunk: Buffer, _encoding, done) => {
+        const lines = messages.add(chunk)
+        if (typeof lines === 'string') done(insiError('COMMAND_FAILED', lines))
+        else if (lines.length === 0) done()
+        else send(Buffer.concat(lines), () => done())
+      },
+    })
+    this.#outbox = this.session.outboxOn(this.#stream)
+    this.#stream.on('error', (error) => this.close(error)).once('close', () => this.#outbox.close())
+    this.#closed = new Promise((resolve) => this.#stream.once('close', resolve))
   }
-  const out = new ReplyWriter()
-  out.list(command as readonly Buffer[])
-  socket.push(out.take())
-  const checks = deps.clock.every(SESSION_CHECK_INTERVAL_MS, () => connection.check(0), { unref: true })
-  await closed
-  checks.cancel()
-  signal.throwIfAborted()
-  if (socket.errored !== null) throw socket.errored
+
+  protected override async serve(): Promise<void> {
+    const { session } = this
+    const check = (): void => session.check(this.#isEnding)
+    const checks = session.deps.clock.every(SESSION_CHECK_INTERVAL_MS, check, { unref: true })
+    await Promise.all([session.answerAll(), this.#closed]).finally(() => checks.cancel())
+  }
+
+  override send(out: ReplyWriter): undefined {
+    if (!this.#stream.writable) return void out.take()
+    this.#outbox.add(this.session.caller.entityId, out, true)
+    this.#outbox.release()
+  }
+
+  override outbox(): Outbox | null {
+    return this.#stream.writable ? this.#outbox : null
+  }
+
+  override get unsentBytes(): number {
+    return Math.max(this.#stream.writableLength, this.#outbox.behindBytes)
+  }
+
+  override get isClosed(): boolean {
+    return this.#stream.destroyed
+  }
+
+  override onIdle(): void {
+    if (this.#isEnding) this.finish()
+  }
+
+  override finish(): void {
+    this.#isEnding = true
+    if (this.session.isBusy) return
+    this.#outbox.handOver()
+    // The second time, the client has already had time to read the last message.
+    if (this.#stream.writableEnded) this.close()
+    else this.#stream.end()
+  }
+
+  override endSoon(): void {
+    this.#isEnding = true
+  }
+
+  override close(error?: Error): void {
+    super.close(error ?? this.#stream.errored ?? undefined)
+    this.#stream.destroy()
+  }
 }
 
 /** A subscriber only gets lists of strings and numbers, and a monitor only lines. Both can get an error. */

@@ -12,9 +12,9 @@ import { acceptInBatches } from '../services/fairness/accepting.ts'
 import { TLS_SETTINGS } from '../tls/tls-material.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { TOO_MANY_CLIENTS } from './protocol/errors.ts'
-import { RedisConnection } from './session/connection.ts'
 import type { ConnectionDeps } from './session/connection.ts'
 import { announce } from './session/sentinel-clients.ts'
+import { SocketClient } from './session/socket-client.ts'
 
 const KEEP_ALIVE_MS = 60_000
 /** Sockets beyond the limit that can be open while they are told so. Further ones are closed without a word. */
@@ -25,7 +25,7 @@ export class RedisServer {
   readonly #address: Address
   readonly server: Server
   readonly #permitted: NetworkList
-  readonly #connections = new Set<RedisConnection>()
+  readonly #connections = new Set<SocketClient>()
   #checks: Timer | undefined
   #onEmpty: (() => void) | undefined
 
@@ -67,7 +67,7 @@ export class RedisServer {
     this.#deps.stalls.tick()
     const { port } = this.server.address() as AddressInfo
     this.#deps.sentinel.start({ host: this.#hostForClients(), port }, (change) => {
-      for (const one of this.#connections) if (one.subscriptions.count > 0) announce(one, change)
+      for (const { session } of this.#connections) if (session.subscriptions.count > 0) announce(session, change)
     })
     return port
   }
@@ -91,16 +91,16 @@ export class RedisServer {
     this.#deps.sentinel.stop()
     const closed = new Promise<void>((resolve) => this.server.close(() => resolve()))
     const emptied = this.#connections.size > 0 && new Promise<void>((resolve) => (this.#onEmpty = resolve))
-    for (const connection of this.#connections) connection.finish()
+    for (const { session } of this.#connections) session.finish()
     const { leaving } = this.#deps.services
     if (await leaving.within(leaving.drainingMs, Promise.all([closed, emptied]))) return
-    const connectionCount = [...this.#connections].filter(({ isBusy }) => isBusy).length
+    const connectionCount = [...this.#connections].filter(({ session }) => session.isBusy).length
     if (connectionCount > 0)
       this.#deps.log.warn(
         { connectionCount },
         'limits.drainTimeout is over, so Redis commands that still wait do not run',
       )
-    for (const connection of this.#connections) connection.destroy()
+    for (const { session } of this.#connections) session.destroy()
   }
 
   #accept(socket: Socket): void {
@@ -116,9 +116,9 @@ export class RedisServer {
       socket.resume().destroySoon()
       return
     }
-    const connection = new RedisConnection(socket, this.#deps.nextId(), this.#deps)
+    const connection = new SocketClient(socket, this.#deps)
     this.#connections.add(connection)
-    connection.onGone = () => {
+    connection.session.onGone = () => {
       this.#connections.delete(connection)
       if (this.#connections.size === 0) this.#onEmpty?.()
     }
@@ -140,7 +140,7 @@ export class RedisServer {
     this.#deps.stalls.tick()
     for (const connection of this.#connections) {
       if (isLeaderless) connection.letGo()
-      else if (isLeaving) connection.finish()
+      else if (isLeaving) connection.session.finish()
       else connection.check(config.limits.headersTimeoutMs)
     }
   }

@@ -54,6 +54,20 @@ describe('plain requests', () => {
     expect(await post('/', ['GET', 'a'])).toEqual([200, { result: null }])
   })
 
+  test('a command that is too large for the memory is refused alone', async () => {
+    const { services } = node.connectionDeps
+    const { commandBytesMax } = services
+    Object.assign(services, { commandBytesMax: 2_000 })
+    const commands = [
+      ['SET', 'a', 'x'],
+      ['SET', 'a', 'x'.repeat(900)],
+      ['GET', 'a'],
+    ]
+    const answer = await post('/pipeline', commands).finally(() => Object.assign(services, { commandBytesMax }))
+
+    expect(answer).toEqual([200, [{ result: 'OK' }, failure('memory'), { result: 'x' }]])
+  })
+
   test('a transaction with an invalid command does nothing', async () => {
     expect(await post('/multi-exec', [['INCR', 'n'], ['GET']])).toEqual([400, failure('wrong number of arguments')])
     expect(

@@ -47,7 +47,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
       if (!Buffer.isBuffer(reply) || !isNull(reply)) return answer(request, reply)
       if (isLast) break
       await connection.flush()
-      isWanted = () => !connection.isLeaving
+      isWanted = () => !connection.client.isLeaving
       isLast = !isWanted() || blocked.end !== null || !(await waiter.sleep(endMs))
       onWake()
       if (!isWanted()) return connection.quit()

@@ -266,9 +266,9 @@ export class Dispatcher implements Dispatching {
   /** Whether to try again. Over HTTP, or if the node is no longer ready, a refusal helps the client more. */
   async #waitedForLog(error: unknown): Promise<boolean> {
     const connection = this.#connection
-    const { deps, memory } = connection
+    const { client, deps } = connection
     const { isLeaderless, isWorseThanOthers } = deps.services.health
-    if (this.#outage !== null || memory.isForRequest || isLeaderless || isWorseThanOthers) return false
+    if (this.#outage !== null || !client.canWaitForLog || isLeaderless || isWorseThanOthers) return false
     if (!(await waitedForLog(deps, error))) return false
     connection.noteQueued()
     // No later write has waited for those of a client whose login has failed.
@@ -432,14 +432,14 @@ export class Dispatcher implements Dispatching {
     connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${connection.errorText(error)}`)
     if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') {
       connection.logFailedLogin()
-      connection.endSoon()
+      connection.client.endSoon()
     }
   }
 
   /** Clients of a single Redis survive LOADING and a closed connection. Returns whether the client gets these. */
   #turnAway(error: unknown): boolean {
     const connection = this.#connection
-    if (!isTemporary(error) || connection.memory.isForRequest || connection.isInReply) return false
+    if (!isTemporary(error) || !connection.client.canReconnect || connection.isInReply) return false
     this.#outage ??= error
     connection.finish()
     return true
@@ -447,8 +447,8 @@ export class Dispatcher implements Dispatching {
 
   /** Whether to close the connection without a reply, which is how clients expect to learn of an unknown outcome. */
   #isCutOff({ command }: Request, error: unknown): boolean {
-    const { deps, memory } = this.#connection
-    if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || memory.isForRequest) return false
+    const { client, deps } = this.#connection
+    if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || !client.canReconnect) return false
     return command.wait !== undefined || deps.replicator.status().leader === null
   }
 

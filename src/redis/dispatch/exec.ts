@@ -243,7 +243,7 @@ function addOwnMessage(
   messages.version = connection.out.version
   for (const head of connection.subscriptions.mayGet(topic) ? connection.subscriptions.headsOf(topic) : []) {
     if (messages.sizeBytes <= OWN_REPLY_BYTES_MAX) writeMessage(messages, head, must(message, 'it has run'))
-    else if (!connection.isLeaving) {
+    else if (!connection.client.isLeaving) {
       // Like any subscriber that would miss messages, it is disconnected.
       connection.noteLimit('transactionReplies')
       connection.finish()

@@ -1,5 +1,4 @@
 // Makes commands wait in their tenant's line. See services/fairness/work-lines.ts.
-import type { Duplex } from 'node:stream'
 import { asError } from '../../base/errors.ts'
 import type { PlaceInLine } from '../../services/fairness/work-lines.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/fairness/work.ts'
@@ -14,15 +13,14 @@ import type { Request } from './request.ts'
 /** The first commands of a long transaction stand for the others, whose arguments would have to be decoded. */
 const WEIGHED_COUNT_MAX = 1_000
 
-/** The sockets of HTTP requests that have changed nothing yet. One that waits too long is destroyed with OVERLOADED. */
-export const refusableSockets = new WeakMap<RedisConnection, Duplex>()
 /** These have no effect beyond their connection. The commands of a transaction enter the line themselves. */
 const PREPARING: ReadonlySet<string> = new Set(['select', 'multi', 'exec', 'ping', 'client|info'])
 
 /** Undefined if the commands use no data. */
 export function enterLine(connection: RedisConnection, requests: readonly Request[]): Later<PlaceInLine> | undefined {
-  const socket = connection.memory.isForRequest ? refusableSockets.get(connection) : undefined
-  if (socket && !requests.every(({ command }) => PREPARING.has(command.fullName))) refusableSockets.delete(connection)
+  const { canBeRefused } = connection.client
+  if (canBeRefused && !requests.every(({ command }) => PREPARING.has(command.fullName)))
+    connection.client.canBeRefused = false
   const first = requests.find(({ command }) => command.access !== null)
   if (first === undefined) return undefined
   let [sizeBytes, operationCount, weighedCount] = [0, 0, 0]
@@ -36,7 +34,7 @@ export function enterLine(connection: RedisConnection, requests: readonly Reques
   const kind = kindOf(first, requests, byteUnits, connection.caller.tokenId !== undefined)
   const isGone = (): boolean => connection.hasLeft && (connection.hasNoReader || !connection.isInPipeline)
   const client = {
-    canBeRefused: socket !== undefined,
+    canBeRefused,
     get isGone() {
       return isGone()
     },
@@ -44,9 +42,8 @@ export function enterLine(connection: RedisConnection, requests: readonly Reques
   let ticket = connection.deps.services.lines.enter(connection.caller.entityId, kind, units, client)
   if (ticket instanceof Promise) {
     ticket = ticket.catch((error: unknown) => {
-      if (socket) socket.destroy(asError(error))
-      else connection.noteLimit('waitingRequests')
-      connection.destroy()
+      if (!canBeRefused) connection.noteLimit('waitingRequests')
+      connection.destroy(canBeRefused ? asError(error) : undefined)
       throw new RedisError('ERR the connection was closed')
     })
   }

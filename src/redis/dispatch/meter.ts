@@ -193,7 +193,7 @@ export class Meter {
     // A limit ends the whole job, so the only refusal that arrives as an encoded reply is NOPERM.
     const failure = failureOf(error)
     const isRefused = services.refusals.note(connection.owner, failure, fullName.toUpperCase(), requestId)
-    const isLoading = isTemporary(error) && !connection.memory.isForRequest
+    const isLoading = isTemporary(error) && connection.client.canReconnect
     const word = isLoading ? 'LOADING' : errorWordOf(failure.text)
     if (connection.isLoggedIn) {
       const { stats } = connection.tenant

@@ -36,10 +36,10 @@ export function noteTraffic(
   if (needsDatabase(request.command.access)) sample(hotKeys.samplerOf(owner.entityId, nowMs), request)
   if (!feeds.isWanted(owner.entityId) || UNSHOWN.test(request.command.fullName)) return
   const { command, context } = request
-  const { address, database, name, remoteAddress } = connection
+  const { address, client, database, name } = connection
   // Live views have a name, but no address.
   const sender = { db: (command.access === null ? database : context).number, address: address || name }
-  feeds.add(owner.entityId, { ...sender, port: remoteAddress.port }, withoutSecrets(request), contentOf(command))
+  feeds.add(owner.entityId, { ...sender, port: client.remoteAddress.port }, withoutSecrets(request), contentOf(command))
   if (report !== undefined) feeds.addCalls(owner.entityId, report)
 }
 

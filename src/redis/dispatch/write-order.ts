@@ -36,8 +36,8 @@ export class WriteOrder implements WriteProgress {
 
   /** Returns a promise only if the current commands may have to wait. An HTTP request has already waited. */
   turn(): Promise<unknown> | undefined {
-    const { deps, memory, owner, transaction } = this.#connection
-    if (owner === null || memory.isForRequest) return undefined
+    const { client, deps, owner, transaction } = this.#connection
+    if (owner === null || client.isOrdered) return undefined
     if (!this.#writer.hasLeft && !deps.services.abandoned.mayDelay(owner)) return undefined
     if (transaction.isOpen && word(this.current[0]?.[0]) !== 'EXEC') return undefined
     const footprint = this.#footprintOf(this.#commands([]))
@@ -66,12 +66,12 @@ export class WriteOrder implements WriteProgress {
 
   /** Call this when commands have passed their line. Throws if they have been dropped. */
   begin(requests: readonly Request[]): void {
-    const { hasLeft, request, tracker, transaction } = this.#connection
+    const { client, hasLeft, tracker, transaction } = this.#connection
     const { writer } = this
     if (writer.isDropped && requests.some(({ command }) => isWrite(command)) && this.closeIfDropped())
       throw closedError()
     this.#running = requests
-    if (request !== null) writer.progress ??= this
+    if (client.request !== null) writer.progress ??= this
     // These take another way than their footprint says, or read first. The next write waits for their end.
     if (!hasLeft || writer.isDropped || tracker !== null || transaction.watched.length > 0) return
     const isOneJob = transaction.isOpen && writer.needsJob && requests.length <= WAY_COMMANDS_MAX
@@ -105,7 +105,7 @@ export class WriteOrder implements WriteProgress {
   }
 
   get writer(): Writer {
-    return this.#connection.request?.client?.writer ?? this.#writer
+    return this.#connection.client.request?.client?.writer ?? this.#writer
   }
 
   /** No write waits for this connection any longer. */

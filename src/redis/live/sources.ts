@@ -1,5 +1,5 @@
 // Turns commands into the sources of live views. Each page is authorized like a client that sends the command. The reads that pages share
-// then run on a connection of the tenant, with its limits and metrics.
+// then run in a session of the tenant, with its limits and metrics.
 import { LimitError } from '../../base/errors.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { insiError } from '../../contract/errors.ts'

@@ -1,5 +1,5 @@
 // Encodes replies in version 2 or 3 of the protocol.
-import type { Socket } from 'node:net'
+import type { Writable } from 'node:stream'
 
 /** Longer byte strings are sent from where they are instead of being copied. */
 export const COPIED_BYTES_MAX = 4 * 1024
@@ -131,7 +131,7 @@ export class ReplyWriter {
   }
 
   /** Sends everything written so far. Returns false if the client has not read enough yet. */
-  sendTo(socket: Socket, onSent?: (error?: Error | null) => void): boolean {
+  sendTo(socket: Writable, onSent?: (error?: Error | null) => void): boolean {
     // A string that has to wait would stay in the heap.
     if (this.#parts.length === 0 && socket.writableLength === 0) {
       const text = this.#text

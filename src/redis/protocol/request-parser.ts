@@ -24,7 +24,7 @@ const LINE_END_BYTES = 2
 /** Of counts and sizes. */
 const DIGITS_MAX = 15
 /** Memory that an argument needs in addition to its content. */
-const ARGUMENT_BYTES = 64
+export const ARGUMENT_BYTES = 64
 
 /** What to do with a command, decided before its arguments take up memory. */
 export type Admit = (argumentCount: number) => 'read' | 'wait' | 'discard'

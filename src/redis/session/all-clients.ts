@@ -26,8 +26,8 @@ type Asked = Pick<RedisConnection, 'deps'> & { readonly entityId: EntityId }
 
 /** The fields by which connections can be selected. */
 const NAMES = {
-  addr: ({ remoteAddress }) => formatAddress(remoteAddress),
-  laddr: ({ localAddress }) => formatAddress(localAddress),
+  addr: ({ client }) => formatAddress(client.remoteAddress),
+  laddr: ({ client }) => formatAddress(client.localAddress),
   name: ({ name }) => name,
   user: () => 'default',
   'lib-name': ({ library }) => library.name,
@@ -61,7 +61,7 @@ export async function requireKnown({ deps }: RedisConnection, { fields }: Client
 }
 
 function fieldsOf(connection: RedisConnection): Record<string, number | string> {
-  const { blocked, database, deps, library, subscriptions, tracker, transaction, waitingBytes } = connection
+  const { blocked, client, database, deps, library, subscriptions, tracker, transaction } = connection
   const secondsSince = (ms: number): number => Math.floor((deps.clock.monotonicMs() - ms) / MS_PER_SECOND)
   const flags = {
     O: connection.monitor,
@@ -89,13 +89,13 @@ function fieldsOf(connection: RedisConnection): Record<string, number | string> 
     psub: subscriptions.patterns.size,
     ssub: subscriptions.shards.size,
     multi: transaction.isOpen ? transaction.commands.length : -1,
-    qbuf: waitingBytes[0],
+    qbuf: client.heldBytes,
     'qbuf-free': 0,
     obl: 0,
-    oll: Math.sign(waitingBytes[1]),
-    omem: waitingBytes[1],
+    oll: Math.sign(client.unsentBytes),
+    omem: client.unsentBytes,
     'tot-mem': connection.memory.sizeBytes,
-    events: waitingBytes[1] > 0 ? 'rw' : 'r',
+    events: client.unsentBytes > 0 ? 'rw' : 'r',
     cmd: connection.lastCommand,
     user: NAMES.user(),
     redir: tracker?.options.redirectId ?? -1,

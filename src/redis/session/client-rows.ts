@@ -12,9 +12,9 @@ type Row = Omit<ConnectedClient, 'node'>
 export function clientRowsOf({ clock, services, tenants }: ConnectionDeps, entityId: EntityId, limit: number) {
   const nowMs = clock.monotonicMs()
   const secondsSince = (ms: number): number => Math.floor((nowMs - ms) / 1_000)
-  // A request with Redis commands also has a connection for a moment.
+  // A request with Redis commands also has a session for a moment.
   const connections = [...tenants.connectionsOf(entityId)].filter(
-    (one) => !one.memory.isForRequest || one.subscriptions.count > 0 || one.monitor !== null,
+    (one) => one.client.canSendMore || one.subscriptions.count > 0 || one.monitor !== null,
   )
   const streams = services.traffic.streams.of(entityId)
   const latest = connections.sort((one, other) => other.activeMs - one.activeMs).slice(0, limit)
@@ -26,11 +26,11 @@ export function clientRowsOf({ clock, services, tenants }: ConnectionDeps, entit
 }
 
 function rowOfConnection(connection: RedisConnection, secondsSince: (ms: number) => number): Row {
-  const { lastCommand, library, memory } = connection
+  const { client, lastCommand, library } = connection
   return {
     id: connection.id,
-    protocol: memory.isForRequest ? 'http' : 'redis',
-    address: memory.isForRequest ? connection.address : formatAddress(connection.remoteAddress),
+    protocol: client.protocol,
+    address: client.protocol === 'http' ? connection.address : formatAddress(client.remoteAddress),
     name: shortText(connection.name),
     library: shortText(`${library.name} ${library.version}`.trim()),
     db: connection.database.number,

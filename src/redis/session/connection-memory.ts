@@ -24,6 +24,9 @@ export const memoryOfCommand = (argumentCount: number): number =>
 export const memoryOfCopies = (args: readonly Buffer[]): number =>
   args.reduce((sum, { length }) => sum + length, memoryOfCommand(args.length))
 
+/** How much of its entity's room a connection's commands may fill. */
+export type CommandShare = 'half' | 'all'
+
 export class ConnectionMemory {
   /** For queued commands and watched keys. */
   readonly transaction: HeldBytes
@@ -39,8 +42,6 @@ export class ConnectionMemory {
   readonly #backlog: HeldBytes
   /** For the commands that are being parsed or processed. */
   readonly #commands: HeldBytes
-  /** The connection of an HTTP request. Its body is counted too, so it would wait for its own memory. */
-  isForRequest = false
   #isLoggedIn = false
   #commandCount = 0
   #lastCommandBytes = 0
@@ -102,12 +103,10 @@ export class ConnectionMemory {
   }
 
   /** Returns false if there is no room for another command at the moment. */
-  addCommand(argumentCount: number): boolean {
+  addCommand(argumentCount: number, share: CommandShare): boolean {
     const isCovered = this.#commandCount === 0 && argumentCount <= SMALL_ARGUMENT_COUNT_MAX
     const sizeBytes = isCovered ? 0 : memoryOfCommand(argumentCount)
-    // Commands can wait, but HTTP requests cannot, so some room is left for them.
-    if (!isCovered && ((this.#commands.isHalfFull && !this.isForRequest) || !this.#commands.add(sizeBytes)))
-      return false
+    if (!isCovered && ((share === 'half' && this.#commands.isHalfFull) || !this.#commands.add(sizeBytes))) return false
     this.#commandCount += 1
     this.#lastCommandBytes = sizeBytes
     return true

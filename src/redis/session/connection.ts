@@ -1,21 +1,13 @@
-// One client: receives its commands, passes them to its dispatcher, and sends the replies.
-import type { Socket } from 'node:net'
-import type { Address } from '../../base/address.ts'
+// What the commands of one client work with: its login, database, transaction, subscriptions and replies. The session takes the commands
+// from its client (see session-client.ts), and passes them to its dispatcher.
+import type { Writable } from 'node:stream'
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
-import type { Timer } from '../../base/clock.ts'
-import { InsiError, limitNameOf } from '../../base/errors.ts'
-import { plainAddress } from '../../base/network-list.ts'
-import {
-  REDIS_COMMANDS_AT_ONCE_MAX,
-  REDIS_LOGIN_BYTES_MAX,
-  SMALL_RESPONSE_BYTES_MAX,
-  WAITING_MS_MAX,
-} from '../../contract/limits.ts'
+import { InsiError } from '../../base/errors.ts'
+import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
-import type { OrderedRequest, Writer } from '../../services/keys/abandoned-writes.ts'
-import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
+import type { Writer } from '../../services/keys/abandoned-writes.ts'
 import type { Waiter } from '../../services/changes/key-waiters.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
 import type { LimitKey } from '../../services/observe/limit-list.ts'
@@ -25,51 +17,27 @@ import type { ClusterQuestions } from '../cluster/questions.ts'
 import type { SentinelRoles } from '../cluster/sentinel-roles.ts'
 import { AFTER_STALL_MS } from '../cluster/stalls.ts'
 import type { Stalls } from '../cluster/stalls.ts'
-import {
-  NO_AUTH,
-  RedisError,
-  Shortage,
-  TOO_MANY_CLIENTS,
-  WRONG_PASS,
-  closedError,
-  failureOf,
-  tooMuchToCopy,
-} from '../protocol/errors.ts'
+import { NO_AUTH, RedisError, WRONG_PASS, closedError, failureOf } from '../protocol/errors.ts'
 import { Pace } from '../protocol/pace.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
-import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
-import type { Admit, ReceivedCommand } from '../protocol/request-parser.ts'
-import { ConnectionMemory, SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand } from './connection-memory.ts'
+import { ConnectionMemory } from './connection-memory.ts'
 import { Invalidations } from './invalidations.ts'
 import { Outbox } from './outbox.ts'
 import type { Backlogs } from './outbox.ts'
-import { ReplySender } from './reply-sender.ts'
+import type { Received, SessionClient } from './session-client.ts'
 import { Subscriptions } from './subscriptions.ts'
-import { Tenant, clientsMaxIn } from './tenants.ts'
+import { Tenant } from './tenants.ts'
 import type { Tenants } from './tenants.ts'
 import type { Tracker } from './tracker.ts'
 import { Transaction } from './transaction.ts'
 
-/** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
-const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
-/** The node keeps reading while large values arrive, so that it sees a close behind them. A SET has seven lines. */
-const READ_AHEAD_MAX = { sizeBytes: 16 * 1024 * 1024, lineCount: 10_000 }
-
-/** How long a busy client can still send commands while the node is closing its connection. */
-const LAST_COMMANDS_MS = 1_000
-/** How often a command that waits for memory asks again. */
-const MEMORY_POLL_MS = 50
 /** Commands, or batches of them, that a connection answers before others get a turn. */
 const ANSWERS_PER_TURN_MAX = 16
-/** A client that is gone answers a reply with a reset within this time. */
-const RESET_WAIT_MS = 250
-/** The errors of a socket whose client has closed it without reading all replies. */
-const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE'])
 
 /** Runs the commands of a connection and writes their replies. */
 export interface Dispatching {
-  /** Can take the following commands too. An error says why a command was discarded. */
-  answer(received: readonly Buffer[] | Error): Promise<void>
+  /** Can take the following commands too. */
+  answer(received: Received): Promise<void>
   exec(): Promise<void>
   /** See dispatch/write-order.ts. */
   readonly order: {
@@ -103,6 +71,7 @@ const NO_COMMANDS = [] as const
 const NO_TENANT = new Tenant<RedisConnection>()
 
 export class RedisConnection {
+  readonly client: SessionClient
   readonly deps: ConnectionDeps
   readonly id: number
   readonly out = new ReplyWriter()
@@ -125,7 +94,7 @@ export class RedisConnection {
   monitor: { stop(): void } | null = null
   /** For a client in this process, which needs to know the types of its errors. */
   onError: ((error: unknown) => void) | undefined
-  /** Called when the socket is closed, and the last command has ended. */
+  /** Called when the client is closed, and the last command has ended. */
   onGone: (() => void) | undefined
   tenant = NO_TENANT
   readonly transaction: Transaction
@@ -135,7 +104,7 @@ export class RedisConnection {
   hasWaited = false
   /** How long the current commands have run in the executor, or waited there while others of the tenant ran. */
   tenantRunningMs = 0
-  /** When the first of the commands in the parser has arrived. */
+  /** When the first of the commands that the client holds has arrived. */
   arrivedMs = 0
   /** Null unless a command blocks. `end` is how another client has ended that. */
   blocked: {
@@ -144,61 +113,30 @@ export class RedisConnection {
     readonly hasTimeout: boolean
     end: 'TIMEOUT' | 'ERROR' | null
   } | null = null
-  /** Set for a connection in memory. */
-  request: OrderedRequest | null = null
-  /** The client has closed its side. */
-  #hasHungUp = false
-  /** It has closed its side, but its replies have backed up. No one waits for its writes, so they only run if it reads. */
-  #mustRead = false
-  #unreadCheck: Timer | undefined
   #login: Promise<void> | undefined
   /** The current command has arrived before the previous one was answered. */
   isInPipeline = false
   /** A part of the reply to EXEC has been written. */
   isInReply = false
-  readonly #socket: Socket
-  readonly #sender: ReplySender
-  readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#admit(argumentCount))
   /** Of the selected database. */
   #number = 0
   #token: string | null = null
   #caller: Caller | null = null
   /** Received after a command that had to run first. */
-  #next: ReceivedCommand | undefined
-  /** What the client sent after the last complete command cannot be understood. */
-  #protocolError: ProtocolError | null = null
-  /** When the next command began to wait for memory. */
-  #heldBackSinceMs: number | null = null
-  /** Why the next command has been discarded, unless it was too large. */
-  #refusal: Error | null = null
-  #refusedAtMs = Number.NEGATIVE_INFINITY
-  /** Created for the first message. */
-  #outbox: Outbox | undefined
-  /** How much of the socket's traffic is in the figures of a tenant. */
-  #countedInputBytes = 0
-  #countedOutputBytes = 0
-  /** Set while a group waits for more commands. */
-  #onMoreData: ((hasArrived: true) => void) | undefined
-  /** All complete commands have been taken from the parser. */
-  #isDrained = true
-  #aheadLineCount = 0
+  #next: Received | undefined
   #isBusy = false
   #hasQuit = false
-  #isEnding = false
-  /** Later commands are ignored. Infinity until `finish` is called. */
-  #acceptsUntilMs = Number.POSITIVE_INFINITY
   readonly startedMs: number
   /** When the client last sent something. */
   activeMs: number
 
-  constructor(socket: Socket, id: number, deps: ConnectionDeps) {
+  constructor(client: SessionClient, address: string, deps: ConnectionDeps) {
+    this.client = client
     this.deps = deps
-    this.id = id
-    this.#socket = socket
+    this.id = deps.nextId()
     this.memory = new ConnectionMemory(deps.services.memory)
-    this.#sender = new ReplySender(socket, this.memory, deps, (limit) => this.noteLimit(limit))
     this.activeMs = this.startedMs = deps.clock.monotonicMs()
-    this.address = plainAddress(socket.remoteAddress ?? '')
+    this.address = address
     this.transaction = new Transaction(deps.services, this.memory.transaction)
     this.dispatcher = deps.dispatcherOf(this)
     this.subscriptions = new Subscriptions({
@@ -207,56 +145,32 @@ export class RedisConnection {
       reader: deps.reader,
       held: this.memory.subscriptions,
       pace: this.pace,
-      isOverHttp: () => this.memory.isForRequest,
+      isOverHttp: client.protocol === 'http',
       send: (write) => this.sendMessage(write),
       onEnd: () => this.finish(),
       onLimit: (limit) => this.noteLimit(limit),
     })
-    socket.setNoDelay(true)
-    socket.on('data', (chunk: Buffer) => this.#onData(chunk))
-    // The client sends nothing more, but may still read.
-    socket.on('end', () => {
-      this.#hasHungUp = true
-      this.#abandon()
-      this.#noteUnread()
-      this.finish()
-    })
-    socket.on('error', () => socket.destroy())
-    socket.on('close', () => {
-      this.#isEnding = true
-      if (this.#mustRead && this.#isBusy && this.#socket.errored !== null) this.noteLimit('unreadTime')
-      this.#abandon()
-      this.blocked?.waiter.interrupt()
-      this.subscriptions.close()
-      this.#outbox?.close()
-      this.#leaveTenant()
-      // A command in progress still needs its memory.
-      if (!this.#isBusy) this.#release()
-    })
   }
 
-  #abandon(): void {
-    if (!this.#isBusy || this.memory.isForRequest) return
+  /** Call this when the client has left. Later writes of others wait for those that it has sent. */
+  abandon(): void {
+    if (!this.#isBusy) return
     const owner = (): Caller | null => this.#caller
     this.dispatcher.order.leave(Promise.resolve(this.#login).then(owner, owner))
   }
 
-  #noteUnread(): void {
-    if (!this.#hasHungUp || !this.#sender.isWaiting || this.#unreadCheck !== undefined) return
-    const check = (): void => {
-      this.#unreadCheck = undefined
-      if (this.isClosed || !this.#sender.isWaiting) return
-      this.#mustRead = true
-      this.dispatcher.order.end()
-    }
-    // Timers run before sockets are read.
-    this.#unreadCheck = this.deps.clock.after(RESET_WAIT_MS, () => void this.nextTurn().then(check), { unref: true })
+  onClosed(): void {
+    this.blocked?.waiter.interrupt()
+    this.subscriptions.close()
+    this.#leaveTenant()
+    // A command in progress still needs its memory.
+    if (!this.#isBusy) this.#release()
   }
 
   /** The commands that have arrived after the current ones. */
   *upcoming(): Iterable<readonly Buffer[]> {
-    if (this.#next) yield this.#next
-    yield* this.#parser.upcoming()
+    if (this.#next !== undefined && !(this.#next instanceof Error)) yield this.#next
+    yield* this.client.upcoming()
   }
 
   #release(): void {
@@ -300,7 +214,7 @@ export class RedisConnection {
       address,
       requestId: `redis-${id}`,
       nodeId: deps.nodeId,
-      isRootActing: this.request?.isRootActing,
+      isRootActing: this.client.request?.isRootActing,
     }))
   }
 
@@ -314,49 +228,25 @@ export class RedisConnection {
     return this.#hasQuit
   }
 
-  /** Where the client has reached this node. */
-  get localAddress(): Address {
-    return { host: plainAddress(this.#socket.localAddress ?? ''), port: this.#socket.localPort ?? 0 }
-  }
-
   get isClosed(): boolean {
-    return this.#socket.destroyed
+    return this.client.isClosed
   }
 
-  /** Whether the client may be gone. One that has only closed its side can still read replies. */
   get hasLeft(): boolean {
-    return this.isClosed || (this.memory.isForRequest ? this.request?.client?.writer.hasLeft === true : this.#hasHungUp)
+    return this.client.hasLeft
   }
 
-  /** Whether replies are certain to reach no one. */
   get hasNoReader(): boolean {
-    return this.memory.isForRequest ? this.hasLeft : this.isClosed
+    return this.client.hasNoReader
   }
 
-  /** What has arrived still runs if the client has closed the connection, but not if the node has. */
   get mayRun(): boolean {
-    if (!this.isClosed) return true
-    const error: NodeJS.ErrnoException | null = this.#socket.errored
-    return !this.#hasQuit && !this.#mustRead && RESET_CODES.has(error?.code)
+    return this.client.mayRun
   }
 
   /** Whether it has commands that have not been answered. */
   get isBusy(): boolean {
     return this.#isBusy
-  }
-
-  /** Whether either side has begun to close the connection. */
-  get isLeaving(): boolean {
-    return this.isClosed || this.#acceptsUntilMs < Number.POSITIVE_INFINITY
-  }
-
-  get remoteAddress(): Address {
-    return { host: this.address, port: this.#socket.remotePort ?? 0 }
-  }
-
-  /** What has not been processed or sent yet. */
-  get waitingBytes(): readonly [received: number, unsent: number] {
-    return [this.#parser.heldBytes, Math.max(this.#socket.writableLength, this.#outbox?.behindBytes ?? 0)]
   }
 
   /** The one that was selected last. */
@@ -375,47 +265,26 @@ export class RedisConnection {
 
   /** Answers what has been received, and then closes the connection. What arrives in the meantime is answered too. */
   finish(): void {
-    this.#acceptsUntilMs = Math.min(this.#acceptsUntilMs, this.deps.clock.monotonicMs() + LAST_COMMANDS_MS)
+    this.client.finish()
     this.blocked?.waiter.interrupt()
-    if (this.#isBusy) return
-    this.#isEnding = true
-    this.#outbox?.handOver()
-    if (!this.#socket.writableEnded) this.#socket.end()
-    // It has already had time to read the last reply. Replies that are held have their own timeout.
-    else if (!this.#sender.isHolding) this.#socket.destroy()
   }
 
-  /** Closes the connection after the commands that have already arrived. */
-  endSoon(): void {
-    this.#isEnding = true
-  }
-
-  /** Call this regularly while there is no leader. A command that may have reached the old one gets no reply. */
-  letGo(): void {
-    const nowMs = this.deps.clock.monotonicMs()
-    if (nowMs > this.#acceptsUntilMs + WAITING_MS_MAX) this.destroy()
-    // A new client's login is on its way, and needs a reply.
-    else if (this.isLoggedIn || nowMs - this.startedMs > LAST_COMMANDS_MS) this.finish()
-  }
-
-  destroy(): void {
+  /** Closes the connection at once. An HTTP request fails with `error`. */
+  destroy(error?: Error): void {
     this.#hasQuit = true
-    this.#socket.destroy()
+    this.client.close(error)
   }
 
-  /** Closes the connection if its key was deleted or has expired, or if it has not logged in for `loginMsMax`. */
-  check(loginMsMax: number): void {
+  /** Call this regularly. Closes the connection if `isEnding`, or if its key was deleted or has expired. */
+  check(isEnding: boolean): void {
     const { clock, reader, services } = this.deps
-    const caller = this.#caller
-    const nowMs = clock.monotonicMs()
-    const isOver = caller === null ? nowMs - this.startedMs > loginMsMax : hasLostAccess(reader, clock, caller)
-    if (isOver && caller === null && !this.isLeaving) this.noteLimit('headersTime')
+    const isOver = isEnding || (this.#caller !== null && hasLostAccess(reader, clock, this.#caller))
     this.#countTraffic()
     this.tracker?.check()
     this.invalidations.check()
     const { space } = this.database
     // The tenant can choose other caches while a command waits.
-    if (isOver || this.#isEnding || space !== (this.blocked?.space ?? space)) this.finish()
+    if (isOver || space !== (this.blocked?.space ?? space)) this.finish()
     // Without a copy, this node does not hear of changes.
     else if (this.blocked?.space === 'cache' && services.cacheGroup.isBehind) this.blocked.waiter.call()
   }
@@ -448,7 +317,7 @@ export class RedisConnection {
   /** Ignores everything that follows. */
   quit(): void {
     this.#hasQuit = true
-    this.#isEnding = true
+    this.client.endSoon()
     this.finish()
   }
 
@@ -475,33 +344,26 @@ export class RedisConnection {
     if ((this.tracker !== null || this.invalidations.isUsed) && token !== this.#token) this.finish()
     this.#setCaller(caller)
     this.#token = token
-    this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
   }
 
-  /** Also for a command without a login, or with a key that has become invalid. HTTP logs its own failures. */
+  /** Also for a command without a login, or with a key that has become invalid. */
   logFailedLogin(token = this.#token ?? ''): void {
-    if (!this.memory.isForRequest) this.deps.services.logFailedLogin(token, this.address)
+    this.client.logFailedLogin(token)
   }
 
-  /** For a connection in memory whose caller needs no login. */
+  /** For a client in this process, whose caller needs no login. */
   actFor(caller: Caller): void {
     this.#enter(caller)
     this.#setCaller(caller)
-    this.#parser.commandBytesMax = this.deps.services.commandBytesMax / 2
   }
 
   /** Counts the connection toward the caller's tenant. If there is no room, it ends the connection and throws. */
   #enter(caller: Caller): void {
-    const { services, tenants } = this.deps
-    const room = services.rooms.redis
-    const hasRoom = this.memory.isForRequest || tenants.hasRoom(caller.entityId, room)
-    if (hasRoom && this.memory.logIn(caller)) return
+    const refusal = this.client.enter(caller)
+    if (refusal === null) return
     this.quit()
-    tenants.countRejected(caller.entityId)
-    if (this.memory.isForRequest) throw outOfClientMemory()
-    const cause = hasRoom ? 'requestMemory' : room.refusal(clientsMaxIn(room))
-    services.refusals.note(caller, cause, 'connection', `redis-${this.id}`)
-    throw new RedisError(TOO_MANY_CLIENTS)
+    this.deps.tenants.countRejected(caller.entityId)
+    throw refusal
   }
 
   #setCaller(caller: Caller): Caller {
@@ -509,7 +371,7 @@ export class RedisConnection {
       // What it has cached belongs to the previous tenant.
       if (this.tracker !== null) this.finish()
       this.#leaveTenant()
-      if (!this.#socket.destroyed) this.tenant = this.deps.tenants.enter(caller.entityId, this)
+      if (!this.isClosed) this.tenant = this.deps.tenants.enter(caller.entityId, this)
     }
     this.#caller = caller
     return caller
@@ -521,14 +383,8 @@ export class RedisConnection {
     tracker?.end()
   }
 
-  /** The socket counts anyway, so commands need not. One in memory has no counters. */
   #countTraffic(): void {
-    if (this.tenant === NO_TENANT) return
-    const { bytesRead = 0, bytesWritten = 0 } = this.#socket as Partial<Socket>
-    this.tenant.inputBytes += bytesRead - this.#countedInputBytes
-    this.tenant.outputBytes += Math.max(0, bytesWritten - this.#countedOutputBytes)
-    this.#countedInputBytes = bytesRead
-    this.#countedOutputBytes = bytesWritten
+    if (this.tenant !== NO_TENANT) this.client.countTraffic(this.tenant)
   }
 
   #leaveTenant(): void {
@@ -551,7 +407,6 @@ export class RedisConnection {
     this.#leaveTenant()
     this.#token = null
     this.#caller = null
-    this.#parser.commandBytesMax = REDIS_LOGIN_BYTES_MAX
   }
 
   /** Checks the key again, because it may have been deleted since the last command. */
@@ -574,7 +429,7 @@ export class RedisConnection {
     while (found.length < REDIS_COMMANDS_AT_ONCE_MAX - 1) {
       const next = this.#take()
       if (next === undefined) break
-      if (next === null || !isIncluded(next)) {
+      if (next instanceof Error || !isIncluded(next)) {
         this.#next = next
         break
       }
@@ -585,90 +440,49 @@ export class RedisConnection {
   }
 
   /** Resolves with false if nothing that could follow arrives in time. */
-  async moreData(untilMs: number): Promise<boolean> {
-    const { clock } = this.deps
-    const waitMs = untilMs - clock.monotonicMs()
-    if (waitMs <= 0 || this.#next !== undefined || this.#socket.isPaused()) return false
-    const { promise, resolve } = Promise.withResolvers<boolean>()
-    // Timers run before sockets are read.
-    const timer = clock.after(Math.ceil(waitMs), () => void this.nextTurn().then(() => resolve(false)))
-    this.#onMoreData = resolve
-    const hasArrived = await promise
-    timer.cancel()
-    this.#onMoreData = undefined
-    return hasArrived
+  moreData(untilMs: number): Promise<boolean> {
+    return this.#next === undefined ? this.client.moreData(untilMs) : Promise.resolve(false)
   }
 
-  #onData(chunk: Buffer): void {
-    this.activeMs = this.deps.clock.monotonicMs()
-    if (this.#isEnding || this.activeMs > this.#acceptsUntilMs) return
-    if (this.#isDrained) this.arrivedMs = this.activeMs
-    this.#isDrained = false
-    this.#parser.push(chunk)
-    this.#onMoreData?.(true)
-    if (!this.#isBusy) void this.#process()
-    else if (!this.#readsOnAfter(chunk) || !this.memory.addBacklog(chunk.length)) this.#socket.pause()
-  }
-
-  #readsOnAfter(chunk: Buffer): boolean {
-    const { heldBytes } = this.#parser
-    if (heldBytes <= REDIS_UNPROCESSED_BYTES_MAX) {
-      this.#aheadLineCount = 0
-      return true
-    }
-    if (heldBytes > READ_AHEAD_MAX.sizeBytes || !this.memory.hasSpareRoom || this.#sender.isWaiting) return false
-    for (
-      let at = chunk.indexOf('\r\n');
-      at !== -1 && this.#aheadLineCount < READ_AHEAD_MAX.lineCount;
-      at = chunk.indexOf('\r\n', at + 2)
-    )
-      this.#aheadLineCount += 1
-    return this.#aheadLineCount < READ_AHEAD_MAX.lineCount
-  }
-
-  async #process(): Promise<void> {
+  /** Answers commands until the client has no more. Call this only while the session is not busy. */
+  async answerAll(): Promise<void> {
+    const { client, out } = this
     this.#isBusy = true
     let answerCount = 0
     try {
-      while (this.mayRun && !this.#hasQuit) {
-        const request = this.#take()
-        if (request !== undefined) {
+      while (client.mayRun && !this.#hasQuit) {
+        const received = this.#take()
+        if (received !== undefined) {
           if (this.deps.stalls.mayHaveMoved(this, AFTER_STALL_MS) && (await this.#hasMovedMeanwhile())) break
           this.isInPipeline = answerCount > 0
-          await this.#answer(request)
+          this.tenant.commandCount += 1
+          await this.dispatcher.answer(received)
           this.dispatcher.order.current = NO_COMMANDS
           if (this.tracker !== null) await this.tracker.afterCommands(() => this.flush())
           // Messages must not overtake the reply to SUBSCRIBE.
-          const canWait = this.#sender.isTooSmall(this.out) && this.subscriptions.count === 0 && !this.#hasQuit
-          if (this.out.sizeBytes > 0 && !canWait) await this.flush()
-          this.memory.endCommands(this.#next !== undefined || this.#parser.isInCommand, this.#parser.heldBytes)
+          const canWait = client.isTooSmall(out) && this.subscriptions.count === 0 && !this.#hasQuit
+          if (out.sizeBytes > 0 && !canWait) await this.flush()
+          this.memory.endCommands(this.#next !== undefined || client.isInCommand, client.heldBytes)
           answerCount += 1
           // Many commands never wait for anything.
           if (answerCount % ANSWERS_PER_TURN_MAX === 0) await this.nextTurn()
-        } else if (this.out.sizeBytes > 0) {
+        } else if (out.sizeBytes > 0) {
           await this.flush()
-        } else if (this.#protocolError !== null) {
-          throw new RedisError(`ERR Protocol error: ${this.#protocolError.message}`, {
-            limit: limitNameOf(this.#protocolError),
-          })
-        } else if (this.#parser.isHeldBack || (!this.isClosed && !this.#expectRest())) {
-          this.#heldBackSinceMs ??= this.deps.clock.monotonicMs()
-          this.#socket.pause()
-          await delay(this.deps.clock, MEMORY_POLL_MS)
-        } else break
+        } else {
+          const waiting = client.waitForMemory()
+          if (waiting === undefined) break
+          await waiting
+        }
       }
     } catch (error) {
       this.deps.services.refusals.note(this.#caller, failureOf(error), 'connection', `redis-${this.id}`)
-      this.out.error(this.errorText(error))
-      this.#outbox?.handOver()
-      this.out.sendTo(this.#socket)
-      this.#isEnding = true
+      out.error(this.errorText(error))
+      client.sendLast(out)
     } finally {
       this.#isBusy = false
       this.dispatcher.order.end()
-      if (this.#socket.destroyed) this.#release()
-      if (this.#isEnding || this.#acceptsUntilMs < Number.POSITIVE_INFINITY) this.finish()
-      if (this.#socket.isPaused()) this.#socket.resume()
+      if (client.isClosed) this.#release()
+      client.onIdle()
     }
   }
 
@@ -679,80 +493,16 @@ export class RedisConnection {
     return this.hasMoved()
   }
 
-  #take(): ReceivedCommand | undefined {
+  #take(): Received | undefined {
     const next = this.#next
     this.#next = undefined
-    if (next !== undefined || this.#protocolError !== null) return next
-    try {
-      const command = this.#parser.next()
-      this.#isDrained = command === undefined
-      return command
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error
-      // Everything before it is answered first.
-      this.#protocolError = error
-      return undefined
-    }
-  }
-
-  /** Returns false if the rest of a large command has to wait for memory. Throws if it has waited for too long. */
-  #expectRest(): boolean {
-    this.#parser.dropParsed()
-    if (!this.memory.setArriving(this.#parser.wantedBytes)) {
-      if (this.#hasWaitedEnough('arriving'))
-        throw new Shortage('ERR too many commands are arriving at the same time', { limit: 'arrivingMemory' })
-      return false
-    }
-    this.#heldBackSinceMs = null
-    return true
-  }
-
-  #hasWaitedEnough(memory: 'arriving' | 'commands'): boolean {
-    if (this.#heldBackSinceMs === null) return false
-    const excusedMs = this.#caller === null ? -Infinity : this.deps.services.locks.excusedUntilMs(this.#caller.entityId)
-    const sinceMs = Math.max(this.#heldBackSinceMs, excusedMs, this.tenant.queuedUntilMs[memory])
-    return this.deps.clock.monotonicMs() - sinceMs >= WAITING_MS_MAX
+    return next ?? this.client.take()
   }
 
   /** Call this when commands have waited in a line. They will free their memory, so those that need it keep waiting. */
   noteQueued(): void {
     if (this.tenant === NO_TENANT) return
     for (const memory of this.memory.heldKinds) this.tenant.queuedUntilMs[memory] = this.deps.clock.monotonicMs()
-  }
-
-  /** A command waits for memory, but not forever, because the client that holds it may wait for this one. */
-  #admit(argumentCount: number): ReturnType<Admit> {
-    // All clients without a key share one account, so they must not use it up.
-    if (this.#caller === null && argumentCount > SMALL_ARGUMENT_COUNT_MAX) this.#refusal = new RedisError(NO_AUTH)
-    else if (!this.memory.addCommand(argumentCount)) {
-      const isTooLarge = !this.deps.services.memory.requests.canEverHold(memoryOfCommand(argumentCount))
-      const nowMs = this.deps.clock.monotonicMs()
-      // Otherwise, each command of a long pipeline would wait again.
-      const isHopeless = isTooLarge || nowMs - this.#refusedAtMs < WAITING_MS_MAX
-      if (this.#heldBackSinceMs === null || (!isHopeless && !this.#hasWaitedEnough('commands'))) return 'wait'
-      this.#refusedAtMs = nowMs
-      this.#refusal = isTooLarge
-        ? new RedisError('ERR the command has too many arguments for the memory of this node', {
-            limit: 'requestMemory',
-          })
-        : outOfClientMemory()
-    }
-    this.#heldBackSinceMs = null
-    return this.#refusal === null ? 'read' : 'discard'
-  }
-
-  #answer(request: ReceivedCommand): Promise<void> {
-    this.tenant.commandCount += 1
-    if (request !== null) return this.dispatcher.answer(request)
-    const refusal = this.#refusal
-    this.#refusal = null
-    const { commandBytesMax, lastCommandBytes } = this.#parser
-    const tooLarge = this.isLoggedIn
-      ? tooMuchToCopy(lastCommandBytes, commandBytesMax)
-      : new RedisError(`ERR the command is too large before the login. The limit is ${commandBytesMax} bytes`, {
-          limit: 'loginCommand',
-        })
-    return this.dispatcher.answer(refusal ?? tooLarge)
   }
 
   /** Sends nothing while `write` runs, so that no message arrives in the middle of its reply. */
@@ -771,24 +521,10 @@ export class RedisConnection {
     this.#requireOpen()
     if (this.out.sizeBytes === 0 || this.isInReply) return
     if (this.hasNoReader) return void this.out.take()
-    const waiting = this.#sendReplies()
-    this.#outbox?.release()
+    const waiting = this.client.send(this.out)
     if (waiting === undefined) return
     this.hasWaited = true
-    this.#noteUnread()
     await waiting
-  }
-
-  #sendReplies(): Promise<void> | undefined {
-    const outbox = this.#outbox
-    // A subscriber that is behind gets its small replies in line, so that it remains known how far behind it is.
-    const isInLine = outbox?.isWaiting === true && this.subscriptions.count > 0 && !this.#hasQuit
-    if (isInLine && this.out.sizeBytes <= SMALL_RESPONSE_BYTES_MAX) {
-      outbox.add(this.caller.entityId, this.out, true)
-      return undefined
-    }
-    outbox?.handOver()
-    return this.#sender.send(this.out)
   }
 
   #requireOpen(): void {
@@ -797,25 +533,26 @@ export class RedisConnection {
 
   /** Makes messages wait until the reply to the current command has been sent. */
   holdMessages(): void {
-    if (!this.out.isMuted) this.#ownOutbox().hold()
+    if (!this.out.isMuted) this.client.outbox()?.hold()
   }
 
   /** Messages can arrive while a reply is being written. */
   sendMessage(write: (out: ReplyWriter) => unknown): void {
-    // An error would drop the replies that have not been sent yet.
-    if (this.#socket.writableEnded || this.isClosed) return
+    const outbox = this.client.outbox()
+    if (outbox === null) return
     const message = new ReplyWriter()
     message.version = this.out.version
     write(message)
-    if (message.sizeBytes > 0 && this.#socket.writable) this.#ownOutbox().add(this.#caller?.entityId ?? -1, message)
+    if (message.sizeBytes > 0) outbox.add(this.#caller?.entityId ?? -1, message)
   }
 
-  #ownOutbox(): Outbox {
-    return (this.#outbox ??= new Outbox(this.#socket, this.deps.backlogs, (limit) => {
+  /** For a client that reads its messages from `stream`. */
+  outboxOn(stream: Writable): Outbox {
+    return new Outbox(stream, this.deps.backlogs, (limit) => {
       this.deps.services.events.hub.counters.slowSubscriberCount += 1
       this.tenant.droppedCount += 1
       this.noteLimit(limit)
-    }))
+    })
   }
 
   noteLimit(limit: LimitKey): void {

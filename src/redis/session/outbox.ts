@@ -1,6 +1,6 @@
 // The messages that Redis clients have not read yet: published ones, notifications and invalidations. They wait as encoded bytes outside
 // the heap, so their number does not matter.
-import type { Socket } from 'node:net'
+import type { Writable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
 import { Fifo } from '../../base/fifo.ts'
 import { UNSENT_MESSAGES_BYTES_MAX } from '../../contract/limits.ts'
@@ -95,7 +95,7 @@ export class Backlogs {
 export class Outbox {
   /** What the client has yet to receive, apart from what the operating system holds. */
   behindBytes = 0
-  readonly #socket: Socket
+  readonly #socket: Writable
   readonly #backlogs: Backlogs
   readonly #onDrop: (limit: LimitKey) => void
   /** Null unless something waits. */
@@ -109,7 +109,7 @@ export class Outbox {
   #slabEnd = 0
 
   /** `onDrop` is called when the client is disconnected. */
-  constructor(socket: Socket, backlogs: Backlogs, onDrop: (limit: LimitKey) => void) {
+  constructor(socket: Writable, backlogs: Backlogs, onDrop: (limit: LimitKey) => void) {
     this.#socket = socket
     this.#backlogs = backlogs
     this.#onDrop = onDrop

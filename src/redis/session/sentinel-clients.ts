@@ -24,7 +24,7 @@ const isLettuce = ({ library }: RedisConnection): boolean => library.name.starts
 /** The name that each connection has last asked for. */
 const askedNames = new WeakMap<RedisConnection, string>()
 
-const ownNodeFor = ({ deps: { config, nodeId }, localAddress }: RedisConnection): SentinelNode => ({
+const ownNodeFor = ({ client: { localAddress }, deps: { config, nodeId } }: RedisConnection): SentinelNode => ({
   id: nodeId,
   host: config.nodes[nodeId]?.clientDomain ?? localAddress.host,
   port: localAddress.port,
@@ -36,7 +36,7 @@ function isOtherFor(connection: RedisConnection, node: SentinelNode): boolean {
   // All nodes can have the address of a load balancer.
   if (node.id === own.id || formatAddress(node) === formatAddress(own)) return false
   // A forwarded port ends on localhost, and a port that Docker has mapped does not.
-  const { host } = connection.localAddress
+  const { host } = connection.client.localAddress
   return isLoopbackHost(node.host) ? isLoopbackHost(host) : host !== '127.0.0.1' && host !== '::1'
 }
 

@@ -44,7 +44,7 @@ export interface SubscriptionsOptions {
   readonly held: HeldBytes
   readonly pace: Pace
   /** Whether it needs a seat among the streams over HTTP. */
-  readonly isOverHttp: () => boolean
+  readonly isOverHttp: boolean
   readonly send: (write: (out: ReplyWriter) => void) => void
   /** The connection is about to be closed because of this limit. */
   readonly onLimit: (limit: 'patternEffort') => void
@@ -151,7 +151,7 @@ export class Subscriptions {
       topics: [],
       since: null,
       takesBinary: true,
-      isRedis: !this.#options.isOverHttp(),
+      isRedis: !this.#options.isOverHttp,
     })
     if (this.#isClosed) {
       admission.cancel()

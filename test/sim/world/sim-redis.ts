@@ -2,7 +2,7 @@
 import { CommandReports } from '../../../src/metrics/plain-reports.ts'
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
-import { RedisConnection } from '../../../src/redis/session/connection.ts'
+import { SocketClient } from '../../../src/redis/session/socket-client.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { RedisDeps } from '../../../src/redis/cluster/deps.ts'
 import type { Thresholds } from '../../../src/redis/executor/ceiling.ts'
@@ -43,7 +43,7 @@ export function simRedis(
       },
     })
     Object.assign(socket, { remoteAddress: '127.0.0.1', setNoDelay: () => {}, setTimeout: () => {} })
-    const connection = new RedisConnection(socket as Socket, deps.nextId(), deps)
+    const connection = new SocketClient(socket as Socket, deps)
     const check = clock.every(CHECK_MS, () => connection.check(config.limits.headersTimeoutMs))
     socket.on('finish', () => socket.destroy()).on('close', () => check.cancel())
     return { socket, send: (commands) => socket.push(commands.map(arrayOf).join('')) }

@@ -51,7 +51,7 @@ export const CLIENT = family({
   }),
   REPLY: served(3, (connection, [, , given]) => {
     const mode = oneOf(word(given), 'ON', 'OFF', 'SKIP')
-    if (connection.memory.isForRequest) fail('ERR CLIENT REPLY does not work over HTTP. Use a Redis client')
+    if (!connection.client.canSendMore) fail('ERR CLIENT REPLY does not work over HTTP. Use a Redis client')
     if (mode !== 'SKIP' || connection.replyMode !== 'OFF') connection.replyMode = mode
     if (mode !== 'ON') return
     connection.out.isMuted = false

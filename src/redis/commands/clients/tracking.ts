@@ -72,7 +72,7 @@ function optionsOf(args: readonly string[], before: TrackingOptions | undefined)
 async function setTracking(connection: RedisConnection, args: readonly Buffer[]): Promise<void> {
   const [, state, ...others] = textsOf(args)
   if (oneOf(state, 'ON', 'OFF') === 'OFF') return connection.endTracking()
-  if (connection.memory.isForRequest) fail('ERR CLIENT TRACKING does not work over HTTP. Use a Redis client')
+  if (!connection.client.canSendMore) fail('ERR CLIENT TRACKING does not work over HTTP. Use a Redis client')
   const { entityId } = await connection.authenticated()
   const given = optionsOf(others, connection.tracker?.options)
   const deliver =

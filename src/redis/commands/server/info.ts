@@ -137,7 +137,7 @@ const uptimeSecondsOf = ({ clock, startedMs }: ConnectionDeps): number =>
 type Section = (connection: RedisConnection, caller: Caller, figures: () => Promise<Figures>) => Facts | Promise<Facts>
 
 const SECTIONS: Readonly<Record<string, Section>> = {
-  Server: ({ deps, localAddress }) => ({
+  Server: ({ client, deps }) => ({
     redis_version: COMPATIBLE_VERSION,
     redis_mode: 'standalone',
     server_name: 'insi',
@@ -146,7 +146,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
     os: `${process.platform} ${machine()}`,
     arch_bits: 64,
     process_id: process.pid,
-    tcp_port: localAddress.port,
+    tcp_port: client.localAddress.port,
     server_time_usec: Math.floor(deps.services.wallClock.nowMs()) * MS_PER_SECOND,
     uptime_in_seconds: uptimeSecondsOf(deps),
     uptime_in_days: Math.floor(uptimeSecondsOf(deps) / SECONDS_PER_DAY),

@@ -1,0 +1,322 @@
+// The client of a session that is connected by a socket. Parses its commands, reads only as far ahead as memory allows, and closes the socket.
+import type { Socket } from 'node:net'
+import type { Address } from '../../base/address.ts'
+import type { Timer } from '../../base/clock.ts'
+import { limitNameOf } from '../../base/errors.ts'
+import { plainAddress } from '../../base/network-list.ts'
+import { REDIS_LOGIN_BYTES_MAX, SMALL_RESPONSE_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import type { Caller } from '../../services/core/caller.ts'
+import { RedisError, TOO_MANY_CLIENTS } from '../protocol/errors.ts'
+import type { ReplyWriter } from '../protocol/reply-writer.ts'
+import { ProtocolError, RequestParser } from '../protocol/request-parser.ts'
+import { RedisConnection } from './connection.ts'
+import type { ConnectionDeps } from './connection.ts'
+import { MemoryWaits } from './memory-waits.ts'
+import type { Outbox } from './outbox.ts'
+import { ReplySender } from './reply-sender.ts'
+import type { Received, SessionClient } from './session-client.ts'
+import { clientsMaxIn } from './tenants.ts'
+
+/** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
+const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
+/** The node keeps reading while large values arrive, so that it sees a close behind them. A SET has seven lines. */
+const READ_AHEAD_MAX = { sizeBytes: 16 * 1024 * 1024, lineCount: 10_000 }
+/** How long a busy client can still send commands while the node is closing its connection. */
+const LAST_COMMANDS_MS = 1_000
+/** A client that is gone answers a reply with a reset within this time. */
+const RESET_WAIT_MS = 250
+/** The errors of a socket whose client has closed it without reading all replies. */
+const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE'])
+
+export class SocketClient implements SessionClient {
+  readonly protocol = 'redis'
+  readonly request = null
+  readonly canSendMore = true
+  readonly canWaitForLog = true
+  readonly canReconnect = true
+  readonly canBeRefused = false
+  readonly isOrdered = false
+  readonly session: RedisConnection
+  readonly #socket: Socket
+  readonly #host: string
+  readonly #sender: ReplySender
+  readonly #waits: MemoryWaits
+  readonly #parser = new RequestParser(REDIS_LOGIN_BYTES_MAX, (argumentCount) => this.#waits.admit(argumentCount))
+  /** What the client sent after the last complete command cannot be understood. */
+  #protocolError: ProtocolError | null = null
+  /** Set while a group waits for more commands. */
+  #onMoreData: ((hasArrived: true) => void) | undefined
+  /** All complete commands have been taken from the parser. */
+  #isDrained = true
+  #aheadLineCount = 0
+  /** Created for the first message. */
+  #outbox: Outbox | undefined
+  /** How much of the socket's traffic is in the figures of a tenant. */
+  #countedInputBytes = 0
+  #countedOutputBytes = 0
+  /** The client has closed its side. */
+  #hasHungUp = false
+  /** It has closed its side, but its replies have backed up. No one waits for its writes, so they only run if it reads. */
+  #mustRead = false
+  #unreadCheck: Timer | undefined
+  #isEnding = false
+  /** Later commands are ignored. Infinity until `finish` is called. */
+  #acceptsUntilMs = Number.POSITIVE_INFINITY
+
+  constructor(socket: Socket, deps: ConnectionDeps) {
+    this.#socket = socket
+    this.#host = plainAddress(socket.remoteAddress ?? '')
+    const session = (this.session = new RedisConnection(this, this.#host, deps))
+    this.#sender = new ReplySender(socket, session.memory, deps, (limit) => session.noteLimit(limit))
+    // Commands can wait, but HTTP requests cannot, so some room is left for them.
+    this.#waits = new MemoryWaits(session, 'half')
+    socket.setNoDelay(true)
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk))
+    // The client sends nothing more, but may still read.
+    socket.on('end', () => {
+      this.#hasHungUp = true
+      session.abandon()
+      this.#noteUnread()
+      session.finish()
+    })
+    socket.on('error', () => socket.destroy())
+    socket.on('close', () => {
+      this.#isEnding = true
+      if (this.#mustRead && session.isBusy && socket.errored !== null) session.noteLimit('unreadTime')
+      session.abandon()
+      this.#outbox?.close()
+      session.onClosed()
+    })
+  }
+
+  get remoteAddress(): Address {
+    return { host: this.#host, port: this.#socket.remotePort ?? 0 }
+  }
+
+  get localAddress(): Address {
+    return { host: plainAddress(this.#socket.localAddress ?? ''), port: this.#socket.localPort ?? 0 }
+  }
+
+  enter(caller: Caller): Error | null {
+    const { deps, id, memory } = this.session
+    const room = deps.services.rooms.redis
+    const hasRoom = deps.tenants.hasRoom(caller.entityId, room)
+    if (hasRoom && memory.logIn(caller)) return null
+    const cause = hasRoom ? 'requestMemory' : room.refusal(clientsMaxIn(room))
+    deps.services.refusals.note(caller, cause, 'connection', `redis-${id}`)
+    return new RedisError(TOO_MANY_CLIENTS)
+  }
+
+  logFailedLogin(token: string): void {
+    this.session.deps.services.logFailedLogin(token, this.#host)
+  }
+
+  /** The socket counts anyway, so commands need not. */
+  countTraffic(tenant: { inputBytes: number; outputBytes: number }): void {
+    const { bytesRead = 0, bytesWritten = 0 } = this.#socket as Partial<Socket>
+    tenant.inputBytes += bytesRead - this.#countedInputBytes
+    tenant.outputBytes += Math.max(0, bytesWritten - this.#countedOutputBytes)
+    this.#countedInputBytes = bytesRead
+    this.#countedOutputBytes = bytesWritten
+  }
+
+  #onData(chunk: Buffer): void {
+    const { session } = this
+    session.activeMs = session.deps.clock.monotonicMs()
+    if (this.#isEnding || session.activeMs > this.#acceptsUntilMs) return
+    if (this.#isDrained) session.arrivedMs = session.activeMs
+    this.#isDrained = false
+    this.#parser.push(chunk)
+    this.#onMoreData?.(true)
+    if (!session.isBusy) void session.answerAll()
+    else if (!this.#readsOnAfter(chunk) || !session.memory.addBacklog(chunk.length)) this.#socket.pause()
+  }
+
+  #readsOnAfter(chunk: Buffer): boolean {
+    const { heldBytes } = this.#parser
+    if (heldBytes <= REDIS_UNPROCESSED_BYTES_MAX) {
+      this.#aheadLineCount = 0
+      return true
+    }
+    if (heldBytes > READ_AHEAD_MAX.sizeBytes || !this.session.memory.hasSpareRoom || this.#sender.isWaiting)
+      return false
+    for (
+      let at = chunk.indexOf('\r\n');
+      at !== -1 && this.#aheadLineCount < READ_AHEAD_MAX.lineCount;
+      at = chunk.indexOf('\r\n', at + 2)
+    )
+      this.#aheadLineCount += 1
+    return this.#aheadLineCount < READ_AHEAD_MAX.lineCount
+  }
+
+  take(): Received | undefined {
+    if (this.#protocolError !== null) return undefined
+    const parser = this.#parser
+    parser.commandBytesMax = this.#waits.commandBytesMax
+    try {
+      const command = parser.next()
+      this.#isDrained = command === undefined
+      return command === null ? this.#waits.takeRefusal(parser.lastCommandBytes) : command
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error
+      // Everything before it is answered first.
+      this.#protocolError = error
+      return undefined
+    }
+  }
+
+  upcoming(): Iterable<readonly Buffer[]> {
+    return this.#parser.upcoming()
+  }
+
+  waitForMemory(): Promise<void> | undefined {
+    const error = this.#protocolError
+    if (error !== null) throw new RedisError(`ERR Protocol error: ${error.message}`, { limit: limitNameOf(error) })
+    if (!this.#parser.isHeldBack) {
+      if (this.isClosed) return undefined
+      this.#parser.dropParsed()
+      if (this.#waits.expect(this.#parser.wantedBytes)) return undefined
+    }
+    this.#socket.pause()
+    return this.#waits.wait()
+  }
+
+  async moreData(untilMs: number): Promise<boolean> {
+    const { session } = this
+    const { clock } = session.deps
+    const waitMs = untilMs - clock.monotonicMs()
+    if (waitMs <= 0 || this.#socket.isPaused()) return false
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    // Timers run before sockets are read.
+    const timer = clock.after(Math.ceil(waitMs), () => void session.nextTurn().then(() => resolve(false)))
+    this.#onMoreData = resolve
+    const hasArrived = await promise
+    timer.cancel()
+    this.#onMoreData = undefined
+    return hasArrived
+  }
+
+  get heldBytes(): number {
+    return this.#parser.heldBytes
+  }
+
+  get isInCommand(): boolean {
+    return this.#parser.isInCommand
+  }
+
+  onIdle(): void {
+    if (this.#isEnding || this.#acceptsUntilMs < Number.POSITIVE_INFINITY) this.finish()
+    if (this.#socket.isPaused()) this.#socket.resume()
+  }
+
+  send(out: ReplyWriter): Promise<void> | undefined {
+    const waiting = this.#sendInOrder(out)
+    this.#outbox?.release()
+    if (waiting !== undefined) this.#noteUnread()
+    return waiting
+  }
+
+  #sendInOrder(out: ReplyWriter): Promise<void> | undefined {
+    const { session } = this
+    const outbox = this.#outbox
+    // A subscriber that is behind gets its small replies in line, so that it remains known how far behind it is.
+    const isInLine = outbox?.isWaiting === true && session.subscriptions.count > 0 && !session.hasQuit
+    if (isInLine && out.sizeBytes <= SMALL_RESPONSE_BYTES_MAX) {
+      outbox.add(session.caller.entityId, out, true)
+      return undefined
+    }
+    outbox?.handOver()
+    return this.#sender.send(out)
+  }
+
+  #noteUnread(): void {
+    if (!this.#hasHungUp || !this.#sender.isWaiting || this.#unreadCheck !== undefined) return
+    const { session } = this
+    const check = (): void => {
+      this.#unreadCheck = undefined
+      if (this.isClosed || !this.#sender.isWaiting) return
+      this.#mustRead = true
+      session.dispatcher.order.end()
+    }
+    // Timers run before sockets are read.
+    const checkSoon = (): void => void session.nextTurn().then(check)
+    this.#unreadCheck = session.deps.clock.after(RESET_WAIT_MS, checkSoon, { unref: true })
+  }
+
+  sendLast(out: ReplyWriter): void {
+    this.#outbox?.handOver()
+    out.sendTo(this.#socket)
+    this.#isEnding = true
+  }
+
+  isTooSmall(out: ReplyWriter): boolean {
+    return this.#sender.isTooSmall(out)
+  }
+
+  outbox(): Outbox | null {
+    // An error would drop the replies that have not been sent yet.
+    return this.#socket.writable ? (this.#outbox ??= this.session.outboxOn(this.#socket)) : null
+  }
+
+  get unsentBytes(): number {
+    return Math.max(this.#socket.writableLength, this.#outbox?.behindBytes ?? 0)
+  }
+
+  get hasLeft(): boolean {
+    return this.isClosed || this.#hasHungUp
+  }
+
+  get hasNoReader(): boolean {
+    return this.isClosed
+  }
+
+  get isLeaving(): boolean {
+    return this.isClosed || this.#acceptsUntilMs < Number.POSITIVE_INFINITY
+  }
+
+  get isClosed(): boolean {
+    return this.#socket.destroyed
+  }
+
+  get mayRun(): boolean {
+    if (!this.isClosed) return true
+    const error: NodeJS.ErrnoException | null = this.#socket.errored
+    return !this.session.hasQuit && !this.#mustRead && RESET_CODES.has(error?.code)
+  }
+
+  finish(): void {
+    const { deps, isBusy } = this.session
+    this.#acceptsUntilMs = Math.min(this.#acceptsUntilMs, deps.clock.monotonicMs() + LAST_COMMANDS_MS)
+    if (isBusy) return
+    this.#isEnding = true
+    this.#outbox?.handOver()
+    if (!this.#socket.writableEnded) this.#socket.end()
+    // It has already had time to read the last reply. Replies that are held have their own timeout.
+    else if (!this.#sender.isHolding) this.#socket.destroy()
+  }
+
+  endSoon(): void {
+    this.#isEnding = true
+  }
+
+  close(): void {
+    this.#socket.destroy()
+  }
+
+  /** Call this regularly while there is no leader. A command that may have reached the old one gets no reply. */
+  letGo(): void {
+    const { session } = this
+    const nowMs = session.deps.clock.monotonicMs()
+    if (nowMs > this.#acceptsUntilMs + WAITING_MS_MAX) session.destroy()
+    // A new client's login is on its way, and needs a reply.
+    else if (session.isLoggedIn || nowMs - session.startedMs > LAST_COMMANDS_MS) session.finish()
+  }
+
+  /** Call this regularly otherwise. Also closes the connection if it has not logged in for `loginMsMax`. */
+  check(loginMsMax: number): void {
+    const { session } = this
+    const isLate = !session.isLoggedIn && session.deps.clock.monotonicMs() - session.startedMs > loginMsMax
+    if (isLate && !this.isLeaving) session.noteLimit('headersTime')
+    session.check(isLate || this.#isEnding)
+  }
+}
