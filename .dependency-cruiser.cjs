@@ -31,6 +31,7 @@ const SERVICE_FOLDERS = [
   'traffic',
   'observe',
   'entities',
+  'admission',
 ]
 
 const oneWay = (room, folders) =>

@@ -7,20 +7,16 @@ import type { Listener } from '../contract/route.ts'
 import { checkSession, useSession } from './console-session.ts'
 import type { AppDeps, Middleware, RequestContext, RequestState } from './context.ts'
 import { checkIgnored } from './ignored-fields.ts'
+import { admitAddress, admitCaller, admitWork, isAdmittedByHandler } from './middleware/admit.ts'
 import { authenticate } from './middleware/authenticate.ts'
 import { noteForAudit } from './middleware/audit.ts'
 import { authorize } from './middleware/authorize.ts'
 import { readBody } from './middleware/body.ts'
-import { endRequest } from './middleware/end-request.ts'
 import { filterAddress } from './middleware/filter-address.ts'
-import { followAbandoned } from './middleware/follow-abandoned.ts'
-import { holdMemory } from './middleware/hold-memory.ts'
 import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
-import { WITH_OPERATIONS, limitAddress, limitKey } from './middleware/limit-rates.ts'
 import { observeRequests, traceRequests } from './middleware/observe.ts'
 import { paceParsing } from './middleware/pace-parsing.ts'
-import { enterLine } from './middleware/wait-in-line.ts'
 import { queryFields } from './request-fields.ts'
 
 interface AppOptions {
@@ -78,16 +74,13 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   // Probes and scrapes are not filtered. The operator's network controls who can reach the ops listener.
   if (name !== 'ops') app.use(filterAddress(deps, name))
   if (hasConsole) app.use(useSession(deps, name))
-  app.use(limitAddress(deps))
+  app.use(admitAddress(deps))
   app.use(authenticate(deps))
   app.use(checkSite(deps, name))
   if (hasConsole) app.use(checkSession)
-  app.use(endRequest(deps))
-  app.use(holdMemory(deps))
-  app.use(limitKey(deps))
+  app.use(admitCaller(deps))
   app.use(readBody(deps.services.memory.arriving))
-  app.use(followAbandoned(deps))
-  app.use(enterLine(deps))
+  app.use(admitWork(deps))
   app.use(paceParsing(deps))
   app.use(authorize(deps))
   app.use(noteForAudit(deps))
@@ -97,9 +90,8 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
 
 const handle: Middleware = (ctx) => {
   ctx.state.trace?.enter('parse')
-  const { endpoint, writer } = ctx.state
-  // Batches and Redis commands have not entered their line yet.
-  if (endpoint?.route.commands !== true && !WITH_OPERATIONS.has(endpoint?.route)) writer?.begin()
+  const { endpoint, ticket } = ctx.state
+  if (!isAdmittedByHandler(endpoint?.route)) ticket.writer.begin()
   if (endpoint?.route.stream === true) checkIgnored(ctx, queryFields(ctx.req), endpoint.route)
   return Promise.resolve(endpoint?.handle(ctx))
 }

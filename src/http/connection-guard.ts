@@ -10,7 +10,7 @@ import type { Owner } from '../services/fairness/byte-budget.ts'
 import type { LimitKey } from '../services/observe/limit-list.ts'
 import { HEAP_SHARES } from '../services/fairness/client-memory.ts'
 import { errorBody } from './middleware/errors.ts'
-import { memoryOfRequest, ownersOfSockets } from './middleware/hold-memory.ts'
+import { memoryOfRequest, ownersOfSockets } from './request-memory.ts'
 
 /** Limits for unfinished request headers and for pipelined requests that wait for earlier ones, across all connections of a listener. They are lower if the heap is small. */
 export const UNFINISHED_HEADERS_BYTES_MAX = 32 * 1024 * 1024

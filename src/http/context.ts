@@ -8,16 +8,15 @@ import type { ActivityReports } from '../contract/insight-routes.ts'
 import type { LiveRequest, RedisSubscription } from '../contract/redis-routes.ts'
 import type { Consistency, Route } from '../contract/route.ts'
 import type { Metrics } from '../metrics/metrics.ts'
+import type { Ticket, TicketedRequest } from '../services/admission/ticket.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
 import type { LiveCommand } from '../services/changes/live-pages.ts'
-import type { OrderedRequest, Writer } from '../services/keys/abandoned-writes.ts'
 import type { Caller } from '../services/core/caller.ts'
 import type { Footprint } from '../services/keys/footprint.ts'
 import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import type { ReplacementOrder } from '../contract/cluster-routes.ts'
 import type { ReplacementReport, WitnessReport } from '../contract/cluster-view.ts'
-import type { PlaceInLine } from '../services/fairness/work-lines.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import type { Database } from '../state/database-keys.ts'
@@ -35,7 +34,7 @@ export interface HttpDeps
   readonly onLocationChecked: (problem: string | null) => void
   readonly onWitnessReport: (witnessReport: WitnessReport) => void
   readonly onReplacement: (order: ReplacementOrder) => ReplacementReport
-  readonly runRedis: (request: OrderedRequest) => Promise<void>
+  readonly runRedis: (request: TicketedRequest) => Promise<void>
   readonly footprintOfCommands: (
     commands: readonly (readonly Buffer[])[],
     databaseOf: (number: number) => Database,
@@ -94,14 +93,7 @@ export interface RequestState {
   input: object | null
   /** The consistency of a read, for the response header. */
   read: Consistency | null
-  /** The memory of this request. Set once it has a caller. */
-  held: HeldBytes | null
-  /** Set for the writes of tenants. */
-  writer: Writer | null
-  /** When it began to wait for such writes. */
-  waitingSinceMs: number | undefined
-  /** Set once it has passed its tenant's line. */
-  ticket: PlaceInLine | null
+  ticket: Ticket
   /** Lets the requests begin that wait for this one on its connection. */
   endTurn: (() => void) | null
   /** The size of the response's body, unless that is a stream. */

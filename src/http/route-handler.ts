@@ -88,9 +88,9 @@ export function abortSignalOf(response: RequestContext['res']): AbortSignal {
 /** A UUID version 7 (RFC 9562), with or without the double quotes of a structured field. */
 const UUID_7 = /^("?)([\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12})\1$/i
 
-/** The caller of a write, with the Idempotency-Key that lets it repeat the request safely, if any. Throws INVALID_IDEMPOTENCY_KEY. */
+/** The caller of a write, with its ticket, and the Idempotency-Key that lets it repeat the request safely, if any. Throws INVALID_IDEMPOTENCY_KEY. */
 export function writerOf(ctx: RequestContext, route: Route): Caller {
-  const caller = callerOf(ctx)
+  const caller = { ...callerOf(ctx), ticket: ctx.state.ticket }
   const header = ctx.req.headers['idempotency-key']
   if (header === undefined) return caller
   if (!takesIdempotencyKey(route) && route.repeatable !== true) throw insiError('IDEMPOTENCY_KEY_UNSUPPORTED')

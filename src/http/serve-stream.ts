@@ -15,7 +15,7 @@ import { upgradeOf } from './event-sockets.ts'
 import { acceptStream, afterEarlierAnswer, sendStreamHead } from './event-stream.ts'
 import { callerOf } from './middleware/authenticate.ts'
 import { clientAddressOf } from './middleware/filter-address.ts'
-import { memoryOfRequest } from './middleware/hold-memory.ts'
+import { memoryOfRequest } from './request-memory.ts'
 import { checkOrigin } from './middleware/host-and-origin.ts'
 
 /** Permission to open a stream. Either attach() or cancel() is called, exactly once. */

@@ -1,7 +1,7 @@
 // Runs the commands of an HTTP request in a session, so that they have the permissions, limits and metrics of all others.
 // Also reads long strings and the first fields of hashes for HTTP.
 import { insiError } from '../contract/errors.ts'
-import type { OrderedRequest } from '../services/keys/abandoned-writes.ts'
+import type { TicketedRequest } from '../services/admission/ticket.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import { hasFlag, waitOf } from './commands/command.ts'
 import { Hash } from './commands/hash.ts'
@@ -35,7 +35,7 @@ export const HEAD_READERS: HeadReaders = {
  */
 export async function runRequest(
   deps: ConnectionDeps,
-  request: OrderedRequest,
+  request: TicketedRequest,
   begin?: (connection: RedisConnection) => void,
 ): Promise<void> {
   for (const args of request.commands as readonly (readonly Buffer[])[]) requireBrief(args, request.isTransaction)

@@ -7,7 +7,8 @@ import type { Config } from '../config/config.ts'
 import type { ChangeListener } from '../state/changes.ts'
 import type { EntityId } from '../state/commands/commands.ts'
 import type { StateMachine } from '../state/state-machine.ts'
-import { createAdmission } from './admission.ts'
+import type { Admission } from './admission/ticket.ts'
+import { Tokens } from './admission/tokens.ts'
 import { ApiKeyKeeper } from './authorization/api-key-keeper.ts'
 import { Authenticator } from './authorization/authenticator.ts'
 import { createConsoleSessions } from './authorization/console-sessions.ts'
@@ -77,6 +78,7 @@ import { RateLimiter } from './rates/limiter.ts'
 import type { RateObserver } from './rates/limiter.ts'
 import { ReadGate } from './core/read-gate.ts'
 import { Scrubber } from './cluster/scrubber.ts'
+import { createRequestCounts } from './observe/request-counts.ts'
 import { StateClock, withoutExcess } from './core/state-clock.ts'
 import { KeyFeed } from './changes/key-feed.ts'
 import { KeyWaiters } from './changes/key-waiters.ts'
@@ -275,6 +277,7 @@ export function createServices(given: ServicesDeps) {
     shares,
     connectionCount: () => rooms.public.count + rooms.redis.count,
   })
+  const abandoned = new AbandonedWrites({ clock: localClock, proposer, replicator })
   const traffic = createTraffic(localClock)
   return {
     /** Shows the cluster's time. */
@@ -289,19 +292,20 @@ export function createServices(given: ServicesDeps) {
     rooms,
     leaving,
     nodeMemory,
-    abandoned: new AbandonedWrites({ clock: localClock, proposer, replicator }),
+    abandoned,
     deadlines,
     lines,
     shares,
-    admission: createAdmission({
-      ...reports,
-      addresses,
-      audit,
-      clock: wallClock,
-      operations,
-      rates,
-      slowCommands: traffic.slow,
-    }),
+    admission: {
+      abandoned,
+      clock: localClock,
+      deadlines,
+      lines,
+      memory,
+      reader,
+      tokens: new Tokens({ addresses, operations, rates }),
+    } satisfies Admission,
+    requestCounts: createRequestCounts({ ...reports, audit, clock: wallClock, operations, slowCommands: traffic.slow }),
     traffic,
     values: createKeyValues(shared, 'value'),
     cache: createKeyValues(shared, 'cache'),

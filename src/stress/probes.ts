@@ -15,7 +15,7 @@ export const RATE_LIMIT = 10
 /** Each loop sends a request every `RATE_PAUSE_MS`. Together, they send four times the limit. */
 const RATE_LOOPS = 2
 const RATE_PAUSE_MS = 50
-/** While the leader is slow or changing, all nodes together may allow twice as much. See "Rate limits" in docs/architecture/requests.md. */
+/** While the leader is slow or changing, all nodes together may allow twice as much. See "Rate limits" in docs/architecture/limits.md. */
 const RATE_TOLERANCE = 2
 
 /** Fills new entities up to their quota. Each write must be accepted if it fits, and rejected if it does not. */

@@ -37,16 +37,16 @@ test('a key that cannot read learns nothing about a value by replacing it', asyn
 })
 
 test('each key of a command counts toward the rate limit', async () => {
-  const { admission } = node.http.services
-  const limitKey = admission.limitKey.bind(admission)
+  const { tokens } = node.http.services.admission
+  const limitKey = tokens.limitKey.bind(tokens)
   const counts: number[] = []
-  admission.limitKey = (caller, rateClass, count) => {
+  tokens.limitKey = (caller, rateClass, count) => {
     counts.push(count)
     return limitKey(caller, rateClass, count)
   }
   await owner.line('MSET a 1 b 2 c 3')
   await owner.line('DEL a b c d')
-  admission.limitKey = limitKey
+  tokens.limitKey = limitKey
   expect(counts).toEqual([3, 4])
 })
 

@@ -101,11 +101,11 @@ describe('at the quota', () => {
 })
 
 test('commands that wait for the rate limit do not run after their client has left', async () => {
-  const { admission } = node.http.services
+  const { tokens } = node.http.services.admission
   let isAllowed = false
   const asked = Promise.withResolvers<void>()
-  const denial = { limit: 1, burst: 100, retryAfterMs: 1 } as ReturnType<typeof admission.limitKey>
-  replace(admission, { limitKey: () => (asked.resolve(), isAllowed ? null : denial) })
+  const denial = { limit: 1, burst: 100, retryAfterMs: 1 } as ReturnType<typeof tokens.limitKey>
+  replace(tokens, { limitKey: () => (asked.resolve(), isAllowed ? null : denial) })
   const replies = lines('RPUSH list 1', 'RPUSH list 2')
   await asked.promise
   client.socket.end()
@@ -121,7 +121,7 @@ test('the rest of a pipeline that has begun waits for a second of its rate limit
   const created = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body })
   client = await node.connect((created.json() as { key: string }).key)
   const counts: number[] = []
-  replace(node.http.services.admission, { limitKey: (_caller, _class, count) => (counts.push(count), null) })
+  replace(node.http.services.admission.tokens, { limitKey: (_caller, _class, count) => (counts.push(count), null) })
   await lines('GET a', ...Array<string>(250).fill('RPUSH list 1'))
   expect(counts).toEqual([1, 100, 100, 50])
 })
@@ -129,7 +129,7 @@ test('the rest of a pipeline that has begun waits for a second of its rate limit
 test('a pipeline gets its turn although other requests never leave enough of the rate limit for all of it', async () => {
   const denial = { limit: 20, burst: 20, retryAfterMs: 1 }
   let takenCount = 0
-  replace(node.http.services.admission, {
+  replace(node.http.services.admission.tokens, {
     limitKey: (_caller, _class, count) => (count > 1 ? denial : ((takenCount += count), null)),
   })
   expect((await lines(...Array<string>(20).fill('RPUSH list 1'))).at(-1)).toBe(20)

@@ -2,7 +2,7 @@
 import { Executor } from '../../src/redis/executor/executor.ts'
 import { OverlayPages } from '../../src/redis/trees/overlay-pages.ts'
 import type { Node } from '../../src/redis/trees/nodes.ts'
-import { WriteOrder } from '../../src/redis/dispatch/write-order.ts'
+import { SessionAdmission } from '../../src/redis/dispatch/admit.ts'
 import { Tracker } from '../../src/redis/session/tracker.ts'
 import { LivePage } from '../../src/services/changes/live-pages.ts'
 import { KeyWaiters } from '../../src/services/changes/key-waiters.ts'
@@ -31,7 +31,7 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
     seed: 2,
     application: impatient,
     symptom: /deleted keys have come back/,
-    activate: () => replaceMethod(WriteOrder.prototype, 'closeIfDropped', () => () => false),
+    activate: () => replaceMethod(SessionAdmission.prototype, 'closeIfDropped', () => () => false),
   },
   {
     name: 'place in a line never freed',

@@ -26,7 +26,7 @@ export class OvertakenUploads {
   /** Call this before an upload is committed. Throws RequestAborted. */
   requireWanted(ctx: RequestContext, key: Buffer): void {
     this.noteChange(ctx, key)
-    if (ctx.state.writer?.hasLeft !== true) return
+    if (!ctx.state.ticket.writer.hasLeft) return
     const prefixes = Array.from({ length: key.length + 1 }, (_, end) => key.subarray(0, end))
     if (this.#isOvertaken(ctx, 'key', key) || prefixes.some((one) => this.#isOvertaken(ctx, 'prefix', one)))
       throw new RequestAborted()

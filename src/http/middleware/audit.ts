@@ -9,7 +9,7 @@ export function noteForAudit({ services }: AppDeps): Middleware {
     const route = ctx.state.endpoint?.route
     if (route?.reveals !== undefined) services.audit.logRevealing(route, callerOf(ctx), originOf(ctx))
     if (route?.audited === true)
-      ctx.state.caller = services.admission.audited(callerOf(ctx), route, () => originOf(ctx))
+      ctx.state.caller = services.requestCounts.audited(callerOf(ctx), route, () => originOf(ctx))
     return next()
   }
 }

@@ -12,7 +12,7 @@ import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
 import { queryToken } from '../path-commands.ts'
 import { receiveMeanwhile } from './body.ts'
-import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
+import { memoryOfRequest, ownersOfSockets } from '../request-memory.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
 const BEARER = /^Bearer +/i

@@ -9,7 +9,6 @@ import type { ByteBudget, HeldBytes } from '../../services/fairness/byte-budget.
 import type { Middleware, RequestContext } from '../context.ts'
 import { joined } from '../joined-bytes.ts'
 import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../request-fields.ts'
-import { requireMemory } from './hold-memory.ts'
 
 export const SMALL_BODY_BYTES_MAX = 16 * 1024
 
@@ -37,7 +36,8 @@ export function readBody(arriving: ByteBudget): Middleware {
     ctx.state.unparsed = arriving.begin(ctx.state.caller)
     return collect(ctx, ctx.state.unparsed, bytesMax).then((body) => {
       // It may have to wait in line, and was probably not counted while it arrived.
-      if (body.length > TINY_BODY_BYTES_MAX && body.length <= SMALL_BODY_BYTES_MAX) requireMemory(ctx, body.length)
+      if (body.length > TINY_BODY_BYTES_MAX && body.length <= SMALL_BODY_BYTES_MAX)
+        ctx.state.ticket.requireMemory(body.length)
       ctx.state.body = body
       ctx.state.valueCount = countValuesOf(ctx)
       return next()

@@ -2,9 +2,9 @@
 import type { Socket } from 'node:net'
 import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
+import { memoryOfRequest, ownersOfSockets } from '../request-memory.ts'
+import { abandon, endWrite, outlivesClient } from './admit.ts'
 import { RequestAborted } from './body.ts'
-import { abandon, outlivesClient } from './follow-abandoned.ts'
-import { memoryOfRequest, ownersOfSockets } from './hold-memory.ts'
 
 /** What a write needs in addition once its client has left, for its place among the others. */
 const ABANDONED_BYTES = 8 * 1024
@@ -47,7 +47,7 @@ export function keepOrder(deps: HttpDeps): Middleware {
     socket.once('end', () => {
       leave()
       // Other writes may wait for these, so they must not wait until the client reads.
-      if (socket.writableLength > 0 && line.some(({ ctx }) => ctx.state.writer?.hasLeft === true)) socket.destroy()
+      if (socket.writableLength > 0 && line.some(({ ctx }) => ctx.state.ticket.writer.hasLeft)) socket.destroy()
     })
     socket.prependOnceListener('close', () => {
       leave()
@@ -72,8 +72,7 @@ export function keepOrder(deps: HttpDeps): Middleware {
       const at = line.indexOf(turn)
       if (at === 0) line.shift()
       else line.splice(at, 1)
-      if (ctx.state.writer?.isDropped === true) for (const later of line.slice(at)) later.ctx.state.writer?.drop()
-      ctx.state.writer?.end()
+      endWrite(ctx, () => line.slice(at).map((later) => later.ctx))
       beginNext(line)
     }
     if (!mustWait) return next()

@@ -6,6 +6,7 @@ import { RequestTrace, runTraced } from '../../base/request-trace.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { ROUTES } from '../../contract/routes.ts'
+import { Ticket } from '../../services/admission/ticket.ts'
 import { SLOW_REQUEST_MS_MIN } from '../../services/observe/request-history.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { pathOf, queryOf, queryValue } from '../query.ts'
@@ -44,6 +45,7 @@ export function observeRequests(deps: AppDeps): Middleware {
     const given = ctx.req.headers['x-request-id']
     const requestId = typeof given === 'string' && isSane(given) ? given : nextRequestId()
     const startedMs = clock.monotonicMs()
+    const { socket } = ctx.req
     ctx.state = {
       requestId,
       startedMs,
@@ -56,10 +58,7 @@ export function observeRequests(deps: AppDeps): Middleware {
       unparsed: null,
       input: null,
       read: null,
-      held: null,
-      writer: null,
-      waitingSinceMs: undefined,
-      ticket: null,
+      ticket: new Ticket(services.admission, true, () => socket.destroyed),
       endTurn: null,
       sentBytes: 0,
       unread,
@@ -85,7 +84,7 @@ export function observeRequests(deps: AppDeps): Middleware {
       if (isOfService(route) && metrics.service.onAnswer(fault) && route.brief) noteLatency(ctx, deps, nowMs)
       if (caller !== null) noteTraffic(ctx, deps, caller, route, nowMs)
       const slow = durationMs >= SLOW_REQUEST_MS_MIN ? describeSlow(ctx, deps, route, durationMs) : undefined
-      services.admission.done(route, { status, fault, requestId, durationMs, caller, trace, slow })
+      services.requestCounts.done(route, { status, fault, requestId, durationMs, caller, trace, slow })
     }
     // A node that leaves fails this check on purpose.
     if (endpoint?.route.name !== 'ops.readyz' || services.leaving.state !== 'released')

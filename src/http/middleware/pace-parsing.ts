@@ -5,7 +5,6 @@ import { Turns } from '../../services/fairness/turns.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
-import { requireMemory } from './hold-memory.ts'
 
 /** The heap that a JSON value needs besides its text, with the part of an operation that is made from it. */
 const VALUE_BYTES = 200
@@ -23,7 +22,7 @@ function parse(ctx: RequestContext, next: () => Promise<void>): Promise<void> {
   unparsed?.release()
   // Strings can need two bytes for each character. A small body has already been counted once.
   const textBytes = (body.length > SMALL_BODY_BYTES_MAX ? 2 : 1) * body.length
-  if (body.length > TINY_BODY_BYTES_MAX) requireMemory(ctx, textBytes + VALUE_BYTES * valueCount)
+  if (body.length > TINY_BODY_BYTES_MAX) ctx.state.ticket.requireMemory(textBytes + VALUE_BYTES * valueCount)
   return next()
 }
 

@@ -7,7 +7,7 @@ import { streamHeaders } from '../answers.ts'
 import type { HttpDeps, RequestContext } from '../context.ts'
 import { STREAM_HEARTBEAT_MS, heartbeatOf } from '../event-stream.ts'
 import { callerOf } from '../middleware/authenticate.ts'
-import { memoryOfRequest } from '../middleware/hold-memory.ts'
+import { memoryOfRequest } from '../request-memory.ts'
 import { abortSignalOf } from '../route-handler.ts'
 
 /** Resolves as soon as the stream has begun, so that it does not count as a slow request. */

@@ -6,7 +6,6 @@ import { ERRORS, insiError } from '../../contract/errors.ts'
 import { redisRepliesBytesMax } from '../../contract/limits.ts'
 import { LONE_SELECT_REPLY, REDIS, UNKNOWN_OUTCOME_REPLY } from '../../contract/redis-routes.ts'
 import type { Route } from '../../contract/route.ts'
-import { Writer } from '../../services/keys/abandoned-writes.ts'
 import { sendBytes } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { routeBodyBytesMax } from '../endpoints.ts'
@@ -14,6 +13,7 @@ import { checkQueryBesideBody } from '../ignored-fields.ts'
 import { joined } from '../joined-bytes.ts'
 import { sendLongJson } from '../long-answers.ts'
 import type { LongText } from '../long-answers.ts'
+import { admitRest } from '../middleware/admit.ts'
 import { presentedToken } from '../middleware/authenticate.ts'
 import { clientAddressOf } from '../middleware/filter-address.ts'
 import { commandIn, commandNameIn, isSubscription, subscriptionIn } from '../path-commands.ts'
@@ -56,10 +56,11 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
     if (route === REDIS.command && /^select$/i.test(String(commands[0]?.[0])))
       throw insiError('COMMAND_FAILED', LONE_SELECT_REPLY)
     const isTransaction = route === REDIS.transaction
+    const { ticket } = ctx.state
     const parts: Uint8Array[] = []
     let [sizeBytes, convertedBytes] = [0, 0]
     const hold = (memoryBytes: number): void => {
-      if (ctx.state.held?.add(memoryBytes) === false) throw lost('requestMemory', 'too large for the free memory')
+      if (!ticket.hold(memoryBytes)) throw lost('requestMemory', 'too large for the free memory')
     }
     const receive = (bytes: Uint8Array): void => {
       parts.push(bytes)
@@ -67,8 +68,8 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
       if (sizeBytes > repliesBytesMax) throw lost('repliesOverHttp', `larger than ${repliesBytesMax} bytes`)
       hold(bytes.length)
     }
-    const writer = (ctx.state.writer ??= new Writer(deps.services.abandoned))
-    await runRedis({ ...clientOf(ctx), commands, isTransaction, client: { socket: ctx.req.socket, writer }, receive })
+    await runRedis({ ...clientOf(ctx), commands, isTransaction, ticket, receive })
+    await admitRest(ctx)
     const raw = await joined(parts.splice(0), sizeBytes)
     const replies = await repliesIn(raw, isBase64, texts, (moreBytes) => {
       convertedBytes += moreBytes
@@ -84,8 +85,10 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
   }
   const handler = (route: Route, answerOf: (replies: JsonReply[]) => unknown): Handlers => ({
     [route.name]: async (ctx) => {
-      if (ctx.state.endpoint?.isPathCommand === true && isSubscription(commandNameIn(ctx.req.url ?? '')))
+      if (ctx.state.endpoint?.isPathCommand === true && isSubscription(commandNameIn(ctx.req.url ?? ''))) {
+        await admitRest(ctx)
         return serveSubscription(ctx, deps, { ...clientOf(ctx), command: subscriptionIn(ctx.req) })
+      }
       const texts: LongText[] = []
       const { raw, replies } = await run(ctx, route, texts, wantsRaw(ctx) && route !== REDIS.transaction)
       if (raw === null) return sendLongJson(ctx, answerOf(replies), texts)

@@ -6,17 +6,14 @@ import { REVISION_HEADER } from '../../contract/route.ts'
 import type { ValueOf } from '../../contract/shape.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
 import type { OPERATION_RESULT } from '../../contract/transaction-routes.ts'
-import type { Admission } from '../../services/admission.ts'
-import type { Caller } from '../../services/core/caller.ts'
-import { UNITS, workKindOf } from '../../services/fairness/work.ts'
+import { workKindOf } from '../../services/fairness/work.ts'
 import { rejectionText } from '../../services/keys/key-values.ts'
 import type { ParsedOperation } from '../../services/core/operation-commands.ts'
 import type { CommandResult, Space } from '../../state/commands/commands.ts'
 import { databaseOfKey } from '../../state/database-keys.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
+import { admitOperations } from '../middleware/admit.ts'
 import { callerOf } from '../middleware/authenticate.ts'
-import { limitOperations } from '../middleware/limit-rates.ts'
-import { waitInLine } from '../middleware/wait-in-line.ts'
 import { payloadWords } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
@@ -24,25 +21,21 @@ import { warnOfDatabase, warnOfEvent, warnOfFloor } from './warnings.ts'
 
 const BATCH = payloadWords('batch')
 
-export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
+export function transactionHandlers({ services }: HttpDeps): Handlers {
   const { transactions } = services
-  const wait = (ctx: RequestContext, operations: readonly object[], isRead: boolean) => {
-    const usesCache = operations.some((one) => 'space' in one && one.space === 'cache')
-    const units = UNITS.httpRequest + operations.length * UNITS.operation + ctx.state.body.length * UNITS.receivedByte
-    return waitInLine(ctx, { reader, services }, units, workKindOf(usesCache ? 'cache' : 'value', isRead))
-  }
   return {
     ...routeHandler(
       TRANSACTIONS.batch,
       async ({ operations }, { caller, ctx, fields }) => {
         if (operations.length === 0) throw insiError('MISSING_FIELD', BATCH.missing('operations'))
-        await limit(services.admission, caller, operations)
-        await wait(
+        await admitOperations(
           ctx,
-          operations,
-          operations.every(({ op }) => op === 'get'),
+          workOf(
+            [operations],
+            [],
+            operations.every(({ op }) => op === 'get'),
+          ),
         )
-        ctx.state.writer?.begin()
         const results = await transactions.batch(caller, operations)
         warnOfAll(ctx, fields, 'operations', operations, results)
         const shown = results.map((result, at) => {
@@ -60,9 +53,7 @@ export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
     ...routeHandler(
       TRANSACTIONS.txn,
       async (request, { caller, ctx, fields, headers }) => {
-        await limit(services.admission, caller, request.then, request.else)
-        await wait(ctx, [...request.compare, ...request.then, ...request.else], false)
-        ctx.state.writer?.begin()
+        await admitOperations(ctx, workOf([request.then, request.else], request.compare, false))
         const { succeeded, revision, results } = await transactions.txn(caller, request)
         const branch = succeeded ? 'then' : 'else'
         warnOfDatabases(ctx, fields, 'compare', request.compare)
@@ -75,14 +66,16 @@ export function transactionHandlers({ reader, services }: HttpDeps): Handlers {
   }
 }
 
-/** Counts each operation like a request to the route with the same name. */
-async function limit(admission: Admission, caller: Caller, ...branches: (readonly ParsedOperation[])[]): Promise<void> {
+/** Only one of the `branches` runs. */
+function workOf(branches: readonly (readonly ParsedOperation[])[], compares: readonly object[], isRead: boolean) {
   const publishCounts = branches.map((operations) => operations.filter(({ op }) => op === 'publish').length)
   const eventCount = Math.max(...publishCounts)
-  const dataCount = Math.max(...branches.map(({ length }, at) => length - (publishCounts[at] ?? 0)))
-  if (eventCount > 0) await limitOperations(admission, caller, 'events', eventCount)
   // A txn can consist of comparisons.
-  if (dataCount > 0 || eventCount === 0) await limitOperations(admission, caller, 'data', Math.max(1, dataCount))
+  const dataCountMin = eventCount === 0 ? 1 : 0
+  const dataCount = Math.max(dataCountMin, ...branches.map(({ length }, at) => length - (publishCounts[at] ?? 0)))
+  const all = compares.concat(...branches)
+  const usesCache = all.some((one) => 'space' in one && one.space === 'cache')
+  return { dataCount, eventCount, operationCount: all.length, kind: workKindOf(usesCache ? 'cache' : 'value', isRead) }
 }
 
 function warnOfAll(

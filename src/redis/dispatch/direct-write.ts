@@ -3,6 +3,7 @@ import { InsiError } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { insiError } from '../../contract/errors.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import { isQuotaCode } from '../../services/keys/quota-margin.ts'
 import type { Ran } from '../../services/keys/transactions.ts'
 import { needsString } from '../../state/apply/updated.ts'
@@ -23,17 +24,17 @@ export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
 /** Only a job keeps its order with other jobs, reports which changes are the connection's own, or reads a part of a string without the rest. */
-const needsJob = (
-  { deps, dispatcher, tracker }: Errand['connection'],
-  operations: readonly PlannedOperation[],
-): boolean =>
-  dispatcher.order.writer.needsJob ||
+const needsJob = ({ deps, ticket, tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
+  ticket.writer.needsJob ||
   (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
   (operations.length > 1 && deps.reader.has('stringPieces') && operations.some((one) => 'rangeIn' in one))
 
+const writerOf = ({ caller, connection: { ticket } }: Errand): Caller => ({ ...caller, ticket })
+
 /** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
 export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {
-  const { caller, connection } = errand
+  const { connection } = errand
+  const caller = writerOf(errand)
   const { transactions } = connection.deps.services
   const operations = operationsOf(requests)
   if (needsJob(connection, operations)) return false
@@ -60,10 +61,11 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
 
 /** Resolves with null, and has changed nothing, if any operation fails. Only the executor knows what Redis does with the others then. */
 export async function writeTogether(
-  { caller, connection }: Errand,
+  errand: Errand,
   operations: readonly PlannedOperation[],
   compare: readonly Compare[] = [],
 ): Promise<Ran | null> {
+  const { connection } = errand
   const { config, services } = connection.deps
   if (needsJob(connection, operations)) return null
   // An existing key would make it fail.
@@ -80,7 +82,7 @@ export async function writeTogether(
   )
   if (existing.length > 0 && !operations.every((one) => mayCreateWithoutTtl(one) || isRead(one))) return null
   return services.transactions
-    .run(caller, operations.map(withoutSetnx), { compare: [...compare, ...existing], isAtomic: true })
+    .run(writerOf(errand), operations.map(withoutSetnx), { compare: [...compare, ...existing], isAtomic: true })
     .then((ran) => (ran.succeeded || existing.length === 0 ? ran : null))
     .catch((error: unknown) => {
       if (error instanceof InsiError && (error.details['operation'] !== undefined || isSizeRefusal(error))) return null
@@ -109,7 +111,7 @@ async function writeEach(
   let results: readonly CommandResult[] = []
   try {
     while (results.length < operations.length) {
-      const next = await transactions.run(errand.caller, nextCommit(operations, results.length))
+      const next = await transactions.run(writerOf(errand), nextCommit(operations, results.length))
       const last = next.results.findLastIndex((one) => one.ok || one.code !== 'TOO_MUCH_STORED_DATA')
       results = results.concat(next.results.slice(0, Math.max(0, last) + 1))
     }

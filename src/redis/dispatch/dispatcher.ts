@@ -3,8 +3,6 @@ import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { mayBeLoad, waitedForLog } from '../../services/core/busy-log.ts'
-import type { PlaceInLine } from '../../services/fairness/work-lines.ts'
-import { UNITS } from '../../services/fairness/work.ts'
 import type { Later } from '../commands/call.ts'
 import { hasFlag, isForWorkers, waitOf } from '../commands/command.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
@@ -15,6 +13,7 @@ import { word } from '../protocol/arguments.ts'
 import { NO_AUTH, RedisError, closedError, isTemporary, isUnavailable } from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { Dispatching, RedisConnection } from '../session/connection.ts'
+import { SessionAdmission } from './admit.ts'
 import { runBlocking } from './blocking.ts'
 import { isDirect, isSizeRefusal, writeDirectly } from './direct-write.ts'
 import { prepareTransaction, runTransaction } from './exec.ts'
@@ -23,16 +22,14 @@ import { firstRunOf, groupAt, isGroupable } from './groups.ts'
 import { isIoredisLogin, isSubscribing, mayBeIoredis, turnIoredisAway } from './ioredis-login.ts'
 import { jobOf, replyOf, runJobs } from './job.ts'
 import { untilCostlyRead } from './joined-reads.ts'
-import { enterLine } from './lines.ts'
 import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
-import { admit, charge, hasZeroRate, ratePerSecondOf, requireValid } from './rate-limits.ts'
 import { Regrouping } from './regrouping.ts'
 import { REPLY_BYTES_AT_ONCE, contextOf, onlyReads, prepare, requireDatabase } from './request.ts'
 import type { Errand, Reply, Request } from './request.ts'
 import { storedListsOf } from './stored-lists.ts'
 import { track } from './tracking.ts'
-import { WriteOrder } from './write-order.ts'
+import { hasZeroRate, ratePerSecondOf } from './weights.ts'
 
 /** How HTTP requests begin. Web pages can send them to any port, with commands in their body. */
 export const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
@@ -49,15 +46,12 @@ const repeatsItself = ({ args, command }: Request): boolean =>
 const isEvent = ({ command }: Request): boolean => command.access === 'publish'
 
 export class Dispatcher implements Dispatching {
-  readonly order: WriteOrder
+  readonly admission: SessionAdmission
   readonly #connection: RedisConnection
   readonly #jobs: JobSender
   readonly #meter: Meter
   #regrouping: Regrouping | undefined
   #answerCount = 0
-  #ticket: PlaceInLine | undefined
-  /** The size of the unsent replies when the current commands began. */
-  #repliedBytes = 0
   /** A command gets no reply, so the following ones must not get any either. */
   #isSilent = false
   /** Why no more commands of this connection run. */
@@ -68,7 +62,7 @@ export class Dispatcher implements Dispatching {
   constructor(connection: RedisConnection, jobs: JobSender) {
     this.#connection = connection
     this.#jobs = jobs
-    this.order = new WriteOrder(connection, jobs)
+    this.admission = new SessionAdmission(connection, jobs)
     this.#meter = new Meter(connection)
   }
 
@@ -88,11 +82,11 @@ export class Dispatcher implements Dispatching {
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
     if (received instanceof Error) return this.#answerOne(received)
     if (!mayGroup || !isOrdinary || !isGroupable(received)) {
-      this.order.current = [received]
-      return this.#followAbandoned()?.then(() => this.#answerOne(received)) ?? this.#answerOne(received)
+      this.admission.current = [received]
+      return this.admission.follow()?.then(() => this.#answerOne(received)) ?? this.#answerOne(received)
     }
     const group = [received, ...connection.following(isGroupable)]
-    this.order.current = group
+    this.admission.current = group
     const wanted = this.#regrouping?.next(group.length)
     // A read at the start needs no commit.
     if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#runGroup(group)
@@ -100,17 +94,13 @@ export class Dispatcher implements Dispatching {
   }
 
   #runGroup(group: Args[]): Promise<void> {
-    const turn = this.#followAbandoned()
+    const turn = this.admission.follow()
     if (turn === undefined) return this.#run(group, true)
     return turn.then(() => {
       // The other commands that the client sent before it left can share this commit.
       if (this.#connection.hasLeft) group.push(...this.#connection.following(isGroupable))
       return this.#run(group, true)
     })
-  }
-
-  #followAbandoned(): Promise<void> | undefined {
-    return this.order.turn()?.then(() => this.#connection.noteQueued())
   }
 
   async #fill(group: Args[], count: number, untilMs: number): Promise<void> {
@@ -127,15 +117,14 @@ export class Dispatcher implements Dispatching {
       if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
       if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
       await this.#meter.checkingKey(this.#despiteLoad(() => connection.authenticated()))
-      const requests = await prepareTransaction(connection)
+      const requests = await prepareTransaction(connection, this.admission)
       await this.#enterLine(requests)
-      this.order.begin(requests)
       this.#meter.onAdmitted()
       if (connection.tracker !== null) await track(connection.tracker, requests, true)
       this.#holdOwnMessages(requests)
       // An AUTH changes who would be charged.
       const runOwn = (args: Args) => {
-        this.#ticket?.leave()
+        connection.ticket.end()
         return this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
       }
       const onFailed = (runningMs: number): void => this.#meter.onFailedTransaction(requests, runningMs)
@@ -216,12 +205,11 @@ export class Dispatcher implements Dispatching {
         if (error) throw error
         if (connection.hasNoReader && group.every(needsReader)) throw closedError()
         const isResumed = start < admittedCount
-        const admitted = this.#admit(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
+        const admitted = this.#takeTokens(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
         if (admitted !== undefined) await admitted
         admittedCount = Math.max(admittedCount, end)
         const entered = this.#enterLine(group)
         if (entered !== undefined) await entered
-        this.order.begin(group)
         await this.#sendOnItsWay(group)
       } catch (error) {
         // The rest of the group has not run then, and perhaps only one kind of its commands is refused.
@@ -235,8 +223,7 @@ export class Dispatcher implements Dispatching {
           if (group[0]?.command.name === 'AUTH') await this.#refuseLogin(group[0], asError(error))
           else for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
       }
-      this.#leaveLine()
-      this.order.finish()
+      this.admission.end()
       meter.end()
     }
     if (this.#owed !== null) await this.#settle()
@@ -297,9 +284,9 @@ export class Dispatcher implements Dispatching {
   }
 
   /** Waits for the rate limits. If a group has stopped halfway, or many replies are waiting, the client first has to read those. */
-  #admit(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
+  #takeTokens(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
     const connection = this.#connection
-    const wait = () => admit(connection, requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
+    const wait = () => this.admission.takeTokens(requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
     if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
     return connection
       .flush()
@@ -309,22 +296,7 @@ export class Dispatcher implements Dispatching {
 
   /** Returns a promise only if the commands have to wait. */
   #enterLine(requests: readonly Request[]): Promise<void> | undefined {
-    const connection = this.#connection
-    const ticket = enterLine(connection, requests)
-    this.#repliedBytes = connection.out.sizeBytes
-    if (!(ticket instanceof Promise)) return void (this.#ticket = ticket)
-    return ticket.then((given) => {
-      this.#ticket = given
-      connection.noteQueued()
-      this.#meter.onAdmitted()
-      if (connection.hasQuit || connection.hasMoved()) throw closedError()
-      requireValid(connection)
-    })
-  }
-
-  #leaveLine(): void {
-    this.#ticket?.end(Math.max(0, this.#connection.out.sizeBytes - this.#repliedBytes) * UNITS.sentByte)
-    this.#ticket = undefined
+    return this.admission.enter(requests)?.finally(() => this.#meter.onAdmitted())
   }
 
   /** Answers the first requests of a group. */
@@ -381,7 +353,6 @@ export class Dispatcher implements Dispatching {
       connection,
       caller: connection.caller,
       jobs: this.#jobs,
-      ticket: this.#ticket,
       despiteLoad: this.#despiteLoad,
       answer: this.#reply,
       report: this.#report,
@@ -465,7 +436,7 @@ export class Dispatcher implements Dispatching {
     this.#owed = null
     if (flushedBits !== 0) await auditFlushes(this.#connection, flushedBits, flushedAfter)
     try {
-      await charge(this.#connection, dataCount, eventCount)
+      await this.admission.charge(dataCount, eventCount)
     } catch {
       // The client has its replies, so if it loses access now, its next command says so.
     }

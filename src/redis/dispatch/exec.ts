@@ -15,11 +15,11 @@ import type { RedisConnection } from '../session/connection.ts'
 import { writeMessage } from '../session/subscriptions.ts'
 import { argsOf } from '../session/transaction.ts'
 import type { Queued } from '../session/transaction.ts'
+import type { SessionAdmission } from './admit.ts'
 import { isDirect, writeTogether } from './direct-write.ts'
 import { noteMiss, readEarly } from './early-reads.ts'
 import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
-import { admit } from './rate-limits.ts'
 import { answerWith, contextOf, isLong, operationsOf, prepare } from './request.ts'
 import type { Errand, Request } from './request.ts'
 
@@ -62,7 +62,7 @@ class LeanRequest implements Request, JobCommand {
 }
 
 /** Prepares and admits the commands. Throws if none of them may run. */
-export async function prepareTransaction(connection: RedisConnection): Promise<Request[]> {
+export async function prepareTransaction(connection: RedisConnection, admission: SessionAdmission): Promise<Request[]> {
   const { commands } = connection.transaction
   const requests: Request[] = []
   let context = contextOf(connection)
@@ -83,11 +83,11 @@ export async function prepareTransaction(connection: RedisConnection): Promise<R
     if (usesData(request)) unadmitted.push(request)
     argumentCount += args.length
     if (argumentCount < ARGUMENTS_PER_TURN) continue
-    await admit(connection, unadmitted, connection.deps.clock.monotonicMs())
+    await admission.takeTokens(unadmitted, connection.deps.clock.monotonicMs())
     await connection.nextTurn()
     ;[unadmitted, argumentCount, isLean] = [[], 0, true]
   }
-  await admit(connection, unadmitted, connection.deps.clock.monotonicMs())
+  await admission.takeTokens(unadmitted, connection.deps.clock.monotonicMs())
   return requests
 }
 
@@ -160,7 +160,7 @@ async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<type
   // A single node stores no replies. The next abandoned write would overtake one that reads first.
   const mayReadEarly =
     !isLocal &&
-    !errand.connection.dispatcher.order.writer.needsJob &&
+    !errand.connection.ticket.writer.needsJob &&
     transaction.watched.length === 0 &&
     sent.length === requests.length &&
     deps.replicator.channel.memberCount > 1

@@ -63,8 +63,8 @@ export async function readLocally(errand: Errand, requests: readonly Request[]):
 }
 
 /** For a job that only reads the selected database. */
-export function readInThread({ connection, jobs, ticket }: Errand, job: Submitted): Promise<Outcome> {
-  ticket?.leave()
+export function readInThread({ connection, jobs }: Errand, job: Submitted): Promise<Outcome> {
+  connection.ticket.leave()
   const hasNoCopy = connection.database.space === 'cache' && connection.deps.services.cacheGroup.isBehind
   return hasNoCopy ? jobs.run(job) : jobs.runHere(job)
 }

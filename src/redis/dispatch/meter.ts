@@ -231,14 +231,14 @@ export class Meter {
       trace: null,
     }
     this.#wasSlow = durationMs >= SLOW_REQUEST_MS_MIN
-    if (!this.#wasSlow) return deps.services.admission.done(rules, done, count)
+    if (!this.#wasSlow) return deps.services.requestCounts.done(rules, done, count)
     const limiter = this.#admittedMs - this.startedMs
     const trace = this.#trace ?? { phasesMs: () => ({ limiter, [rules.kind]: durationMs - limiter }) }
     const { address, name: clientName } = this.#connection
     const subject = subjectOfCommand(this.#connection, cause)
     const slow = { ...subject, fullName, runningMs: this.#runningMs, address, clientName }
     const requestId = this.#requestIdOf(name)
-    deps.services.admission.done(rules, { ...done, requestId, trace, slow, error: failure?.word }, count)
+    deps.services.requestCounts.done(rules, { ...done, requestId, trace, slow, error: failure?.word }, count)
   }
 
   #requestIdOf(name: string): string {

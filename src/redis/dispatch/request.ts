@@ -3,7 +3,6 @@ import type { Later } from '../commands/call.ts'
 import { asError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX, SERVED_BYTES_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
-import type { PlaceInLine } from '../../services/fairness/work-lines.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import { authorize, needsDatabase, routeOf } from '../commands/access.ts'
@@ -42,7 +41,6 @@ export interface Errand {
   readonly connection: RedisConnection
   readonly caller: Caller
   readonly jobs: JobSender
-  readonly ticket: PlaceInLine | undefined
   /** Repeats a step that has failed because the log is busy. */
   readonly despiteLoad: <Result>(step: () => Later<Result>) => Promise<Result>
   /** Call this for the requests in their order. `report` is that of the executor. */

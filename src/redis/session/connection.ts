@@ -6,8 +6,8 @@ import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
+import { Ticket } from '../../services/admission/ticket.ts'
 import type { Caller } from '../../services/core/caller.ts'
-import type { Writer } from '../../services/keys/abandoned-writes.ts'
 import type { Waiter } from '../../services/changes/key-waiters.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
 import type { LimitKey } from '../../services/observe/limit-list.ts'
@@ -39,13 +39,12 @@ export interface Dispatching {
   /** Can take the following commands too. */
   answer(received: Received): Promise<void>
   exec(): Promise<void>
-  /** See dispatch/write-order.ts. */
-  readonly order: {
-    readonly writer: Writer
+  /** See dispatch/admit.ts. */
+  readonly admission: {
     current: readonly (readonly Buffer[])[]
-    leave(owner: Promise<Caller | null>): void
+    abandon(owner: Promise<Caller | null>): void
+    release(): void
     closeIfDropped(): boolean
-    end(): void
   }
   /** Resolves with an error reply if the script is invalid. */
   compile(text: Buffer): Promise<Buffer>
@@ -76,6 +75,7 @@ export class RedisConnection {
   readonly id: number
   readonly out = new ReplyWriter()
   readonly memory: ConnectionMemory
+  readonly ticket: Ticket
   readonly dispatcher: Dispatching
   readonly subscriptions: Subscriptions
   readonly invalidations = new Invalidations(this)
@@ -138,6 +138,13 @@ export class RedisConnection {
     this.activeMs = this.startedMs = deps.clock.monotonicMs()
     this.address = address
     this.transaction = new Transaction(deps.services, this.memory.transaction)
+    // A client that has only closed its side behind a pipeline may be waiting for the replies.
+    const isGone = (): boolean => client.hasNoReader || (client.hasLeft && !this.isInPipeline)
+    this.ticket = client.request?.ticket ?? new Ticket(deps.services.admission, false, isGone)
+    this.ticket.onLate = (error) => {
+      if (client.protocol === 'redis') this.noteLimit('waitingRequests')
+      this.destroy(error)
+    }
     this.dispatcher = deps.dispatcherOf(this)
     this.subscriptions = new Subscriptions({
       events: deps.services.events,
@@ -156,7 +163,7 @@ export class RedisConnection {
   abandon(): void {
     if (!this.#isBusy) return
     const owner = (): Caller | null => this.#caller
-    this.dispatcher.order.leave(Promise.resolve(this.#login).then(owner, owner))
+    this.dispatcher.admission.abandon(Promise.resolve(this.#login).then(owner, owner))
   }
 
   onClosed(): void {
@@ -210,7 +217,7 @@ export class RedisConnection {
   /** For what belongs in the audit log. */
   auditedCaller(route: Route): Caller {
     const { address, caller, deps, id } = this
-    return deps.services.admission.audited(caller, route, () => ({
+    return deps.services.requestCounts.audited(caller, route, () => ({
       address,
       requestId: `redis-${id}`,
       nodeId: deps.nodeId,
@@ -296,7 +303,7 @@ export class RedisConnection {
 
   /** Call this before a long wait, and call the returned function after it. Writes of other connections need not wait for this one. */
   readonly beginLongWait = (): (() => void) => {
-    const { writer } = this.dispatcher.order
+    const { writer } = this.ticket
     writer.setDroppable(true)
     return () => {
       this.closeIfAbandoned()
@@ -312,7 +319,7 @@ export class RedisConnection {
   }
 
   /** Whether its client may have written newer values, so that its commands must not run. It is closed then. */
-  readonly isOutdated = (): boolean => this.dispatcher.order.closeIfDropped() || this.hasMoved()
+  readonly isOutdated = (): boolean => this.dispatcher.admission.closeIfDropped() || this.hasMoved()
 
   /** Ignores everything that follows. */
   quit(): void {
@@ -373,7 +380,7 @@ export class RedisConnection {
       this.#leaveTenant()
       if (!this.isClosed) this.tenant = this.deps.tenants.enter(caller.entityId, this)
     }
-    this.#caller = caller
+    this.#caller = this.ticket.caller = caller
     return caller
   }
 
@@ -457,7 +464,7 @@ export class RedisConnection {
           this.isInPipeline = answerCount > 0
           this.tenant.commandCount += 1
           await this.dispatcher.answer(received)
-          this.dispatcher.order.current = NO_COMMANDS
+          this.dispatcher.admission.current = NO_COMMANDS
           if (this.tracker !== null) await this.tracker.afterCommands(() => this.flush())
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = client.isTooSmall(out) && this.subscriptions.count === 0 && !this.#hasQuit
@@ -480,7 +487,7 @@ export class RedisConnection {
       client.sendLast(out)
     } finally {
       this.#isBusy = false
-      this.dispatcher.order.end()
+      this.dispatcher.admission.release()
       if (client.isClosed) this.#release()
       client.onIdle()
     }

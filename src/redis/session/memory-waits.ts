@@ -1,6 +1,6 @@
 // Makes the next command of a session wait for memory, but not forever, because the client that holds it may wait for this one.
 import { delay } from '../../base/clock.ts'
-import { REDIS_LOGIN_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { REDIS_LOGIN_BYTES_MAX } from '../../contract/limits.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import { NO_AUTH, RedisError, Shortage, tooMuchToCopy } from '../protocol/errors.ts'
 import type { Admit } from '../protocol/request-parser.ts'
@@ -37,11 +37,10 @@ export class MemoryWaits {
     if (!isLoggedIn && argumentCount > SMALL_ARGUMENT_COUNT_MAX) this.#refusal = new RedisError(NO_AUTH)
     else if (!memory.addCommand(argumentCount, this.#share)) {
       const isTooLarge = !deps.services.memory.requests.canEverHold(memoryOfCommand(argumentCount))
-      const nowMs = deps.clock.monotonicMs()
       // Otherwise, each command of a long pipeline would wait again.
-      const isHopeless = isTooLarge || nowMs - this.#refusedAtMs < WAITING_MS_MAX
+      const isHopeless = isTooLarge || deps.services.deadlines.leftMs(null, this.#refusedAtMs) > 0
       if (this.#heldBackSinceMs === null || (!isHopeless && !this.#hasWaitedEnough('commands'))) return 'wait'
-      this.#refusedAtMs = nowMs
+      this.#refusedAtMs = deps.clock.monotonicMs()
       this.#refusal = isTooLarge
         ? new RedisError('ERR the command has too many arguments for the memory of this node', {
             limit: 'requestMemory',
@@ -84,8 +83,7 @@ export class MemoryWaits {
   #hasWaitedEnough(memory: 'arriving' | 'commands'): boolean {
     if (this.#heldBackSinceMs === null) return false
     const { deps, owner, tenant } = this.#session
-    const excusedMs = owner === null ? -Infinity : deps.services.locks.excusedUntilMs(owner.entityId)
-    const sinceMs = Math.max(this.#heldBackSinceMs, excusedMs, tenant.queuedUntilMs[memory])
-    return deps.clock.monotonicMs() - sinceMs >= WAITING_MS_MAX
+    const sinceMs = Math.max(this.#heldBackSinceMs, tenant.queuedUntilMs[memory])
+    return deps.services.deadlines.leftMs(owner?.entityId ?? null, sinceMs) <= 0
   }
 }

@@ -7,7 +7,7 @@ import { insiError } from '../../contract/errors.ts'
 import { OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
-import type { OrderedRequest } from '../../services/keys/abandoned-writes.ts'
+import type { TicketedRequest } from '../../services/admission/ticket.ts'
 import { RedisError } from '../protocol/errors.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import { ARGUMENT_BYTES } from '../protocol/request-parser.ts'
@@ -34,9 +34,8 @@ export class RequestClient implements SessionClient {
   readonly isLeaving = true
   readonly localAddress = NO_ADDRESS
   readonly remoteAddress: Address
-  readonly request: OrderedRequest
+  readonly request: TicketedRequest
   readonly session: RedisConnection
-  canBeRefused: boolean
   heldBytes: number
   readonly #commands: readonly Args[]
   readonly #waits: MemoryWaits
@@ -44,10 +43,9 @@ export class RequestClient implements SessionClient {
   #isClosed = false
   #error: Error | undefined
 
-  constructor(request: OrderedRequest, deps: ConnectionDeps) {
+  constructor(request: TicketedRequest, deps: ConnectionDeps) {
     const commands = request.commands as readonly Args[]
     this.request = request
-    this.canBeRefused = request.client !== undefined
     this.#commands = request.isTransaction ? [MULTI, ...commands, EXEC] : commands
     this.heldBytes = this.#commands.reduce((sum, args) => sum + sizeBytesOf(args), 0)
     this.remoteAddress = { host: plainAddress(request.address), port: 0 }
@@ -145,7 +143,7 @@ export class RequestClient implements SessionClient {
   }
 
   get hasLeft(): boolean {
-    return this.isClosed || this.request.client?.writer.hasLeft === true
+    return this.isClosed || this.request.ticket?.writer.hasLeft === true
   }
 
   get hasNoReader(): boolean {

@@ -1,7 +1,7 @@
 // What a session needs from its client, which is a socket or an HTTP request: commands, a way for replies, and what it can put up with.
 import type { Address } from '../../base/address.ts'
 import type { Caller } from '../../services/core/caller.ts'
-import type { OrderedRequest } from '../../services/keys/abandoned-writes.ts'
+import type { TicketedRequest } from '../../services/admission/ticket.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import type { Outbox } from './outbox.ts'
 
@@ -15,8 +15,6 @@ interface Abilities {
   readonly canWaitForLog: boolean
   /** It connects again after LOADING or a closed connection. */
   readonly canReconnect: boolean
-  /** All its commands can be refused together, with `close(error)`. Clear this before one of them has an effect. */
-  canBeRefused: boolean
   /** Its commands have already waited for abandoned writes. */
   readonly isOrdered: boolean
 }
@@ -28,7 +26,7 @@ interface Identity {
   /** Where the client has reached this node. */
   readonly localAddress: Address
   /** What HTTP has handed over. */
-  readonly request: Pick<OrderedRequest, 'client' | 'isRootActing'> | null
+  readonly request: Pick<TicketedRequest, 'ticket' | 'isRootActing'> | null
   /** Takes the room for one more client of the caller's tenant. Returns the error if there is none. */
   enter(caller: Caller): Error | null
   logFailedLogin(token: string): void

@@ -34,7 +34,6 @@ export class SocketClient implements SessionClient {
   readonly canSendMore = true
   readonly canWaitForLog = true
   readonly canReconnect = true
-  readonly canBeRefused = false
   readonly isOrdered = false
   readonly session: RedisConnection
   readonly #socket: Socket
@@ -236,7 +235,7 @@ export class SocketClient implements SessionClient {
       this.#unreadCheck = undefined
       if (this.isClosed || !this.#sender.isWaiting) return
       this.#mustRead = true
-      session.dispatcher.order.end()
+      session.dispatcher.admission.release()
     }
     // Timers run before sockets are read.
     const checkSoon = (): void => void session.nextTurn().then(check)

@@ -4,6 +4,13 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
 import type { Requester } from './idempotency.ts'
 
+/** The place of a write in its line. See admission/ticket.ts. */
+export interface Yielding {
+  leave(): void
+  /** Returns a promise only if it has to wait. */
+  rejoin(): Promise<void> | undefined
+}
+
 export interface Caller extends Requester {
   readonly kind: 'root' | KeyKind
   /** The entity whose data and limits the request uses. */
@@ -24,6 +31,8 @@ export interface Caller extends Requester {
   readonly isUnconfirmed?: true
   /** Identifies a signed token without revealing it. */
   readonly tokenId?: string
+  /** Only for writes. They give up their place while they wait for a lock or a claim. */
+  readonly ticket?: Yielding
   /** Only for a token that causes a warning. Whether the tenant has turned on strict tokens since it was accepted. */
   readonly isRefusedNow?: () => boolean
 }

@@ -19,7 +19,7 @@ import type {
 import type { StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import { waitedForLog } from './busy-log.ts'
-import type { Caller } from './caller.ts'
+import type { Caller, Yielding } from './caller.ts'
 import { once } from './idempotency.ts'
 import type { LockWaits } from './lock-waits.ts'
 import { KEY_DELETED } from './read-gate.ts'
@@ -43,6 +43,12 @@ function withoutAudit(command: Command): Command {
   return 'command' in command ? ({ ...command, command: withoutAudit(command.command) } as Command) : command
 }
 
+async function withoutPlace(ticket: Yielding | undefined, wait: Promise<void>): Promise<void> {
+  ticket?.leave()
+  await wait
+  await ticket?.rejoin()
+}
+
 interface ProposerDeps {
   readonly clock: Clock
   readonly replicator: Replicator
@@ -62,7 +68,7 @@ export class Proposer {
   }
 
   /** Resolves with the result of applying `command`. See Replicator.propose() for the errors and `isWanted`. */
-  async submit(command: Command, isWanted?: () => boolean): Promise<CommandResult> {
+  async submit(command: Command, isWanted?: () => boolean, ticket?: Yielding): Promise<CommandResult> {
     const trace = currentTrace()
     trace?.enter('write')
     let waitedMs = 0
@@ -74,14 +80,15 @@ export class Proposer {
         return result
       }
       if (result.details?.['locked'] !== undefined)
-        await this.#waitForLock(command, (lockedSinceMs ??= this.#deps.clock.monotonicMs()))
+        await withoutPlace(ticket, this.#waitForLock(command, (lockedSinceMs ??= this.#deps.clock.monotonicMs())))
       else if (result.details?.['claimed'] === undefined) attempt += 1
       else if (waitedMs >= CLAIM_WAIT_MS_MAX)
         throw new LimitError('claimWait', 'OVERLOADED', 'Scripts have kept these keys for too long')
       else {
         const pauseMs = Math.min(1 + waitedMs, CLAIM_PAUSE_MS_MAX)
         waitedMs += pauseMs
-        await delay(this.#deps.clock, pauseMs)
+        // Most claims end sooner than a wait in line.
+        await withoutPlace(pauseMs < CLAIM_PAUSE_MS_MAX ? undefined : ticket, delay(this.#deps.clock, pauseMs))
       }
     }
     throw insiError('OVERLOADED', 'Old data is still being removed to make space for this write')
@@ -134,7 +141,7 @@ export class Proposer {
    * request has an idempotency key, the command is applied only once.
    */
   async submitFor(caller: Caller, command: DirectCommand, isWanted?: () => boolean): Promise<CommandResult> {
-    if (caller.kind === 'root') return await this.submit(once(caller, command), isWanted)
+    if (caller.kind === 'root') return await this.submit(once(caller, command), isWanted, caller.ticket)
     if (caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()) {
       throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: the token expired before the request was complete.')
     }
@@ -144,6 +151,7 @@ export class Proposer {
     return await this.submit(
       { type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) },
       isWanted,
+      caller.ticket,
     )
   }
 

@@ -1,5 +1,5 @@
 // Decides how long work may wait before it begins, and who goes first in an overload. See docs/architecture/requests.md.
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
@@ -64,11 +64,11 @@ export class LineLoad {
 }
 
 export class Deadlines {
-  readonly #clock: Pick<Clock, 'monotonicMs'>
+  readonly #clock: Clock
   readonly #excusedUntilMs: (entityId: EntityId) => number
 
   /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
-  constructor(clock: Pick<Clock, 'monotonicMs'>, excusedUntilMs: (entityId: EntityId) => number) {
+  constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number) {
     this.#clock = clock
     this.#excusedUntilMs = excusedUntilMs
   }
@@ -77,6 +77,13 @@ export class Deadlines {
   leftMs(entityId: EntityId | null, sinceMs: number): number {
     const startMs = entityId === null ? sinceMs : Math.max(sinceMs, this.#excusedUntilMs(entityId))
     return startMs + WAITING_MS_MAX - this.#clock.monotonicMs()
+  }
+
+  /** Calls `onOver` once work has waited too long. */
+  whenOver(entityId: EntityId, sinceMs: number, onOver: () => void): Timer {
+    return this.#clock.every(WAITING_MS_MAX, () => {
+      if (this.leftMs(entityId, sinceMs) <= 0) onOver()
+    })
   }
 
   /** For work that begins to wait now. The result says whether it has waited too long. */

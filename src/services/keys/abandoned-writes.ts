@@ -6,7 +6,6 @@ import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { ABANDONED_WAIT_MAX } from '../../contract/limits.ts'
-import type { RedisRequest } from '../../contract/redis-routes.ts'
 import type { Caller } from '../core/caller.ts'
 import type { Proposer } from '../core/proposer.ts'
 import { overlap } from './footprint.ts'
@@ -28,7 +27,7 @@ export const DROPPED = new LimitError(
 type Later<Value> = Value | Promise<Value>
 type Author = Pick<Caller, 'entityId' | 'grants' | 'presentedKeyUuid' | 'tokenId'>
 /** Null if nothing is written. Must not reject. */
-type Describe = () => Later<Footprint | null>
+export type Describe = () => Later<Footprint | null>
 type Queue = readonly Abandoned[]
 /** The abandoned writes of a tenant. */
 type Backlog = Map<Area, WriteQueues<Abandoned>>
@@ -44,11 +43,6 @@ export interface WriteProgress {
   unfinished(): Footprint | null
   /** Called when they are dropped. Returns those that have passed their line, and may still take effect. */
   stop(): Footprint | null
-}
-
-/** Redis commands over HTTP. Their writes still run when the client has left. */
-export interface OrderedRequest extends RedisRequest {
-  readonly client?: { readonly socket: { readonly destroyed: boolean }; readonly writer: Writer }
 }
 
 const NOWHERE: Extents = new Map()

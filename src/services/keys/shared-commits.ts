@@ -12,6 +12,7 @@ import type { Parts } from '../core/parts.ts'
 const WRITE_BYTES_MAX = 1024
 
 interface Waiting {
+  readonly caller: Caller
   readonly command: OperationCommand
   readonly resolve: (result: CommandResult | Promise<CommandResult>) => void
   readonly reject: (error: unknown) => void
@@ -38,7 +39,7 @@ export class SharedCommits {
     if (!isPlain || operation.key.length + operation.value.length > WRITE_BYTES_MAX) return undefined
     const command = this.#deps.commandOf(caller, operation)
     const { waiting } = this.#groupFor(caller, this.#open[operation.space])
-    return new Promise((resolve, reject) => waiting.push({ command, resolve, reject }))
+    return new Promise((resolve, reject) => waiting.push({ caller, command, resolve, reject }))
   }
 
   #groupFor(caller: Caller, open: Map<string, Group>): Group {
@@ -58,12 +59,15 @@ export class SharedCommits {
     const commands = waiting.map(({ command }) => command)
     const timeMs = commands.at(-1)?.timeMs ?? 0
     const batch = { type: 'batch', timeMs, entityId: caller.entityId, commands } as const
-    const whole = commands.length > 1 ? await proposer.submitFor(caller, batch).catch(unlessOverloaded) : null
-    waiting.forEach(({ command, resolve }, at) => {
+    // If each write rejoined its line, those that had their places would wait for those that had none.
+    const ticket = { leave: () => waiting.forEach((one) => one.caller.ticket?.leave()), rejoin: () => undefined }
+    const whole =
+      commands.length > 1 ? await proposer.submitFor({ ...caller, ticket }, batch).catch(unlessOverloaded) : null
+    waiting.forEach(({ caller: own, command, resolve }, at) => {
       const result = whole?.ok === true ? whole.results?.[at] : undefined
       // A rejected write was not stored. It is sent again alone, because the others may have been the reason.
       const isFinal = result !== undefined && (result.ok || result.code === 'KEY_EXISTS')
-      resolve(isFinal ? result : proposer.submitFor(caller, command))
+      resolve(isFinal ? result : proposer.submitFor(own, command))
     })
   }
 }

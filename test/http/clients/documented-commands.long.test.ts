@@ -150,11 +150,11 @@ test('no hint of an error names a route that returns all keys', () => {
   expect(JSON.stringify(ERRORS)).not.toContain('insight/entities')
 })
 
-test('kubectl and helm print no Secret, except for a certificate', () => {
+test('kubectl and helm print no Secret, except for a certificate or into a file', () => {
   const printing = found(
-    /\b(kubectl [^|`]*\bget secrets?\b[^|`]*(-o|--output)\b|helm [^|`]*\bget (all|manifest)\b)[^|`]*/g,
+    /\b(kubectl [^|`]*\bget secrets?\b[^|`]*(-o|--output)\b|helm [^|`]*\bget (all|manifest)\b)[^|`]*(\| base64 --decode > )?/g,
   )
-  expect([...printing].filter(([text]) => !/\.crt\}|-o name/.test(text))).toEqual([])
+  expect([...printing].filter(([text]) => !/\.crt\}|-o name|--decode > $/.test(text))).toEqual([])
 })
 
 test.each(['list', 'show shop', 'ensure shop', 'rotate shop'])(

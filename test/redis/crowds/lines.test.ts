@@ -6,6 +6,7 @@ import type { Client } from '../../../src/services/fairness/deadlines.ts'
 import { STALL_MS } from '../../../src/services/fairness/work-lines.ts'
 import { BYTES_PER_UNIT } from '../../../src/services/fairness/work.ts'
 import type { WorkKind } from '../../../src/services/fairness/work.ts'
+import { SEND_AGAIN } from '../../../src/state/commands/commands.ts'
 import { encoded } from '../../support/connections/redis-client.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -27,10 +28,10 @@ afterEach(() => node.stop())
 const call = (route: string, body: object, key = token) =>
   node.http.call('public', `/db/api/v1/${route}`, { token: key, body })
 
-const isAlone = (client: RedisClient) =>
+const othersHaveLeft = (client: RedisClient, count = 1) =>
   eventually(
     'the other client is gone',
-    async () => ((await client.line('INFO clients')) as string).includes('connected_clients:1') || undefined,
+    async () => ((await client.line('INFO clients')) as string).includes(`connected_clients:${count}`) || undefined,
   )
 
 /** Fills a line with work that never ends. Resolves once the request from `send` waits behind it. */
@@ -81,7 +82,7 @@ test('the bytes of Redis commands over HTTP count once', async () => {
 test('large bodies that a rate limit refuses are taken in slowly', async () => {
   const { admission, authenticator, shares } = node.http.services
   const { entityId } = await authenticator.authenticate(token)
-  admission.limitKey = () => ({ burst: 1, limit: 1, retryAfterMs: 1_000 })
+  admission.tokens.limitKey = () => ({ burst: 1, limit: 1, retryAfterMs: 1_000 })
   const write = () => call('set', { key: 'k', value: 'x'.repeat(1_000_000) })
   expect([(await write()).status, (await write()).status]).toEqual([429, 429])
   const third = write()
@@ -123,7 +124,7 @@ test('a pipeline with a transaction still runs after its connection was reset', 
   await behindOthers('valueWrite', undefined, () => socket.write(pipeline))
   socket.resetAndDestroy()
   const other = await node.connect(token)
-  await isAlone(other)
+  await othersHaveLeft(other)
   clock.advance(2 * WAITING_MS_MAX)
   await eventually('all have run', async () => (await other.line('GET k')) === 'ab' || undefined)
   // Nobody would have received the element.
@@ -136,13 +137,54 @@ test('a node that stops first runs the commands of a client that has closed', as
   const pipeline = Buffer.concat(Array.from({ length: 20 }, () => [encoded(['INCR', 'k']), encoded(['PING'])]).flat())
   await behindOthers('valueWrite', undefined, () => socket.write(pipeline))
   socket.resetAndDestroy()
-  await isAlone(other)
+  await othersHaveLeft(other)
   expect(node.server.connectionCount).toBe(2)
   const stopped = node.server.stop()
   clock.advance(2 * STALL_MS)
   await stopped
   expect(node.server.connectionCount).toBe(0)
   expect((await call('get', { key: 'k' })).text).toContain('"20"')
+})
+
+test('a Redis command whose client has given up makes way for a connected client, and counts as a refusal', async () => {
+  const { authenticator, refusals, shares } = node.http.services
+  const { entityId } = await authenticator.authenticate(token)
+  const [impatient, patient] = [await node.connect(token), await node.connect(token)]
+  await behindOthers('valueWrite', undefined, () => impatient.socket.write(encoded(['SET', 'gone', 'v'])))
+  const reply = patient.line('SET k v')
+  await eventually('both wait', () => shares.of(entityId).waitingCount === 2 || undefined)
+  impatient.socket.resetAndDestroy()
+  await othersHaveLeft(await node.connect(token), 2)
+  clock.advance(2 * WAITING_MS_MAX)
+  expect([await reply, await patient.line('EXISTS gone')]).toEqual(['OK', 0])
+  expect(refusals.current).toMatchObject([{ reason: 'capacity', count: 1 }])
+})
+
+describe.each(['locked', 'claimed'])('a write whose keys are %s', (cause) => {
+  test.each([
+    ['HTTP', async () => (await call('set', { key: 'mine', value: 'v' })).status === 200],
+    ['Redis', async () => (await (await node.connect(token)).line('INCR mine')) === 1],
+    ['Redis over HTTP', async () => (await call('pipeline', [['INCR', 'mine']])).text.includes('1')],
+  ])('gives up its place meanwhile (%s)', async (_door, write) => {
+    const { replicator, services } = node.http
+    const propose = replicator.propose.bind(replicator)
+    let attemptCount = 0
+    replicator.propose = (data, ...rest) => {
+      if (!Buffer.from(data).includes('mine')) return propose(data, ...rest)
+      attemptCount += 1
+      return Promise.resolve({ ok: false, code: SEND_AGAIN, details: { [cause]: 1 } })
+    }
+    const written = write()
+    await eventually('it has no place', () => {
+      if (attemptCount > 0 && services.lines.isEmpty) return true
+      return void clock.advance(1)
+    })
+    const { promise: committed, resolve: commit } = Promise.withResolvers<void>()
+    replicator.propose = (...args) => committed.then(() => propose(...args))
+    await eventually('it has a place again', () => (clock.advance(10), !services.lines.isEmpty || undefined))
+    commit()
+    expect(await written).toBe(true)
+  })
 })
 
 describe('on a busy node', () => {

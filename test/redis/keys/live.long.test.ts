@@ -319,10 +319,10 @@ test('a view of many keys uses at most half of the rate limit', async () => {
   const perSecond = 20
   const body = { api_key: token, limits: { rate_per_second_data_limit: perSecond } }
   await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
-  const { admission } = node.services
-  const original = { ...admission }
+  const { tokens } = node.services.admission
+  const original = { limitKey: tokens.limitKey.bind(tokens) }
   const counts: number[] = []
-  admission.limitKey = ({ kind }, _rateClass, count) => {
+  tokens.limitKey = ({ kind }, _rateClass, count) => {
     if (kind === 'root') counts.push(count)
     return null
   }
@@ -333,7 +333,7 @@ test('a view of many keys uses at most half of the rate limit', async () => {
   await until(() => {
     node.services.keyWrites.onMissed('value')
     expect(usedCount()).toBeGreaterThan(perSecond)
-  }).finally(() => Object.assign(admission, original))
+  }).finally(() => Object.assign(tokens, original))
   expect(usedCount()).toBeLessThanOrEqual((perSecond / 2) * (1.1 + (performance.now() - startMs) / 1_000))
 })
 

@@ -26,13 +26,13 @@ function fillMemory(): () => void {
 }
 
 const refuseWith = (code: 'NO_LEADER' | 'RATE_LIMITED') => (): (() => void) => {
-  const { admission } = node.http.services
-  const original = { ...admission }
-  admission.limitKey = ({ kind }) => {
+  const { tokens } = node.http.services.admission
+  const original = { limitKey: tokens.limitKey.bind(tokens) }
+  tokens.limitKey = ({ kind }) => {
     if (kind === 'root') throw insiError(code)
     return null
   }
-  return () => Object.assign(admission, original)
+  return () => Object.assign(tokens, original)
 }
 
 test.each([

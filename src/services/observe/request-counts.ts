@@ -1,25 +1,20 @@
-// The rules for a request that do not depend on its protocol: rate limits, the audit log, and what the node counts about it. Every
-// request is described by a route of the contract, even if it did not arrive over HTTP.
-import type { Clock } from '../base/clock.ts'
-import type { Route } from '../contract/route.ts'
-import { ROUTES } from '../contract/routes.ts'
-import type { RateClass } from '../peers/service-messages.ts'
-import type { Caller } from './core/caller.ts'
-import type { AuditService } from './observe/audit.ts'
-import type { RequestOrigin } from './core/audit-note.ts'
-import type { OperationKind, OperationsService } from './observe/operation-rates.ts'
-import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './observe/request-history.ts'
-import type { AddressLimiter } from './rates/addresses.ts'
-import type { RateLimiter, RateVerdict } from './rates/limiter.ts'
-import type { SlowCommands } from './traffic/slow-commands.ts'
+// What the node records about a request of either protocol: its rates, its load, its duration and its entry in the audit log. Every request
+// is described by a route of the contract, even if it did not arrive over HTTP.
+import type { Clock } from '../../base/clock.ts'
+import type { Route } from '../../contract/route.ts'
+import { ROUTES } from '../../contract/routes.ts'
+import type { Caller } from '../core/caller.ts'
+import type { AuditService } from './audit.ts'
+import type { RequestOrigin } from '../core/audit-note.ts'
+import type { OperationKind, OperationsService } from './operation-rates.ts'
+import type { DoneRequest, LoadHistory, LoadKind, SlowRequests } from './request-history.ts'
+import type { SlowCommands } from '../traffic/slow-commands.ts'
 
-interface AdmissionParts {
+interface RequestCountsParts {
   readonly clock: Clock
-  readonly addresses: AddressLimiter
   readonly audit: AuditService
   readonly load: LoadHistory
   readonly operations: OperationsService
-  readonly rates: RateLimiter
   readonly slowCommands: SlowCommands
   readonly slowRequests: SlowRequests
 }
@@ -28,32 +23,15 @@ const SYSTEM_ROUTES = /^(ping|limits|admin\.(api\.delete|limits|insight|metrics)
 
 const RULES = new Map(ROUTES.map((route) => [route, { operation: operationKindOf(route), load: loadKindOf(route) }]))
 
-export type Admission = ReturnType<typeof createAdmission>
-
-export function createAdmission(parts: AdmissionParts) {
-  const { addresses, audit, clock, load, operations, rates, slowCommands, slowRequests } = parts
+export function createRequestCounts(parts: RequestCountsParts) {
+  const { audit, clock, load, operations, slowCommands, slowRequests } = parts
   return {
     entityTraffic: operations.traffic,
-
-    /** Whether the limit for the client's address allows the request. The root key is exempt. */
-    limitAddress({ addressLimiter }: Route, address: string, isRoot: () => boolean): RateVerdict {
-      if (addressLimiter === 'none' || !addresses.limits(addressLimiter) || isRoot()) return null
-      return addresses.admit(address, addressLimiter)
-    },
 
     /** Counts requests for the operation rates. `arrivedMs` is monotonic. */
     countOperation(route: Route, arrivedMs: number): void {
       const kind = RULES.get(route)?.operation ?? null
       if (kind !== null) operations.count(kind, arrivedMs)
-    },
-
-    /** Whether the limits of the key and of its entity, counted across all nodes, allow `count` operations now. See RateLimiter.admit(). */
-    limitKey(caller: Caller, rateClass: RateClass, count: number): RateVerdict | Promise<RateVerdict> {
-      const entity = { entityId: caller.entityId, rateClass, keyUuid: null }
-      if (caller.grants.every(({ requestsPerSecond }) => requestsPerSecond === null)) return rates.admit(entity, count)
-      // The key's own limit comes first, so that requests beyond it do not count toward the entity's limit.
-      const own = Promise.resolve(rates.admit({ ...entity, keyUuid: caller.presentedKeyUuid }, count))
-      return own.then((denial) => denial ?? rates.admit(entity, count))
     },
 
     /** The caller for a request whose changes are recorded in the audit log, if its route says so. */

@@ -1,0 +1,212 @@
+// Admits the work of one HTTP request or Redis connection. docs/architecture/requests.md lists the steps and their invariants.
+//
+// A step returns a promise only if the work has to wait, because every `await` slows down a short read.
+import { assert, must } from '../../base/assert.ts'
+import type { Clock } from '../../base/clock.ts'
+import { LimitError, asError } from '../../base/errors.ts'
+import { insiError } from '../../contract/errors.ts'
+import type { RedisRequest } from '../../contract/redis-routes.ts'
+import type { RateClass } from '../../peers/service-messages.ts'
+import type { StateReader } from '../../state/state-reader.ts'
+import type { Caller, Yielding } from '../core/caller.ts'
+import { KEY_DELETED } from '../core/read-gate.ts'
+import { hasLostAccess } from '../events/stream-access.ts'
+import type { HeldBytes } from '../fairness/byte-budget.ts'
+import { outOfClientMemory } from '../fairness/client-memory.ts'
+import type { ClientMemory } from '../fairness/client-memory.ts'
+import type { Client, Deadlines } from '../fairness/deadlines.ts'
+import type { PlaceInLine, WorkLines } from '../fairness/work-lines.ts'
+import type { WorkKind } from '../fairness/work.ts'
+import { DROPPED, Writer } from '../keys/abandoned-writes.ts'
+import type { AbandonedWrites, Describe } from '../keys/abandoned-writes.ts'
+import type { Pause, Tokens } from './tokens.ts'
+
+/** Created once, because a stack trace for each refusal would add to the load. */
+const STILL_RUNNING = new LimitError(
+  'waitingRequests',
+  'OVERLOADED',
+  'An earlier write of the same keys, whose client has left, is still running. Nothing was changed',
+)
+
+export interface Admission {
+  readonly abandoned: AbandonedWrites
+  readonly clock: Clock
+  readonly deadlines: Deadlines
+  readonly lines: WorkLines
+  readonly memory: ClientMemory
+  readonly reader: StateReader
+  readonly tokens: Tokens
+}
+
+/** Redis commands over HTTP. They use the ticket of their request, and their writes still run when its client has left. */
+export interface TicketedRequest extends RedisRequest {
+  readonly ticket?: Ticket
+}
+
+export class Ticket implements Client, Yielding {
+  /** Null until the client has a valid key. */
+  caller: Caller | null = null
+  /** Clear this once a part of the work may have had an effect. */
+  canBeRefused: boolean
+  /** Orders its writes among those whose clients have left. */
+  writer: Writer
+  /** Work that is added to the next that enters a line. */
+  owedUnits = 0
+  /** Called before a step rejects because the work has waited too long. Nothing more may run for this client. */
+  onLate: ((error: Error) => void) | undefined
+  readonly #admission: Admission
+  readonly #isGone: () => boolean
+  #held: HeldBytes | undefined
+  /** When the work began to wait, if that was before its line. */
+  #sinceMs: number | undefined
+  #place: PlaceInLine | undefined
+  /** Of the work that has last entered a line. */
+  #kind: WorkKind | undefined
+  #units = 0
+  #isClosed = false
+
+  constructor(admission: Admission, canBeRefused: boolean, isGone: () => boolean) {
+    this.#admission = admission
+    this.canBeRefused = canBeRefused
+    this.#isGone = isGone
+    this.writer = new Writer(admission.abandoned)
+  }
+
+  get isGone(): boolean {
+    return this.#isGone()
+  }
+
+  get #caller(): Caller {
+    return must(this.caller ?? undefined, 'only the work of a known caller is admitted')
+  }
+
+  /** Counts memory until the ticket is closed. Returns false, and counts nothing, if the caller has too much in progress. */
+  hold(sizeBytes: number): boolean {
+    assert(!this.#isClosed, 'a closed ticket holds nothing')
+    return this.caller === null || (this.#held ??= this.#admission.memory.requests.begin(this.caller)).add(sizeBytes)
+  }
+
+  /** The same, but throws OVERLOADED. */
+  requireMemory(sizeBytes: number): void {
+    if (!this.hold(sizeBytes)) throw outOfClientMemory()
+  }
+
+  /** Counts operations toward the limits of the key and its tenant. Without a `pause`, it refuses instead of waiting. */
+  takeTokens(rateClass: RateClass, count: number, pause?: Pause): Promise<void> | undefined {
+    const { tokens } = this.#admission
+    if (count === 0) return undefined
+    if (pause === undefined) return tokens.takeOrRefuse(this.#caller, rateClass, count)
+    const waiting = tokens.takeOrWait(this.#caller, rateClass, count, pause)
+    return waiting === undefined ? void this.requireAccess() : waiting.then(() => this.requireAccess())
+  }
+
+  /** Whether a write may have to wait in `follow()`. */
+  get mayFollow(): boolean {
+    return this.writer.hasLeft || this.writer.isDropped || this.#admission.abandoned.mayDelay(this.#caller)
+  }
+
+  /** Waits for the writes of the same keys whose clients have left. If it cannot be refused, check `writer.isDropped` afterward. */
+  async follow(describe: Describe): Promise<void> {
+    const { clock, deadlines } = this.#admission
+    const { writer } = this
+    const { entityId } = this.#caller
+    assert(this.#place === undefined, 'work that waits for other work holds no place')
+    if (!this.canBeRefused) return writer.turn(this.#caller, describe)
+    const sinceMs = (this.#sinceMs = clock.monotonicMs())
+    const { promise, reject, resolve } = Promise.withResolvers<void>()
+    const timer = deadlines.whenOver(entityId, sinceMs, () => reject(STILL_RUNNING))
+    if (writer.isDropped) resolve()
+    else writer.turn(this.#caller, describe).then(resolve, reject)
+    await promise.finally(() => timer.cancel())
+    if (writer.isDropped) throw DROPPED
+  }
+
+  /** No write of another client waits for those of this one any longer. */
+  endWrites(): void {
+    const { writer } = this
+    if (!writer.hasLeft) return
+    writer.end()
+    if (!writer.isDropped) this.writer = new Writer(this.#admission.abandoned)
+  }
+
+  get hasEntered(): boolean {
+    return this.#kind !== undefined
+  }
+
+  /** Waits in the tenant's line. Rejects with OVERLOADED if that takes too long, or with AUTHENTICATION_FAILED. */
+  enter(kind: WorkKind, units: number): Promise<void> | undefined {
+    const sinceMs = this.#sinceMs
+    this.#kind = kind
+    this.#units = units + this.owedUnits
+    this.#sinceMs = undefined
+    this.owedUnits = 0
+    return this.#enter(kind, this, sinceMs)
+  }
+
+  #enter(kind: WorkKind, client: Client, sinceMs?: number): Promise<void> | undefined {
+    assert(this.#place === undefined && !this.#isClosed, 'an open ticket has at most one place')
+    const place = this.#admission.lines.enter(this.#caller.entityId, kind, this.#units, client, sinceMs)
+    if (!(place instanceof Promise)) return void this.#keep(place)
+    return place.then(
+      (given) => {
+        this.#keep(given)
+        this.requireAccess()
+      },
+      (error: unknown) => {
+        assert(client.canBeRefused || client.isGone, 'a connected client that cannot be refused keeps waiting')
+        this.onLate?.(asError(error))
+        throw error
+      },
+    )
+  }
+
+  #keep(place: PlaceInLine): void {
+    this.#place = place
+    if (this.#kind === 'other' || this.#isClosed) place.leave()
+  }
+
+  /** Gives up the place, because the work will take long for a reason other than load. */
+  leave(): void {
+    this.#place?.leave()
+  }
+
+  /** Waits for a place again, after `leave()`. Earlier steps of the work may have had an effect, so only a client that is gone is refused. */
+  rejoin(): Promise<void> | undefined {
+    const kind = this.#kind
+    if (kind === undefined || this.#place === undefined) return undefined
+    const isGone = this.#isGone
+    this.end()
+    return this.#enter(kind, {
+      canBeRefused: false,
+      get isGone() {
+        return isGone()
+      },
+    })
+  }
+
+  /** Keeps the place for a while after the work has ended. */
+  linger(durationMs: number): void {
+    const place = this.#place
+    this.#place = undefined
+    this.#admission.clock.after(durationMs, () => place?.leave(), { unref: true })
+  }
+
+  /** Call this when the work that has entered has ended. `moreUnits` is what was not known before, such as the size of the reply. */
+  end(moreUnits = 0): void {
+    this.#place?.end(moreUnits)
+    this.#place = undefined
+  }
+
+  /** Gives back everything. */
+  close(moreUnits = 0): void {
+    this.end(moreUnits)
+    this.#held?.release()
+    this.#isClosed = true
+  }
+
+  /** A key can be deleted, and a token can expire, during any wait. */
+  requireAccess(): void {
+    const { clock, reader } = this.#admission
+    if (hasLostAccess(reader, clock, this.#caller)) throw insiError('AUTHENTICATION_FAILED', KEY_DELETED)
+  }
+}
