@@ -127,8 +127,8 @@ export class SessionAdmission implements WriteProgress {
     const work = workOf(requests, connection.owner)
     const waiting = work && ticket.enter(work.kind, work.units)
     this.#repliedBytes = connection.out.sizeBytes
-    if (waiting === undefined) return void this.#begin(requests)
-    return waiting.then(
+    if (waiting === undefined) this.#begin(requests)
+    return waiting?.then(
       () => {
         connection.noteQueued()
         if (connection.hasQuit || connection.hasMoved()) throw closedError()

@@ -97,7 +97,8 @@ export class Ticket implements Client, Yielding {
     if (count === 0) return undefined
     if (pause === undefined) return tokens.takeOrRefuse(this.#caller, rateClass, count)
     const waiting = tokens.takeOrWait(this.#caller, rateClass, count, pause)
-    return waiting === undefined ? void this.requireAccess() : waiting.then(() => this.requireAccess())
+    if (waiting === undefined) this.requireAccess()
+    return waiting?.then(() => this.requireAccess())
   }
 
   /** Whether a write may have to wait in `follow()`. */
@@ -146,7 +147,7 @@ export class Ticket implements Client, Yielding {
   #enter(kind: WorkKind, client: Client, sinceMs?: number): Promise<void> | undefined {
     assert(this.#place === undefined && !this.#isClosed, 'an open ticket has at most one place')
     const place = this.#admission.lines.enter(this.#caller.entityId, kind, this.#units, client, sinceMs)
-    if (!(place instanceof Promise)) return void this.#keep(place)
+    if (!(place instanceof Promise)) return this.#keep(place)
     return place.then(
       (given) => {
         this.#keep(given)
@@ -160,7 +161,7 @@ export class Ticket implements Client, Yielding {
     )
   }
 
-  #keep(place: PlaceInLine): void {
+  #keep(place: PlaceInLine): undefined {
     this.#place = place
     if (this.#kind === 'other' || this.#isClosed) place.leave()
   }

@@ -90,7 +90,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     arrivedCount = 0
     const isPaced = isOverloaded && lines?.isOverloaded === true
     if (isOverloaded) {
-      for (let at = 0; at < NEWEST_PER_OLDEST && !isPaced; at += 1) serveOne('pop')
+      if (!isPaced) for (let at = 0; at < NEWEST_PER_OLDEST; at += 1) serveOne('pop')
       serveOne('shift')
     } else serveAll()
     if (!isArriving && waiting.length === 0) {

@@ -19,13 +19,14 @@ export const socketInternals = {
   stateOf(socket: Socket): 'connected' | 'gone' | 'silent' {
     // Sockets have no descriptors on Windows.
     const fd = (socket as HasHandle)._handle?.fd ?? -1
+    if (fd < 0) return 'connected'
     const bytes = (scratch ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX))
     const { stackTraceLimit } = Error
     let sizeBytes = 0
     // For a client that is connected, the last read throws.
     Error.stackTraceLimit = 0
     try {
-      while (fd >= 0 && sizeBytes < bytes.length) {
+      while (sizeBytes < bytes.length) {
         const count = readSync(fd, bytes, sizeBytes, bytes.length - sizeBytes, null)
         if (count === 0) return sizeBytes === 0 ? 'silent' : 'gone'
         sizeBytes += count

@@ -177,7 +177,8 @@ describe.each(['locked', 'claimed'])('a write whose keys are %s', (cause) => {
     const written = write()
     await eventually('it has no place', () => {
       if (attemptCount > 0 && services.lines.isEmpty) return true
-      return void clock.advance(1)
+      clock.advance(1)
+      return undefined
     })
     const { promise: committed, resolve: commit } = Promise.withResolvers<void>()
     replicator.propose = (...args) => committed.then(() => propose(...args))
