@@ -4,6 +4,7 @@ import { RedisError, SYNTAX_ERROR, wrongCount } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
 import { COMPATIBLE_VERSION } from '../protocol/version.ts'
 import type { RedisConnection } from '../session/connection.ts'
+import { onLoggedIn } from '../session/sentinel-clients.ts'
 import { CLIENT, clientNameOf } from './clients/client.ts'
 import { acting, planned, served } from './command.ts'
 import type { Commands, More } from './command.ts'
@@ -13,7 +14,7 @@ const LOGIN: More = { flags: ['before-login', 'not-over-http'] }
 const ALWAYS: More = { flags: ['before-login', 'while-subscribed', 'not-queued', 'not-over-http'] }
 
 export const CONNECTION_COMMANDS: Commands = {
-  AUTH: acting(-2, (connection, args) => connection.logIn(String(args.at(-1))), LOGIN),
+  AUTH: acting(-2, (connection, [, ...login]) => logIn(connection, login.at(-2), login.at(-1)), LOGIN),
   HELLO: served(-1, hello, LOGIN),
   SELECT: acting(2, (connection, [, index]) => connection.select(databaseNumberOf(index))),
   PING: planned(-1, null, ping, { flags: ['while-subscribed'] }),
@@ -21,6 +22,11 @@ export const CONNECTION_COMMANDS: Commands = {
   QUIT: acting(-1, (connection) => connection.quit(), ALWAYS),
   RESET: served(1, reset, ALWAYS),
   CLIENT,
+}
+
+async function logIn(connection: RedisConnection, user?: Buffer, password?: Buffer): Promise<void> {
+  await connection.logIn(String(password))
+  onLoggedIn(connection, user)
 }
 
 function ping([, message, more]: readonly Buffer[], { isSubscriber }: PlanContext): CommandPlan {
@@ -47,7 +53,7 @@ async function hello(connection: RedisConnection, [, version, ...options]: reado
   for (let at = 0; at < options.length;) {
     const option = word(options[at])
     if (option === 'AUTH' && options[at + 2] !== undefined) {
-      await connection.logIn(String(options[at + 2]))
+      await logIn(connection, options[at + 1], options[at + 2])
       at += 3
     } else if (option === 'SETNAME' && options[at + 1] !== undefined) {
       name = clientNameOf(options[at + 1])

@@ -1,4 +1,4 @@
-// What a Sentinel client is told: the nodes, its master, and the messages about changes.
+// What a Sentinel client is told: the nodes, its master, the role of this node, and the messages about changes.
 import { formatAddress, isLoopbackHost } from '../../base/address.ts'
 import type { RoleChange, SentinelNode } from '../cluster/sentinel-roles.ts'
 import type { RedisConnection } from './connection.ts'
@@ -12,6 +12,13 @@ const CLUSTER_NAME = 'insi-cluster'
 /** Some clients look for their name in a list, or in messages on a connection that has not asked for it. */
 export const MASTER_NAMES = ['insi', 'mymaster', CLUSTER_NAME]
 
+/**
+ * Some libraries check with ROLE that a node is a sentinel, a master or a replica, on connections that look alike. The user name is the
+ * only sign that they can give. For all other users, every node is a master.
+ */
+const SENTINEL_USER = 'insi-sentinel'
+const REPLICAS_USER = 'insi-replicas'
+
 const SWITCH = '+switch-master'
 
 export const IOREDIS = /^io(redis|valkey)/
@@ -23,6 +30,9 @@ const isLettuce = ({ library }: RedisConnection): boolean => library.name.starts
 
 /** The name that each connection has last asked for. */
 const askedNames = new WeakMap<RedisConnection, string>()
+
+/** Only has the two names above. */
+const users = new WeakMap<RedisConnection, string>()
 
 const ownNodeFor = ({ client: { localAddress }, deps: { config, nodeId } }: RedisConnection): SentinelNode => ({
   id: nodeId,
@@ -55,6 +65,21 @@ export function rolesFor(connection: RedisConnection, name: string): Roles {
   const master = others.find(({ id }) => id === wanted?.id) ?? own
   connection.deps.stalls.onSentTo(connection, master.id)
   return { name, master, nodes: [own, ...others] }
+}
+
+export function onLoggedIn(connection: RedisConnection, user: Buffer | undefined): void {
+  const known = [SENTINEL_USER, REPLICAS_USER].find((one) => user?.length === one.length && String(user) === one)
+  if (known === undefined) users.delete(connection)
+  else users.set(connection, known)
+}
+
+export const isToSentinel = (connection: RedisConnection): boolean => users.get(connection) === SENTINEL_USER
+
+/** Undefined unless this node is a replica to the client. It serves the client in the same way in either case. */
+export function masterOfReplica(connection: RedisConnection): SentinelNode | undefined {
+  if (users.get(connection) !== REPLICAS_USER) return undefined
+  const { master } = rolesFor(connection, CLUSTER_NAME)
+  return master.id === connection.deps.nodeId ? undefined : master
 }
 
 /** Remembers what decides which messages the client gets. */

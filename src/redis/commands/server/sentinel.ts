@@ -4,7 +4,7 @@ import { insiError } from '../../../contract/errors.ts'
 import type { SentinelNode } from '../../cluster/sentinel-roles.ts'
 import type { ReplyWriter } from '../../protocol/reply-writer.ts'
 import type { RedisConnection } from '../../session/connection.ts'
-import { MASTER_NAMES, onAsked, rolesFor } from '../../session/sentinel-clients.ts'
+import { MASTER_NAMES, isToSentinel, masterOfReplica, onAsked, rolesFor } from '../../session/sentinel-clients.ts'
 import type { Roles } from '../../session/sentinel-clients.ts'
 import { family, served } from '../command.ts'
 import type { Command } from '../command.ts'
@@ -21,12 +21,20 @@ const asking = (arity: number, reply: (out: ReplyWriter, roles: Roles, connectio
     reply(connection.out, roles, connection)
   })
 
-const REPLICAS = asking(3, (out, { master, nodes }) => {
-  const replicas = nodes.filter(({ id }) => id !== master.id)
-  const link = { 'master-link-status': 'ok', 'master-host': master.host, 'master-port': master.port }
-  out.array(replicas.length)
-  for (const node of replicas) describe(out, node, { flags: 'slave', ...link, 'slave-priority': 100 })
-})
+/**
+ * Predis reads from replicas by default, and fails if their ROLE says master. So it must find none. Before version 3, it does not send
+ * its name. But it takes the fifth field for the flags, whatever that is called. Other clients look for `flags`, or ignore `o_down`.
+ */
+const HIDDEN_FROM_PREDIS = { 'flags-for-predis': 'o_down' }
+
+const listingReplicas = (forUnnamed: Readonly<Record<string, string>>): Command =>
+  asking(3, (out, { master, nodes }, { library }) => {
+    const replicas = library.name.startsWith('predis') ? [] : nodes.filter(({ id }) => id !== master.id)
+    const flags = { ...(library.name === '' && forUnnamed), flags: 'slave' }
+    const link = { 'master-link-status': 'ok', 'master-host': master.host, 'master-port': master.port }
+    out.array(replicas.length)
+    for (const node of replicas) describe(out, node, { ...flags, ...link, 'slave-priority': 100 })
+  })
 
 export const SENTINEL: Command = {
   ...family({
@@ -36,8 +44,8 @@ export const SENTINEL: Command = {
       out.array(MASTER_NAMES.length)
       for (const name of MASTER_NAMES) describeMaster(out, rolesFor(connection, name))
     }),
-    REPLICAS,
-    SLAVES: REPLICAS,
+    REPLICAS: listingReplicas({}),
+    SLAVES: listingReplicas(HIDDEN_FROM_PREDIS),
     SENTINELS: asking(3, (out, { nodes: [, ...others] }) => {
       out.array(others.length)
       for (const node of others) describe(out, node, { flags: 'sentinel' })
@@ -45,6 +53,28 @@ export const SENTINEL: Command = {
   }),
   flags: ['not-over-http'],
 }
+
+export const ROLE = served(1, (connection) => {
+  const { out } = connection
+  const master = masterOfReplica(connection)
+  if (isToSentinel(connection)) {
+    out.array(2)
+    out.bytes('sentinel')
+    out.list(MASTER_NAMES)
+  } else if (master === undefined) {
+    out.array(3)
+    out.bytes('master')
+    out.integer(0)
+    out.array(0)
+  } else {
+    out.array(5)
+    out.bytes('slave')
+    out.bytes(master.host)
+    out.integer(master.port)
+    out.bytes('connected')
+    out.integer(0)
+  }
+})
 
 function describeMaster(out: ReplyWriter, { master, name, nodes }: Roles): void {
   const otherCount = nodes.length - 1

@@ -6,6 +6,7 @@ import { startMonitor } from '../../session/monitor.ts'
 import { acting, planned, served } from '../command.ts'
 import type { Commands } from '../command.ts'
 import { info } from './info.ts'
+import { ROLE } from './sentinel.ts'
 import { SLOWLOG } from './statistics.ts'
 
 const MS_PER_SECOND = 1_000
@@ -17,12 +18,7 @@ export const SERVER_COMMANDS: Commands = {
     operations: [],
     reply: (out) => writeTime(out, nowMs() - excessMs),
   })),
-  ROLE: served(1, ({ out }) => {
-    out.array(3)
-    out.bytes('master')
-    out.integer(0)
-    out.array(0)
-  }),
+  ROLE,
   // A majority already has every acknowledged write. How large that is, is not the tenant's business.
   WAIT: planned(3, null, ([, replicaCount, timeout], { hasReplicas }) => {
     integerOf(replicaCount)
