@@ -72,11 +72,17 @@ test.each([
   'MULTI, SELECT 99, EXEC',
   'MULTI, SELECT, DISCARD',
   'SUBSCRIBE news, SELECT 1, UNSUBSCRIBE',
-  'RESET, SELECT 1, AUTH KEY',
   'SELECT 99, RESET, AUTH KEY',
 ])('it does not matter why SELECT has failed: %s', async (lines) => {
   for (const line of lines.split(', ')) await client.line(line.replace('KEY', token))
   expect(await client.line('FLUSHDB')).toEqual(REFUSED)
+})
+
+test('a client that selects another database before it logs in is told so, until it selects again', async () => {
+  const early = await node.connect(null)
+  const replies = await early.sendAll([['SELECT', 2], ['AUTH', token], ['FLUSHDB'], ['SELECT', 2], ['DBSIZE']])
+  const refused = new Error('ERR no database is selected, because SELECT came before the login. Send it after AUTH')
+  expect(replies).toEqual([expect.any(Error), 'OK', refused, 'OK', 0])
 })
 
 test('a client that selects its current database before it logs in can use it', async () => {

@@ -10,7 +10,15 @@ import type { CommandReport } from '../executor/command-reports.ts'
 import type { Outcome } from '../executor/formats.ts'
 import type { JobSender } from '../executor/sending/job-sender.ts'
 import { word } from '../protocol/arguments.ts'
-import { NO_AUTH, RedisError, closedError, isTemporary, isUnavailable } from '../protocol/errors.ts'
+import {
+  EARLY_SELECT,
+  NO_AUTH,
+  NO_DATABASE,
+  RedisError,
+  closedError,
+  isTemporary,
+  isUnavailable,
+} from '../protocol/errors.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { Dispatching, RedisConnection } from '../session/connection.ts'
 import { SessionAdmission } from './admit.ts'
@@ -399,7 +407,7 @@ export class Dispatcher implements Dispatching {
       return connection.quit()
     // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
     if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== connection.database.number)
-      connection.hasDatabase = false
+      connection.selectError = connection.isLoggedIn ? NO_DATABASE : EARLY_SELECT
     connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${connection.errorText(error)}`)
     if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') {
       connection.logFailedLogin()

@@ -15,7 +15,7 @@ import type { CommandReport } from '../executor/command-reports.ts'
 import type { Outcome, Place } from '../executor/formats.ts'
 import type { JobSender } from '../executor/sending/job-sender.ts'
 import { isArityMet, placesOf, word } from '../protocol/arguments.ts'
-import { NO_DATABASE, RedisError, Refusal } from '../protocol/errors.ts'
+import { RedisError, Refusal } from '../protocol/errors.ts'
 import { COUNT_EFFORT_MAX } from '../protocol/glob.ts'
 import type { RedisConnection } from '../session/connection.ts'
 
@@ -110,8 +110,8 @@ export const isLong = ({ access, plan, run, wait }: TableEntry, args: readonly B
   args.length > BRIEF_KEYS_MAX && access !== null && (plan ?? run) !== undefined && wait === undefined
 
 /** In a transaction with a SELECT, the executor checks this. */
-export function requireDatabase({ hasDatabase, transaction }: RedisConnection, { access }: TableEntry): void {
-  if (!hasDatabase && !transaction.hasSelect && needsDatabase(access)) throw new RedisError(NO_DATABASE)
+export function requireDatabase({ selectError, transaction }: RedisConnection, { access }: TableEntry): void {
+  if (selectError !== null && !transaction.hasSelect && needsDatabase(access)) throw new RedisError(selectError)
 }
 
 /** The way that a request goes when it is alone. */

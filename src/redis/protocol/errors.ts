@@ -67,6 +67,7 @@ export const NO_FIELD_TTLS =
   'This ends 24 hours after all nodes are upgraded, or when the operator sets keepFormatsOf to none. See docs/UPGRADING.md'
 export const NO_AUTH = 'NOAUTH Authentication required.'
 export const NO_DATABASE = 'ERR no database is selected, because SELECT has failed. Use a database from 0 to 15'
+export const EARLY_SELECT = 'ERR no database is selected, because SELECT came before the login. Send it after AUTH'
 /** redis-py and older versions of go-redis only retry if nothing is added to this. */
 export const TOO_MANY_CLIENTS = 'ERR max number of clients reached'
 export const WRONG_PASS = 'WRONGPASS invalid username-password pair or user is disabled.'

@@ -99,7 +99,7 @@ export class RedisConnection {
   tenant = NO_TENANT
   readonly transaction: Transaction
   /** Some clients ignore that SELECT has failed, and would change the wrong database. */
-  hasDatabase = true
+  selectError: string | null = null
   /** The client itself has delayed the current command, so its duration says nothing about the server. */
   hasWaited = false
   /** How long the current commands have run in the executor, or waited there while others of the tenant ran. */
@@ -267,7 +267,7 @@ export class RedisConnection {
 
   select(number: number): void {
     this.#number = number
-    this.hasDatabase = true
+    this.selectError = null
   }
 
   /** Answers what has been received, and then closes the connection. What arrives in the meantime is answered too. */
