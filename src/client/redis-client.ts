@@ -71,10 +71,7 @@ export class RedisClient {
     if (url === null || db === undefined || !/^rediss?:\/\/[^?#]+$/i.test(address)) {
       // The address can contain a password.
       const form = 'redis://[user:password@]host[:port][/db], or rediss:// for TLS'
-      const advice = /^rediss?:\/\//i.test(address)
-        ? 'Leave out any options after ?, and percent-encode special characters in the password'
-        : 'Other schemes, and quotes around the address, are not supported'
-      throw new ClientError('INVALID_ARGUMENT', `the address must be ${form}. ${advice}`)
+      throw new ClientError('INVALID_ARGUMENT', `the address must be ${form}. ${adviceFor(address)}`)
     }
     const client = new RedisClient(url, signal, skipVerify)
     const password = unescape(url.password) || defaultPassword
@@ -190,4 +187,12 @@ function errorOf(message: string): RedisReplyError {
   const [code = ''] = message.split(' ', 1)
   // A server that does not know a command repeats its arguments. The arguments of AUTH are secret.
   return new RedisReplyError(message.replace(/\.?$|, with args.*/s, '') + (ADVICE[code] ?? ''))
+}
+
+/** What to change in an address that is not valid. */
+function adviceFor(address: string): string {
+  if (!/^rediss?:\/\//i.test(address)) return 'Other schemes, and quotes around the address, are not supported'
+  if (/\?[^@]*$/.test(address)) return 'Options after ? are not supported. Leave them out'
+  if (/\/\/.*[/?#].*@/.test(address)) return 'Percent-encode special characters in the password'
+  return 'Check the host, the port and the number of the database'
 }

@@ -11,6 +11,9 @@ const LINE_BREAK = /\r\n|\r|\n/g
 const ROW_BYTES_MAX = 64 * 1024 * 1024
 const NUMBERS = /^(db|ttl_?ms)$/
 const OPTIONAL = /^(db|ttl_?ms|expires_?at|(key_?)?encoding|revision|)$/
+/** How a file for redis-cli usually begins. */
+const REDIS_COMMAND =
+  /^\s*(?:(?:[hm]|hm)?set(?:ex|nx)?|[lr]push|(?:[sxz]|geo|pf)add|json\.set|del|select|multi|flush(?:db|all))(?: +(?:"|[^\s,;|]+(?:\s|$))|\r?\n)/i
 const CHOOSE = 'Choose the columns with --key-column and --value-column'
 
 /** The names of the columns. If the user has chosen one, unknown ones are ignored. */
@@ -74,6 +77,10 @@ export async function* rowsOf(
       else yield { members: membersOf(names, cells, line), line }
     }
   } catch (error) {
+    if (header === undefined && names === undefined && REDIS_COMMAND.test(start))
+      throw invalidArgument(
+        'this is a list of Redis commands. Run them with: REDISCLI_AUTH=$INSI_API_KEY redis-cli < FILE',
+      )
     if (!(error instanceof CsvError)) throw error
     throw invalidArgument(`line ${nextLine}: a quote is misplaced or not closed, or the row is too long`)
   }

@@ -181,6 +181,12 @@ test.each<[string | Uint8Array, string]>([
   [Buffer.from('key,value\na,Zoë\n', 'latin1'), 'line 2 is not UTF-8. Save the file as "CSV UTF-8"'],
   [Buffer.from('REDIS0011\xfa\x09redis-ver', 'latin1'), 'this is a snapshot (RDB) of Redis'],
   ['*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n', 'this is an append-only file (AOF) of Redis'],
+  [
+    'HSET "film:1" title "Night Train"\n',
+    'this is a list of Redis commands. Run them with: REDISCLI_AUTH=$INSI_API_KEY redis-cli < FILE',
+  ],
+  ['\nset city Lyon\r\n', 'this is a list of Redis commands'],
+  ['Set name,Set number\na,1\n', 'line 1: not a JSON object, and not a CSV header'],
   ['[{"key":"a","value":"1"},\n', 'line 2: the file is incomplete'],
   ['{"key":"a","value":"1"}\n\n{"key":"b,"value":"1"}\n{"key":"c","value":"1"}\n', 'line 3: '],
   ['{"key":"a","value":"1"}\n{"key":"b","value":"1"\n{"key":"c","value":"1"}\n', 'line 2: '],
@@ -188,6 +194,16 @@ test.each<[string | Uint8Array, string]>([
   ['{"entries":[{"key":"a","value":"1"},null]}', 'line 1: not an object'],
 ])('%j is rejected', async (text, reason) => {
   expect((await insic('import', text)).stderr).toContain(`Error: ${reason}`)
+})
+
+test.each([
+  ['redis://:hunter2@db/0?family=0', 'Options after ? are not supported. Leave them out'],
+  ['redis://me:1?hunter2@db', 'Percent-encode special characters in the password'],
+  ['redis://:hunter2@db/cache', 'Check the host, the port and the number of the database'],
+])('the error for %s names the part to change', async (address, advice) => {
+  const { stderr } = await insic(`import ${address}`)
+  expect(stderr).toContain(`for TLS. ${advice}`)
+  expect(stderr).not.toContain('hunter2')
 })
 
 test.each([
