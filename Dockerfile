@@ -5,8 +5,9 @@
 #   docker run --rm --entrypoint insi-reconciler insi --help
 ARG NODE_IMAGE=node:26-bookworm-slim
 
-# This stage runs on the build machine's own architecture, whatever the image is for, and the last stage runs no commands. So nothing
-# has to be emulated. BuildKit sets BUILDPLATFORM and TARGETARCH. Without it, the image is for the build machine's own architecture.
+# This stage runs on the build machine's own architecture, whatever the image is for, and stages for the image's architecture run no
+# commands. So nothing has to be emulated. BuildKit sets BUILDPLATFORM and TARGETARCH. Without it, the image is for the
+# build machine's own architecture.
 FROM --platform=${BUILDPLATFORM:-linux} ${NODE_IMAGE} AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
@@ -34,7 +35,18 @@ RUN cpu="${TARGETARCH:-$(node -p process.arch)}" && if [ "$cpu" = amd64 ]; then 
  && find node_modules/classic-level/deps -type f ! -name LICENSE ! -name COPYING -delete \
  && find node_modules -type f \( -name '*.map' -o -name '*.d.ts' -o -name '*.md' \) ! -iname 'licen[sc]e*' ! -iname 'notice*' -delete
 
-FROM ${NODE_IMAGE}
+FROM ${NODE_IMAGE} AS base
+
+# The base image without what only a build needs. Deleting that in a later layer would leave it in the image. Debian's packages stay
+# complete, so their list is true for scanners, and the chart and the guides have their shell and tools.
+FROM --platform=${BUILDPLATFORM:-linux} ${NODE_IMAGE} AS system
+COPY --from=base / /system/
+WORKDIR /system
+RUN rm -rf opt/yarn* usr/local/include usr/local/lib/node_modules usr/local/share/doc usr/local/share/man root/.npm* \
+ && find usr/local/bin -mindepth 1 ! -name node ! -name nodejs -delete
+
+FROM scratch
+COPY --from=system /system/ /
 ARG VERSION=0.0.0
 ARG REVISION=unknown
 ARG CREATED=1970-01-01T00:00:00Z
@@ -46,6 +58,7 @@ LABEL org.opencontainers.image.title="insi" \
       org.opencontainers.image.revision="${REVISION}" \
       org.opencontainers.image.created="${CREATED}" \
       org.opencontainers.image.base.name="${NODE_IMAGE}"
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENV NODE_ENV=production INSI_HOME=/data
 # Otherwise, glibc keeps much of the memory of large commands after they have ended.
 ENV MALLOC_MMAP_THRESHOLD_=262144 MALLOC_TRIM_THRESHOLD_=16777216

@@ -15,6 +15,7 @@ const PROGRAMS = [
   // Most commands need only a few Node.js modules.
   { file: 'bin/insic.js', late: builtinModules },
   { file: 'bin/insid/main.js', late: ['http'] },
+  { file: 'bin/insid/quick-healthcheck.js', late: builtinModules },
 ]
 
 for (const { file, late } of PROGRAMS) {

@@ -58,6 +58,18 @@ step('it adds little to its base image', async () => {
   expect(Number(stdout)).toBeLessThan(COMPRESSED_BYTES_MAX)
 })
 
+step('it has the tools of the chart and the guides, a list of its packages, and nothing for builds', async () => {
+  const sh = async (script: string) => (await cluster.container('node0').exec(['sh', '-c', script])).output.trim()
+  const tools = 'base64 cat df env id ls mkdir mv node rm sed sleep tar timeout touch'
+  expect(await sh(`for one in ${tools}; do command -v $one >/dev/null || echo $one; done`)).toBe('')
+  expect(await sh('grep -x "Package: libc6" /var/lib/dpkg/status; grep ^ID= /etc/os-release')).toBe(
+    'Package: libc6\nID=debian',
+  )
+  const names = ['npm', 'npx', 'yarn*', 'corepack', 'node_api.h'].map((name) => `-name '${name}'`).join(' -o ')
+  expect(await sh(`find /usr /opt ${names}`)).toBe('')
+  expect(await sh('stat -c "%a %u" /tmp /data')).toBe('1777 0\n755 65532')
+})
+
 step('it has the licenses of what it contains', async () => {
   const files = ['LICENSE', 'dist/THIRD-PARTY-LICENSES.txt', 'node_modules/classic-level/deps/snappy/snappy/COPYING']
   expect(await cluster.container('node0').exec(['ls', ...files.map((file) => `/app/${file}`)])).toMatchObject({

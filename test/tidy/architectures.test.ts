@@ -79,12 +79,14 @@ describe('the Dockerfile', () => {
     expect(named).toEqual([expect.stringContaining('if [ "$cpu" = amd64 ]; then cpu=x64; fi')])
   })
 
-  test('runs nothing in its last stage, and runs all other stages on the machine’s own architecture', () => {
+  test('runs commands only on the machine’s own architecture, and takes no system from there', () => {
     const stages = code
       .join('\n')
       .split(/^FROM /m)
       .slice(1)
     expect(stages.at(-1)).not.toMatch(/^RUN /m)
-    for (const stage of stages.slice(0, -1)) expect(stage).toMatch(/^--platform=\$\{BUILDPLATFORM:-linux\} /)
+    for (const stage of stages)
+      expect(stage.startsWith('--platform=${BUILDPLATFORM:-linux} ')).toBe(/^RUN /m.test(stage))
+    expect(code).toEqual(expect.arrayContaining(['FROM ${NODE_IMAGE} AS base', 'COPY --from=base / /system/']))
   })
 })

@@ -1,6 +1,4 @@
 // `insid healthcheck`: checks whether a node on this machine is live or ready. For containers that do not have curl.
-import { request as requestHttp } from 'node:http'
-import { request as requestHttps } from 'node:https'
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Address } from '../../base/address.ts'
@@ -10,31 +8,52 @@ import type { Config } from '../../config/config.ts'
 const TIMEOUT_MS = 3_000
 const BODY_CHARS_MAX = 2_000
 
-/** Prints the node's response to /livez or /readyz. Returns the exit code, which is 0 for status 200. */
-export async function healthcheck(config: Config, nodeId: string, mustBeReady: boolean): Promise<number> {
+export interface Target {
+  readonly nodeId: string
+  readonly binding: Address
+  readonly isPrivate: boolean
+  readonly isTls: boolean
+  readonly mustBeReady: boolean
+}
+
+type Outcome = { readonly status: number; readonly body: string } | { readonly error: Error }
+
+export function targetOf(config: Config, nodeId: string, mustBeReady: boolean): Target {
   const node = must(config.nodes[nodeId], 'the node is configured')
   const isPrivate = node.opsBinding === null
   const isTls = isPrivate && (config.tls !== null || config.serverMustUseTls)
-  const address = dialedAddress(node.opsBinding ?? node.privateBinding, null)
-  const url = `${isTls ? 'https' : 'http'}://${formatAddress(address)}/${mustBeReady ? 'readyz' : 'livez'}`
-  try {
-    const { status, body } = await get(url, address, isTls)
-    const hint = status === 403 && isPrivate ? ' Add this machine to permittedIPs, or give the node an opsBinding.' : ''
-    process.stdout.write(`${nodeId} ${url}: ${status} ${body.trim()}${hint}\n`)
-    return status === 200 ? 0 : 1
-  } catch (error) {
-    process.stderr.write(`${nodeId} ${url}: ${messageOf(error)}\n`)
-    return 1
-  }
+  return { nodeId, binding: node.opsBinding ?? node.privateBinding, isPrivate, isTls, mustBeReady }
 }
 
-function get(url: string, address: Address, isTls: boolean): Promise<{ status: number; body: string }> {
-  return new Promise((resolve, reject) => {
+/** Prints the node's response to /livez or /readyz. Returns the exit code, which is 0 for status 200. */
+export function report(target: Target, outcome: Outcome): number {
+  const subject = `${target.nodeId} ${urlOf(target)}`
+  if ('error' in outcome) {
+    process.stderr.write(`${subject}: ${messageOf(outcome.error)}\n`)
+    return 1
+  }
+  const { body, status } = outcome
+  const hint =
+    status === 403 && target.isPrivate ? ' Add this machine to permittedIPs, or give the node an opsBinding.' : ''
+  process.stdout.write(`${subject}: ${status} ${body.trim()}${hint}\n`)
+  return status === 200 ? 0 : 1
+}
+
+export const isTimeout = (error: Error): boolean => error.name === 'AbortError'
+
+const urlOf = ({ binding, isTls, mustBeReady }: Target): string =>
+  `${isTls ? 'https' : 'http'}://${formatAddress(dialedAddress(binding, null))}/${mustBeReady ? 'readyz' : 'livez'}`
+
+export function probe(target: Target): Promise<Outcome> {
+  const url = urlOf(target)
+  return new Promise<Outcome>((resolve, reject) => {
     const options = { timeout: TIMEOUT_MS, signal: AbortSignal.timeout(TIMEOUT_MS), agent: false }
     // The certificate contains the node's public names, not the local address. No secret is sent, so it does not have to be verified.
-    const request = isTls
-      ? requestHttps(url, { ...options, rejectUnauthorized: false })
-      : requestHttp(url, { ...options, host: address.host })
+    const request = target.isTls
+      ? process.getBuiltinModule('node:https').request(url, { ...options, rejectUnauthorized: false })
+      : process
+          .getBuiltinModule('node:http')
+          .request(url, { ...options, host: dialedAddress(target.binding, null).host })
     request.on('error', reject)
     request.on('response', (response) => {
       let body = ''
@@ -46,5 +65,5 @@ function get(url: string, address: Address, isTls: boolean): Promise<{ status: n
       response.on('error', reject)
     })
     request.end()
-  })
+  }).catch((error: Error) => ({ error }))
 }

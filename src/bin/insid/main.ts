@@ -23,7 +23,7 @@ import { GENERATED_SECRET } from '../../config/secret-strength.ts'
 import { nearestName } from '../../config/spelling.ts'
 import { createProgram, hidePasswordsInErrors, ignoreClosedOutput, endBySignals } from '../program.ts'
 import { commandNames, insidProcess } from './commands.ts'
-import { healthcheck } from './healthcheck.ts'
+import { probe, report, targetOf } from './healthcheck.ts'
 import { ensureOwnConfig, writeNewConfig } from './new-config.ts'
 import type { StoppedNode } from './stopped-node.ts'
 
@@ -280,7 +280,10 @@ function childWords(flags: Flags, nodeId: string, format: string): string[] {
 }
 
 async function runHealthcheck(flags: Flags): Promise<number> {
-  return onNode(flags, ({ loaded, nodeId }) => healthcheck(loaded.config, nodeId, flags.ready === true))
+  return onNode(flags, async ({ loaded, nodeId }) => {
+    const target = targetOf(loaded.config, nodeId, flags.ready === true)
+    return report(target, await probe(target))
+  })
 }
 
 async function runDescribeDisk(flags: Flags): Promise<number> {
