@@ -36,7 +36,7 @@ export class RedisServer {
     this.#permitted = new NetworkList(deps.config.permittedIps)
     const accept = (socket: Socket): void => this.#accept(socket)
     // A client that sends no more can still receive replies.
-    const settings = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
+    const settings = { allowHalfOpen: true }
     const { headersTimeoutMs: handshakeTimeout } = deps.config.limits
     this.server =
       certificate === null
@@ -116,6 +116,8 @@ export class RedisServer {
       socket.resume().destroySoon()
       return
     }
+    // As an option of the server, this would also be done for the connections that an overload drops.
+    socket.setKeepAlive(true, KEEP_ALIVE_MS)
     const connection = new SocketClient(socket, this.#deps)
     this.#connections.add(connection)
     connection.session.onGone = () => {

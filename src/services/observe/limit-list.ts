@@ -584,9 +584,9 @@ export const LIMITS = {
   },
   waitingRequests: {
     reason: 'capacity',
-    name: 'limit on the HTTP requests and lists that wait for their turn',
+    name: 'limit on the requests and lists that wait for their turn',
     size: () =>
-      `${seconds(FIXED.WAITING_MS_MAX)} for a request, or less if its client has left. At most ${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)} lists`,
+      `${seconds(FIXED.WAITING_MS_MAX)} for an HTTP request, and less for any request whose client has left. At most ${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)} lists`,
     remedy: 'none',
     effect: '`OVERLOADED`',
   },
