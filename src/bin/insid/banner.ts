@@ -1,4 +1,4 @@
-// The message shown when the server is listening: the first steps, and its addresses. Never contains a secret.
+// The message shown when the server is listening: its addresses, and the first steps. Never contains a secret.
 import { insiVersion } from './version.ts'
 
 export interface ListeningNode {
@@ -31,6 +31,10 @@ export function bannerOf(nodes: readonly ListeningNode[], context: BannerContext
   const publicUrl = reachable(first.publicUrl)
   const curl = context.skipVerify ? 'curl -k' : 'curl'
   return [
+    `insid ${insiVersion()} is listening`,
+    ...nodes.map(lineOf),
+    `  data in ${context.home}`,
+    '',
     ...(context.hasChosenKey
       ? ['In another terminal, set INSI_API_KEY to the key that you have chosen, then store a value with it:']
       : [
@@ -44,10 +48,6 @@ export function bannerOf(nodes: readonly ListeningNode[], context: BannerContext
     '',
     ...redisLines(first),
     ...(context.hasConsole ? [`Or open the console: ${reachable(first.privateUrl)}/`, ''] : []),
-    `insid ${insiVersion()} is listening`,
-    ...nodes.map(lineOf),
-    `  data in ${context.home}`,
-    '',
   ].join('\n')
 }
 

@@ -76,6 +76,8 @@ Examples:
   insid restore --as node0 /backups/          create a new cluster from the newest backup
   insid verify-backup /backups/ --max-age 26h test the newest backup, for example from cron
 
+Redis clients connect to the redisBinding of a node. See docs/REDIS.md.
+On Kubernetes, install the Helm chart, which runs insid for you. See docs/KUBERNETES.md.
 See docs/reference/CONFIG.md for all options and their environment variables. Flags also work with a single dash: -config my.yaml.
 `
 
@@ -103,7 +105,7 @@ export async function main(argv: readonly string[]): Promise<number> {
 }
 
 export function buildProgram(setExitCode: (code: number) => void): Command {
-  const description = 'The Insi server: values, cache, events and tenants behind one HTTP API.'
+  const description = 'The Insi server: a replicated key-value store for HTTP and Redis clients.'
   const program = createProgram('insid', description, EXAMPLES)
     .usage('[--host | --as NODE] [flags]')
     .showHelpAfterError(true)

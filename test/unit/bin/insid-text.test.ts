@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { InsiError } from '../../../src/base/errors.ts'
 import { bannerOf } from '../../../src/bin/insid/banner.ts'
 import type { ListeningNode } from '../../../src/bin/insid/banner.ts'
-import { normalizeFlags } from '../../../src/bin/insid/main.ts'
+import { buildProgram, normalizeFlags } from '../../../src/bin/insid/main.ts'
 import { relayLines } from '../../../src/bin/insid/run-every-node.ts'
 import { describeStartError } from '../../../src/bin/insid/start-error.ts'
 import { ERRORS } from '../../../src/contract/errors.ts'
@@ -41,6 +41,15 @@ test.each([
   expect(normalizeFlags(words, FLAGS)).toEqual(normal)
 })
 
+test('the help says where Redis clients connect, and how to run on Kubernetes', () => {
+  let help = ''
+  buildProgram(() => {})
+    .configureOutput({ writeOut: (text) => void (help += text) })
+    .outputHelp()
+  expect(help).toMatch(/redisBinding.*docs\/REDIS\.md/)
+  expect(help).toMatch(/Helm chart.*docs\/KUBERNETES\.md/)
+})
+
 const NODE = {
   nodeId: 'node0',
   publicUrl: 'http://0.0.0.0:8080',
@@ -59,7 +68,7 @@ test('the banner shows addresses that this machine can use', () => {
     hasChosenKey: false,
   }
   const banner = bannerOf([NODE], context)
-  expect(banner.split('\n')[2]).toBe('  insic --config my.yaml set user Alice')
+  expect(banner).toMatch(/^insid \S+ is listening\n {2}node0 /)
   expect(banner).toContain('data in /var/lib/insi')
   expect(banner).toContain('node0  public http://0.0.0.0:8080')
   expect(banner).toContain('insic --config my.yaml set user Alice')
