@@ -5,7 +5,7 @@ import type { Board, Panel } from './board.ts'
 import { OVERVIEW } from './overview.ts'
 import { cluster, freeShares, hitRatio, quantile, rate, recently } from './promql.ts'
 import { RECONCILER } from './reconciler.ts'
-import { NODE_STATE, ofPeers } from './states.ts'
+import { NODE_ROLE, NODE_STATE, ofPeers } from './states.ts'
 import { ANNOTATIONS, CLUSTER_VARIABLES } from './variables.ts'
 
 const perSecond = (series: string, matchers?: string): string => `sum(${rate(cluster(series, matchers))})`
@@ -26,7 +26,7 @@ const MEMBERS: readonly Panel[] = [
   ),
   table(
     16,
-    'Members',
+    'Nodes',
     {
       description:
         'A node that is behind cannot become the leader. A different version means that an upgrade is in progress.',
@@ -35,8 +35,8 @@ const MEMBERS: readonly Panel[] = [
         pod: { title: 'Node' },
         F: { title: 'State', ...NODE_STATE.look },
         version: { title: 'Version', width: 80 },
-        B: { title: 'Role', width: 80, texts: { 0: 'follower', 1: 'leader' } },
-        C: { title: 'Entries behind', width: 120 },
+        B: { title: 'Role', width: 80, texts: NODE_ROLE.texts },
+        C: { title: 'Lag (entries)', width: 120 },
         D: { title: 'Up since', unit: 'dateTimeFromNow' },
         E: {
           title: 'Free disk',
@@ -51,7 +51,7 @@ const MEMBERS: readonly Panel[] = [
       },
     },
     [`max by (pod, version) (${cluster('insi_build_info')})`, ''],
-    [`max by (pod) (${cluster('insi_raft_is_leader')})`, ''],
+    [NODE_ROLE.expression, ''],
     [
       // The nodes are scraped at different times, so only the leader can compare them.
       `max by (pod) (${ofPeers('insi_raft_peer_lag_entries')})` +
@@ -67,7 +67,7 @@ const MEMBERS: readonly Panel[] = [
 const REPLICATION: readonly Panel[] = [
   graph(
     12,
-    'Entries behind the leader',
+    'Lag',
     {
       description: 'How far behind the log of each node is, as seen by the leader.',
       unit: 'count:entries',
@@ -92,7 +92,7 @@ const REPLICATION: readonly Panel[] = [
     'Writes by outcome',
     {
       description:
-        'All nodes. In normal operation, there is only `applied`, which includes writes that a quota or full disks have rejected.',
+        'All nodes. In normal operation, there is only `applied`, which includes writes that a quota or full disks have refused.',
       unit: 'wps',
       min: 0,
       isStacked: true,
@@ -169,8 +169,7 @@ const CACHE: readonly Panel[] = [
     12,
     'Memory of the cache',
     {
-      description:
-        'Share of its limit on each node. At 100%, the largest tenant loses entries, or writes are rejected.',
+      description: 'Share of its limit on each node. At 100%, the largest tenant loses entries, or writes are refused.',
       unit: 'percentunit',
       min: 0,
       max: 1,

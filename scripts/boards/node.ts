@@ -37,7 +37,7 @@ const NOW: readonly Panel[] = [
     4,
     'Log sync, p99',
     {
-      description: 'On the slowest node. Every write waits for the disks of a majority.',
+      description: 'On the slowest node. Every write waits for the disks of a quorum.',
       unit: 's',
       height: STRIP_HEIGHT,
       thresholds: [

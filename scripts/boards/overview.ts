@@ -203,7 +203,7 @@ const RESERVES: readonly Panel[] = [
   tile(
     'Commit, p99',
     {
-      description: 'How long it takes until a majority has stored a write on disk.',
+      description: 'How long it takes until a quorum has stored a write on disk.',
       unit: 's',
       thresholds: worseFrom(0.1, 0.25),
     },

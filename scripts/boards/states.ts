@@ -42,19 +42,24 @@ export const PROTECTION = firstOf([
 /** What the leader reports about each of the other nodes. */
 export const ofPeers = (series: string): string => `label_replace(${cluster(series)}, "pod", "$1", "peer", "(.*)")`
 
+export const NODE_ROLE = {
+  expression: `max by (pod) (${cluster('insi_raft_is_leader')} or 2 * ${cluster('insi_raft_role', 'role="learner"')})`,
+  texts: { 0: 'follower', 1: 'leader', 2: 'learner' },
+}
+
 const slowNode = (cause: string): string => asPod(`max by (peer) (${cluster('insi_peer_slow', `cause="${cause}"`)})`)
 
 export const NODE_STATE = firstOf(
   [
-    ['not scraped', 'orange', `${ofPeers('insi_raft_peer_active')} == 1 unless on (pod) ${HAS_LEADER}`],
-    ['unreachable', 'red', `(${cluster('up')} or ${ofPeers('insi_raft_peer_active')}) unless on (pod) ${HAS_LEADER}`],
-    ['damaged data', 'red', `${cluster('insi_raft_quarantined')} == 1`],
-    ['disk hangs', 'red', `${cluster('insi_disk_stalled_seconds')} > 2`],
-    ['disk almost full', 'red', `${cluster('insi_disk_short')} == 1`],
-    ['has no leader', 'red', `${HAS_LEADER} == 0`],
-    ['does not store data', 'orange', `${ofPeers('insi_raft_peer_storing')} == 0`],
-    ...SLOW_CAUSES.map((cause): State => [`slow ${cause}`, 'orange', slowNode(cause)]),
-    ['works', 'green', `${HAS_LEADER} == 1`],
+    ['up, not scraped', 'orange', `${ofPeers('insi_raft_peer_active')} == 1 unless on (pod) ${HAS_LEADER}`],
+    ['down', 'red', `(${cluster('up')} or ${ofPeers('insi_raft_peer_active')}) unless on (pod) ${HAS_LEADER}`],
+    ['up, damaged data', 'red', `${cluster('insi_raft_quarantined')} == 1`],
+    ['up, disk hangs', 'red', `${cluster('insi_disk_stalled_seconds')} > 2`],
+    ['up, disk almost full', 'red', `${cluster('insi_disk_short')} == 1`],
+    ['up, no leader', 'red', `${HAS_LEADER} == 0`],
+    ['up, not storing', 'orange', `${ofPeers('insi_raft_peer_storing')} == 0`],
+    ...SLOW_CAUSES.map((cause): State => [`up, slow ${cause}`, 'orange', slowNode(cause)]),
+    ['up', 'green', `${HAS_LEADER} == 1`],
   ],
   'pod',
 )

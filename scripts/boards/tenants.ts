@@ -39,9 +39,9 @@ const ALL: readonly Panel[] = [
   ),
   stat(
     4,
-    'Tenants near a limit',
+    'Tenants near a quota',
     {
-      description: 'Tenants that use at least 90% of a limit. A cache that evicts entries does not count.',
+      description: 'Tenants that use at least 90% of a quota. A cache that evicts entries does not count.',
       height: STRIP_HEIGHT,
       thresholds: [
         [null, 'green'],
@@ -50,13 +50,13 @@ const ALL: readonly Panel[] = [
     },
     [`sum(max by (resource) (${ofHardLimits('insi_entities_near_quota')}))`, 'tenants'],
   ),
-  stat(4, 'Values', { description: 'Total size of keys and values on disk.', unit: 'bytes', height: STRIP_HEIGHT }, [
+  stat(4, 'Disk', { description: 'Total size of keys, values and files.', unit: 'bytes', height: STRIP_HEIGHT }, [
     agreed('insi_entities_disk_bytes'),
     'disk',
   ]),
   stat(4, 'Cache', { description: 'Total size of keys and values in memory.', unit: 'bytes', height: STRIP_HEIGHT }, [
     agreed('insi_entities_memory_bytes'),
-    'memory',
+    'cache',
   ]),
   stat(4, 'Subscribers', { description: 'Total on all nodes.', height: STRIP_HEIGHT }, [
     agreed('insi_entities_subscribers'),
@@ -83,8 +83,8 @@ const ALL: readonly Panel[] = [
   graph(
     8,
     'Total usage',
-    { description: 'Values on disk, and cache entries in memory.', unit: 'bytes', min: 0 },
-    [agreed('insi_entities_disk_bytes'), 'values'],
+    { description: 'Values and files on disk, and cache entries in memory.', unit: 'bytes', min: 0 },
+    [agreed('insi_entities_disk_bytes'), 'disk'],
     [agreed('insi_entities_memory_bytes'), 'cache'],
   ),
   graph(
@@ -118,7 +118,7 @@ const LARGEST: readonly Panel[] = [
       height: 9,
       columns: {
         name: { title: 'Tenant' },
-        A: { title: 'Values', unit: 'bytes' },
+        A: { title: 'Disk', unit: 'bytes' },
         B: { title: 'Cache', unit: 'bytes' },
         C: { title: 'Events' },
         D: { title: 'Subscribers' },
@@ -156,18 +156,18 @@ const LARGEST: readonly Panel[] = [
   graph(
     8,
     'Requests',
-    { description: 'The ten tenants with the most requests, including rejected ones.', unit: 'reqps', min: 0 },
+    { description: 'The ten tenants with the most requests, including refused ones.', unit: 'reqps', min: 0 },
     [busiestOf('insi_entity_requests_total'), '{{name}}'],
   ),
   graph(
     8,
-    'Rejected requests',
+    'Rate-limited requests',
     { description: '429 responses per second, for the tenants that exceed their rate limit.', unit: 'reqps', min: 0 },
     [busiestOf('insi_entity_rate_limited_total'), '{{name}}'],
   ),
   graph(
     12,
-    'Values',
+    'Disk',
     { description: 'The ten tenants with the most data on disk.', unit: 'bytes', min: 0, isStacked: true },
     [topOf('insi_entity_disk_bytes'), '{{name}}'],
   ),
@@ -204,7 +204,7 @@ const CACHES: readonly Panel[] = [
     'Caches',
     {
       description:
-        'A cache is too small if it is full, evicts entries, and has few hits. Raise the memory limit of its tenant. If it evicts although it is not full, the cache of the whole cluster is.',
+        'A cache is too small if it is full, evicts entries, and has few hits. Raise the quota of its tenant. If it evicts although it is not full, the cache of the whole cluster is.',
       height: 9,
       columns: {
         name: { title: 'Tenant' },
@@ -218,7 +218,7 @@ const CACHES: readonly Panel[] = [
           ],
         },
         B: { title: 'Hits', unit: 'percentunit', decimals: 1 },
-        C: { title: 'Share of its limit', unit: 'percentunit', decimals: 1 },
+        C: { title: 'Share of its quota', unit: 'percentunit', decimals: 1 },
         entity: UUID_COLUMN,
       },
     },
@@ -243,7 +243,7 @@ const CACHES: readonly Panel[] = [
 export const TENANTS_BOARD: Board = {
   uid: 'insi-tenants',
   title: 'Insi / Tenants',
-  description: 'Usage per tenant, and which tenants are close to their limits.',
+  description: 'Usage per tenant, and which tenants are close to their quotas.',
   variables: CLUSTER_VARIABLES,
   annotations: ANNOTATIONS,
   rows: [

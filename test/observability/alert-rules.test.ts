@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { stringify } from 'yaml'
 import { onNodes } from '../../scripts/alerts/rule.ts'
-import { NODE_STATE } from '../../scripts/boards/states.ts'
+import { NODE_ROLE, NODE_STATE } from '../../scripts/boards/states.ts'
 import { ALERT_GROUPS, alertsOn } from '../../scripts/chart-alerts.ts'
 import type { AlertRule, Platform } from '../../scripts/chart-alerts.ts'
 import { renderRules } from '../../scripts/generate-chart-rules.ts'
@@ -90,6 +90,20 @@ test('the alert in ON-CALL.md fires once for a growing queue, and not for long, 
   expect(await promtool('test', 'rules', await written('queue-cases.yaml', cases))).toContain('SUCCESS')
 })
 
+test('the dashboard tells a learner from a follower', async () => {
+  const input_series = [
+    ...onNodes('insi_raft_is_leader', ['0', '1', '0']),
+    ...onNodes('insi_raft_role', ['0', '0', '1'], 'role="learner"'),
+  ]
+  const exp_samples = ['follower', 'leader', 'learner'].map((text, at) => ({
+    labels: `{pod="insi-${at}"}`,
+    value: Object.values(NODE_ROLE.texts).indexOf(text),
+  }))
+  const expr = NODE_ROLE.expression.replaceAll(/\$(namespace|cluster)/g, 'insi').replaceAll('$site', '')
+  const cases = stringify({ tests: [{ interval: '1m', input_series, promql_expr_test: [{ expr, exp_samples }] }] })
+  expect(await promtool('test', 'rules', await written('roles.yaml', withNames(cases)))).toContain('SUCCESS')
+})
+
 test('the dashboard shows which node is slow and why, and which one only Prometheus misses', async () => {
   const input_series = [
     ...onNodes('insi_raft_has_leader', ['1', '1']),
@@ -97,7 +111,7 @@ test('the dashboard shows which node is slow and why, and which one only Prometh
     ...onNodes('insi_raft_peer_active', ['1'], 'peer="RELEASE-2"'),
     ...onNodes('insi_raft_peer_active', ['0'], 'peer="RELEASE-3"'),
   ]
-  const exp_samples = ['works', 'slow network', 'not scraped', 'unreachable'].map((text, at) => ({
+  const exp_samples = ['up', 'up, slow network', 'up, not scraped', 'down'].map((text, at) => ({
     labels: `{pod="insi-${at}"}`,
     value: Object.values(NODE_STATE.look.texts).indexOf(text),
   }))

@@ -73,7 +73,7 @@ const CASES = [
   },
   ...[0, 1].map((evicts) => ({
     when: `a full cache ${evicts === 1 ? 'evicts entries' : 'rejects writes'}`,
-    title: 'Tenants near a limit',
+    title: 'Tenants near a quota',
     series: {
       [of('insi_entities_near_quota', 0, ',resource="disk"')]: '0 0',
       [of('insi_entities_near_quota', 0, ',resource="memory"')]: '1 1',
