@@ -12,7 +12,7 @@ const COMPARISONS = [
   ['A durable write with a Redis or gRPC client', 'SET'],
   ['A read with such a client', 'GET'],
   ['A Lua script that writes', 'a script'],
-  ['BullMQ, processing, with each job on a majority', 'BullMQ, processing jobs, with WAIT'],
+  ['BullMQ, processing, with each job on a quorum', 'BullMQ, processing jobs, with WAIT'],
   ['The same without waiting for replicas, as most run Valkey', 'BullMQ, processing jobs, without WAIT'],
 ] as const
 
