@@ -130,7 +130,7 @@ export async function addContext(context: CommandContext): Promise<void> {
 }
 
 /** Several lines, a damaged generated key, another line of `create-key`, or a variable that was not expanded. */
-const NO_CHOSEN_KEY = /\n|^(insi_|API Key Name:|Key ID:)|^\$\{\w+\}$/
+const NO_CHOSEN_KEY = /\n|^(insi_|API Key Name:|Tenant: |Key ID:)|^\$\{\w+\}$/
 
 /** The key is never an argument, because other users could see it in the list of processes. */
 async function askForKey({ output, input }: CommandContext): Promise<string> {
@@ -149,7 +149,7 @@ async function textWithKey(chunks: AsyncIterable<Buffer>): Promise<string> {
     text += chunk.toString()
     const lines = text.split('\n').slice(0, -1)
     const [first] = lines
-    if (first !== undefined && first.trim() !== '' && !/^(API Key Name|Key ID):/.test(first))
+    if (first !== undefined && first.trim() !== '' && !/^(API Key Name|Tenant|Key ID):/.test(first))
       return first.replace(/\r$/, '')
     if (apiKeyIn(lines.join('\n')) !== undefined) return lines.join('\n')
   }

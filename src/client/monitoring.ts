@@ -1,8 +1,25 @@
-// Prepares for people what nodes report: their load, their slowest requests and the audit log.
+// Prepares for people what nodes report: their roles and states, their load, their slowest requests and the audit log.
+import type { ClusterMember } from '../contract/cluster-view.ts'
 import { slownessOf } from '../contract/node-routes.ts'
 import type { NodeRequests, SlowRequest, Overview } from '../contract/node-routes.ts'
 import { LOAD_STEP_MS } from '../contract/limits.ts'
 import type { AuditEntry, EntityInsight } from '../contract/insight-routes.ts'
+
+export function roleText({ active, demoted, isLeader, role }: ClusterMember): string {
+  if (isLeader) return 'leader'
+  if (role === 'learner') return demoted ? 'learner (demoted)' : 'learner'
+  // A node that reaches no leader only knows the membership.
+  return active === null ? 'voter' : 'follower'
+}
+
+export function stateText({ active, diskRoom, slow, storing }: ClusterMember): string {
+  if (active === null) return 'unknown'
+  if (!active) return 'down'
+  if (diskRoom === 'full') return 'up, disk full'
+  if (storing === false) return 'up, not storing'
+  if (diskRoom === 'short') return 'up, disk almost full'
+  return slow ? `up, slow ${slow}` : 'up'
+}
 
 const PHASES_SHOWN = 4
 
@@ -15,6 +32,19 @@ export function slowestOf(nodes: readonly NodeRequests[]): readonly NodeSlowRequ
   return nodes
     .flatMap(({ nodeId, slowest }) => slowest.map((request) => ({ ...request, nodeId })))
     .toSorted((one, other) => slownessOf(other) - slownessOf(one))
+}
+
+/** Keeps the first of similar requests, with their number. Otherwise, one pipeline would hide all other requests. */
+export function withoutRepeats(requests: readonly NodeSlowRequest[]) {
+  const groups = Map.groupBy(requests, ({ entity, error, nodeId, route, script, status }) =>
+    JSON.stringify([entity, error, nodeId, route, script, status]),
+  )
+  return [...groups.values()].flatMap((group) => (group[0] ? { ...group[0], count: group.length } : []))
+}
+
+/** The HTTP status, or the reply of a Redis command. Only the names of commands are in upper case. */
+export function resultText({ error, route, status }: SlowRequest): string {
+  return error ?? (status === 200 && route === route.toUpperCase() ? 'OK' : String(status))
 }
 
 /** The phases that took the longest, such as `fsync 120, queue 30` in ms. */

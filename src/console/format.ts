@@ -169,7 +169,7 @@ export function errorNotice(error: unknown): string {
   const { quota } = error.facts
   const resource = QUOTAS[error.code]
   if (quota !== undefined && resource !== undefined) {
-    return `${resource} may use ${sizeText(quota.limit)}, and already use ${sizeText(quota.current)}. Delete something, or ask for a higher limit.`
+    return `${resource} may use ${sizeText(quota.limit)}, and already use ${sizeText(quota.current)}. Delete something, or ask for a higher quota.`
   }
   return TEXTS[error.code] ?? error.message
 }

@@ -48,12 +48,12 @@ export function ApiKeysPage() {
           Copy the new API key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
         </p>
       )}
-      <Table label="API keys" columns={['Name', 'Permissions', 'Last used', 'Expires']} hasActions>
+      <Table label="API keys" columns={['Name', 'Permissions', 'Last used', 'Expires']} hasActions hasCards>
         {keys.map((key) => (
           <tr key={key.id}>
             <td title={key.id}>
               {key.kind === 'entity' ? (
-                <em>{key.name.startsWith('chosen') ? 'the chosen API key' : 'the tenant’s own API key'}</em>
+                <em>{key.name.startsWith('chosen') ? 'the chosen API key' : 'the tenant’s first API key'}</em>
               ) : (
                 nameText(key.name) || <em>an alias</em>
               )}
@@ -71,8 +71,8 @@ export function ApiKeysPage() {
                 </div>
               ))}
             </td>
-            <td>{key.lastUsedAt === null ? 'never' : periodText(key.lastUsedAt)}</td>
-            <td>{key.expiresAt === null ? 'never' : time(key.expiresAt)}</td>
+            <td data-title="Last used">{key.lastUsedAt === null ? 'never' : periodText(key.lastUsedAt)}</td>
+            <td data-title="Expires">{key.expiresAt === null ? 'never' : time(key.expiresAt)}</td>
             <td>
               {key.kind === 'entity' ? null : (
                 <FormButton

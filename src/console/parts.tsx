@@ -308,13 +308,15 @@ interface TableProps {
   readonly columns: readonly string[]
   /** Adds a last column for each row's actions. */
   readonly hasActions?: boolean
+  /** On a narrow screen, each row becomes a card, whose cells are labeled with their `data-title`. */
+  readonly hasCards?: boolean
   readonly children: ComponentChildren
 }
 
-export function Table({ children, columns, hasActions = false, label }: TableProps) {
+export function Table({ children, columns, hasActions = false, hasCards = false, label }: TableProps) {
   return (
     // Can be focused, so that wide tables can be scrolled with the arrow keys.
-    <div class="wide" role="region" aria-label={label} tabIndex={0}>
+    <div class={hasCards ? 'wide cards' : 'wide'} role="region" aria-label={label} tabIndex={0}>
       <table>
         <thead>
           <tr>
@@ -343,7 +345,7 @@ interface UsageMeterProps {
   readonly format: (value: number) => string
 }
 
-/** How much of a limit is used, as text and as a bar. */
+/** How much of a quota is used, as text and as a bar. */
 export function UsageMeter({ format, of: { limits, usage }, resource, title }: UsageMeterProps) {
   const used = usage[resource]
   const limit = limits[resource === 'events' ? 'eventsPerDay' : resource]

@@ -1,4 +1,4 @@
-// Shows developers how much of their limits they use, and what uses the space.
+// Shows developers how much of their quotas they use, and what uses the space.
 import { useEffect, useState } from 'preact/hooks'
 import type { KeyGroup } from '../client/key-values.ts'
 import { sizeText } from '../client/monitoring.ts'
@@ -13,7 +13,7 @@ import type { Identity, StoreName } from './session.ts'
 const REFRESH_INTERVAL_MS = 10_000
 const GROUPS_SHOWN = 50
 const RESOURCES = [
-  ['diskBytes', 'Values and files', sizeText],
+  ['diskBytes', 'Disk', sizeText],
   ['memoryBytes', 'Cache', sizeText],
   ['events', 'Events in 24 hours', number],
   ['subscribers', 'Subscribers', number],
@@ -34,7 +34,7 @@ export function UsagePage({ identity }: { readonly identity: Identity }) {
   return (
     <div class="usage">
       <Problem error={error} />
-      {found === undefined && error === undefined ? <Loading what="limits" /> : null}
+      {found === undefined && error === undefined ? <Loading what="quotas" /> : null}
       {found === undefined || found === null ? null : (
         <dl class="facts tiles">
           {RESOURCES.map(([resource, title, format]) => (

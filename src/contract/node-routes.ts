@@ -166,6 +166,8 @@ export const slownessOf = ({ durationMs, runningMs = 0 }: Pick<SlowRequest, 'dur
 
 export const NODE_REQUESTS = object({
   nodeId: string('node0'),
+  /** Earlier releases leave this out. */
+  version: optional(string('1.0.0')),
   cpuCores: absentOrNull(quantity),
   diskFreeBytes: absentOrNull(count()),
   load: listOf(LOAD),

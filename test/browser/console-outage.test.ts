@@ -26,7 +26,7 @@ test('a quota that all nodes report is shown once', async () => {
   const request = { token: stdout.trim(), body: { key: 'a', value: 'x'.repeat(2_000) } }
   for (const nodeId of cluster.nodeIds) await cluster.call(nodeId, '/db/api/v1/set', request)
   await shows(page, 'node0, node1, node2: requests of shop were refused')
-  await shows(page, 'All nodes are working now')
+  await shows(page, 'All nodes are up now')
   expect(await page.run(`return document.querySelectorAll('.refusal').length`)).toBe(1)
 })
 

@@ -358,7 +358,7 @@ test('see that an API key signs tokens without permissions, and refuse them', as
 
 test('find out why a node is unhealthy, and see the activity of a tenant without it', async () => {
   const page = await signedIn(cluster.rootKey)
-  await shows(page, 'All nodes are working.')
+  await shows(page, 'All nodes are up.')
   await cluster.kill('node2')
   await shows(page, 'node2, connection: the node does not respond')
   await press(page, 'What to do')

@@ -461,7 +461,7 @@ test('the cluster page names a tenant at its quota, and says what to do', async 
   await shows(page, 'requests of small were refused, because they would have exceeded the disk quota')
   expect(await text(page)).toMatch(/Failures tolerated.*Refused requests.*requests of small/s)
   await shows(page, 'but requests were refused in the last five minutes')
-  expect(await text(page)).not.toContain('All nodes are working.')
+  expect(await text(page)).not.toContain('All nodes are up.')
   await page.run(
     "[...document.querySelectorAll('.problem')].find((one) => one.innerText.includes('of small')).querySelector('button').click()",
   )

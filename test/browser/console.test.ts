@@ -312,7 +312,7 @@ test('deleting the API key in use signs the user out', async () => {
 
 test('root sees the cluster, and what a change does to its quorum', async () => {
   const page = await signedIn(cluster.rootKey)
-  await shows(page, 'All nodes are working.')
+  await shows(page, 'All nodes are up.')
   await eventually('the chart can show each node', async () =>
     (await page.run(`return document.querySelectorAll('select[aria-label="Node"] option').length`)) === 4
       ? true
@@ -346,13 +346,13 @@ test('root sees which node is down, and what to do about it', async () => {
   await shows(page, 'What to do')
   cluster.start('node2')
   await cluster.ready()
-  await shows(page, 'All nodes are working.')
+  await shows(page, 'All nodes are up.')
   await signOut(page)
 })
 
 test('the state is not green while no node may fail, although all of them work', async () => {
   const page = await signedIn(cluster.rootKey)
-  await shows(page, 'All nodes are working.')
+  await shows(page, 'All nodes are up.')
   const leader = await cluster.leader()
   // A learner is not ready, so a proxy would stop using the node that serves the page.
   const nodeId = cluster.nodeIds.findLast((one) => one !== leader) ?? ''
@@ -360,13 +360,13 @@ test('the state is not green while no node may fail, although all of them work',
   await cluster.call(leader, '/db/api/v1/cluster/demote', { body, private: true })
   await shows(page, 'if one fails, nothing can be written')
   await cluster.call(leader, '/db/api/v1/cluster/promote', { body, private: true })
-  await shows(page, 'All nodes are working.')
+  await shows(page, 'All nodes are up.')
   await signOut(page)
 })
 
 test('root sees when the node of the page itself does not respond', async () => {
   const page = await signedIn(cluster.rootKey)
-  await shows(page, 'All nodes are working.')
+  await shows(page, 'All nodes are up.')
   const colorOfNodes = () => page.run("return getComputedStyle(document.querySelector('td .good')).color")
   const green = await colorOfNodes()
   await cluster.kill('node0')
@@ -374,7 +374,7 @@ test('root sees when the node of the page itself does not respond', async () => 
   expect(await colorOfNodes()).not.toBe(green)
   cluster.start('node0')
   await cluster.ready()
-  await shows(page, 'All nodes are working.')
+  await shows(page, 'All nodes are up.')
   await signOut(page)
 })
 

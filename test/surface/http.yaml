@@ -3335,6 +3335,7 @@ routes:
       nodes:
         array of:
           node_id: string
+          version?: string
           cpu_cores?: number
           disk_free_bytes?: integer
           load:

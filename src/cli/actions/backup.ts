@@ -358,7 +358,7 @@ export async function restoreFrom(context: CommandContext, source: Source): Prom
         { signal, as, into: textFlag(context, 'into') },
       ),
   )
-  context.result(restoredLines(restored), ENTITY_RESTORE.output.toWire(restored))
+  context.result(restoredLines(restored, context.output.isTerminal), ENTITY_RESTORE.output.toWire(restored))
   if (restored.warning !== undefined) context.output.complain({ text: `Warning: ${restored.warning}`, color: 'yellow' })
   return restored.name
 }
@@ -379,23 +379,26 @@ export async function confirmRestore(context: CommandContext, replacement: strin
   await confirm(context, `This replaces the data of ${entity} with ${replacement}.`, NOT_RESTORED)
 }
 
-function restoredLines(restored: RestoredEntity): Line[] {
+function restoredLines(restored: RestoredEntity, isTerminal: boolean): Line[] {
   const { cacheEntries, diskBytes, exceedsLimits, files, key, lostFiles, lostValues, memoryBytes, name, values } =
     restored
   const caution = (isNeeded: boolean, text: string): Line[] => (isNeeded ? [{ text, color: 'yellow' }] : [])
   return [
-    `Entity:  ${name}`,
+    `${isTerminal ? 'Tenant' : 'Entity'}:  ${name}`,
     ...(key === null ? [] : [{ text: `API Key: ${key}`, color: 'green' as const }]),
     `Backup:  ${restored.backupCreatedAt}`,
     `Values:  ${values}`,
     `Cached:  ${cacheEntries}`,
     `Files:   ${files}`,
-    `Size:    ${diskBytes} bytes on disk, ${memoryBytes} bytes in memory`,
+    `Size:    ${diskBytes} bytes on disk, ${memoryBytes} bytes in ${isTerminal ? 'the cache' : 'memory'}`,
     ...caution(
       lostValues + lostFiles > 0,
       `Lost:    values: ${lostValues}, files: ${lostFiles} (missing from the backup)`,
     ),
-    ...caution(exceedsLimits, 'Limits:  exceeded, so it can only delete data until you raise them with api set-limits'),
+    ...caution(
+      exceedsLimits,
+      `${isTerminal ? 'Quotas' : 'Limits'}:  exceeded, so it can only delete data until you raise them with ${isTerminal ? 'tenant' : 'api'} set-limits`,
+    ),
   ]
 }
 

@@ -116,7 +116,7 @@ export async function download(context: CommandContext): Promise<void> {
   const content = await new Blobs(context.http()).get(key)
   if (content === undefined) {
     const cause = new InsiError('KEY_NOT_FOUND', 'key not found')
-    throw new CommandFailure([`Error: Blob '${key}' not found.`], { cause })
+    throw new CommandFailure([`Error: ${context.output.isTerminal ? 'File' : 'Blob'} '${key}' not found.`], { cause })
   }
   if (out === STDIO) {
     return pipeline(content, process.stdout, { end: false }).catch((error: NodeJS.ErrnoException) => {
@@ -169,7 +169,7 @@ export async function iterate(context: CommandContext): Promise<void> {
   const keys = await list(pageOf(context.args.slice(1)))
   const lines = orRemark(
     keys.map((key) => row(key)),
-    'No blob keys found matching prefix.',
+    context.output.isTerminal ? 'No file has this prefix.' : 'No blob keys found matching prefix.',
   )
   await printKeyPage(context, lines, { keys, count: keys.length }, list)
 }

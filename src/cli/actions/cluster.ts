@@ -2,6 +2,7 @@
 import { Cluster } from '../../client/cluster.ts'
 import type { ClusterStep } from '../../client/cluster.ts'
 import { ClientError } from '../../client/errors.ts'
+import { roleText, stateText } from '../../client/monitoring.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import {
   CLUSTER_STATUS,
@@ -19,7 +20,7 @@ import { singleLine, tableLines } from '../columns.ts'
 import { CommandFailure, UsageFailure, argument, succeed, EXIT } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
 import { OK_LINE, wrapped } from '../output.ts'
-import type { Line } from '../output.ts'
+import type { Line, Output } from '../output.ts'
 
 export const STEP_ACTIONS = ['add', 'promote', 'demote', 'remove', 'transfer'] as const
 type Action = (typeof STEP_ACTIONS)[number]
@@ -63,8 +64,8 @@ export async function status(context: CommandContext): Promise<void> {
     ),
     '',
   ]
-  const { columns } = context.output
-  context.result([...wrapped(lines, columns), ...memberLines(members, columns)], {
+  const { output } = context
+  context.result([...wrapped(lines, output.columns), ...memberLines(members, output)], {
     ...(CLUSTER_STATUS.toWire(found) as object),
     ...(protection && { protection: PROTECTION.toWire(protection) }),
     has_backup_location: overview?.hasBackupLocation,
@@ -105,7 +106,7 @@ function dataLines({ checkedAt, lostValues, nodeId }: ClusterStatus['data']): Li
 
 export async function members(context: CommandContext): Promise<void> {
   const found = await new Cluster(context.http()).members()
-  context.result(memberLines(found, context.output.columns), CLUSTER.members.output.toWire({ members: found }))
+  context.result(memberLines(found, context.output), CLUSTER.members.output.toWire({ members: found }))
 }
 
 /** The command for one kind of membership change. With --plan, it is a dry run. */
@@ -192,8 +193,12 @@ function slowLines(found: readonly ClusterMember[]): Line[] {
   )
 }
 
+/** People get the words of the glossary. Scripts rely on others. */
+export const roleAndState = (member: ClusterMember, { isTerminal }: Output): string[] =>
+  isTerminal ? [roleText(member), stateText(member)] : [scriptRole(member), scriptState(member)]
+
 /** `away`: it does not respond. `stuck`: it responds, but cannot store entries. */
-export function memberState({ active, diskRoom, storing }: ClusterMember): string {
+function scriptState({ active, diskRoom, storing }: ClusterMember): string {
   if (active === null) return 'unknown'
   if (!active) return 'away'
   return storing === false ? 'stuck' : DISK_STATES[diskRoom ?? 'ample']
@@ -202,16 +207,17 @@ export function memberState({ active, diskRoom, storing }: ClusterMember): strin
 /** A node that is up, but short of disk space. */
 const DISK_STATES = { ample: 'up', short: 'up, disk almost full', full: 'up, disk full' }
 
-export const memberRole = ({ demoted, isLeader, role }: ClusterMember): string =>
+const scriptRole = ({ demoted, isLeader, role }: ClusterMember): string =>
   isLeader ? 'leader' : demoted ? 'demoted' : role
 
 const HEADINGS = ['NODE', 'ROLE', 'STATE', 'LAG', 'ADDRESS', 'INCARNATION']
 
-function memberLines(found: readonly ClusterMember[], lineChars: number): Line[] {
-  return tableLines(HEADINGS, found.map(rowOf), lineChars)
+function memberLines(found: readonly ClusterMember[], output: Output): Line[] {
+  const rows = found.map((member) => rowOf(member, output))
+  return tableLines(HEADINGS, rows, output.columns)
 }
 
-function rowOf(member: ClusterMember): string[] {
+function rowOf(member: ClusterMember, output: Output): string[] {
   const { incarnation, lagEntries, nodeId, raftAddress } = member
-  return [nodeId, memberRole(member), memberState(member), String(lagEntries ?? '-'), raftAddress, incarnation]
+  return [nodeId, ...roleAndState(member, output), String(lagEntries ?? '-'), raftAddress, incarnation]
 }

@@ -28,16 +28,23 @@ const COUNTER_LABELS: Labels = [
   ['events_emitted', 'Events Emitted:'],
   ['subscribers', 'Subscribers:'],
 ]
+const TERMINAL_LABELS: Labels = [
+  ['bytes_on_disk', 'Disk:'],
+  ['bytes_in_memory', 'Cache:'],
+  ['events_emitted', 'Events in 24 h:'],
+  ['subscribers', 'Subscribers:'],
+]
 
 export async function operations(context: CommandContext): Promise<void> {
   const rates = await new Insight(context.http()).operationRates()
+  const { isTerminal } = context.output
   const labeled = [
     ['System:', rates.system],
-    ['Value Store:', rates.values],
+    [isTerminal ? 'Values:' : 'Value Store:', rates.values],
     ['Cache:', rates.cache],
     ['Events:', rates.events],
     ['Subscribers:', rates.subscribers],
-    ['Blobs:', rates.blobs],
+    [isTerminal ? 'Files:' : 'Blobs:', rates.blobs],
   ] as const
   const lines = labeled.map(([label, rate]) => `  ${label}`.padEnd(RATE_COLUMN) + rate.toFixed(2))
   context.result([{ text: 'Operations Per Second:', color: 'cyan' }, ...lines], rates)
@@ -128,6 +135,7 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
   const shown = (token: string): string => (output.isTerminal ? token.slice(0, KEY_ID_CHARS) : token)
   const { usage } = ENTITY.toWire(found) as { readonly usage: Readonly<Record<'usage' | 'max_limits', WireCounters>> }
   const sizeOf = (bytes: number): string => bytesText(output, bytes)
+  const labels = output.isTerminal ? TERMINAL_LABELS : COUNTER_LABELS
   const aliases: Line[] =
     found.aliases.length === 0
       ? ['  Aliases:         None']
@@ -142,11 +150,11 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
     ...((found.createdBy ?? 'root') === 'root' ? [] : [`  Created By:      ${singleLine(found.createdBy ?? '')}`]),
     ...aliases,
     '',
-    '  Maximum Limits:',
-    ...counterLines(sizeOf, usage.max_limits, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    output.isTerminal ? '  Quotas:' : '  Maximum Limits:',
+    ...counterLines(sizeOf, usage.max_limits, labels, '    ', COUNTER_COLUMN),
     '',
     '  Current Usage:',
-    ...counterLines(sizeOf, usage.usage, COUNTER_LABELS, '    ', COUNTER_COLUMN),
+    ...counterLines(sizeOf, usage.usage, labels, '    ', COUNTER_COLUMN),
     '',
   ]
 }
@@ -203,7 +211,7 @@ export function limitFlags(context: CommandContext): Partial<Record<keyof Limits
   const negative = Object.keys(FLAG_MEMBERS).find((flag) => Number(context.flags[flag]) < UNCHANGED)
   // Scripts can send any number.
   if (negative !== undefined && context.output.isTerminal) {
-    throw invalidArgument(`--${negative} must not be negative. 0 allows nothing, and -1 keeps the current limit`)
+    throw invalidArgument(`--${negative} must not be negative. 0 allows nothing, and -1 keeps the current quota`)
   }
   return limits
 }

@@ -166,6 +166,8 @@ function ruleText(
 
 const VERIFIED: Line = { text: 'API Key Verified Successfully!', color: 'bright-green' }
 
+const nameLabel = ({ isTerminal }: Output): string => (isTerminal ? 'Tenant:      ' : 'API Key Name:')
+
 export async function addEntity(context: CommandContext): Promise<void> {
   const { name, key, sameName } = await new Entities(context.http()).create(argument(context, 0))
   if (sameName !== undefined) {
@@ -177,7 +179,7 @@ export async function addEntity(context: CommandContext): Promise<void> {
   if (!isKeyOnly) context.inform('API key created successfully', { name, key: abbreviateKey(key) })
   const lines: Line[] = isKeyOnly
     ? [key]
-    : [`API Key Name: ${name}`, { text: `API Key:      ${key}`, color: 'green' }, OK_LINE]
+    : [`${nameLabel(context.output)} ${name}`, { text: `API Key:      ${key}`, color: 'green' }, OK_LINE]
   context.result(lines, { name, key })
 }
 
@@ -198,7 +200,7 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
   if (declaration.keyOverlapMs && !declaration.apiKey) context.output.warn('--overlap is ignored without --key-file.')
   const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
   const lines = [
-    `API Key Name: ${name} (${outcome})`,
+    `${nameLabel(context.output)} ${name} (${outcome})`,
     `Key UUID:     ${id}`,
     ...(declaration.apiKey || isKeyId(key) || hidesKeys(context) ? [] : [keyLine]),
     OK_LINE,

@@ -2,7 +2,16 @@
 import type { LogLevel } from '../../base/log.ts'
 import { secondText } from '../../base/time-text.ts'
 import { Insight } from '../../client/insight.ts'
-import { longestPhases, slowestOf, subjectText, totalLoad, authorOf, detailsOf } from '../../client/monitoring.ts'
+import {
+  authorOf,
+  detailsOf,
+  longestPhases,
+  resultText,
+  slowestOf,
+  subjectText,
+  totalLoad,
+  withoutRepeats,
+} from '../../client/monitoring.ts'
 import { AUDIT } from '../../contract/insight-routes.ts'
 import type { AuditEntry } from '../../contract/insight-routes.ts'
 import { REQUESTS, LOGGING } from '../../contract/node-routes.ts'
@@ -11,33 +20,37 @@ import type { ValueOf } from '../../contract/shape.ts'
 import { durationFlag, integerFlag, textFlag } from '../arguments.ts'
 import { singleLine, tableLines } from '../columns.ts'
 import type { CommandContext } from '../command.ts'
-import type { Line } from '../output.ts'
+import type { Line, Output } from '../output.ts'
 
 const STEP_MS = 5 * 60_000
 /** The position of the hours and minutes in an ISO time. */
 const CLOCK_TIME = [11, 16] as const
 const CLOCK_TIME_SECONDS = [11, 19] as const
 
+const tenantHeading = ({ isTerminal }: Output): string => (isTerminal ? 'TENANT' : 'ENTITY')
+
 export async function requests(context: CommandContext): Promise<void> {
   const { nodes } = await context.http().ask(REQUESTS, {})
-  const { columns, isTerminal } = context.output
+  const { output } = context
   const rows = Number(context.flags['rows'])
-  const lines = [...loadLines(nodes, isTerminal ? ' ' : '  '), '', ...slowLines(nodes, rows, columns)]
+  const lines = [...loadLines(nodes, output.isTerminal ? ' ' : '  '), '', ...slowLines(nodes, rows, output)]
   context.result(lines, REQUESTS.output.toWire({ nodes }))
 }
 
-function slowLines(nodes: readonly NodeRequests[], rows: number, lineChars: number): Line[] {
-  const all = slowestOf(nodes)
+function slowLines(nodes: readonly NodeRequests[], rows: number, output: Output): Line[] {
+  const { isTerminal } = output
+  const slowest = slowestOf(nodes)
+  const all = isTerminal ? withoutRepeats(slowest) : slowest.map((request) => ({ ...request, count: 1 }))
   const found = all.slice(0, rows)
   if (found.length === 0) return ['No read or write took longer than 100 ms.']
   const lines = found.map((request) => {
-    const { durationMs, entity, nodeId, requestId, route, status, time } = request
+    const { count, durationMs, entity, nodeId, requestId, route, status, time } = request
     const fields = [
       time.slice(...CLOCK_TIME_SECONDS),
       String(Math.round(durationMs)),
       nodeId,
-      route,
-      request.error ?? String(status),
+      count > 1 ? `${route} (${count} times)` : route,
+      isTerminal ? resultText(request) : (request.error ?? String(status)),
     ]
     // Tenants choose these names.
     return [
@@ -51,9 +64,19 @@ function slowLines(nodes: readonly NodeRequests[], rows: number, lineChars: numb
   const more = all.length > rows ? ['There are more. Use --rows to see them.'] : []
   return [
     ...tableLines(
-      ['UTC', 'MS', 'NODE', 'ROUTE', 'STATUS', 'ENTITY', 'REQUEST ID', 'TIME SPENT IN MS', 'SCRIPT AND KEY'],
+      [
+        'UTC',
+        'MS',
+        'NODE',
+        'ROUTE',
+        isTerminal ? 'RESULT' : 'STATUS',
+        tenantHeading(output),
+        'REQUEST ID',
+        'TIME SPENT IN MS',
+        'SCRIPT AND KEY',
+      ],
       lines,
-      lineChars,
+      output.columns,
     ),
     ...more,
   ]
@@ -77,7 +100,6 @@ function loadLines(nodes: readonly NodeRequests[], space: string): Line[] {
   return [{ text: head, color: 'cyan' }, ...rows]
 }
 
-const HEADINGS = ['TIME (UTC)', 'ACTION', 'ENTITY', 'TARGET', 'BY', 'ADDRESS', 'DETAILS']
 const TIME_CHARS = 19
 
 export async function audit(context: CommandContext): Promise<void> {
@@ -94,7 +116,8 @@ function linesOf({ next, records }: ValueOf<typeof AUDIT.output>, { output }: Co
   if (records.length === 0) return [{ text: 'No changes found.', color: 'yellow' }]
   const more: Line[] = next === null ? [] : [{ text: 'There are more. Use --limit to see them.', color: 'yellow' }]
   const rows = records.map((record) => fieldsOf(record, output.isTerminal))
-  return [...tableLines(HEADINGS, rows, output.columns), ...more]
+  const headings = ['TIME (UTC)', 'ACTION', tenantHeading(output), 'TARGET', 'BY', 'ADDRESS', 'DETAILS']
+  return [...tableLines(headings, rows, output.columns), ...more]
 }
 
 /** Scripts rely on the first column, which has no zone. So without a terminal, the time that --at accepts is at the end of the line. */

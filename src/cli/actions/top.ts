@@ -10,7 +10,7 @@ import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { cut, wrapped } from '../output.ts'
 import type { Output, Line } from '../output.ts'
-import { memberRole, memberState } from './cluster.ts'
+import { roleAndState } from './cluster.ts'
 
 const INTERVAL_MS = 2_000
 /** For output that is not a terminal. */
@@ -78,7 +78,7 @@ const lineCharsOf = ({ columns }: Output): number => Math.min(columns, LINE_CHAR
 function headLines({ cluster, entities, nodeId, operations }: Overview, { isTerminal }: Output): Line[] {
   const { cache, events, system, values } = operations
   const load = `values ${values.toFixed(0)}/s  cache ${cache.toFixed(0)}/s  events ${events.toFixed(0)}/s  system ${system.toFixed(0)}/s`
-  const usage = `tenants ${entities.active}  disk ${sizeText(entities.diskBytes)}  memory ${sizeText(entities.memoryBytes)}`
+  const usage = `tenants ${entities.active}  disk ${sizeText(entities.diskBytes)}  ${isTerminal ? 'cache' : 'memory'} ${sizeText(entities.memoryBytes)}`
   if (cluster === null) return [{ text: `No leader, asked ${nodeId}`, color: 'red' }, load, usage]
   const { leader, quorum, state, term } = cluster
   const margin = quorum.margin === null ? 'unknown' : String(quorum.margin)
@@ -114,8 +114,7 @@ function memberLines({ cluster }: Overview, nodes: readonly NodeRequests[], outp
     const { cpuCores = null, diskFreeBytes = null, load = [] } = nodes.find((node) => node.nodeId === nodeId) ?? {}
     return [
       nodeId,
-      memberRole(member),
-      memberState(member),
+      ...roleAndState(member, output),
       latencyText(load.at(-1)?.reads),
       latencyText(load.at(-1)?.writes),
       cpuCores === null ? '-' : `${(cpuCores * PERCENT).toFixed(0)}%`,
@@ -128,7 +127,7 @@ function memberLines({ cluster }: Overview, nodes: readonly NodeRequests[], outp
   const lines = output.isTerminal
     ? tableLines(headings, rows, lineCharsOf(output))
     : fixedLines(forScripts(headings), rows.map(forScripts), NODE_WIDTHS)
-  return colored(lines, 'red', (at) => ['away', 'stuck'].includes(rows[at]?.[2] ?? ''))
+  return colored(lines, 'red', (at) => members[at]?.active === false || members[at]?.storing === false)
 }
 
 const latencyText = (latency: Load['reads'] | undefined): string => (latency ? `${latency.p99Ms} ms` : '-')
@@ -139,15 +138,16 @@ function tenantLines({ entities }: Overview, rowsMax: number, output: Output): L
   const fullest = shown.map(({ quotaUsage }) => fullestOf(quotaUsage))
   const rows = shown.map(({ diskBytes, memoryBytes, name, requestsPerSecond }, at) => {
     const { ratio = 0, resource = '' } = fullest[at] ?? {}
-    const limit = resource === '' ? '-' : `${(ratio * PERCENT).toFixed(0)}% ${resource}`
+    const quota = output.isTerminal && resource === 'memory' ? 'cache' : resource
+    const limit = resource === '' ? '-' : `${(ratio * PERCENT).toFixed(0)}% ${quota}`
     // Tenants choose these names.
     const text = cut(singleLine(name), lineCharsOf(output) - USAGE_CHARS)
     return [text, requestsPerSecond.toFixed(0), sizeText(diskBytes), sizeText(memoryBytes), limit]
   })
-  const headings = ['TENANT', 'REQ/S', 'DISK', 'MEMORY']
+  const headings = ['TENANT', 'REQ/S', 'DISK']
   const lines = output.isTerminal
-    ? tableLines([...headings, 'OF LIMIT'], rows, lineCharsOf(output))
-    : fixedLines([...headings, 'FULLEST LIMIT'], rows, TENANT_WIDTHS)
+    ? tableLines([...headings, 'CACHE', 'OF QUOTA'], rows, lineCharsOf(output))
+    : fixedLines([...headings, 'MEMORY', 'FULLEST LIMIT'], rows, TENANT_WIDTHS)
   const more: Line[] = left > 0 && shown.length > 0 ? [`and ${left} more`] : []
   return [...colored(lines, 'yellow', (at) => (fullest[at]?.ratio ?? 0) >= NEARLY_FULL), ...more]
 }

@@ -49,7 +49,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     formerName: 'admin ensure-key',
     summary: 'Create a tenant unless it exists, set its quotas, and print its API key.',
     details:
-      'Running it again changes nothing and prints the same API key. Limits that you leave out do not change. To take over a tenant that was created in another way, add --id. Uses the root key from the configuration. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
+      'Running it again changes nothing and prints the same API key. Quotas that you leave out do not change. To take over a tenant that was created in another way, add --id. Uses the root key from the configuration. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
     args: [parameter('<name>', 'The name of the tenant: 1 to 128 characters.')],
     access: 'implied-root',
     failure: 'Declaring the entity failed',
@@ -71,7 +71,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     flagsAround: true,
     examples: {
       'export INSI_API_KEY=$(insic tenant ensure myapp --key-only)': 'the same API key every time',
-      'insic tenant ensure shop --disk 2GiB --key-file shop.key': 'with a limit and an API key of your choice',
+      'insic tenant ensure shop --disk 2GiB --key-file shop.key': 'with a quota and an API key of your choice',
     },
     load: async () => (await import('../actions/keys.ts')).ensureEntity,
   },
@@ -92,18 +92,18 @@ export const TENANT_COMMANDS = commandsOf('root', {
   },
   'tenant show': {
     formerName: 'admin insight entity',
-    summary: 'Show a tenant with its limits and usage.',
+    summary: 'Show a tenant with its quotas and usage.',
     details: 'Scripts also get its API keys, unless you add --no-keys.',
     args: [TENANT],
     flags: [KEY_ONLY, NO_KEYS],
     flagsAround: true,
     failure: 'Getting the entity failed',
-    examples: { 'insic --root tenant show shop --no-keys': 'its name, limits and usage' },
+    examples: { 'insic --root tenant show shop --no-keys': 'its name, quotas and usage' },
     load: async () => (await import('../actions/insight.ts')).entity,
   },
   'tenant limits': {
     formerName: 'api limits',
-    summary: 'Show the limits and usage of your tenant or, with --root, of any tenant.',
+    summary: 'Show the quotas and usage of your tenant or, with --root, of any tenant.',
     args: [
       parameter('[tenant]', 'Its name, its API key, or the ID of that key (needs --root). Defaults to your own.', {
         content: 'private',
@@ -116,13 +116,13 @@ export const TENANT_COMMANDS = commandsOf('root', {
   },
   'tenant set-limits': {
     formerName: 'api set-limits',
-    summary: 'Change the limits of a tenant. They take effect immediately.',
-    details: 'Limits that you leave out, or set to -1, do not change.',
+    summary: 'Change the quotas of a tenant. They take effect immediately.',
+    details: 'Quotas that you leave out, or set to -1, do not change.',
     args: [TENANT],
     flags: LIMIT_FLAGS,
     failure: 'Setting limits failed',
     examples: {
-      'insic --root tenant set-limits shop --disk 1GiB --rps-data 500': 'other limits stay the same',
+      'insic --root tenant set-limits shop --disk 1GiB --rps-data 500': 'other quotas stay the same',
     },
     load: async () => (await import('../actions/insight.ts')).setLimits,
   },
@@ -142,7 +142,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     formerName: 'entity restore',
     summary: 'Restore a single tenant from a backup of the cluster, without downtime.',
     details:
-      'By default, replaces the data of the tenant. Its API keys, aliases and limits stay valid. With --as, creates a new tenant instead and prints its API key. If anything fails, nothing changes.',
+      'By default, replaces the data of the tenant. Its API keys, aliases and quotas stay valid. With --as, creates a new tenant instead and prints its API key. If anything fails, nothing changes.',
     args: [
       parameter('<tenant>', 'The name of the tenant in the backup or, if several have this name, its key UUID.'),
       parameter(
@@ -207,7 +207,7 @@ export const OPERATOR_COMMANDS = commandsOf('root', {
     flags: [
       flag(
         '--role <role>',
-        'A viewer has read-only access. An admin also creates tenants, changes limits and manages members.',
+        'A viewer has read-only access. An admin also creates tenants, changes quotas and manages nodes.',
         {
           choices: ROLES,
           defaultText: 'viewer',
@@ -341,7 +341,7 @@ export const REPLACED_COMMANDS = commandsOf('root', {
     load: async () => (await import('../actions/keys.ts')).addEntity,
   },
   'alias add': {
-    summary: 'Create another API key for your tenant. It shares the same data and limits.',
+    summary: 'Create another API key for your tenant. It shares the same data and quotas.',
     details: 'key add does the same, and also gives the API key a name and permissions.',
     access: 'key',
     failure: 'Alias creation failed',

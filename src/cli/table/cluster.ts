@@ -12,14 +12,14 @@ const INCARNATION = flag('--incarnation <text>', 'Which incarnation of the node,
 const MEMBER = flag('--member <text>', 'Member ID (node/incarnation). Defaults to the node at raft_address.')
 const FORCE = flag(
   '--force',
-  'Remove a healthy voter even if another voter is down. A majority of voters must still be able to commit the change.',
+  'Remove a healthy voter even if another voter is down. A quorum must still be able to commit the change.',
 )
 
 export const CLUSTER_COMMANDS = commandsOf('root', {
   'cluster status': {
     summary: 'Show the leader, the quorum and all members.',
     details:
-      'Exits with 0 if every voter can store data, 3 if the cluster works but a voter is unreachable or cannot store data, and 4 if the node that responds reaches no quorum. If no node responds, the state is unknown, and it exits with 1.',
+      'Exits with 0 if every voter can store data, 3 if the cluster works but a voter is down or cannot store data, and 4 if the node that responds reaches no quorum. If no node responds, the state is unknown, and it exits with 1.',
     failure: 'Getting the cluster status failed',
     examples: {
       'insic --root cluster status': 'as seen by the leader',
@@ -29,6 +29,8 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
   },
   'cluster members': {
     summary: 'List all members with their role, lag and incarnation.',
+    details:
+      'On a terminal, a node is a leader, follower or learner, and up or down. Scripts get `voter` for a follower, `demoted` for a demoted learner, `away` for a node that is down, and `stuck` for one that is not storing entries.',
     failure: 'Listing the members failed',
     examples: { 'insic --root cluster members': 'one line per member' },
     load: async () => (await import('../actions/cluster.ts')).members,
@@ -252,7 +254,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
     load: async () => (await import('../actions/observing.ts')).requests,
   },
   audit: {
-    summary: 'Show who changed API keys, limits or cluster members, or flushed a database.',
+    summary: 'Show who changed API keys, quotas or cluster members, or flushed a database.',
     details:
       'The newest change comes first. With -o json, also prints the IDs of the API keys and requests. See "Audit log" in docs/reference/API-REFERENCE.md.',
     flags: [

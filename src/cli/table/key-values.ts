@@ -52,7 +52,7 @@ const VALUES = {
     args: [KEY, VALUE],
     flags: [TTL, SOURCE],
     examples: {
-      'set user Alice': 'prints OK once a majority of nodes has stored it on disk',
+      'set user Alice': 'prints OK once a quorum has stored it on disk',
       'set session:abc user:123 --ttl 30m': 'expires in half an hour',
       'set avatar --file avatar.png': 'stores its content as a value',
       'set config - < config.json': 'stores stdin',

@@ -211,7 +211,7 @@ interface RowsProps<Row> {
 function Rows<Row>({ columns, empty, label, rows }: RowsProps<Row>) {
   if (rows.length === 0) return <Empty title={empty} />
   return (
-    <Table label={label} columns={Object.keys(columns)}>
+    <Table label={label} columns={Object.keys(columns)} hasCards>
       {rows.map((row, at) => (
         <tr key={at}>
           {Object.entries(columns).map(([title, cellOf]) => (

@@ -37,27 +37,25 @@ function Records({ entity }: { readonly entity: string }) {
       <Problem error={error} />
       {page?.records.length === 0 ? (
         <Empty title={entity === '' ? 'There are no changes yet.' : `There are no changes to ${entity}.`}>
-          <p>When someone changes API keys, limits or nodes, or deletes many values, it appears here.</p>
+          <p>When someone changes API keys, quotas or nodes, or deletes many values, it appears here.</p>
         </Empty>
       ) : null}
       {page === undefined || page.records.length === 0 ? null : (
-        <div class="audit">
-          <Table label="Audit log" columns={COLUMNS}>
-            {page.records.map((record) => (
-              <tr key={record.id}>
-                <td>{exactTime(record.time)}</td>
-                <td data-title="Action" title={record.action}>
-                  {actionText(record)}
-                </td>
-                <td data-title="Tenant">{nameText(record.entity ?? '–')}</td>
-                <td data-title="What">{nameText(targetText(record))}</td>
-                <td data-title="By">{nameText(authorText(record))}</td>
-                <td data-title="Address">{record.address ?? '–'}</td>
-                <td data-title="Details">{nameText(detailsText(record))}</td>
-              </tr>
-            ))}
-          </Table>
-        </div>
+        <Table label="Audit log" columns={COLUMNS} hasCards>
+          {page.records.map((record) => (
+            <tr key={record.id}>
+              <td>{exactTime(record.time)}</td>
+              <td data-title="Action" title={record.action}>
+                {actionText(record)}
+              </td>
+              <td data-title="Tenant">{nameText(record.entity ?? '–')}</td>
+              <td data-title="What">{nameText(targetText(record))}</td>
+              <td data-title="By">{nameText(authorText(record))}</td>
+              <td data-title="Address">{record.address ?? '–'}</td>
+              <td data-title="Details">{nameText(detailsText(record))}</td>
+            </tr>
+          ))}
+        </Table>
       )}
       <div class="bar">
         {starts.length === 1 ? null : (

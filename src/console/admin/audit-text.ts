@@ -5,10 +5,16 @@ import { duration } from '../format.ts'
 
 type Names = Readonly<Record<string, string>>
 
-const ACTION_WORDS: Names = { entity: 'tenant', key: 'API key', declare: 'create or update', blob: 'file' }
+const ACTION_WORDS: Names = {
+  entity: 'tenant',
+  key: 'API key',
+  declare: 'create or update',
+  blob: 'file',
+  limits: 'quotas',
+}
 const DETAIL_NAMES: Names = {
   bytes_on_disk: 'disk',
-  bytes_in_memory: 'memory',
+  bytes_in_memory: 'cache',
   events_emitted: 'events in 24 hours',
   rate_per_second_data_limit: 'requests per second',
   rate_per_second_event_limit: 'events per second',

@@ -3,9 +3,10 @@ import { useState } from 'preact/hooks'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
 import { AWAY, LIMITED_TEXT, noLeaderText } from '../../contract/cluster-view.ts'
 import type { ClusterStatus, ClusterMember } from '../../contract/cluster-view.ts'
-import { OVERVIEW } from '../../contract/node-routes.ts'
-import type { Overview } from '../../contract/node-routes.ts'
-import { busyTenants, sizeText } from '../../client/monitoring.ts'
+import { LOAD_STEP_MS } from '../../contract/limits.ts'
+import { OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
+import type { NodeRequests, Overview } from '../../contract/node-routes.ts'
+import { busyTenants, roleText, sizeText, stateText } from '../../client/monitoring.ts'
 import type { ClusterStep } from '../../client/cluster.ts'
 import { nameText, number, time } from '../format.ts'
 import {
@@ -24,20 +25,21 @@ import {
 import type { Facts } from '../parts.tsx'
 import { Requests } from './requests.tsx'
 import { RunbookLink, inline } from '../runbooks.tsx'
-import { impatient, insi, mayCall } from '../session.ts'
+import { http, impatient, insi, mayCall } from '../session.ts'
 import type { PageProps } from '../session.ts'
 import { linkTo } from '../address.ts'
 
 const POLL_INTERVAL_MS = 2_000
+const NO_NODES: readonly NodeRequests[] = []
 
 /** `nodeId` is the node that serves the page. */
 const statesOf = (nodeId: string) =>
   ({
-    ok: ['good', 'All nodes are working.'],
-    attention: ['warn', 'All nodes are working, but something needs your attention.'],
-    refusing: ['warn', 'All nodes are working now, but requests were refused in the last five minutes.'],
-    degraded: ['warn', 'A node is unreachable or cannot store data. Everything still works.'],
-    no_spare: ['warn', 'All nodes are working, but if one fails, nothing can be written. Add a node.'],
+    ok: ['good', 'All nodes are up.'],
+    attention: ['warn', 'All nodes are up, but something needs your attention.'],
+    refusing: ['warn', 'All nodes are up now, but requests were refused in the last five minutes.'],
+    degraded: ['warn', 'A node is down or cannot store data. Everything still works.'],
+    no_spare: ['warn', 'All nodes are up, but if one fails, nothing can be written. Add a node.'],
     full: ['bad', 'The disks are full. You can still read and delete data.'],
     no_quorum: ['bad', 'Too few nodes can store data, so nothing can be written.'],
     no_leader: ['bad', noLeaderText(nodeId)],
@@ -50,6 +52,10 @@ const statesOf = (nodeId: string) =>
 export function ClusterPage({ identity }: PageProps) {
   const { error, reload, value } = useLoaded(() => impatient.ask(OVERVIEW, {}), [])
   useInterval(reload, POLL_INTERVAL_MS)
+  const mayAsk = value?.cluster?.limited !== true
+  const requests = useLoaded(async () => (mayAsk ? (await http.ask(REQUESTS, {})).nodes : NO_NODES), [mayAsk])
+  useInterval(requests.reload, LOAD_STEP_MS)
+  const nodes = requests.value ?? NO_NODES
   if (value === undefined) return <Problem error={error} />
   const { cluster, history, problems } = value
   const state = cluster?.leader ? cluster.state : 'no_leader'
@@ -70,7 +76,7 @@ export function ClusterPage({ identity }: PageProps) {
       <BusyTenants entities={value.entities} />
       <h2>Nodes</h2>
       {cluster === null ? null : (
-        <MemberTable mayChange={mayCall(identity, CLUSTER.remove)} cluster={cluster} onChange={reload} />
+        <MemberTable mayChange={mayCall(identity, CLUSTER.remove)} cluster={cluster} nodes={nodes} onChange={reload} />
       )}
       {refusals.length > 0 && <h2>Refused requests</h2>}
       <Problems problems={refusals} />
@@ -78,7 +84,8 @@ export function ClusterPage({ identity }: PageProps) {
         <p class="notice">{LIMITED_TEXT}</p>
       ) : (
         <>
-          <Requests />
+          <Problem error={requests.error} />
+          <Requests nodes={nodes} />
           <h2>Recent changes</h2>
         </>
       )}
@@ -143,7 +150,7 @@ function factsOf({ cluster, entities, hasBackupLocation, nodeId, protection, ver
     ...backup,
     ...(hasBackupLocation === false ? [['Backups', 'no location is configured'] as const] : []),
     ['Tenants', number(entities.active)],
-    ['On disk', sizeText(entities.diskBytes)],
+    ['Disk', sizeText(entities.diskBytes)],
     ['Cache', sizeText(entities.memoryBytes)],
     ['Subscribers', number(entities.subscribers)],
     ['This node', `${nodeId}, ${version}`],
@@ -199,8 +206,8 @@ function Operations({ identity, onChange }: PageProps & { readonly onChange: () 
         )}
         <FormButton label="Add a node" class="secondary" submit="Add" action={add}>
           <p>
-            Add the node to <code>cluster.yaml</code> and start it first. It copies all data, and then gets a vote. On
-            Kubernetes, scale the StatefulSet instead.
+            Add the node to <code>cluster.yaml</code> and start it first. It copies all data as a learner, and then
+            becomes a voter. On Kubernetes, scale the StatefulSet instead.
           </p>
           <LabeledInput label="Name in cluster.yaml" name="node" placeholder="node3" required autofocus />
           <LabeledInput label="Raft address" name="address" placeholder="10.0.0.4:7000" required />
@@ -218,31 +225,28 @@ type Action = 'transfer' | 'demote' | 'promote' | 'remove'
 
 const TITLES: Readonly<Record<Action, string>> = {
   transfer: 'Make leader',
-  demote: 'Take away its vote',
-  promote: 'Give it a vote',
+  demote: 'Demote to learner',
+  promote: 'Promote to voter',
   remove: 'Remove',
 }
 
 interface MemberTableProps {
   readonly cluster: ClusterStatus
+  readonly nodes: readonly NodeRequests[]
   readonly mayChange: boolean
   readonly onChange: () => void
 }
 
-function MemberTable({ cluster, mayChange, onChange }: MemberTableProps) {
+const COLUMNS = ['Node', 'Role', 'State', 'Lag (entries)', 'Version', 'Free disk', 'Address']
+
+function MemberTable({ cluster, mayChange, nodes, onChange }: MemberTableProps) {
   const [step, setStep] = useState<ClusterStep | null>(null)
   return (
     <>
-      <Table label="Nodes" columns={['Node', 'Role', 'State', 'Entries behind', 'Address']} hasActions={mayChange}>
+      <Table label="Nodes" columns={COLUMNS} hasActions={mayChange} hasCards>
         {cluster.members.map((member) => (
           <tr key={member.memberId}>
-            <td>{member.nodeId}</td>
-            <td>{member.isLeader ? 'leader' : member.role === 'voter' ? 'voter' : 'without a vote'}</td>
-            <td>
-              <MemberState member={member} />
-            </td>
-            <td>{number(member.lagEntries)}</td>
-            <td>{member.raftAddress}</td>
+            <MemberCells member={member} node={nodes.find(({ nodeId }) => nodeId === member.nodeId)} />
             {mayChange && (
               <td>
                 <select
@@ -286,13 +290,28 @@ function actionsFor({ isLeader, role }: ClusterMember): readonly Action[] {
   return isLeader ? [] : ['transfer', 'demote', 'remove']
 }
 
-function MemberState({ member: { active, diskRoom, problem, slow, storing } }: { readonly member: ClusterMember }) {
-  if (active === null) return <span class="dim">unknown</span>
-  if (!active) return <span class="bad">{problem === AWAY ? 'away' : problem}</span>
-  if (storing !== true) return <span class="bad">{problem ?? 'does not store data'}</span>
-  if (diskRoom === 'full' || diskRoom === 'short') return <span class="bad">disk almost full</span>
-  if (slow) return <span class="warn">slow {slow}</span>
-  return <span class="good">works</span>
+function MemberCells({ member, node }: { readonly member: ClusterMember; readonly node: NodeRequests | undefined }) {
+  const freeBytes = node?.diskFreeBytes ?? null
+  return (
+    <>
+      <td>{member.nodeId}</td>
+      <td data-title="Role">{roleText(member)}</td>
+      <td data-title="State">
+        <span class={colorOf(member)}>{stateText(member)}</span>
+        {member.problem !== null && member.problem !== AWAY && <small class="note dim">{member.problem}</small>}
+      </td>
+      <td data-title="Lag (entries)">{number(member.lagEntries)}</td>
+      <td data-title="Version">{node?.version ?? '–'}</td>
+      <td data-title="Free disk">{freeBytes === null ? '–' : sizeText(freeBytes)}</td>
+      <td data-title="Address">{member.raftAddress}</td>
+    </>
+  )
+}
+
+function colorOf({ active, diskRoom, slow, storing }: ClusterMember): string {
+  if (active === null) return 'dim'
+  if (storing !== true || diskRoom === 'full' || diskRoom === 'short') return 'bad'
+  return slow ? 'warn' : 'good'
 }
 
 function Step(props: { readonly step: ClusterStep; readonly onClose: () => void; readonly onDone: () => void }) {

@@ -9,7 +9,7 @@ import { insi } from '../session.ts'
 
 const MEANINGS = {
   viewer: 'A viewer sees health, usage and the audit log',
-  admin: 'An admin also creates tenants, changes limits and manages nodes',
+  admin: 'An admin also creates tenants, changes quotas and manages nodes',
 } as const
 
 export function OperatorsPage() {
@@ -51,13 +51,13 @@ export function OperatorsPage() {
       {keys === undefined ? null : keys.length === 0 ? (
         <Empty title="There are no operator keys yet." />
       ) : (
-        <Table label="Operator keys" columns={['Name', 'Role', 'Last used', 'Expires']} hasActions>
+        <Table label="Operator keys" columns={['Name', 'Role', 'Last used', 'Expires']} hasActions hasCards>
           {keys.map(({ expiresAt, id, lastUsedAt, name, role }) => (
             <tr key={id}>
               <td title={id}>{nameText(name)}</td>
-              <td>{role}</td>
-              <td>{lastUsedAt === null ? 'never' : periodText(lastUsedAt)}</td>
-              <td>{expiresAt === null ? 'never' : time(expiresAt)}</td>
+              <td data-title="Role">{role}</td>
+              <td data-title="Last used">{lastUsedAt === null ? 'never' : periodText(lastUsedAt)}</td>
+              <td data-title="Expires">{expiresAt === null ? 'never' : time(expiresAt)}</td>
               <td>
                 <FormButton
                   label="Revoke"

@@ -1,13 +1,19 @@
 // What the nodes have served within the last hour.
 import { useMemo, useState, useEffect, useRef } from 'preact/hooks'
 import UPlot from 'uplot'
-import { longestPhases, slowestOf, subjectText, totalLoad } from '../../client/monitoring.ts'
+import {
+  longestPhases,
+  resultText,
+  slowestOf,
+  subjectText,
+  totalLoad,
+  withoutRepeats,
+} from '../../client/monitoring.ts'
 import type { NodeSlowRequest, TotalLoad } from '../../client/monitoring.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
-import { REQUESTS } from '../../contract/node-routes.ts'
+import type { NodeRequests } from '../../contract/node-routes.ts'
 import { nameText, number } from '../format.ts'
-import { Problem, Table, useInterval, useLoaded } from '../parts.tsx'
-import { http } from '../session.ts'
+import { Table } from '../parts.tsx'
 
 const RATES: readonly ChartLine<TotalLoad>[] = [
   // Below the others, because it is usually 0.
@@ -24,13 +30,11 @@ const LATENCIES: readonly ChartLine<TotalLoad>[] = [
   { label: 'Writes, median', color: '--line-2', isDashed: true, valueOf: ({ writes }) => writes.p50Ms },
 ]
 
-const SLOW_COLUMNS = ['Time', 'Request', 'Tenant', 'Took', 'Longest parts, in ms', 'Status', 'Node', 'Request ID']
+const SLOW_COLUMNS = ['Time', 'Request', 'Tenant', 'Took', 'Longest parts, in ms', 'Result', 'Node', 'Request ID']
 const SLOW_SHOWN = 20
 const STEPS_SHOWN_MIN = 30
 
-export function Requests() {
-  const { error, reload, value: { nodes } = { nodes: [] } } = useLoaded(() => http.ask(REQUESTS, {}), [])
-  useInterval(reload, LOAD_STEP_MS)
+export function Requests({ nodes }: { readonly nodes: readonly NodeRequests[] }) {
   const [nodeId, setNodeId] = useState('')
   const { loads, shown, timesMs } = useMemo(() => {
     const chosen = nodes.filter((node) => nodeId === '' || node.nodeId === nodeId)
@@ -39,7 +43,6 @@ export function Requests() {
   }, [nodes, nodeId])
   return (
     <>
-      <Problem error={error} />
       <div class="bar">
         <h2>Requests per second</h2>
         <select aria-label="Node" value={nodeId} onChange={({ currentTarget }) => setNodeId(currentTarget.value)}>
@@ -62,20 +65,23 @@ function SlowRequests({ requests }: { readonly requests: readonly NodeSlowReques
   if (requests.length === 0) return <p class="dim">No read or write took longer than 100 ms.</p>
   return (
     <Table label="Slowest requests" columns={SLOW_COLUMNS}>
-      {requests.slice(0, SLOW_SHOWN).map((request) => (
-        <tr key={`${request.nodeId} ${request.requestId} ${request.time}`} class="line">
-          <td>{new Date(request.time).toLocaleTimeString()}</td>
-          <td>
-            {request.route} <small class="dim">{nameText(subjectText(request))}</small>
-          </td>
-          <td>{nameText(request.entity ?? '–')}</td>
-          <td>{number(Math.round(request.durationMs))} ms</td>
-          <td>{longestPhases(request)}</td>
-          <td>{request.error ?? request.status}</td>
-          <td>{request.nodeId}</td>
-          <td>{request.requestId}</td>
-        </tr>
-      ))}
+      {withoutRepeats(requests)
+        .slice(0, SLOW_SHOWN)
+        .map((request) => (
+          <tr key={`${request.nodeId} ${request.requestId} ${request.time}`} class="line">
+            <td>{new Date(request.time).toLocaleTimeString()}</td>
+            <td>
+              {request.route} <small class="dim">{nameText(subjectText(request))}</small>
+              {request.count > 1 && <small class="dim"> and {request.count - 1} similar</small>}
+            </td>
+            <td>{nameText(request.entity ?? '–')}</td>
+            <td>{number(Math.round(request.durationMs))} ms</td>
+            <td>{longestPhases(request)}</td>
+            <td>{resultText(request)}</td>
+            <td>{request.nodeId}</td>
+            <td>{request.requestId}</td>
+          </tr>
+        ))}
     </Table>
   )
 }

@@ -30,14 +30,14 @@ import type { PageProps } from '../session.ts'
 const PAGE_TENANTS = 50
 const RESOURCES = [
   ['diskBytes', 'Disk', sizeText],
-  ['memoryBytes', 'Memory', sizeText],
+  ['memoryBytes', 'Cache', sizeText],
   ['events', 'Events in 24 h', number],
   ['subscribers', 'Subscribers', number],
 ] as const
 const MIB = 1024 * 1024
 const LIMIT_FIELDS = [
   ['diskBytes', 'Disk (MiB)', MIB],
-  ['memoryBytes', 'Memory (MiB)', MIB],
+  ['memoryBytes', 'Cache (MiB)', MIB],
   ['eventsPerDay', 'Events in 24 hours', 1],
   ['subscribers', 'Subscribers', 1],
 ] as const
@@ -91,7 +91,7 @@ export function TenantsPage({ identity }: PageProps) {
       )}
       <Problem error={error} />
       {entities.length > 0 ? (
-        <Table label="Tenants" columns={['Name', ...RESOURCES.map(([, title]) => title)]} hasActions>
+        <Table label="Tenants" columns={['Name', ...RESOURCES.map(([, title]) => title)]} hasActions hasCards>
           {entities.slice(0, shownCount).map((entity) => (
             <EntityRow
               identity={identity}
@@ -106,7 +106,7 @@ export function TenantsPage({ identity }: PageProps) {
         <Empty title={`No name contains “${find}”.`} />
       ) : (
         <Empty title="There are no tenants yet.">
-          <p>Each app or customer gets its own data, API keys and limits.</p>
+          <p>Each app or customer gets its own data, API keys and quotas.</p>
         </Empty>
       )}
       {entities.length > shownCount ? (
@@ -153,7 +153,7 @@ function EntityRow({
         ))}
       </td>
       {RESOURCES.map(([resource, title, format]) => (
-        <td key={resource}>
+        <td key={resource} data-title={title}>
           <UsageMeter title={title} resource={resource} of={usage} format={format} />
         </td>
       ))}
@@ -191,12 +191,12 @@ function Limits({ entity, onChange }: EntityProps) {
     onChange()
   }
   return (
-    <FormButton label="Limits" class="small secondary outline" title={`Limits of ${name}`} submit="Save" action={save}>
+    <FormButton label="Quotas" class="small secondary outline" title={`Quotas of ${name}`} submit="Save" action={save}>
       {undoing === undefined ? null : <p class="problem">{undoing}</p>}
       {LIMIT_FIELDS.map(([resource, title, unit]) => {
         const limit = usage.limits[resource]
         const shown = limit === null ? '' : String(limit / unit)
-        const attributes = { type: 'number', min: 0, step: 'any', placeholder: 'no limit' } as const
+        const attributes = { type: 'number', min: 0, step: 'any', placeholder: 'unlimited' } as const
         return <LabeledInput key={resource} label={title} name={resource} {...attributes} defaultValue={shown} />
       })}
     </FormButton>
@@ -329,7 +329,7 @@ function Result({ onClose, restored }: { readonly restored: RestoredEntity; read
           ...(lostCount === 0 ? [] : [['Damaged before the backup', number(lostCount)] as const]),
         ]}
       />
-      {exceedsLimits ? <p>It exceeds its limits, so it can only delete data until you raise them.</p> : null}
+      {exceedsLimits ? <p>It exceeds its quotas, so it can only delete data until you raise them.</p> : null}
       {warning === undefined ? null : <p>{warning}</p>}
     </Dialog>
   )

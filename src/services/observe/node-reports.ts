@@ -18,19 +18,21 @@ export type NodeReports = ReturnType<typeof createReports>
 export type MachineLoad = Pick<NodeRequests, 'cpuCores' | 'diskFreeBytes'>
 
 interface ReportsDeps extends RefusalsDeps, Parts<'replicator'> {
+  readonly version: string
   readonly health: HealthService
   readonly protection: () => { readonly current: Protection | undefined; problems(): NodeProblems['problems'] }
   readonly machineLoad: () => Promise<MachineLoad>
 }
 
 export function createReports(deps: ReportsDeps) {
-  const { clock, health, machineLoad, replicator } = deps
+  const { clock, health, machineLoad, replicator, version } = deps
   const load = new LoadHistory(clock)
   const slowRequests = new SlowRequests(deps)
   const cachedQueues = new CachedQueues(deps)
   const refusals = new Refusals(deps, load)
   const requestsOfAll = reportsOfAll(replicator.channel, 'requests', NODE_REQUESTS, async () => ({
     nodeId: replicator.status().nodeId,
+    version,
     ...(await machineLoad()),
     load: load.steps(),
     slowest: slowRequests.slowest,

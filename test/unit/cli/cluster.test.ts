@@ -109,6 +109,22 @@ test('status shows the leader, the quorum and a table of all members', async () 
   expect(JSON.parse((await insic('--root -o json cluster status')).stdout)).toEqual(STATUS)
 })
 
+test('on a terminal, status uses the words of the glossary', async () => {
+  const members = [...STATUS.members, member('node5', { slow: 'disk' }), member('node6', { active: null })]
+  server.script = () => json({ ...STATUS, members })
+  const { stdout } = await insic('--root cluster status', { columns: 120 })
+  const rows = stdout.match(/^node\d .*/gm)?.map((row) => row.split(/ {2,}/).slice(1, 3))
+  expect(rows).toEqual([
+    ['leader', 'up'],
+    ['follower', 'up, disk full'],
+    ['follower', 'down'],
+    ['learner (demoted)', 'up'],
+    ['follower', 'up, not storing'],
+    ['follower', 'up, slow disk'],
+    ['voter', 'unknown'],
+  ])
+})
+
 test('status warns about a slow node, which is still up, and exits with 0', async () => {
   const status = { ...STATUS, state: 'ok', members: [member('node0'), member('node1', { slow: 'network' })] }
   server.script = () => json(status)

@@ -61,6 +61,17 @@ test.each(
   expect(await run(line.split(' '), environment())).toEqual({ code: 0, stdout, stderr })
 })
 
+test('on a terminal, results say tenant and file', async () => {
+  const found: string[] = []
+  for (const { answer = empty(), words } of EXAMPLES) {
+    server.script = () => answer
+    const { stdout } = await run(words, environment(), { columns: 120 })
+    // A ping prints the fields of the response.
+    found.push(...(stdout.match(/^(?! {2}entity: ).*(entit(y|ies)|blob|API Key Name).*/gim) ?? []))
+  }
+  expect(found).toEqual([])
+})
+
 test('audit accepts --tenant and --entity', async () => {
   server.requests.length = 0
   for (const flag of ['--tenant', '--entity']) await run(['--root', 'audit', flag, 'shop'], environment())

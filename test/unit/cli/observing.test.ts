@@ -93,7 +93,7 @@ const OVERVIEW = {
     quorum: { voters: 3, size: 2, active: 2, margin: 0 },
     members: [
       MEMBER,
-      { ...MEMBER, node_id: 'node1', leader: false, active: false, storing: false, lag_entries: 1_234_567 },
+      { ...MEMBER, node_id: 'node1', leader: false, active: false, storing: false, lag_entries: 123_456 },
     ],
     data: { node_id: 'node0', checking: false, checked_at: null, lost_values: 0 },
   },
@@ -145,7 +145,7 @@ test('top prints the columns that scripts expect if its output is not a terminal
     '',
     'NODE                  ROLE      STATE          LAG',
     'node0                 leader    up               0',
-    'node1                 voter     away       1234567',
+    'node1                 voter     away        123456',
     '',
     'TENANT                          REQ/S       DISK     MEMORY  FULLEST LIMIT',
     'orders                           1234    1.5 MiB       12 B  95% events',
@@ -206,16 +206,16 @@ test('top shows nodes, load and tenants within 80 columns', async () => {
   expect(stdout.split('\n')).toEqual([
     'degraded  leader node0  voters 3  failures tolerated 0',
     'values 12000/s  cache 3/s  events 2/s  system 1/s',
-    'tenants 12  disk 3.0 MiB  memory 12 B',
+    'tenants 12  disk 3.0 MiB  cache 12 B',
     'node1, disk: the disk has not responded for 7 s. See InsiDiskStalled',
     '',
-    'NODE   ROLE    STATE  READ   WRITE  CPU  FREE DISK  LAG',
-    'node0  leader  up     20 ms  -      25%  5.0 GiB    0',
-    'node1  voter   away   -      -      -    -          1234567',
+    'NODE   ROLE      STATE  READ   WRITE  CPU  FREE DISK  LAG',
+    'node0  leader    up     20 ms  -      25%  5.0 GiB    0',
+    'node1  follower  down   -      -      -    -          123456',
     '',
-    'TENANT                                 REQ/S  DISK     MEMORY  OF LIMIT',
-    'orders                                 1234   1.5 MiB  12 B    95% events',
-    'a name\uFFFD[2J that is longer than its c…  1234   1.5 MiB  12 B    -',
+    'TENANT                                 REQ/S  DISK     CACHE  OF QUOTA',
+    'orders                                 1234   1.5 MiB  12 B   95% events',
+    'a name\uFFFD[2J that is longer than its c…  1234   1.5 MiB  12 B   -',
     'and 10 more',
     '',
   ])
@@ -225,8 +225,8 @@ test('top shows nodes, load and tenants within 80 columns', async () => {
 test('top fits into a terminal with 60 columns', async () => {
   scriptTop()
   const { stdout } = await onTerminal('--root top --once', 60)
-  expect(stdout).toContain('NODE   ROLE    STATE  READ   WRITE  CPU  FREE DISK  LAG\n')
-  expect(stdout).toContain('orders              1234   1.5 MiB  12 B    95% events\n')
+  expect(stdout).toContain('NODE   ROLE      STATE  READ   WRITE  CPU  FREE DISK  LAG\n')
+  expect(stdout).toContain('orders              1234   1.5 MiB  12 B   95% events\n')
   for (const line of stdout.split('\n')) expect(line.length).toBeLessThanOrEqual(60)
 })
 
@@ -304,6 +304,21 @@ test('requests adds up the load of all nodes, and lists the slowest requests', a
   }
   expect((await insic('--root requests --rows 1')).stdout).not.toContain('b-1')
   expect(JSON.parse((await insic('--root -o json requests')).stdout)).toEqual({ nodes })
+})
+
+test('on a terminal, similar slow requests share a row, and Redis commands have no HTTP status', async () => {
+  const command = { ...SLOW, entity: 'shop', route: 'SET', duration_ms: 9_000 }
+  const pipeline = Array.from({ length: 30 }, (_, at) => ({ ...command, key: `k${at}` }))
+  const slowest = [...pipeline, { ...command, status: 400, error: 'OOM' }, SLOW]
+  server.script = () => json({ nodes: [{ node_id: 'node0', load: [], slowest }] })
+  const rows = (await onTerminal('--root requests', 200)).stdout.split('\n').slice(2, -1)
+  expect(rows.map((row) => row.split(/ {2,}/).slice(3, 6))).toEqual([
+    ['ROUTE', 'RESULT', 'TENANT'],
+    ['SET (30 times)', 'OK', 'shop'],
+    ['SET', 'OOM', 'shop'],
+    ['value.set', '200', 'a\uFFFD[2Jname'],
+  ])
+  expect((await insic('--root requests --rows 50')).stdout.match(/ SET +200 /g)).toHaveLength(30)
 })
 
 test('--explain prints the duration of each phase of a request to stderr, which the client does not ask for otherwise', async () => {

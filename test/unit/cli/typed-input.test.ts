@@ -93,6 +93,7 @@ test('people see the name of an entity, and only the ID of its key', async () =>
 
 test.each([
   'API Key Name: myapp\nAPI Key:      insi_EXAMPLE\n',
+  'Tenant:       myapp\nAPI Key:      insi_EXAMPLE\n',
   'Key ID:  insi_EX\nAPI Key: insi_EXAMPLE',
   'API Key Name: myapp\r\nAPI Key:      insi_EXAMPLE\r\nOK\r\n',
   'insi_EXAMPLE\nanother line\n',

@@ -26,6 +26,7 @@ test('nodes are sorted, and those that do not respond or have a different releas
   const { requestsOfAll } = createReports({
     protection: () => services.protection,
     log: silentLog,
+    version: '1.2.3',
     ...unwatched(clock),
     clock,
     reader: state.reader,
@@ -33,5 +34,7 @@ test('nodes are sorted, and those that do not respond or have a different releas
     ...({} as Omit<LimitFacts, 'quotas'>),
     replicator: { channel, status: () => replicator.status() } as never,
   })
-  expect((await requestsOfAll()).map(({ nodeId }) => nodeId)).toEqual(['node0', 'node2', 'node10'])
+  const found = await requestsOfAll()
+  expect(found.map(({ nodeId }) => nodeId)).toEqual(['node0', 'node2', 'node10'])
+  expect(found.map(({ version }) => version)).toEqual(['1.2.3', undefined, undefined])
 })
