@@ -78,7 +78,7 @@ test('on a phone, the buttons of each table are on the screen', async () => {
   await page.resize(390)
   for (const [title, text] of [
     ['Cluster', 'follower'],
-    ['Tenants', 'shop'],
+    ['Tenants', 'Quotas'],
   ] as const) {
     await visit(page, title, text)
     const rightEdges = (await page.run(
@@ -95,7 +95,7 @@ test('a viewer finds a stopped node, can change nothing, and is signed out when 
   await press(root, 'New operator key')
   await shows(root, 'Expires in')
   await submit(root, { name: 'ann', ttl: '30d' })
-  await shows(root, 'Last used')
+  await shows(root, 'Copy the new key now')
   await cluster.kill('node2')
   const page = await signedIn(String(await textsOf(root, '.notice code')), 'node1')
   await shows(page, 'A node is down')

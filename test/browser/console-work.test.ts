@@ -193,7 +193,7 @@ test('the usage page says what it is loading', async () => {
     window.realFetch = fetch
     window.fetch = () => new Promise(() => {})
     location.hash = '#page=usage'`)
-  await shows(page, 'Loading limits …')
+  await shows(page, 'Loading quotas …')
   await shows(page, 'Loading values …')
   await page.run('window.fetch = window.realFetch')
 })

@@ -130,7 +130,7 @@ test('status warns about a slow node, which is still up, and exits with 0', asyn
   server.script = () => json(status)
   const { code, stdout } = await insic('--root cluster status')
   expect(stdout).toContain(
-    'Warning: node1 is much slower than the other nodes because of its network. See InsiPeerSlow',
+    'Warning: node1 is much slower than the other nodes because of its network. See docs/runbooks/InsiPeerSlow.md',
   )
   expect(stdout).toMatch(/^node1 +voter +up +0/m)
   expect(code).toBe(0)
