@@ -255,7 +255,9 @@ export async function startValkey(isDurable = true, replicaCount = 0, surroundin
     const directory = mkdtempSync(path.join(folder, 'server-'))
     const settings = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', '']
     const role = port === redisPort ? ['--repl-diskless-sync-delay', '0'] : ['--replicaof', '127.0.0.1', String(route)]
-    return launch(surroundings.launcher(at), ['valkey-server', ...settings, ...durable, ...role], 'ignore')
+    // The default leaves no room for others beside a pool of 10,000 connections.
+    const limit = ['--maxclients', '25000']
+    return launch(surroundings.launcher(at), ['valkey-server', ...settings, ...limit, ...durable, ...role], 'ignore')
   })
   await until('Valkey', async () => {
     const { status, stdout } = spawnSync('valkey-cli', ['-p', String(redisPort), 'info', 'replication'])

@@ -71,9 +71,11 @@ export function measureCapacity(cluster: Cluster, row: Row, warmUpMs: number, du
     await setTimeout(durationMs)
     clients.tell('loop', 0)
     const report = await clients.report(({ pendingCount }) => pendingCount === 0)
-    const { errors, seconds, useful } = report.between(startMs, startMs + durationMs)
+    const { errors, seconds, timeouts, useful } = report.between(startMs, startMs + durationMs)
     if (durationMs > 0 && useful <= errors)
-      throw new Error(`The work fails without any trouble: ${JSON.stringify(report.reasons)}`)
+      throw new Error(
+        `Without a trouble, ${useful} were served and ${timeouts} timed out. Errors: ${JSON.stringify(report.reasons)}`,
+      )
     return useful / seconds
   })
 }

@@ -8,7 +8,7 @@ import { untilAllVote } from '../cluster-watch.ts'
 import { simulate } from '../distance/simulation.ts'
 import { LOOPBACK, asTenant, cpuMs, findEtcd, startEtcd, startInsi, startValkey } from '../targets.ts'
 import type { Surroundings, Target } from '../targets.ts'
-import { buildClients, nowMs, type Report } from './clients.ts'
+import { buildClients, nowMs, type Counts, type Report } from './clients.ts'
 import { QUIET_HABITS, WINDOW_END_MS, WINDOW_START_MS, measureCapacity, measureTrouble } from './measures.ts'
 import type { Cluster, Outcome } from './measures.ts'
 import { ROWS_HELP, appliesTo, rowsFor, type Row } from './rows.ts'
@@ -77,8 +77,9 @@ function printRow(row: Row, server: string, capacity: number, outcome: Outcome):
   const { endMs, firstMs, lastMs, load, startMs } = outcome
   const [before, during] = [load.between(firstMs, startMs - 1_000), load.between(startMs, endMs)]
   const quiet = [outcome.kept, outcome.fresh].map((report) => report.between(firstMs, lastMs))
-  const offeredShare = during.offered / during.seconds / capacity
-  const isLate = row.trouble === 'overload' && offeredShare < 1.9
+  const after = load.between(endMs + WINDOW_START_MS, lastMs)
+  const lacks = ({ offered, seconds }: Counts, share: number): boolean => offered < 0.95 * share * capacity * seconds
+  const isLate = (row.trouble === 'overload' && lacks(during, 2)) || lacks(after, 1 / 2)
   print([
     row.name,
     server,
@@ -90,7 +91,7 @@ function printRow(row: Row, server: string, capacity: number, outcome: Outcome):
     quiet.map(({ slowestMs }) => slowestMs).join(' / '),
     outcome.generatorCores.toFixed(2),
     isHeld(outcome) ? 'holds' : 'FAILS',
-    isLate ? `the generator only reached ${offeredShare.toFixed(1)} times the capacity` : outcome.remark,
+    [outcome.remark, isLate ? 'the generator could not keep up' : ''].filter(Boolean).join(', '),
   ])
 }
 
