@@ -3,7 +3,8 @@
 import { statSync, writeFileSync, writeSync } from 'node:fs'
 import { systemClock } from '../base/clock.ts'
 import type { Timer } from '../base/clock.ts'
-import { Fifo, Slabs } from '../base/fifo.ts'
+import { Fifo } from '../base/fifo.ts'
+import { Slabs, kept } from '../base/kept-bytes.ts'
 
 const WAITING_BYTES_MAX = 1024 * 1024
 const UNREAD_FILE_BYTES_MAX = 8 * WAITING_BYTES_MAX
@@ -46,7 +47,7 @@ export class LineOutput {
 
   write(line: string): void {
     const bytes = Buffer.from(line)
-    this.#waiting.push(this.isBehind ? this.#slabs.keep(bytes) : bytes)
+    this.#waiting.push(this.isBehind ? kept(bytes, this.#slabs) : bytes)
     this.#waitingBytes += bytes.length
     this.#flush()
     while (this.#waitingBytes > WAITING_BYTES_MAX && this.#waiting.length > 1) {

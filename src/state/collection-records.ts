@@ -9,6 +9,7 @@
 //
 // A hash whose fields have TTLs has TIMED in its type. Its record expires with the key's own TTL, or with its last field if that is earlier.
 import { must } from '../base/assert.ts'
+import { kept } from '../base/kept-bytes.ts'
 import { HEAD_TYPES, QUEUE_TYPES } from '../contract/collection-types.ts'
 import type { HeadType } from '../contract/collection-types.ts'
 import { DATA_KEY_OFFSET } from '../storage/keyspace.ts'
@@ -209,7 +210,7 @@ export class KeptPages {
   /** Call this for each record that is copied. */
   note(storeKey: Buffer, record: RecordContent): void {
     const pagesKey = pagesKeyOf(storeKey, record)
-    if (pagesKey !== null) this.#heads.set(pagesKey.toString('latin1'), Buffer.from(storeKey))
+    if (pagesKey !== null) this.#heads.set(pagesKey.toString('latin1'), kept(storeKey))
   }
 
   /** The store key of a page's head. Undefined if that has been left out. */

@@ -1,5 +1,6 @@
 // Lets watchers read a string in pieces as it was after each write, without a copy for each. A version keeps the pieces that the next write
 // has replaced or removed. The others are those of the next version, or still in the store.
+import { copyOf } from '../base/kept-bytes.ts'
 import { latin1Of } from '../base/latin1.ts'
 import type { ColdReads } from '../storage/cold-reads.ts'
 import { decodePieces, joinPieces, pieceCountOf, pieceStoreKeyOf, storedPiece } from './string-pieces.ts'
@@ -59,10 +60,7 @@ export class StringVersion {
 
   keep(number: number, piece: Buffer): void {
     if (this.#kept.has(number)) return
-    // It may share memory with a much larger buffer.
-    const copy = Buffer.allocUnsafeSlow(piece.length)
-    copy.set(piece)
-    this.#kept.set(number, copy)
+    this.#kept.set(number, copyOf(piece))
     this.keptBytes += piece.length
   }
 }

@@ -3,6 +3,7 @@ import sortedBtree from 'sorted-btree'
 import { assert, must } from '../base/assert.ts'
 import { bufferOf } from '../base/bytes-map.ts'
 import { InsiError } from '../base/errors.ts'
+import { copyOf } from '../base/kept-bytes.ts'
 import { latin1Of } from '../base/latin1.ts'
 import { PREFIXES, entityIdOfKey, expiryKey, isExpiryKey, isWritableKey } from './keyspace.ts'
 import type {
@@ -215,10 +216,7 @@ function compare(one: string, other: string): number {
 }
 
 function storedOf(value: Uint8Array): Stored {
-  if (value.length <= STRING_BYTES_MAX) return latin1Of(value)
-  const copy = Buffer.allocUnsafeSlow(value.length)
-  copy.set(value)
-  return copy
+  return value.length <= STRING_BYTES_MAX ? latin1Of(value) : copyOf(value)
 }
 
 function valueOf<Value extends Stored | undefined>(stored: Value): Value extends Stored ? Buffer : Buffer | undefined

@@ -2,6 +2,7 @@
 import { must } from '../../base/assert.ts'
 import type { Timer } from '../../base/clock.ts'
 import { InsiError, LimitError, messageOf } from '../../base/errors.ts'
+import { Slabs, kept } from '../../base/kept-bytes.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
 import { CACHE_OPEN_BYTES_MAX } from '../../contract/limits.ts'
@@ -10,7 +11,6 @@ import type { TriedTxn } from '../../state/apply/transactions.ts'
 import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.ts'
 import { cacheEntriesUsedBy } from '../../state/commands/command-needs.ts'
 import type { CommandResult, TxnCommand } from '../../state/commands/commands.ts'
-import { Slabs } from '../../base/fifo.ts'
 import type { CacheState } from '../cache-state.ts'
 import { HeldEntries } from '../mixed/held-entries.ts'
 import { InSyncSet } from './in-sync-set.ts'
@@ -391,9 +391,9 @@ export class CachePrimary {
 
 /** Records are kept for members that are behind. */
 function recordOf(op: CacheState['stores']['lastOps'][number], slabs: Slabs): CacheBatch['records'][number] {
-  const key = slabs.keep(op.key)
+  const key = kept(op.key, slabs)
   return op.type === 'put'
-    ? { key, value: slabs.keep(op.value), revision: 0 }
+    ? { key, value: kept(op.value, slabs), revision: 0 }
     : { key, value: null, revision: op.revision ?? 0 }
 }
 

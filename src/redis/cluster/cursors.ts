@@ -1,5 +1,6 @@
 // Remembers where scans continue. When there are too many cursors, the tenant with the most loses some, first those that it has used.
 import { must } from '../../base/assert.ts'
+import { kept } from '../../base/kept-bytes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
 
 const CURSORS_MAX = 10_000
@@ -27,8 +28,7 @@ export class Cursors {
     while (this.#weight >= CURSORS_MAX) this.#forgetSome()
     const own = this.#tenants.get(bookmark.entityId) ?? { used: new Set(), unused: new Set(), weight: 0 }
     this.#tenants.set(bookmark.entityId, own)
-    // A small buffer from the shared pool would keep a much larger one in memory.
-    this.#bookmarks.set(cursor, { ...bookmark, after: Buffer.alloc(bookmark.after.length, bookmark.after) })
+    this.#bookmarks.set(cursor, { ...bookmark, after: kept(bookmark.after) })
     own.unused.add(cursor)
     own.weight += weightOf(bookmark)
     this.#weight += weightOf(bookmark)

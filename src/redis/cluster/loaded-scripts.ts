@@ -1,6 +1,7 @@
 // Remembers the scripts that clients have sent, by their SHA-1 hash, and forgets those that were not used for longest. Clients then send them
 // again.
 import { hash as digest } from 'node:crypto'
+import { kept } from '../../base/kept-bytes.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
 const BYTES_MAX = 16 * 1024 * 1024
@@ -30,8 +31,7 @@ export class LoadedScripts {
     if ((this.get(entityId, hash) ?? others?.get(entityId, hash)) !== undefined) return hash
     const own = this.#entities.get(entityId) ?? { texts: new Map<string, Buffer>(), sizeBytes: 0 }
     this.#use(entityId, own)
-    // A copy, because the text shares memory with everything else that the client has sent.
-    own.texts.set(hash, Buffer.from(text))
+    own.texts.set(hash, kept(text))
     this.#count(own, text.length + OVERHEAD_BYTES)
     for (const oldest of own.texts.keys()) {
       if (own.sizeBytes <= BYTES_PER_ENTITY_MAX || oldest === hash) break

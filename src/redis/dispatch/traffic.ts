@@ -1,5 +1,6 @@
 // Records a command in its tenant's hot keys and for MONITOR, and names the key and script of a slow one.
 import { hash as digest } from 'node:crypto'
+import { keptText } from '../../base/kept-bytes.ts'
 import { BRIEF_KEYS_MAX } from '../../contract/limits.ts'
 import { REDACTED } from '../../services/traffic/command-feeds.ts'
 import type { Content } from '../../services/traffic/command-feeds.ts'
@@ -99,7 +100,6 @@ export function subjectOfCommand({ caller, deps }: RedisConnection, request: Req
   return {
     ...subjectOf(context, keyCountOf(args) > 0 ? args[FIRST_SCRIPT_KEY] : undefined),
     ...(text !== undefined && { script }),
-    // A copy, because a part of a string keeps all of it in memory.
-    scriptName: comment && String(Buffer.from(comment.replace(/\]=*\].*/, '').trim())),
+    scriptName: comment && keptText(comment.replace(/\]=*\].*/, '').trim()),
   }
 }

@@ -1,6 +1,7 @@
 // Takes one batch through its attempts, and says how it has ended for each request. An ordinary batch becomes one command: "if these keys
 // are unchanged, store these changes and these receipts". A large job locks the keys instead.
 import { assert, must } from '../../base/assert.ts'
+import { kept } from '../../base/kept-bytes.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
@@ -20,7 +21,7 @@ import { outcomeFormat } from './formats.ts'
 import type { Ceiling, Outcome } from './formats.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsRequest, Pending } from './pending-request.ts'
-import { detached, nameOfRequest } from './receipts.ts'
+import { nameOfRequest } from './receipts.ts'
 import type { Receipts, ReceiptsDeps } from './receipts.ts'
 import type { Ending, RequestState } from './request-state.ts'
 import { ceilingOf } from './ceiling.ts'
@@ -145,7 +146,7 @@ export class BatchRunner {
         for (const { changed, one, outcomes } of ran)
           endings.set(one, {
             type: 'committed',
-            outcomes: outcomes.map((outcome, at) => detached(withChanged(outcome, attempt.revision, changed[at]))),
+            outcomes: outcomes.map((outcome, at) => withChanged(outcome, attempt.revision, changed[at])),
           })
         return NOT_RUN
       }
@@ -202,7 +203,7 @@ export class BatchRunner {
     const effects = await attempt.run([one], { jobCountMax: 1, pool, ceiling, canLock: false, time: one.time })
     run.batch[0].reports = effects.reports[0]
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
-    const outcome = detached(must(effects.outcomes[0]?.[0], 'it has run'))
+    const outcome = kept(must(effects.outcomes[0]?.[0], 'it has run'))
     this.#deps.services.keyReads.addOfJobs(one.request.entityId, effects.tally)
     const isCommitted = await (lock === null
       ? attempt.commit(effects, [one], () => [])

@@ -6,6 +6,7 @@
 //                                                       +------------------- again --------------------+
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
+import { kept, keptTogether } from '../../base/kept-bytes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { codeOf } from '../../peers/leader-requests.ts'
 import { LoadedScripts } from '../cluster/loaded-scripts.ts'
@@ -193,8 +194,13 @@ function advance(one: Pending, ending: Ending): void {
   const state = must(one.state, 'a request gets one answer')
   const step = nextStep(one, state, ending)
   one.state = step.type === 'again' ? step.state : null
+  // The answer is remembered for retries. Its outcomes share a buffer with all changes of their batch.
   if (step.type === 'answer')
-    one.done.resolve({ outcomes: step.outcomes, isAlone: state.shares === 'nothing', reports: reportsOf(one) })
+    one.done.resolve({
+      outcomes: keptTogether(step.outcomes),
+      isAlone: state.shares === 'nothing',
+      reports: reportsOf(one),
+    })
   else if (step.type === 'forget') one.done.resolve('forgotten')
   else if (step.type === 'reject') one.done.reject(step.error)
   // It has failed together with other jobs, which may have used the time.
@@ -205,7 +211,7 @@ const wasStopped = (ending?: Ending): boolean => ending?.type === 'failed' && en
 
 function reportsOf({ queueRunningMs, reports = [], wantsReports }: Pending): Buffer | null {
   const all = queueRunningMs > 0 ? [...reports, reportOfQueue(queueRunningMs)] : reports
-  return wantsReports && all.length > 0 ? reportsFormat.encode(all) : null
+  return wantsReports && all.length > 0 ? kept(reportsFormat.encode(all)) : null
 }
 
 function batchOf(first: Pending, queue: readonly Queued[]): Batch {

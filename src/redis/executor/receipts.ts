@@ -1,5 +1,6 @@
 // Makes sure that a job runs only once, however often its request is repeated. The commit of a batch stores a receipt with the replies to
 // each request, so that the next leader can answer it again. Batches that only read have no commit, so this leader also remembers answers.
+import { kept } from '../../base/kept-bytes.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -21,6 +22,8 @@ const RECEIPTS_BYTES_MAX = 3 * 1024 * 1024
 const ANSWER_PAGES_MAX = 4_096
 const REPEATED_LANES_MAX = 10_000
 const PAGE_BYTES = 4_096
+/** What a buffer needs in the heap. */
+const VIEW_BYTES = 112
 /** Longer than a sender takes to repeat its request. */
 const PARCEL_IDLE_MS_MAX = 5_000
 const NO_BYTES = Buffer.alloc(0)
@@ -44,12 +47,6 @@ export interface ReceiptsDeps extends Pick<RedisDeps, 'reader' | 'replicator' | 
 
 export const nameOfRequest = ({ laneId, sequence }: JobsRequest): string =>
   `${Buffer.from(laneId).toString('hex')} ${sequence}`
-
-const SHARED_BYTES_MAX = 64 * 1024
-
-/** An outcome is remembered for retries. It shares a buffer with all changes of its batch, which would stay in memory with it. */
-export const detached = (outcome: Buffer): Buffer =>
-  outcome.buffer.byteLength > SHARED_BYTES_MAX + 2 * outcome.length ? Buffer.from(outcome) : outcome
 
 export class Receipts {
   readonly #deps: ReceiptsDeps
@@ -85,7 +82,7 @@ export class Receipts {
       throw error
     })
     if (result === 'forgotten') note({ answer: null, sizeBytes: 0 })
-    else note({ answer, sizeBytes: result.outcomes.reduce((sum, { length }) => sum + length, 0) })
+    else note({ answer, sizeBytes: result.outcomes.reduce((sum, { length }) => sum + length + VIEW_BYTES, 0) })
     return result
   }
 
@@ -117,7 +114,7 @@ export class Receipts {
     isOnlyCache: boolean,
   ): StoreOperation[] {
     let leftBytes = this.#hasNextLeader ? RECEIPTS_BYTES_MAX : 0
-    const kept = (outcome: Buffer): Buffer => {
+    const stored = (outcome: Buffer): Buffer => {
       if (outcome.length > leftBytes) return NO_BYTES
       leftBytes -= outcome.length
       return outcome
@@ -127,19 +124,19 @@ export class Receipts {
       space: isOnlyCache ? space : 'value',
       key,
       sequence,
-      value: outcomesFormat.encode(outcomes.map(kept)),
+      value: outcomesFormat.encode(outcomes.map(stored)),
     }))
   }
 
   /** For a large commit. `reply` is what has to be staged instead. */
   ofLargeJob({ laneId: key, sequence }: JobsRequest, outcome: Buffer) {
     const { services, thresholds } = this.#deps
-    const kept = this.#hasNextLeader ? outcome : NO_BYTES
+    const stored = this.#hasNextLeader ? outcome : NO_BYTES
     // The receipt of a request that has waited for long is soon forgotten.
     const ageMs = services.clock.nowMs() - Buffer.from(key).readUIntBE(0, LANE_TIME_BYTES)
-    const fits = kept.length <= thresholds.replyBytesMax && ageMs < IDEMPOTENCY_WINDOW_MS / 4
-    const receipt = { key, sequence, value: outcomesFormat.encode([fits ? kept : NO_BYTES]) }
-    return { receipt, reply: fits ? NO_BYTES : kept }
+    const fits = stored.length <= thresholds.replyBytesMax && ageMs < IDEMPOTENCY_WINDOW_MS / 4
+    const receipt = { key, sequence, value: outcomesFormat.encode([fits ? stored : NO_BYTES]) }
+    return { receipt, reply: fits ? NO_BYTES : stored }
   }
 
   /** Lets the sender fetch an outcome. If it does not, a repeated request looks for the receipt again. */
@@ -152,7 +149,7 @@ export class Receipts {
       else if (latest?.sequence === request.sequence && latest.term === request.term)
         this.#answers.set(id, { ...latest, answer: null })
     })
-    return { ended, outcomes: [outcomeFormat.encode({ ...EMPTY_OUTCOME, parcelId })] }
+    return { ended, outcomes: [kept(outcomeFormat.encode({ ...EMPTY_OUTCOME, parcelId }))] }
   }
 
   get #hasNextLeader(): boolean {

@@ -1,6 +1,7 @@
 // Runs scripts in Lua 5.1, the version that Redis has, as WebAssembly. Each script finds the interpreter in the same state, and can use nothing
 // but what it is given.
 import { createHash } from 'node:crypto'
+import { copyOf } from '../../base/kept-bytes.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
@@ -253,11 +254,8 @@ export class Lua {
     this.#reset(this.#initial)
     this.#api.lua_rawgeti(this.#state, REGISTRY, this.#dump)
     const isCompiled = this.#load(text) === 0 && this.#api.lua_pcall(this.#state, 1, 1, 0) === 0
-    // A buffer from the shared pool would keep a much larger one in memory.
     const code = isCompiled ? this.#stack.bytes(-1) : undefined
-    return code === undefined
-      ? this.#failure('ERR Error compiling script (new function): ')
-      : Buffer.alloc(code.length, code)
+    return code === undefined ? this.#failure('ERR Error compiling script (new function): ') : copyOf(code)
   }
 
   /** The text of an error that nothing has caught. Those of commands also say where. */

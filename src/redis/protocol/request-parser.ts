@@ -2,6 +2,7 @@
 // https://redis.io/docs/latest/develop/reference/protocol-spec/
 import { addChunk } from '../../base/chunks.ts'
 import type { LimitName } from '../../base/errors.ts'
+import { kept } from '../../base/kept-bytes.ts'
 import { redisWordsOf } from '../../base/shell-quoted.ts'
 import { REDIS_LINE_BYTES_MAX } from '../../contract/limits.ts'
 
@@ -118,7 +119,7 @@ export class RequestParser {
   dropParsed(): void {
     const leftBytes = this.#data.length - this.#at
     if (this.#at <= leftBytes) return
-    this.#data = leftBytes === 0 ? NO_BYTES : Buffer.from(this.#data.subarray(this.#at))
+    this.#data = leftBytes === 0 ? NO_BYTES : kept(this.#data.subarray(this.#at))
     this.#at = 0
   }
 

@@ -1,5 +1,6 @@
 // The keys that a client watches, and the commands that it has queued since MULTI. See dispatch/exec.ts for how they run.
 import { bytes, list } from '../../base/binary-fields.ts'
+import { keptTogether } from '../../base/kept-bytes.ts'
 import { GUARDED_COMMANDS_MAX, REDIS_READS_AT_ONCE_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import type { Caller } from '../../services/core/caller.ts'
@@ -117,7 +118,7 @@ export class Transaction {
   #kept(args: readonly Buffer[]): readonly Buffer[] {
     this.#hold(memoryOfCopies(args))
     // A long command fills what it has arrived with.
-    return args.length > ARGUMENTS_COPIED_MAX ? args : args.map((one) => Buffer.from(one))
+    return args.length > ARGUMENTS_COPIED_MAX ? args : keptTogether(args)
   }
 
   #hold(sizeBytes: number): void {

@@ -1,7 +1,7 @@
 // Caches the newest log entries in memory, up to a size limit. Entries that are not durable yet are always kept.
 import { assert, must } from '../../base/assert.ts'
+import { Slabs, kept } from '../../base/kept-bytes.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
-import { Slabs } from '../../base/fifo.ts'
 
 /** Memory overhead of an entry in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 160
@@ -49,7 +49,7 @@ export class LogEntryCache {
   push(entry: Entry): void {
     if (this.#count === 0) this.#firstIndex = entry.index
     assert(entry.index === this.#firstIndex + this.#count, `entry ${entry.index} does not follow in the cache`)
-    this.#entries.push({ ...entry, data: this.#slabs.keep(entry.data) })
+    this.#entries.push({ ...entry, data: kept(entry.data, this.#slabs) })
     this.#sizeBytes += entry.data.length + ENTRY_OVERHEAD_BYTES
   }
 

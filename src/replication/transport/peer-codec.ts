@@ -2,6 +2,7 @@
 import { UnknownType } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/byte-codec.ts'
 import { InsiError } from '../../base/errors.ts'
+import { copyOf } from '../../base/kept-bytes.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { peerMessage } from '../peer-messages.ts'
 import type { PeerMessage } from '../peer-messages.ts'
@@ -67,13 +68,6 @@ export function decoded<Value>(bytes: Uint8Array, read: (reader: ByteReader) => 
     if (error instanceof MalformedBytes) throw protocolError(`a message from a peer is invalid: ${error.message}`)
     throw error
   }
-}
-
-/** Unlike Buffer.from(), does not share memory with other buffers, because log entries are kept for a long time. */
-function copyOf(bytes: Uint8Array): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length)
-  copy.set(bytes)
-  return copy
 }
 
 function protocolError(message: string): InsiError {

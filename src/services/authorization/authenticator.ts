@@ -2,6 +2,7 @@
 import { timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../../base/clock.ts'
 import { isExpired } from '../../base/expiry.ts'
+import { keptText } from '../../base/kept-bytes.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { SECRET_CHARS_MIN } from '../../config/secret-strength.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -134,9 +135,9 @@ export class Authenticator {
     if (this.isRootKey(token)) return this.#rootCaller
     const checked = this.#remembered(token) ?? this.#check(token)
     if (checked === undefined) {
-      if (this.#mayBecomeKnown(token)) return this.#authenticateUnknown(ownCopyOf(token))
+      if (this.#mayBecomeKnown(token)) return this.#authenticateUnknown(keptText(token))
       if (!isSignedToken(token)) throw insiError('AUTHENTICATION_FAILED')
-      if (token.length <= SIGNED_TOKEN_CHARS_MAX) return this.#authenticateSigned(ownCopyOf(token))
+      if (token.length <= SIGNED_TOKEN_CHARS_MAX) return this.#authenticateSigned(keptText(token))
       throw refusedToken(`A token can have at most ${SIGNED_TOKEN_CHARS_MAX} characters`)
     }
     const caller = this.#deps.lease.isHeld() ? this.#callerOf(checked) : undefined
@@ -332,7 +333,7 @@ export class Authenticator {
   }
 
   #check(presented: string): CheckedToken | undefined {
-    const token = ownCopyOf(presented)
+    const token = keptText(presented)
     const content = parseToken(token)
     if (content !== undefined)
       return this.#deps.secret.isGenuine(token, content) ? this.#remember(token, content, null) : undefined
@@ -359,9 +360,4 @@ function unlessOperator(caller: Caller): Caller {
   if (caller.role === undefined) return caller
   const reason = 'An operator key has no access to data. Use the API key of a tenant.'
   throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
-}
-
-/** A part of a string keeps the whole string in memory, such as the URL that a token came with. */
-function ownCopyOf(text: string): string {
-  return Buffer.from(text).toString()
 }

@@ -4,6 +4,7 @@ import { hash } from 'node:crypto'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
+import { kept } from '../../base/kept-bytes.ts'
 import { BLOB_FETCH_RETRY_MS, SCRUB_FIRST_PAUSE_MS_MAX, SCRUB_PAUSE_MS } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
@@ -70,7 +71,7 @@ export class ContentRepair {
     const name = nameIn(entityId, key)
     this.#endDelay(name)
     if (this.#wanted.size >= WANTED_MAX && !this.#wanted.has(name)) this.#hasMore = true
-    else this.#wanted.set(name, { entityId, key, attempts })
+    else this.#wanted.set(name, { entityId, key: kept(key), attempts })
     this.#next()
   }
 

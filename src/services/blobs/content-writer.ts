@@ -1,6 +1,7 @@
 // Writes content to a file as it arrives, and computes its hash. Memory use does not depend on the size. Other nodes can read what has been
 // written so far.
 import { createHash } from 'node:crypto'
+import { kept } from '../../base/kept-bytes.ts'
 import { BLOB_WRITE_BYTES } from '../../contract/limits.ts'
 import type { NewContent } from './blob-storage.ts'
 
@@ -51,7 +52,7 @@ export class ContentWriter {
    */
   async add(chunk: Buffer, heldBytesMax = BLOB_WRITE_BYTES): Promise<void> {
     this.#hash.update(chunk)
-    this.#chunks.push(chunk)
+    this.#chunks.push(kept(chunk))
     this.sizeBytes += chunk.length
     this.#waitingBytes += chunk.length
     if (this.#waitingBytes >= heldBytesMax || this.#chunks.length >= CHUNKS_MAX) await this.#flush()

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto'
 import type { Timer } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
+import { kept as keptBytes, keptText } from '../../base/kept-bytes.ts'
 import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
 import {
   IDEMPOTENCY_WINDOW_MS,
@@ -84,6 +85,9 @@ type Addition = Pick<FilePart, 'chunks' | 'interrupt' | 'offset' | 'size' | 'upl
 
 type Found = ServiceResponseTo<'upload-find'> & { readonly address: string }
 
+/** A function that is created for a request would keep that in memory. */
+const doNothing = (): void => {}
+
 export class StagedUploads {
   readonly #deps: BlobDeps
   readonly #relay: PartRelay
@@ -99,7 +103,7 @@ export class StagedUploads {
       const answer = { type: 'upload-piece', contentType: staged?.contentType ?? '', refusal: null } as const
       if (staged === undefined || data.length === 0)
         return { ...answer, receivedBytes: staged?.upload.receivedBytes ?? null }
-      const piece = { ...place, chunks: copyOf(data), interrupt: () => {} }
+      const piece = { ...place, chunks: copyOf(data), interrupt: doNothing }
       try {
         return { ...answer, receivedBytes: await this.#add(staged, piece) }
       } catch (error) {
@@ -258,7 +262,7 @@ export class StagedUploads {
       (reason: unknown) => ({ reason }),
     )
     // All the request still has to do is respond.
-    if (staged.interrupt === part.interrupt) staged.interrupt = () => {}
+    if (staged.interrupt === part.interrupt) staged.interrupt = doNothing
     if (error !== null && isFinal(error.reason)) void this.#end(staged)
     if (staged.work === work) this.#expireAfter(staged, STAGED_UPLOAD_MS_MAX)
     if (error !== null) throw error.reason
@@ -348,14 +352,14 @@ export class StagedUploads {
     upload: Upload,
   ): Staged {
     const staged: Staged = {
-      id,
+      id: keptText(id),
       caller,
       upload,
-      contentType,
-      headers,
-      key,
+      contentType: keptText(contentType),
+      headers: keptText(headers),
+      key: keptBytes(key),
       sizeBytes,
-      interrupt: () => {},
+      interrupt: doNothing,
       work: Promise.resolve(),
       timer: undefined,
       idleSinceMs: Number.POSITIVE_INFINITY,

@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
+import { copyOf } from '../../base/kept-bytes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BLOB_CROWDED_BYTES, BLOB_WRITE_BYTES } from '../../contract/limits.ts'
 import type { ReadyContent } from '../../peers/service-messages.ts'
@@ -192,7 +193,7 @@ export class Upload {
           checkedBytes = sizeBytes
         }
         if (this.#head.length < CONTENT_HEAD_BYTES) {
-          this.#head = Buffer.concat([this.#head, chunk.subarray(0, CONTENT_HEAD_BYTES - this.#head.length)])
+          this.#head = copyOf(Buffer.concat([this.#head, chunk.subarray(0, CONTENT_HEAD_BYTES - this.#head.length)]))
         }
         await transfers.admit(this.#caller.entityId, chunk.length)
         await writer.add(chunk, transfers.isCrowded() ? BLOB_CROWDED_BYTES / 2 : BLOB_WRITE_BYTES)

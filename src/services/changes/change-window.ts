@@ -8,7 +8,8 @@
 import { must } from '../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'
 import { bufferOf } from '../../base/bytes-map.ts'
-import { Fifo, Slabs } from '../../base/fifo.ts'
+import { Fifo } from '../../base/fifo.ts'
+import { Slabs, kept } from '../../base/kept-bytes.ts'
 import type { HeadType } from '../../contract/collection-types.ts'
 import type { WriteChange } from '../../state/changes.ts'
 import type { EntityId, Space } from '../../state/commands/commands.ts'
@@ -139,7 +140,7 @@ export class RecordedRevision {
     if (space === undefined || !this.#changes.every((one) => one.isRemoval && one.space === space)) return
     const writer = new ByteWriter(0)
     for (const { key } of this.#changes) writer.bytes32(key)
-    this.#removed = { space, keys: bufferOf(slabs.keep(writer.finish())), slabs }
+    this.#removed = { space, keys: bufferOf(kept(writer.finish(), slabs)), slabs }
     this.#changes = []
   }
 }

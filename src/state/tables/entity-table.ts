@@ -3,6 +3,7 @@ import { must } from '../../base/assert.ts'
 import { added, boolean, choice, struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { isExpired } from '../../base/expiry.ts'
+import { kept } from '../../base/kept-bytes.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import { authKey, entityIdOfKey, entityKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
@@ -140,7 +141,7 @@ export class EntityTable {
     const keyUuid = key.subarray(1).toString('utf8')
     const record = keyPayload.decode(decodeRecord(key, value).payload)
     // A copy, because a slice would keep the whole record in memory.
-    this.#keys.set(keyUuid, { keyUuid, ...record, tokenDigest: Buffer.from(record.tokenDigest) })
+    this.#keys.set(keyUuid, { keyUuid, ...record, tokenDigest: kept(record.tokenDigest) })
     this.commit()
   }
 
@@ -194,7 +195,7 @@ export class EntityTable {
   putKey(tx: EntryWrites, record: KeyRecord): void {
     const key = authKey(record.keyUuid)
     tx.writes.put(key, encodeRecord(key, tx.index, 0, keyPayload.encode(record)), tx.writes.get(key))
-    this.#keys.set(record.keyUuid, record)
+    this.#keys.set(record.keyUuid, { ...record, tokenDigest: kept(record.tokenDigest) })
   }
 
   deleteKey(tx: EntryWrites, keyUuid: string): void {

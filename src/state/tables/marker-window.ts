@@ -3,6 +3,7 @@
 //   index in the store:  k1 k2 k3 k4 | k5 k6 ...
 //   window:              [k4 k3 k2 k1]   bound = k4: every key up to it is in the window (null: the window has the whole index)
 import { must } from '../../base/assert.ts'
+import { kept } from '../../base/kept-bytes.ts'
 import { evictionRange } from '../../storage/keyspace.ts'
 import type { KeyRange } from '../../storage/keyspace.ts'
 import type { EntityId } from '../commands/commands.ts'
@@ -18,7 +19,7 @@ export class MarkerWindow {
 
   /** Reads `count` keys at a time from the store, and adds keys until it has twice as many. */
   constructor(range: KeyRange, count: number) {
-    this.#range = range
+    this.#range = { start: kept(range.start), end: kept(range.end) }
     this.#count = count
     this.#bound = range.start.toString('latin1')
   }

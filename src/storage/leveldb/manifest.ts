@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { ByteReader } from '../../base/byte-codec.ts'
+import { copyOf } from '../../base/kept-bytes.ts'
 import { logRecordsIn } from './log-file.ts'
 import { DamagedFile } from './table-file.ts'
 
@@ -89,5 +90,5 @@ function skipText(reader: ByteReader): void {
 
 /** A copy, without the sequence number and the type at its end. */
 function readKey(reader: ByteReader): Buffer {
-  return Buffer.from(reader.raw(reader.varint()).subarray(0, -8))
+  return copyOf(reader.raw(reader.varint()).subarray(0, -8))
 }

@@ -48,19 +48,27 @@ export class HeapCluster {
     return new Tenant(this.nodes, nodeId, await this.nodes.createKey('tenant', nodeId), this.#sockets)
   }
 
-  /** Fails with the end of the node's output if it is no longer running. */
+  redis(nodeId: string, token: string): Promise<RedisClient> {
+    return new Tenant(this.nodes, nodeId, token, this.#sockets).redis()
+  }
+
   async heapBytes(nodeId = 'node0'): Promise<number> {
+    return (await this.memory(nodeId)).heapUsed
+  }
+
+  /** Fails with the end of the node's output if it is no longer running. */
+  async memory(nodeId: string): Promise<NodeJS.MemoryUsage> {
     const child = this.nodes.process(nodeId)
     const count = (this.#measured.get(child) ?? 0) + 1
     this.#measured.set(child, count)
     child?.kill('SIGWINCH')
-    const line = new RegExp(`heap ${child?.pid} ${count}: (\\d+)\\n`)
+    const line = new RegExp(`heap ${child?.pid} ${count}: (.+)\\n`)
     const isOver = (): boolean => child?.exitCode !== null || child.signalCode !== null
     const found = await eventually('the heap is measured', () =>
       isOver() ? null : line.exec(this.nodes.output(nodeId))?.[1],
     )
     if (found === null) throw new Error(`${nodeId} has ended:\n${this.nodes.output(nodeId).slice(-3_000)}`)
-    return Number(found)
+    return JSON.parse(found) as NodeJS.MemoryUsage
   }
 
   /** What the node counts for its clients at the moment. */

@@ -1,4 +1,5 @@
 // The recent changes of all entities, in log order and within two budgets.
+import { Slabs } from '../../../../src/base/kept-bytes.ts'
 import {
   ChangeWindow,
   RecordedChange,
@@ -8,7 +9,6 @@ import {
   WATCH_UNWATCHED_REVISIONS_MAX,
 } from '../../../../src/services/changes/change-window.ts'
 import type { WriteChange } from '../../../../src/state/changes.ts'
-import { Slabs } from '../../../../src/base/fifo.ts'
 import { encodePieces } from '../../../../src/state/string-pieces.ts'
 import { StringVersion } from '../../../../src/state/string-versions.ts'
 

@@ -1,7 +1,7 @@
 // What a node keeps for a while must not keep much larger buffers in memory.
+import { Slabs, kept } from '../../../src/base/kept-bytes.ts'
 import { LogEntryCache } from '../../../src/replication/log/entry-cache.ts'
 import { ChangeWindow } from '../../../src/services/changes/change-window.ts'
-import { Slabs } from '../../../src/base/fifo.ts'
 
 const COUNT = 1_000
 const SIZE_BYTES = 200
@@ -37,6 +37,6 @@ test('recent changes take up about their own size, also among those that are dro
 
 test('large bytes are copied only if they are a part of something larger', () => {
   const [slabs, whole] = [new Slabs(), Buffer.alloc(1_000_000)]
-  expect(slabs.keep(whole) === whole).toBe(true)
-  expect(slabs.keep(whole.subarray(0, 100_000)).buffer.byteLength).toBe(100_000)
+  expect(kept(whole, slabs) === whole).toBe(true)
+  expect(kept(whole.subarray(0, 100_000), slabs).buffer.byteLength).toBe(100_000)
 })
