@@ -74,7 +74,7 @@ import { endSetAside } from '../storage/set-aside.ts'
 import { reclaimSpace } from '../storage/space-reclaimer.ts'
 import { CertificateValidity } from '../tls/certificate-validity.ts'
 import { CertificateWatch } from '../tls/certificate-watch.ts'
-import { loadCertificate } from '../tls/certificate.ts'
+import { keepRenewed, loadCertificate } from '../tls/certificate.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
 import { affordableSockets, limitConnections, reportLimit } from './connection-limit.ts'
 import { LocationDuties, heldBy, trackHosts } from './location-duties.ts'
@@ -251,7 +251,8 @@ async function start(context: StartContext): Promise<RunningNode> {
   })
   state.setChangeListener(services.changes)
   state.setDamageListener(fatal.resolve)
-  const tls = await loadCertificate(config, path.join(directory, 'tls'), systemClock)
+  const tlsDirectory = path.join(directory, 'tls')
+  const tls = await loadCertificate(config, tlsDirectory, systemClock)
   const shared = {
     config,
     nodeId,
@@ -289,7 +290,7 @@ async function start(context: StartContext): Promise<RunningNode> {
   const servers = [http.public, http.private, redis].flatMap((listener) => listener?.server ?? [])
   const clientChecks = closeVanishedClients(servers, systemClock)
   parts.add('client checks', async () => clientChecks.cancel())
-  if (tls !== null) followCertificate(context, tls, { http, redis }, { metrics, health: services.health })
+  if (tls !== null) followCertificate(context, tls, tlsDirectory, { http, redis }, { metrics, health: services.health })
   metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))
   const { leaving } = services
   // After the listeners are closed, so that nothing arrives anymore.
@@ -350,6 +351,7 @@ async function drain(services: Services, listeners: readonly (Pick<RedisServer, 
 function followCertificate(
   { config, log, parts }: StartContext,
   tls: TlsMaterial,
+  directory: string,
   { http, redis }: { readonly http: HttpListeners; readonly redis: RedisServer | null },
   { metrics, health }: { readonly metrics: Metrics; readonly health: HealthService },
 ) {
@@ -357,17 +359,20 @@ function followCertificate(
     const { endMs } = new CertificateValidity(used)
     for (const one of [metrics, health]) one.onCertificate(endMs)
   }
+  const use = (material: TlsMaterial) => {
+    for (const server of [http.public, http.private, redis]) server?.useCertificate(material)
+    report(material)
+  }
   report(tls)
+  const renewals = keepRenewed(config, directory, systemClock, use)
+  parts.add('certificate renewal', async () => renewals.cancel())
   if (config.tls === null) return
   const watch = new CertificateWatch({
     files: config.tls,
     current: tls,
     clock: systemClock,
     log: log.child({ part: 'tls' }),
-    use: (material) => {
-      for (const server of [http.public, http.private, redis]) server?.useCertificate(material)
-      report(material)
-    },
+    use,
     onRefused: (isRefused) => metrics.onCertificateRefused(isRefused),
   })
   watch.start()

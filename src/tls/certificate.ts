@@ -6,7 +6,7 @@ import { X509Certificate, createPrivateKey, sign, verify } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
-import type { Clock } from '../base/clock.ts'
+import type { Clock, Timer } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import { makeDirectory, replaceFile, syncDirectory } from '../base/files.ts'
 import type { Config } from '../config/config.ts'
@@ -22,7 +22,10 @@ const AUTHORITY_KEY_FILE = 'ca.key'
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^]*?-----END CERTIFICATE-----/g
 /** Apple's clients accept at most 825 days: https://support.apple.com/en-us/103769 */
 const VALID_DAYS = 820
+/** Otherwise, a client whose clock is behind would reject a new certificate. */
+const EARLY_DAYS = 1
 const AUTHORITY_VALID_DAYS = 3_650
+const RENEWAL_CHECK_INTERVAL_MS = 3_600_000
 const MS_PER_DAY = 86_400_000
 const KEY_FILE_MODE = 0o600
 
@@ -32,9 +35,8 @@ const KEY_FILE_MODE = 0o600
  */
 export async function loadCertificate(config: Config, directory: string, clock: Clock): Promise<TlsMaterial | null> {
   if (config.tls !== null) {
-    const keys = path.join(config.insiHome, 'keys')
-    const isGenerated = config.tls.cert === path.join(keys, CERT_FILE) && config.tls.key === path.join(keys, KEY_FILE)
-    if (isGenerated) {
+    const keys = sharedDirectoryOf(config)
+    if (keys !== null) {
       await makeSharedPair(config, keys, clock)
       await renew(config, keys, clock)
     }
@@ -55,22 +57,48 @@ export async function loadCertificate(config: Config, directory: string, clock: 
   return { cert: made.cert, key: made.key }
 }
 
+/** Renews a generated certificate while the node runs. `use` does not get one in insiHome/keys, because configured files are watched. */
+export function keepRenewed(
+  config: Config,
+  directory: string,
+  clock: Clock,
+  use: (renewed: TlsMaterial) => void,
+): Timer {
+  const generated = config.tls === null ? directory : sharedDirectoryOf(config)
+  const check = async (): Promise<void> => {
+    const renewed = generated === null ? null : await renew(config, generated, clock)
+    if (renewed !== null && config.tls === null) use(renewed)
+  }
+  return clock.every(RENEWAL_CHECK_INTERVAL_MS, () => void check(), { unref: true })
+}
+
+/** insiHome/keys, if the configuration points there. */
+function sharedDirectoryOf({ insiHome, tls }: Config): string | null {
+  const keys = path.join(insiHome, 'keys')
+  return tls?.cert === path.join(keys, CERT_FILE) && tls.key === path.join(keys, KEY_FILE) ? keys : null
+}
+
 /**
- * Replaces a generated certificate in the second half of its life, if its authority is still valid. The key stays the same, so several nodes
- * can do this at once.
+ * Replaces a generated certificate in the second half of its life, if its authority is still valid. Also replaces one that was renewed while
+ * the clock was far ahead. The key stays the same, so several nodes can do this at once. Returns null if nothing has changed.
  */
-async function renew(config: Config, directory: string, clock: Clock): Promise<void> {
+async function renew(config: Config, directory: string, clock: Clock): Promise<TlsMaterial | null> {
   const file = path.join(directory, CERT_FILE)
   try {
     const { cert, key } = await readPair(file, path.join(directory, KEY_FILE))
-    if (certificateEndMs({ cert, key }) - clock.nowMs() > (VALID_DAYS / 2) * MS_PER_DAY) return
+    const leftDays = (certificateEndMs({ cert, key }) - clock.nowMs()) / MS_PER_DAY
+    if (leftDays > VALID_DAYS / 2 && leftDays <= VALID_DAYS + EARLY_DAYS) return null
     const authority = { cert: authorityOf(cert), key: await readFile(path.join(directory, AUTHORITY_KEY_FILE), 'utf8') }
     const parsed = new X509Certificate(authority.cert)
     const isOurs = parsed.checkPrivateKey(createPrivateKey(authority.key)) && isIntact({ cert, key })
-    if (!isOurs || parsed.validToDate.getTime() - clock.nowMs() < VALID_DAYS * MS_PER_DAY) return
-    await replaceFile(file, await issue(config, authority, key, clock))
+    const { notAfter } = periodOf(clock, VALID_DAYS)
+    if (!isOurs || parsed.validToDate < notAfter || parsed.validFromDate.getTime() > clock.nowMs()) return null
+    const renewed = { cert: await issue(config, authority, key, clock), key }
+    await replaceFile(file, renewed.cert)
+    return renewed
   } catch {
     // There is no certificate yet, its authority is unknown, or the files are read-only. The current certificate stays in use.
+    return null
   }
 }
 
@@ -163,5 +191,8 @@ async function issue(config: Config, authority: TlsMaterial, key: string, clock:
 }
 
 function periodOf(clock: Clock, validDays: number) {
-  return { notBefore: new Date(clock.nowMs()), notAfter: new Date(clock.nowMs() + validDays * MS_PER_DAY) }
+  return {
+    notBefore: new Date(clock.nowMs() - EARLY_DAYS * MS_PER_DAY),
+    notAfter: new Date(clock.nowMs() + validDays * MS_PER_DAY),
+  }
 }

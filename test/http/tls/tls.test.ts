@@ -10,9 +10,13 @@ import https from 'node:https'
 import os from 'node:os'
 import path from 'node:path'
 import { generate } from 'selfsigned'
+import { certificatesIn } from '../../../src/base/certificates.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { parseConfig } from '../../../src/config/load.ts'
-import { loadCertificate } from '../../../src/tls/certificate.ts'
+import { CertificateValidity } from '../../../src/tls/certificate-validity.ts'
+import { keepRenewed, loadCertificate } from '../../../src/tls/certificate.ts'
+import type { TlsMaterial } from '../../../src/tls/tls-material.ts'
+import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 
 const CONFIG = `
@@ -80,6 +84,27 @@ test('a generated certificate meets the requirements of Apple, and clients that 
   })
   expect(status).toBe(200)
   await node.stop()
+})
+
+test('a generated certificate is renewed while the node runs, also after its clock was far ahead', async () => {
+  const { config } = parseConfig(CONFIG, { path: 'cluster.yaml' })
+  const home = path.join(directory, 'running')
+  let [days, check] = [0, () => {}]
+  const every = (_: number, callback: () => void) => ((check = callback), { cancel: () => {} })
+  const clock = { ...systemClock, every, nowMs: () => Date.now() + days * DAY_MS }
+  const first = await loadCertificate(config, home, clock)
+  const [, authority] = certificatesIn(first?.cert ?? '')
+  const used: TlsMaterial[] = []
+  keepRenewed(config, home, clock, (renewed) => used.push(renewed))
+  for (const [at, day] of [411, 1_500, 412].entries()) {
+    days = day
+    check()
+    const renewed = await eventually('the certificate is renewed', () => used[at])
+    expect(await loadCertificate(config, home, clock)).toEqual({ cert: renewed.cert, key: first?.key })
+    expect(authority && new X509Certificate(renewed.cert).verify(authority.publicKey)).toBe(true)
+    // The clock of a client may be behind.
+    expect(new CertificateValidity(renewed).problemAt(clock.nowMs() - DAY_MS / 2)).toBeNull()
+  }
 })
 
 test('a generated certificate names the key of its authority, as Python 3.13 requires', async () => {
