@@ -246,7 +246,7 @@ test('a new API key remains visible when an old one is deleted', async () => {
   await press(page, 'New API key')
   await submit(page, { name: 'new' })
   await shows(page, 'Copy the new API key now')
-  await shows(page, 'new\t')
+  await shows(page, '\nnew\n')
   await page.run(`document.querySelector('td[title="${id}"]').closest('tr').querySelector('button').click()`)
   await shows(page, 'Everything that uses it')
   await page.run("document.querySelector('dialog form').requestSubmit()")
