@@ -277,7 +277,7 @@ export function createServices(given: ServicesDeps) {
     shares,
     connectionCount: () => rooms.public.count + rooms.redis.count,
   })
-  const abandoned = new AbandonedWrites({ clock: localClock, proposer, replicator })
+  const abandoned = new AbandonedWrites({ clock: localClock, deadlines, proposer, replicator })
   const traffic = createTraffic(localClock)
   return {
     /** Shows the cluster's time. */

@@ -116,6 +116,8 @@ export class RedisConnection {
   #login: Promise<void> | undefined
   /** The current command has arrived before the previous one was answered. */
   isInPipeline = false
+  /** The ticket's count when the session was last idle. */
+  #idleEnteredCount = 0
   /** A part of the reply to EXEC has been written. */
   isInReply = false
   /** Of the selected database. */
@@ -138,8 +140,9 @@ export class RedisConnection {
     this.activeMs = this.startedMs = deps.clock.monotonicMs()
     this.address = address
     this.transaction = new Transaction(deps.services, this.memory.transaction)
-    // A client that has only closed its side behind a pipeline may be waiting for the replies.
-    const isGone = (): boolean => client.hasNoReader || (client.hasLeft && !this.isInPipeline)
+    // A client that has only closed its side behind a pipeline may be waiting for the replies. A login or MULTI makes no pipeline.
+    const isGone = (): boolean =>
+      client.hasNoReader || (client.hasLeft && this.ticket.enteredCount <= this.#idleEnteredCount + 1)
     this.ticket = client.request?.ticket ?? new Ticket(deps.services.admission, false, isGone)
     this.ticket.onLate = (error) => {
       if (client.protocol === 'redis') this.noteLimit('waitingRequests')
@@ -455,6 +458,7 @@ export class RedisConnection {
   async answerAll(): Promise<void> {
     const { client, out } = this
     this.#isBusy = true
+    this.#idleEnteredCount = this.ticket.enteredCount
     let answerCount = 0
     try {
       while (client.mayRun && !this.#hasQuit) {

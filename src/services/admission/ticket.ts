@@ -52,6 +52,8 @@ export class Ticket implements Client, Yielding {
   writer: Writer
   /** Work that is added to the next that enters a line. */
   owedUnits = 0
+  /** How often its work has entered a line. */
+  enteredCount = 0
   /** Called before a step rejects because the work has waited too long. Nothing more may run for this client. */
   onLate: ((error: Error) => void) | undefined
   readonly #admission: Admission
@@ -112,8 +114,8 @@ export class Ticket implements Client, Yielding {
     const { writer } = this
     const { entityId } = this.#caller
     assert(this.#place === undefined, 'work that waits for other work holds no place')
-    if (!this.canBeRefused) return writer.turn(this.#caller, describe)
     const sinceMs = (this.#sinceMs = clock.monotonicMs())
+    if (!this.canBeRefused) return writer.turn(this.#caller, describe)
     const { promise, reject, resolve } = Promise.withResolvers<void>()
     const timer = deadlines.whenOver(entityId, sinceMs, () => reject(STILL_RUNNING))
     if (writer.isDropped) resolve()
@@ -138,6 +140,7 @@ export class Ticket implements Client, Yielding {
   enter(kind: WorkKind, units: number): Promise<void> | undefined {
     const sinceMs = this.#sinceMs
     this.#kind = kind
+    this.enteredCount += 1
     this.#units = units + this.owedUnits
     this.#sinceMs = undefined
     this.owedUnits = 0

@@ -36,8 +36,6 @@ export class LineLoad {
   pausedMs = -Infinity
   /** When it has last finished work for a client that had given up. */
   wastedMs = -Infinity
-  /** When it has last dropped such work after a wait. */
-  droppedMs = -Infinity
 
   noteProgress(nowMs: number): void {
     if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
@@ -51,11 +49,7 @@ export class LineLoad {
 
   /** Whether its backlog should wait in the line, where it can still be dropped. */
   isWasteful(nowMs: number): boolean {
-    return nowMs - Math.max(this.wastedMs, this.droppedMs) < OVERLOADED_MS
-  }
-
-  isOverloaded(nowMs: number): boolean {
-    return nowMs - this.droppedMs < OVERLOADED_MS
+    return nowMs - this.wastedMs < OVERLOADED_MS
   }
 
   hasPaused(nowMs: number): boolean {
@@ -66,11 +60,26 @@ export class LineLoad {
 export class Deadlines {
   readonly #clock: Clock
   readonly #excusedUntilMs: (entityId: EntityId) => number
+  /** When work of each tenant was last dropped after a wait. */
+  readonly #droppedMs = new Map<EntityId, number>()
 
   /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
   constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number) {
     this.#clock = clock
     this.#excusedUntilMs = excusedUntilMs
+  }
+
+  /** Call this when work is dropped whose client has given up waiting. */
+  noteDrop(entityId: EntityId, nowMs: number): void {
+    this.#droppedMs.set(entityId, nowMs)
+  }
+
+  isOverloaded(entityId: EntityId, nowMs: number): boolean {
+    const droppedMs = this.#droppedMs.get(entityId)
+    if (droppedMs === undefined) return false
+    if (nowMs - droppedMs < OVERLOADED_MS) return true
+    this.#droppedMs.delete(entityId)
+    return false
   }
 
   /** How much longer work may wait before it is refused. Null is a client without a key. */
@@ -94,7 +103,7 @@ export class Deadlines {
 
   /**
    * Whether work must leave its line without running. `newest` is the last in that line. Work that cannot be refused only makes way for a
-   * connected client. A drop is noted in `load`.
+   * connected client.
    */
   isLate(
     { entityId, load }: { readonly entityId: EntityId; readonly load: LineLoad },
@@ -105,11 +114,11 @@ export class Deadlines {
     if (client === undefined) return false
     const { canBeRefused, isGone } = client
     let waitMsMax = !canBeRefused ? Infinity : isGone ? GONE_MS_MAX.usual : WAITING_MS_MAX
-    if (isGone && load.isOverloaded(nowMs)) waitMsMax = GONE_MS_MAX.overloaded
+    if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
     else if (isGone && newest?.client?.isGone === false)
       waitMsMax = GONE_MS_MAX[load.hasPaused(nowMs) ? 'usual' : 'busy']
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
-    if (isGone && nowMs - sinceMs >= TELLING_MS_MIN) load.droppedMs = nowMs
+    if (isGone && nowMs - sinceMs >= TELLING_MS_MIN) this.noteDrop(entityId, nowMs)
     return true
   }
 }

@@ -149,10 +149,10 @@ export class WorkLines {
     return this.#busy.size > 0
   }
 
-  /** Whether work waits in a line whose clients give up. */
+  /** Whether work waits of a tenant whose clients give up. */
   get isOverloaded(): boolean {
     const nowMs = this.#deps.clock.monotonicMs()
-    return this.#busy.values().some(({ load }) => load.isOverloaded(nowMs))
+    return this.#busy.values().some(({ entityId }) => this.#deps.deadlines.isOverloaded(entityId, nowMs))
   }
 
   /** Whether nothing waits, and every place has been given up. */
@@ -177,7 +177,7 @@ export class WorkLines {
 
   #allowanceOf(line: WorkLine, nowMs: number): typeof SHARED {
     const share = this.#shareOf(line, nowMs)
-    const isWasteful = line.load.isWasteful(nowMs)
+    const isWasteful = line.load.isWasteful(nowMs) || this.#deps.deadlines.isOverloaded(line.entityId, nowMs)
     if (!isWasteful && !line.isForJobs) return share
     // The executor commits one batch of a tenant at a time, so its neighbors need no protection from small jobs.
     const { backlogMs, backlogUnits } = line.isForJobs ? ALONE : share
@@ -278,7 +278,8 @@ export class WorkLines {
         this.#take(line).reject(WAITED_TOO_LONG)
       while (line.waiting.first && this.#hasRoom(line, line.waiting.first.units, nowMs)) {
         line.takenCount += 1
-        const isNewest = line.load.isOverloaded(nowMs) && line.takenCount % (NEWEST_PER_OLDEST + 1) !== 0
+        const isNewest =
+          this.#deps.deadlines.isOverloaded(line.entityId, nowMs) && line.takenCount % (NEWEST_PER_OLDEST + 1) !== 0
         const next = this.#take(line, isNewest)
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
         else next.resolve(this.#begin(line, next.units, next.client, nowMs))

@@ -8,6 +8,7 @@ import { LimitError } from '../../base/errors.ts'
 import { ABANDONED_WAIT_MAX } from '../../contract/limits.ts'
 import type { Caller } from '../core/caller.ts'
 import type { Proposer } from '../core/proposer.ts'
+import type { Deadlines } from '../fairness/deadlines.ts'
 import { overlap } from './footprint.ts'
 import type { Area, Extents, Footprint } from './footprint.ts'
 import { WriteQueues } from './write-queues.ts'
@@ -34,6 +35,7 @@ type Backlog = Map<Area, WriteQueues<Abandoned>>
 
 interface AbandonedWritesDeps {
   readonly clock: Clock
+  readonly deadlines: Pick<Deadlines, 'noteDrop'>
   readonly proposer: Pick<Proposer, 'writeBarrier'>
   readonly replicator: { status(): Record<'appliedIndex' | 'lastIndex', number> }
 }
@@ -243,7 +245,11 @@ export class AbandonedWrites {
       const last = waiters.findLast(({ waiter }) => overdue.some(waiter.follows))
       if (last !== undefined) for (const write of queue.filter(last.waiter.follows)) dropped.add(write)
     }
-    for (const { writer } of dropped) writer.drop()
+    for (const { author, writer } of dropped) {
+      if (writer.isDropped) continue
+      writer.drop()
+      if (writer.isDropped && author !== undefined) this.#deps.deadlines.noteDrop(author.entityId, nowMs)
+    }
   }
 }
 

@@ -14,6 +14,7 @@ let all: AbandonedWrites
 beforeEach(() => {
   all = new AbandonedWrites({
     clock: new VirtualClock(),
+    deadlines: { noteDrop: () => {} },
     proposer: { writeBarrier: () => new Promise(() => {}) },
     replicator: { status: () => ({ appliedIndex: 0, lastIndex: 0 }) },
   })
