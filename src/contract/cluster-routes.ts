@@ -165,6 +165,11 @@ export const CLUSTER = {
       optionalField('archived_cluster', 'member', 'The first characters of the ID of the cluster that is archived.'),
       optionalField('problem', 'text', 'Why the archive does not get further, or a restore would not use it.'),
       optionalField('local', 'boolean', 'Only what this node has applied, which needs no leader.'),
+      optionalField(
+        'wait',
+        'boolean',
+        'Wait up to three seconds for a new entry. With `local`, for one that changes data.',
+      ),
     ],
     answer: 'binary: log entries',
     produces: BINARY_CONTENT_TYPE,

@@ -297,6 +297,9 @@ export const CACHE_OPEN_BYTES_MAX = 64 * 1024 * 1024
 /** How long a write waits for keys that scripts have claimed. */
 export const CLAIM_WAIT_MS_MAX = 10_000
 
+/** How long the archiver's request waits for a new entry. */
+export const LOG_WAIT_MS_MAX = 3_000
+
 /** How long a subscription waits for its turn. */
 export const SLOT_WAIT_MS_MAX = 15_000
 

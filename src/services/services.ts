@@ -401,6 +401,7 @@ export function createServices(given: ServicesDeps) {
       onApplied: (changes) => {
         clock.follow()
         locks.onApplied()
+        logFeed.onApplied()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
         for (const listener of [missingKeys, keyNotices, keyWrites, collections]) listener.onApplied('value', changes)
         for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)

@@ -3026,6 +3026,7 @@ routes:
       archived_cluster: string
       problem: string
       local: boolean
+      wait: boolean
     status: '200'
     response: not JSON
     errors:

@@ -96,7 +96,9 @@ export async function readPages(chunks: AsyncIterable<Uint8Array>): Promise<LogP
 
 /** Whether the page changes no data. An idle leader appends an empty entry every few seconds. */
 export const isQuiet = (page: LogPage): boolean =>
-  page.bytes.length <= QUIET_BYTES_MAX && page.entries().every(({ data, kind }) => kind === 'noop' && data.length === 0)
+  page.bytes.length <= QUIET_BYTES_MAX && page.entries().every(isQuietEntry)
+
+export const isQuietEntry = ({ data, kind }: LogEntry): boolean => kind === 'noop' && data.length === 0
 
 function entriesIn(reader: ByteReader, { after, through }: PageHead): LogEntry[] {
   return Array.from({ length: through - after }, (_, at) => ({

@@ -69,8 +69,8 @@ export interface Position {
 export interface ArchiverDeps extends Omit<WriterDeps, 'applied' | 'cluster' | 'hosts'> {
   /** The routes of the log in contract/cluster-routes.ts. */
   readonly source: {
-    /** With `nodeId`, asks only that node for what it has, even if it has no leader. */
-    page(position: Position, nodeId?: string): Promise<Bytes>
+    /** With `nodeId`, asks only that node for what it has, even if it has no leader. With `wait`, the node may wait for new entries until that aborts. */
+    page(position: Position, nodeId?: string, wait?: AbortSignal): Promise<Bytes>
     nodeIds(): Promise<readonly string[]>
     base(signal: AbortSignal): Promise<Bytes>
     file(file: LogFile): Promise<Bytes>
@@ -244,7 +244,21 @@ export class LogArchiver {
   }
 
   async #page(position: Position, nodeId?: string): Promise<LogPage> {
-    return must((await readPages(await this.#deps.source.page(position, nodeId)))[0], 'there is a page')
+    // A signal that lives as long as the process would keep memory for every request.
+    const wait = this.#mayWait(position) ? new AbortController() : undefined
+    const endWait = (): void => wait?.abort()
+    this.#stopping.signal.addEventListener('abort', endWait)
+    try {
+      return must((await readPages(await this.#deps.source.page(position, nodeId, wait?.signal)))[0], 'there is a page')
+    } finally {
+      this.#stopping.signal.removeEventListener('abort', endWait)
+    }
+  }
+
+  /** Only while all is stored and well. Otherwise, the nodes need the next report soon, and a lost cluster must be noticed soon. */
+  #mayWait({ after, archivedIndex, problem }: Position): boolean {
+    const isWell = after !== undefined && Boolean(archivedIndex) && problem === undefined
+    return isWell && this.#run !== undefined && areChangesStored(this.#run) && !this.#deps.signal.aborted
   }
 
   async #fetch(): Promise<boolean> {

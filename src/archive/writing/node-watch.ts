@@ -69,14 +69,17 @@ export class NodeWatch {
   }
 
   async #follow(nodeId: string): Promise<void> {
-    const { ask, signal } = this.#deps
+    const { ask, clock, signal } = this.#deps
     let heard: Heard = { answer: undefined, failureCount: 0 }
     this.#heard.set(nodeId, heard)
     while (!signal.aborted && this.#members.includes(nodeId)) {
+      const askedAtMs = clock.monotonicMs()
       const answer = await ask(nodeId).catch(() => undefined)
       heard = answer === undefined ? { ...heard, failureCount: heard.failureCount + 1 } : { answer, failureCount: 0 }
       this.#heard.set(nodeId, heard)
-      await this.#pause(answer === 'stopping' ? ASK_STOPPING_MS : ASK_MS)
+      // The node may have waited for new entries before it answered.
+      const tookMs = answer === undefined ? 0 : clock.monotonicMs() - askedAtMs
+      await this.#pause(answer === 'stopping' ? ASK_STOPPING_MS : Math.max(0, ASK_MS - tookMs))
     }
     this.#heard.delete(nodeId)
   }

@@ -24,6 +24,7 @@ import { ClientError } from '../../client/errors.ts'
 import { Insight } from '../../client/insight.ts'
 import type { HttpClient } from '../../client/transport/http.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
+import { LOG_WAIT_MS_MAX } from '../../contract/limits.ts'
 import { textFlag } from '../arguments.ts'
 import { singleLine } from '../columns.ts'
 import { CommandFailure, argument } from '../command.ts'
@@ -68,12 +69,15 @@ export async function archiveLog(context: CommandContext): Promise<void> {
     archive,
     signal: stopping,
     source: {
-      // A signal that lives as long as the process would keep memory for every request.
-      async page(position, nodeId) {
-        if (nodeId === undefined) return http.open(CLUSTER.log, position, { timeoutMs: PAGE_TIMEOUT_MS })
+      async page(position, nodeId, wait) {
+        const fields = { ...position, wait: wait && true }
+        const options = wait
+          ? { timeoutMs: PAGE_TIMEOUT_MS + LOG_WAIT_MS_MAX, signal: wait }
+          : { timeoutMs: PAGE_TIMEOUT_MS }
+        if (nodeId === undefined) return http.open(CLUSTER.log, fields, options)
         const node = nodes.get(nodeId) ?? (await context.nodeClient(nodeId))
         nodes.set(nodeId, node)
-        return node.open(CLUSTER.log, { ...position, local: true }, { timeoutMs: PAGE_TIMEOUT_MS })
+        return node.open(CLUSTER.log, { ...fields, local: true }, options)
       },
       nodeIds: async () => (await new Cluster(http).status()).members.map(({ nodeId }) => nodeId),
       file: ({ contentId, sizeBytes }) => http.open(CLUSTER.logFile, { contentId, sizeBytes }),

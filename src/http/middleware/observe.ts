@@ -76,7 +76,7 @@ export function observeRequests(deps: AppDeps): Middleware {
     }
     const nowMs = clock.monotonicMs()
     const { caller, endpoint, fault, trace } = ctx.state
-    const durationMs = nowMs - startedMs
+    const durationMs = nowMs - ctx.state.startedMs
     const status = ctx.res.statusCode
     metrics.onRequest(endpoint?.route.countedAs ?? endpoint?.route.name ?? NO_ROUTE, status, durationMs)
     if (endpoint !== null) {

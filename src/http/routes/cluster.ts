@@ -77,8 +77,10 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
     'cluster.backup': (ctx) => sendBackup(ctx, deps, 'backup'),
     'cluster.logBase': (ctx) => sendBackup(ctx, deps, 'base'),
     'cluster.log': async (ctx) => {
-      const { local, ...position } = parseInput(readFields(ctx), CLUSTER.log)
-      const page = await logFeed.page({ ...position, isLocal: local })
+      const { local, wait, ...position } = parseInput(readFields(ctx), CLUSTER.log)
+      // The client has asked for the wait, so it is no latency.
+      const onWaited = (waitedMs: number) => void (ctx.state.startedMs += waitedMs)
+      const page = await logFeed.page({ ...position, isLocal: local }, wait ? onWaited : undefined)
       ctx.res.writeHead(200, binaryHeaders(ctx)).end(page)
     },
     'cluster.logFile': async (ctx) => {

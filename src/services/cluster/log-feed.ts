@@ -1,9 +1,10 @@
 // Gives committed log entries to the program that archives them. Only a node that stops waits for that program.
-import { encodePage } from '../../archive/formats/log-page.ts'
+import { encodePage, isQuietEntry } from '../../archive/formats/log-page.ts'
 import type { Hosts, LogEntry } from '../../archive/formats/log-page.ts'
 import { delay } from '../../base/clock.ts'
 import type { Config } from '../../config/config.ts'
 import { insiError } from '../../contract/errors.ts'
+import { LOG_WAIT_MS_MAX } from '../../contract/limits.ts'
 import { TYPE_CODES, decodeCommand, directTypeCode } from '../../state/commands/command-codec.ts'
 import { directOf, isBlobPut } from '../../state/commands/commands.ts'
 import type { StateMachine } from '../../state/state-machine.ts'
@@ -15,8 +16,9 @@ import type { StopPhases } from './stop-phases.ts'
 
 const PAGE_ENTRIES_MAX = 4_096
 const PAGE_BYTES_MAX = 2 ** 20
-/** An archiver asks every node once a second. */
+/** An archiver asks every node once a second, and at once after a request that has waited. */
 const ASKING_MS_MAX = 1_500
+const ASKING_AGAIN_MS_MAX = 500
 const ARCHIVER_SILENCE_MS = 5_000
 /** How long a node keeps what is not archived after the archiver has failed. A successor may need a new machine first. */
 const SUCCESSOR_WAIT_MS = 900_000
@@ -53,6 +55,10 @@ export class LogFeed {
   /** The archiver has not seen a base backup that leads to its segments. */
   isBaseUnknown = false
   readonly #deps: LogFeedDeps
+  /** Each ends the wait of a request if there is something to tell. */
+  readonly #wakers = new Set<() => void>()
+  #mayWait = true
+  #waitEndedAtMs = Number.NEGATIVE_INFINITY
   #isStopping = false
   #hasToldStop = false
 
@@ -60,11 +66,15 @@ export class LogFeed {
     this.#deps = deps
   }
 
-  /** The next entries after `wanted`. If this node does not have them, the page is empty and begins at the end of the log. */
-  async page(request: PageRequest): Promise<Buffer> {
+  /**
+   * The next entries after `wanted`. If this node does not have them, the page is empty and begins at the end of the log. With `onWaited`,
+   * it first waits for them.
+   */
+  async page(request: PageRequest, onWaited?: (waitedMs: number) => void): Promise<Buffer> {
     const { after: wanted, isLocal } = request
     const { backup, blobs, replicator, snapshots } = this.#deps
     this.#takeReport(request)
+    if (onWaited && !this.#hasNews(request)) onWaited(await this.#waitForNews(request))
     // The same clock as in the entries. That of this machine may be wrong.
     const askedMs = replicator.clusterTimeMs ?? 0
     const { timeLeadMs } = replicator
@@ -101,6 +111,37 @@ export class LogFeed {
     const hosts = isLocal || isFirst ? this.#deps.hosts?.() : undefined
     const files = entries.flatMap(filesOf)
     return encodePage({ clusterId, after, through, ...end, ending, node, hosts, files }, entries)
+  }
+
+  /** Call this whenever entries or a snapshot have been applied. */
+  onApplied(): void {
+    for (const wake of this.#wakers) wake()
+  }
+
+  /** The archiver gets an idle leader's empty entries from a single node, so they are no news in a local request. */
+  #hasNews({ after, archivedCluster, isLocal }: PageRequest): boolean {
+    const { appliedEntries, replicator, snapshots } = this.#deps
+    if (!this.#mayWait || after === null || !replicator.status().clusterId?.startsWith(archivedCluster ?? ''))
+      return true
+    const { index } = snapshots.loaded.applied
+    if (!isLocal || index <= after) return index !== after
+    const entries = appliedEntries?.(after + 1, Math.min(index, after + PAGE_ENTRIES_MAX) + 1, PAGE_BYTES_MAX)
+    return entries?.length !== index - after || !entries.every(isQuietEntry)
+  }
+
+  /** Resolves with the duration of the wait. */
+  async #waitForNews(request: PageRequest): Promise<number> {
+    const { clock } = this.#deps
+    const startedMs = clock.monotonicMs()
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const wake = (): void => void (this.#hasNews(request) && resolve())
+    const timer = clock.after(LOG_WAIT_MS_MAX, resolve)
+    this.#wakers.add(wake)
+    await promise
+    this.#wakers.delete(wake)
+    timer.cancel()
+    this.#waitEndedAtMs = clock.monotonicMs()
+    return this.#waitEndedAtMs - startedMs
   }
 
   #takeReport({ archivedCluster, archivedIndex, archivedMs, problem }: PageRequest): void {
@@ -143,6 +184,9 @@ export class LogFeed {
   async handOver(phases: StopPhases, canUseLocation: boolean): Promise<boolean> {
     const { clock, log, replicator, snapshots } = this.#deps
     const startedMs = clock.monotonicMs()
+    // The requests that wait are answered after this turn, so they say that the node stops.
+    this.#mayWait = false
+    this.onApplied()
     if (!this.archiver?.through || startedMs - this.archiver.atMs > ARCHIVER_SILENCE_MS) return false
     this.#isStopping = true
     const endMs = startedMs + phases.storingMs
@@ -150,7 +194,9 @@ export class LogFeed {
     const hasAll = await phases.within(PHASE_MS_MIN, replicator.readBarrier()).catch(() => false)
     const { index } = snapshots.loaded.applied
     const isStored = (): boolean => (this.archiver?.through ?? 0) >= index
-    const isGone = (): boolean => clock.monotonicMs() - (this.archiver?.atMs ?? 0) > ASKING_MS_MAX
+    const isGone = (): boolean =>
+      clock.monotonicMs() >
+      Math.max((this.archiver?.atMs ?? 0) + ASKING_MS_MAX, this.#waitEndedAtMs + ASKING_AGAIN_MS_MAX)
     // The node then needs the remaining time to store the writes itself.
     const takesOver = (): boolean => isGone() && canUseLocation && phases.drainingMs === 0
     while (!(isStored() && (this.#hasToldStop || isGone())) && !takesOver() && clock.monotonicMs() < endMs)

@@ -10,7 +10,7 @@ import type { RegularWork } from '../core/regular-work.ts'
 import type { LogFeed } from './log-feed.ts'
 
 const CHECK_MS = 1_000
-/** An archiver asks every node once a second. It may be restarting for a moment. */
+/** An archiver asks every node at least every few seconds. It may be restarting for a moment. */
 const ABSENT_MS = 15_000
 /** After so long without a sign of the archiver, or with such a lag, the node gives signs of life itself. */
 const STORING_MS = { silence: 5_000, lag: 15_000 }

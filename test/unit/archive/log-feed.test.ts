@@ -1,5 +1,8 @@
 // What a node makes of an archiver's requests, and of its silence.
+import { Readable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { readPages } from '../../../src/archive/formats/log-page.ts'
+import type { LogEntry } from '../../../src/archive/formats/log-page.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import { LogFeed } from '../../../src/services/cluster/log-feed.ts'
@@ -95,4 +98,64 @@ test.each([true, false])('a node that stops relies on the archiver only if it ha
   do await nextTurn()
   while (clock.step())
   expect(await handedOver).toBe(hasLeader)
+})
+
+describe('a request that waits', () => {
+  function waiting(isLocal: boolean, after = 9) {
+    const clock = new VirtualClock()
+    const applied = { index: 9, stateHash: 1 }
+    const entries: LogEntry[] = []
+    const feed = new LogFeed({
+      clock,
+      log: silentLog,
+      backup: { location: null, restore: null, restoreCluster: null },
+      blobs: { delayRemovals: () => {} },
+      replicator: { readBarrier: async () => {}, status: () => ({ clusterId: 'aaaaaaaa', quarantined: null }) },
+      snapshots: { spans: { all: [] }, loaded: { applied } },
+      appliedEntries: () => entries,
+    } as unknown as LogFeedDeps)
+    const request = { after, archivedCluster: 'aaaaaaaa', archivedIndex: 9, archivedMs: 1, problem: null, isLocal }
+    const startMs = clock.monotonicMs()
+    const timed = <Result>(result: Result) => ({ result, atMs: clock.monotonicMs() - startMs })
+    const answer = feed.page(request, () => {}).then(timed)
+    const finish = async () => {
+      do await nextTurn()
+      while (clock.step())
+      const { atMs, result } = await answer
+      return { ...(await readPages(Readable.from([result])))[0], atMs }
+    }
+    const apply = (sizeBytes: number): void => {
+      entries.push({ index: ++applied.index, term: 1, kind: 'noop', data: new Uint8Array(sizeBytes) })
+      feed.onApplied()
+    }
+    return { apply, clock, feed, finish, timed }
+  }
+
+  test.each([
+    ['an empty entry', false, 0, 700],
+    ['a change, if it is local', true, 1, 700],
+    ['its time, if it is local and the entry is empty', true, 0, 3_000],
+  ])('ends with %s', async (_, isLocal, sizeBytes, atMs) => {
+    const { apply, clock, finish } = waiting(isLocal)
+    await nextTurn()
+    clock.advance(700)
+    apply(sizeBytes)
+    expect(await finish()).toMatchObject({ after: 9, through: 10, atMs })
+  })
+
+  test('is answered at once by a node that is behind', async () => {
+    expect(await waiting(true, 10).finish()).toMatchObject({ through: 9, atMs: 0 })
+  })
+
+  test.each([
+    ['has stored everything', false, 2_500],
+    ['has vanished', true, 3_020],
+  ])('says at once that the node stops, whose archiver %s', async (_, lacksEntry, endMs) => {
+    const { apply, clock, feed, finish, timed } = waiting(true)
+    clock.advance(2_500)
+    if (lacksEntry) apply(0)
+    const handedOver = feed.handOver(new StopPhases(clock, 0), true).then(timed)
+    expect(await finish()).toMatchObject({ ending: 'stopping', atMs: 2_500 })
+    expect(await handedOver).toEqual({ result: !lacksEntry, atMs: endMs })
+  })
 })
