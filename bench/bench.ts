@@ -15,6 +15,7 @@ import { SERVERS_MAX } from './distance/simulation.ts'
 import { measureEvents } from './events.ts'
 import { measureFailover } from './failover.ts'
 import { measureGrowth } from './growth.ts'
+import { measureIdle } from './idle.ts'
 import { measureKills } from './kills.ts'
 import { measureLarge } from './large/large.ts'
 import { measureMemory } from './memory.ts'
@@ -59,7 +60,7 @@ To measure something else instead:
                    --only 'TEXT|TEXT', also with the whole name of any combination. --only '?' lists the names
   --series         with --recovery, also print the counts of each second
   --no-peers       with --recovery, leave out etcd and Valkey
-  --checkout DIR   with --recovery, run the nodes from another checkout, which has its dependencies
+  --checkout DIR   with --recovery or --idle, run the nodes from another checkout, which has its dependencies
   --slow-node      latency on the healthy nodes while one has a slow disk, network or processor, compared with etcd. Also the
                    harmless cases, in which the leader must stay and no node may be blamed. Needs Linux and cc. Takes
                    --only 'TEXT|TEXT', and --quick for about 30 s a row instead of 50
@@ -82,6 +83,8 @@ To measure something else instead:
   --kills N        events that 200 subscribers lose or get twice while nodes are killed N times
   --failover       how long writes stop when the leader is killed
   --scaling        processor time of each node per request, depending on which node receives it
+  --idle           processor time, traffic and memory of three nodes with little or no load, compared with etcd and Valkey. Also
+                   the cost of the archiver and the health check. Needs Linux. Takes --only
   --startup        startup time and memory of an empty node, for each way to run it
 Examples:
   npm run bench
@@ -108,6 +111,7 @@ const options = parseCommandLine(
     disk: { type: 'boolean', default: false },
     distance: { type: 'boolean', default: false },
     http: { type: 'boolean', default: false },
+    idle: { type: 'boolean', default: false },
     memory: { type: 'boolean', default: false },
     large: { type: 'boolean', default: false },
     sizes: { type: 'string', default: '1,10' },
@@ -186,6 +190,7 @@ async function main(): Promise<void> {
   if (options.failover) return measureFailover()
   if (options.scaling) return measureScaling(insiRequests, seconds)
   if (killCount > 0) return measureKills(killCount)
+  if (options.idle) return measureIdle(options.checkout, options.only)
   if (options.startup) return measureStartup()
   const { only } = options
   if (options.large) {
