@@ -113,6 +113,8 @@ export interface SharedStore {
   readonly address: StoreAddress
   /** Each ends a thread that reads the store. They are called before the store is closed. */
   readonly users: Set<() => Promise<unknown>>
+  /** A store may close for a moment, but not during `work`. Only start or use a thread in there. */
+  readonly whileOpen: <Result>(work: () => Promise<Result>) => Promise<Result>
 }
 
 /**

@@ -93,8 +93,20 @@ export class Threads implements Engine {
       return hasGrown && idleMs > SHORT_IDLE_MS_MAX && this.#memory?.isShort() === true
     })
     if (at !== -1) void this.#idle.splice(at, 1)[0]?.worker.terminate()
-    if (this.#threadCount === 0 && this.#isPrepared && this.#reader !== undefined)
-      void this.#add({ kind: 'writer', store: this.#reader.sharedStore })
+    if (this.#needsWriter)
+      this.#withStore(async (store) => (this.#needsWriter ? this.#add({ kind: 'writer', store }) : undefined)).catch(
+        () => {},
+      )
+  }
+
+  get #needsWriter(): boolean {
+    return this.#threadCount === 0 && this.#isPrepared && !this.#isClosed && this.#reader !== undefined
+  }
+
+  #withStore<Result>(work: (store: Sort['store']) => Promise<Result>): Promise<Result> {
+    const store = this.#reader?.sharedStore
+    // It may be replaced during the wait.
+    return store === undefined ? work(store) : store.whileOpen(() => work(this.#reader?.sharedStore))
   }
 
   /** If none is idle, it gets whichever is first: a new one, or one that has finished its batch. */
@@ -139,7 +151,9 @@ export class Threads implements Engine {
     if (time?.isBrief === false && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
     const turns = this.#turns.get(pool) ?? new ThreadTurns(this.#clock)
     this.#turns.set(pool, turns)
-    return turns.run(entityId, (charge) => this.#runNow(charge, batch, answer, pool, time))
+    return turns.run(entityId, (charge) =>
+      this.#withStore((store) => this.#runNow(store, charge, batch, answer, pool, time)),
+    )
   }
 
   close(): void {
@@ -149,11 +163,12 @@ export class Threads implements Engine {
   }
 
   async #runNow(
+    store: Sort['store'],
     charge: (heldMs: number) => void,
     ...[batch, answer, pool = 'value-writers', time]: Parameters<Engine['run']>
   ): Promise<Buffer> {
     const kind = pool.endsWith('-writers') ? 'writer' : pool.endsWith('-readers') ? 'reader' : 'large'
-    const thread = await this.#take({ kind, store: this.#reader?.sharedStore })
+    const thread = await this.#take({ kind, store })
     const { answers, signal, worker } = thread
     const { promise, reject, resolve } = Promise.withResolvers<ThreadMessage>()
     // The longest wait for an answer or pause of the process does not count, because it may be an outage.

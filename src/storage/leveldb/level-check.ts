@@ -17,11 +17,9 @@ import { checkSteps, checkTable } from './table-file.ts'
 const READ_AHEAD_COUNT = 4
 const PROGRESS_INTERVAL_MS = 5_000
 
-export type Stopwatch = Pick<Clock, 'monotonicMs'>
-
 export interface CheckOptions {
   /** Measures the speed of the disk, during the check and afterward. */
-  readonly clock?: Stopwatch | undefined
+  readonly clock?: Pick<Clock, 'monotonicMs'> | undefined
   readonly log?: Log
   /** Called after each table. */
   readonly onProgress?: ((text: string) => void) | undefined
@@ -78,16 +76,21 @@ async function isNew(directory: string): Promise<boolean> {
   return !names.some((name) => name === 'CURRENT' || /\.(ldb|log)$/.test(name))
 }
 
+/** Their numbers. Throws InsiError STATE_CORRUPT. */
+export async function tablesInUse(directory: string): Promise<ReadonlySet<number>> {
+  return new Set((await named('the manifest', () => readManifest(directory))).tables.keys())
+}
+
 /**
  * Checks the tables of a database that is in use. Calls `onChecked` with the size of each table and waits for it. Throws InsiError
  * STATE_CORRUPT.
  */
 export async function checkTablesInUse(
   directory: string,
+  tables: ReadonlySet<number>,
   onChecked: (sizeBytes: number, tableCount: number) => Promise<void>,
 ): Promise<void> {
-  const { tables } = await named('the manifest', () => readManifest(directory))
-  for (const [number] of tables) {
+  for (const number of tables) {
     const name = levelFileName(number, 'ldb')
     // A compaction may have replaced the table in the meantime.
     const file = await readFile(path.join(directory, name)).catch(missingAsUndefined)

@@ -8,10 +8,11 @@ import { BytesMap, bufferOf } from '../../base/bytes-map.ts'
 import { delay, systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { hashOfBytes } from '../../base/hash-mix.ts'
+import { silentLog } from '../../base/log.ts'
 import { ColdReads } from '../cold-reads.ts'
 import { TABLE_SIZE_BYTES, diskSpaceOf, writeBufferBytes } from '../disk-space.ts'
-import { checkDatabase, checkTablesInUse } from './level-check.ts'
-import type { CheckOptions, Stopwatch } from './level-check.ts'
+import { checkDatabase, checkTablesInUse, tablesInUse } from './level-check.ts'
+import type { CheckOptions } from './level-check.ts'
 import { BEFORE_ALL_KEYS, hasMuchDeleted, hasShrunk, partsOf } from './compacted-parts.ts'
 import type { Part, SizedLevel } from './compacted-parts.ts'
 import { levelFigures } from './level-figures.ts'
@@ -36,6 +37,7 @@ import type {
   WriteOp,
 } from '../ordered-store.ts'
 import { EMPTY_VALUE, STORED_EMPTY_VALUE, SharedLevel, addressOf, valueOf } from './shared-level.ts'
+import { GROWTH_BYTES_MAX, Reopener } from './reopener.ts'
 import { rewriteTables } from './table-rewrite.ts'
 
 /** Size of LevelDB's cache for uncompressed blocks. */
@@ -52,6 +54,11 @@ type NodeLevel = SizedLevel & {
   readonly location: string
   compactRange(start: Buffer, end: Buffer): Promise<void>
   getProperty(property: string): string
+}
+
+interface OpenOptions extends CheckOptions {
+  /** How much LevelDB's LOG and MANIFEST may grow. */
+  readonly growthBytesMax?: number
 }
 
 interface Writing {
@@ -81,15 +88,17 @@ export class LevelStore implements OrderedStore {
    */
   readonly #loading = new Map<number, unknown>()
   #isCompact = false
-  /** All snapshots, iterators and loads that are open. */
-  readonly #reads = new Set<unknown>()
+  /** All snapshots, iterators and loads that are open, with the database that they read. */
+  readonly #reads = new Map<unknown, NodeLevel>()
   readonly #longReads = new Set<StoreIterator>()
   /** Started on first use. */
   #scans: ScanThread | undefined
   readonly #shared: SharedLevel | undefined
+  readonly #reopener: Reopener<NodeLevel>
   #isClosing = false
 
-  private constructor(db: NodeLevel, links: BatchLinks, bufferBytes: number, clock: Stopwatch) {
+  private constructor(db: NodeLevel, links: BatchLinks, bufferBytes: number, options: OpenOptions) {
+    const { clock = systemClock, growthBytesMax = GROWTH_BYTES_MAX, log = silentLog } = options
     this.coldReads = new ColdReads({
       monotonicMs: () => clock.monotonicMs(),
       isKept: (key) => this.#recent?.has(key) === true,
@@ -98,22 +107,62 @@ export class LevelStore implements OrderedStore {
     this.#db = db
     this.#links = links
     const address = addressOf(db.location)
-    this.#shared = address && new SharedLevel(address)
-    const stats = (): string => guarded(() => db.getProperty('leveldb.stats'))
-    this.#pace = new CompactionPace(db.location, bufferBytes, stats, () => this.#probe())
+    this.#shared = address && new SharedLevel(address, (work) => this.#reopener.whileOpen(work))
+    this.#pace = new CompactionPace(
+      db.location,
+      bufferBytes,
+      () => this.#stats(),
+      () => this.#probe(),
+    )
+    this.#reopener = new Reopener(
+      {
+        db,
+        reads: this.#reads,
+        withoutWrites: (work) =>
+          this.#inTurn(async () => {
+            await this.#write([])
+            await (
+              await this.#beginFlush()
+            ).ended
+            await work()
+          }),
+        openStandIn: (directory) => this.#openStandIn(directory, bufferBytes),
+        endThreads: () => this.#endThreads(),
+        fail: (cause) =>
+          (this.#failure = new InsiError(
+            'STORAGE_FAILED',
+            `The database could not be reopened: ${messageOf((cause as Error).cause ?? cause)}`,
+            { cause },
+          )),
+      },
+      log,
+      growthBytesMax,
+    )
+  }
+
+  get #readable(): NodeLevel {
+    return this.#reopener.standIn ?? this.#db
+  }
+
+  async #openStandIn(directory: string, bufferBytes: number): Promise<NodeLevel> {
+    const db = levelAt(directory, bufferBytes)
+    try {
+      await db.open()
+      if ((await linksOf(db)).newest !== this.#links.newest) throw new Error('the copy lacks the latest batch')
+      return db
+    } catch (error) {
+      await db.close()
+      throw error
+    }
   }
 
   /**
    * Checks the files in `directory` and opens the store, or creates a new one. Logs its progress if this takes a long time. Throws
    * InsiError STORAGE_FAILED, or STATE_CORRUPT if a file is damaged or batches are missing.
    */
-  static async open(directory: string, options: CheckOptions = {}): Promise<LevelStore> {
+  static async open(directory: string, options: OpenOptions = {}): Promise<LevelStore> {
     await checkDatabase(directory, options)
-    return LevelStore.#open(
-      directory,
-      async (db) => BatchLinks.read(await db.iterator(BatchLinks.range).all()),
-      options.clock,
-    )
+    return LevelStore.#open(directory, linksOf, options)
   }
 
   /** Opens a damaged store to read the records that are still intact. */
@@ -124,22 +173,14 @@ export class LevelStore implements OrderedStore {
   static async #open(
     directory: string,
     readLinks: (db: NodeLevel) => Promise<BatchLinks>,
-    clock: Stopwatch = systemClock,
+    options: OpenOptions = {},
   ): Promise<LevelStore> {
     const space = await diskSpaceOf(path.dirname(directory))
     const bufferBytes = writeBufferBytes(space?.sizeBytes ?? Number.POSITIVE_INFINITY)
-    const db = new Level<Buffer, Buffer>(directory, {
-      keyEncoding: 'buffer',
-      valueEncoding: 'buffer',
-      cacheSize: CACHE_SIZE_BYTES,
-      writeBufferSize: bufferBytes,
-      maxOpenFiles: OPEN_FILE_COUNT_MAX,
-      maxFileSize: TABLE_SIZE_BYTES,
-      multithreading: true,
-    }) as NodeLevel
+    const db = levelAt(directory, bufferBytes)
     try {
       await db.open()
-      return new LevelStore(db, await readLinks(db), bufferBytes, clock)
+      return new LevelStore(db, await readLinks(db), bufferBytes, options)
     } catch (error) {
       await db.close()
       throw storageError(error)
@@ -160,14 +201,15 @@ export class LevelStore implements OrderedStore {
     return value
   }
 
-  readonly #read = (key: Uint8Array): Buffer | undefined => guarded(() => valueOf(this.#db.getSync(bufferOf(key))))
+  readonly #read = (key: Uint8Array): Buffer | undefined =>
+    guarded(() => valueOf(this.#readable.getSync(bufferOf(key))))
 
   async #load(all: readonly Uint8Array[]): Promise<number> {
     const writing = this.#writing
     const keys = all.filter((key) => writing === null || this.#writtenOp(writing, key) === undefined).map(bufferOf)
     for (const key of keys) this.#loading.set(hashOfBytes(key), keys)
-    this.#reads.add(keys)
-    const values: (Buffer | undefined)[] | null = await this.#db.getMany(keys).catch(() => null)
+    this.#reads.set(keys, this.#readable)
+    const values: (Buffer | undefined)[] | null = await this.#readable.getMany(keys).catch(() => null)
     this.#reads.delete(keys)
     let sizeBytes = 0
     for (const [at, key] of keys.entries()) {
@@ -188,12 +230,13 @@ export class LevelStore implements OrderedStore {
 
   iterate(range: RangeOptions): StoreIterator {
     const { rest, search } = this.#searchIn(range)
-    return this.#tracked(guarded(() => iteratorOf(this.#db, rest, search)))
+    return this.#tracked(guarded(() => iteratorOf(this.#readable, rest, search)))
   }
 
   scan(range: RangeOptions): StoreIterator {
     // A new thread would keep the database open.
     if (this.#isClosing) throw closed()
+    if (this.#reopener.standIn !== null) return iterateForLong(this, range)
     if (this.#scans === undefined || this.#scans.isEnded) this.#scans = ScanThread.start(this.#shared?.address)
     const { rest, search } = this.#searchIn(range)
     return this.#tracked(
@@ -226,13 +269,18 @@ export class LevelStore implements OrderedStore {
   }
 
   snapshot(): StoreSnapshot {
-    const snapshot = guarded(() => this.#db.snapshot())
-    this.#reads.add(snapshot)
+    const db = this.#readable
+    const snapshot = guarded(() => db.snapshot())
+    this.#reads.set(snapshot, db)
     const read = (key: Uint8Array): Buffer | undefined =>
-      guarded(() => valueOf(this.#db.getSync<Buffer, Buffer>(bufferOf(key), { snapshot })))
+      guarded(() => valueOf(db.getSync<Buffer, Buffer>(bufferOf(key), { snapshot })))
     return {
       get: (key) => this.coldReads.lookUp(key, read),
-      iterate: (range) => this.#longRead(guarded(() => iteratorOf(this.#db, range, undefined, snapshot))),
+      iterate: (range) =>
+        this.#longRead(
+          guarded(() => iteratorOf(db, range, undefined, snapshot)),
+          db,
+        ),
       close: () => {
         this.#reads.delete(snapshot)
         return snapshot.close()
@@ -240,13 +288,13 @@ export class LevelStore implements OrderedStore {
     }
   }
 
-  #longRead(iterator: StoreIterator): StoreIterator {
+  #longRead(iterator: StoreIterator, db: NodeLevel): StoreIterator {
     this.#longReads.add(iterator)
-    return this.#tracked(iterator)
+    return this.#tracked(iterator, db)
   }
 
-  #tracked(iterator: StoreIterator): StoreIterator {
-    this.#reads.add(iterator)
+  #tracked(iterator: StoreIterator, db = this.#readable): StoreIterator {
+    this.#reads.set(iterator, db)
     return {
       next: (countMax, sizeBytesMax) => iterator.next(countMax, sizeBytesMax),
       skip: (countMax) => iterator.skip(countMax),
@@ -262,8 +310,11 @@ export class LevelStore implements OrderedStore {
     return this.#longReads.size > 0
   }
 
-  async compact(rest?: CompactionRest): Promise<boolean> {
-    if (rest !== undefined) return this.#compactDeleted(rest)
+  compact(rest?: CompactionRest): Promise<boolean> {
+    return this.#reopener.whileOpen(() => (rest === undefined ? this.#compactAll() : this.#compactDeleted(rest)))
+  }
+
+  async #compactAll(): Promise<boolean> {
     if (this.#isCompact || !this.#pace.isSettled) return false
     this.#isCompact = true
     for (const { start, end } of this.#parts()) {
@@ -298,7 +349,16 @@ export class LevelStore implements OrderedStore {
     return true
   }
 
-  rewrite(): AsyncGenerator<RewriteProgress> {
+  async *rewrite(): AsyncGenerator<RewriteProgress> {
+    const release = await this.#reopener.hold()
+    try {
+      yield* this.#rewrite()
+    } finally {
+      release()
+    }
+  }
+
+  #rewrite(): AsyncGenerator<RewriteProgress> {
     const whileOpen = (work: () => Promise<void>) => (this.#isClosing ? Promise.reject(closed()) : work())
     const touch = async (key: Buffer): Promise<void> => {
       const value = valueOf<Buffer | undefined>(await this.#db.get(key, { fillCache: false }).catch(fail))
@@ -319,26 +379,36 @@ export class LevelStore implements OrderedStore {
   }
 
   figures(): StoreFigures {
-    return levelFigures(guarded(() => this.#db.getProperty('leveldb.stats')))
+    return levelFigures(this.#stats())
+  }
+
+  #stats(): string {
+    return guarded(() => this.#readable.getProperty('leveldb.stats'))
   }
 
   async checkFiles(onChecked: (sizeBytes: number, fileCount: number) => Promise<void>): Promise<void> {
     try {
-      await checkTablesInUse(this.#db.location, onChecked)
+      const { location } = this.#db
+      await checkTablesInUse(location, await this.#reopener.whileOpen(() => tablesInUse(location)), onChecked)
     } catch (error) {
       // If the store has been replaced, its files have been deleted. This is not damage.
-      throw this.#db.status === 'open' ? error : closed()
+      throw this.#isClosing ? closed() : error
     }
   }
 
   async close(): Promise<void> {
     this.#isClosing = true
     this.#recent = null
+    await this.#reopener.stop()
     await this.#tail
     await this.#flushing
+    await this.#endThreads()
+    await this.#db.close()
+  }
+
+  async #endThreads(): Promise<void> {
     await this.#scans?.close()
     await this.#shared?.endUsers()
-    await this.#db.close()
   }
 
   async #write(ops: readonly WriteOp[]): Promise<void> {
@@ -376,6 +446,7 @@ export class LevelStore implements OrderedStore {
       if ((await newestLog(directory)) <= log)
         throw new InsiError('STORAGE_FAILED', 'The database could not start a new log.')
       this.#links.flushedTo(flushed)
+      this.#reopener.startIfDue()
     })
     const flushing = ended
       .catch(() => {})
@@ -422,6 +493,20 @@ export class LevelStore implements OrderedStore {
     if (ops.length > 0) this.#isCompact = false
   }
 }
+
+function levelAt(directory: string, bufferBytes: number): NodeLevel {
+  return new Level<Buffer, Buffer>(directory, {
+    keyEncoding: 'buffer',
+    valueEncoding: 'buffer',
+    cacheSize: CACHE_SIZE_BYTES,
+    writeBufferSize: bufferBytes,
+    maxOpenFiles: OPEN_FILE_COUNT_MAX,
+    maxFileSize: TABLE_SIZE_BYTES,
+    multithreading: true,
+  }) as NodeLevel
+}
+
+const linksOf = async (db: NodeLevel): Promise<BatchLinks> => BatchLinks.read(await db.iterator(BatchLinks.range).all())
 
 /** An iterator of `level`, in this or in another thread. */
 interface Source {

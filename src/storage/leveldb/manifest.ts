@@ -39,7 +39,7 @@ export async function readManifest(directory: string): Promise<LiveFiles> {
   return (await Manifest.open(directory)).read()
 }
 
-/** LevelDB only starts a new manifest when it opens the database, so it can have grown to gigabytes. Each record is only read once. */
+/** A manifest can have many megabytes. Each record is only read once. */
 export class Manifest {
   readonly #file: string
   readonly #cursor = { offset: 0 }

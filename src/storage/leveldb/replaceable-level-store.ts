@@ -4,16 +4,19 @@
 //   <directory>/generation-000002 the current store
 //   <directory>/generation-000003 a replacement being filled; deleted on the next start if it was never activated
 //   <directory>/generation-000001 with a file KEPT inside: a damaged store, which is never deleted automatically
+//   <directory>/generation-000002.stand-in answers reads while the current store is reopened
 //   <directory>/salvage           the readable part of a damaged store, while its replacement is being filled
 import { mkdir, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { assert } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
+import { silentLog } from '../../base/log.ts'
 import { removeUnusedTables } from './level-check.ts'
-import type { CheckOptions, Stopwatch } from './level-check.ts'
+import type { CheckOptions } from './level-check.ts'
 import { copyDamaged } from './damaged-copy.ts'
 import type { CopyReport } from './damaged-copy.ts'
 import { LevelStore } from './level-store.ts'
+import { STAND_IN_SUFFIX } from './stand-in.ts'
 import { missingAsUndefined, syncDirectory } from '../../base/files.ts'
 import { NodeDisk } from '../node-disk.ts'
 import type { OrderedStore, ReplaceableStore } from '../ordered-store.ts'
@@ -32,14 +35,19 @@ interface Generation {
 
 export class ReplaceableLevelStore implements ReplaceableStore {
   readonly #directory: string
-  readonly #clock: Stopwatch | undefined
+  readonly #options: CheckOptions
   #current: Generation
   #replacement: Generation | null = null
   /** If the current store is damaged, these directories are kept when it is replaced. */
   #kept: readonly string[]
 
-  private constructor(directory: string, current: Generation, kept: readonly string[], clock?: Stopwatch) {
-    this.#clock = clock
+  private constructor(
+    directory: string,
+    current: Generation,
+    kept: readonly string[],
+    { clock, log = silentLog }: CheckOptions = {},
+  ) {
+    this.#options = { clock, log }
     this.#directory = directory
     this.#current = current
     this.#kept = kept
@@ -58,7 +66,7 @@ export class ReplaceableLevelStore implements ReplaceableStore {
       await syncDirectory(location)
       await writeCurrent(directory, number)
     }
-    return new ReplaceableLevelStore(directory, { number, store }, [], options?.clock)
+    return new ReplaceableLevelStore(directory, { number, store }, [], options)
   }
 
   /**
@@ -96,7 +104,7 @@ export class ReplaceableLevelStore implements ReplaceableStore {
   async beginReplacement(): Promise<OrderedStore> {
     await this.abortReplacement()
     const number = this.#current.number + 1
-    const store = await LevelStore.open(this.#pathOf(number), { clock: this.#clock })
+    const store = await LevelStore.open(this.#pathOf(number), this.#options)
     this.#replacement = { number, store }
     return store
   }
@@ -220,7 +228,9 @@ async function removeOthers(directory: string, number: number): Promise<void> {
     if (other === number || (await isKept(directory, other))) continue
     await rm(path.join(directory, nameOf(other)), { recursive: true, force: true })
   }
-  await rm(path.join(directory, SALVAGE_DIRECTORY), { recursive: true, force: true })
+  for (const name of await readdir(directory))
+    if (name === SALVAGE_DIRECTORY || name.endsWith(STAND_IN_SUFFIX))
+      await rm(path.join(directory, name), { recursive: true, force: true })
   await rm(path.join(directory, CURRENT_TEMPORARY_FILE), { force: true })
 }
 

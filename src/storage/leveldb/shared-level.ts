@@ -28,9 +28,11 @@ export function addressOf(location: string): StoreAddress | undefined {
 export class SharedLevel implements SharedStore {
   readonly address: StoreAddress
   readonly users = new Set<() => Promise<unknown>>()
+  readonly whileOpen: SharedStore['whileOpen']
 
-  constructor(address: StoreAddress) {
+  constructor(address: StoreAddress, whileOpen: SharedStore['whileOpen']) {
     this.address = address
+    this.whileOpen = whileOpen
   }
 
   async endUsers(): Promise<void> {

@@ -17,7 +17,7 @@ import type { Table } from './manifest.ts'
 export interface RewrittenLevel {
   readonly directory: string
   /** The snapshots and iterators that are open. */
-  readonly reads: ReadonlySet<unknown>
+  readonly reads: Pick<ReadonlySet<unknown>, 'has' | 'keys'>
   /** See CompactionPace. */
   isSettled(): boolean
   /** Writes a key again as it is, or deletes it again. */
@@ -73,7 +73,7 @@ async function rewritePart(level: RewrittenLevel, manifest: Manifest, { end, sta
 
 /** Waits for the reads that are open now, but not for later ones. */
 function* awaitReads({ reads }: RewrittenLevel, share: number): Generator<RewriteProgress> {
-  for (const read of new Set(reads)) while (reads.has(read)) yield { share, waitsFor: 'reads' }
+  for (const read of new Set(reads.keys())) while (reads.has(read)) yield { share, waitsFor: 'reads' }
 }
 
 async function tablesOnDisk({ directory }: RewrittenLevel): Promise<Set<number>> {
