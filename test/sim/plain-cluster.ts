@@ -7,6 +7,7 @@ import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { CommittedLog } from './checks/committed-log.ts'
 import { SimClock } from './world/sim-clock.ts'
+import type { Slowness } from './world/sim-loop.ts'
 import { SimNetwork } from './world/sim-network.ts'
 import { SimNode } from './world/sim-node.ts'
 import { SimRandom } from './world/sim-random.ts'
@@ -18,9 +19,16 @@ const FAULTS = { dropRate: 0.05, disconnectRate: 0.002, latencyMsMax: 20 }
 /** Larger than what any test writes. */
 const DISK_SIZE_BYTES = 4 * 2 ** 20
 
+/** Comparing thousands of entries with the model would take most of the time of a run under load. */
+class UncheckedLog extends CommittedLog {
+  override applied(): void {}
+  override recovered(): void {}
+  override installed(): void {}
+}
+
 export class PlainCluster {
   readonly clock = new SimClock()
-  readonly trace = new SimTrace(this.clock, null)
+  readonly trace: SimTrace
   readonly network: SimNetwork
   readonly world: SimWorld
   readonly nodes: readonly SimNode[]
@@ -34,13 +42,22 @@ export class PlainCluster {
   constructor(
     seed: number,
     nodeCount: number,
-    { faults = FAULTS, hasSkew = true, replica = {}, thresholds = THRESHOLDS } = {},
+    {
+      faults = FAULTS,
+      hasSkew = true,
+      replica = {},
+      thresholds = THRESHOLDS,
+      slowness = undefined as Slowness | undefined,
+      print = null as ((line: string) => void) | null,
+    } = {},
   ) {
+    const isTimed = slowness !== undefined
+    this.trace = new SimTrace(this.clock, print)
     this.#random = new SimRandom(seed)
     const network = new SimNetwork({ clock: this.clock, random: this.#random.fork() })
     network.setFaults(faults)
     this.network = network
-    const committed = new CommittedLog(this.trace)
+    const committed = isTimed ? new UncheckedLog(this.trace) : new CommittedLog(this.trace)
     const world = {
       clock: this.clock,
       network,
@@ -49,6 +66,7 @@ export class PlainCluster {
       bug: null,
       marker: () => this.marker,
       thresholds,
+      slowness,
     }
     this.world = world
     const peers = Array.from({ length: nodeCount }, (_, at) => ({ nodeId: `n${at}`, raftAddress: `n${at}:7000` }))
@@ -57,8 +75,8 @@ export class PlainCluster {
       const own = { raftAddress, peers: others, mayBootstrap: nodeId === 'n0', heartbeatMs: 100 }
       const options = { ...REPLICA_DEFAULTS, ...replica, ...own, stateHashIntervalEntries: STATE_HASH_INTERVAL }
       return new SimNode(world, nodeId, options, {
-        diskLatencyMsMax: 10,
-        diskSizeBytes: DISK_SIZE_BYTES,
+        diskLatencyMsMax: isTimed ? 2 : 10,
+        diskSizeBytes: (isTimed ? 4 : 1) * DISK_SIZE_BYTES,
         random: this.#random.fork(),
       })
     }

@@ -1,5 +1,5 @@
-// Simulates a cluster: starts it, injects faults under load, repairs everything, waits until all nodes agree, and checks the results. The
-// seed determines the entire run.
+// Simulates a cluster: starts it, injects faults under load, repairs everything, waits until all nodes agree, and checks the results. A
+// second cluster then has to recover from a trouble; see recovery/recovery.ts. The seed determines the entire run.
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import type { ReplicaOptions } from '../../src/replication/replica-options.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
@@ -23,6 +23,7 @@ import { findAnomaly } from './checks/history-check.ts'
 import { findLogMismatch } from './checks/log-checks.ts'
 import { findRepetition } from './checks/repetition-check.ts'
 import { ProgressCheck } from './checks/progress-check.ts'
+import { checkRecovery } from './recovery/recovery.ts'
 import { SimClients } from './world/sim-clients.ts'
 import type { Operation } from './world/sim-clients.ts'
 import { SimClock } from './world/sim-clock.ts'
@@ -100,7 +101,15 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   } finally {
     undo?.()
   }
-  return run.result()
+  const result = run.result()
+  if (result.violation !== null || options.bug !== undefined) return result
+  const { checksum, newestLines, violation } = await checkRecovery(options)
+  return {
+    ...result,
+    violation: violation?.message ?? null,
+    newestLines,
+    traceChecksum: result.traceChecksum ^ checksum,
+  }
 }
 
 class Simulation {
@@ -208,9 +217,7 @@ class Simulation {
     await this.#finish('all requests end', stopped)
     for (const { check, name } of running) await this.#finish(`the last checks of ${name} pass`, check())
     await this.#rest()
-    const hasEmptyLines = ({ services }: SimNode): boolean =>
-      services === null || (services.lines.isEmpty && services.abandoned.isEmpty)
-    await this.#until('all lines are empty', CONVERGE_MS_MAX, () => this.#nodes.every(hasEmptyLines))
+    await this.#until('all lines are empty', CONVERGE_MS_MAX, () => this.#nodes.every((node) => node.hasEmptyLines))
     for (const [name, { totalBytes }] of this.#nodes.flatMap(({ services }) => Object.entries(services?.memory ?? {})))
       if (totalBytes <= -1) this.#report(`more memory for ${name} was released than held`)
     await this.#until('all nodes converge', CONVERGE_MS_MAX, () => this.#isConverged() && areCopiesSettled(this.#nodes))

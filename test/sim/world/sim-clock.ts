@@ -1,7 +1,9 @@
 // The virtual time of a simulation. All promise callbacks that result from an event run before the next event, so that a run depends only
 // on its seed.
+import { nextTick } from 'node:process'
 import type { Clock, Timer } from '../../../src/base/clock.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
+import type { SimLoop } from './sim-loop.ts'
 
 export class SimClock extends VirtualClock {
   eventCount = 0
@@ -36,12 +38,14 @@ export class ProcessClock implements Clock {
   readonly #clock: Clock
   readonly #skewMs: number
   readonly #rate: number
+  readonly #loop: SimLoop | undefined
   #isAlive = true
   #isPaused = false
   #waiting: (() => void)[] = []
 
-  /** `skewMs`: how far the wall clock of the process is ahead. `rate`: how fast its clocks run. */
-  constructor(clock: Clock, skewMs: number, rate: number) {
+  /** `skewMs`: how far the wall clock of the process is ahead. `rate`: how fast its clocks run. Without a `loop`, its work takes no time. */
+  constructor(clock: Clock, skewMs: number, rate: number, loop?: SimLoop) {
+    this.#loop = loop
     this.#rate = rate
     this.#clock = clock
     this.#skewMs = skewMs
@@ -94,7 +98,22 @@ export class ProcessClock implements Clock {
     return this.#isPaused
   }
 
+  spend(costMs: number): void {
+    this.#loop?.spend(costMs)
+  }
+
   run(callback: () => void): void {
+    if (this.#loop === undefined) this.#runNow(callback)
+    else this.#loop.addEvent(() => this.#runNow(callback))
+  }
+
+  /** Like setImmediate(), it waits for all promise callbacks that are ready. The cache relies on that to let readers go first. */
+  schedule(callback: () => void): void {
+    if (this.#loop === undefined) queueMicrotask(() => nextTick(() => this.#runNow(callback)))
+    else this.#loop.addImmediate(() => this.#runNow(callback))
+  }
+
+  #runNow(callback: () => void): void {
     if (!this.#isAlive) return
     if (this.#isPaused) this.#waiting.push(callback)
     else callback()

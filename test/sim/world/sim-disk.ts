@@ -29,6 +29,8 @@ export class SimDisk {
   sizeBytes: number
   /** A write of the current process has failed with ENOSPC. */
   hasRunOut = false
+  /** How much longer a durable write takes for each byte. */
+  msPerByte = 0
   /** Space used by another program. */
   #foreignBytes = 0
   readonly #options: SimDiskOptions
@@ -99,7 +101,7 @@ export class SimDisk {
   }
 
   /** Calls `finish` after a random latency and resolves with its result. Never resolves if the process dies first. */
-  after<T>(process: { alive: boolean }, finish: () => T): Promise<T> {
+  after<T>(process: { alive: boolean }, finish: () => T, syncedBytes = 0): Promise<T> {
     const { clock, random, latencyMsMin = 0.05, latencyMsMax = 2 } = this.#options
     const latencyMs = latencyMsMin + ((latencyMsMax - latencyMsMin) * random.int(1001)) / 1000
     const schedule = this.#options.schedule ?? ((callback: () => void): void => callback())
@@ -113,7 +115,7 @@ export class SimDisk {
           reject(error)
         }
       }
-      clock.after(latencyMs, () => schedule(complete))
+      clock.after(latencyMs + this.msPerByte * syncedBytes, () => schedule(complete))
     })
   }
 }
@@ -211,13 +213,20 @@ class SimFile implements DiskFile {
     // The bytes are in the page cache immediately, so any of them may survive a crash during the write.
     this.#inode.write(offsetBytes, bytes.subarray(0, fitting))
     const issuedCount = this.#inode.changeCount
-    return this.#disk.after(this.#process, () => {
-      if (fitting < bytes.length) {
-        this.#disk.hasRunOut = true
-        throw systemError('ENOSPC', 'no space left on device, write')
-      }
-      if (this.#durableWrites) this.#finishSync(issuedCount)
-    })
+    // On a disk that is scaled down, the zeros that extend the log would be a stall of their own.
+    const timed = this.#durableWrites && this.#disk.msPerByte > 0 ? chunks.filter((chunk) => chunk.some(Boolean)) : []
+    const timedBytes = timed.reduce((sum, { length }) => sum + length, 0)
+    return this.#disk.after(
+      this.#process,
+      () => {
+        if (fitting < bytes.length) {
+          this.#disk.hasRunOut = true
+          throw systemError('ENOSPC', 'no space left on device, write')
+        }
+        if (this.#durableWrites) this.#finishSync(issuedCount)
+      },
+      timedBytes,
+    )
   }
 
   sync(): Promise<void> {

@@ -1,6 +1,5 @@
 // A simulated node. Its disk, database and address survive crashes. At most one process runs on it, with the production code for the
 // identity, log, state machine, Raft and replication.
-import { nextTick } from 'node:process'
 import { delay } from '../../../src/base/clock.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
 import { silentLog } from '../../../src/base/log.ts'
@@ -15,7 +14,10 @@ import { ColdDisk } from '../../support/memory/cold-disk.ts'
 import { silentObserver } from '../../support/nodes/silent-observer.ts'
 import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
+import { CommitTime } from '../../../src/services/fairness/commit-time.ts'
 import type { Services } from '../../../src/services/services.ts'
+import { UNPAUSED_BYTES_MAX } from '../../../src/state/pending-writes.ts'
+import type { Pause } from '../../../src/state/pending-writes.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import type { DiskReserve } from '../../../src/storage/disk-reserve.ts'
 import { WriteBehindStores } from '../../../src/storage/write-behind.ts'
@@ -28,7 +30,10 @@ import { noteAppliedTypes } from '../rare-situations.ts'
 import { SimCacheFile } from './sim-cache-file.ts'
 import { ProcessClock } from './sim-clock.ts'
 import { SimDisk } from './sim-disk.ts'
+import { openDoors } from './sim-doors.ts'
+import type { SimDoors } from './sim-doors.ts'
 import { SimHang } from './sim-hang.ts'
+import { COSTS_MS, SimLoop, spendOnEntries, weightOf } from './sim-loop.ts'
 import { SimMarker } from './sim-marker.ts'
 import type { SimRandom } from './sim-random.ts'
 import { mountWithReserve } from './sim-reserve.ts'
@@ -43,6 +48,8 @@ const DISK_SIZE_BYTES = 256 * 1024
 const CACHE_SIZE_BYTES = 4 * 1024
 /** Maximum duration of a call to the database. */
 const STATE_MS_MAX = 4
+/** On a network without faults. */
+const ROUND_TRIP_MS = 2
 /** A slower database leaves more batches in memory. */
 const BATCH_MS_MAXES = [1, 30, 100]
 /** How far wall clocks may be ahead or behind. */
@@ -71,6 +78,9 @@ interface SimProcess {
   log: DurableLog | null
   state: ObservedState | null
   services: SimServices | null
+  /** Only if its work takes time. */
+  readonly commitTime: CommitTime | undefined
+  doors: SimDoors | null
   isStopping: boolean
 }
 
@@ -187,6 +197,16 @@ export class SimNode {
     return this.#process?.services?.redis ?? null
   }
 
+  /** Whether no request waits or holds a place. */
+  get hasEmptyLines(): boolean {
+    const { services } = this
+    return services === null || (services.lines.isEmpty && services.abandoned.isEmpty)
+  }
+
+  get doors(): SimDoors | null {
+    return this.#process?.doors ?? null
+  }
+
   /** This node's copy of the cache. */
   get cache(): SimServices['cache'] | null {
     return this.#process?.services?.cache ?? null
@@ -201,8 +221,13 @@ export class SimNode {
   start(): void {
     if (this.#process !== null) return
     const skewMs = this.clockSkewMs ?? this.#random.between(-CLOCK_SKEW_MS_MAX, CLOCK_SKEW_MS_MAX)
+    const { slowness } = this.#world
+    const loop = slowness && new SimLoop(this.#world.clock, slowness.loop)
+    const clock = new ProcessClock(this.#world.clock, skewMs, this.clockRate, loop)
     const process = {
-      clock: new ProcessClock(this.#world.clock, skewMs, this.clockRate),
+      clock,
+      commitTime: loop && new CommitTime(clock, () => loop.idleMs),
+      doors: null,
       identity: null,
       replica: null,
       log: null,
@@ -306,8 +331,10 @@ export class SimNode {
   }
 
   async #boot(process: SimProcess): Promise<void> {
-    const { bug, committed, trace } = this.#world
-    const { clock } = process
+    const { bug, committed, slowness, thresholds, trace } = this.#world
+    const isTimed = slowness !== undefined
+    const { clock, commitTime } = process
+    const msPerByte = COSTS_MS.backgroundByte * (slowness?.background ?? 0)
     const random = this.#random.fork()
     const { disk, reserve } = await mountWithReserve(this.#disk, { clock, random })
     const identity = await NodeIdentity.open({ disk, nodeId: this.nodeId, random })
@@ -316,22 +343,24 @@ export class SimNode {
       directory: 'log',
       random,
       create: identity.clusterId === null,
-      segmentSizeBytes: SEGMENT_SIZE_BYTES,
-      cacheSizeBytes: CACHE_SIZE_BYTES,
+      ...(!isTimed && { segmentSizeBytes: SEGMENT_SIZE_BYTES, cacheSizeBytes: CACHE_SIZE_BYTES }),
     })
     const log = bug?.wrapLog?.(opened) ?? opened
     const work = async (): Promise<void> => {
       await delay(clock, random.int(STATE_MS_MAX))
       await new Promise<void>((resolve) => this.hang.whenOver('state', () => clock.run(resolve)))
     }
-    const pause = (): Promise<void> | undefined => (random.int(16) === 0 ? work() : undefined)
+    // If turns take time, more pauses than those of a real node would starve the state machine.
+    const pause: Pause = isTimed
+      ? (workBytes) => (workBytes < UNPAUSED_BYTES_MAX ? undefined : new Promise((resolve) => clock.schedule(resolve)))
+      : () => (random.int(16) === 0 ? work() : undefined)
     const batchMsMax = random.pick(BATCH_MS_MAXES)
     const write = (): Promise<void> => delay(clock, random.int(batchMsMax)).then(work)
     const cold = { monotonicMs: () => clock.monotonicMs(), lookupMs: 1, load: work }
     const stores = new SlowStores(this.#stores, {
       work: write,
       isVisibleEarly: () => random.int(2) === 0,
-      disk: random.int(4) === 0 ? new ColdDisk(cold) : undefined,
+      disk: !isTimed && random.int(4) === 0 ? new ColdDisk(cold) : undefined,
     })
     const machine = await StateMachine.open(new WriteBehindStores(stores), { pause })
     machine.setDamageListener(() => trace.reach('damage found'))
@@ -345,6 +374,7 @@ export class SimNode {
         return bug?.seen?.(entries, clock) ?? entries
       },
     })
+    commitTime?.noteRoundTrips([ROUND_TRIP_MS])
     const replica = this.#makeReplica(process, { identity, log, state, random, diskRoom: reserve })
     process.identity = identity
     process.log = log
@@ -356,14 +386,26 @@ export class SimNode {
     }
     if ((state.installedSnapshot?.index ?? 0) > log.base.index) trace.reach('log behind the state')
     const services = await createSimServices(
-      { clock, random, disk: this.#disk, log: this.#logOfServices(), thresholds: this.#world.thresholds },
+      {
+        clock,
+        random,
+        disk: this.#disk,
+        log: this.#logOfServices(),
+        thresholds,
+        commitTime,
+        threadMsPerByte: msPerByte,
+      },
       state.inner,
       replica,
     )
-    for (const one of [machine, services.cache.machine]) noteAppliedTypes(one, trace)
+    for (const one of [machine, services.cache.machine]) {
+      if (isTimed) spendOnEntries(one, clock)
+      else noteAppliedTypes(one, trace)
+    }
     await replica.start()
     await services.services.cacheGroup.load(this.#cacheFile)
     services.start()
+    if (isTimed) process.doors = await openDoors(this.#world.clock, slowness, clock, services.redis.deps)
     process.services = services
     process.replica = replica
     // It was quarantined before it crashed.
@@ -371,7 +413,10 @@ export class SimNode {
   }
 
   #logOfServices(): Log {
+    const seen = new Set<string>()
     const warn = (fields: object, message: string): void => {
+      // Under load, thousands of requests fail in the same way.
+      if (this.doors !== null && seen.size === seen.add(message).size) return
       this.#world.trace.line(`${this.nodeId} logs: ${message}`)
       if (message.startsWith('the cache is empty')) this.onCacheLost?.('all')
       if (message.startsWith('cache entries are deleted')) this.onCacheLost?.((fields as { entityId: number }).entityId)
@@ -399,6 +444,7 @@ export class SimNode {
     const { committed, network, trace } = this.#world
     const { clock } = process
     const { diskRoom, identity, log, state, random } = parts
+    const weight = weightOf(this.#world.slowness)
     const { memberId, nodeId } = identity
     const { raftAddress } = this.options
     const commandVersion = this.#commandVersion
@@ -433,10 +479,15 @@ export class SimNode {
             trace.line(`${this.nodeId} cuts ${entryCount} entries`)
             this.#comeTo('log cut')
           },
+          onFlush: ({ durationMs, entryCount, sizeBytes }) =>
+            process.commitTime?.noteSync({
+              durationMs,
+              entryCount: weight * entryCount,
+              sizeBytes: weight * sizeBytes,
+            }),
           onProposalOutcome: (outcome) => trace.reach(`proposal ${outcome}`),
         },
-        // Like setImmediate(), it waits for all promise callbacks that are ready. The cache relies on that to let readers go first.
-        schedule: (callback) => queueMicrotask(() => nextTick(() => clock.run(callback))),
+        schedule: (callback) => clock.schedule(callback),
         onFatal: (error) => {
           const isQuarantined = error instanceof InsiError && error.code === 'NODE_QUARANTINED'
           if (isQuarantined && this.onQuarantined !== null) this.onQuarantined()
@@ -480,6 +531,7 @@ export class SimNode {
     this.#world.trace.line(`${this.nodeId} ${how}`)
     this.#process = null
     process.clock.kill()
+    for (const port of Object.values(process.doors ?? {})) port.close()
     this.#world.network.detach(this.#host ?? this.options.raftAddress)
     return process
   }

@@ -29,10 +29,11 @@ export const arrayOf = (words: Words): string =>
 export function simRedis(
   node: Omit<RedisDeps, 'metrics' | 'nodeId'> & { readonly thresholds: Thresholds },
   database?: () => OrderedStore,
+  threadMsPerByte = 0,
 ): SimRedis {
   const { clock, config, random } = node
   const metrics = new CommandReports()
-  const service = createRedisService(node, simEngine(clock, random, database))
+  const service = createRedisService(node, simEngine(clock, random, database, threadMsPerByte))
   const deps = connectionDepsOf({ ...node, metrics, nodeId: 'simulated' }, service)
   const connect: SimRedis['connect'] = (receive) => {
     const socket = new Duplex({

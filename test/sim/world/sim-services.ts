@@ -6,6 +6,7 @@ import type { Random } from '../../../src/base/random.ts'
 import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { openCacheState } from '../../../src/cache/cache-state.ts'
 import type { CacheState } from '../../../src/cache/cache-state.ts'
+import type { CommitTime } from '../../../src/services/fairness/commit-time.ts'
 import { createServices } from '../../../src/services/services.ts'
 import type { Services } from '../../../src/services/services.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
@@ -36,7 +37,9 @@ export interface SimServices {
 export async function createSimServices(
   {
     clock,
+    commitTime,
     disk,
+    threadMsPerByte,
     log,
     random,
     thresholds = THRESHOLDS,
@@ -45,6 +48,8 @@ export async function createSimServices(
     readonly random: Random
     readonly disk: SimDisk
     readonly log: Log
+    readonly commitTime: CommitTime | undefined
+    readonly threadMsPerByte: number
     readonly thresholds: Thresholds | undefined
   },
   state: StateMachine,
@@ -53,6 +58,7 @@ export async function createSimServices(
   const cache = await openCacheState(state, CACHE_SIZE_BYTES)
   const services = createServices({
     ...unwatched(clock),
+    ...(commitTime && { commitTime }),
     config: CONFIG,
     clock,
     random,
@@ -73,7 +79,7 @@ export async function createSimServices(
   return {
     services,
     cache,
-    redis: simRedis({ ...redisDeps, log, thresholds, version: '1.2.3' }, database),
+    redis: simRedis({ ...redisDeps, log, thresholds, version: '1.2.3' }, database, threadMsPerByte),
     start: () => {
       services.upkeep.start()
       services.subscriptions.start()

@@ -6,6 +6,7 @@ import type { DurableLog } from '../../../src/replication/ports.ts'
 import type { CommittedLog } from '../checks/committed-log.ts'
 import type { Application } from '../clients/tenant.ts'
 import type { SimClock } from './sim-clock.ts'
+import type { Slowness } from './sim-loop.ts'
 import type { SimNetwork } from './sim-network.ts'
 import type { SimTrace } from './sim-trace.ts'
 
@@ -35,4 +36,6 @@ export interface SimWorld {
   readonly marker?: () => string | null
   /** By default, those of real nodes. */
   readonly thresholds?: Thresholds
+  /** Gives the nodes a capacity, and listeners. By default, their work takes no processor time. */
+  readonly slowness?: Slowness | undefined
 }

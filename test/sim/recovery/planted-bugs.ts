@@ -1,0 +1,64 @@
+// Known bugs that keep a cluster from recovering, to prove that the recovery check finds them.
+import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
+import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
+import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
+import { AbandonedWrites, Writer } from '../../../src/services/keys/abandoned-writes.ts'
+import { replaceMethod } from '../replace-method.ts'
+import type { Scenario } from './recovery.ts'
+
+interface RecoveryBug {
+  readonly name: string
+  /** In which the bug shows. */
+  readonly scenario: Partial<Scenario>
+  /** Changes the program. Returns a function that reverts the change. */
+  readonly activate: () => () => void
+}
+
+/** More than any window holds. */
+const WINDOW_UNITS = 10_000
+
+export const RECOVERY_BUGS: readonly RecoveryBug[] = [
+  {
+    name: 'clients wait without a limit behind abandoned writes',
+    scenario: { work: 'scripts and values', keys: 'one key', syncMs: 40, trouble: 'a killed import' },
+    activate: () => replaceMethod(Writer.prototype, 'drop', () => () => {}),
+  },
+  {
+    name: 'connections are served although their clients have left',
+    scenario: { doors: ['http'] },
+    activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
+  },
+  {
+    name: 'a line serves clients that have left first',
+    scenario: { bottleneck: 'disks and threads' },
+    activate: () => replaceMethod(Deadlines.prototype, 'isLate', () => () => false),
+  },
+  {
+    name: 'dropped work is tried again',
+    scenario: { bottleneck: 'disks and threads' },
+    activate: () =>
+      replaceMethod(WorkLines.prototype, 'enter', (enter) => {
+        return function retry(this: WorkLines, entityId, kind, units, ...rest) {
+          const place = enter.call(this, entityId, kind, units, ...rest)
+          return place instanceof Promise ? place.catch(() => enter.call(this, entityId, kind, units)) : place
+        }
+      }),
+  },
+  {
+    name: 'an abandoned write keeps its place',
+    scenario: { keys: 'one key' },
+    activate: () => replaceMethod(AbandonedWrites.prototype, 'narrow', () => () => {}),
+  },
+  {
+    name: 'a window stays closed after a stall',
+    scenario: { syncMs: 40 },
+    activate: () =>
+      replaceMethod(WorkLines.prototype, 'enter', (enter) => {
+        let isClosed = false
+        return function oneAtATime(this: WorkLines, entityId, kind, units, ...rest) {
+          isClosed ||= rest[0]?.isGone === true
+          return enter.call(this, entityId, kind, isClosed ? WINDOW_UNITS : units, ...rest)
+        }
+      }),
+  },
+]
