@@ -11,12 +11,13 @@ import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
 import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST } from './deadlines.ts'
 import { socketInternals } from './socket-internals.ts'
+import type { WorkLines } from './work-lines.ts'
 
 /** While connections keep arriving, this many are accepted before any are served. */
 const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
-/** While the clients that are already connected give up, more would not help. The listener then serves one in this time. */
+/** While a tenant whose clients give up has a backlog, more connections would not help. The listener then serves one in this time. */
 const PACE_MS = 20
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
@@ -29,7 +30,7 @@ export interface Accepting {
   /** Runs a callback in the next turn of the event loop. */
   readonly schedule?: (callback: () => void) => void
   /** Absent if the requests of this listener wait in no line. */
-  readonly lines?: { readonly isOverloaded: boolean } | undefined
+  readonly lines?: Pick<WorkLines, 'hasBacklogOfOverload' | 'noteDroppedConnection'> | undefined
   /** Called for each connection that is closed because its client has left. Nothing that it has sent runs. */
   readonly onDropped?: () => void
 }
@@ -61,6 +62,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
       socket.destroy()
       if (state === 'silent') return false
       setOverloaded(true)
+      lines?.noteDroppedConnection()
       onDropped?.()
       return false
     }
@@ -88,7 +90,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const isArriving = count > seenCount
     if (isArriving && count < BATCH_COUNT_MAX) return void schedule(() => takeTurn(count))
     arrivedCount = 0
-    const isPaced = isOverloaded && lines?.isOverloaded === true
+    const isPaced = isOverloaded && lines?.hasBacklogOfOverload(busySinceMs ?? 0) === true
     if (isOverloaded) {
       if (!isPaced) for (let at = 0; at < NEWEST_PER_OLDEST; at += 1) serveOne('pop')
       serveOne('shift')

@@ -1,5 +1,6 @@
 // Decides how long work may wait before it begins, and who goes first in an overload. See docs/architecture/requests.md.
 import type { Clock, Timer } from '../../base/clock.ts'
+import { RecentMap } from '../../base/recent-map.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
@@ -13,6 +14,7 @@ const PAUSE_MS_MIN = 300
 const TELLING_MS_MIN = 50
 /** How long a sign of overload counts. */
 const OVERLOADED_MS = 1_000
+const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
 
@@ -61,7 +63,7 @@ export class Deadlines {
   readonly #clock: Clock
   readonly #excusedUntilMs: (entityId: EntityId) => number
   /** When work of each tenant was last dropped after a wait. */
-  readonly #droppedMs = new Map<EntityId, number>()
+  readonly #droppedMs = new RecentMap<EntityId, number>(TENANTS_MAX)
 
   /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
   constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number) {
@@ -74,12 +76,12 @@ export class Deadlines {
     this.#droppedMs.set(entityId, nowMs)
   }
 
+  hasDroppedSince(entityId: EntityId, sinceMs: number): boolean {
+    return (this.#droppedMs.get(entityId) ?? -Infinity) > sinceMs
+  }
+
   isOverloaded(entityId: EntityId, nowMs: number): boolean {
-    const droppedMs = this.#droppedMs.get(entityId)
-    if (droppedMs === undefined) return false
-    if (nowMs - droppedMs < OVERLOADED_MS) return true
-    this.#droppedMs.delete(entityId)
-    return false
+    return this.hasDroppedSince(entityId, nowMs - OVERLOADED_MS)
   }
 
   /** How much longer work may wait before it is refused. Null is a client without a key. */

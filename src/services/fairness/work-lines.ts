@@ -10,6 +10,7 @@ import type { CommitTime } from './commit-time.ts'
 import { LineLoad, NEWEST_PER_OLDEST } from './deadlines.ts'
 import type { Client, Deadlines, WaitingWork } from './deadlines.ts'
 import { NodeWindow } from './node-window.ts'
+import { NO_TENANT } from './work-shares.ts'
 import type { WorkShares } from './work-shares.ts'
 import { JOB_KINDS, SMALL_UNITS_MAX, UNITS, WORK_KINDS, WRITE_KINDS } from './work.ts'
 import type { WorkKind } from './work.ts'
@@ -149,10 +150,14 @@ export class WorkLines {
     return this.#busy.size > 0
   }
 
-  /** Whether work waits of a tenant whose clients give up. */
-  get isOverloaded(): boolean {
-    const nowMs = this.#deps.clock.monotonicMs()
-    return this.#busy.values().some(({ entityId }) => this.#deps.deadlines.isOverloaded(entityId, nowMs))
+  /** Whether work waits of a tenant whose clients have given up since then. */
+  hasBacklogOfOverload(sinceMs: number): boolean {
+    return this.#busy.values().some(({ entityId }) => this.#deps.deadlines.hasDroppedSince(entityId, sinceMs))
+  }
+
+  /** Call this when a listener closes a connection whose client has given up. */
+  noteDroppedConnection(): void {
+    this.#deps.deadlines.noteDrop(NO_TENANT, this.#deps.clock.monotonicMs())
   }
 
   /** Whether nothing waits, and every place has been given up. */
@@ -190,9 +195,11 @@ export class WorkLines {
 
   /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
   #shareOf({ entityId }: WorkLine, nowMs: number): typeof SHARED {
-    const { channel, shares } = this.#deps
+    const { channel, deadlines, shares } = this.#deps
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
+    // An overloaded listener delays all work. A small window would take that for its own backlog, and serve too little to end the overload.
+    if (deadlines.isOverloaded(NO_TENANT, nowMs)) return ALMOST_ALONE
     const { busyLineCount, remoteBusyLineCount } = shares.of(entityId)
     const backlogUnits = SHARED.backlogUnits * (channel.leadership.leader === 'self' ? 1 : FOLLOWER_FACTOR)
     const partOf = (count: number): number => Math.max(ALLOWANCE_PART_MIN, 1 / Math.max(1, count))

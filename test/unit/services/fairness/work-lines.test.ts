@@ -146,10 +146,10 @@ describe.each([
   test.each([250, 1_000])('an overload leaves useful work, and ends with its cause (%d ms)', async (timeoutMs) => {
     const { lines, offer } = impatient(timeoutMs)
     expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
-    expect(lines.isOverloaded).toBe(true)
+    expect(lines.hasBacklogOfOverload(0)).toBe(true)
     await offer(1 / 2, 4_000)
     expect(await offer(1 / 2, 1_000)).toBeGreaterThan(0.99)
-    expect(lines.isOverloaded).toBe(false)
+    expect(lines.hasBacklogOfOverload(0)).toBe(false)
   })
 
   test('a patient client is served during an overload', async () => {
