@@ -34,13 +34,13 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     activate: () => replaceMethod(Deadlines.prototype, 'isLate', () => () => false),
   },
   {
-    name: 'dropped work is tried again',
+    name: 'dropped work is tried again outside its window',
     scenario: { bottleneck: 'disks and threads' },
     activate: () =>
       replaceMethod(WorkLines.prototype, 'enter', (enter) => {
         return function retry(this: WorkLines, entityId, kind, units, ...rest) {
           const place = enter.call(this, entityId, kind, units, ...rest)
-          return place instanceof Promise ? place.catch(() => enter.call(this, entityId, kind, units)) : place
+          return place instanceof Promise ? place.catch(() => enter.call(this, entityId, 'other', units)) : place
         }
       }),
   },
