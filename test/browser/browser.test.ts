@@ -271,6 +271,11 @@ test('the chat shows the latest messages, new ones and who is online, and surviv
     }
     const first = await expiresAt()
     expect(first).toEqual(expect.any(String))
-    await eventually('Alice stays online', async () => ((await expiresAt()) === first ? undefined : true))
+    const next = await eventually('the entry changes', async () => {
+      const time = await expiresAt()
+      return time === first ? undefined : { time }
+    })
+    // It was renewed, and has not expired.
+    expect(next).toEqual({ time: expect.any(String) })
   })
 })

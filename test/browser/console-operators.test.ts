@@ -108,4 +108,6 @@ test('a viewer finds a stopped node, can change nothing, and is signed out when 
   await shows(root, 'is signed out')
   await root.run(`document.querySelector('dialog [type=submit]').click()`)
   await shows(page, 'Sign in')
+  cluster.start('node2')
+  await cluster.ready()
 })

@@ -4,6 +4,9 @@ import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { Chromium } from './chromium.ts'
 import type { Page } from './chromium.ts'
 import { shows, submit } from './console-page.ts'
+import { story } from '../support/story.ts'
+
+const step = story()
 
 let cluster: ProcessCluster
 let chromium: Chromium
@@ -21,7 +24,7 @@ afterAll(async () => {
   await cluster?.destroy()
 })
 
-test('a quota that all nodes report is shown once', async () => {
+step('a quota that all nodes report is shown once', async () => {
   const { stdout } = await cluster.insic('tenant', 'ensure', 'shop', '--disk', '1000', '--key-only')
   const request = { token: stdout.trim(), body: { key: 'a', value: 'x'.repeat(2_000) } }
   for (const nodeId of cluster.nodeIds) await cluster.call(nodeId, '/db/api/v1/set', request)
@@ -30,7 +33,7 @@ test('a quota that all nodes report is shown once', async () => {
   expect(await page.run(`return document.querySelectorAll('.refusal').length`)).toBe(1)
 })
 
-test('a node that is alone says what it cannot reach, and why', async () => {
+step('a node that is alone says what it cannot reach, and why', async () => {
   await cluster.kill('node1')
   await cluster.kill('node2')
   await shows(page, 'node0 cannot reach a leader')
@@ -43,7 +46,7 @@ test('a node that is alone says what it cannot reach, and why', async () => {
   })
 })
 
-test('a page that reaches no node says that the state is unknown, with the error', async () => {
+step('a page that reaches no node says that the state is unknown, with the error', async () => {
   await cluster.kill('node0')
   await shows(page, 'This page cannot get the status from node0')
   await shows(page, 'Failed to fetch')

@@ -368,6 +368,8 @@ test('find out why a node is unhealthy, and see the activity of a tenant without
   await press(page, 'Activity')
   await shows(page, 'parcels')
   await shows(page, 'No answer from node2.')
+  cluster.start('node2')
+  await cluster.ready()
 })
 
 test('see the sizes of files, and delete a folder', async () => {

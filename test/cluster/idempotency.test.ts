@@ -4,6 +4,7 @@ import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import type { Answer } from '../support/nodes/process-cluster.ts'
 
+const BUMP = '/db/api/v1/bump'
 const CLIENTS = 8
 const BUMPS_PER_CLIENT = 60
 
@@ -13,10 +14,12 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.destroy())
 
-function bump(nodeId: string, key: string, idempotencyKey: string): Promise<Answer> {
-  const headers = { 'Idempotency-Key': idempotencyKey }
-  return cluster.call(nodeId, '/db/api/v1/bump', { body: { key, value: '1' }, headers })
-}
+const requestOf = (key: string, idempotencyKey: string) => ({
+  body: { key, value: '1' },
+  headers: { 'Idempotency-Key': idempotencyKey },
+})
+const bump = (nodeId: string, key: string, idempotencyKey: string): Promise<Answer> =>
+  cluster.call(nodeId, BUMP, requestOf(key, idempotencyKey))
 
 /** Repeats a bump through one node after the other until it succeeds. Returns the new number. */
 function bumpUntilKnown(key: string, first: number): Promise<number> {
@@ -24,7 +27,7 @@ function bumpUntilKnown(key: string, first: number): Promise<number> {
   let attempt = first
   return eventually('the bump succeeds', async () => {
     const nodeId = cluster.nodeIds[attempt++ % cluster.nodeIds.length] ?? ''
-    const answer = await bump(nodeId, key, idempotencyKey).catch(() => null)
+    const answer = await cluster.callOnce(nodeId, BUMP, requestOf(key, idempotencyKey)).catch(() => null)
     return answer?.status === 200 ? Number((answer.json() as { readonly data: string }).data) : undefined
   })
 }

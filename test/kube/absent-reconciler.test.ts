@@ -26,7 +26,7 @@ afterAll(() => release.remove())
 async function runReconcilers(count: number): Promise<void> {
   await release.kubectl('scale', 'deployment/insi-reconciler', `--replicas=${count}`)
   if (count > 0) await release.kubectl('rollout', 'status', 'deployment/insi-reconciler', DEADLINE)
-  else await release.kubectl('wait', '--for=delete', 'pod', '-l', 'app.kubernetes.io/component=reconciler')
+  else await release.kubectl('wait', '--for=delete', 'pod', '-l', 'app.kubernetes.io/component=reconciler', DEADLINE)
 }
 
 step(

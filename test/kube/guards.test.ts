@@ -2,7 +2,7 @@
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
 import { CHART, previousImage, requireCluster, run } from './support/cluster-tools.ts'
-import { Release, imageValues, pods, report } from './support/release.ts'
+import { DEADLINE, Release, imageValues, pods, report } from './support/release.ts'
 import { story } from '../support/story.ts'
 
 const step = story()
@@ -55,7 +55,7 @@ step('the status says that it is unchecked while the reconciler is stopped', asy
   await release.scale(5)
   await release.settled(5)
   await release.kubectl('scale', 'deployment/insi-reconciler', '--replicas=0')
-  await release.kubectl('wait', '--for=delete', 'pod', '-l', 'app.kubernetes.io/component=reconciler')
+  await release.kubectl('wait', '--for=delete', 'pod', '-l', 'app.kubernetes.io/component=reconciler', DEADLINE)
   const status = await release.status()
   await release.kubectl('scale', 'deployment/insi-reconciler', '--replicas=1')
   await release.settled(5)

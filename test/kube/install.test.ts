@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { openSocket } from '../support/connections/event-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { IS_WHOLE_SUITE, PortForward, helm, requireCluster, run } from './support/cluster-tools.ts'
-import { Release, pods, report } from './support/release.ts'
+import { DEADLINE, Release, pods, report } from './support/release.ts'
 import { story } from '../support/story.ts'
 
 const step = story()
@@ -85,7 +85,7 @@ step('through the port-forward, a WebSocket receives published events, and a wat
 )
 
 step('helm test writes and reads through each node, and sends an event from each node to another', async () => {
-  const outcome = await helm('test', 'insi', '--namespace', release.namespace, '--timeout', '2m')
+  const outcome = await helm('test', 'insi', '--namespace', release.namespace, DEADLINE)
   expect(outcome).toMatch(/Phase:\s+Succeeded/)
   const said = await release.kubectl('logs', 'insi-test')
   expect(said).toContain('written through insi-2, read through insi-0 insi-1 insi-2')
@@ -156,7 +156,7 @@ if (IS_WHOLE_SUITE) {
       const secret = await release.field('secret/insi', '.data.instanceSecret')
       const { clusterId } = await release.status()
       await release.underLoad('uninstalled, then reinstalled with the old disks', { through: pods(5) }, async () => {
-        await helm('uninstall', 'insi', '--namespace', release.namespace, '--wait', '--timeout', '120s')
+        await helm('uninstall', 'insi', '--namespace', release.namespace, '--wait', DEADLINE)
         await release.serversGone()
         await release.install('replicaCount=5')
         await release.settled(5)

@@ -6,7 +6,7 @@ import path from 'node:path'
 import { parse, stringify } from 'yaml'
 import { documentedCommands } from './support/documented-commands.ts'
 import { CHART, helm, requireCluster, run } from './support/cluster-tools.ts'
-import { COMMON_VALUES, Release, pods } from './support/release.ts'
+import { DEADLINE, COMMON_VALUES, Release, pods } from './support/release.ts'
 import { story } from '../support/story.ts'
 
 const step = story()
@@ -32,7 +32,7 @@ async function installOlderChart(): Promise<void> {
   const known = Object.entries(values).filter(([name]) => !NEW_GROUPS.includes(name))
   await writeFile(path.join(older, 'values.yaml'), stringify(Object.fromEntries(known)))
   const set = [...COMMON_VALUES, 'resources.limits.cpu=2'].flatMap((value) => ['--set', value])
-  await helm('install', 'insi', older, '--namespace', release.namespace, '--wait', '--timeout', '150s', ...set)
+  await helm('install', 'insi', older, '--namespace', release.namespace, '--wait', DEADLINE, ...set)
   await rm(older, { recursive: true })
 }
 

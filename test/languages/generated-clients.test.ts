@@ -166,7 +166,7 @@ failure.mesage`
 
 describe('in Python', () => {
   beforeAll(async () => {
-    await run('python3 -m venv python')
+    await run('rm -rf insi released/insi; python3 -m venv python')
     await run(exampleOf('reference/PYTHON.md', 'sh'))
     writeFileSync(path.join(directory, 'app.py'), exampleOf('reference/PYTHON.md', 'python'))
     copyFileSync(path.join(ROOT, 'examples/python/todo.py'), path.join(directory, 'todo.py'))

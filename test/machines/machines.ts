@@ -1,6 +1,7 @@
 // Four machines without zone labels, whose power and network a test can cut.
 import { IMAGE, given, kubectl, requireCluster, run } from '../kube/support/cluster-tools.ts'
 import type { Release } from '../kube/support/release.ts'
+import { waitDeadlineMs } from '../support/deadlines.ts'
 import { DEADLINE } from '../kube/support/release.ts'
 
 requireCluster()
@@ -34,7 +35,7 @@ export async function onlyOn(name: string, work: () => Promise<unknown>): Promis
 }
 
 export const replaceDisk = (namespace: string, pod: string): Promise<string> =>
-  run('k8s/replace-disk.sh', ['--namespace', namespace, '--timeout', '400', pod])
+  run('k8s/replace-disk.sh', ['--namespace', namespace, '--timeout', String(waitDeadlineMs() / 1_000), pod])
 
 /** Restarts the Deployments of a release on this machine. */
 export async function moveDeployments(release: Release, name: string): Promise<void> {

@@ -6,6 +6,9 @@ import { Release, pods, report } from '../kube/support/release.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
 import { machine, moveDeployments, onlyOn, removeMachines, startMachines } from './machines.ts'
+import { story } from '../support/story.ts'
+
+const step = story()
 
 const DRAIN_MS_MAX = 180_000
 /** After this time, the status may report a start as slow. */
@@ -32,7 +35,7 @@ beforeAll(async () => {
 afterAll(() => release.remove())
 afterAll(removeMachines)
 
-test('the status reports nodes that share a machine, until they have been moved', async () => {
+step('the status reports nodes that share a machine, until they have been moved', async () => {
   for (const pod of ['insi-2', 'insi-1']) {
     await reported(release, 'reason', new RegExp(`The machine m1 runs .* move ${pod}`))
     expect(await release.reconcilerSeries('insi_reconciler_shared_machine')).toBe(1)
@@ -42,7 +45,7 @@ test('the status reports nodes that share a machine, until they have been moved'
   expect(await release.status()).toMatchObject({ SharedMachine: 'False' })
 })
 
-test('all machines are replaced one after another under writes, and the nodes stay apart', async () => {
+step('all machines are replaced one after another under writes, and the nodes stay apart', async () => {
   const url = `http://${await release.field('service/insi', '.spec.clusterIP')}:8080`
   const writer = new AcknowledgedWriter([() => url], release.apiKey, 4, 200)
   try {
@@ -63,30 +66,33 @@ test('all machines are replaced one after another under writes, and the nodes st
   expect(new Set(await Promise.all(pods(3).map(machineOf))).size).toBe(3)
 })
 
-test('the drain of a dead machine with the reconciler ends within three minutes, and no second pod starts', async () => {
-  const name = await machineOf('insi-0')
-  await moveDeployments(release, name)
-  await release.settled(3)
-  const [uids, members] = [await release.uidsOf(pods(3)), await release.members('insi-1')]
-  await machine('off', name)
-  try {
-    const startMs = performance.now()
-    const [drain] = commands('Drain a dead machine', 'insi-0', name)
-    report(await run('bash', ['-c', `${drain} --timeout=${DRAIN_MS_MAX}ms`]))
-    report(`the drain took ${Math.round(performance.now() - startMs)} ms`)
-    expect(await release.uidsOf(pods(3))).toEqual(uids)
-    expect(Number(await release.field('pod/insi-0', '.metadata.deletionGracePeriodSeconds'))).toBeGreaterThanOrEqual(
-      120,
-    )
-  } finally {
-    await machine('on', name)
-    await kubectl('uncordon', name)
-  }
-  await reported(release, 'settledReplicas', /^3$/)
-  expect(await release.members('insi-1')).toEqual(members)
-})
+step(
+  'the drain of a dead machine with the reconciler ends within three minutes, and no second pod starts',
+  async () => {
+    const name = await machineOf('insi-0')
+    await moveDeployments(release, name)
+    await release.settled(3)
+    const [uids, members] = [await release.uidsOf(pods(3)), await release.members('insi-1')]
+    await machine('off', name)
+    try {
+      const startMs = performance.now()
+      const [drain] = commands('Drain a dead machine', 'insi-0', name)
+      report(await run('bash', ['-c', `${drain} --timeout=${DRAIN_MS_MAX}ms`]))
+      report(`the drain took ${Math.round(performance.now() - startMs)} ms`)
+      expect(await release.uidsOf(pods(3))).toEqual(uids)
+      expect(Number(await release.field('pod/insi-0', '.metadata.deletionGracePeriodSeconds'))).toBeGreaterThanOrEqual(
+        120,
+      )
+    } finally {
+      await machine('on', name)
+      await kubectl('uncordon', name)
+    }
+    await reported(release, 'settledReplicas', /^3$/)
+    expect(await release.members('insi-1')).toEqual(members)
+  },
+)
 
-test('a healthy scale-up reports no problem', async () => {
+step('a healthy scale-up reports no problem', async () => {
   const reasons = new Set<string>()
   const startMs = performance.now()
   await release.scale(4)

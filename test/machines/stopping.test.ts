@@ -6,6 +6,9 @@ import { DEADLINE, Release, pods, report } from '../kube/support/release.ts'
 import { eventually } from '../support/eventually.ts'
 import { Gateway } from './gateway.ts'
 import { machine, removeMachines, startMachines } from './machines.ts'
+import { story } from '../support/story.ts'
+
+const step = story()
 
 /** The hook's usual timeout is then 15 s. */
 const VALUES = ['persistence.storageClass=local', 'pod.requireSpread=true', 'pod.terminationGracePeriodSeconds=30']
@@ -33,7 +36,7 @@ beforeAll(async () => {
 afterAll(() => release.remove())
 afterAll(removeMachines)
 
-test('writes continue while all pods are deleted', async () => {
+step('writes continue while all pods are deleted', async () => {
   const options = { through: pods(3), target: { leaderMoves: 6, longestGapMs: 5_000 } }
   await expect(
     release.underLoad('all pods deleted', options, async () => {
@@ -43,44 +46,47 @@ test('writes continue while all pods are deleted', async () => {
   ).resolves.toMatchObject({ abandoned: 0 })
 })
 
-test('after the rollback of a waiting rollout, one pod restarts, and gateways are served within two minutes', async () => {
-  const survivors = ['insi-1', 'insi-2']
-  const lost = await machineOf('insi-0')
-  // The status would pause while the reconciler moves.
-  await kubectl('cordon', lost)
-  await release.kubectl('delete', 'pod', RECONCILER, `--field-selector=spec.nodeName=${lost}`)
-  // The partition holds the rollout until the machine is off.
-  const changed = [...VALUES, 'resources.requests.cpu=123m']
-  await release.beginUpgrade(...changed, 'objectPatches.StatefulSet.spec.updateStrategy.rollingUpdate.partition=2')
-  await release.rolledOut()
-  await release.settled(3)
-  const uids = await release.uidsOf(survivors)
-  await machine('off', lost)
-  try {
-    await reported(release, 'QuorumAtRisk', /True/)
-    await release.beginUpgrade(...changed)
-    await deadlineOf('insi-1')
-    await using gateway = await Gateway.start(release)
-    await helm('rollback', 'insi', '1', '--namespace', release.namespace)
-    const deadline = new Date(await deadlineOf('insi-2')).toISOString()
-    await gateway.cutOff()
-    const direct = await release.startLoad(['insi-2'])
-    await gateway.served()
-    await outlastTimeouts()
-    report(JSON.stringify({ gateway: await gateway.writer.stop(), direct: await direct.stop() }))
-    expect(await release.uidsOf(survivors)).toEqual([expect.not.stringMatching(uids[0] ?? ''), uids[1]])
-    for (const writer of [gateway.writer, direct]) await release.expectKept(writer, survivors)
-    await reported(release, 'reason', new RegExp(`insi-2 stops by ${deadline}`))
-    expect(await release.reconcilerSeries('insi_reconciler_waiting_nodes')).toBe(1)
-  } finally {
-    await machine('on', lost)
-    await kubectl('uncordon', lost)
-  }
-  await release.kubectl('rollout', 'status', 'statefulset/insi', DEADLINE)
-  await release.settled(3)
-})
+step(
+  'after the rollback of a waiting rollout, one pod restarts, and gateways are served within two minutes',
+  async () => {
+    const survivors = ['insi-1', 'insi-2']
+    const lost = await machineOf('insi-0')
+    // The status would pause while the reconciler moves.
+    await kubectl('cordon', lost)
+    await release.kubectl('delete', 'pod', RECONCILER, `--field-selector=spec.nodeName=${lost}`)
+    // The partition holds the rollout until the machine is off.
+    const changed = [...VALUES, 'resources.requests.cpu=123m']
+    await release.beginUpgrade(...changed, 'objectPatches.StatefulSet.spec.updateStrategy.rollingUpdate.partition=2')
+    await release.rolledOut()
+    await release.settled(3)
+    const uids = await release.uidsOf(survivors)
+    await machine('off', lost)
+    try {
+      await reported(release, 'QuorumAtRisk', /True/)
+      await release.beginUpgrade(...changed)
+      await deadlineOf('insi-1')
+      await using gateway = await Gateway.start(release)
+      await helm('rollback', 'insi', '1', '--namespace', release.namespace)
+      const deadline = new Date(await deadlineOf('insi-2')).toISOString()
+      await gateway.cutOff()
+      const direct = await release.startLoad(['insi-2'])
+      await gateway.served()
+      await outlastTimeouts()
+      report(JSON.stringify({ gateway: await gateway.writer.stop(), direct: await direct.stop() }))
+      expect(await release.uidsOf(survivors)).toEqual([expect.not.stringMatching(uids[0] ?? ''), uids[1]])
+      for (const writer of [gateway.writer, direct]) await release.expectKept(writer, survivors)
+      await reported(release, 'reason', new RegExp(`insi-2 stops by ${deadline}`))
+      expect(await release.reconcilerSeries('insi_reconciler_waiting_nodes')).toBe(1)
+    } finally {
+      await machine('on', lost)
+      await kubectl('uncordon', lost)
+    }
+    await release.kubectl('rollout', 'status', 'statefulset/insi', DEADLINE)
+    await release.settled(3)
+  },
+)
 
-test('if no pod can come back, two keep the quorum, and the status has the cure for gateways', async () => {
+step('if no pod can come back, two keep the quorum, and the status has the cure for gateways', async () => {
   const survivors = ['insi-1', 'insi-2']
   const machines = await Promise.all(pods(3).map(machineOf))
   const uids = await release.uidsOf(survivors)
@@ -111,7 +117,7 @@ test('if no pod can come back, two keep the quorum, and the status has the cure 
   await release.settled(3)
 })
 
-test('with two nodes, a drain ends although the reconciler has no machine', async () => {
+step('with two nodes, a drain ends although the reconciler has no machine', async () => {
   await release.scale(2)
   await release.settled(2)
   // A change to a pod makes Kubernetes update its cluster.yaml at once, instead of within a minute.
@@ -120,7 +126,7 @@ test('with two nodes, a drain ends although the reconciler has no machine', asyn
   await kubectl('cordon', ...machines)
   try {
     await release.kubectl('delete', 'pod', RECONCILER)
-    const flags = ['--pod-selector=app.kubernetes.io/instance=insi', '--delete-emptydir-data', '--timeout=120s']
+    const flags = ['--pod-selector=app.kubernetes.io/instance=insi', '--delete-emptydir-data', DEADLINE]
     expect(await kubectl('drain', await machineOf('insi-1'), ...flags)).toContain('drained')
   } finally {
     await kubectl('uncordon', ...machines)
@@ -129,7 +135,7 @@ test('with two nodes, a drain ends although the reconciler has no machine', asyn
   await release.settled(3)
 })
 
-test('the last commands in the README remove everything quickly', async () => {
+step('the last commands in the README remove everything quickly', async () => {
   const commands = documentedCommands('Install with Helm', release.namespace, [], '../README.md').at(-1) ?? ''
   const startMs = performance.now()
   await run('timeout', ['90', 'bash', '-euc', commands])

@@ -11,6 +11,9 @@ import { FaultCluster, type Fault, type Outcome, longWithoutMargin } from './fau
 import { requirePrometheus } from './prometheus.ts'
 import { shortened } from './shortened-rules.ts'
 import { LoopDisk } from '../support/nodes/loop-disk.ts'
+import { story } from '../support/story.ts'
+
+const step = story()
 
 const ROOT = path.resolve(import.meta.dirname, '../..')
 const FACTOR = 20
@@ -63,16 +66,17 @@ test('shortening the rules changes only durations', () => {
   )
 })
 
-test('one node is killed', () =>
+step('one node is killed', () =>
   suffer({
     name: 'one of three nodes is killed',
     alerts: { InsiNodeDown: 'insi-1', InsiQuorumMarginZero: null },
     unused: ['insi-1'],
     inject: () => faults.cluster.kill('insi-1'),
     cure: () => restarted('insi-1'),
-  }))
+  }),
+)
 
-test('two nodes are killed', () =>
+step('two nodes are killed', () =>
   suffer({
     name: 'two of three nodes are killed',
     alerts: { InsiNoLeader: null },
@@ -81,9 +85,10 @@ test('two nodes are killed', () =>
       await Promise.all([faults.cluster.kill('insi-1'), faults.cluster.kill('insi-2')])
     },
     cure: () => restarted('insi-1', 'insi-2'),
-  }))
+  }),
+)
 
-test('the network of one node is cut', async () => {
+step('the network of one node is cut', async () => {
   // A new Prometheus, because the previous outage would raise InsiErrorBudgetSlow during a later fault.
   await faults.watch(FACTOR)
   await suffer({
@@ -95,7 +100,7 @@ test('the network of one node is cut', async () => {
   })
 })
 
-test('the disk of one node hangs', () =>
+step('the disk of one node hangs', () =>
   suffer({
     name: 'the disk of one node hangs',
     alerts: { InsiDiskStalled: 'insi-2' },
@@ -103,7 +108,8 @@ test('the disk of one node hangs', () =>
     unused: ['insi-2'],
     inject: () => must(disk, 'it is mounted').freeze(),
     cure: async () => disk?.thaw(),
-  }))
+  }),
+)
 
 /** Changes the stored state hash of a stopped node, as if it had applied different entries than the other nodes. */
 async function diverge(nodeId: string): Promise<void> {
@@ -117,7 +123,7 @@ async function diverge(nodeId: string): Promise<void> {
   await writeFile(faults.cluster.dataOf(nodeId, 'repair.json'), JSON.stringify(repair))
 }
 
-test('the state of one node differs', async () => {
+step('the state of one node differs', async () => {
   // A new Prometheus, because the old one has counted the restarts during the previous faults.
   await faults.watch(FACTOR)
   await suffer({
@@ -159,7 +165,7 @@ async function fillQuota(token: string): Promise<void> {
   expect((await faults.cluster.call('insi-0', '/db/api/v1/set', { token, body })).status).toBe(200)
 }
 
-test('a tenant fills its quota', async () => {
+step('a tenant fills its quota', async () => {
   await faults.watch(SLOW_FACTOR)
   const token = await faults.cluster.createKey('shop')
   await suffer({
@@ -184,7 +190,7 @@ async function startSkewed(nodeId: string): Promise<void> {
   await faults.cluster.ready([nodeId])
 }
 
-test('one node remains on a different version', () =>
+step('one node remains on a different version', () =>
   suffer({
     name: 'one node runs a different version',
     alerts: { InsiVersionSkew: null },
@@ -197,4 +203,5 @@ test('one node remains on a different version', () =>
       skewed = undefined
       await restarted('insi-1')
     },
-  }))
+  }),
+)

@@ -111,6 +111,10 @@ step('nodes start on disks that another program has filled completely, and delet
 /** Deletes half of the keys, which must work on full disks. */
 async function removeSome(): Promise<void> {
   for (const key of keys.splice(0, Math.ceil(keys.length / 2))) {
-    expect(await call('node2', 'delete', { key })).toMatchObject({ status: 200 })
+    // `call` does not repeat a delete after an election has left its outcome unknown.
+    const answer = await eventually('the outcome is known', async () =>
+      [await call('node2', 'delete', { key })].find(({ text }) => !text.includes('OUTCOME_UNKNOWN')),
+    )
+    expect(answer).toMatchObject({ status: 200 })
   }
 }

@@ -3,6 +3,7 @@ import { eventually } from '../../support/eventually.ts'
 import { CHART, helm, kubectl, previousImage, requireCluster, run } from '../support/cluster-tools.ts'
 import { reported } from '../support/git-release.ts'
 import { DEADLINE, COMMON_VALUES, Release, imageValues } from '../support/release.ts'
+import { story } from '../../support/story.ts'
 
 requireCluster()
 
@@ -16,6 +17,7 @@ describe.each([
   ['client', []],
   ['server', ['--server-side', '--force-conflicts']],
 ])('on the %s side', (_, flags) => {
+  const step = story()
   const release = new Release()
   const shop = `${release.namespace}-shop`
   const values = [
@@ -65,9 +67,9 @@ describe.each([
   beforeAll(() => Promise.all([release.createNamespace(), kubectl('create', 'namespace', shop)]))
   afterAll(() => Promise.all([release.remove(), kubectl('delete', 'namespace', shop)]))
 
-  test('a second apply changes nothing, even for the previous reconciler', () => sync(1, imageValues(previousImage())))
+  step('a second apply changes nothing, even for the previous reconciler', () => sync(1, imageValues(previousImage())))
 
-  test('the image, the options and the number of nodes can change', async () => {
+  step('the image, the options and the number of nodes can change', async () => {
     const options = ['config.logging.level=debug', 'config.serverMustUseTLS=true']
     await sync(1, options)
     await sync(3, options, { isScaled: true })
