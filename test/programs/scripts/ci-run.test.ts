@@ -163,6 +163,37 @@ test('a file that fails and then passes alone is named, and only the first tier 
   expect(await run('--release long')).toMatchObject({ code: 0, visited: 'b' })
 })
 
+test.each([
+  ['exits with 0', 'process.exit(0)', 'true'],
+  ['is killed after a flaky file', 'process.kill(process.pid, "SIGKILL")', 'test "$(grep -c a ../visited)" = 2'],
+])('a step fails if Jest %s before the last file', async (_, code, ON_a) => {
+  writeFileSync(inCheckout('b.test.js'), `test('b', () => ${code})`.padEnd(199))
+  expect(await run('long', { ON_a })).toMatchObject({ code: 1, results: ['FAILED, see build/ci/long.log'] })
+})
+
+test('a step fails if Jest has skipped all tests', async () => {
+  writeFileSync(inCheckout('jest.config.js'), JEST_CONFIG.replace('cache:', "testNamePattern: 'renamed', cache:"))
+  expect(await run('long')).toMatchObject({ code: 1, visited: '', output: expect.stringContaining('No test has run') })
+})
+
+test.each(['SAMPLE', 'ALL_CASES'])('a pass does not count after %s is set', async (name) => {
+  await run('--release sim')
+  expect(await run('--release sim', { [name]: '1' })).toMatchObject({ code: 0, visited: 'sim' })
+})
+
+test('a pass counts for another commit with the same tree', async () => {
+  await run('--release sim')
+  const amend = '-c user.name=a -c user.email=a@example.org commit --amend -qm other'
+  execFileSync('git', amend.split(' '), { cwd: inCheckout(), env: environment() })
+  expect(await run('--release sim')).toMatchObject({ results: ['remembered'] })
+})
+
+test('the table says so if it is unknown which test files have changed', async () => {
+  expect((await run('lint', { CI_BASE: 'mian' })).output).toMatch(/^total .*\nCI_BASE=mian is not a commit/m)
+  // GitHub sends this for a new branch or tag.
+  expect((await run('lint', { CI_BASE: '0'.repeat(40) })).output).not.toContain('CI_BASE')
+})
+
 test('each tier has its files and those that have changed, and --all splits a long step', async () => {
   writeFileSync(inCheckout('.ci/tiers'), '# b\nrelease b\\.test\nall     [bc]\\.test\n')
   commit()
