@@ -9,12 +9,6 @@ import { ABOUT_NO_TENANT } from './questions.ts'
 import type { AnswerTo, ClusterQuestions } from './questions.ts'
 
 const LOOK_INTERVAL_MS = 500
-/** While no node has Sentinel clients, and all are ready. The first client must get an answer at once, so the nodes still look. */
-const RESTING_INTERVAL_MS = 5_000
-/** Clients move to the other nodes when theirs fails, so those keep looking this long after its last question. */
-const OTHERS_CLIENTS_MS = 60_000
-/** The question of a node without Sentinel clients. Earlier releases do not say whether they have any. */
-const WITHOUT_CLIENTS = { ...ABOUT_NO_TENANT, details: 'no clients' }
 /** A node is gone when it has not answered twice. */
 const REPORT_WAIT_MS = 1_500
 
@@ -45,26 +39,18 @@ export class SentinelRoles {
   /** Null unless this node listens. */
   #own: Address | null = null
   #timer: Timer | undefined
-  #hasHadClient = false
-  #othersHaveClientsUntilMs = Number.NEGATIVE_INFINITY
-  /** When a look last found all members ready, and in agreement about the master. */
-  #settledAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: RedisDeps, questions: ClusterQuestions) {
     this.#deps = deps
     this.#questions = questions
-    questions.answer('sentinel', ({ details }) => {
-      if (details !== WITHOUT_CLIENTS.details)
-        this.#othersHaveClientsUntilMs = deps.clock.monotonicMs() + OTHERS_CLIENTS_MS
-      return this.report()
-    })
+    questions.answer('sentinel', () => this.report())
   }
 
   start(own: Address, onChange: (change: RoleChange) => void): void {
     this.#own = own
     let isLooking = false
     const look = async (): Promise<void> => {
-      if (isLooking || this.#isResting) return
+      if (isLooking) return
       isLooking = true
       const change = await this.#look()
       isLooking = false
@@ -76,22 +62,6 @@ export class SentinelRoles {
   stop(): void {
     this.#own = null
     this.#timer?.cancel()
-  }
-
-  /** Call this when a client asks for roles, or listens for changes. It can rely on them for as long as it likes. */
-  onClient(): void {
-    this.#hasHadClient = true
-  }
-
-  get #hasClients(): boolean {
-    return this.#hasHadClient || this.#named.size > 0
-  }
-
-  get #isResting(): boolean {
-    const nowMs = this.#deps.clock.monotonicMs()
-    return (
-      !this.#hasClients && nowMs >= this.#othersHaveClientsUntilMs && nowMs < this.#settledAtMs + RESTING_INTERVAL_MS
-    )
   }
 
   onNamedAsPartner(id: string): void {
@@ -108,8 +78,7 @@ export class SentinelRoles {
 
   /** Of the nodes that are ready. */
   async #reports(): Promise<Report[]> {
-    const asked = this.#hasClients ? ABOUT_NO_TENANT : WITHOUT_CLIENTS
-    const others = await this.#questions.answersOfOthers('sentinel', asked, REPORT_WAIT_MS)
+    const others = await this.#questions.answersOfOthers('sentinel', ABOUT_NO_TENANT, REPORT_WAIT_MS)
     return [...others, this.report()].flatMap((one) => one ?? []).sort((left, right) => (left.id < right.id ? -1 : 1))
   }
 
@@ -142,8 +111,6 @@ export class SentinelRoles {
     this.master = ready(leader?.master) ?? leader ?? reports[0]
     this.partner = [ready(this.partner?.id), this.master, ...reports].find((one) => one && one.id !== nodeId)
     for (const id of reports.flatMap(({ partners }) => partners)) if (id !== nodeId && ready(id)) this.#named.add(id)
-    const agreeing = reports.filter(({ master }) => master === this.master?.id)
-    if (agreeing.length === replicator.channel.memberCount) this.#settledAtMs = startMs
     if (isSame) return null
     const gone = without(before, reports)
     // This node has stood in for a partner that it did not have.

@@ -10,7 +10,6 @@ import { channelGlobOf } from '../protocol/glob.ts'
 import { channelOf, toEventData } from '../protocol/messages.ts'
 import type { RedisConnection } from '../session/connection.ts'
 import { revealsKey } from '../session/key-notifications.ts'
-import { onSubscribing } from '../session/sentinel-clients.ts'
 import type { SubscriptionKind, Subscriptions } from '../session/subscriptions.ts'
 import { family, planned, served } from './command.ts'
 import type { Command, Commands, More } from './command.ts'
@@ -90,7 +89,6 @@ async function subscribe(connection: RedisConnection, kind: SubscriptionKind, ar
   const [topics, added] = [[] as string[], new Set<string>()]
   await pace.each(args.slice(1), (name) => {
     const topic = topicFor(kind, channelOf(name))
-    onSubscribing(connection, name)
     topics.push(topic)
     if (!subscriptions.of(kind).has(topic)) added.add(topic)
   })

@@ -20,8 +20,6 @@ const SENTINEL_USER = 'insi-sentinel'
 const REPLICAS_USER = 'insi-replicas'
 
 const SWITCH = '+switch-master'
-/** The beginning of a channel or pattern. */
-const MEANT_FOR_SENTINEL = /^[-+[]/
 
 export const IOREDIS = /^io(redis|valkey)/
 /** After a failure, these libraries ask the same node as before, and wait if it is frozen. So their master must be another node. */
@@ -61,7 +59,6 @@ export interface Roles {
 
 export function rolesFor(connection: RedisConnection, name: string): Roles {
   const { sentinel } = connection.deps
-  sentinel.onClient()
   const own = ownNodeFor(connection)
   const others = name === CLUSTER_NAME ? sentinel.nodes.filter((one) => isOtherFor(connection, one)) : []
   const wanted = NEEDS_PARTNER.test(connection.library.name) ? sentinel.partner : sentinel.master
@@ -91,10 +88,6 @@ export function onAsked(connection: RedisConnection, { master, name }: Roles): v
   if (name === CLUSTER_NAME && isIoredis(connection)) connection.deps.sentinel.onNamedAsPartner(master.id)
 }
 
-export function onSubscribing(connection: RedisConnection, name: Buffer): void {
-  if (MEANT_FOR_SENTINEL.test(name.toString('latin1', 0, 1))) connection.deps.sentinel.onClient()
-}
-
 /** A client can be on any node, so it is told about each one that is gone. */
 export function announce(connection: RedisConnection, change: RoleChange): void {
   if (![SWITCH, '+sdown', '+slave', '+sentinel'].some((one) => headsFor(connection, one).length > 0)) return
@@ -118,7 +111,7 @@ const wordsOf = ({ host, port }: SentinelNode): string => `${host} ${port}`
 /** An application that subscribes to `*` does not expect these messages, but Lettuce can listen that way. */
 function headsFor(connection: RedisConnection, channel: string): (readonly string[])[] {
   const takesAll = channel === SWITCH && isLettuce(connection)
-  return connection.subscriptions.headsOf(channel).filter(([, name = '']) => takesAll || MEANT_FOR_SENTINEL.test(name))
+  return connection.subscriptions.headsOf(channel).filter(([, name = '']) => takesAll || /^[-+[]/.test(name))
 }
 
 function send(connection: RedisConnection, channel: string, text: string): void {
