@@ -1,5 +1,5 @@
 // A second database with the same tables, which answers reads while the first one is closed. Its tables are hard links, so they need no
-// space. Nothing is written to it, and it is deleted afterward.
+// space until it compacts them. It gets no writes, and is deleted afterward.
 import { copyFile, link, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
 import { missingAsUndefined } from '../../base/files.ts'
