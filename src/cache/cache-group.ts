@@ -91,6 +91,7 @@ export class CacheGroup {
       runTracked: (write) => this.#runTracked(write),
       runUntracked: (command) => this.proposeHere(command),
       commonIndex: () => this.#commonIndex,
+      isTakingOver: () => succession.isWaiting,
     })
     machine.setChangeListener({ onApplied: (changes) => this.#onApplied(changes) })
     const { channel } = replicator
@@ -187,7 +188,6 @@ export class CacheGroup {
   start(): void {
     const { clock } = this.#deps
     this.#timers = [
-      clock.every(POLL_MS, () => this.#succession.poll(), { unref: true }),
       clock.every(POLL_MS, () => this.#lease.poll(), { unref: true }),
       clock.every(ASK_MS, () => void this.guard.poll(), { unref: true }),
       clock.every(USES_MS, () => this.#reportUses(), { unref: true }),
@@ -339,24 +339,31 @@ export class CacheGroup {
 
   /** Repeats what certainly had no effect because the cache had no primary. */
   async #untilLed<Result>(work: () => Promise<Result>): Promise<Result> {
-    const { clock } = this.#deps
+    const { clock, replicator } = this.#deps
     const endMs = clock.monotonicMs() + LEADER_WAIT_MS
     for (;;) {
+      const { epoch } = replicator.channel.leadership
       try {
         return await work()
       } catch (error) {
         if (!isNoLeader(error)) throw error
         if (clock.monotonicMs() >= endMs) {
-          const hasLeader = this.#deps.replicator.channel.leadership.leader !== 'none'
+          const hasLeader = replicator.channel.leadership.leader !== 'none'
           const reason = this.#follower.declined
             ? 'the cache does not fit into the memory of this node, and no leader serves it'
             : 'the leader is busy, or still taking over the cache'
           throw hasLeader ? new InsiError('READ_TIMEOUT', reason) : error
         }
-        await delay(clock, POLL_MS)
+        const { channel } = replicator
+        // Only the leader's node learns when the primary is ready, so the others ask again.
+        if (!this.#mayHavePrimary()) await channel.waits.until(this.#mayHavePrimary, endMs)
+        else await channel.waits.until(() => channel.leadership.epoch !== epoch, clock.monotonicMs() + POLL_MS)
       }
     }
   }
+
+  readonly #mayHavePrimary = (): boolean =>
+    this.#deps.replicator.channel.leadership.leader !== 'none' && (this.isLeading || !this.isWaiting)
 
   #runTracked(write: TrackedWrite): Promise<WriteOutcome> | null {
     const { command, term } = write

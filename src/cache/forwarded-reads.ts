@@ -1,6 +1,5 @@
 // Lets the primary answer reads of the cache for a node whose own copy is missing or behind. The node runs the same code as for its own
 // copy, with a reader that shows the answer.
-import { delay } from '../base/clock.ts'
 import { latin1Of } from '../base/latin1.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { ResultReader, ResultWriter } from '../peers/result-text.ts'
@@ -95,13 +94,13 @@ export class ForwardedReads {
     const request = { ...UNUSED, ...fields, type: 'cache-query', kind } as const
     const endMs = clock.monotonicMs() + ANSWER_MS_MAX
     while (cacheGroup.isBehind && clock.monotonicMs() < endMs) {
-      const { address } = channel.leadership
+      const { address, epoch } = channel.leadership
       if (address === null) break
       const answer = await channel.ask(address, request, kind === 'get' ? GET_MS : ANSWER_MS_MAX)
       if (answer?.result === null) return null
       if (answer !== null)
         return (new ResultReader().read(answer.result, true)[0]?.[1] ?? null) as AnswerTo<Kind> | null
-      await delay(clock, RETRY_MS)
+      await channel.waits.until(() => channel.leadership.epoch !== epoch, clock.monotonicMs() + RETRY_MS)
     }
     return null
   }

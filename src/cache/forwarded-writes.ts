@@ -20,6 +20,8 @@ interface ForwardedWritesHooks {
   readonly runUntracked: (command: Uint8Array) => Promise<CommandResult | null>
   /** All in-sync copies have at least this much. */
   readonly commonIndex: () => number
+  /** See LeaderRequest. */
+  readonly isTakingOver: () => boolean
 }
 
 export class ForwardedWrites {
@@ -57,6 +59,7 @@ export class ForwardedWrites {
     return this.#requests.run<CommandResult | null>({
       totalMs: proposalTimeoutMs,
       canRepeat: () => channel.memberCount > 1,
+      isTakingOver: this.#hooks.isTakingOver,
       attempt: async (attempt) => {
         const { address, canRepeat, isRepeated } = attempt
         if (!canRepeat && address === null) return await this.#hooks.runUntracked(command)

@@ -1,6 +1,5 @@
 // Sends a request to the leader until its outcome is known, whatever happens to that leader.
-import { delay } from '../base/clock.ts'
-import type { Clock, Timer } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { insiError, isErrorCode } from '../contract/errors.ts'
 import type { PeerChannel } from './replicator.ts'
@@ -8,8 +7,8 @@ import type { PeerChannel } from './replicator.ts'
 const NOT_ACCEPTED =
   'The leader did not accept the request in time. It is busy, or still taking over the cache. Nothing was changed'
 
+/** The pause before a leader that has declined a request is asked again. */
 const RETRY_MS = 20
-const POLL_MS = 50
 /** A request without a response is sent again after this time, or after half as long as it has taken so far. */
 const REPEAT_MS = 2_000
 /** How long a request waits for a leader, and at least for a response. */
@@ -43,6 +42,8 @@ export interface LeaderRequest<Result> {
   readonly canRepeat: () => boolean
   /** Why this node no longer serves requests, or null. For a request that can be repeated, only OUTCOME_UNKNOWN. */
   readonly refusal?: () => InsiError | null
+  /** Whether this node leads, but cannot run the request yet. Announce the end of that with Waits.announce(). */
+  readonly isTakingOver?: () => boolean
   /** No attempt starts after this time. The default is 5 s. */
   readonly totalMs?: number
 }
@@ -50,10 +51,6 @@ export interface LeaderRequest<Result> {
 export class LeaderRequests {
   readonly #clock: Clock
   readonly #channel: PeerChannel
-  /** The attempts that wait for a response. */
-  readonly #waiting = new Set<{ readonly epoch: number; readonly untilMs: number; readonly giveUp: () => void }>()
-  /** Only runs while attempts are waiting. */
-  #timer: Timer | null = null
 
   constructor(clock: Clock, channel: PeerChannel) {
     this.#clock = clock
@@ -111,33 +108,37 @@ export class LeaderRequests {
         if (isLate) throw hasSameLeader ? insiError('OVERLOADED', NOT_ACCEPTED) : (noLeader ?? insiError('NO_LEADER'))
         open = []
       }
-      await delay(clock, RETRY_MS)
+      // Only an attempt that finds no leader starts the limited wait for one.
+      await this.#untilRetry(
+        request,
+        epoch,
+        noLeader === undefined ? clock.monotonicMs() + RETRY_MS : Math.min(endMs, leaderEndMs),
+      )
     }
   }
 
   /** Rejects with OUTCOME_UNKNOWN if it is time for another attempt. */
   #briefly<Outcome>(attempt: Promise<Outcome>, startMs: number): Promise<Outcome> {
-    const nowMs = this.#clock.monotonicMs()
+    const [clock, channel] = [this.#clock, this.#channel]
+    const nowMs = clock.monotonicMs()
+    const untilMs = nowMs + Math.max(REPEAT_MS, (nowMs - startMs) / 2)
+    const { epoch } = channel.leadership
     const { promise, reject, resolve } = Promise.withResolvers<Outcome>()
-    const waiting = {
-      epoch: this.#channel.leadership.epoch,
-      untilMs: nowMs + Math.max(REPEAT_MS, (nowMs - startMs) / 2),
-      giveUp: () => reject(insiError('OUTCOME_UNKNOWN')),
-    }
-    this.#waiting.add(waiting)
-    this.#timer ??= this.#clock.every(POLL_MS, () => this.#poll(), { unref: true })
+    const watch = channel.waits.watch(
+      () => channel.leadership.epoch !== epoch || clock.monotonicMs() >= untilMs,
+      () => reject(insiError('OUTCOME_UNKNOWN')),
+    )
     attempt.then(resolve, reject)
-    return promise.finally(() => this.#waiting.delete(waiting))
+    return promise.finally(() => watch.cancel())
   }
 
-  /** Ends the wait for attempts that have gone to an earlier leader, or have had no response for too long. */
-  #poll(): void {
-    for (const { epoch, giveUp, untilMs } of this.#waiting) {
-      if (epoch !== this.#channel.leadership.epoch || this.#clock.monotonicMs() >= untilMs) giveUp()
-    }
-    if (this.#waiting.size > 0) return
-    this.#timer?.cancel()
-    this.#timer = null
+  /** Waits until the next attempt is worth making. Only the leader's node learns when that leader is ready, so the others ask again. */
+  #untilRetry({ isTakingOver, refusal }: LeaderRequest<unknown>, triedEpoch: number, endMs: number): Promise<boolean> {
+    const channel = this.#channel
+    const canTry = (): boolean =>
+      Boolean(refusal?.()) || (channel.leadership.leader !== 'none' && isTakingOver?.() !== true)
+    if (!canTry()) return channel.waits.until(canTry, endMs)
+    return channel.waits.until(() => channel.leadership.epoch !== triedEpoch, this.#clock.monotonicMs() + RETRY_MS)
   }
 }
 

@@ -1,6 +1,7 @@
 // The interface between services and replication. replication/replica/replica.ts implements it.
 import type { AppliedMembers, ReplicaStatus, Voters } from '../contract/replica-status.ts'
 import type { ServiceRequest, ServiceRequestType, ServiceResponder, ServiceResponseTo } from './service-messages.ts'
+import type { Waits } from './waits.ts'
 
 /** Read barriers that can wait on a node. */
 export const READ_WAITERS_MAX = 65_536
@@ -70,6 +71,8 @@ export type Leadership = (
 /** Lets the services of different nodes communicate. */
 export interface PeerChannel {
   readonly leadership: Leadership
+  /** Hears of every change of `leadership`. */
+  readonly waits: Waits
   /** How many times this node has started. */
   readonly startNumber: number
   /** Number of members in the cluster, including this node. */

@@ -242,7 +242,7 @@ export function createServices(given: ServicesDeps) {
   cacheGroup.setListener({
     onArrived: (changes) => {
       for (const listener of [missingKeys, collections]) listener.onApplied('cache', changes)
-      locks.onApplied()
+      channel.waits.onApplied()
     },
     onApplied: (changes) => {
       for (const listener of [cacheWatches, waiters]) listener.onApplied(changes)
@@ -250,7 +250,7 @@ export function createServices(given: ServicesDeps) {
     },
     onMoved: () => {
       waiters.wakeAll()
-      locks.onApplied()
+      channel.waits.onApplied()
       for (const feed of [keyNotices, keyWrites]) feed.onMissed('cache')
       for (const service of [watches, cacheWatches]) service.loseCache()
     },
@@ -400,8 +400,8 @@ export function createServices(given: ServicesDeps) {
     changes: {
       onApplied: (changes) => {
         clock.follow()
-        locks.onApplied()
         logFeed.onApplied()
+        channel.waits.onApplied()
         operations.countEvents(changes.filter(({ type }) => type === 'event').length)
         for (const listener of [missingKeys, keyNotices, keyWrites, collections]) listener.onApplied('value', changes)
         for (const listener of [events.hub, watches, waiters, blobs, audit]) listener.onApplied(changes)

@@ -38,10 +38,11 @@ afterAll(async () => {
 /** Those of the node, with a term that tests can change and with other members of its channel. */
 function depsWith(changes: object) {
   const { parts, replicator: real, services } = node.http
-  const { commandVersion } = real.channel
+  const { commandVersion, waits } = real.channel
   const channel = {
     commandVersion,
     leadership: ledBy('self'),
+    waits,
     memberCount: 3,
     voters: { count: 3 },
     respond: () => {},

@@ -103,7 +103,7 @@ export class CacheSuccession {
 
   start(): void {
     this.#isStarted = true
-    this.poll()
+    void this.#followLeadership()
   }
 
   stop(): void {
@@ -111,7 +111,17 @@ export class CacheSuccession {
     this.#yield()
   }
 
-  /** Follows changes of the cluster's leader. */
+  async #followLeadership(): Promise<void> {
+    const { replicator } = this.#deps
+    while (this.#isStarted) {
+      this.poll()
+      await replicator.channel.waits.until(
+        () => !this.#isStarted || replicator.channel.leadership.epoch !== this.#epoch,
+      )
+    }
+  }
+
+  /** Reacts to a change of the cluster's leader right now, even if it has not been announced yet. */
   poll(): void {
     const { channel } = this.#deps.replicator
     if (channel.leadership.epoch === this.#epoch) return
@@ -183,6 +193,7 @@ export class CacheSuccession {
         this.#candidate = null
         this.#isWritable = false
         this.#awaited = 'the removal of cache entries from the disk'
+        replicator.channel.waits.announce()
         return await this.#clean(epoch)
       } catch (error) {
         log.info({ reason: messageOf(error) }, 'the cache is not ready yet')
@@ -320,7 +331,10 @@ export class CacheSuccession {
       try {
         await this.#stored.removeMoved(() => this.#primary === primary)
         if (this.#primary !== primary) return
-        this.#isWritable = true
+        if (!this.#isWritable) {
+          this.#isWritable = true
+          replicator.channel.waits.announce()
+        }
         while (!(await this.#sweep(primary)));
       } catch (error) {
         log.info({ reason: messageOf(error) }, 'removal of old cache entries interrupted')

@@ -5,7 +5,6 @@
 //                                                       ^                                              |
 //                                                       +------------------- again --------------------+
 import { must } from '../../base/assert.ts'
-import { delay } from '../../base/clock.ts'
 import { kept, keptTogether } from '../../base/kept-bytes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { codeOf } from '../../peers/leader-requests.ts'
@@ -27,7 +26,6 @@ import { ReturningLanes } from './returning-lanes.ts'
 import { TokenPace } from './token-pace.ts'
 
 const REQUESTS_PER_BATCH_MAX = 8
-const PAUSE_POLL_MS = 100
 
 interface Queued {
   readonly one: Pending
@@ -110,7 +108,7 @@ export class Executor {
     const mustPause = (): boolean =>
       this.#pace.isCoolingDown(one) || (one.state?.turn !== 'none' && this.#isHeldBack(one))
     while (one.state !== null) {
-      if (mustPause()) await this.#pause(one)
+      if (mustPause()) await this.#pauseWhile(mustPause, one)
       else if (one.state.turn === 'none') await this.#inQueue(one, 'none')
       else
         await this.#turns.run(
@@ -126,11 +124,13 @@ export class Executor {
     return !isLocal && !isReader && this.#deps.services.largeCommits.isHeldBack
   }
 
-  async #pause({ isLocal, request }: Pending): Promise<void> {
-    const { clock, replicator } = this.#deps
-    await delay(clock, PAUSE_POLL_MS)
-    if (!isLocal && (replicator.term !== request.term || replicator.channel.leadership.leader !== 'self'))
-      throw insiError('NO_LEADER')
+  /** Rejects with NO_LEADER if the request needs a leadership that ends first. */
+  async #pauseWhile(mustPause: () => boolean, { isLocal, request }: Pending): Promise<void> {
+    const { replicator } = this.#deps
+    const isDeposed = (): boolean =>
+      !isLocal && (replicator.term !== request.term || replicator.channel.leadership.leader !== 'self')
+    await replicator.channel.waits.until(() => isDeposed() || !mustPause())
+    if (isDeposed()) throw insiError('NO_LEADER')
   }
 
   /** Resolves when it has left the queue. */

@@ -1,6 +1,5 @@
 // Handles operators' requests about the cluster. Any node accepts them, but only the leader responds and makes changes. Followers forward
 // requests as JSON over the peer transport, because they are rare and their format changes more often than that of Raft messages.
-import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import type { MembershipStep } from '../../contract/cluster-routes.ts'
 import type { ClusterView, StepOutcome } from '../../contract/cluster-view.ts'
@@ -27,7 +26,6 @@ const ANSWER_TIMEOUT_MS = 8_000
 const IDENTIFY_TIMEOUT_MS = 2_000
 /** A status request only waits this long for a leader, because it is also useful to know that there is none. */
 const VIEW_WAIT_MS = 1_000
-const POLL_INTERVAL_MS = 20
 const TRANSFER_ELECTIONS_MAX = 4
 
 /** The error for each reason why the Raft core rejects a change. */
@@ -263,9 +261,8 @@ export class ReplicaAdmin {
   }
 
   async #waitUntil(isDone: () => boolean, timeoutMs: number): Promise<boolean> {
-    const { clock, refusal } = this.#deps
-    const deadlineMs = clock.monotonicMs() + timeoutMs
-    while (!isDone() && refusal() === null && clock.monotonicMs() < deadlineMs) await delay(clock, POLL_INTERVAL_MS)
+    const { channel, clock, refusal } = this.#deps
+    await channel.waits.until(() => isDone() || refusal() !== null, clock.monotonicMs() + timeoutMs, 'applying')
     return isDone()
   }
 

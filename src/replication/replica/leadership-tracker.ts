@@ -1,4 +1,4 @@
-// Derives the leadership, as services see it, from the Raft core.
+// Derives the leadership, as services see it, from the Raft core, and announces its changes.
 import type { Clock } from '../../base/clock.ts'
 import type { Leadership } from '../../peers/replicator.ts'
 import type { Raft } from '../../raft/raft.ts'
@@ -15,6 +15,7 @@ interface TrackerDeps {
   readonly raft: () => RaftView | undefined
   /** Undefined for this node. */
   readonly addressOf: (member: MemberId) => string | undefined
+  readonly onChange: () => void
 }
 
 export class LeadershipTracker {
@@ -22,6 +23,7 @@ export class LeadershipTracker {
   #current: Leadership
   /** What the core showed when `#current` was derived. */
   #seen: Partial<RaftView> = {}
+  #announcedEpoch = 0
 
   constructor(deps: TrackerDeps) {
     this.#deps = deps
@@ -40,6 +42,9 @@ export class LeadershipTracker {
   refresh(): void {
     const raft = this.#deps.raft()
     if (this.current.address !== this.#addressIn(raft)) this.#derive(raft)
+    if (this.#announcedEpoch === this.#current.epoch) return
+    this.#announcedEpoch = this.#current.epoch
+    this.#deps.onChange()
   }
 
   #derive(raft: RaftView | undefined): void {

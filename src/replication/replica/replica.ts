@@ -4,6 +4,7 @@ import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
 import { asError, InsiError, messageOf } from '../../base/errors.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
+import { Waits } from '../../peers/waits.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { EndedSegments } from '../../peers/replicator.ts'
 import type { Entry, RaftStatus } from '../../raft/types.ts'
@@ -89,10 +90,12 @@ export class Replica {
     this.#deps = deps
     this.#fatal = onFatal
     this.#addresses = new AddressBook(identity.memberId, options, identity.peers)
+    const waits = new Waits(clock, deps.schedule)
     this.#leadership = new LeadershipTracker({
       clock,
       raft: () => (this.#refusal === null ? this.#member?.raft : undefined),
       addressOf: (member) => (member === identity.memberId ? undefined : this.#addresses.addressOf(member)),
+      onChange: () => waits.announce(),
     })
     this.#versions = new CommandVersions(identity.peers, logger)
     this.#proposals = new PendingProposals(options)
@@ -117,6 +120,7 @@ export class Replica {
       leadership: this.#leadership,
       requests: this.#requests,
       versions: this.#versions,
+      waits,
     })
     this.admin = this.#makeAdmin()
   }

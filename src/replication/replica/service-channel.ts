@@ -1,6 +1,5 @@
 // Connects the services of different nodes. Also provides cluster information that services need for every request, without the cost of a
 // full status. peers/replicator.ts describes the interface.
-import { delay } from '../../base/clock.ts'
 import type { AppliedMembers, Voters } from '../../contract/replica-status.ts'
 import type { Leadership } from '../../peers/replicator.ts'
 import type {
@@ -9,6 +8,7 @@ import type {
   ServiceResponder,
   ServiceResponseTo,
 } from '../../peers/service-messages.ts'
+import type { Waits } from '../../peers/waits.ts'
 import type { Member, MemberId } from '../../raft/types.ts'
 import type { CommandVersions } from '../membership/command-versions.ts'
 import type { AddressBook } from '../membership/peers.ts'
@@ -22,7 +22,6 @@ import type { ReplicaMember } from './member.ts'
 const PATIENT_TIMEOUT_MS = 1_500
 /** How long a transfer to a chosen member waits until that has the cache. Clients are served in the meantime. */
 const CACHE_WAIT_MS = 2_000
-const POLL_MS = 20
 
 export interface ServiceChannelDeps extends Pick<
   ReplicaDeps,
@@ -34,6 +33,7 @@ export interface ServiceChannelDeps extends Pick<
   readonly leadership: LeadershipTracker
   readonly requests: PeerRequests
   readonly versions: CommandVersions
+  readonly waits: Waits
 }
 
 interface MemberIds {
@@ -44,6 +44,7 @@ interface MemberIds {
 }
 
 export class ServiceChannel {
+  readonly waits: Waits
   readonly #deps: ServiceChannelDeps
   #knownIds: MemberIds | null = null
   /** Whether this node is still copying content from others. */
@@ -53,6 +54,7 @@ export class ServiceChannel {
 
   constructor(deps: ServiceChannelDeps) {
     this.#deps = deps
+    this.waits = deps.waits
   }
 
   bePatientUntil(untilMs: number): void {
@@ -78,7 +80,8 @@ export class ServiceChannel {
   /** Runs `transfer` once the cache has taken the member back into its in-sync set, or has failed to do so in time. */
   async withCacheOn(id: MemberId, transfer: () => Promise<void>): Promise<void> {
     this.nextLeaderAddress = this.#deps.addresses.addressOf(id)
-    await this.#waitWhile(() => this.#deps.member()?.hasCache(id) === false, CACHE_WAIT_MS)
+    const endMs = this.#deps.clock.monotonicMs() + CACHE_WAIT_MS
+    await this.waits.until(() => this.#deps.member()?.hasCache(id) !== false, endMs)
     await transfer().finally(() => (this.nextLeaderAddress = undefined))
   }
 
@@ -91,14 +94,9 @@ export class ServiceChannel {
       (id) => member.hasCache(id) && !member.paces.ranking.avoided.includes(id),
     )
     if (target === undefined || member.tell(() => raft.transferLeadership(target)) !== true) return false
-    await this.#waitWhile(() => raft.isTransferring, this.#deps.options.electionTimeoutMs)
+    const { clock, options } = this.#deps
+    await this.waits.until(() => !raft.isTransferring, clock.monotonicMs() + options.electionTimeoutMs)
     return raft.role !== 'leader'
-  }
-
-  async #waitWhile(isWaiting: () => boolean, timeoutMs: number): Promise<void> {
-    const { clock } = this.#deps
-    const endMs = clock.monotonicMs() + timeoutMs
-    while (isWaiting() && clock.monotonicMs() < endMs) await delay(clock, POLL_MS)
   }
 
   get leadership(): Leadership {

@@ -6,7 +6,8 @@ import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 
-const POLL_MS = 50
+/** Thousands of refused requests must not come back after every commit. */
+const PAUSE_MS = 50
 
 /** Whether load alone can cause this error. The work has then changed nothing. */
 export function mayBeLoad(error: unknown): error is InsiError {
@@ -29,13 +30,14 @@ export async function waitedForLog(
   if (!mayBeLoad(error)) return false
   const { appliedIndex, clusterCommitIndex, diskRoom } = replicator.status()
   if (diskRoom === 'full' || (error.code === 'READ_TIMEOUT' && clusterCommitIndex <= appliedIndex)) return false
-  const cacheRevision = () => limitNameOf(error) === 'pendingCacheWrites' && reader.revisionIn('cache')
+  const isOfCache = limitNameOf(error) === 'pendingCacheWrites'
+  const cacheRevision = () => isOfCache && reader.revisionIn('cache')
   const before = cacheRevision()
-  for (const endMs = clock.monotonicMs() + WAITING_MS_MAX; clock.monotonicMs() < endMs;) {
-    await delay(clock, POLL_MS)
-    const status = replicator.status()
-    // Without a leader, the next attempt waits for one.
-    if (status.leader === null || status.appliedIndex > appliedIndex || cacheRevision() !== before) return true
-  }
-  return false
+  const { channel } = replicator
+  const endMs = clock.monotonicMs() + WAITING_MS_MAX
+  // Without a leader, the next attempt waits for one.
+  const hasMoved = (): boolean =>
+    channel.leadership.leader === 'none' || reader.revisionIn('value') > appliedIndex || cacheRevision() !== before
+  await delay(clock, PAUSE_MS)
+  return channel.waits.until(hasMoved, endMs)
 }

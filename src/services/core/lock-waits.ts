@@ -9,8 +9,6 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 
-/** How often a wait checks whether it has taken too long. */
-const TIMEOUT_CHECK_MS = 100
 const ENTITIES_MAX = 10_000
 /** Faster requests are not worth a lookup. */
 const DELAYED_MS_MIN = 5
@@ -23,10 +21,8 @@ interface LockWaitsDeps {
 
 export class LockWaits {
   readonly #deps: LockWaitsDeps
-  /** Requests that wait for the same share a timer. */
+  /** Requests that wait for the same share one wait. */
   readonly #waits = new Map<string, Promise<void>>()
-  /** Each ends its wait if the spaces are unlocked. */
-  readonly #wakers = new Set<() => void>()
   readonly #delayedCounts = new Map<EntityId, number>()
   readonly #delayedUntilMs = new RecentMap<EntityId, number>(ENTITIES_MAX)
 
@@ -53,11 +49,6 @@ export class LockWaits {
     await wait
   }
 
-  /** Call this whenever readers see new changes or a new snapshot, in either space. */
-  onApplied(): void {
-    for (const wake of this.#wakers) wake()
-  }
-
   /** Requests of the entity that wait for a turn or for memory do not give up during `work`. */
   async excusing<Result>(entityId: EntityId, work: Promise<Result>): Promise<Result> {
     const counts = this.#delayedCounts
@@ -82,24 +73,16 @@ export class LockWaits {
     return nowMs - startMs >= DELAYED_MS_MIN && owner !== null && this.excusedUntilMs(owner.entityId) > startMs
   }
 
-  #wait(entityId: EntityId, spaces: readonly Space[]): Promise<void> {
+  async #wait(entityId: EntityId, spaces: readonly Space[]): Promise<void> {
     const { clock, replicator } = this.#deps
-    const { promise, reject, resolve } = Promise.withResolvers<void>()
-    const wake = (): void => {
-      if (!this.isLocked(entityId, spaces)) resolve()
-    }
     const startMs = clock.monotonicMs()
-    let ledMs = startMs
-    const timer = clock.every(TIMEOUT_CHECK_MS, () => {
-      const nowMs = clock.monotonicMs()
-      if (replicator.channel.leadership.leader !== 'none') ledMs = nowMs
-      if (nowMs - ledMs > WAITING_MS_MAX) reject(insiError('NO_LEADER'))
-      else if (nowMs - startMs > LARGE_COMMAND_WAIT_MS_MAX) reject(new HalfApplied())
-    })
-    this.#wakers.add(wake)
-    return promise.finally(() => {
-      timer.cancel()
-      this.#wakers.delete(wake)
-    })
+    const lacksLeader = (): boolean => {
+      const { leader, sinceMs } = replicator.channel.leadership
+      return leader === 'none' && clock.monotonicMs() - Math.max(startMs, sinceMs) > WAITING_MS_MAX
+    }
+    const isOver = (): boolean => !this.isLocked(entityId, spaces) || lacksLeader()
+    const isInTime = await replicator.channel.waits.until(isOver, startMs + LARGE_COMMAND_WAIT_MS_MAX, 'applying')
+    if (!isInTime) throw new HalfApplied()
+    if (lacksLeader() && this.isLocked(entityId, spaces)) throw insiError('NO_LEADER')
   }
 }

@@ -6,6 +6,7 @@ import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { ABANDONED_WAIT_MAX } from '../../contract/limits.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
 import type { Caller } from '../core/caller.ts'
 import type { Proposer } from '../core/proposer.ts'
 import type { Deadlines } from '../fairness/deadlines.ts'
@@ -13,8 +14,8 @@ import { overlap } from './footprint.ts'
 import type { Area, Extents, Footprint } from './footprint.ts'
 import { WriteQueues } from './write-queues.ts'
 
-/** While clients wait, the node looks for commits this often. */
-const POLL_MS = 25
+/** Counting the waits is expensive, so the commits within this time count as one. */
+const COUNT_PAUSE_MS = 25
 /** The time until a commit counts at most this much. So slow commits lengthen the wait, and a stall counts like a single one. */
 const COMMIT_MS_MAX = Math.ceil(ABANDONED_WAIT_MAX.durationMs / ABANDONED_WAIT_MAX.commitCount)
 
@@ -37,7 +38,10 @@ interface AbandonedWritesDeps {
   readonly clock: Clock
   readonly deadlines: Pick<Deadlines, 'noteDrop'>
   readonly proposer: Pick<Proposer, 'writeBarrier'>
-  readonly replicator: { status(): Record<'appliedIndex' | 'lastIndex', number> }
+  readonly replicator: {
+    readonly channel: Pick<PeerChannel, 'waits'>
+    status(): Record<'appliedIndex' | 'lastIndex', number>
+  }
 }
 
 /** How far the commands of a connection have come. */
@@ -203,14 +207,17 @@ export class AbandonedWrites {
   async #countWaits(): Promise<void> {
     const { clock, proposer, replicator } = this.#deps
     let [index, committedMs] = [replicator.status().appliedIndex, clock.monotonicMs()]
+    const isOver = (): boolean => this.#waiters.size === 0 || replicator.status().appliedIndex !== index
     let barrier: Promise<unknown> | undefined
     for (this.#isCounting = true; this.#waiters.size > 0;) {
-      await delay(clock, POLL_MS)
+      const idleMs = clock.monotonicMs() + COMMIT_MS_MAX - COUNT_PAUSE_MS
+      await delay(clock, COUNT_PAUSE_MS)
+      await replicator.channel.waits.until(isOver, idleMs, 'applying')
       const [{ appliedIndex, lastIndex }, nowMs] = [replicator.status(), clock.monotonicMs()]
       if (appliedIndex !== index) {
         this.#count(committedMs, nowMs)
         ;[index, committedMs] = [appliedIndex, nowMs]
-      } else if (lastIndex <= appliedIndex && nowMs - committedMs >= COMMIT_MS_MAX - POLL_MS) {
+      } else if (lastIndex <= appliedIndex && this.#waiters.size > 0) {
         // The cluster may only be idle.
         barrier ??= proposer
           .writeBarrier()

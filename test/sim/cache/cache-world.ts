@@ -8,6 +8,7 @@ import { ForwardedReads } from '../../../src/cache/forwarded-reads.ts'
 import { StoredCacheReader } from '../../../src/cache/stored-cache-reader.ts'
 import type { ServiceRequest, ServiceResponse } from '../../../src/peers/service-messages.ts'
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../../src/base/peer-message-size.ts'
+import { Waits } from '../../../src/peers/waits.ts'
 import { encodePeerMessage } from '../../../src/replication/transport/peer-codec.ts'
 import { CacheGroup } from '../../../src/cache/cache-group.ts'
 import type { SavedCache } from '../../../src/cache/replication/whole-copy.ts'
@@ -33,6 +34,7 @@ interface Process {
   readonly machine: CacheMachine
   readonly responders: Map<string, Responder>
   readonly stores: ReplaceableMemoryStore
+  readonly waits: Waits
 }
 
 /** How long things take. */
@@ -219,7 +221,7 @@ export class CacheWorld {
     const onApplied = (changes: readonly Change[]): void => changes.forEach((change) => this.onHeard(node, change))
     group.setListener({ onApplied, onMoved: () => {} })
     const forwarded = new ForwardedReads({ cacheGroup: group, clock: this.#clockOf(node), reader, replicator })
-    node.process = { forwarded, gate, group, machine, responders, stores }
+    node.process = { forwarded, gate, group, machine, responders, stores, waits: replicator.channel.waits }
     await group.load(this.#fileOf(node))
     if (node.process?.group === group) group.start()
   }
@@ -312,6 +314,7 @@ export class CacheWorld {
       node.leader = candidate
       node.leadsSinceMs = node === candidate ? this.#clockOf(node).monotonicMs() : null
       node.epoch += 1
+      this.#clockOf(node).after(0, () => node.process?.waits.announce())
     }
   }
 
@@ -341,7 +344,9 @@ export class CacheWorld {
   #replicatorOf(node: CacheNode, responders: Map<string, Responder>): Replicator {
     const { nodes } = this
     const otherAddresses = (): string[] => this.nodes.filter((one) => one !== node).map(({ address }) => address)
+    const schedule = (callback: () => void): void => void this.#clockOf(node).after(0, callback)
     const channel: Partial<PeerChannel> = {
+      waits: new Waits(this.#clockOf(node), schedule),
       get leadership() {
         const { epoch, leader, leadsSinceMs } = node
         if (leadsSinceMs !== null) return ledBy('self', epoch, leadsSinceMs)
@@ -368,7 +373,7 @@ export class CacheWorld {
         if (target !== undefined && isTooSmall && this.allowsHandovers) this.elect(target)
         return node.leadsSinceMs === null
       },
-      schedule: (callback) => void this.#clockOf(node).after(0, callback),
+      schedule,
       ask: (address, request, timeoutMs) => this.#ask(node, address, request, timeoutMs) as never,
     }
     return {

@@ -112,12 +112,13 @@ export class HttpNode {
     this.state = state
     this.cacheState = cacheState
     this.directory = blobs.directory
-    this.replicator = new SingleNodeReplicator(state)
+    const clock = options.clock ?? systemClock
+    this.replicator = new SingleNodeReplicator(state, clock)
     this.metrics = new Metrics({ version: '1.2.3', runtimeVersion: 'v26', nodeId: 'node0' })
     const deps = {
       cacheState,
       config,
-      clock: options.clock ?? systemClock,
+      clock,
       random: options.random ?? systemRandom,
       log: options.log ?? silentLog,
       reader: state.reader,

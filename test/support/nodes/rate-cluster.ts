@@ -3,6 +3,7 @@ import { must } from '../../../src/base/assert.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { RateExcess } from '../../../src/check/rate-excess.ts'
 import type { RateClass, TokenDemand, TokenGrant } from '../../../src/peers/service-messages.ts'
+import { Waits } from '../../../src/peers/waits.ts'
 import type { EntityId } from '../../../src/state/commands/commands.ts'
 import type { EntityRecord } from '../../../src/state/state-reader.ts'
 import type { PeerMessage } from '../../../src/replication/peer-messages.ts'
@@ -172,6 +173,7 @@ export class RateCluster {
       get leadership() {
         return leadership()
       },
+      waits: new Waits(this.clock, (callback) => void this.clock.after(0, callback)),
       voters: { count: 0, isSelfVoter: false, addresses: [] },
       memberCount: nodeIds.length,
       commandVersion: 1,

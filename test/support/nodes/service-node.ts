@@ -42,8 +42,8 @@ export async function serviceNode(
   } = {},
 ): Promise<ServiceNode> {
   const state = options.state ?? (await StateMachine.open(new ReplaceableMemoryStore()))
-  const replicator = new SingleNodeReplicator(state)
   const clock = options.clock ?? new VirtualClock()
+  const replicator = new SingleNodeReplicator(state, clock)
   const config = options.config ?? configOf()
   const clusterAdmin = new SingleNodeAdmin()
   const log = options.log ?? silentLog

@@ -1,8 +1,10 @@
 // A Replicator without a log and without other nodes. It applies proposals directly to the state machine, in order and in batches.
+import type { Clock } from '../../../src/base/clock.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import type { ErrorCode } from '../../../src/contract/errors.ts'
 import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
 import type { ReplicaStatus } from '../../../src/contract/replica-status.ts'
+import { Waits } from '../../../src/peers/waits.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
 import { ledBy } from './leadership.ts'
@@ -16,8 +18,9 @@ interface Waiting {
 const TERM = 1
 
 /** The channel of a node that is the only member of its cluster. */
-const loneChannel = (): PeerChannel => ({
+const loneChannel = (clock: Clock): PeerChannel => ({
   leadership: ledBy('self'),
+  waits: new Waits(clock, (callback) => void setImmediate(callback)),
   memberCount: 1,
   commandVersion: COMMAND_VERSION,
   leaderCommandVersion: COMMAND_VERSION,
@@ -32,7 +35,7 @@ const loneChannel = (): PeerChannel => ({
 })
 
 export class SingleNodeReplicator implements Replicator {
-  channel = loneChannel()
+  channel: PeerChannel
   readonly term = TERM
   /** The cluster time. null: use the clock of the services. */
   clusterTimeMs: number | null = null
@@ -47,7 +50,8 @@ export class SingleNodeReplicator implements Replicator {
   #changes: Partial<ReplicaStatus> = {}
   #refusal: ErrorCode | null = null
 
-  constructor(state: StateMachine) {
+  constructor(state: StateMachine, clock: Clock) {
+    this.channel = loneChannel(clock)
     this.#state = state
   }
 
@@ -67,6 +71,7 @@ export class SingleNodeReplicator implements Replicator {
     const who = role === 'leader' ? 'self' : (leader?.raftAddress ?? 'none')
     const { epoch, leader: before } = this.channel.leadership
     if (who !== before) this.channel = { ...this.channel, leadership: ledBy(who, epoch + 1) }
+    this.channel.waits.announce()
   }
 
   propose(command: Uint8Array): Promise<unknown> {

@@ -9,10 +9,17 @@ function start() {
   const clock = new VirtualClock()
   const addresses = new Map([['b', 'b:1']])
   let core: Core | undefined
-  const tracker = new LeadershipTracker({ clock, raft: () => core, addressOf: (member) => addresses.get(member) })
+  const announced: string[] = []
+  const onChange = (): void => void announced.push(tracker.current.leader)
+  const tracker: LeadershipTracker = new LeadershipTracker({
+    clock,
+    raft: () => core,
+    addressOf: (member) => addresses.get(member),
+    onChange,
+  })
   /** Each step takes 10 ms. */
   const after = (next: Core | undefined) => (clock.advance(10), (core = next), tracker.current)
-  return { addresses, after, tracker }
+  return { addresses, after, announced, tracker }
 }
 
 test('it follows the core at once, and each change has a new epoch', () => {
@@ -58,4 +65,12 @@ test('a leader counts once its address is known', () => {
   addresses.set('c', 'c:1')
   tracker.refresh()
   expect(tracker.current).toMatchObject({ leader: 'other', address: 'c:1' })
+})
+
+test('a change is announced once, even if it has been read before', () => {
+  const { after, announced, tracker } = start()
+  after({ role: 'leader', term: 3, leader: 'a' })
+  expect(announced).toEqual([])
+  for (const _ of [1, 2]) tracker.refresh()
+  expect(announced).toEqual(['self'])
 })

@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { ANY_UPLOAD } from '../../../src/contract/grant.ts'
 import type { Rule } from '../../../src/contract/grant.ts'
+import { Waits } from '../../../src/peers/waits.ts'
 import { AbandonedWrites, Writer } from '../../../src/services/keys/abandoned-writes.ts'
 import { Footprint } from '../../../src/services/keys/footprint.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
@@ -12,11 +13,15 @@ const SHOP: Author = { entityId: 1, grants: [], presentedKeyUuid: 'first' }
 
 let all: AbandonedWrites
 beforeEach(() => {
+  const clock = new VirtualClock()
   all = new AbandonedWrites({
-    clock: new VirtualClock(),
     deadlines: { noteDrop: () => {} },
+    clock,
     proposer: { writeBarrier: () => new Promise(() => {}) },
-    replicator: { status: () => ({ appliedIndex: 0, lastIndex: 0 }) },
+    replicator: {
+      channel: { waits: new Waits(clock, setImmediate) },
+      status: () => ({ appliedIndex: 0, lastIndex: 0 }),
+    },
   })
 })
 

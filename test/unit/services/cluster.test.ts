@@ -61,7 +61,7 @@ async function clusterOf(clock: Clock = systemClock): Promise<{
 }> {
   const admin = new ScriptedAdmin()
   const state = await StateMachine.open(new ReplaceableMemoryStore())
-  const replicator = new SingleNodeReplicator(state)
+  const replicator = new SingleNodeReplicator(state, clock)
   const leaving = new StopPhases(clock, 5_000)
   return {
     admin,

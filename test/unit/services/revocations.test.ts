@@ -9,6 +9,7 @@ import {
 import type { AppliedMembers } from '../../../src/contract/replica-status.ts'
 import type { ServiceResponder } from '../../../src/peers/service-messages.ts'
 import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
+import { Waits } from '../../../src/peers/waits.ts'
 import { Revocations } from '../../../src/services/authorization/revocations.ts'
 import { ledBy } from '../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
@@ -33,6 +34,7 @@ class Peers {
     const applied = (): AppliedMembers | undefined => this.applied
     const channel: PeerChannel = {
       leadership: ledBy('none'),
+      waits: new Waits(this.clock, setImmediate),
       voters: { count: 0, isSelfVoter: false, addresses: [] },
       memberCount: 3,
       commandVersion: 1,

@@ -1,4 +1,5 @@
 // The operation rates of the whole cluster, as computed by one node.
+import { Waits } from '../../../../src/peers/waits.ts'
 import { OPERATIONS_WAIT_MS, OperationsService } from '../../../../src/services/observe/operation-rates.ts'
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
 import { ledBy } from '../../../support/nodes/leadership.ts'
@@ -13,6 +14,7 @@ function askingNode() {
   const asked: string[] = []
   const channel: PeerChannel = {
     leadership: ledBy('none'),
+    waits: new Waits(clock, setImmediate),
     voters: { count: 0, isSelfVoter: false, addresses: [] },
     memberCount: 3,
     commandVersion: 1,
