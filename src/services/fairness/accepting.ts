@@ -17,7 +17,7 @@ import type { WorkLines } from './work-lines.ts'
 const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
-/** While a tenant whose clients give up has a backlog, more connections would not help. The listener then serves one in this time. */
+/** While a tenant whose clients give up has a backlog, more connections would not help. The listener then serves two in this time. */
 const PACE_MS = 20
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
@@ -92,7 +92,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     arrivedCount = 0
     const isPaced = isOverloaded && lines?.hasBacklogOfOverload(busySinceMs ?? 0) === true
     if (isOverloaded) {
-      if (!isPaced) for (let at = 0; at < NEWEST_PER_OLDEST; at += 1) serveOne('pop')
+      for (let left = isPaced ? 1 : NEWEST_PER_OLDEST; left > 0; left -= 1) serveOne('pop')
       serveOne('shift')
     } else serveAll()
     if (!isArriving && waiting.length === 0) {

@@ -115,7 +115,7 @@ function scenarioOf(random: SimRandom): Scenario {
     syncMs: random.pick(syncsMs),
     slowness,
     awaitsLogin: random.chance(0.5),
-    bottleneck: 'event loop',
+    bottleneck: random.pick(['event loop', 'disks and threads'] as const),
   }
 }
 
