@@ -100,7 +100,11 @@ export class Ticket implements Client, Yielding {
     if (pause === undefined) return tokens.takeOrRefuse(this.#caller, rateClass, count)
     const waiting = tokens.takeOrWait(this.#caller, rateClass, count, pause)
     if (waiting === undefined) this.requireAccess()
-    return waiting?.then(() => this.requireAccess())
+    return waiting?.then(() => {
+      // This wait is the caller's own doing.
+      this.#sinceMs = undefined
+      this.requireAccess()
+    })
   }
 
   /** Whether a write may have to wait in `follow()`. */
@@ -198,7 +202,7 @@ export class Ticket implements Client, Yielding {
   /** Call this when the work that has entered has ended. `moreUnits` is what was not known before, such as the size of the reply. */
   end(moreUnits = 0): void {
     this.#place?.end(moreUnits)
-    this.#place = undefined
+    this.#place = this.#sinceMs = undefined
   }
 
   /** Gives back everything. */

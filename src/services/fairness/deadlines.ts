@@ -4,14 +4,15 @@ import { RecentMap } from '../../base/recent-map.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 
-/** How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. */
-const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 0 }
+/**
+ * How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. A shorter wait than
+ * `overloaded` says nothing about the load, because its client may never have meant to wait.
+ */
+const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 50 }
 /** The same for connections. It counts from when they began to wait without a break. */
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A line in which no work ends for this long has paused. */
 const PAUSE_MS_MIN = 300
-/** Work that has taken less than this says nothing about the load. Its client may never have meant to wait. */
-const TELLING_MS_MIN = 50
 /** How long a sign of overload counts. */
 const OVERLOADED_MS = 1_000
 const TENANTS_MAX = 10_000
@@ -36,7 +37,7 @@ export interface WaitingWork {
 export class LineLoad {
   progressMs = 0
   pausedMs = -Infinity
-  /** When it has last finished work for a client that had given up. */
+  /** When it has last finished work for a client that had given up, and that had spent most of its time behind the line. */
   wastedMs = -Infinity
 
   noteProgress(nowMs: number): void {
@@ -44,9 +45,9 @@ export class LineLoad {
     this.progressMs = nowMs
   }
 
-  noteEnd(client: Client | undefined, durationMs: number, nowMs: number): void {
+  noteEnd(client: Client | undefined, waitedMs: number, durationMs: number, nowMs: number): void {
     this.noteProgress(nowMs)
-    if (durationMs >= TELLING_MS_MIN && client?.isGone === true) this.wastedMs = nowMs
+    if (durationMs >= Math.max(waitedMs, GONE_MS_MAX.overloaded) && client?.isGone === true) this.wastedMs = nowMs
   }
 
   /** Whether its backlog should wait in the line, where it can still be dropped. */
@@ -93,7 +94,8 @@ export class Deadlines {
   /** Calls `onOver` once work has waited too long. */
   whenOver(entityId: EntityId, sinceMs: number, onOver: () => void): Timer {
     return this.#clock.every(WAITING_MS_MAX, () => {
-      if (this.leftMs(entityId, sinceMs) <= 0) onOver()
+      // A timer can fire a little early.
+      if (this.leftMs(entityId, sinceMs) < WAITING_MS_MAX / 100) onOver()
     })
   }
 
@@ -120,7 +122,7 @@ export class Deadlines {
     else if (isGone && newest?.client?.isGone === false)
       waitMsMax = GONE_MS_MAX[load.hasPaused(nowMs) ? 'usual' : 'busy']
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
-    if (isGone && nowMs - sinceMs >= TELLING_MS_MIN) this.noteDrop(entityId, nowMs)
+    if (isGone) this.noteDrop(entityId, nowMs)
     return true
   }
 }

@@ -133,7 +133,7 @@ export class WorkLines {
     const line = this.#lines.get(id) ?? this.#open(id, entityId, kind, nowMs)
     if (isLarge) line.nodeWindow = this.#nodeWindows.get(kind)
     if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
-    if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs)) return this.#begin(line, units, client, nowMs)
+    if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs)) return this.#begin(line, units, { client, sinceMs: nowMs }, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<PlaceInLine>()
     line.waiting.push({ promise, reject, resolve, units, sinceMs: sinceMs ?? nowMs, client })
     const share = this.#deps.shares.of(entityId)
@@ -182,7 +182,7 @@ export class WorkLines {
 
   #allowanceOf(line: WorkLine, nowMs: number): typeof SHARED {
     const share = this.#shareOf(line, nowMs)
-    const isWasteful = line.load.isWasteful(nowMs) || this.#deps.deadlines.isOverloaded(line.entityId, nowMs)
+    const isWasteful = line.load.isWasteful(nowMs)
     if (!isWasteful && !line.isForJobs) return share
     // The executor commits one batch of a tenant at a time, so its neighbors need no protection from small jobs.
     const { backlogMs, backlogUnits } = line.isForJobs ? ALONE : share
@@ -218,7 +218,7 @@ export class WorkLines {
     return false
   }
 
-  #begin(line: WorkLine, knownUnits: number, client: Client | undefined, startMs: number): PlaceInLine {
+  #begin(line: WorkLine, knownUnits: number, { client, sinceMs }: WaitingWork, startMs: number): PlaceInLine {
     const { clock, shares } = this.#deps
     const { entityId, running } = line
     // Sixteenths can be added and subtracted without rounding errors.
@@ -244,7 +244,7 @@ export class WorkLines {
       if (units + moreUnits > 0) shares.add(entityId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
       if (units === 0) return
       free?.()
-      line.load.noteEnd(client, nowMs - startMs, nowMs)
+      line.load.noteEnd(client, startMs - sinceMs, nowMs - startMs, nowMs)
       line.moreUnits += (moreUnits - line.moreUnits) / 8
       this.#resizeWindow(line, units, nowMs - startMs, nowMs)
       const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))
@@ -289,7 +289,7 @@ export class WorkLines {
           this.#deps.deadlines.isOverloaded(line.entityId, nowMs) && line.takenCount % (NEWEST_PER_OLDEST + 1) !== 0
         const next = this.#take(line, isNewest)
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
-        else next.resolve(this.#begin(line, next.units, next.client, nowMs))
+        else next.resolve(this.#begin(line, next.units, next, nowMs))
       }
       if (line.turnUnits >= turnUnits) this.#requestTurn(line)
     }

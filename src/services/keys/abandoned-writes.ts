@@ -255,7 +255,8 @@ export class AbandonedWrites {
     for (const { author, writer } of dropped) {
       if (writer.isDropped) continue
       writer.drop()
-      if (writer.isDropped && author !== undefined) this.#deps.deadlines.noteDrop(author.entityId, nowMs)
+      // A killed import is no overload, but clients that give up behind each other are.
+      if (writer.isDropped && writer.hasGivenUp && author !== undefined) this.#deps.deadlines.noteDrop(author.entityId, nowMs)
     }
   }
 }
@@ -266,6 +267,8 @@ const isOverdue = ({ inWayMs }: Abandoned): boolean => inWayMs >= ABANDONED_WAIT
 export class Writer {
   /** Set for Redis commands. Other writes begin as a whole. */
   progress: WriteProgress | undefined
+  /** Its client has left while it was waiting for its turn. */
+  hasGivenUp = false
   readonly #all: AbandonedWrites
   #left: { readonly write: Abandoned; readonly turn: Promise<void> } | undefined
   /** Ends the wait of `turn()` early. */
@@ -306,14 +309,15 @@ export class Writer {
   }
 
   #unlessWoken(wait: () => Promise<void>): Promise<void> {
-    return new Promise((resolve) => {
+    return new Promise<void>((resolve) => {
       this.#wake = resolve
       void wait().then(resolve)
-    })
+    }).then(() => (this.#wake = undefined))
   }
 
   /** Call this when the client has left. `footprint` must cover all of its writes that may still run. */
   leave(author: Later<Author | null>, footprint: Later<Footprint | null>): void {
+    this.hasGivenUp = this.isAwaited
     this.end()
     void Promise.resolve(footprint).then((known) => (this.#footprint = known))
     const write = new Abandoned(this)
