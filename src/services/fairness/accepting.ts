@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Fifo } from '../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
-import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST } from './deadlines.ts'
+import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
 import { socketInternals } from './socket-internals.ts'
 import type { WorkLines } from './work-lines.ts'
 
@@ -44,9 +44,10 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   const listeners = server.listeners('connection') as ((this: Server, socket: Socket) => void)[]
   const waiting = new Fifo<Socket>()
   let arrivedCount = 0
-  /** Since when connections have been waiting without a break, here or in the kernel. */
-  let busySinceMs: number | null = null
-  /** A connection has been dropped since then. */
+  /** How long connections have been waiting without a break, here or in the kernel, as of `turnMs`. Null if none is waiting. */
+  let busyMs: number | null = null
+  let turnMs = 0
+  /** A connection has been dropped in that time. */
   let isOverloaded = false
 
   function setOverloaded(isNow: boolean): void {
@@ -56,7 +57,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
 
   /** Returns false if it was dropped. */
   function serve(socket: Socket): boolean {
-    const mayDrop = busySinceMs !== null && clock.monotonicMs() - busySinceMs >= GONE_CONNECTION_MS_MAX
+    const mayDrop = busyMs !== null && busyMs >= GONE_CONNECTION_MS_MAX
     const state = !server.listening ? 'silent' : mayDrop ? socketInternals.stateOf(socket) : 'connected'
     if (state !== 'connected') {
       socket.destroy()
@@ -86,17 +87,20 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   }
 
   function takeTurn(seenCount = 0): void {
+    const nowMs = clock.monotonicMs()
+    busyMs = (busyMs ?? 0) + Math.min(nowMs - turnMs, PAUSE_MS_MIN)
+    turnMs = nowMs
     const count = arrivedCount
     const isArriving = count > seenCount
     if (isArriving && count < BATCH_COUNT_MAX) return void schedule(() => takeTurn(count))
     arrivedCount = 0
-    const isPaced = isOverloaded && lines?.hasBacklogOfOverload(busySinceMs ?? 0) === true
+    const isPaced = isOverloaded && lines?.hasBacklogOfOverload === true
     if (isOverloaded) {
       for (let left = isPaced ? 1 : NEWEST_PER_OLDEST; left > 0; left -= 1) serveOne('pop')
       serveOne('shift')
     } else serveAll()
     if (!isArriving && waiting.length === 0) {
-      busySinceMs = null
+      busyMs = null
       setOverloaded(false)
     } else if (isPaced) clock.after(PACE_MS, () => takeTurn(), { unref: true })
     else schedule(() => takeTurn())
@@ -110,8 +114,9 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     socket.once('close', () => (room.count -= 1))
     waiting.push(socket)
     arrivedCount += 1
-    if (busySinceMs === null) schedule(() => takeTurn())
-    busySinceMs ??= clock.monotonicMs()
+    if (busyMs !== null) return
+    ;[busyMs, turnMs] = [0, clock.monotonicMs()]
+    schedule(() => takeTurn())
   })
   return serveAll
 }

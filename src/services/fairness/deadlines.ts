@@ -9,10 +9,10 @@ import type { EntityId } from '../../state/commands/commands.ts'
  * `overloaded` says nothing about the load, because its client may never have meant to wait.
  */
 const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 50 }
-/** The same for connections. It counts from when they began to wait without a break. */
+/** The same for connections. It counts from when they began to wait without a break, and leaves out pauses. */
 export const GONE_CONNECTION_MS_MAX = 2_000
-/** A line in which no work ends for this long has paused. */
-const PAUSE_MS_MIN = 300
+/** A line or listener that makes no progress for this long has paused. */
+export const PAUSE_MS_MIN = 300
 /** How long a sign of overload counts. */
 const OVERLOADED_MS = 1_000
 const TENANTS_MAX = 10_000
@@ -25,6 +25,7 @@ export interface Client {
   readonly canBeRefused: boolean
   /** It has left, and nothing shows that it still wants the work done. */
   readonly isGone: boolean
+  readonly caller?: { readonly presentedKeyUuid: string } | null
 }
 
 export interface WaitingWork {
@@ -77,12 +78,8 @@ export class Deadlines {
     this.#droppedMs.set(entityId, nowMs)
   }
 
-  hasDroppedSince(entityId: EntityId, sinceMs: number): boolean {
-    return (this.#droppedMs.get(entityId) ?? -Infinity) > sinceMs
-  }
-
   isOverloaded(entityId: EntityId, nowMs: number): boolean {
-    return this.hasDroppedSince(entityId, nowMs - OVERLOADED_MS)
+    return nowMs - (this.#droppedMs.get(entityId) ?? -Infinity) < OVERLOADED_MS
   }
 
   /** How much longer work may wait before it is refused. Null is a client without a key. */

@@ -93,7 +93,7 @@ const lineId = (entityId: EntityId, kind: WorkKind, isLarge: boolean, canRefuse:
 
 export class WorkLines {
   readonly #deps: WorkLinesDeps
-  readonly #lines = new Map<number, WorkLine>()
+  readonly #lines = new Map<number | string, WorkLine>()
   /** The lines in which work waits. */
   readonly #busy = new Set<WorkLine>()
   /** The lines that need the next turn. */
@@ -129,11 +129,14 @@ export class WorkLines {
     const nowMs = this.#deps.clock.monotonicMs()
     const isLarge = units > SMALL_UNITS_MAX
     const canRefuse = client?.canBeRefused === true
-    const id = lineId(entityId, kind, isLarge, canRefuse)
+    const number = lineId(entityId, kind, isLarge, canRefuse)
+    // The executor lets the API keys of a tenant take turns, so their jobs must not wait for each other here.
+    const id = JOB_KINDS.has(kind) ? `${number} ${client?.caller?.presentedKeyUuid}` : number
     const line = this.#lines.get(id) ?? this.#open(id, entityId, kind, nowMs)
     if (isLarge) line.nodeWindow = this.#nodeWindows.get(kind)
     if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
-    if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs)) return this.#begin(line, units, { client, sinceMs: nowMs }, nowMs)
+    if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs))
+      return this.#begin(line, units, { client, sinceMs: nowMs }, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<PlaceInLine>()
     line.waiting.push({ promise, reject, resolve, units, sinceMs: sinceMs ?? nowMs, client })
     const share = this.#deps.shares.of(entityId)
@@ -150,9 +153,10 @@ export class WorkLines {
     return this.#busy.size > 0
   }
 
-  /** Whether work waits of a tenant whose clients have given up since then. */
-  hasBacklogOfOverload(sinceMs: number): boolean {
-    return this.#busy.values().some(({ entityId }) => this.#deps.deadlines.hasDroppedSince(entityId, sinceMs))
+  /** Whether work waits of a tenant whose clients give up. */
+  get hasBacklogOfOverload(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs()
+    return this.#busy.values().some(({ entityId }) => this.#deps.deadlines.isOverloaded(entityId, nowMs))
   }
 
   /** Call this when a listener closes a connection whose client has given up. */
@@ -165,7 +169,7 @@ export class WorkLines {
     return !this.hasBacklog && this.#placeCount === 0 && this.#nodeWindows.values().every(({ isEmpty }) => isEmpty)
   }
 
-  #open(id: number, entityId: EntityId, kind: WorkKind, nowMs: number): WorkLine {
+  #open(id: number | string, entityId: EntityId, kind: WorkKind, nowMs: number): WorkLine {
     if (nowMs - this.#tidiedMs > IDLE_MS_MAX) {
       this.#tidiedMs = nowMs
       for (const [one, { load, waiting }] of this.#lines)

@@ -256,7 +256,8 @@ export class AbandonedWrites {
       if (writer.isDropped) continue
       writer.drop()
       // A killed import is no overload, but clients that give up behind each other are.
-      if (writer.isDropped && writer.hasGivenUp && author !== undefined) this.#deps.deadlines.noteDrop(author.entityId, nowMs)
+      if (writer.isDropped && writer.hasGivenUp && author !== undefined)
+        this.#deps.deadlines.noteDrop(author.entityId, nowMs)
     }
   }
 }

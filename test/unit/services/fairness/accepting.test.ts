@@ -4,9 +4,8 @@ import http from 'node:http'
 import net from 'node:net'
 import tls from 'node:tls'
 import { acceptInBatches } from '../../../../src/services/fairness/accepting.ts'
-import type { Accepting } from '../../../../src/services/fairness/accepting.ts'
 import { createConnectionRooms } from '../../../../src/services/fairness/connection-room.ts'
-import { GONE_CONNECTION_MS_MAX } from '../../../../src/services/fairness/deadlines.ts'
+import { GONE_CONNECTION_MS_MAX, PAUSE_MS_MIN } from '../../../../src/services/fairness/deadlines.ts'
 import { socketInternals } from '../../../../src/services/fairness/socket-internals.ts'
 import { makeAuthority } from '../../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -15,8 +14,8 @@ import { VirtualClock } from '../../../support/virtual-clock.ts'
 type Protocol = 'tcp' | 'tls' | 'http'
 const GONE = Array.from({ length: 10 }, (_, at) => `gone${at}`)
 
-/** The listener takes no turn before `begin()`, so that all connections wait. */
-async function listen(protocol: Protocol, lines?: Accepting['lines']) {
+/** Until `begin()`, the listener only takes one turn after each connection, so all of them wait. That turn is `turnMs` later. */
+async function listen(protocol: Protocol, turnMs: number) {
   const seen = { received: [] as string[], droppedCount: 0 }
   const echo = (socket: net.Socket): void =>
     void socket.on('error', () => {}).on('data', (data) => (seen.received.push(String(data)), socket.write(data)))
@@ -29,14 +28,19 @@ async function listen(protocol: Protocol, lines?: Accepting['lines']) {
         : net.createServer(echo)
   const room = createConnectionRooms({ connectionsMax: 100, socketsMax: Infinity }).public
   const clock = new VirtualClock()
-  const begun = Promise.withResolvers<void>()
-  const schedule = (callback: () => void): void => void begun.promise.then(() => setImmediate(callback))
-  acceptInBatches(server, { clock, lines, room, schedule, onDropped: () => (seen.droppedCount += 1) })
+  const turns: (() => void)[] = []
+  let hasBegun = false
+  const schedule = (callback: () => void): void => void (hasBegun ? setImmediate(callback) : turns.push(callback))
+  const begin = (): void => ((hasBegun = true), turns.pop()?.())
+  acceptInBatches(server, { clock, room, schedule, onDropped: () => (seen.droppedCount += 1) })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const address = { host: '127.0.0.1', port: (server.address() as net.AddressInfo).port }
   const textOf = (name: string): string => (protocol === 'http' ? `GET /${name} HTTP/1.1\r\nHost: a\r\n\r\n` : name)
-  const accepted = async (connect: () => Promise<unknown>): Promise<void> =>
-    void (await Promise.all([once(server, 'connection'), connect()]))
+  const accepted = async (connect: () => Promise<unknown>): Promise<void> => {
+    await Promise.all([once(server, 'connection'), connect()])
+    clock.advance(turnMs)
+    turns.pop()?.()
+  }
   const stay = (name: string) =>
     accepted(() => {
       const socket = protocol === 'tls' ? tls.connect({ ...address, rejectUnauthorized: false }) : net.connect(address)
@@ -53,33 +57,32 @@ async function listen(protocol: Protocol, lines?: Accepting['lines']) {
     server.close()
     return seen
   }
-  return { begin: begun.resolve, clock, end, leave, room, seen, server, stay }
+  return { begin, clock, end, leave, stay }
 }
 
-async function crowd(protocol: Protocol, busyMs: number) {
-  const { begin, clock, end, leave, stay } = await listen(protocol)
+async function crowd(protocol: Protocol, turnMs: number, frozenMs = 0) {
+  const { begin, clock, end, leave, stay } = await listen(protocol, turnMs)
   await stay('oldest')
   for (const name of GONE) await leave(name)
   await stay('newest')
-  clock.advance(busyMs)
+  clock.advance(frozenMs)
   begin()
   return end()
 }
 
-test('after a short stall, everything that was sent arrives', async () => {
-  const { droppedCount, received } = await crowd('tcp', GONE_CONNECTION_MS_MAX - 1)
+test('after a stall of the node, everything that was sent arrives', async () => {
+  const { droppedCount, received } = await crowd('tcp', PAUSE_MS_MIN / 3, GONE_CONNECTION_MS_MAX)
   expect([received.toSorted(), droppedCount]).toEqual([[...GONE, 'newest', 'oldest'], 0])
 })
 
 test.each(['tcp', 'tls', 'http'] as const)('an overload serves only the clients that still wait (%s)', async (one) => {
-  const { droppedCount, received } = await crowd(one, GONE_CONNECTION_MS_MAX)
+  const { droppedCount, received } = await crowd(one, PAUSE_MS_MIN)
   expect([received.toSorted(), droppedCount]).toEqual([['newest', 'oldest'], GONE.length])
 })
 
-test('a probe that only connects is no sign of an overload', async () => {
-  const { begin, clock, end, leave } = await listen('tcp')
-  await leave('')
-  clock.advance(GONE_CONNECTION_MS_MAX)
+test('probes that only connect are no sign of an overload', async () => {
+  const { begin, end, leave } = await listen('tcp', PAUSE_MS_MIN)
+  for (const _ of GONE) await leave('')
   begin()
   expect((await end()).droppedCount).toBe(0)
 })

@@ -47,7 +47,7 @@ function start(roundTripMs = 1) {
     return done
   }
   const stall = (durationMs: number): void => void (freeMs = clock.monotonicMs() + durationMs)
-  return { clock, keepWriting, lines, shares, stall, write }
+  return { clock, deadlines, keepWriting, lines, shares, stall, write }
 }
 
 test.each([1, 30, 150])(
@@ -146,10 +146,10 @@ describe.each([
   test.each([250, 1_000])('an overload leaves useful work, and ends with its cause (%d ms)', async (timeoutMs) => {
     const { lines, offer } = impatient(timeoutMs)
     expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
-    expect(lines.hasBacklogOfOverload(0)).toBe(true)
+    expect(lines.hasBacklogOfOverload).toBe(true)
     await offer(1 / 2, 4_000)
     expect(await offer(1 / 2, 1_000)).toBeGreaterThan(0.99)
-    expect(lines.hasBacklogOfOverload(0)).toBe(false)
+    expect(lines.hasBacklogOfOverload).toBe(false)
   })
 
   test('a patient client is served during an overload', async () => {
@@ -209,4 +209,19 @@ test('the stalled writes of one tenant do not fill that window', async () => {
   for (let count = 0; count < 20; count += 1) void lines.enter(1, 'largeJob', 4_096)
   await clock.run(4 * STALL_MS)
   expect(lines.enter(2, 'largeJob', 100)).not.toBeInstanceOf(Promise)
+})
+
+test('the jobs of an API key do not wait for those of another', () => {
+  const { lines } = start()
+  const of = (presentedKeyUuid: string) => ({ ...connected(false), caller: { presentedKeyUuid } })
+  while (!(lines.enter(1, 'valueJob', 1, of('workers')) instanceof Promise));
+  expect(lines.enter(1, 'valueJob', 1, of('web'))).not.toBeInstanceOf(Promise)
+})
+
+test('during an overload, work runs at once if there is room, although its client has already left', async () => {
+  const { clock, deadlines, lines } = start()
+  const sinceMs = clock.monotonicMs()
+  await clock.run(1)
+  deadlines.noteDrop(1, clock.monotonicMs())
+  expect(lines.enter(1, 'valueWrite', 1, { canBeRefused: true, isGone: true }, sinceMs)).not.toBeInstanceOf(Promise)
 })
