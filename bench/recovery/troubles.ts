@@ -12,7 +12,7 @@ const [OVERLOAD_MS, LEADERLESS_MS, STEP_TIMEOUT_MS, STALL_STEP_MS] = [10_000, 10
 const IMPORT = { connectionCount: 4, transactionCount: 4_000, durationMs: 1_000 }
 const CROWD_LOOP_COUNT = 64
 
-export interface Scene {
+interface Scene {
   readonly target: Target
   readonly simulation: Simulation
   readonly access: Access

@@ -15,7 +15,8 @@ type Suite = keyof typeof DEADLINES
 /** Returns options for Jest. The environment takes the choice to its workers, and to the scripts that tests start. */
 export function useDeadlines(suite: Suite) {
   process.env['TEST_DEADLINES'] = suite
-  return { testTimeout: DEADLINES[suite].test * MS_PER_MINUTE }
+  // A test that has failed can leave a client behind, which would keep reconnecting forever.
+  return { testTimeout: DEADLINES[suite].test * MS_PER_MINUTE, forceExit: suite !== 'quick' }
 }
 
 /** How long to wait for a condition, an answer or a program. */

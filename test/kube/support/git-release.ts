@@ -39,6 +39,8 @@ export const reported = (of: Release, key: string, text: RegExp) =>
 const applyAll = (items: readonly unknown[]) =>
   run('kubectl', ['apply', '--filename', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
 
+const JOBS_PER_PAGE = 200
+
 export class GitRelease {
   readonly release = new Release()
   /** The namespace of the application, which is never lost. */
@@ -183,8 +185,17 @@ export class GitRelease {
   async missingJobs(host = this.host): Promise<number[]> {
     const acknowledged = [...this.added]
     const queue = new Queue<number>('orders', { connection: { host, password: this.#password } })
-    const stored = new Set((await queue.getJobs()).map(({ data }) => data))
-    await queue.close()
+    const stored = new Set<number>()
+    try {
+      // On a slow machine, a single script for all jobs would exceed its time limit.
+      for (let start = 0, isLast = false; !isLast; start += JOBS_PER_PAGE) {
+        const jobs = await queue.getJobs(['waiting'], start, start + JOBS_PER_PAGE - 1, true)
+        for (const { data } of jobs) stored.add(data)
+        isLast = jobs.length === 0
+      }
+    } finally {
+      await queue.close()
+    }
     return acknowledged.filter((number) => !stored.has(number))
   }
 }

@@ -12,7 +12,8 @@ import { sumOf } from './metrics-text.ts'
 import { retriedRequest } from '../../support/connections/retrying.ts'
 import { waitDeadlineMs } from '../../support/deadlines.ts'
 
-const ANSWER_TIMEOUT_MS = 10_000
+/** Pings are repeated, and show that a port-forward is stuck. */
+const PING_TIMEOUT_MS = 10_000
 const WRITES_MIN = 50
 const WRITERS = 4
 /** Pause after each write, because the nodes, Kubernetes and the load share one machine. */
@@ -266,7 +267,7 @@ export class Release {
     return fetch(this.target(pod)() + path, {
       ...(body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }),
       headers: { authorization: `Bearer ${this.#apiKey}`, 'content-type': 'application/json' },
-      signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS),
+      signal: AbortSignal.timeout(path.endsWith('/ping') ? PING_TIMEOUT_MS : waitDeadlineMs()),
     })
   }
 
