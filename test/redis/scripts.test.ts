@@ -53,11 +53,15 @@ test.each<readonly [string, Reply]>([
   ['redis.call("SET", "a", 1/4) return redis.call("GET", "a")', '0.25'],
   ['redis.call("SET", "a", 1e20) return redis.call("GET", "a")', '1e+20'],
   ['redis.call("MSET", "a", 1, "b", 2) return redis.call("MGET", "a", "b", "missing")', ['1', '2', null]],
-  ['return {redis.call("MSETNX", "a", 5, "c", 5), redis.call("EXISTS", "c")}', [0, 0]],
+  ['redis.call("SET", "a", 1) return {redis.call("MSETNX", "a", 5, "c", 5), redis.call("EXISTS", "c")}', [0, 0]],
   ['return {redis.call("INCRBY", "n", 5), redis.call("DECR", "n"), redis.call("DEL", "n", "m")}', [5, 4, 1]],
-  ['redis.call("SET", "t", 1, "PX", 90000) return {redis.call("PTTL", "t"), redis.call("TTL", "a")}', [90_000, -1]],
-  ['redis.call("RENAME", "t", "u") return {redis.call("EXISTS", "t"), redis.call("PTTL", "u") > 0}', [0, 1]],
-  ['redis.call("SELECT", 1) return redis.call("GET", "a")', null],
+  ['redis.call("SET", "t", 1, "PX", 90000) return redis.call("PTTL", "t")', 90_000],
+  ['redis.call("SET", "a", 1) return redis.call("TTL", "a")', -1],
+  [
+    'redis.call("SETEX", "t", 90, 1) redis.call("RENAME", "t", "u") return {redis.call("EXISTS", "t"), redis.call("PTTL", "u") > 0}',
+    [0, 1],
+  ],
+  ['redis.call("SET", "a", 1) redis.call("SELECT", 1) return redis.call("GET", "a")', null],
   ['return redis.sha1hex("")', 'da39a3ee5e6b4b0d3255bfef95601890afd80709'],
   ['return redis.sha1hex(1)', '356a192b7913b04c54574d18c28d46e6395428ab'],
   ['return redis.error_reply("-MY error")', new Error('MY error')],
@@ -313,7 +317,7 @@ test('if the key is deleted while scripts wait for a rate limit, each still has 
   // The key is deleted during the wait, however long the deletion takes.
   const restore = replaceMethod(tokens, 'limitKey', (limitKey) => async (...request) => {
     restore()
-    const verdict = await limitKey(...request)
+    const verdict = await limitKey.apply(tokens, request)
     await node.http.call('public', '/db/api/v1/keys/delete', { token: key, body: { key: slowKey } })
     return verdict
   })

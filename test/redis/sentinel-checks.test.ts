@@ -48,7 +48,7 @@ test('redis-rs finds a sentinel and its master on the same node', async () => {
 
   expect(await sentinel.line('ROLE')).toEqual(['sentinel', ['insi', 'mymaster', 'insi-cluster']])
   const masters = (await sentinel.line('SENTINEL MASTERS')) as string[][]
-  expect(masters.map((one) => fieldOf(one, 'port'))).toEqual(masters.map(() => String(node.port)))
+  expect(masters.map((one) => fieldOf(one, 'port'))).toEqual(Array(3).fill(String(node.port)))
   expect(await (await connect(['AUTH KEY', ...named('redis-rs', '1.8.6')])).line('ROLE')).toEqual(MASTER)
 })
 

@@ -13,10 +13,7 @@ const set = ({ cache }: Services, key: string, value: string): Promise<unknown> 
   cache.set(ROOT_CALLER, { key: Buffer.from(key), value: Buffer.from(value) })
 
 const valueOf = async ({ cache }: Services, key: string): Promise<string | undefined> =>
-  cache.get(ROOT_CALLER, { key: Buffer.from(key) }, 'linearizable').then(
-    (record) => record?.value.toString(),
-    () => undefined,
-  )
+  cache.get(ROOT_CALLER, { key: Buffer.from(key) }, 'linearizable').then((record) => record?.value.toString())
 
 /** Stores an entry in the replicated state. Call this before the cache starts. */
 const store = ({ replicator }: ServiceNode, key: Buffer | string, value: string, entityId = 0): Promise<unknown> => {
