@@ -154,7 +154,7 @@ test('kubectl and helm print no Secret, except for a certificate or into a file'
   const printing = found(
     /\b(kubectl [^|`]*\bget secrets?\b[^|`]*(-o|--output)\b|helm [^|`]*\bget (all|manifest)\b)[^|`]*(\| base64 --decode > )?/g,
   )
-  expect([...printing].filter(([text]) => !/\.crt\}|-o name|--decode > $/.test(text))).toEqual([])
+  expect([...printing].filter(([text]) => !/\.crt\}|-o name|--decode >$/.test(text))).toEqual([])
 })
 
 test.each(['list', 'show shop', 'ensure shop', 'rotate shop'])(

@@ -214,7 +214,8 @@ test('the stalled writes of one tenant do not fill that window', async () => {
 test('the jobs of an API key do not wait for those of another', () => {
   const { lines } = start()
   const of = (presentedKeyUuid: string) => ({ ...connected(false), caller: { presentedKeyUuid } })
-  while (!(lines.enter(1, 'valueJob', 1, of('workers')) instanceof Promise));
+  const places = Array.from({ length: 1_000 }, () => lines.enter(1, 'valueJob', 1, of('workers')))
+  expect(places.at(-1)).toBeInstanceOf(Promise)
   expect(lines.enter(1, 'valueJob', 1, of('web'))).not.toBeInstanceOf(Promise)
 })
 
