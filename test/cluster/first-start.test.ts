@@ -53,7 +53,7 @@ test('on a terminal, it prints only the first steps and its addresses, even whil
   terminal.write(CTRL_C)
   expect(await terminal.ended).toBe(0)
   expect(terminal.text).toMatch(
-    /^Created data\S+ with a new secret\.\s+Create an API key .* data in \S+\s+(?:\^C)?\s*$/s,
+    /^Created data\S+ with a new secret\.\s+insid \S+ is listening\s+node0 [^\n]+\s+data in \S+\s+Create an API key .* Or open the console: \S+\s+(?:\^C)?\s*$/s,
   )
 })
 
