@@ -48,12 +48,12 @@ test('on a terminal, it prints only the first steps and its addresses, even whil
     INSI_RAFT_BINDING: `127.0.0.1:${raftPort}`,
     INSI_REDIS_BINDING: `127.0.0.1:${redisPort}`,
   })
-  await terminal.sees('data in')
+  await terminal.sees('Or open the console')
   expect((await fetch(`http://127.0.0.1:${publicPort}/db/api/v1/get?key=user`)).status).toBe(401)
   terminal.write(CTRL_C)
   expect(await terminal.ended).toBe(0)
   expect(terminal.text).toMatch(
-    /^Created data\S+ with a new secret\.\s+insid \S+ is listening\s+node0 [^\n]+\s+data in \S+\s+Create an API key .* Or open the console: \S+\s+(?:\^C)?\s*$/s,
+    /^Created data\S+ with a new secret\.\s+insid \S+ is listening\s+node0 [^\n]+\s+data in \S+\s+Create an API key .*Or open the console: \S+\s+(?:\^C)?\s*$/s,
   )
 })
 
