@@ -118,7 +118,7 @@ function renderCache(commands: readonly CliCommand[]): string[] {
 function renderCommand(command: CliCommand, common: readonly string[]): string[] {
   const parts = [`#### insic ${nameOf(command)}`, escape(command.summary)]
   const parameters = parametersOf(command)
-  // The first `[flags]` stands for those that every command has.
+  // The first `[flags]` means the flags that all commands share.
   const usage = usageLine(command).replace(' [flags]', '')
   if (parameters.length > 0) parts.push(code(usage))
   if (command.details !== undefined) parts.push(escape(command.details))

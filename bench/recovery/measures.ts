@@ -101,7 +101,7 @@ export function measureTrouble(cluster: Cluster, row: Row, capacity: number) {
     const remark = await run(offer)
     const endMs = nowMs()
     offer(1 / 2)
-    // The load goes on until the last request that counts has been served or has failed.
+    // The load continues until every counted request has succeeded or failed.
     const lastMs = endMs + WINDOW_END_MS
     await setTimeout(WINDOW_END_MS + 100)
     const settled = (one: Clients) =>

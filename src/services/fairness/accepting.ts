@@ -2,7 +2,7 @@
 //
 // Node.js accepts only one connection in each turn of the event loop. If each were served at once, every turn would be long, and thousands of
 // clients would need a minute to connect. In an overload, clients give up while they wait, and open new connections. Serving those in order
-// would take all the time and help nobody, even after the load has fallen.
+// would keep the node busy with useless work, even after the load has fallen.
 import type { Server, Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import type { Clock } from '../../base/clock.ts'

@@ -25,7 +25,7 @@ export interface Slowness {
   readonly background: number
 }
 
-/** For how many requests of a real node each one stands. */
+/** How many real requests each simulated request represents. */
 export const weightOf = ({ background, loop }: Slowness = { background: 1, loop: 1 }): number =>
   Math.max(background, loop)
 
