@@ -248,7 +248,7 @@ describe('it does not start with', () => {
   })
 
   test('a secret that has not been generated yet', async () => {
-    const config = await write('unstarted.yaml', ['instanceSecret: generated', 'nodes: {}'])
+    const config = await write('unstarted.yaml', ['instanceSecret: generated', 'insiHome: never-started', 'nodes: {}'])
     const { stderr } = await run(['--config', config, 'tenant', 'ensure', 'shop'])
     expect(stderr).toMatch(/\nError: .*cannot read the generated instance secret: ENOENT.*\n.*start the node first/)
     expect(stderr).not.toContain('is missing in config')
