@@ -102,6 +102,7 @@ const SET_BY_CHART = [
   'newNodesDomain',
   'nodes',
   'previousInstanceSecret',
+  'serviceAccounts',
   'tls',
 ]
 

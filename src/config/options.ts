@@ -36,9 +36,12 @@ export const NODES = 'nodes'
 /** Top-level key of the map of declared entities. */
 export const ENTITIES = 'entities'
 
-const { [NODES]: nodesSchema, [ENTITIES]: entitiesSchema, ...topShape } = clusterSchema.shape
+/** Top-level key of what service-accounts.ts reads. */
+export const SERVICE_ACCOUNTS = 'serviceAccounts'
 
-/** All options except those of the nodes and entities. */
+const { [NODES]: nodesSchema, [ENTITIES]: entitiesSchema, [SERVICE_ACCOUNTS]: _, ...topShape } = clusterSchema.shape
+
+/** All options except those of the nodes, entities and ServiceAccounts. */
 export const CLUSTER_OPTIONS: Section = sectionOf(z.strictObject(topShape), [])
 
 /** The options of one node. */

@@ -1,0 +1,57 @@
+// The section of cluster.yaml that says which ServiceAccounts of Kubernetes can sign in. The reconciler writes it, and the nodes read it.
+import * as z from 'zod'
+
+const KEYS_MAX = 100
+/** An account never manages API keys. */
+const ACCOUNT_PERMISSIONS = ['read', 'write', 'publish', 'subscribe'] as const
+
+const kubernetesName = z.string().regex(/^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/, 'must be a name as in Kubernetes')
+const base64url = z.string().regex(/^[\w-]+$/, 'must be base64url')
+/** RFC 7517. Other members are ignored, as it demands. */
+const ANY_KEY = { kid: z.string().optional(), alg: z.string().optional(), use: z.string().optional() }
+const PUBLIC = { ...ANY_KEY, d: z.never('must be absent, because the key must be public').optional() }
+
+const keySchema = z.discriminatedUnion('kty', [
+  z.object({ kty: z.literal('RSA'), ...PUBLIC, n: base64url, e: base64url }),
+  z.object({ kty: z.literal('EC'), ...PUBLIC, crv: z.string(), x: base64url, y: base64url }),
+])
+
+const accountSchema = z.strictObject({
+  namespace: kubernetesName,
+  name: kubernetesName,
+  permissions: z
+    .array(z.enum(ACCOUNT_PERMISSIONS))
+    .min(1)
+    .default([...ACCOUNT_PERMISSIONS]),
+})
+
+export const serviceAccountsSchema = z
+  .strictObject({
+    issuer: z.string().min(1).describe('The claim `iss` of the tokens.'),
+    audience: z.string().min(1).describe('What the claim `aud` must contain. Give each cluster its own.'),
+    keys: z.array(keySchema).min(1).max(KEYS_MAX).describe('The public keys of the issuer, as in `/openid/v1/jwks`.'),
+    tenants: z
+      .record(z.string().min(1), z.array(accountSchema))
+      .describe(
+        'The accounts of each declared tenant. Each has `namespace`, `name` and optionally `permissions`. The default is `[read, write, publish, subscribe]`.',
+      ),
+  })
+  .superRefine(({ tenants }, context) => {
+    const tenantOf = new Map<string, string>()
+    for (const [tenant, accounts] of Object.entries(tenants)) {
+      for (const [at, account] of accounts.map(accountNameOf).entries()) {
+        const other = tenantOf.get(account)
+        const message = `${account} is already an account of the tenant ${other}`
+        if (other !== undefined) context.addIssue({ code: 'custom', path: ['tenants', tenant, at], message })
+        tenantOf.set(account, tenant)
+      }
+    }
+  })
+
+/** As it is written. */
+export type ServiceAccountsFile = z.input<typeof serviceAccountsSchema>
+export type ServiceAccountsConfig = z.output<typeof serviceAccountsSchema>
+
+/** The claim `sub` of the account's tokens. */
+export const accountNameOf = ({ name, namespace }: { readonly namespace: string; readonly name: string }): string =>
+  `system:serviceaccount:${namespace}:${name}`
