@@ -102,7 +102,6 @@ const SET_BY_CHART = [
   'newNodesDomain',
   'nodes',
   'previousInstanceSecret',
-  'serviceAccounts',
   'tls',
 ]
 

@@ -9,12 +9,10 @@ import {
   ENTITY_OPTIONS,
   NODE_OPTIONS,
   NODES_DESCRIPTION,
-  SERVICE_ACCOUNTS,
   optionsOf,
 } from '../src/config/options.ts'
 import type { Option } from '../src/config/options.ts'
 import { clusterSchema } from '../src/config/schema.ts'
-import { serviceAccountsSchema } from '../src/contract/service-accounts.ts'
 import { spellingsOf } from '../src/config/spelling.ts'
 import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
@@ -60,11 +58,6 @@ function withSpellings(schema: JsonSchema, pointer: string): JsonSchema {
   const spelled: Record<string, JsonSchema> = {}
   for (const [key, property] of Object.entries(properties)) {
     const place = `${pointer}/properties/${key}`
-    // These have only one spelling.
-    if (key === SERVICE_ACCOUNTS) {
-      spelled[key] = property
-      continue
-    }
     spelled[key] = withSpellings(property, place)
     for (const spelling of spellingsOf(key).slice(1)) spelled[spelling] = { $ref: place, doNotSuggest: true }
   }
@@ -103,10 +96,6 @@ function optionTables(): string {
     `### entities\n\n${ENTITIES_DESCRIPTION} Options of each tenant, under \`entities.<name>\`:\n\n${table(
       ['Option', 'Unit', 'Meaning'],
       optionsOf(ENTITY_OPTIONS).map(({ description, name, unit }) => [code(name), unit, description]),
-    )}`,
-    `### serviceAccounts\n\n${clusterSchema.shape.serviceAccounts.description}\n\n${table(
-      ['Option', 'Meaning'],
-      Object.entries(serviceAccountsSchema.shape).map(([name, { description = '' }]) => [code(name), description]),
     )}`,
     ...sections.map((section) => `### ${section.name}\n\n${section.description}\n\n${tableOf(optionsOf(section))}`),
   ].join('\n\n')

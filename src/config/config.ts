@@ -59,8 +59,6 @@ export function configOf(file: ClusterFile, entities: ReturnType<typeof declared
     metrics: file.metrics,
     entityDefaults: entityDefaultsOf(file.entityDefaults),
     entities,
-    /** As they were at the start. */
-    serviceAccounts: file.serviceAccounts ?? null,
     limits: limitsOf(file.limits),
     raft: raftOf(file.raft),
     nodes,

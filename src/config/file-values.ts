@@ -1,7 +1,7 @@
 // Matches the parsed file against the known options. Alternative spellings are normalized, and unknown keys are reported.
 import { NAME_CHARS_MAX } from '../contract/limits.ts'
 import type { Fault, Location } from './faults.ts'
-import { CLUSTER_OPTIONS, ENTITIES, ENTITY_OPTIONS, NODE_OPTIONS, NODES, SERVICE_ACCOUNTS } from './options.ts'
+import { CLUSTER_OPTIONS, ENTITIES, ENTITY_OPTIONS, NODE_OPTIONS, NODES } from './options.ts'
 import type { Section } from './options.ts'
 import { NODE_ID_PATTERN } from './schema.ts'
 import type { SourceMap, SourceNode } from './source-file.ts'
@@ -37,9 +37,8 @@ export function readFileValues(root: SourceNode, faults: Fault[]): RawConfig {
   }
   const nodesEntry = root.entries.find((entry) => entry.key === NODES)
   const entitiesEntry = root.entries.find((entry) => entry.key === ENTITIES)
-  const otherKeys = [NODES, ENTITIES, SERVICE_ACCOUNTS]
-  const others = root.entries.filter(({ key }) => !otherKeys.includes(key))
-  const sink = { where: '', otherKeys, values: raw.values, faults }
+  const others = root.entries.filter((entry) => entry !== nodesEntry && entry !== entitiesEntry)
+  const sink = { where: '', otherKeys: [NODES, ENTITIES], values: raw.values, faults }
   readSection({ ...root, entries: others }, CLUSTER_OPTIONS, sink)
   if (nodesEntry !== undefined) readNodes(nodesEntry.node, raw.nodes, faults)
   if (entitiesEntry !== undefined) readEntities(entitiesEntry.node, raw.entities, faults)

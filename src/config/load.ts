@@ -25,7 +25,6 @@ import {
 import type { Environment, Setting } from './overrides.ts'
 import type { ClusterFile } from './schema.ts'
 import { secretOf } from './secret-text.ts'
-import { serviceAccountsIn } from './service-accounts.ts'
 import { readSource } from './source-file.ts'
 
 export interface LoadOptions {
@@ -64,7 +63,6 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
   const faults: Fault[] = [...source.faults]
   const warnings: string[] = []
   const raw = readFileValues(source.root, faults)
-  const serviceAccounts = serviceAccountsIn(source.root, faults)
   const homeInFile = raw.values.get('insiHome')?.value
   applyEnvironment(options.environment ?? {}, raw, { nodeId: options.nodeId, warnings })
   applySettings(options.settings ?? [], raw.values, faults)
@@ -101,7 +99,7 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
     warnings.push(`${options.path}:${location.line}:${location.column}: ${finding}. It is part of the value`)
   }
   const config = configOf(
-    { ...draft.values, nodes: draft.nodes, serviceAccounts: serviceAccounts ?? undefined } as ClusterFile,
+    { ...draft.values, nodes: draft.nodes } as ClusterFile,
     declaredEntitiesOf(draft, keys),
     pathOf,
   )

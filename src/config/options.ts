@@ -36,12 +36,9 @@ export const NODES = 'nodes'
 /** Top-level key of the map of declared entities. */
 export const ENTITIES = 'entities'
 
-/** Top-level key of what service-accounts.ts reads. */
-export const SERVICE_ACCOUNTS = 'serviceAccounts'
+const { [NODES]: nodesSchema, [ENTITIES]: entitiesSchema, ...topShape } = clusterSchema.shape
 
-const { [NODES]: nodesSchema, [ENTITIES]: entitiesSchema, [SERVICE_ACCOUNTS]: _, ...topShape } = clusterSchema.shape
-
-/** All options except those of the nodes, entities and ServiceAccounts. */
+/** All options except those of the nodes and entities. */
 export const CLUSTER_OPTIONS: Section = sectionOf(z.strictObject(topShape), [])
 
 /** The options of one node. */

@@ -14,7 +14,6 @@ import {
   REQUEST_TIMEOUT_MS,
   WAITING_CLIENTS_MAX,
 } from '../contract/limits.ts'
-import { serviceAccountsSchema } from '../contract/service-accounts.ts'
 import { PREVIOUS_RELEASE } from './previous-release.ts'
 import {
   address,
@@ -451,10 +450,6 @@ export const clusterSchema = z.strictObject({
   raft: raftSchema,
   entities: z.record(z.string(), entitySchema).optional().meta({
     description: 'Tenants that the cluster creates and keeps up to date, by name.',
-  }),
-  serviceAccounts: serviceAccountsSchema.optional().meta({
-    description:
-      'The ServiceAccounts of Kubernetes that can sign in with their tokens. The reconciler generates this section. Nodes follow its changes without a restart.',
   }),
   nodes: z.record(z.string().regex(NODE_ID_PATTERN), nodeSchema).meta({
     description: 'The nodes by ID. The ID is also used as the name of the data directory.',

@@ -1,28 +1,42 @@
-// Reads the section serviceAccounts. Unlike the options, it has lists of maps, no environment variables, and can change while a node runs.
-import { serviceAccountsSchema } from '../contract/service-accounts.ts'
+// Reads the file that says which ServiceAccounts can sign in. It is not a part of cluster.yaml, because earlier releases refuse unknown options.
+import { constants, open, stat } from 'node:fs/promises'
+import path from 'node:path'
+import { SERVICE_ACCOUNTS_FILE, serviceAccountsSchema } from '../contract/service-accounts.ts'
 import type { ServiceAccountsConfig } from '../contract/service-accounts.ts'
-import type { Fault } from './faults.ts'
-import { SERVICE_ACCOUNTS } from './options.ts'
-import type { SourceNode } from './source-file.ts'
 
-/** Null if the file has no such section, or if it has faults. */
-export function serviceAccountsIn(root: SourceNode, faults: Fault[]): ServiceAccountsConfig | null {
-  const section = childOf(root, SERVICE_ACCOUNTS)
-  const written = section === undefined ? null : plainOf(section)
-  if (section === undefined || written === null) return null
-  const { data = null, error } = serviceAccountsSchema.safeParse(written)
-  for (const { message, path } of error?.issues ?? []) {
-    const { location } = path.reduce((node: SourceNode, key) => childOf(node, key) ?? node, section)
-    faults.push({ location, message: `${[SERVICE_ACCOUNTS, ...path].join('.')}: ${message}` })
+const FILE_BYTES_MAX = 4 * 2 ** 20
+
+/** The text of the file next to cluster.yaml, or null if there is none. */
+export async function readServiceAccounts(configPath: string): Promise<string | null> {
+  const filePath = path.join(path.dirname(configPath), SERVICE_ACCOUNTS_FILE)
+  const file = await open(filePath, constants.O_RDONLY | constants.O_NONBLOCK).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? null : Promise.reject(error),
+  )
+  if (file === null) return null
+  try {
+    const { size, uid } = await file.stat()
+    // In a directory such as /tmp, anyone could have created it.
+    if (uid !== 0 && uid !== (await stat(configPath)).uid)
+      throw new Error('it must belong to root or to the owner of the configuration file')
+    if (size > FILE_BYTES_MAX) throw new Error(`it is larger than ${FILE_BYTES_MAX} bytes`)
+    return await file.readFile('utf8')
+  } finally {
+    await file.close()
   }
-  return data
 }
 
-function childOf(node: SourceNode, key: PropertyKey): SourceNode | undefined {
-  return node.type === 'map' ? node.entries.find((entry) => entry.key === key)?.node : node.items?.[Number(key)]
+/** Throws an error that lists what is wrong. */
+export function parseServiceAccounts(text: string): ServiceAccountsConfig {
+  const { data, error } = serviceAccountsSchema.safeParse(jsonOf(text))
+  if (data !== undefined) return data
+  throw new Error(error.issues.map((one) => [one.path.join('.'), one.message].filter(Boolean).join(': ')).join('; '))
 }
 
-function plainOf(node: SourceNode): unknown {
-  if (node.type === 'value') return node.items?.map(plainOf) ?? node.value
-  return Object.fromEntries(node.entries.map((entry) => [entry.key, plainOf(entry.node)]))
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    // The parser's message quotes the text, which may be another program's secret.
+    throw new Error('it is not valid JSON')
+  }
 }

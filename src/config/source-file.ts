@@ -15,8 +15,6 @@ interface SourceValue {
   readonly location: Location
   /** A scalar or an array of scalars. Null if there is no value. */
   readonly value: unknown
-  /** Only for a list. */
-  readonly items?: readonly SourceNode[]
 }
 
 export type SourceNode = SourceMap | SourceValue
@@ -106,7 +104,7 @@ function readNode(reader: Reader, node: Node | null, parentLocation: Location, d
   }
   if (isSeq(node)) {
     const items = node.items.map((item) => readNode(reader, item as Node, location, depth + 1))
-    return { type: 'value', location, items, value: items.map((item) => (item.type === 'value' ? item.value : {})) }
+    return { type: 'value', location, value: items.map((item) => (item.type === 'value' ? item.value : {})) }
   }
   return { type: 'value', location, value: isScalar(node) ? node.value : null }
 }

@@ -1,9 +1,12 @@
-// The section of cluster.yaml that says which ServiceAccounts of Kubernetes can sign in. The reconciler writes it, and the nodes read it.
+// The file that says which ServiceAccounts of Kubernetes can sign in. The reconciler writes it, and the nodes read it.
 import * as z from 'zod'
+
+/** In the directory of cluster.yaml. */
+export const SERVICE_ACCOUNTS_FILE = 'service-accounts.json'
 
 const KEYS_MAX = 100
 /** An account never manages API keys. */
-const ACCOUNT_PERMISSIONS = ['read', 'write', 'publish', 'subscribe'] as const
+export const ACCOUNT_PERMISSIONS = ['read', 'write', 'publish', 'subscribe'] as const
 
 const kubernetesName = z.string().regex(/^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/, 'must be a name as in Kubernetes')
 const base64url = z.string().regex(/^[\w-]+$/, 'must be base64url')
@@ -27,14 +30,11 @@ const accountSchema = z.strictObject({
 
 export const serviceAccountsSchema = z
   .strictObject({
-    issuer: z.string().min(1).describe('The claim `iss` of the tokens.'),
-    audience: z.string().min(1).describe('What the claim `aud` must contain. Give each cluster its own.'),
-    keys: z.array(keySchema).min(1).max(KEYS_MAX).describe('The public keys of the issuer, as in `/openid/v1/jwks`.'),
-    tenants: z
-      .record(z.string().min(1), z.array(accountSchema))
-      .describe(
-        'The accounts of each declared tenant. Each has `namespace`, `name` and optionally `permissions`. The default is `[read, write, publish, subscribe]`.',
-      ),
+    issuer: z.string().min(1),
+    audience: z.string().min(1),
+    keys: z.array(keySchema).min(1).max(KEYS_MAX),
+    /** By the names of declared tenants. */
+    tenants: z.record(z.string().min(1), z.array(accountSchema)),
   })
   .superRefine(({ tenants }, context) => {
     const tenantOf = new Map<string, string>()

@@ -25,7 +25,7 @@ export async function testIssuer(alg: 'ES256' | 'PS256' | 'RS256' = 'ES256') {
   return {
     key,
 
-    /** The value of serviceAccounts in cluster.yaml. */
+    /** The content of service-accounts.json. */
     section: (tenants: ServiceAccountsFile['tenants']): ServiceAccountsFile => ({
       issuer: ISSUER,
       audience: AUDIENCE,

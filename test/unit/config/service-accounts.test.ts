@@ -1,24 +1,18 @@
-// The section serviceAccounts of the configuration.
-import { stringify } from 'yaml'
+// The content of service-accounts.json.
+import { parseServiceAccounts } from '../../../src/config/service-accounts.ts'
 import { testIssuer } from '../../support/service-accounts.ts'
 import type { TestIssuer } from '../../support/service-accounts.ts'
-import { SECRET_LINE, faultsOf, parse, singleNodeFile } from './cluster-file.ts'
 
 const API = { namespace: 'shop', name: 'api' }
 let issuer: TestIssuer
 beforeAll(async () => void (issuer = await testIssuer()))
 
-const fileWith = (changes: object): string =>
-  singleNodeFile(SECRET_LINE, stringify({ serviceAccounts: { ...issuer.section({ shop: [API] }), ...changes } }))
+const fileWith = (changes: object): string => JSON.stringify({ ...issuer.section({ shop: [API] }), ...changes })
 const withAccount = (changes: object): object => ({ tenants: { shop: [{ ...API, ...changes }] } })
-
-test('no account is trusted by default', () => {
-  expect(parse(singleNodeFile(SECRET_LINE)).config.serviceAccounts).toBeNull()
-})
 
 test('an account may do everything but manage keys, unless it has permissions', () => {
   const reader = { namespace: 'reports', name: 'nightly', permissions: ['read'] }
-  expect(parse(fileWith({ tenants: { shop: [API, reader] } })).config.serviceAccounts).toEqual(
+  expect(parseServiceAccounts(fileWith({ tenants: { shop: [API, reader] } }))).toEqual(
     issuer.section({
       shop: [
         { ...API, permissions: ['read', 'write', 'publish', 'subscribe'] },
@@ -44,11 +38,12 @@ test.each<[string, object, RegExp]>([
   ['no keys', { keys: [] }, /keys: /],
   ['a shared secret', { keys: [{ kty: 'oct', k: 'c2VjcmV0' }] }, /keys\.0\.kty/],
 ])('%s is refused', (_, changes, message) => {
-  expect(faultsOf(fileWith(changes))).toEqual([expect.stringMatching(message)])
+  expect(() => parseServiceAccounts(fileWith(changes))).toThrow(message)
 })
 
-test('a private key is refused with its line, and not shown', () => {
-  expect(faultsOf(fileWith({ keys: [{ d: 'c2VjcmV0', ...issuer.key }] }))).toEqual([
-    '6:10 serviceAccounts.keys.0.d: must be absent, because the key must be public',
-  ])
+test('errors do not show a secret', () => {
+  expect(() => parseServiceAccounts(fileWith({ keys: [{ d: 'c2VjcmV0', ...issuer.key }] }))).toThrow(
+    /^keys.0.d: must be absent, because the key must be public$/,
+  )
+  expect(() => parseServiceAccounts('secret')).toThrow(/^it is not valid JSON$/)
 })
