@@ -2,8 +2,10 @@
 import { withoutPasswords } from '../base/address-passwords.ts'
 import { isLoopbackHost } from '../base/address.ts'
 import { systemClock } from '../base/clock.ts'
+import { messageOf } from '../base/errors.ts'
 import { HAS_SOFT_LIMITS } from '../client/options.ts'
-import type { ClientOptions, EndpointOptions } from '../client/options.ts'
+import type { ApiKey, ClientOptions, EndpointOptions } from '../client/options.ts'
+import { tokenFile } from '../client/token-file.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import { NodeTransport } from '../client/transport/node-transport.ts'
 import { NodeTrust } from '../client/transport/node-trust.ts'
@@ -72,6 +74,10 @@ export class Connector {
     return this.#options.hasContext
   }
 
+  get hasTokenFile(): boolean {
+    return apiKeyOf(this.#environment) === '' && Boolean(this.#environment.INSI_TOKEN_FILE)
+  }
+
   /** Whether the client of the command has an operator key. */
   get isOperator(): boolean {
     return this.#isOperator
@@ -83,7 +89,7 @@ export class Connector {
   }
 
   /** Creates a client for any API key. Throws StartFailure. */
-  async clientWithKey(apiKey: string): Promise<HttpClient> {
+  async clientWithKey(apiKey: ApiKey): Promise<HttpClient> {
     const { isPatient, onServerTiming } = this.#options
     const destination = this.#isDirect() ? this.#directDestination() : await this.#configuredDestination()
     await this.#checkRecipients(destination.endpoints, apiKey)
@@ -233,7 +239,7 @@ export class Connector {
   }
 
   /** Anyone can put a cluster.yaml into a directory, for example a repository that is cloned. It must not receive the user's keys. */
-  async #checkRecipients(endpoints: readonly EndpointOptions[], apiKey: string): Promise<void> {
+  async #checkRecipients(endpoints: readonly EndpointOptions[], apiKey: ApiKey): Promise<void> {
     const file = this.#globals.configPath ?? findConfig()
     if (this.#isDirect() || this.#globals.configPath !== undefined || file.startsWith('/')) return
     const urls = endpoints.flatMap(({ privateUrl = '', publicUrl }) => [publicUrl, privateUrl])
@@ -248,7 +254,7 @@ export class Connector {
     )
   }
 
-  async #apiKey(access: Access): Promise<string> {
+  async #apiKey(access: Access): Promise<ApiKey> {
     const apiKey = apiKeyOf(this.#environment)
     this.#isOperator =
       hasOperatorKey(this.#environment) && !(this.#globals.isRoot && (await this.#instanceSecret()) !== '')
@@ -257,6 +263,7 @@ export class Connector {
     if (this.#globals.isRoot) return isRootInContext ? apiKey : this.rootKey()
     if (access === 'implied-root' && (apiKey === '' || (await this.#instanceSecret()) !== '')) return this.rootKey()
     if (apiKey !== '') return apiKey
+    if (this.#environment.INSI_TOKEN_FILE) return this.#tokensIn(this.#environment.INSI_TOKEN_FILE)
     if (this.#isDirect()) {
       const detail = 'INSI_API_KEY environment variable is not set and --root flag is not provided'
       throw this.#failure(detail, KEY_HINT, NO_KEY)
@@ -264,6 +271,15 @@ export class Connector {
     // If the file cannot be read, that is the more helpful error.
     await this.#clusterFile()
     throw this.#failure('apiKey is empty and --root flag is not set', KEY_HINT, NO_KEY)
+  }
+
+  /** Reads the file once, so that a wrong path fails without retries. */
+  async #tokensIn(path: string): Promise<ApiKey> {
+    const read = tokenFile(path)
+    await read().catch((error: unknown) => {
+      throw this.#failure(messageOf(error), 'set INSI_TOKEN_FILE to the path of a file that contains only the token')
+    })
+    return read
   }
 
   async #instanceSecret(): Promise<string> {

@@ -84,7 +84,9 @@ function contextNamed({ contexts }: Contexts, name: string): SavedContext {
 
 /** The environment variable that takes precedence over the current context, if one is set. */
 function overridingVariable(environment: Environment): string | undefined {
-  return ['INSI_API_KEY', 'INSI_PUBLIC_ADDRESS', 'INSI_PRIVATE_ADDRESS'].find((name) => environment[name])
+  return ['INSI_API_KEY', 'INSI_TOKEN_FILE', 'INSI_PUBLIC_ADDRESS', 'INSI_PRIVATE_ADDRESS'].find(
+    (name) => environment[name],
+  )
 }
 
 /** The context in --context, or else the current one. Undefined if there is none, or if other flags or variables take precedence. */

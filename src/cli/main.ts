@@ -31,6 +31,7 @@ import type { Format } from './output.ts'
 const WRONG_SECRET_HINT = 'the instance secret belongs to another cluster'
 const CONTEXT_KEY_HINT = 'the API key of the context is not valid for its cluster'
 const UNKNOWN_KEY_HINT = 'INSI_API_KEY is not a valid key of this cluster'
+const REFUSED_TOKEN_HINT = 'the token in INSI_TOKEN_FILE was refused. See docs/SERVICE-ACCOUNTS.md'
 
 /**
  * Runs one command and returns the exit code. `words` does not include the name of the program. `action` replaces what the command does.
@@ -307,9 +308,8 @@ class Call {
     if (this.#connector?.isOperator === true)
       return 'the operator key was revoked, has expired, or belongs to another cluster'
     if (this.#connector?.hasContext === true) return CONTEXT_KEY_HINT
-    return this.#globals.isRoot || access === 'implied-root'
-      ? WRONG_SECRET_HINT
-      : (this.#connector?.unusedUrlHint() ?? UNKNOWN_KEY_HINT)
+    if (this.#globals.isRoot || access === 'implied-root') return WRONG_SECRET_HINT
+    return this.#connector?.unusedUrlHint() ?? (this.#connector?.hasTokenFile ? REFUSED_TOKEN_HINT : UNKNOWN_KEY_HINT)
   }
 
   #hintFor(error: unknown): string | undefined {

@@ -25,13 +25,15 @@ const OLDER_COMMANDS_NOTE =
   'The commands of earlier versions still work. See "Older commands" in docs/reference/CLI.md.'
 
 export const PRECEDENCE =
-  'insic uses the first of these that is available: (1) --public, --private, --config or --context, (2) INSI_PUBLIC_ADDRESS or INSI_PRIVATE_ADDRESS, (3) the current context, unless INSI_API_KEY is set, (4) the first of cluster.yaml, /etc/insi/cluster.yaml and data/cluster.yaml that exists, (5) INSI_URL, (6) localhost:8080 and localhost:8081. insic rejects --config while the variables in (2) are set. With a file in the current directory, insic sends an API key from the environment to other machines only if --config names the file.'
+  'insic uses the first of these that is available: (1) --public, --private, --config or --context, (2) INSI_PUBLIC_ADDRESS or INSI_PRIVATE_ADDRESS, (3) the current context, unless INSI_API_KEY or INSI_TOKEN_FILE is set, (4) the first of cluster.yaml, /etc/insi/cluster.yaml and data/cluster.yaml that exists, (5) INSI_URL, (6) localhost:8080 and localhost:8081. insic rejects --config while the variables in (2) are set. With a file in the current directory, insic sends an API key from the environment to other machines only if --config names the file.'
 
 export const SCHEME_RULE =
   'Addresses can start with http:// or https://. Otherwise, insic uses plain HTTP for loopback addresses with a port (unless INSI_SKIP_VERIFY=true), and TLS for all others. The default port is 443.'
 
 export const VARIABLES: Readonly<Record<string, string>> = {
   INSI_API_KEY: 'Your API key. Not used with --root.',
+  INSI_TOKEN_FILE:
+    'A file with a token, such as that of a ServiceAccount. insic reads it again before the token expires. Not used with --root or INSI_API_KEY.',
   INSI_URL:
     'The public URL of a node, or of several, separated by commas. Only used without a cluster.yaml or a current context.',
   INSI_PUBLIC_ADDRESS: 'Public address of a node (direct mode).',

@@ -107,6 +107,9 @@ export class Blobs extends Resource {
       const kind = { isStable: expiresIn === undefined, typ: LINK_TOKEN_TYPE }
       return http.linkTo(BLOBS.get, { key, ...asked }, await tokenOf(http, { ...rights, ttlMs }, kind))
     }
+    // Nodes could not verify a link that is derived from such a token, and the token itself must not be shared.
+    const isAccount = String(claimsIn(token).sub).startsWith('system:serviceaccount:')
+    requireArgument(!isAccount, 'links need an API key of a tenant, not the token of a ServiceAccount')
     requireArgument(expiresIn === undefined, 'a link with a token expires when the token does')
     const leftMs = (): number => claimsIn(token).exp * 1000 - http.clock.nowMs()
     if (leftMs() < LINK_MS_MIN) token = await http.token(token)

@@ -4,6 +4,7 @@ import type { Random } from '../base/random.ts'
 import type { Consistency } from '../contract/route.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import type { ClientError } from './errors.ts'
+import { tokenFile } from './token-file.ts'
 import type { Transport } from './transport/transport.ts'
 
 /** One node. URLs are `http://host:port` or `https://host:port`, with or without the prefix `/db/api/v1`. */
@@ -158,12 +159,13 @@ export const ENDPOINT_COOLDOWN_MS = 5_000
 
 /**
  * Example: `new InsiClient(optionsFromEnvironment(process.env))`. Reads INSI_ENDPOINTS_LIST (comma-separated URLs, each used for both
- * listeners) and INSI_API_KEY. Throws INVALID_ARGUMENT if either is missing.
+ * listeners) and INSI_API_KEY, or else the path in INSI_TOKEN_FILE. Throws INVALID_ARGUMENT if the URLs or both others are missing.
  */
 export function optionsFromEnvironment(environment: Readonly<Record<string, string | undefined>>): ClientOptions {
   const urls = (environment.INSI_ENDPOINTS_LIST ?? '').split(',').flatMap((text) => text.trim() || [])
   requireArgument(urls.length > 0, 'INSI_ENDPOINTS_LIST is not set')
-  const apiKey = environment.INSI_API_KEY ?? ''
-  requireArgument(apiKey !== '', 'INSI_API_KEY is not set')
+  const { INSI_API_KEY: key, INSI_TOKEN_FILE: file = '' } = environment
+  requireArgument(Boolean(key || file), 'INSI_API_KEY is not set')
+  const apiKey = key || tokenFile(file)
   return { endpoints: urls.map((publicUrl) => ({ publicUrl })), apiKey }
 }

@@ -47,6 +47,14 @@ export const METHODS: Readonly<Record<string, Method>> = {
     ({ exports, url }) => exports.optionsFromEnvironment({ INSI_ENDPOINTS_LIST: url, INSI_API_KEY: 'k' }).apiKey,
     'k',
   ],
+  tokenFile: [
+    // Pages have no files.
+    ({ exports }) =>
+      Promise.resolve()
+        .then(() => exports.tokenFile('missing')())
+        .catch(({ message }: Error) => /does not exist|needs Node\.js/.test(message)),
+    true,
+  ],
   ClientError: [({ exports }) => new exports.ClientError('TIMED_OUT', '').code, 'TIMED_OUT'],
   InsiError: [({ exports }) => new exports.ClientError('TIMED_OUT', '') instanceof exports.InsiError, true],
   InsiClient: [

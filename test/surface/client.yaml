@@ -113,6 +113,12 @@ insi-client:
     required arguments: '1'
     argument 1: Readonly<Record<string, string | undefined>>
     returns: as ClientOptions
+  tokenFile:
+    required arguments: '1'
+    argument 1: string
+    returns:
+      required arguments: '0'
+      returns: Promise<string>
   CLIENT_ERRORS:
     UNREACHABLE: string
     TIMED_OUT: string
@@ -2112,6 +2118,7 @@ insi/client:
   EncodedValue: as in insi-client
   Value: as in insi-client
   optionsFromEnvironment: as in insi-client
+  tokenFile: as in insi-client
   CLIENT_ERRORS: as in insi-client
   ClientError: as in insi-client
   ClientErrorCode: as in insi-client

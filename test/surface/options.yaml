@@ -655,3 +655,4 @@ other environment variables:
   - INSI_DEFAULT_API_KEY_FILE
   - INSI_URL
   - NODE_EXTRA_CA_CERTS
+  - INSI_TOKEN_FILE

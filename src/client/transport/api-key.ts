@@ -214,7 +214,7 @@ function expiryOf(token: string): number {
 }
 
 /** The claims of a signed token, without verifying it. */
-export function claimsIn(token: string): { readonly exp: number } {
+export function claimsIn(token: string): { readonly exp: number; readonly sub?: unknown } {
   const [, claims = ''] = token.split('.')
   return JSON.parse(fromBase64Url(claims)) as ReturnType<typeof claimsIn>
 }
