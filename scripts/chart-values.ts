@@ -1,6 +1,7 @@
 // The values of charts/insi: their defaults, types and descriptions. `npm run generate` creates values.yaml, values.schema.json and
 // README.md from them.
 import { DATABASE_COUNT } from '../src/contract/limits.ts'
+import { ACCOUNT_PERMISSIONS } from '../src/contract/service-accounts.ts'
 import { ALERT_GROUPS } from './chart-alerts.ts'
 import { jsonSchema } from './generate-config-docs.ts'
 
@@ -61,6 +62,15 @@ const COUNT = amount('[0-9]+')
 const OBJECT_NAME = { type: 'string', pattern: '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$' }
 const SECRET_NAME = { namespace: OBJECT_NAME, name: OBJECT_NAME }
 
+const SERVICE_ACCOUNT = {
+  ...only({
+    namespace: { type: 'string', pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$', maxLength: 63 },
+    name: { ...OBJECT_NAME, maxLength: 253 },
+    permissions: { type: 'array', items: { enum: ACCOUNT_PERMISSIONS }, minItems: 1 },
+  }),
+  required: ['namespace', 'name'],
+}
+
 /** In Helm, null removes a value. */
 const TENANT = {
   ...only({
@@ -82,6 +92,7 @@ const TENANT = {
       type: ['string', 'object', 'null'],
       required: ['name'],
     },
+    serviceAccounts: { type: ['array', 'null'], items: SERVICE_ACCOUNT },
     id: { type: ['string', 'null'] },
     revoked: { type: ['boolean', 'null'] },
     deleted: { type: ['boolean', 'null'] },
@@ -210,7 +221,7 @@ export const CHART_VALUES: ValueTree = {
       additionalProperties: TENANT,
     },
     {},
-    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/reference/KUBERNETES-REFERENCE.md.',
+    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. serviceAccounts: [{namespace: shop, name: api}] lets pods sign in without a Secret, with a token for the audience SERVICE.NAMESPACE.svc, such as insi.insi.svc. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/reference/KUBERNETES-REFERENCE.md.',
   ),
   defaultTenant: boolean(
     true,

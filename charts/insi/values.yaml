@@ -34,10 +34,11 @@ secret:
 
 # Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop,
 # name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret.
-# cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the
-# others. strictTokens: true refuses tokens that allow too much by mistake. revoked: true stops all its API keys, and
-# deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in
-# docs/reference/KUBERNETES-REFERENCE.md.
+# serviceAccounts: [{namespace: shop, name: api}] lets pods sign in without a Secret, with a token for the audience
+# SERVICE.NAMESPACE.svc, such as insi.insi.svc. cacheDatabases lists the Redis databases that are caches: [1] by
+# default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by
+# mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither.
+# See "Tenants" in docs/reference/KUBERNETES-REFERENCE.md.
 tenants: {}
 
 # If tenants is empty, create the tenant default, with the Secret RELEASE-default. Needs the reconciler.

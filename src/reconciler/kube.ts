@@ -10,9 +10,11 @@ import {
   EventsV1Api,
   HttpMethod,
   KubeConfig,
+  OpenidApi,
   PatchStrategy,
   ServerConfiguration,
   V1MicroTime,
+  WellKnownApi,
   createConfiguration,
 } from './kubernetes.ts'
 import type { RequestContext, V1Lease } from './kubernetes.ts'
@@ -83,6 +85,8 @@ export class Kube {
   readonly #core: CoreV1Api
   readonly #coordination: CoordinationV1Api
   readonly #events: EventsV1Api
+  readonly #openid: OpenidApi
+  readonly #wellKnown: WellKnownApi
 
   constructor(config: KubeConfig, namespace: string, hooks: KubeHooks) {
     this.config = config
@@ -101,6 +105,8 @@ export class Kube {
     this.#core = new CoreV1Api(configuration)
     this.#coordination = new CoordinationV1Api(configuration)
     this.#events = new EventsV1Api(configuration)
+    this.#openid = new OpenidApi(configuration)
+    this.#wellKnown = new WellKnownApi(configuration)
   }
 
   /**
@@ -206,6 +212,24 @@ export class Kube {
   async applyTenantStatus(name: string, data: ConfigMapData): Promise<void> {
     await this.#applyData(name, data, `${FIELD_MANAGER}-tenants`)
     this.#hooks.onWrite('configmap')
+  }
+
+  /** Like applyTenantStatus(), for other keys. */
+  async applyServiceAccounts(name: string, data: ConfigMapData): Promise<void> {
+    await this.#applyData(name, data, `${FIELD_MANAGER}-service-accounts`)
+    this.#hooks.onWrite('configmap')
+  }
+
+  /** The issuer of ServiceAccount tokens and its public keys, unchecked. Asks only the API server, whatever address that names for the keys. */
+  async readSigner(): Promise<{ readonly issuer: unknown; readonly keys: unknown }> {
+    // The library declares both answers as strings, but parses them.
+    const [discovery, keySet] = (await Promise.all([
+      this.#call('get .well-known/openid-configuration', () =>
+        this.#wellKnown.getServiceAccountIssuerOpenIDConfiguration(),
+      ),
+      this.#call('get openid/v1/jwks', () => this.#openid.getServiceAccountIssuerOpenIDKeyset()),
+    ])) as unknown as (Readonly<Record<string, unknown>> | null)[]
+    return { issuer: discovery?.['issuer'], keys: keySet?.['keys'] }
   }
 
   /** The fields as text. Null if it does not exist. Secrets do not reach `onAnswer`, because a failure is reported for its tenant. */

@@ -8,10 +8,12 @@ export {
   EventsV1Api,
   HttpMethod,
   KubeConfig,
+  OpenidApi,
   PatchStrategy,
   ServerConfiguration,
   V1MicroTime,
   Watch,
+  WellKnownApi,
   createConfiguration,
 } from '@kubernetes/client-node'
 export type { RequestContext, V1Lease, V1PersistentVolume, V1Pod, V1StatefulSet } from '@kubernetes/client-node'

@@ -21,6 +21,7 @@ import { CacheWatch } from './cache-watch.ts'
 import { ProtectionWatch } from './protection.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { Replacement } from './replacement.ts'
+import { ServiceAccounts } from './service-accounts.ts'
 import { StalledRollout } from './stalled-rollout.ts'
 import type { Reports } from './status.ts'
 import { Tenants } from './tenants.ts'
@@ -50,6 +51,7 @@ export class Reconciler {
   readonly #applier: Applier
   readonly #election: Election
   readonly #tenants: Tenants
+  readonly #accounts: ServiceAccounts
   readonly #facts: Facts
   readonly #cache: CacheWatch
   readonly #dns: DnsWatch
@@ -74,6 +76,7 @@ export class Reconciler {
     this.#tenants = new Tenants(deps, (note) => this.#applier.tell(note))
     this.#facts = new Facts(deps, (note) => this.#applier.tell(note))
     const listener: Listener = { tell: (note) => this.#applier.tell(note), onChange: () => this.poke() }
+    this.#accounts = new ServiceAccounts(deps, { ...listener, isReady: (tenant) => this.#tenants.isReady(tenant) })
     this.#cache = new CacheWatch(deps, listener)
     this.#dns = new DnsWatch(deps, listener)
     this.#protection = new ProtectionWatch(deps, listener)
@@ -194,6 +197,7 @@ export class Reconciler {
   get #sideLoops() {
     return [
       this.#tenants,
+      this.#accounts,
       this.#facts,
       this.#cache,
       this.#dns,
@@ -244,6 +248,8 @@ export class Reconciler {
         throw error
       })
       this.#tenants.follow(['frozen', 'blind', 'foreign'].includes(intended.state) ? null : observed)
+      // An account can also be removed without a leader, or while the cluster hibernates.
+      this.#accounts.follow(observed.snapshot.set?.isPaused === false ? observed : null)
       for (const part of [this.#facts, this.#witness, this.#replacement]) part.follow(observed)
       for (const part of [this.#cache, this.#dns, this.#protection, this.#rollout]) part.follow(observed.snapshot)
       const planned = await this.#applier.apply(observed, intended, this.#reportsOn(observed))

@@ -1,6 +1,7 @@
 // The tenants that the chart lists, and the content of their Secrets. Has no side effects.
 import type { EntityDeclaration } from '../client/entities.ts'
 import type { TenantReport } from '../contract/cluster-view.ts'
+import type { ServiceAccountsFile } from '../contract/service-accounts.ts'
 import type { SecretName } from './kube.ts'
 
 /** The key of the list in the ConfigMap that has cluster.yaml. Only a restore reads it too. */
@@ -14,6 +15,7 @@ export interface Tenant extends Omit<EntityDeclaration, 'apiKey' | 'knownKey' | 
   readonly secret?: SecretName & { readonly takeFrom?: string }
   /** The namespace that its data may have belonged to before. */
   readonly movedFrom?: string
+  readonly serviceAccounts?: ServiceAccountsFile['tenants'][string]
 }
 
 export interface TenantAddress {

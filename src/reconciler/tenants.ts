@@ -38,12 +38,19 @@ export class Tenants extends SideLoop<Observation> {
   readonly #failing = new RepeatedFailure(this.deps, 'a tenant is not ready')
   readonly #release: string
   #failureCount = 0
+  /** By name, the values with which each tenant was found ready, as JSON. */
+  readonly #ready = new Map<string, string>()
 
   /** `tell` writes an Event, and never rejects. */
   constructor(deps: ReconcilerDeps, tell: (note: EventNote) => Promise<void>) {
     super(deps)
     this.#tell = tell
     this.#release = `${deps.names.set}.${deps.kube.namespace}`
+  }
+
+  /** Whether the tenant was ready with exactly these values when it was last checked. */
+  isReady(tenant: Tenant): boolean {
+    return this.#ready.get(tenant.name) === JSON.stringify(tenant)
   }
 
   protected override isNews(observed: Observation | null): boolean {
@@ -71,7 +78,11 @@ export class Tenants extends SideLoop<Observation> {
       const key = STATUS_PREFIX + name
       try {
         status[key] = await work()
+        const tenant = status[key] === READY ? list?.tenants.find((one) => one.name === name) : undefined
+        if (tenant === undefined) this.#ready.delete(name)
+        else this.#ready.set(name, JSON.stringify(tenant))
       } catch (error) {
+        this.#ready.delete(name)
         if (error instanceof OlderNode && isRolling(this.seen)) {
           status[key] = before[key] ?? WAITING
           continue

@@ -55,6 +55,16 @@ tenants:
         namespace?: string
         name: string
         key?: string
+      serviceAccounts?:
+        array or null of:
+          namespace: string
+          name: string
+          permissions?:
+            array of:
+              - read
+              - write
+              - publish
+              - subscribe
       id?: string or null
       revoked?: boolean or null
       deleted?: boolean or null

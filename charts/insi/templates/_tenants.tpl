@@ -17,6 +17,7 @@
 {{- with $values.keyOverlap -}}
 {{- $_ := set $tenant "keyOverlapMs" (mul (regexFind "[0-9]+" . | atoi) (get (dict "s" 1000 "m" 60000 "h" 3600000) (trunc -1 .))) -}}
 {{- end -}}
+{{- with $values.serviceAccounts }}{{ $_ := set $tenant "serviceAccounts" . }}{{ end -}}
 {{- with $values.id }}{{ $_ := set $tenant "id" . }}{{ end -}}
 {{- with $values.revoked }}{{ $_ := set $tenant "revoked" true }}{{ end -}}
 {{- with $values.movedFrom }}{{ $_ := set $tenant "movedFrom" . }}{{ end -}}
@@ -86,6 +87,18 @@
 {{- with get $names (lower .) }}{{ fail (printf "tenants.%s and tenants.%s have the same id: remove one of them." . $tenant.name) }}{{ end -}}
 {{- $_ := set $names (lower .) $tenant.name -}}
 {{- end -}}
+{{- end -}}
+{{- $accounts := dict -}}
+{{- range $tenant := $tenants -}}
+{{- range .serviceAccounts -}}
+{{- $account := printf "%s/%s" .namespace .name -}}
+{{- with get $accounts $account }}{{ fail (printf "the ServiceAccount %s is named in tenants.%s and again in tenants.%s: remove one of them." $account . $tenant.name) }}{{ end -}}
+{{- $_ := set $accounts $account $tenant.name -}}
+{{- end -}}
+{{- end -}}
+{{- if not .Values.reconciler.enabled -}}
+{{- $trusted := lookup "v1" "ConfigMap" .Release.Namespace (include "insi.fullname" .) | dig "data" "service-accounts.json" "{}" | fromJson -}}
+{{- if $trusted.tenants }}{{ fail "only the reconciler can sign out ServiceAccounts: remove serviceAccounts from all tenants before you set reconciler.enabled=false." }}{{ end -}}
 {{- end -}}
 {{- range .Values.pod.env -}}
 {{- if hasPrefix "INSI_DEFAULT_API_KEY" (toString .name) }}{{ fail (printf "pod.env cannot set %s: use tenants.default.existingSecret instead." .name) }}{{ end -}}

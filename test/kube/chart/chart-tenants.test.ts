@@ -14,6 +14,9 @@ interface Manifest {
 
 const SHOP = ['tenants.shop.secret.namespace=shop', 'tenants.shop.secret.name=shop-insi']
 const BLOG = 'tenants.blog.existingSecret=given'
+const account = (tenant: string, at = 0, name = 'api'): string[] =>
+  ['namespace=shop', `name=${name}`].map((field) => `tenants.${tenant}.serviceAccounts[${at}].${field}`)
+const permissions = (list: string): string[] => [...account('shop'), `tenants.shop.serviceAccounts[0].${list}`]
 
 async function objects(kind: string, ...values: string[]): Promise<Manifest[]> {
   return parseAllDocuments(await render(values))
@@ -98,6 +101,17 @@ test('Helm, Argo CD and Flux do not delete a Secret that a copy can share', asyn
   })
 })
 
+test('ServiceAccounts change only the list, so they need no restart and no permission', async () => {
+  const values = [...permissions('permissions={read}'), ...account('shop', 1, 'jobs')]
+  expect((await listOf(...values))?.tenants[0]?.serviceAccounts).toEqual([
+    { namespace: 'shop', name: 'api', permissions: ['read'] },
+    { namespace: 'shop', name: 'jobs' },
+  ])
+  const without = await render([], ['--set-json', 'tenants.shop={}'])
+  expect((await render(values)).replace(/,\s+"serviceAccounts": \[[^]*?\n {10}\]/, '')).toBe(without)
+  expect(await render([], ['--set-json', 'tenants.shop={"serviceAccounts": []}'])).toBe(without)
+})
+
 test('a change of tenants restarts no pod', async () => {
   for (const kind of ['StatefulSet', 'Deployment']) expect(await objects(kind, ...SHOP)).toEqual(await objects(kind))
 })
@@ -118,6 +132,13 @@ test.each([
   [['tenants.a.secret.name=one', 'tenants.b.secret.name=one'], 'set tenants.b.secret.name to another name'],
   [['a', 'b'].map((name) => `tenants.${name}.id=00000000-0000-4000-8000-00000000000a`), 'have the same id'],
   [['pod.env[0].name=INSI_DEFAULT_API_KEY', 'pod.env[0].value=mine'], 'use tenants.default.existingSecret'],
+  [[...account('a'), ...account('b')], 'shop/api is named in tenants.a and again in tenants.b'],
+  [[...account('a'), ...account('a', 1)], 'shop/api is named in tenants.a and again in tenants.a'],
+  [account('shop').slice(1), "missing property 'namespace'"],
+  [account('shop', 0, '*'), 'does not match pattern'],
+  [permissions('permission={read}'), "'namespace', 'name', 'permissions'"],
+  [permissions('permissions={manage}'), "'read', 'write', 'publish', 'subscribe'"],
+  [permissions('permissions=null'), 'want array'],
   [['tenants.shop.limits.memory=64m'], 'does not match pattern'],
   [['tenants.shop.limits.ram=64Mi'], "'disk', 'memory'"],
 ])('%j fails with an explanation', async (values, sentence) => {

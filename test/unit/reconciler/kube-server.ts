@@ -27,6 +27,10 @@ export class KubeServer {
   readonly denied = new Set<string>()
   /** All successful writes except renewals of the lease. */
   readonly writes: string[] = []
+  /** The answers for paths that are not objects, such as `openid/v1/jwks`. */
+  readonly documents = new Map<string, unknown>()
+  /** Each of these paths that was asked for. */
+  readonly documentRequests: string[] = []
   /** Whether the namespace is being deleted. */
   isTerminating = false
   /** The current pods. */
@@ -76,6 +80,7 @@ export class KubeServer {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? '', 'http://localhost')
+    if (!url.pathname.startsWith('/api')) return this.#serveDocument(url.pathname.slice(1), response)
     const [resource = '', name] = url.pathname.split(/\/v1\/(?:namespaces\/[^/]+\/)?/)[1]?.split('/') ?? []
     const { method = '' } = request
     const isWatch = url.searchParams.has('watch')
@@ -107,6 +112,14 @@ export class KubeServer {
       if (this.gate(asked, true)) send(written === null ? 409 : 200, written ?? { message: 'conflict' })
       else request.socket.destroy()
     }
+  }
+
+  #serveDocument(path: string, response: ServerResponse): void {
+    this.documentRequests.push(path)
+    const status = this.denied.has(`get ${path}`) ? 403 : this.documents.has(path) ? 200 : 404
+    const type = status === 200 && path.endsWith('jwks') ? 'application/jwk-set+json' : 'application/json'
+    const answer = status === 200 ? this.documents.get(path) : { message: `cannot get ${path}` }
+    response.writeHead(status, { 'content-type': type }).end(JSON.stringify(answer))
   }
 
   #nodes(label: string | null, name: string | undefined): KubeObject[] {

@@ -1,0 +1,136 @@
+// Tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens. This is a separate file next to cluster.yaml, because
+// a sync overwrites that one, and nodes of earlier releases reject options that they do not know.
+import { messageOf } from '../base/errors.ts'
+import { SERVICE_ACCOUNTS_FILE, serviceAccountsSchema } from '../contract/service-accounts.ts'
+import type { ServiceAccountsFile } from '../contract/service-accounts.ts'
+import type { Listener, ReconcilerDeps } from './deps.ts'
+import type { Observation } from './observe.ts'
+import { RepeatedFailure } from './repeated-failure.ts'
+import { SideLoop } from './side-loop.ts'
+import { TENANT_LIST_KEY } from './tenant-list.ts'
+import type { Tenant, TenantList } from './tenant-list.ts'
+
+const IDLE_MS = 30_000
+const RETRY_MIN_MS = 500
+const STATUS_KEY = 'serviceAccounts'
+const READY = 'Ready'
+
+type Signer = Pick<ServiceAccountsFile, 'issuer' | 'keys'>
+
+interface Hooks extends Pick<Listener, 'tell'> {
+  /** Whether the tenant is ready with exactly these values. */
+  readonly isReady: (tenant: Tenant) => boolean
+}
+
+export class ServiceAccounts extends SideLoop<Observation> {
+  readonly #hooks: Hooks
+  readonly #failing = new RepeatedFailure(this.deps, 'cannot update the ServiceAccounts')
+  /** The name of the release's Service, as in the chart's notes. */
+  readonly #audience = `${this.deps.names.set}.${this.deps.kube.namespace}.svc`
+  #retryCount = 0
+
+  constructor(deps: ReconcilerDeps, hooks: Hooks) {
+    super(deps)
+    this.#hooks = hooks
+  }
+
+  protected override isNews(observed: Observation | null): boolean {
+    return inputOf(observed) !== inputOf(this.seen)
+  }
+
+  protected async round(wasWoken: boolean): Promise<number> {
+    const isDone = await this.#failing.note(this.pass())
+    if (isDone || wasWoken) this.#retryCount = 0
+    return isDone ? IDLE_MS : Math.min(IDLE_MS, RETRY_MIN_MS * 2 ** this.#retryCount++)
+  }
+
+  /** Resolves with false while accounts wait for their tenant. Rejects if the keys cannot be read, or the file cannot be written. */
+  async pass(): Promise<boolean> {
+    const { nodes, status } = this.seen ?? {}
+    if (!nodes || (isOff(nodes) && status?.[STATUS_KEY] === undefined)) return true
+    try {
+      // A removal must not wait for the keys.
+      const { isOn } = await this.#write()
+      const { waiting } = isOn ? await this.#write(await this.#readSigner()) : { waiting: [] }
+      const text = waiting.length === 0 ? READY : `waiting until these tenants are ready: ${waiting.join(', ')}`
+      await this.#report(isOn ? text : undefined)
+      return waiting.length === 0
+    } catch (error) {
+      const note = `${messageOf(error)}. The nodes keep the signing keys that they have`
+      await this.#hooks.tell({ reason: 'ServiceAccountsFailed', note, isWarning: true })
+      await this.#report(note)
+      throw error
+    }
+  }
+
+  async #readSigner(): Promise<Signer> {
+    const answer = await this.deps.kube.readSigner()
+    const { data, error } = serviceAccountsSchema.safeParse({ ...answer, audience: this.#audience, tenants: {} })
+    if (data !== undefined) return { issuer: data.issuer, keys: data.keys }
+    throw new Error(`Kubernetes has not sent a valid issuer and signing keys: ${faultOf(error)}`)
+  }
+
+  /** Without `signer`, keeps the one in the file. `waiting` has the tenants whose new accounts were left out. */
+  async #write(signer?: Signer): Promise<{ readonly isOn: boolean; readonly waiting: readonly string[] }> {
+    const { kube, log, names } = this.deps
+    const files = (await kube.readConfigMap(names.nodes)) ?? {}
+    const before = fileIn(files)
+    const listed = tenantsIn(files)
+    const tenants: ServiceAccountsFile['tenants'] = {}
+    const waiting: string[] = []
+    for (const tenant of listed) {
+      const { name, serviceAccounts: named = [] } = tenant
+      const admitted = new Set(new Map(Object.entries(before?.tenants ?? {})).get(name)?.map(idOf))
+      // Nodes go by the tenant's name, and its data may belong to another team. See tenant-owner.ts.
+      const accounts = this.#hooks.isReady(tenant) ? named : named.filter((one) => admitted.has(idOf(one)))
+      if (accounts.length > 0) tenants[name] = accounts
+      if (accounts.length < named.length) waiting.push(name)
+    }
+    const { issuer, keys } = signer ?? before ?? {}
+    const file = { issuer, audience: this.#audience, keys, tenants }
+    const text = JSON.stringify(file)
+    if (issuer !== undefined && text !== files[SERVICE_ACCOUNTS_FILE] && this.seen !== null) {
+      const { error } = serviceAccountsSchema.safeParse(file)
+      if (error !== undefined) throw new Error(`the accounts are invalid: ${faultOf(error)}`)
+      await kube.applyServiceAccounts(names.nodes, { [SERVICE_ACCOUNTS_FILE]: text })
+      log.info({ tenants: Object.keys(tenants), keyCount: keys?.length }, `wrote ${SERVICE_ACCOUNTS_FILE}`)
+    }
+    return { isOn: listed.length > 0 || (before === undefined && !isOff(files)), waiting }
+  }
+
+  async #report(status: string | undefined): Promise<void> {
+    const { kube, names } = this.deps
+    const found = await kube.readConfigMap(names.status)
+    if (found === null || found[STATUS_KEY] === status) return
+    await kube.applyServiceAccounts(names.status, status === undefined ? {} : { [STATUS_KEY]: status })
+  }
+}
+
+type Files = NonNullable<Observation['nodes']>
+
+/** Those whose accounts may sign in. */
+function tenantsIn(files: Files): Tenant[] {
+  const { tenants } = JSON.parse(files[TENANT_LIST_KEY] ?? '{"tenants": []}') as TenantList
+  return tenants.filter(({ revoked, serviceAccounts = [] }) => revoked !== true && serviceAccounts.length > 0)
+}
+
+/** Undefined if it is missing or invalid. */
+function fileIn(files: Files): ServiceAccountsFile | undefined {
+  try {
+    return serviceAccountsSchema.parse(JSON.parse(files[SERVICE_ACCOUNTS_FILE] ?? ''))
+  } catch {
+    return undefined
+  }
+}
+
+/** No account is named, and the nodes trust none. If the file is damaged, they may still trust those that it had before. */
+function isOff(files: Files): boolean {
+  const trusted = files[SERVICE_ACCOUNTS_FILE] === undefined ? {} : fileIn(files)?.tenants
+  return tenantsIn(files).length === 0 && trusted !== undefined && Object.keys(trusted).length === 0
+}
+
+const inputOf = (seen: Observation | null): string =>
+  `${seen?.nodes?.[TENANT_LIST_KEY]} ${seen?.nodes?.[SERVICE_ACCOUNTS_FILE]}`
+const idOf = ({ name, namespace }: { name: string; namespace: string }): string => `${namespace}/${name}`
+const faultOf = ({ issues: [first] }: { issues: readonly { path: PropertyKey[]; message: string }[] }): string =>
+  `${first?.path.join('.')}: ${first?.message}`

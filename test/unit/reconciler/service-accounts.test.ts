@@ -1,0 +1,145 @@
+// The reconciler tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens.
+import { systemClock } from '../../../src/base/clock.ts'
+import { SERVICE_ACCOUNTS_FILE } from '../../../src/contract/service-accounts.ts'
+import type { ServiceAccountsFile } from '../../../src/contract/service-accounts.ts'
+import { ServiceAccounts } from '../../../src/reconciler/service-accounts.ts'
+import type { Tenant } from '../../../src/reconciler/tenant-list.ts'
+import { eventually } from '../../support/eventually.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { ReconciledRelease } from './reconciled-release.ts'
+import type { Instance } from './reconciled-release.ts'
+
+const DISCOVERY = '.well-known/openid-configuration'
+const JWKS = 'openid/v1/jwks'
+const ISSUER = 'https://issuer.invalid'
+const keyOf = (kid: string) => ({ kty: 'RSA', kid, alg: 'RS256', use: 'sig', n: 'AQAB', e: 'AQAB' })
+const API = { namespace: 'shop', name: 'api' }
+const JOBS = { namespace: 'reports', name: 'jobs', permissions: ['read' as const] }
+const shop = (...serviceAccounts: (typeof API)[]): Tenant => ({ name: 'shop', serviceAccounts })
+
+let release: ReconciledRelease
+let instance: Instance
+let told: string[]
+
+beforeEach(async () => {
+  release = await ReconciledRelease.start()
+  instance = release.begin(systemClock)
+  told = []
+  release.kube.documents.set(DISCOVERY, { issuer: ISSUER, jwks_uri: `${ISSUER}/keys` })
+  release.kube.documents.set(JWKS, { keys: [keyOf('first')] })
+})
+afterEach(async () => {
+  instance.close()
+  await release.stop()
+})
+
+const file = () => JSON.parse(release.kube.data('insi')[SERVICE_ACCOUNTS_FILE] ?? 'null') as ServiceAccountsFile | null
+const status = (key = 'serviceAccounts'): string | undefined => release.kube.data('insi-status')[key]
+
+function put(name: string, text: string): void {
+  release.kube.put('configmaps', 'v1', 'ConfigMap', 'insi', { data: { ...release.kube.data('insi'), [name]: text } })
+}
+
+const list = (...tenants: Tenant[]): void => put('tenants.json', JSON.stringify({ address: {}, tenants }))
+
+/** Each pass is that of a new process. */
+async function pass(isReady = true): Promise<boolean> {
+  const tell = ({ reason }: { reason: string }) => Promise.resolve(void told.push(reason))
+  const accounts = new ServiceAccounts(instance.deps, { tell, isReady: () => isReady })
+  accounts.follow((await instance.reconciler.look()).observed)
+  return accounts.pass()
+}
+
+test('without accounts, nothing is asked or written', async () => {
+  list({ name: 'blog' }, shop())
+  await pass()
+  expect([release.kube.documentRequests, release.kube.writes]).toEqual([[], []])
+})
+
+test('the accounts and the keys are written once, and again when the keys change', async () => {
+  list({ name: 'blog' }, shop(API, JOBS))
+  await pass()
+  await pass()
+  const tenants = { shop: [API, JOBS] }
+  expect(file()).toEqual({ issuer: ISSUER, audience: 'insi.shop.svc', keys: [keyOf('first')], tenants })
+  expect([status(), release.kube.writes]).toEqual(['Ready', ['patch configmaps/insi', 'patch configmaps/insi-status']])
+  release.kube.documents.set(JWKS, { keys: [keyOf('second')] })
+  await pass()
+  expect(file()).toMatchObject({ keys: [keyOf('second')], tenants })
+})
+
+test.each<[string, () => unknown, string]>([
+  ['are denied', () => release.kube.denied.add(`get ${JWKS}`), '403'],
+  ['are not served', () => release.kube.documents.clear(), '404'],
+  ['are empty', () => release.kube.documents.set(JWKS, { keys: [] }), 'keys'],
+  ['are null', () => release.kube.documents.set(JWKS, null), 'keys'],
+  ['are incomplete', () => release.kube.documents.set(JWKS, { keys: [{ kty: 'RSA' }] }), 'keys.0.n'],
+  ['have no issuer', () => release.kube.documents.set(DISCOVERY, {}), 'issuer'],
+])('if the keys %s, the last ones stay, the status says so, and accounts still change', async (_, fail, cause) => {
+  list(shop(API))
+  await pass()
+  fail()
+  list(shop(JOBS))
+  await expect(pass()).rejects.toThrow(cause)
+  expect(file()).toMatchObject({ issuer: ISSUER, keys: [keyOf('first')], tenants: { shop: [JOBS] } })
+  expect([status(), told]).toEqual([expect.stringContaining(cause), ['ServiceAccountsFailed']])
+})
+
+test.each<[string, Tenant[]]>([
+  ['has no more accounts', [shop()]],
+  ['is revoked', [{ ...shop(API), revoked: true }]],
+  ['is no longer listed', []],
+])('if the tenant %s, its account is removed without asking for keys', async (_, tenants) => {
+  list(shop(API))
+  await pass()
+  release.kube.documentRequests.length = 0
+  list(...tenants)
+  await pass(false)
+  expect([file()?.tenants, release.kube.documentRequests]).toEqual([{}, []])
+})
+
+test('a damaged file is replaced even without accounts, because the nodes keep the last valid one', async () => {
+  put(SERVICE_ACCOUNTS_FILE, '{')
+  await pass()
+  expect(file()?.tenants).toEqual({})
+})
+
+test('while a tenant is not ready, it keeps its accounts, can lose some, and gets no new ones', async () => {
+  list(shop(API, JOBS))
+  await pass()
+  list(shop(API, { ...API, name: 'new' }))
+  expect(await pass(false)).toBe(false)
+  expect([file()?.tenants, status()]).toEqual([{ shop: [API] }, 'waiting until these tenants are ready: shop'])
+})
+
+test("the running reconciler works on without keys, and gives no account to a team that must not have the tenant's data", async () => {
+  const node = await HttpNode.start()
+  release.admin = async (url, text) => {
+    const answer = await node.call('private', url, { token: ROOT_KEY, ...(text !== '' && { body: JSON.parse(text) }) })
+    return { status: answer.status, body: answer.json() }
+  }
+  const until = (what: string, isSo: () => boolean | undefined) => {
+    instance.reconciler.poke()
+    return eventually(what, () => isSo() || undefined)
+  }
+  release.kube.put('secrets', 'v1', 'Secret', 'shop')
+  release.kube.denied.add(`get ${JWKS}`)
+  list(shop(API))
+  const stopping = new AbortController()
+  const run = instance.reconciler.run(stopping.signal)
+  try {
+    await until('the rest works', () => status('tenant-shop') === 'Ready' && status('RBACDenied') === 'True')
+    expect(file()).toBeNull()
+    release.kube.denied.clear()
+    await until('the account is written', () => status() === 'Ready')
+    expect(file()?.tenants).toEqual({ shop: [API] })
+    list({ ...shop(JOBS), secret: { namespace: 'reports', name: 'shop' } })
+    await until('it is refused', () => status('tenant-shop')?.includes('movedFrom') && status()?.startsWith('waiting'))
+    expect(file()?.tenants).toEqual({})
+  } finally {
+    stopping.abort()
+    release.kube.endWatches()
+    await run
+    await node.stop()
+  }
+})
