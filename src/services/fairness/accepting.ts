@@ -10,14 +10,14 @@ import { Fifo } from '../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
 import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
+import type { Deadlines } from './deadlines.ts'
 import { socketInternals } from './socket-internals.ts'
-import type { WorkLines } from './work-lines.ts'
 
 /** While connections keep arriving, this many are accepted before any are served. */
 const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
-/** While a tenant whose clients give up has a backlog, more connections would not help. The listener then serves two in this time. */
+/** An overloaded listener serves some connections this often, and only two while the node is wasteful. */
 const PACE_MS = 20
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
@@ -30,7 +30,7 @@ export interface Accepting {
   /** Runs a callback in the next turn of the event loop. */
   readonly schedule?: (callback: () => void) => void
   /** Absent if the requests of this listener wait in no line. */
-  readonly lines?: Pick<WorkLines, 'hasBacklogOfOverload' | 'noteDroppedConnection'> | undefined
+  readonly deadlines?: Pick<Deadlines, 'isWasteful' | 'noteCrowd'> | undefined
   /** Called for each connection that is closed because its client has left. Nothing that it has sent runs. */
   readonly onDropped?: () => void
 }
@@ -40,13 +40,14 @@ export interface Accepting {
  * it, closing the port drops them.
  */
 export function acceptInBatches(server: Server, options: Accepting): () => void {
-  const { clock, extraCount = 0, lines, onDropped, room, schedule = setImmediate } = options
+  const { clock, deadlines, extraCount = 0, onDropped, room, schedule = setImmediate } = options
   const listeners = server.listeners('connection') as ((this: Server, socket: Socket) => void)[]
   const waiting = new Fifo<Socket>()
   let arrivedCount = 0
   /** How long connections have been waiting without a break, here or in the kernel, as of `turnMs`. Null if none is waiting. */
   let busyMs: number | null = null
   let turnMs = 0
+  let servedMs = 0
   /** A connection has been dropped in that time. */
   let isOverloaded = false
 
@@ -63,7 +64,6 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
       socket.destroy()
       if (state === 'silent') return false
       setOverloaded(true)
-      lines?.noteDroppedConnection()
       onDropped?.()
       return false
     }
@@ -90,11 +90,14 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const nowMs = clock.monotonicMs()
     busyMs = (busyMs ?? 0) + Math.min(nowMs - turnMs, PAUSE_MS_MIN)
     turnMs = nowMs
+    if (busyMs > PAUSE_MS_MIN) deadlines?.noteCrowd(nowMs)
     const count = arrivedCount
     const isArriving = count > seenCount
-    if (isArriving && count < BATCH_COUNT_MAX) return void schedule(() => takeTurn(count))
+    const isDue = count >= BATCH_COUNT_MAX || (isOverloaded && nowMs - servedMs >= PACE_MS)
+    if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
-    const isPaced = isOverloaded && lines?.hasBacklogOfOverload === true
+    servedMs = nowMs
+    const isPaced = isOverloaded && deadlines?.isWasteful(nowMs) === true
     if (isOverloaded) {
       for (let left = isPaced ? 1 : NEWEST_PER_OLDEST; left > 0; left -= 1) serveOne('pop')
       serveOne('shift')

@@ -15,6 +15,8 @@ export const GONE_CONNECTION_MS_MAX = 2_000
 export const PAUSE_MS_MIN = 300
 /** How long a sign of overload counts. */
 const OVERLOADED_MS = 1_000
+/** The node is wasteful if more than this part of about this much recent work was for clients that had given up. */
+const WASTED = { partMax: 1 / 8, recentCount: 64 }
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
@@ -46,11 +48,6 @@ export class LineLoad {
     this.progressMs = nowMs
   }
 
-  noteEnd(client: Client | undefined, waitedMs: number, durationMs: number, nowMs: number): void {
-    this.noteProgress(nowMs)
-    if (durationMs >= Math.max(waitedMs, GONE_MS_MAX.overloaded) && client?.isGone === true) this.wastedMs = nowMs
-  }
-
   /** Whether its backlog should wait in the line, where it can still be dropped. */
   isWasteful(nowMs: number): boolean {
     return nowMs - this.wastedMs < OVERLOADED_MS
@@ -66,6 +63,9 @@ export class Deadlines {
   readonly #excusedUntilMs: (entityId: EntityId) => number
   /** When work of each tenant was last dropped after a wait. */
   readonly #droppedMs = new RecentMap<EntityId, number>(TENANTS_MAX)
+  #wastedPart = 0
+  #wastefulMs = -Infinity
+  #crowdedMs = -Infinity
 
   /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
   constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number) {
@@ -76,6 +76,35 @@ export class Deadlines {
   /** Call this when work is dropped whose client has given up waiting. */
   noteDrop(entityId: EntityId, nowMs: number): void {
     this.#droppedMs.set(entityId, nowMs)
+    this.#noteOutcome(true, nowMs)
+  }
+
+  /** Call this when work has ended that began at `startMs`. */
+  noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): void {
+    const isWasted = nowMs - sinceMs >= GONE_MS_MAX.overloaded && client?.isGone === true
+    load.noteProgress(nowMs)
+    if (isWasted && nowMs - startMs >= Math.max(startMs - sinceMs, GONE_MS_MAX.overloaded)) load.wastedMs = nowMs
+    this.#noteOutcome(isWasted, nowMs)
+  }
+
+  #noteOutcome(isWasted: boolean, nowMs: number): void {
+    this.#wastedPart += (Number(isWasted) - this.#wastedPart) / WASTED.recentCount
+    if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastefulMs = this.#crowdedMs = nowMs
+  }
+
+  /** Whether clients give up on so much of the node's work that more connections would not help. */
+  isWasteful(nowMs: number): boolean {
+    return nowMs - this.#wastefulMs < OVERLOADED_MS
+  }
+
+  /** Call this while a listener cannot keep up. */
+  noteCrowd(nowMs: number): void {
+    this.#crowdedMs = nowMs
+  }
+
+  /** Whether connections that open and close delay all work of the node. */
+  isCrowded(nowMs: number): boolean {
+    return nowMs - this.#crowdedMs < OVERLOADED_MS
   }
 
   isOverloaded(entityId: EntityId, nowMs: number): boolean {
@@ -90,10 +119,13 @@ export class Deadlines {
 
   /** Calls `onOver` once work has waited too long. */
   whenOver(entityId: EntityId, sinceMs: number, onOver: () => void): Timer {
-    return this.#clock.every(WAITING_MS_MAX, () => {
-      // A timer can fire a little early.
-      if (this.leftMs(entityId, sinceMs) < WAITING_MS_MAX / 100) onOver()
-    })
+    const check = (): void => {
+      const leftMs = this.leftMs(entityId, sinceMs)
+      if (leftMs > 0) timer = this.#clock.after(Math.ceil(leftMs), check)
+      else onOver()
+    }
+    let timer = this.#clock.after(WAITING_MS_MAX, check)
+    return { cancel: () => timer.cancel() }
   }
 
   /** For work that begins to wait now. The result says whether it has waited too long. */

@@ -10,7 +10,6 @@ import type { CommitTime } from './commit-time.ts'
 import { LineLoad, NEWEST_PER_OLDEST } from './deadlines.ts'
 import type { Client, Deadlines, WaitingWork } from './deadlines.ts'
 import { NodeWindow } from './node-window.ts'
-import { NO_TENANT } from './work-shares.ts'
 import type { WorkShares } from './work-shares.ts'
 import { JOB_KINDS, SMALL_UNITS_MAX, UNITS, WORK_KINDS, WRITE_KINDS } from './work.ts'
 import type { WorkKind } from './work.ts'
@@ -153,17 +152,6 @@ export class WorkLines {
     return this.#busy.size > 0
   }
 
-  /** Whether work waits of a tenant whose clients give up. */
-  get hasBacklogOfOverload(): boolean {
-    const nowMs = this.#deps.clock.monotonicMs()
-    return this.#busy.values().some(({ entityId }) => this.#deps.deadlines.isOverloaded(entityId, nowMs))
-  }
-
-  /** Call this when a listener closes a connection whose client has given up. */
-  noteDroppedConnection(): void {
-    this.#deps.deadlines.noteDrop(NO_TENANT, this.#deps.clock.monotonicMs())
-  }
-
   /** Whether nothing waits, and every place has been given up. */
   get isEmpty(): boolean {
     return !this.hasBacklog && this.#placeCount === 0 && this.#nodeWindows.values().every(({ isEmpty }) => isEmpty)
@@ -202,8 +190,8 @@ export class WorkLines {
     const { channel, deadlines, shares } = this.#deps
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
-    // An overloaded listener delays all work. A small window would take that for its own backlog, and serve too little to end the overload.
-    if (deadlines.isOverloaded(NO_TENANT, nowMs)) return ALMOST_ALONE
+    // A small window would take the crowd's delay for its own backlog, and serve too little to end the overload.
+    if (deadlines.isCrowded(nowMs)) return ALMOST_ALONE
     const { busyLineCount, remoteBusyLineCount } = shares.of(entityId)
     const backlogUnits = SHARED.backlogUnits * (channel.leadership.leader === 'self' ? 1 : FOLLOWER_FACTOR)
     const partOf = (count: number): number => Math.max(ALLOWANCE_PART_MIN, 1 / Math.max(1, count))
@@ -222,8 +210,8 @@ export class WorkLines {
     return false
   }
 
-  #begin(line: WorkLine, knownUnits: number, { client, sinceMs }: WaitingWork, startMs: number): PlaceInLine {
-    const { clock, shares } = this.#deps
+  #begin(line: WorkLine, knownUnits: number, work: WaitingWork, startMs: number): PlaceInLine {
+    const { clock, deadlines, shares } = this.#deps
     const { entityId, running } = line
     // Sixteenths can be added and subtracted without rounding errors.
     let units = Math.ceil(16 * (knownUnits + line.moreUnits)) / 16
@@ -248,7 +236,7 @@ export class WorkLines {
       if (units + moreUnits > 0) shares.add(entityId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
       if (units === 0) return
       free?.()
-      line.load.noteEnd(client, startMs - sinceMs, nowMs - startMs, nowMs)
+      deadlines.noteEnd(line.load, work, startMs, nowMs)
       line.moreUnits += (moreUnits - line.moreUnits) / 8
       this.#resizeWindow(line, units, nowMs - startMs, nowMs)
       const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))

@@ -5,7 +5,12 @@ import net from 'node:net'
 import tls from 'node:tls'
 import { acceptInBatches } from '../../../../src/services/fairness/accepting.ts'
 import { createConnectionRooms } from '../../../../src/services/fairness/connection-room.ts'
-import { GONE_CONNECTION_MS_MAX, PAUSE_MS_MIN } from '../../../../src/services/fairness/deadlines.ts'
+import {
+  Deadlines,
+  GONE_CONNECTION_MS_MAX,
+  LineLoad,
+  PAUSE_MS_MIN,
+} from '../../../../src/services/fairness/deadlines.ts'
 import { socketInternals } from '../../../../src/services/fairness/socket-internals.ts'
 import { makeAuthority } from '../../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -85,6 +90,67 @@ test('probes that only connect are no sign of an overload', async () => {
   for (const _ of GONE) await leave('')
   begin()
   expect((await end()).droppedCount).toBe(0)
+})
+
+describe('a listener at which a connection arrives each millisecond', () => {
+  const original = { ...socketInternals }
+  afterEach(() => Object.assign(socketInternals, original))
+
+  /** Every other client has left. */
+  function flooded() {
+    const clock = new VirtualClock()
+    const deadlines = new Deadlines(clock, () => 0)
+    const served: number[] = []
+    const server = net.createServer((socket) => served.push(arrivalsMs.get(socket) ?? NaN))
+    const arrivalsMs = new Map<net.Socket, number>()
+    Object.defineProperty(server, 'listening', { value: true })
+    socketInternals.stateOf = (socket) => ((arrivalsMs.get(socket) ?? 0) % 2 === 0 ? 'gone' : 'connected')
+    const room = createConnectionRooms({ connectionsMax: 100_000, socketsMax: Infinity }).public
+    const turn = { durationMs: 1 }
+    const schedule = (callback: () => void): void => void clock.after(turn.durationMs, callback)
+    acceptInBatches(server, { clock, deadlines, room, schedule })
+    /** Returns when the connections arrived that were served. `wastedPart` of the node's work ends after its client has left. */
+    const run = (durationMs: number, wastedPart = 0): number[] => {
+      for (let at = 0; at < durationMs; at += 1) {
+        const [socket, nowMs] = [new net.Socket(), clock.monotonicMs()]
+        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart }
+        deadlines.noteEnd(new LineLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
+        arrivalsMs.set(socket, nowMs)
+        server.emit('connection', socket)
+        clock.advance(1)
+      }
+      return served.splice(0)
+    }
+    return { clock, deadlines, run, turn }
+  }
+
+  test('serves few, half of them the newest, while clients give up on the work of the node', () => {
+    const { clock, run } = flooded()
+    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
+    const startMs = clock.monotonicMs()
+    const arrivalsMs = run(1_000, 1 / 2)
+    expect(arrivalsMs.length).toBe(100)
+    expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBe(50)
+  })
+
+  test('is not slowed by a few clients that always give up', () => {
+    const { run, turn } = flooded()
+    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
+    turn.durationMs = 1 / 4
+    expect(run(1_000, 1 / 2).length).toBeLessThanOrEqual(100)
+    run(2_000, 1 / 20)
+    expect(run(1_000, 1 / 20).length).toBe(1_000)
+  })
+
+  test('makes the node count as crowded, until a second after the last one', () => {
+    const { clock, deadlines, run } = flooded()
+    run(PAUSE_MS_MIN / 2)
+    expect(deadlines.isCrowded(clock.monotonicMs())).toBe(false)
+    run(PAUSE_MS_MIN)
+    expect(deadlines.isCrowded(clock.monotonicMs())).toBe(true)
+    clock.advance(1_100)
+    expect(deadlines.isCrowded(clock.monotonicMs())).toBe(false)
+  })
 })
 
 test('without the private parts of Node.js, every client counts as connected', () => {

@@ -144,12 +144,12 @@ describe.each([
   }
 
   test.each([250, 1_000])('an overload leaves useful work, and ends with its cause (%d ms)', async (timeoutMs) => {
-    const { lines, offer } = impatient(timeoutMs)
+    const { clock, deadlines, offer } = impatient(timeoutMs)
     expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
-    expect(lines.hasBacklogOfOverload).toBe(true)
+    expect(deadlines.isWasteful(clock.monotonicMs())).toBe(true)
     await offer(1 / 2, 4_000)
     expect(await offer(1 / 2, 1_000)).toBeGreaterThan(0.99)
-    expect(lines.hasBacklogOfOverload).toBe(false)
+    expect(deadlines.isWasteful(clock.monotonicMs())).toBe(false)
   })
 
   test('a patient client is served during an overload', async () => {
@@ -225,4 +225,13 @@ test('during an overload, work runs at once if there is room, although its clien
   await clock.run(1)
   deadlines.noteDrop(1, clock.monotonicMs())
   expect(lines.enter(1, 'valueWrite', 1, { canBeRefused: true, isGone: true }, sinceMs)).not.toBeInstanceOf(Promise)
+})
+
+test('a wait that a large command has partly excused ends on time', async () => {
+  const clock = new SimClock()
+  const startMs = clock.monotonicMs()
+  let waitedMs = 0
+  new Deadlines(clock, () => startMs + 500).whenOver(1, startMs, () => (waitedMs = clock.monotonicMs() - startMs))
+  await clock.run(3 * WAITING_MS_MAX)
+  expect(waitedMs).toBe(WAITING_MS_MAX + 500)
 })
