@@ -119,12 +119,12 @@ const AUDIT_RECORD = object({
     object({
       kind: choice('root', 'entity', 'alias', 'key'),
       entity: string('myapp'),
-      /** Empty for keys without a name: the root key, the entity's own key and aliases. */
+      /** Empty for keys without a name: the root key, the entity's own key and aliases. For a ServiceAccount, its name. */
       key: string('deployment'),
       keyId: nullable(string('insi_AY7qX3…')),
       /** Only for an operator key. */
       role: optional(choice(...ROLES)),
-      /** `console` if root has acted for a tenant there. `token` if the request had a token that the key has signed. */
+      /** `console` if root has acted for a tenant there. `token` if the request had a token that the key has signed, or that of a ServiceAccount. */
       via: optional(choice('console', 'token')),
     }),
   ),
@@ -211,6 +211,8 @@ const CONNECTED_CLIENT = object({
   address: string('192.0.2.1:50312'),
   /** From CLIENT SETNAME, or empty. */
   name: string('worker'),
+  /** Only for a ServiceAccount. */
+  account: optional(string('system:serviceaccount:shop:api')),
   /** From CLIENT SETINFO or the User-Agent, or empty. */
   library: string('ioredis 5.4.1'),
   db: nullable(count()),

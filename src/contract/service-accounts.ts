@@ -11,8 +11,8 @@ export const ACCOUNT_PERMISSIONS = ['read', 'write', 'publish', 'subscribe'] as 
 const kubernetesName = z.string().regex(/^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/, 'must be a name as in Kubernetes')
 const base64url = z.string().regex(/^[\w-]+$/, 'must be base64url')
 /** RFC 7517. Other members are ignored, as it demands. */
-const ANY_KEY = { kid: z.string().optional(), alg: z.string().optional(), use: z.string().optional() }
-const PUBLIC = { ...ANY_KEY, d: z.never('must be absent, because the key must be public').optional() }
+const ANY_KEY = { kid: z.string().exactOptional(), alg: z.string().exactOptional(), use: z.string().exactOptional() }
+const PUBLIC = { ...ANY_KEY, d: z.never('must be absent, because the key must be public').exactOptional() }
 
 const keySchema = z.discriminatedUnion('kty', [
   z.object({ kty: z.literal('RSA'), ...PUBLIC, n: base64url, e: base64url }),
@@ -52,6 +52,8 @@ export const serviceAccountsSchema = z
 export type ServiceAccountsFile = z.input<typeof serviceAccountsSchema>
 export type ServiceAccountsConfig = z.output<typeof serviceAccountsSchema>
 
+export const ACCOUNT_PREFIX = 'system:serviceaccount:'
+
 /** The claim `sub` of the account's tokens. */
 export const accountNameOf = ({ name, namespace }: { readonly namespace: string; readonly name: string }): string =>
-  `system:serviceaccount:${namespace}:${name}`
+  `${ACCOUNT_PREFIX}${namespace}:${name}`

@@ -4,6 +4,7 @@ import { insiError } from '../contract/errors.ts'
 import { HEARTBEATS_WANTED, PARTS_WANTED } from '../contract/event-routes.ts'
 import { ROOT_KEY, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import { ROUTES } from '../contract/routes.ts'
+import { isAccountToken } from '../services/authorization/service-accounts.ts'
 import { pathOf, queryOf, queryValue } from './query.ts'
 import { queryText } from './request-fields.ts'
 
@@ -76,10 +77,10 @@ export function streamToken(request: IncomingMessage): string | undefined {
   }
 }
 
-/** The signed token of a link. API keys are not accepted, because addresses appear in logs and in browser histories. */
+/** The signed token of a link. API keys and ServiceAccounts are not accepted, because addresses appear in logs and in browser histories. */
 export function linkToken(request: IncomingMessage): string | undefined {
   const token = request.method === 'POST' ? undefined : queryText(request, 'token')
-  return token !== undefined && SIGNED_TOKEN.test(token) ? token : undefined
+  return token !== undefined && SIGNED_TOKEN.test(token) && !isAccountToken(token) ? token : undefined
 }
 
 /** Selects one of the offered subprotocols. Never returns the one that contains the key. */

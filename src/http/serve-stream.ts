@@ -85,6 +85,7 @@ const clientOf = (ctx: RequestContext): StreamClient => ({
   isSocket: upgradeOf(ctx) !== undefined,
   address: clientAddressOf(ctx, ctx.state.node.trustedProxies),
   userAgent: shortText(ctx.req.headers['user-agent'] ?? ''),
+  account: callerOf(ctx).account?.name,
   startedMs: ctx.state.startedMs,
 })
 
@@ -104,20 +105,22 @@ async function openStream(ctx: RequestContext, clock: Clock, admit: () => Promis
 }
 
 /**
- * Ends a stream when the signed token or the console session that opened it ends. Wraps the function that attaches a sink to the stream.
+ * Ends a stream when the signed token, ServiceAccount or console session that opened it ends. Wraps the function that attaches a sink to the stream.
  */
 export function untilAccessEnds(ctx: RequestContext, clock: Clock, attach: AttachSink): AttachSink {
   const caller = callerOf(ctx)
   const { session } = ctx.state
-  const { endsAtMs, isRefusedNow } = caller
-  if (endsAtMs === null && session === null) return attach
+  const { account, endsAtMs, isRefusedNow } = caller
+  if (endsAtMs === null && session === null && account === undefined) return attach
   return (sink) => {
     const end = (): void => stream?.close(STREAM_ENDS.tokenExpired)
     const endIfRefused = () => isRefusedNow?.() === true && stream?.close(STREAM_ENDS.tokenRefused)
+    const endIfRemoved = () => account?.hasEnded === true && stream?.close(STREAM_ENDS.accountRemoved)
     const timers = [
       endsAtMs === null ? [] : clock.after(endsAtMs - clock.monotonicMs(), end),
       session === null ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, () => session.isOver(caller) && end()),
       isRefusedNow === undefined ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, endIfRefused),
+      account === undefined ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, endIfRemoved),
     ].flat()
     // Every stream closes its sink when it ends. The timers must not outlive it, because the connection can be reused for other streams.
     const watched: EventSink = {

@@ -81,10 +81,12 @@ import { LocationDuties, heldBy, trackHosts } from './location-duties.ts'
 import { machineLoadOf, metricsSources } from './node-metrics.ts'
 import { processMemory } from './process-memory.ts'
 import { Replacer } from './replacer.ts'
+import { watchServiceAccounts } from './service-account-watch.ts'
 import { keepSpans } from './span-file.ts'
 import { closeVanishedClients } from './vanished-clients.ts'
 
 export interface StartOptions {
+  readonly configPath: string
   readonly log: Log
   /** Changes the level of `log`. */
   readonly logLevel: LogLevelControl
@@ -251,6 +253,8 @@ async function start(context: StartContext): Promise<RunningNode> {
   })
   state.setChangeListener(services.changes)
   state.setDamageListener(fatal.resolve)
+  const watched = { ...context, clock: systemClock, log: log.child({ part: 'logins' }) }
+  parts.add('service accounts', await watchServiceAccounts(watched, services.serviceAccounts))
   const tlsDirectory = path.join(directory, 'tls')
   const tls = await loadCertificate(config, tlsDirectory, systemClock)
   const shared = {

@@ -13,6 +13,7 @@ import { ApiKeyKeeper } from './authorization/api-key-keeper.ts'
 import { Authenticator } from './authorization/authenticator.ts'
 import { createConsoleSessions } from './authorization/console-sessions.ts'
 import { AuthorizationLease, Revocations } from './authorization/revocations.ts'
+import { ServiceAccounts } from './authorization/service-accounts.ts'
 import { TokenSecret } from './authorization/token-secret.ts'
 import { createTokenWarnings } from './authorization/token-warnings.ts'
 import { BackupService } from './cluster/backups.ts'
@@ -190,12 +191,14 @@ export function createServices(given: ServicesDeps) {
   const creators = new Creators(loggingAs('entities'))
   const declarations = createDeclarations({ ...shared, creators, secret, revocations }, config)
   const declared = new DeclaredEntities({ ...loggingAs('entities'), audit, declarations }, config.entities)
+  const serviceAccounts = new ServiceAccounts()
   const authenticator = new Authenticator(
     {
       ...shared,
       declared,
       lease,
       secret,
+      serviceAccounts,
       warnings: createTokenWarnings(loggingAs('keys')),
       onUse: (key) => apiKeyKeeper.noteUse(key),
     },
@@ -319,6 +322,7 @@ export function createServices(given: ServicesDeps) {
     blobs,
     transactions: new TransactionService({ ...shared, cacheGroup }),
     authenticator,
+    serviceAccounts,
     entities,
     declarations,
     declared,

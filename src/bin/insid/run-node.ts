@@ -85,7 +85,7 @@ export async function runNode(options: RunNodeOptions): Promise<number> {
   try {
     let damage: Error | null = null
     for (let restartCount = 0; ; restartCount++) {
-      const running: RunningNode | string = await Promise.race([start(config, nodeId, log, damage), stop])
+      const running: RunningNode | string = await Promise.race([start(options, log, damage), stop])
       if (typeof running === 'string') return 0
       if (restartCount === 0) announce({ nodeId, ...running, raftAddress: formatAddress(node.raftAdvertise) }, options)
       const ending: Error | string | null = await Promise.race([stop, running.fatal, running.renewal])
@@ -135,7 +135,9 @@ async function stopFailed(fault: Error, running: RunningNode, { limits }: Config
   return false
 }
 
-async function start(config: Config, nodeId: string, log: AdjustableLog, damage: Error | null): Promise<RunningNode> {
+async function start(options: RunNodeOptions, log: AdjustableLog, damage: Error | null): Promise<RunningNode> {
+  const { configPath, loaded, nodeId } = options
+  const { config } = loaded
   // Imported here rather than at the top, so that configuration errors are reported without loading the server.
   const { startNode } = await import('../../node/node.ts')
   const deadlineMs = systemClock.monotonicMs() + LOCK_WAIT_MS
@@ -144,6 +146,7 @@ async function start(config: Config, nodeId: string, log: AdjustableLog, damage:
   for (;;) {
     try {
       return await startNode(config, nodeId, {
+        configPath,
         log: log.child({ node: nodeId }),
         logLevel: log,
         version: insiVersion(),

@@ -6,7 +6,9 @@ const KINDS_SHOWN = 3
 
 /** Largest first. */
 export function groupsOf(clients: readonly ConnectedClient[]): [id: string, ConnectedClient[]][] {
-  return largestFirst(clients, ({ library, name, protocol }) => JSON.stringify([name, library, protocol]))
+  return largestFirst(clients, ({ account, library, name, protocol }) =>
+    JSON.stringify([account, name, library, protocol]),
+  )
 }
 
 /** Example: `GET (9), SET (2), DEL and 4 more`. */

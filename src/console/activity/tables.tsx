@@ -75,8 +75,8 @@ const least = (values: readonly number[]): string => duration(Math.min(...values
 
 export function Clients({ clients, count }: Answers['clients']) {
   const [wanted, setWanted] = useState('')
-  const isWanted = ({ address, lastCommand, library, name, node, state }: ConnectedClient): boolean =>
-    [name, library, address, node, state, lastCommand].join(' ').toLowerCase().includes(wanted.toLowerCase())
+  const isWanted = ({ account, address, lastCommand, library, name, node, state }: ConnectedClient): boolean =>
+    [name, account, library, address, node, state, lastCommand].join(' ').toLowerCase().includes(wanted.toLowerCase())
   const groups = groupsOf(clients.filter(isWanted)).map(([, group]) => group)
   return (
     <>
@@ -101,6 +101,7 @@ export function Clients({ clients, count }: Answers['clients']) {
               {first?.name ? nameText(first.name) : <i>no name</i>}{' '}
               <small class="dim">
                 {nameText(first?.library || (first?.protocol === 'redis' ? '' : (first?.protocol ?? '')))}
+                {first?.account === undefined ? '' : ` ${first.account}`}
               </small>
             </>
           ),

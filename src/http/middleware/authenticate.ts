@@ -82,7 +82,8 @@ function identify(ctx: RequestContext, authenticator: Authenticator): Caller | P
 /** Call this when a body that may have taken long has arrived. Throws if the key or token has become invalid in the meantime. */
 export async function authenticateAgain(ctx: RequestContext, authenticator: Authenticator): Promise<void> {
   if (ctx.state.caller?.isUnconfirmed) return
-  const caller = await identify(ctx, authenticator)
+  const account = ctx.state.caller?.account
+  const caller = await (account ? authenticator.authenticateAccount(account) : identify(ctx, authenticator))
   if (caller.isUnconfirmed) ctx.state.caller = caller
 }
 

@@ -260,7 +260,8 @@ async function changesKey({ caller, deps, pace }: RedisConnection, args: readonl
     pace.spend(LOGIN_BYTES + token.length)
     await pace.pause()
     try {
-      const { grants, presentedKeyUuid } = await deps.services.authenticator.authenticate(String(token))
+      const { account, grants, presentedKeyUuid } = await deps.services.authenticator.authenticate(String(token))
+      if (account !== caller.account) return true
       if (presentedKeyUuid !== caller.presentedKeyUuid || !isDeepStrictEqual(grants, caller.grants)) return true
     } catch (error) {
       if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error

@@ -29,7 +29,7 @@ const NAMES = {
   addr: ({ client }) => formatAddress(client.remoteAddress),
   laddr: ({ client }) => formatAddress(client.localAddress),
   name: ({ name }) => name,
-  user: () => 'default',
+  user: ({ owner }) => owner?.account?.name ?? 'default',
   'lib-name': ({ library }) => library.name,
   'lib-ver': ({ library }) => library.version,
 } satisfies Record<string, (connection: RedisConnection) => string>
@@ -97,7 +97,7 @@ function fieldsOf(connection: RedisConnection): Record<string, number | string> 
     'tot-mem': connection.memory.sizeBytes,
     events: client.unsentBytes > 0 ? 'rw' : 'r',
     cmd: connection.lastCommand,
-    user: NAMES.user(),
+    user: NAMES.user(connection),
     redir: tracker?.options.redirectId ?? -1,
     resp: connection.out.version,
     'lib-name': library.name,

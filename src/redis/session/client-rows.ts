@@ -32,6 +32,7 @@ function rowOfConnection(connection: RedisConnection, secondsSince: (ms: number)
     protocol: client.protocol,
     address: client.protocol === 'http' ? connection.address : formatAddress(client.remoteAddress),
     name: shortText(connection.name),
+    account: connection.owner?.account?.name,
     library: shortText(`${library.name} ${library.version}`.trim()),
     db: connection.database.number,
     ageSeconds: secondsSince(connection.startedMs),
@@ -48,11 +49,16 @@ function stateOf({ blocked, monitor, subscriptions, transaction }: RedisConnecti
   return transaction.isOpen ? 'transaction' : 'ready'
 }
 
-const rowOfStream = ({ address, isSocket, route, userAgent }: StreamClient, id: number, ageSeconds: number): Row => ({
+const rowOfStream = (
+  { account, address, isSocket, route, userAgent }: StreamClient,
+  id: number,
+  ageSeconds: number,
+): Row => ({
   id,
   protocol: isSocket ? 'websocket' : 'http',
   address,
   name: '',
+  account,
   library: userAgent,
   db: null,
   ageSeconds,

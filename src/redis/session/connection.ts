@@ -336,10 +336,6 @@ export class RedisConnection {
   }
 
   async #logIn(token: string): Promise<void> {
-    // They would continue to receive the events of the old key's entity, with the permissions of the new key.
-    if (this.subscriptions.count > 0 && token !== this.#token) {
-      throw new RedisError('ERR unsubscribe before you log in with another key')
-    }
     let caller: Caller
     try {
       caller = await this.deps.services.authenticator.authenticate(token)
@@ -349,9 +345,13 @@ export class RedisConnection {
       const { reason } = error.details
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
+    const isSame = caller.account === undefined ? token === this.#token : caller.account === this.#caller?.account
+    // They would continue to receive the events of the old key's entity, with the permissions of the new key.
+    if (this.subscriptions.count > 0 && !isSame)
+      throw new RedisError('ERR unsubscribe before you log in with another key')
     if (caller.entityId !== this.#caller?.entityId) this.#enter(caller)
     // What it tracks depends on the permissions of the previous key.
-    if ((this.tracker !== null || this.invalidations.isUsed) && token !== this.#token) this.finish()
+    if ((this.tracker !== null || this.invalidations.isUsed) && !isSame) this.finish()
     this.#setCaller(caller)
     this.#token = token
   }
@@ -423,14 +423,20 @@ export class RedisConnection {
   authenticated(): Caller | Promise<Caller> {
     if (this.#caller === null) throw new RedisError(NO_AUTH)
     if (this.#token === null) return this.#caller
-    const caller = this.deps.services.authenticator.authenticate(this.#token)
+    const caller = this.#checkLogin()
     const keep = (checked: Caller): Caller => this.#setCaller(checked)
     return caller instanceof Promise ? caller.then(keep) : keep(caller)
   }
 
   /** Like authenticated(), but changes nothing, so it can be called while a command runs. */
   async currentCaller(): Promise<Caller> {
-    return this.deps.services.authenticator.authenticate(this.#token ?? '')
+    return this.#checkLogin()
+  }
+
+  #checkLogin(): Caller | Promise<Caller> {
+    const { authenticator } = this.deps.services
+    const account = this.#caller?.account
+    return account ? authenticator.authenticateAccount(account) : authenticator.authenticate(this.#token ?? '')
   }
 
   /** Takes the commands that have already arrived after this one, as long as they are included. */

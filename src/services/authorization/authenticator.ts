@@ -13,10 +13,13 @@ import { rootKeyOf } from '../../contract/root-key.ts'
 import { CONSOLE_API_KEY } from '../../contract/route.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
-import { GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
-import type { Caller } from '../core/caller.ts'
+import { DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
+import { ACCOUNT_ENDED } from '../core/caller.ts'
+import type { Account, Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import type { AuthorizationLease } from './revocations.ts'
+import { isAccountToken } from './service-accounts.ts'
+import type { ServiceAccounts, VerifiedToken } from './service-accounts.ts'
 import {
   SIGNED_TOKEN_CHARS_MAX,
   expiredToken,
@@ -44,6 +47,7 @@ interface AuthenticatorDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   /** See entities/declared-entities.ts. */
   readonly declared: { declares(digest: Buffer): boolean; awaitKey(digest: Buffer): Promise<void> }
   readonly lease: AuthorizationLease
+  readonly serviceAccounts: ServiceAccounts
   readonly secret: TokenSecret
   /** See token-warnings.ts. */
   readonly warnings: { note(key: KeyRecord, warning: string): void }
@@ -133,7 +137,12 @@ export class Authenticator {
   authenticateAnyone(token: string | undefined): Caller | Promise<Caller> {
     if (token === undefined || token === '') throw insiError('AUTHENTICATION_FAILED')
     if (this.isRootKey(token)) return this.#rootCaller
-    const checked = this.#remembered(token) ?? this.#check(token)
+    let checked = this.#remembered(token)
+    if (checked === undefined) {
+      const verified = this.#deps.serviceAccounts.remembered(token)
+      if (verified !== undefined) return this.#authenticateVerified(verified)
+      checked = this.#check(token)
+    }
     if (checked === undefined) {
       if (this.#mayBecomeKnown(token)) return this.#authenticateUnknown(keptText(token))
       if (!isSignedToken(token)) throw insiError('AUTHENTICATION_FAILED')
@@ -142,6 +151,17 @@ export class Authenticator {
     }
     const caller = this.#deps.lease.isHeld() ? this.#callerOf(checked) : undefined
     return caller ?? (checked.isChosen ? this.#authenticateUnknown(token) : this.#authenticateBehindBarrier(checked))
+  }
+
+  /** For the connections and uploads of a ServiceAccount, which outlive its token. Otherwise like authenticate(). */
+  authenticateAccount(account: Account): Caller | Promise<Caller> {
+    const { lease } = this.#deps
+    const find = (): Caller => {
+      const caller = this.#accountCallerOf(account)
+      if (caller !== undefined) return caller
+      throw refusedToken('The tenant of the ServiceAccount has not been declared, or has been deleted or revoked')
+    }
+    return (lease.isHeld() ? this.#accountCallerOf(account) : undefined) ?? lease.take().then(find)
   }
 
   /** Like authenticateAnyone(), but accepts an operator key from this node's own state if no quorum confirms it in time. */
@@ -164,7 +184,10 @@ export class Authenticator {
   lastKnown(token: string): Caller | undefined {
     if (this.isRootKey(token)) return this.#rootCaller
     const checked = this.#remembered(token) ?? this.#check(token)
+    const verified = this.#deps.serviceAccounts.remembered(token)
     try {
+      if (verified !== undefined && verified.expiresAtMs > this.#signersTimeMs())
+        return this.#accountCallerOf(verified.account)
       const caller = checked && this.#callerOf(checked)
       return caller && unlessOperator(caller)
     } catch {
@@ -262,8 +285,10 @@ export class Authenticator {
   }
 
   async #authenticateSigned(token: string): Promise<Caller> {
-    const { lease, secret } = this.#deps
+    const { lease, secret, serviceAccounts } = this.#deps
     if (!lease.isHeld()) await lease.take()
+    if (isAccountToken(token))
+      return this.#authenticateVerified(await serviceAccounts.verify(token, this.#signersTimeMs()))
     const found = await verifySignedToken(token, {
       secretsOf: (content) => secret.tokensOf(content),
       nowMs: this.#signersTimeMs(),
@@ -272,6 +297,34 @@ export class Authenticator {
     const { content, expiresAtMs, grants, identity, warning } = found
     const id = tokenDigest(identity).toString('base64', 0, TOKEN_ID_BYTES)
     return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs, warning }))
+  }
+
+  #authenticateVerified({ account, expiresAtMs }: VerifiedToken): Caller | Promise<Caller> {
+    if (expiresAtMs <= this.#signersTimeMs()) throw expiredToken(expiresAtMs)
+    return this.authenticateAccount(account)
+  }
+
+  /** The caller is like that of a token which the entity's own key has signed. */
+  #accountCallerOf(account: Account): Caller | undefined {
+    const { reader } = this.#deps
+    const { grants, hasEnded, name, tenant } = account
+    if (hasEnded) throw refusedToken(ACCOUNT_ENDED)
+    // Names are not unique, but only one entity with a name can be declared.
+    const entity = reader.entitiesNamed(tenant).find((one) => reader.usableKey(one.keyUuid)?.name === DECLARED_KEY_NAME)
+    if (entity === undefined) return undefined
+    const { entityId, keyUuid, scopeUuid: scope } = entity
+    const presentedKeyUuid = keyUuid
+    return {
+      kind: 'entity',
+      entityId,
+      keyUuid,
+      presentedKeyUuid,
+      scope,
+      grants,
+      endsAtMs: null,
+      tokenId: name,
+      account,
+    }
   }
 
   /**

@@ -80,10 +80,15 @@ export function isSignedToken(token: string): boolean {
 
 /** The key that a token names, without any proof. Undefined for other text. */
 export function claimedSignerOf(text: string): TokenContent | undefined {
-  return text.length <= SIGNED_TOKEN_CHARS_MAX && isSignedToken(text) ? signerIn(headerOf(text) ?? {}) : undefined
+  return text.length <= SIGNED_TOKEN_CHARS_MAX && isSignedToken(text)
+    ? signerIn(partOf(text, 'header') ?? {})
+    : undefined
 }
 
-const headerOf = (token: string) => jsonIn(Buffer.from(token.slice(0, token.indexOf('.')), 'base64url').toString())
+/** Does not verify it. Undefined if it is not JSON. */
+export const partOf = (token: string, part: 'claims' | 'header') =>
+  jsonIn(Buffer.from(token.split('.', 2)[part === 'header' ? 0 : 1] ?? '', 'base64url').toString())
+
 const signerIn = ({ kid }: Readonly<Record<string, unknown>>) => (typeof kid === 'string' ? parseKeyId(kid) : undefined)
 
 /** Resolves with undefined if the text is not a token. Otherwise, a refusal says what is wrong with it. */
@@ -93,7 +98,7 @@ export async function verifySignedToken(
 ): Promise<SignedToken | undefined> {
   // Loaded on demand, because only some applications use signed tokens.
   const { compactVerify } = await import('jose')
-  const header = headerOf(token)
+  const header = partOf(token, 'header')
   if (header === undefined) return undefined
   if (header['alg'] !== 'HS256') throw refusedToken('The token must be signed with HS256')
   const content = signerIn(header)
@@ -168,6 +173,13 @@ function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): {
       throw refusedToken(`The claim "${name}" has no effect. Tokens share the limits of their key`)
     if (meant !== undefined) throw refusedToken(`The claim "${name}" is unknown. Did you mean "${meant}"?`)
   }
+  const expiresAtMs = expiryIn(claim, nowMs)
+  const rules = claim(ALLOW) === undefined ? [ruleOf(claim)] : rulesOf(claim)
+  return { grant: { rules, requestsPerSecond: null }, expiresAtMs }
+}
+
+/** When a token expires. Throws unless it is valid now. */
+export function expiryIn(claim: Claims, nowMs: number): number {
   const startsAtMs = timeOf(claim('nbf') ?? 0, 'nbf')
   if (startsAtMs > nowMs + CLOCK_TOLERANCE_MS) {
     throw refusedToken(`The token is not valid until ${timeText(startsAtMs)}`)
@@ -177,8 +189,7 @@ function readClaims(claims: Readonly<Record<string, unknown>>, nowMs: number): {
   if (expiresAtMs > nowMs + SIGNED_TOKEN_LIFETIME_MS_MAX + CLOCK_TOLERANCE_MS) {
     throw refusedToken('The token must expire within 24 hours')
   }
-  const rules = claim(ALLOW) === undefined ? [ruleOf(claim)] : rulesOf(claim)
-  return { grant: { rules, requestsPerSecond: null }, expiresAtMs }
+  return expiresAtMs
 }
 
 function warningOf(claims: Readonly<Record<string, unknown>>): string | undefined {

@@ -173,11 +173,13 @@ export class BlobService {
     })
   }
 
-  /** A download can take hours. It must end when its API key is deleted, but not when the token in its link expires. */
-  async *#whileKeyExists({ kind, presentedKeyUuid }: Caller, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  /** A download can take hours. It must end when its API key or account is removed, but not when the token in its link expires. */
+  async *#whileKeyExists(caller: Caller, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    const { account, kind, presentedKeyUuid } = caller
     for await (const chunk of chunks) {
       if (kind !== 'root' && this.#deps.reader.usableKey(presentedKeyUuid) === undefined)
         throw insiError('AUTHENTICATION_FAILED')
+      if (account?.hasEnded === true) throw insiError('AUTHENTICATION_FAILED')
       yield chunk
     }
   }

@@ -11,26 +11,39 @@ export interface Yielding {
   rejoin(): Promise<void> | undefined
 }
 
+/** A ServiceAccount of Kubernetes. See authorization/service-accounts.ts. */
+export interface Account {
+  readonly name: string
+  /** The name of a declared entity. */
+  readonly tenant: string
+  readonly grants: readonly Grant[]
+  /** It has been removed or has lost a permission. Its clients have to sign in again. */
+  readonly hasEnded: boolean
+}
+
+export const ACCOUNT_ENDED = 'The ServiceAccount has been removed from its tenant, or has lost a permission'
+
 export interface Caller extends Requester {
   readonly kind: 'root' | KeyKind
   /** The entity whose data and limits the request uses. */
   readonly entityId: EntityId
   /** The entity's own key, even if another one was used. For root, the configured root prefix. */
   readonly keyUuid: string
-  /** The key that was sent with the request, or that signed the token. */
+  /** The key that was sent with the request, or that signed the token. For a ServiceAccount, the entity's own key. */
   readonly presentedKeyUuid: string
   /** Name of the isolated namespace. For root, the configured root prefix. */
   readonly scope: string
   /** The caller may only do what all of these allow. Empty for callers that may do everything. */
   readonly grants: readonly Grant[]
-  /** Monotonic time at which the request's signed token expires. Null for a key. */
+  /** Monotonic time at which the request's signed token expires. Null for a key or a ServiceAccount. */
   readonly endsAtMs: number | null
   /** Only for an operator key. That is a key of root whose grant allows nothing. */
   readonly role?: Role
   /** The operator key may have been revoked, because the node has no quorum to ask. */
   readonly isUnconfirmed?: true
-  /** Identifies a signed token without revealing it. */
+  /** Identifies a signed token without revealing it. All tokens of a ServiceAccount count as one. */
   readonly tokenId?: string
+  readonly account?: Account
   /** Only for writes. They give up their place while they wait for a lock or a claim. */
   readonly ticket?: Yielding
   /** Only for a token that causes a warning. Whether the tenant has turned on strict tokens since it was accepted. */

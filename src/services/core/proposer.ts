@@ -19,6 +19,7 @@ import type {
 import type { StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import { waitedForLog } from './busy-log.ts'
+import { ACCOUNT_ENDED } from './caller.ts'
 import type { Caller, Yielding } from './caller.ts'
 import { once } from './idempotency.ts'
 import type { LockWaits } from './lock-waits.ts'
@@ -147,6 +148,7 @@ export class Proposer {
     }
     if (caller.isRefusedNow?.() === true)
       throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: this tenant now only accepts strict tokens.')
+    if (caller.account?.hasEnded === true) throw insiError('AUTHENTICATION_FAILED', `Unauthorized. ${ACCOUNT_ENDED}`)
     const { presentedKeyUuid: keyUuid } = caller
     return await this.submit(
       { type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) },

@@ -7,8 +7,10 @@ import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../core/caller.ts'
 
 /** Why a stream of the caller must not start, or null if it may. Its API key may have been deleted since it was authenticated. */
-export function refusalOfStream(reader: StateReader, { entityId, kind, presentedKeyUuid }: Caller): StreamEnd | null {
+export function refusalOfStream(reader: StateReader, caller: Caller): StreamEnd | null {
+  const { account, entityId, kind, presentedKeyUuid } = caller
   if (kind === 'root') return null
+  if (account?.hasEnded === true) return STREAM_ENDS.accountRemoved
   const key = reader.usableKey(presentedKeyUuid)
   if (key === undefined) return STREAM_ENDS.keyDeleted
   // A restore gives the entity a new ID, and its keys then refer to that ID.

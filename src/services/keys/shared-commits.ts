@@ -5,7 +5,7 @@ import { InsiError } from '../../base/errors.ts'
 import { currentTrace } from '../../base/request-trace.ts'
 import { BATCH_COMMANDS_MAX } from '../../contract/limits.ts'
 import type { CommandResult, OperationCommand, Space } from '../../state/commands/commands.ts'
-import type { Caller } from '../core/caller.ts'
+import type { Account, Caller } from '../core/caller.ts'
 import type { StoreOperation } from '../core/operation-commands.ts'
 import type { Parts } from '../core/parts.ts'
 
@@ -25,8 +25,8 @@ interface Group {
 
 export class SharedCommits {
   readonly #deps: Parts<'commandOf' | 'proposer' | 'replicator'>
-  /** The groups that writes can still join, by API key. */
-  readonly #open: Readonly<Record<Space, Map<string, Group>>> = { value: new Map(), cache: new Map() }
+  /** The groups that writes can still join, by API key or ServiceAccount. */
+  readonly #open: Readonly<Record<Space, Map<Account | string, Group>>> = { value: new Map(), cache: new Map() }
 
   constructor(deps: Parts<'commandOf' | 'proposer' | 'replicator'>) {
     this.#deps = deps
@@ -42,13 +42,14 @@ export class SharedCommits {
     return new Promise((resolve, reject) => waiting.push({ caller, command, resolve, reject }))
   }
 
-  #groupFor(caller: Caller, open: Map<string, Group>): Group {
-    const known = open.get(caller.presentedKeyUuid)
+  #groupFor(caller: Caller, open: Map<Account | string, Group>): Group {
+    const id = caller.account ?? caller.presentedKeyUuid
+    const known = open.get(id)
     if (known?.caller.entityId === caller.entityId && known.waiting.length < BATCH_COMMANDS_MAX) return known
     const group: Group = { caller, waiting: [] }
-    open.set(caller.presentedKeyUuid, group)
+    open.set(id, group)
     whenGathered(this.#deps.replicator.channel, group.waiting, () => {
-      if (open.get(caller.presentedKeyUuid) === group) open.delete(caller.presentedKeyUuid)
+      if (open.get(id) === group) open.delete(id)
       this.#commit(group).catch((error: unknown) => group.waiting.forEach(({ reject }) => reject(error)))
     })
     return group

@@ -66,7 +66,7 @@ export class AuditService implements ChangeListener {
     const counts =
       by.kind === 'root' && reveals !== 'changes'
         ? {}
-        : this.#polls.take([name, address, by.keyId].join(), clock.monotonicMs(), budget)
+        : this.#polls.take([name, address, by.keyId ?? by.key].join(), clock.monotonicMs(), budget)
     if (counts !== null)
       log.info({ route: name, by: withShortIds(by), address, requestId, ...counts }, 'request for all data or API keys')
   }
@@ -244,11 +244,11 @@ function senderOf(
   isRootActing: boolean | undefined,
   reader: StateReader,
 ): NonNullable<AuditNote['by']> {
-  const { entityId, kind, presentedKeyUuid, role, tokenId } = caller
+  const { account, entityId, kind, presentedKeyUuid, role, tokenId } = caller
   if (kind === 'root' || isRootActing)
     return { kind: 'root', entity: 'root', key: '', keyId: null, ...(isRootActing && { via: 'console' }) }
-  const key = reader.key(presentedKeyUuid)?.name ?? ''
-  const keyId = keyIdOf({ kind, keyUuid: presentedKeyUuid })
+  const key = account?.name ?? reader.key(presentedKeyUuid)?.name ?? ''
+  const keyId = account !== undefined ? null : keyIdOf({ kind, keyUuid: presentedKeyUuid })
   return { kind, entity: nameOf(entityId, reader), key, keyId, role, ...(tokenId !== undefined && { via: 'token' }) }
 }
 

@@ -4,7 +4,8 @@ import { Repeats } from '../../base/repeats.ts'
 import { ROOT_KEY } from '../../contract/key-shapes.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
 import { CONSOLE_API_KEY } from '../../contract/route.ts'
-import { claimedSignerOf } from '../authorization/signed-tokens.ts'
+import { isAccountToken } from '../authorization/service-accounts.ts'
+import { SIGNED_TOKEN_CHARS_MAX, claimedSignerOf } from '../authorization/signed-tokens.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { keyIdOf, parseToken } from '../authorization/tokens.ts'
 import type { Parts } from '../core/parts.ts'
@@ -35,5 +36,6 @@ export function failedLoginLog({ clock, log }: Parts<'clock' | 'log'>, secret: T
 function kindOf(text: string): string {
   if (text === '') return 'nothing'
   if (text.split(':', 1)[0] === CONSOLE_API_KEY) return 'session'
+  if (text.length <= SIGNED_TOKEN_CHARS_MAX && isAccountToken(text)) return 'account token'
   return ROOT_KEY.test(text) ? 'root key' : 'other'
 }

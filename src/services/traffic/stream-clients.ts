@@ -7,6 +7,7 @@ export interface StreamClient {
   readonly isSocket: boolean
   readonly address: string
   readonly userAgent: string
+  readonly account: string | undefined
   /** In monotonic time. */
   readonly startedMs: number
 }

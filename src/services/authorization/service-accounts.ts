@@ -1,0 +1,111 @@
+// Verifies the tokens that Kubernetes issues for ServiceAccounts. All trust comes from this node's file, and none from the state or the token.
+import type { CompactVerifyGetKey } from 'jose'
+import { RecentMap } from '../../base/recent-map.ts'
+import { ANY_UPLOAD, SPACES } from '../../contract/grant.ts'
+import type { Grant, Permission } from '../../contract/grant.ts'
+import { ACCOUNT_PREFIX, accountNameOf } from '../../contract/service-accounts.ts'
+import type { ServiceAccountsConfig } from '../../contract/service-accounts.ts'
+import type { Account } from '../core/caller.ts'
+import { Turns } from '../fairness/turns.ts'
+import { permissionsOf } from './grants.ts'
+import { expiryIn, partOf, refusedToken } from './signed-tokens.ts'
+
+/** Those that Kubernetes signs with. */
+const ALGORITHMS = ['RS256', 'ES256', 'ES384', 'ES512']
+/** Each pod has one token, and two while it is renewed. */
+const VERIFIED_TOKENS_MAX = 10_000
+/** Signatures are checked in the threads that also write to the disk. Each connection waits for its check, which limits the queue. */
+const CHECKS = { runningMax: 16, waitingMax: Number.POSITIVE_INFINITY }
+
+/** By the code of jose's error. */
+const SIGNATURE_FAULTS: Readonly<Record<string, string>> = {
+  ERR_JOSE_ALG_NOT_ALLOWED: `The algorithm of the token must be one of ${ALGORITHMS.join(', ')}`,
+  ERR_JWKS_NO_MATCHING_KEY: 'The token was not signed with a key that this node knows from Kubernetes',
+}
+
+type OwnAccount = { -readonly [Name in keyof Account]: Account[Name] }
+
+export interface VerifiedToken {
+  readonly account: Account
+  readonly expiresAtMs: number
+}
+
+/** Whether a token claims to be that of a ServiceAccount. Applications can sign tokens with any subject, but only with HS256. */
+export function isAccountToken(token: string): boolean {
+  const header = partOf(token, 'header')
+  return header !== undefined && header['alg'] !== 'HS256' && subjectOf(token).startsWith(ACCOUNT_PREFIX)
+}
+
+export class ServiceAccounts {
+  readonly #checks = new Turns<null>(CHECKS)
+  #config: ServiceAccountsConfig | null = null
+  #keys: CompactVerifyGetKey | undefined
+  #accounts = new Map<string, OwnAccount>()
+  #verified = new RecentMap<string, VerifiedToken>(VERIFIED_TOKENS_MAX)
+
+  /** Null trusts nobody. Connections stay unless their account has lost something, even if the key that signed their token is gone. */
+  trust(config: ServiceAccountsConfig | null): void {
+    const isSameIssuer = config?.issuer === this.#config?.issuer && config?.audience === this.#config?.audience
+    const accounts = new Map<string, OwnAccount>()
+    for (const [tenant, listed] of Object.entries(config?.tenants ?? {})) {
+      for (const { permissions, ...named } of listed) {
+        const account = { name: accountNameOf(named), tenant, grants: grantsOf(permissions), hasEnded: false }
+        const earlier = this.#accounts.get(account.name)
+        const continues = isSameIssuer && earlier?.tenant === tenant && isCovered(earlier, permissions)
+        accounts.set(account.name, continues ? Object.assign(earlier, account) : account)
+      }
+    }
+    for (const [name, earlier] of this.#accounts) earlier.hasEnded = accounts.get(name) !== earlier
+    this.#config = config
+    this.#keys = undefined
+    this.#accounts = accounts
+    this.#verified = new RecentMap(VERIFIED_TOKENS_MAX)
+  }
+
+  /** The earlier result of verify(). The token may have expired since. */
+  remembered(token: string): VerifiedToken | undefined {
+    return this.#verified.get(token)
+  }
+
+  /** Rejects with AUTHENTICATION_FAILED and the reason. */
+  verify(token: string, nowMs: number): Promise<VerifiedToken> {
+    return this.#checks.run(null, async () => this.remembered(token) ?? this.#verify(token, nowMs))
+  }
+
+  async #verify(token: string, nowMs: number): Promise<VerifiedToken> {
+    const { compactVerify, createLocalJWKSet } = await import('jose')
+    const config = this.#config
+    if (config === null) throw refusedToken('This node trusts no ServiceAccounts')
+    this.#keys ??= createLocalJWKSet({ keys: config.keys })
+    await compactVerify(token, this.#keys, { algorithms: ALGORITHMS }).catch(({ code = '' }: { code?: string }) => {
+      throw refusedToken(SIGNATURE_FAULTS[code] ?? 'The signature of the token is not valid')
+    })
+    if (config !== this.#config) return this.#verify(token, nowMs)
+    const claims = partOf(token, 'claims') ?? {}
+    if (claims['iss'] !== config.issuer) throw refusal('The token has the wrong issuer', config.issuer)
+    if (![claims['aud']].flat().includes(config.audience))
+      throw refusal('The token has the wrong audience', config.audience)
+    const expiresAtMs = expiryIn((name) => claims[name], nowMs)
+    const account = this.#accounts.get(subjectOf(token))
+    if (account === undefined) throw refusedToken('No tenant lists the ServiceAccount of the token')
+    const verified = { account, expiresAtMs }
+    this.#verified.set(token, verified)
+    return verified
+  }
+}
+
+function subjectOf(token: string): string {
+  const subject = partOf(token, 'claims')?.['sub']
+  return typeof subject === 'string' ? subject : ''
+}
+
+/** No message can contain 404, see docs/ARCHITECTURE.md. */
+const refusal = (reason: string, expected: string): Error =>
+  refusedToken(expected.includes('404') ? reason : `${reason}. It must be ${JSON.stringify(expected)}`)
+
+const grantsOf = (permissions: readonly Permission[]): Grant[] => [
+  { rules: [{ permissions, spaces: SPACES, keyPrefixes: null, topics: null, ...ANY_UPLOAD }], requestsPerSecond: null },
+]
+
+const isCovered = ({ grants }: Account, permissions: readonly Permission[]): boolean =>
+  grants.every(({ rules }) => permissionsOf(rules).every((one) => permissions.includes(one)))
