@@ -414,6 +414,7 @@ insi-client:
       - subscribed
       - transaction
       - watching
+    account?: string
   HotKey:
     key: string
     space:

@@ -1727,6 +1727,7 @@ routes:
             - websocket
           address: string
           name: string
+          account?: string
           library: string
           db: integer or null
           age_seconds: integer

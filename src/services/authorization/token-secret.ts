@@ -1,80 +1,83 @@
-// The secret from which tokens are derived. It is random, so that a token reveals nothing about the instance secret. The cluster creates it
-// with the first key and stores it encrypted:
+// The secret from which the tokens of API keys are derived. It is random, so that a token reveals nothing about the instance secret. The
+// cluster creates it with the first key, and stores it encrypted (see sealed-secrets.ts).
 //
-//   for each instance secret: nonce 12 | encrypted secret 32 | tag 16          AES-256-GCM, key derived from the instance secret
+// A token can also come from:
 //
-// The secrets that renew() has replaced are a value of root, which earlier releases leave alone. It is encrypted with the current secret:
-//
-//   nonce 12 | for each former secret: secret 32, end of its use 6 | tag 16
-//
-// If no instance secret can decrypt it, for example after a restore to another cluster, the next key gets a new secret. Existing tokens
-// remain valid, because their digests are stored. They can be shown and sign tokens again once they have been noted (see keep()).
-import { createCipheriv, createDecipheriv, hash, hkdfSync, timingSafeEqual } from 'node:crypto'
+//   a former secret      one that renew() has replaced. It only counts for the keys that are old enough
+//   the instance secret  from before there was a secret for tokens
+//   a lost secret        one that no instance secret can decrypt, for example after a restore to another cluster. The next key gets a
+//                        new secret. Existing tokens remain valid, because their digests are stored. They can be shown and sign tokens
+//                        again once keep() has noted them
+import { timingSafeEqual } from 'node:crypto'
 import { HintedError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
-import { NOTE_MARK, changeNote, noteAt, noteOf } from '../core/entity-notes.ts'
+import { changeNote, noteAt, noteOf } from '../core/entity-notes.ts'
 import type { NotedKey } from '../core/entity-notes.ts'
 import type { CommonParts } from '../core/parts.ts'
+import {
+  formerKeyOf,
+  isSealedWith,
+  newSecret,
+  openFormer,
+  openSecret,
+  seal,
+  sealFormer,
+  sealKeyOf,
+  sealSecret,
+  unseal,
+} from './sealed-secrets.ts'
+import type { FormerSecret, Secret } from './sealed-secrets.ts'
 import { TokenCodec, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
-const CIPHER = 'aes-256-gcm'
-const SEAL_INFO = 'insi key secret 1'
 const EARLIER_MAC_KEY_INFO = 'insi token mac 1'
-const SECRET_BYTES = 32
-const NONCE_BYTES = 12
-const TAG_BYTES = 16
-const SEAL_BYTES = NONCE_BYTES + SECRET_BYTES + TAG_BYTES
-const TIME_BYTES = 6
-const FORMER_BYTES = SECRET_BYTES + TIME_BYTES
 const FORMER_COUNT_MAX = 100
 const ATTEMPTS_MAX = 10
-const NONE = Buffer.alloc(0)
+
+/** The secrets of the state. */
+interface Secrets {
+  /** The current one as it is stored. Undefined if there is none yet. */
+  readonly sealed: Uint8Array | undefined
+  /** Also undefined if this node cannot decrypt it. */
+  readonly current: Secret | undefined
+  /** Newest first. */
+  readonly former: readonly FormerSecret[]
+}
+
+const keepsChanging = (): Error => insiError('OVERLOADED', 'The secret for new keys keeps changing')
+const notedDigestOf = (token: string): string => tokenDigest(token).toString('base64')
 
 export class TokenSecret {
   readonly #deps: CommonParts
   readonly #sealKeys: readonly Buffer[]
-  /** Before there was a secret for tokens, they were derived from the instance secret. */
-  readonly #earlierCodecs: readonly TokenCodec[]
-  /** The stored secret that `#secret` and `#codec` belong to. */
-  #sealed: Uint8Array | undefined
-  #secret: Buffer | undefined
-  #codec: TokenCodec | undefined
-  /** The secrets that renew() has replaced. */
-  #former: { readonly bytes: Buffer; readonly codec: TokenCodec; readonly untilMs: number }[] = []
+  readonly #instanceCodecs: readonly TokenCodec[]
+  #opened: Secrets = { sealed: undefined, current: undefined, former: [] }
 
   /** `instanceSecrets`: the current one, then the previous one if there is one. */
   constructor(deps: CommonParts, instanceSecrets: readonly string[]) {
     this.#deps = deps
     this.#sealKeys = instanceSecrets.map(sealKeyOf)
-    this.#earlierCodecs = instanceSecrets.map((secret) => new TokenCodec(Buffer.from(secret), EARLIER_MAC_KEY_INFO))
+    this.#instanceCodecs = instanceSecrets.map((secret) => new TokenCodec(Buffer.from(secret), EARLIER_MAC_KEY_INFO))
   }
 
   /** Undefined if there is no secret yet, or if this node cannot decrypt it. */
   get codec(): TokenCodec | undefined {
-    const sealed = this.#deps.reader.keySecret
-    if (sealed !== this.#sealed) {
-      this.#secret = openSecret(sealed, this.#sealKeys)
-      this.#codec = this.#secret === undefined ? undefined : new TokenCodec(this.#secret)
-      this.#former = this.#codec === undefined ? [] : formerOf(this.#deps, this.#codec)
-      this.#sealed = sealed
-    }
-    return this.#codec
+    return this.#secrets().current?.codec
   }
 
   /** Like `codec`, but creates the secret if necessary. Rejects with the replicator's errors. */
   async needed(): Promise<TokenCodec> {
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
-      if (this.codec !== undefined) return this.codec
-      await this.#deps.replicator.readBarrier()
-      if (this.codec !== undefined) return this.codec
-      const secret = Buffer.from(this.#deps.random.bytes(SECRET_BYTES))
-      if (await this.#store(secret)) return new TokenCodec(secret)
+      if (this.codec === undefined) await this.#deps.replicator.readBarrier()
+      const { current, sealed } = this.#secrets()
+      if (current !== undefined) return current.codec
+      const created = newSecret(this.#deps.random)
+      if (await this.#replace(sealed, created)) return created.codec
       // Another node has just stored one.
     }
-    throw insiError('OVERLOADED', 'The secret for new keys keeps changing')
+    throw keepsChanging()
   }
 
   /** Replaces the secret. Existing keys stay as they are, but new ones cannot be derived from the old secret. */
@@ -87,56 +90,47 @@ export class TokenSecret {
         'Remove it, and restart the nodes.',
       )
     await replicator.readBarrier()
-    if (this.codec === undefined || this.#secret === undefined) return
-    if (this.#former.length >= FORMER_COUNT_MAX)
+    const { current, former, sealed } = this.#secrets()
+    if (current === undefined) return
+    if (former.length >= FORMER_COUNT_MAX)
       throw insiError('KEY_LIMIT_REACHED', `The secret can be renewed at most ${FORMER_COUNT_MAX} times`)
-    const ended = Buffer.concat([this.#secret], FORMER_BYTES)
-    ended.writeUIntBE(Math.floor(Math.max(clock.nowMs(), reader.timeMs)), SECRET_BYTES, TIME_BYTES)
-    const [secret, replaces] = [Buffer.from(random.bytes(SECRET_BYTES)), this.#sealed]
-    const codec = new TokenCodec(secret)
-    const value = seal(
-      Buffer.concat([ended, ...this.#former.map(({ bytes }) => bytes)]),
-      codec.sealKey,
-      random.bytes(NONCE_BYTES),
-    )
-    const target = { space: 'value', entityId: ROOT_ENTITY_ID, key: formerKeyOf(codec) } as const
+    const untilMs = Math.floor(Math.max(clock.nowMs(), reader.timeMs))
+    const next = newSecret(random)
+    const value = sealFormer([{ ...current, untilMs }, ...former], next, random)
+    const target = { space: 'value', entityId: ROOT_ENTITY_ID, key: formerKeyOf(next) } as const
     await proposer.apply({ type: 'kv.set', timeMs: clock.nowMs(), ...target, value, ttlMs: 0 })
-    if (!(await this.#store(secret, replaces))) throw insiError('OVERLOADED', 'The secret for new keys keeps changing')
+    if (!(await this.#replace(sealed, next))) throw keepsChanging()
   }
 
-  /** The current codec, and the former ones that the key is old enough for. */
-  #codecsOf(content: TokenContent): TokenCodec[] {
-    const [current, key] = [this.codec, this.#deps.reader.key(content.keyUuid)]
-    const former = this.#former.filter(
-      ({ codec, untilMs }) =>
-        key && (key.createdAtMs < untilMs || tokenDigest(codec.make(content)).equals(key.tokenDigest)),
-    )
-    return current === undefined ? [] : [current, ...former.map(({ codec }) => codec)]
+  /**
+   * Encrypts the secret with the current instance secrets if necessary, so that older ones are no longer needed. Resolves with false if
+   * none of them can decrypt it.
+   */
+  async reseal(): Promise<boolean> {
+    const { current, sealed } = this.#secrets()
+    if (current === undefined) return sealed === undefined
+    if (!isSealedWith(sealed, this.#sealKeys)) await this.#replace(sealed, current)
+    return true
+  }
+
+  /** Whether the cluster has issued a token. Does not check that its key still exists. */
+  isGenuine(token: string, content: TokenContent): boolean {
+    return this.#hasDigest(token, content) || this.#codecsOf(content).some((codec) => codec.isAuthentic(token))
   }
 
   /** The token of an existing key, exactly as it was issued if possible. `codec` is the result of needed(). */
   issuedToken(codec: TokenCodec, content: TokenContent): string {
-    const digest = this.#deps.reader.key(content.keyUuid)?.tokenDigest ?? NONE
-    const candidates = [codec, ...this.#earlierCodecs].map((one) => one.make(content))
-    const isIssued = (token: string): boolean => tokenDigest(token).equals(digest)
+    const candidates = [codec, ...this.#instanceCodecs].map((one) => one.make(content))
+    const isIssued = (token: string): boolean => this.#isIssued(token, content)
     return candidates.find(isIssued) ?? this.tokensOf(content).find(isIssued) ?? codec.make(content)
-  }
-
-  /** Whether a token was derived from the cluster's secret, or from an earlier one and its digest is still stored. */
-  isGenuine(token: string, content: TokenContent): boolean {
-    const { keyUuid } = content
-    const [digest, stored] = [tokenDigest(token), this.#deps.reader.key(keyUuid)?.tokenDigest]
-    if (stored?.length === digest.length && timingSafeEqual(digest, stored)) return true
-    if (this.#codecsOf(content).some((codec) => codec.isAuthentic(token))) return true
-    return this.#noted(keyUuid).some((one) => one.digest === digest.toString('base64'))
   }
 
   /** All tokens of a key that this node can recreate. */
   *tokensOf(content: TokenContent): Generator<string, void> {
     for (const codec of this.#codecsOf(content)) {
       yield codec.make(content)
-      for (const { sealed } of this.#noted(content.keyUuid)) {
-        const token = opened(Buffer.from(sealed, 'base64'), codec.sealKey)
+      for (const { sealed } of this.#notesOf(content)) {
+        const token = unseal(Buffer.from(sealed, 'base64'), codec.sealKey)
         if (token !== undefined) yield token.toString()
       }
     }
@@ -149,93 +143,64 @@ export class TokenSecret {
   async keep(codec: TokenCodec, entity: EntityRecord, token: string): Promise<void> {
     const { keyUuid } = entity
     const { random, reader } = this.#deps
-    const digest = tokenDigest(token).toString('base64')
-    const isStored =
-      tokenDigest(token).equals(reader.key(keyUuid)?.tokenDigest ?? NONE) ||
-      this.#noted(keyUuid).some((one) => one.digest === digest)
     const content = { kind: 'entity', keyUuid } as const
-    if (isStored && (codec.make(content) === token || this.tokensOf(content).some((one) => one === token))) return
+    const canRecreate = codec.make(content) === token || this.tokensOf(content).some((one) => one === token)
+    if (canRecreate && this.#hasDigest(token, content)) return
+    const digest = notedDigestOf(token)
     const others = noteOf(this.#deps, entity).keys.filter((one) => one.digest !== digest && reader.key(one.keyUuid))
-    const sealed = seal(Buffer.from(token), codec.sealKey, random.bytes(NONCE_BYTES)).toString('base64')
+    const sealed = seal(Buffer.from(token), codec.sealKey, random).toString('base64')
     await changeNote(this.#deps, entity, { keys: [...others, { keyUuid, digest, sealed }] })
   }
 
-  #noted(keyUuid: string): NotedKey[] {
+  /** Decrypts them only when they have changed. */
+  #secrets(): Secrets {
+    const sealed = this.#deps.reader.keySecret
+    if (sealed !== this.#opened.sealed) {
+      const current = openSecret(sealed, this.#sealKeys)
+      const former = current === undefined ? [] : openFormer(noteAt(this.#deps, formerKeyOf(current)), current)
+      this.#opened = { sealed, current, former }
+    }
+    return this.#opened
+  }
+
+  /** Resolves with false if the stored secret is no longer `replaced`. */
+  async #replace(replaced: Uint8Array | undefined, secret: Secret): Promise<boolean> {
+    const { clock, proposer, random } = this.#deps
+    const replaces = replaced ?? Buffer.alloc(0)
+    const sealed = sealSecret(secret, this.#sealKeys, random)
+    return (await proposer.submit({ type: 'key-secret.set', timeMs: clock.nowMs(), replaces, sealed })).ok
+  }
+
+  /** The current codec, and the former ones that the key is old enough for. */
+  #codecsOf(content: TokenContent): TokenCodec[] {
+    const { current, former } = this.#secrets()
+    if (current === undefined) return []
+    const createdAtMs = this.#deps.reader.key(content.keyUuid)?.createdAtMs ?? Number.POSITIVE_INFINITY
+    const usable = former.filter(
+      ({ codec, untilMs }) => createdAtMs < untilMs || this.#isIssued(codec.make(content), content),
+    )
+    return [current, ...usable].map(({ codec }) => codec)
+  }
+
+  /** Whether the key was created with this token. */
+  #isIssued(token: string, { keyUuid }: TokenContent): boolean {
+    const stored = this.#deps.reader.key(keyUuid)?.tokenDigest
+    const digest = tokenDigest(token)
+    return stored?.length === digest.length && timingSafeEqual(digest, stored)
+  }
+
+  /** Whether the token is valid without any secret. */
+  #hasDigest(token: string, content: TokenContent): boolean {
+    return (
+      this.#isIssued(token, content) || this.#notesOf(content).some(({ digest }) => digest === notedDigestOf(token))
+    )
+  }
+
+  /** What keep() has noted about a key. */
+  #notesOf({ keyUuid }: TokenContent): NotedKey[] {
     const { reader } = this.#deps
     const key = reader.key(keyUuid)
     const entity = key?.kind === 'entity' ? reader.entity(key.entityId) : undefined
     return entity === undefined ? [] : noteOf(this.#deps, entity).keys.filter((one) => one.keyUuid === keyUuid)
-  }
-
-  /**
-   * Encrypts the secret with the current instance secrets if necessary, so that older ones are no longer needed. Resolves with false if
-   * none of them can decrypt it.
-   */
-  async reseal(): Promise<boolean> {
-    if (this.codec === undefined || this.#secret === undefined || this.#sealed === undefined) {
-      return this.#sealed === undefined
-    }
-    const seals = sealsIn(Buffer.from(this.#sealed))
-    const isCurrent =
-      seals.length === this.#sealKeys.length &&
-      this.#sealKeys.every((key, at) => opened(seals[at] ?? NONE, key) !== undefined)
-    if (!isCurrent) await this.#store(this.#secret)
-    return true
-  }
-
-  /** Returns false if the stored secret has changed in the meantime. */
-  async #store(secret: Buffer, replaces: Uint8Array = this.#deps.reader.keySecret ?? NONE): Promise<boolean> {
-    const { clock, proposer, random } = this.#deps
-    const sealed = Buffer.concat(this.#sealKeys.map((key) => seal(secret, key, random.bytes(NONCE_BYTES))))
-    return (await proposer.submit({ type: 'key-secret.set', timeMs: clock.nowMs(), replaces, sealed })).ok
-  }
-}
-
-const sealKeyOf = (instanceSecret: string): Buffer =>
-  Buffer.from(hkdfSync('sha256', instanceSecret, NONE, SEAL_INFO, SECRET_BYTES))
-
-const openSecret = (sealed: Uint8Array | undefined, keys: readonly Buffer[]): Buffer | undefined =>
-  sealsIn(Buffer.from(sealed ?? NONE)).flatMap((one) => keys.flatMap((key) => opened(one, key) ?? []))[0]
-
-/** Like TokenSecret.codec, for the state of a stopped node. */
-export function openCodec(sealed: Uint8Array | undefined, instanceSecrets: readonly string[]): TokenCodec | undefined {
-  const secret = openSecret(sealed, instanceSecrets.map(sealKeyOf))
-  return secret && new TokenCodec(secret)
-}
-
-/** No tenant's name begins with a space. Each secret has its own key, so that the value can be stored first. */
-const formerKeyOf = ({ sealKey }: TokenCodec): Buffer =>
-  Buffer.concat([Buffer.of(NOTE_MARK), Buffer.from(` former ${hash('sha256', sealKey)}`)])
-
-function formerOf(deps: CommonParts, codec: TokenCodec) {
-  const all = opened(noteAt(deps, formerKeyOf(codec)) ?? NONE, codec.sealKey) ?? NONE
-  return Array.from({ length: all.length / FORMER_BYTES }, (_, at) => {
-    const bytes = all.subarray(at * FORMER_BYTES, (at + 1) * FORMER_BYTES)
-    return {
-      bytes,
-      codec: new TokenCodec(bytes.subarray(0, SECRET_BYTES)),
-      untilMs: bytes.readUIntBE(SECRET_BYTES, TIME_BYTES),
-    }
-  })
-}
-
-function sealsIn(sealed: Buffer): Buffer[] {
-  const count = Math.floor(sealed.length / SEAL_BYTES)
-  return Array.from({ length: count }, (_, at) => sealed.subarray(at * SEAL_BYTES, (at + 1) * SEAL_BYTES))
-}
-
-function seal(secret: Buffer, key: Buffer, nonce: Uint8Array): Buffer {
-  const cipher = createCipheriv(CIPHER, key, nonce)
-  return Buffer.concat([nonce, cipher.update(secret), cipher.final(), cipher.getAuthTag()])
-}
-
-/** Undefined if it was encrypted with another key. */
-function opened(one: Buffer, key: Buffer): Buffer | undefined {
-  try {
-    const decipher = createDecipheriv(CIPHER, key, one.subarray(0, NONCE_BYTES))
-    decipher.setAuthTag(one.subarray(-TAG_BYTES))
-    return Buffer.concat([decipher.update(one.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
-  } catch {
-    return undefined
   }
 }
