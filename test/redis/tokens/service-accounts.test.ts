@@ -231,7 +231,8 @@ test('a connection gains a new permission, and survives the rotation of the tena
 })
 
 test('the audit log and the lists of clients name the account', async () => {
-  const [redis, socket] = [await node.connect(token), await subscribe(token)]
+  const redis = await node.connect(token)
+  await subscribe(token)
   await redis.line('SET a 1')
   expect(await redis.line('FLUSHDB')).toBe('OK')
   const { records } = (await admin('audit')) as { records: { by: unknown }[] }
