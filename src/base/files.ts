@@ -34,8 +34,13 @@ export async function makeDirectory(directory: string, mode = 0o700): Promise<vo
 /** Durably writes a private file in one step. Several processes can do this at once. */
 export async function replaceFile(file: string, content: string): Promise<void> {
   const draft = `${file}.${systemRandom.uuid()}.new`
-  await fs.writeFile(draft, content, { mode: 0o600, flush: true })
-  await fs.rename(draft, file)
+  try {
+    await fs.writeFile(draft, content, { mode: 0o600, flush: true })
+    await fs.rename(draft, file)
+  } catch (error) {
+    await fs.rm(draft, { force: true }).catch(() => {})
+    throw error
+  }
   await syncDirectoryIfPossible(path.dirname(file))
 }
 
