@@ -1,5 +1,6 @@
 // The routes of the value store and the cache, and all watches.
 import { isUtf8 } from 'node:buffer'
+import { keptTogether } from '../../base/kept-bytes.ts'
 import { BLOBS } from '../../contract/blob-routes.ts'
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -193,7 +194,7 @@ function watch(ctx: RequestContext, deps: HttpDeps, route: Route): Promise<void>
     const scope = keyScopeOf(queryFields(ctx.req), route)
     const prefixes = eachValue(ctx, 'prefix', (fields) => scope.storedPrefixes(scope.prefix(fields))).flat()
     const space = route.space === 'blob' ? route.space : scope.database.space
-    const request = { space, prefixes, since, keyEncoding: scope.encoding }
+    const request = { space, prefixes: keptTogether(prefixes), since, keyEncoding: scope.encoding }
     const filtersBytes = request.prefixes.length * PREFIX_BYTES
     return { filtersBytes, admit: () => deps.services.watches.admit(callerOf(ctx), request) }
   })

@@ -1,4 +1,5 @@
 // The route that follows Redis commands.
+import { keptTogether } from '../../base/kept-bytes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { DATABASE_COUNT } from '../../contract/limits.ts'
 import { REDIS_LIVE } from '../../contract/redis-routes.ts'
@@ -29,7 +30,7 @@ export function liveHandlers(deps: HttpDeps): Handlers {
         if (command instanceof Error && texts.length === 1) throw command
         const argumentBytes = /^xread$/i.test(String(args?.[0])) ? STREAM_BYTES : ARGUMENT_BYTES
         filtersBytes += VIEW_BYTES + argumentBytes * (args?.length ?? 0) + BYTES_PER_CHAR * text.length
-        commands.push(command)
+        commands.push(command instanceof Error ? command : keptTogether(command))
       }
       const raw = queryText(ctx.req, 'raw') ?? 'false'
       if (raw !== 'true' && raw !== 'false') throw invalidField(fields, 'raw', 'must be true or false')

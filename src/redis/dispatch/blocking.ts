@@ -1,5 +1,6 @@
 // Runs the commands that block. The client's node tries them like other commands, and again whenever one of their keys has changed.
 import { asError } from '../../base/errors.ts'
+import { kept, keptTogether } from '../../base/kept-bytes.ts'
 import { REDIS_AWAITED_KEYS_MAX } from '../../contract/limits.ts'
 import type { Wait } from '../commands/command.ts'
 import { UNWANTED } from '../executor/formats.ts'
@@ -65,9 +66,11 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
 function attempt(errand: Errand, request: Request, isWanted: () => boolean): Promise<Reply> {
   if (wayFor(request) === 'job')
     return errand.jobs.run({ ...jobOf(errand, [partOf(request)]), isWanted }).then(replyOf, asError)
-  return new Promise(
-    (resolve, reject) => void readLocally({ ...errand, answer: (_, reply) => resolve(reply) }, [request]).catch(reject),
-  )
+  return new Promise((resolve, reject) => {
+    // A null reply stays in memory for as long as the command blocks.
+    const answer = (_: Request, reply: Reply) => resolve(Buffer.isBuffer(reply) && isNull(reply) ? kept(reply) : reply)
+    readLocally({ ...errand, answer }, [request]).catch(reject)
+  })
 }
 
 async function pinned({ caller, connection }: Errand, request: Request): Promise<Request> {
@@ -79,5 +82,5 @@ async function pinned({ caller, connection }: Errand, request: Request): Promise
     call.require('get')
     return pin(call, textsOf(args))
   })
-  return { ...request, args: [...args.slice(0, 1), ...texts.map((text) => Buffer.from(text, 'latin1'))] }
+  return { ...request, args: [...args.slice(0, 1), ...keptTogether(texts.map((text) => Buffer.from(text, 'latin1')))] }
 }

@@ -1,6 +1,7 @@
 // Prepares a command for its way: finds it in the table, plans it, and checks the caller's permissions.
 import type { Later } from '../commands/call.ts'
 import { asError } from '../../base/errors.ts'
+import { keptTogether } from '../../base/kept-bytes.ts'
 import { BRIEF_KEYS_MAX, SERVED_BYTES_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
@@ -88,10 +89,16 @@ export function prepare(connection: RedisConnection, args: readonly Buffer[], co
     const plan = command.plan?.(args, context) ?? null
     const places = plan === null && access !== 'script' ? placesOf(keyNamesOf(command, args), context) : NONE
     if (rules !== null && access !== 'script') authorize(connection.caller, rules, plan?.operations ?? places)
-    return { args, command, context, rules, plan, places, error: null }
+    return { args, command, context, rules, plan, places: command.wait ? keptPlaces(places) : places, error: null }
   } catch (error) {
     return { args, command, context, rules, plan: null, places: NONE, error: asError(error) }
   }
+}
+
+/** For a command that may block for a long time. */
+function keptPlaces(places: readonly Place[]): Place[] {
+  const keys = keptTogether(places.map(({ key }) => key))
+  return places.map((place, at) => ({ ...place, key: keys[at] ?? place.key }))
 }
 
 /** A command that the connection serves itself runs in the main thread. */

@@ -1,6 +1,7 @@
 // Turns commands into the sources of live views. Each page is authorized like a client that sends the command. The reads that pages share
 // then run in a session of the tenant, with its limits and metrics.
 import { LimitError } from '../../base/errors.ts'
+import { keptTogether } from '../../base/kept-bytes.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { insiError } from '../../contract/errors.ts'
 import { LIVE_ARGUMENTS_MAX, LIVE_RESULT_BYTES_MAX } from '../../contract/limits.ts'
@@ -80,7 +81,7 @@ function partsOf(connection: RedisConnection, args: Args, reads: SharedReads, si
   const hasPattern = hasFlag(command, 'finds-keys') && args.slice(2).some((one) => one.includes('*'))
   if (command.access !== 'get' || command.serve !== undefined || hasPattern)
     throw new RedisError(`ERR ${command.name} cannot be followed. Use a command that only reads the keys that it names`)
-  const keys = keyNamesOf(command, args)
+  const keys = keptTogether(keyNamesOf(command, args))
   if (keys.length === 0) throw new RedisError(SYNTAX_ERROR)
   const sourceOf = (what: Args, names: Args, read: LiveSource['read']): LiveSource => ({
     id: JSON.stringify([context.space, context.number, reads.isRaw, command.name, ...what.map(latin1Of)]),

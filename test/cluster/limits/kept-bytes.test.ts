@@ -7,7 +7,7 @@ import type { Route } from '../../../src/contract/route.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
-import { HeapCluster } from './heap-cluster.ts'
+import { EVENT_STREAM, HeapCluster } from './heap-cluster.ts'
 import type { Tenant, Words } from './heap-cluster.ts'
 import { signedToken, times } from './heap-workloads.ts'
 
@@ -128,6 +128,31 @@ const KINDS: Readonly<Record<string, (round: number, name: string) => Promise<un
     [['WATCH', key]],
     [['MULTI'], ['SET', key, key]],
   ]),
+  // They have no neighbors, because their requests are still in progress.
+  'commands that block': async (round, key) => {
+    const observer = await cluster.redis(nodeAt(round), tenant.token)
+    for (const [database, line] of [
+      [0, `XREAD BLOCK 0 STREAMS ${key} $`],
+      [2, `BLPOP ${key} 0`],
+    ] as const) {
+      const client = await cluster.redis(nodeAt(round), tenant.token)
+      await client.send('SELECT', database)
+      const id = Number(await client.send('CLIENT', 'ID'))
+      void client.line(line)
+      await eventually('it blocks', async () => {
+        const list = await observer.send('CLIENT', 'LIST', 'ID', id)
+        return (typeof list === 'string' && list.includes(' flags=b')) || undefined
+      })
+      await usePool()
+    }
+  },
+  'watches and live views': async (_round, key) => {
+    const live = (...words: string[]) => `/redis/live?command=${encodeURIComponent(JSON.stringify(words))}`
+    for (const target of [`/watch?prefix=${key}`, live('HGETALL', key), live('XREAD', 'STREAMS', key, '$')]) {
+      await tenant.ask(1, () => tenant.request(target, undefined, EVENT_STREAM))
+      await usePool()
+    }
+  },
   'HTTP writes': async (round, key) => {
     for (const noun of ['value', 'cache']) {
       await overHttp(round, `${noun}.set`, { key, value: key, ttl_ms: 600_000 })
