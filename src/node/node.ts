@@ -11,6 +11,7 @@ import { formatAddress, isLoopbackHost } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
 import { must } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
 import { InsiError, asError, messageOf } from '../base/errors.ts'
 import type { Log, LogLevelControl } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
@@ -43,7 +44,7 @@ import { activityOf } from '../redis/session/activity.ts'
 import { RedisServer } from '../redis/server.ts'
 import { FormatHold } from '../replication/membership/format-hold.ts'
 import type { ReplicaObserver } from '../replication/replica-observer.ts'
-import { FIXED_OPTIONS } from '../replication/replica-options.ts'
+import { FIXED_OPTIONS, tickTiming } from '../replication/replica-options.ts'
 import type { ReplicaOptions } from '../replication/replica-options.ts'
 import { Replica } from '../replication/replica/replica.ts'
 import { TimeJumps } from '../replication/reports/time-jumps.ts'
@@ -82,6 +83,7 @@ import { machineLoadOf, metricsSources } from './node-metrics.ts'
 import { processMemory } from './process-memory.ts'
 import { Replacer } from './replacer.ts'
 import { watchServiceAccounts } from './service-account-watch.ts'
+import { withSharedBeat } from './shared-beat.ts'
 import { keepSpans } from './span-file.ts'
 import { closeVanishedClients } from './vanished-clients.ts'
 
@@ -149,7 +151,16 @@ export async function startNode(config: Config, nodeId: string, options: StartOp
   const parts = new OpenParts(options.log)
   try {
     const socketsMax = await affordableSockets()
-    const running = await start({ config: limitConnections(config), socketsMax, node, nodeId, parts, ...options })
+    const clock = withSharedBeat(systemClock, tickTiming(config.raft).tickMs)
+    const running = await start({
+      clock,
+      config: limitConnections(config),
+      socketsMax,
+      node,
+      nodeId,
+      parts,
+      ...options,
+    })
     // Not before, because starting is repeated while another process uses the data.
     reportLimit(config, socketsMax, options.log)
     return running
@@ -160,6 +171,7 @@ export async function startNode(config: Config, nodeId: string, options: StartOp
 }
 
 interface StartContext extends StartOptions {
+  readonly clock: Clock
   readonly config: Config
   readonly socketsMax: number
   readonly node: NodeConfig
@@ -168,7 +180,7 @@ interface StartContext extends StartOptions {
 }
 
 async function start(context: StartContext): Promise<RunningNode> {
-  const { config, node, nodeId, log, parts, version } = context
+  const { clock, config, node, nodeId, log, parts, version } = context
   const directory = path.join(config.insiHome, nodeId)
   const { disk, record, reserve } = await openDisk(context, directory)
   const fatal = Promise.withResolvers<Error>()
@@ -191,8 +203,8 @@ async function start(context: StartContext): Promise<RunningNode> {
   void fatal.promise.then(() => duties?.giveUp())
   const hasCluster = (): boolean => !replacer.isLeaving && replica.status().clusterId !== null
   const metrics = new Metrics({ version, runtimeVersion: process.version, nodeId }, hasCluster)
-  const history = new ClusterHistory(systemClock)
-  const commitTime = new CommitTime(systemClock, () => performance.nodeTiming.idleTime)
+  const history = new ClusterHistory(clock)
+  const commitTime = new CommitTime(clock, () => performance.nodeTiming.idleTime)
   const observer: ReplicaObserver = {
     ...observerOf(metrics, history, replacer),
     onJoin: (change) => services.audit.onJoin(change),
@@ -208,7 +220,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     { onFatal: fatal.resolve, restart },
   )
   parts.add('spans', await keepSpans(directory, state, () => replica.status().clusterId, log))
-  const pings = systemClock.every(500, () => commitTime.noteRoundTrips([...transport.roundTripsMs().values()]), {
+  const pings = clock.every(500, () => commitTime.noteRoundTrips([...transport.roundTripsMs().values()]), {
     unref: true,
   })
   parts.add('commit time', async () => pings.cancel())
@@ -224,11 +236,11 @@ async function start(context: StartContext): Promise<RunningNode> {
   const services = createServices({
     hosts,
     config,
-    cacheState: await openCacheState(state, Math.floor(heapBytes * HEAP_SHARES.cache), fairPause(systemClock)),
+    cacheState: await openCacheState(state, Math.floor(heapBytes * HEAP_SHARES.cache), fairPause(clock)),
     heapBytes,
     isInKubernetes: isInKubernetes(),
     socketsMax: context.socketsMax,
-    clock: systemClock,
+    clock,
     random: systemRandom,
     processMemory: processMemory(heapBytes, config.limits.commandMemoryBytes),
     log,
@@ -245,7 +257,7 @@ async function start(context: StartContext): Promise<RunningNode> {
     },
     commitTime,
     version,
-    machineLoad: machineLoadOf(directory, systemClock),
+    machineLoad: machineLoadOf(directory, clock),
     liveMembers: () => liveMembersOf(replica),
     rateObserver: metrics.rates,
     history,
@@ -253,14 +265,14 @@ async function start(context: StartContext): Promise<RunningNode> {
   })
   state.setChangeListener(services.changes)
   state.setDamageListener(fatal.resolve)
-  const watched = { ...context, clock: systemClock, log: log.child({ part: 'logins' }) }
+  const watched = { ...context, log: log.child({ part: 'logins' }) }
   parts.add('service accounts', await watchServiceAccounts(watched, services.serviceAccounts))
   const tlsDirectory = path.join(directory, 'tls')
-  const tls = await loadCertificate(config, tlsDirectory, systemClock)
+  const tls = await loadCertificate(config, tlsDirectory, clock)
   const shared = {
     config,
     nodeId,
-    clock: systemClock,
+    clock,
     random: systemRandom,
     reader: state.reader,
     replicator: replica,
@@ -292,10 +304,10 @@ async function start(context: StartContext): Promise<RunningNode> {
   const { redisBinding } = node
   const redis = redisBinding === null ? null : new RedisServer(redisDeps, redisBinding, tls)
   const servers = [http.public, http.private, redis].flatMap((listener) => listener?.server ?? [])
-  const clientChecks = closeVanishedClients(servers, systemClock)
+  const clientChecks = closeVanishedClients(servers, clock)
   parts.add('client checks', async () => clientChecks.cancel())
   if (tls !== null) followCertificate(context, tls, tlsDirectory, { http, redis }, { metrics, health: services.health })
-  metrics.readFrom(metricsSources({ clock: systemClock, replica, state, transport, http, redis, services, directory }))
+  metrics.readFrom(metricsSources({ clock, replica, state, transport, http, redis, services, directory }))
   const { leaving } = services
   // After the listeners are closed, so that nothing arrives anymore.
   parts.add('uploads', () => leaving.within(leaving.storingMs, services.blobs.staged.keep()))
@@ -353,7 +365,7 @@ async function drain(services: Services, listeners: readonly (Pick<RedisServer, 
 
 /** Uses the certificate files and reloads them when they are renewed. A certificate generated by the node itself is not reloaded. */
 function followCertificate(
-  { config, log, parts }: StartContext,
+  { clock, config, log, parts }: StartContext,
   tls: TlsMaterial,
   directory: string,
   { http, redis }: { readonly http: HttpListeners; readonly redis: RedisServer | null },
@@ -368,13 +380,13 @@ function followCertificate(
     report(material)
   }
   report(tls)
-  const renewals = keepRenewed(config, directory, systemClock, use)
+  const renewals = keepRenewed(config, directory, clock, use)
   parts.add('certificate renewal', async () => renewals.cancel())
   if (config.tls === null) return
   const watch = new CertificateWatch({
     files: config.tls,
     current: tls,
-    clock: systemClock,
+    clock,
     log: log.child({ part: 'tls' }),
     use,
     onRefused: (isRefused) => metrics.onCertificateRefused(isRefused),
@@ -385,7 +397,7 @@ function followCertificate(
 
 /** Opens the node's data directory and locks it for this process. */
 async function openDisk(
-  { log, nodeId, parts }: StartContext,
+  { clock, log, nodeId, parts }: StartContext,
   directory: string,
 ): Promise<{ disk: Disk; record: ReplacementRecord | null; reserve: DiskReserve }> {
   const lock = await lockDirectory(directory, `${nodeId}, process ${process.pid}`)
@@ -396,7 +408,7 @@ async function openDisk(
   const disk = new NodeDisk(directory)
   const reserve = await DiskReserve.open({
     disk,
-    clock: systemClock,
+    clock,
     random: systemRandom,
     log: log.child({ part: 'disk' }),
   })
@@ -406,7 +418,7 @@ async function openDisk(
 }
 
 async function openReplica(
-  { config, socketsMax, damage = null, node, nodeId, log, parts, version }: StartContext,
+  { clock, config, socketsMax, damage = null, node, nodeId, log, parts, version }: StartContext,
   { directory, disk, replacer, reserve }: { directory: string; disk: Disk; replacer: Replacer; reserve: DiskReserve },
   observer: ReplicaObserver,
   { onFatal, restart }: { onFatal: (error: Error) => void; restart: () => void },
@@ -429,7 +441,7 @@ async function openReplica(
   parts.add('log', () => durableLog.close())
   parts.add('state', () => state.close())
   if (identity.clusterId === null && nodeId === config.defaultLeader) warnOfUnlistedData(config, log)
-  const reclaiming = reclaimSpace({ clock: systemClock, log, reserve, state })
+  const reclaiming = reclaimSpace({ clock, log, reserve, state })
   parts.add('space reclaimer', async () => reclaiming.cancel())
   const { instanceSecret, previousInstanceSecret: previous } = config
   const secrets = previous === null ? [instanceSecret] : [instanceSecret, previous]
@@ -454,7 +466,7 @@ async function openReplica(
       commandVersion: formats.commandVersion,
       ...(identity.runs === undefined ? {} : { runs: identity.runs }),
     }),
-    clock: systemClock,
+    clock,
     random: systemRandom,
     log: log.child({ part: 'peers' }),
     onError: (error) => onFatal(asError(error)),
@@ -463,7 +475,7 @@ async function openReplica(
     backup: config.backup,
     instanceSecrets: secrets,
     node: restoredNode(config, nodeId),
-    clock: systemClock,
+    clock,
     log: log.child({ part: 'restore' }),
     retirement: replacer,
     onFinished: restart,
@@ -478,7 +490,7 @@ async function openReplica(
       state,
       transport,
       diskRoom: reserve,
-      clock: systemClock,
+      clock,
       random: systemRandom,
       logger: log.child({ part: 'replica' }),
       observer,
@@ -492,7 +504,7 @@ async function openReplica(
       },
       schedule: (callback) => void setImmediate(callback),
       onFatal,
-      onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, systemClock.nowMs()),
+      onRepaired: (mayBeOnlyCopy) => endSetAside(directory, mayBeOnlyCopy, clock.nowMs()),
       marker: replacer.markerFor(markerOf(config, nodeId)),
       firstStart,
     },

@@ -126,7 +126,11 @@ export interface IdentityMarker {
 const TICKS_PER_HEARTBEAT = 2
 
 /** Converts the options to ticks, the time unit of the Raft core. */
-export function tickTiming(options: ReplicaOptions): { tickMs: number; heartbeatTicks: number; electionTicks: number } {
+export function tickTiming(options: Pick<ReplicaOptions, 'electionTimeoutMs' | 'heartbeatMs'>): {
+  tickMs: number
+  heartbeatTicks: number
+  electionTicks: number
+} {
   const { heartbeatMs, electionTimeoutMs } = options
   assert(heartbeatMs >= 1 && electionTimeoutMs >= 2 * heartbeatMs, 'an election timeout spans at least two heartbeats')
   const heartbeatTicks = Math.min(TICKS_PER_HEARTBEAT, Math.floor(heartbeatMs))

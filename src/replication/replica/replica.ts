@@ -148,7 +148,7 @@ export class Replica {
     })
     if (identity.clusterId !== null) this.#becomeMember(identity.clusterId)
     else this.#joined = this.#findCluster()
-    this.#ticker = clock.every(tickTiming(options).tickMs, () => this.#tick())
+    this.#ticker = clock.every(tickTiming(options).tickMs, () => this.#tick(), { unref: true })
   }
 
   propose(command: Uint8Array, isWanted?: () => boolean): Promise<unknown> {
