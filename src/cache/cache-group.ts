@@ -188,7 +188,6 @@ export class CacheGroup {
   start(): void {
     const { clock } = this.#deps
     this.#timers = [
-      clock.every(POLL_MS, () => this.#lease.poll(), { unref: true }),
       clock.every(ASK_MS, () => void this.guard.poll(), { unref: true }),
       clock.every(USES_MS, () => this.#reportUses(), { unref: true }),
     ]
@@ -224,6 +223,7 @@ export class CacheGroup {
   /** Takes no part in the cache anymore. */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel()
+    this.#lease.stop()
     this.#succession.stop()
     await this.#follower.stop()
   }

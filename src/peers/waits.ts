@@ -1,13 +1,16 @@
 // Lets work wait for a condition without polling. Conditions are checked when the leadership changes, some also when entries are applied, and
-// all of them regularly, so one that becomes true for another reason is still noticed. They must be cheap, and must not throw.
+// regularly, so one that becomes true for another reason is still noticed. They must be cheap, and must not throw.
 import type { Clock, Timer } from '../base/clock.ts'
 
 export const CHECK_MS = 50
 /** The others wake in later turns, oldest first, so that the node can read responses and heartbeats in between. */
 export const WAKES_PER_TURN_MAX = 256
 
-/** Also checks the condition after every applied batch. Only for a wait that all requests with that condition share. */
-type Trigger = 'applying'
+/**
+ * `applying` also checks the condition after every applied batch. Only for a wait that all requests with that condition share.
+ * `leadership` leaves out the regular checks, for a long wait that only a change of the leadership ends.
+ */
+type Trigger = 'applying' | 'leadership'
 
 interface Waiter {
   readonly condition: () => boolean
@@ -19,7 +22,8 @@ export class Waits {
   readonly #schedule: (callback: () => void) => void
   readonly #all = new Set<Waiter>()
   readonly #forApplying = new Set<Waiter>()
-  /** Only runs while there are waiters. */
+  readonly #forLeadership = new Set<Waiter>()
+  /** Only runs while a waiter needs it. */
   #timer: Timer | null = null
   #isChecking = false
   #mustCheckAgain = false
@@ -50,7 +54,8 @@ export class Waits {
     const waiter = { condition, wake }
     this.#all.add(waiter)
     if (trigger === 'applying') this.#forApplying.add(waiter)
-    this.#timer ??= this.#clock.every(CHECK_MS, () => this.#checkRegularly(), { unref: true })
+    if (trigger === 'leadership') this.#forLeadership.add(waiter)
+    else this.#timer ??= this.#clock.every(CHECK_MS, () => this.#checkRegularly(), { unref: true })
     return { cancel: () => this.#remove(waiter) }
   }
 
@@ -66,7 +71,7 @@ export class Waits {
   }
 
   #checkRegularly(): void {
-    if (this.#all.size > 0) return this.announce()
+    if (this.#all.size > this.#forLeadership.size) return this.announce()
     this.#timer?.cancel()
     this.#timer = null
   }
@@ -93,5 +98,6 @@ export class Waits {
   #remove(waiter: Waiter): void {
     this.#all.delete(waiter)
     this.#forApplying.delete(waiter)
+    this.#forLeadership.delete(waiter)
   }
 }

@@ -4,7 +4,7 @@
 //   requested ── primary confirms that it leads ── granted ── local reads ── ends for the holder ── ends for the primary
 //       |<──────────────────────────── LEASE_MS ───────────────────────────────────>|
 import { delay } from '../../base/clock.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import { CACHE_LEASE_MS, CACHE_LEASE_WAIT_MS } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 
@@ -12,6 +12,7 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 const RENEW_MS = 80
 /** It is renewed for this long after the last read, because a read without it takes several round trips. */
 const KEPT_MS = 60_000
+const CHECK_MS = 50
 
 /** This node's own lease, whether it leads or not. */
 export class ReadLease {
@@ -22,6 +23,9 @@ export class ReadLease {
   #requestedMs = Number.NEGATIVE_INFINITY
   #usedMs = Number.NEGATIVE_INFINITY
   #isRenewing = false
+  /** Only runs while the lease is in use. */
+  #checks: Timer | undefined
+  #isStopped = false
 
   /** `request` resolves with the scope of the new lease, or with null if it is refused. */
   constructor(clock: Clock, request: () => Promise<string | null>) {
@@ -33,6 +37,7 @@ export class ReadLease {
   isHeld(scope: string): boolean {
     const nowMs = this.#clock.monotonicMs()
     this.#usedMs = nowMs
+    if (!this.#isStopped) this.#checks ??= this.#clock.every(CHECK_MS, () => this.#check(), { unref: true })
     this.#renewIfDue(nowMs)
     const { monotonicMs, wallMs } = this.#granted
     // The monotonic clock stops while the machine is suspended, and the wall clock can be changed.
@@ -40,14 +45,20 @@ export class ReadLease {
     return ageMs < CACHE_LEASE_MS && scope === this.#granted.scope
   }
 
-  /** Call this regularly. */
-  poll(): void {
-    this.#renewIfDue(this.#clock.monotonicMs())
+  stop(): void {
+    this.#isStopped = true
+    this.#checks?.cancel()
+  }
+
+  #check(): void {
+    const nowMs = this.#clock.monotonicMs()
+    if (nowMs - this.#usedMs < KEPT_MS) return this.#renewIfDue(nowMs)
+    this.#checks?.cancel()
+    this.#checks = undefined
   }
 
   #renewIfDue(nowMs: number): void {
-    const isDue = nowMs - this.#requestedMs >= RENEW_MS && nowMs - this.#usedMs < KEPT_MS
-    if (isDue && !this.#isRenewing) void this.#renew()
+    if (nowMs - this.#requestedMs >= RENEW_MS && !this.#isRenewing) void this.#renew()
   }
 
   async #renew(): Promise<void> {

@@ -117,6 +117,8 @@ export class CacheSuccession {
       this.poll()
       await replicator.channel.waits.until(
         () => !this.#isStarted || replicator.channel.leadership.epoch !== this.#epoch,
+        Infinity,
+        'leadership',
       )
     }
   }

@@ -24,6 +24,8 @@ test.each([
   ['the regular check', undefined, () => clock.advance(CHECK_MS), true],
   ['applying', 'applying', () => waits.onApplied(), true],
   ['applying, unless it asks for that', undefined, () => waits.onApplied(), 'waits'],
+  ['an announcement, if only the leadership matters', 'leadership', () => waits.announce(), true],
+  ['the regular check, unless only the leadership matters', 'leadership', () => clock.advance(CHECK_MS), 'waits'],
 ] as const)('a wait and %s', async (_, trigger, signal, expected) => {
   const wait = waits.until(condition, Infinity, trigger)
   signal()
