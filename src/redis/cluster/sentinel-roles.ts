@@ -1,5 +1,7 @@
 // Which nodes serve Redis clients, and which of them Sentinel clients are sent to. Every node serves every command, so a role is only
 // advice: no data is at risk if the nodes disagree.
+// The nodes only ask each other while something may have changed. A node that has news says so in its questions, which makes the others
+// ask too. A node that has died or is frozen cannot do that, but its reports of its pace stop.
 import type { Address } from '../../base/address.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
@@ -11,6 +13,8 @@ import type { AnswerTo, ClusterQuestions } from './questions.ts'
 const LOOK_INTERVAL_MS = 500
 /** A node is gone when it has not answered twice. */
 const REPORT_WAIT_MS = 1_500
+/** After this time, a node has missed a report of its pace. */
+const SILENCE_MS_MAX = 750
 
 type Report = AnswerTo<'sentinel'>
 
@@ -39,29 +43,36 @@ export class SentinelRoles {
   /** Null unless this node listens. */
   #own: Address | null = null
   #timer: Timer | undefined
+  #onChange: (change: RoleChange) => void = () => {}
+  /** The own state at the last look, if that found all nodes ready and unchanged. The others have heard of it then. */
+  #settledState: string | null = null
+  #hasOwnNews = false
+  #hasOthersNews = false
+  #isResting = false
+  #isLooking = false
 
   constructor(deps: RedisDeps, questions: ClusterQuestions) {
     this.#deps = deps
     this.#questions = questions
-    questions.answer('sentinel', () => this.report())
+    questions.answer('sentinel', ({ details }) => {
+      // Earlier releases do not say whether they have news.
+      if ((details as { hasNews?: unknown } | null)?.hasNews !== false) this.#onOthersNews()
+      return this.report()
+    })
   }
 
   start(own: Address, onChange: (change: RoleChange) => void): void {
     this.#own = own
-    let isLooking = false
-    const look = async (): Promise<void> => {
-      if (isLooking) return
-      isLooking = true
-      const change = await this.#look()
-      isLooking = false
-      if (change !== null && this.#own !== null) onChange(change)
-    }
-    this.#timer = this.#deps.clock.every(LOOK_INTERVAL_MS, () => void look(), { unref: true })
+    this.#onChange = onChange
+    this.#timer = this.#deps.clock.every(LOOK_INTERVAL_MS, () => void this.#lookIfNeeded(), { unref: true })
   }
 
   stop(): void {
+    if (this.#own === null) return
     this.#own = null
     this.#timer?.cancel()
+    this.#hasOwnNews = true
+    void this.#reports()
   }
 
   onNamedAsPartner(id: string): void {
@@ -76,14 +87,41 @@ export class SentinelRoles {
     return { id, ...this.#own, master: this.master?.id ?? null, partners: [...this.#named].filter((one) => one !== id) }
   }
 
+  #onOthersNews(): void {
+    this.#hasOthersNews = true
+    if (this.#isResting && this.#own !== null) void this.#lookIfNeeded()
+  }
+
+  async #lookIfNeeded(): Promise<void> {
+    if (this.#isLooking) return
+    const { leadership, memberCount, silenceMs = Infinity } = this.#deps.replicator.channel
+    const state = JSON.stringify([this.report(), leadership.epoch, memberCount])
+    const wasResting = this.#isResting
+    this.#hasOwnNews = state !== this.#settledState
+    this.#isResting = !this.#hasOwnNews && !this.#hasOthersNews && silenceMs <= SILENCE_MS_MAX
+    if (this.#isResting) return
+    this.#hasOthersNews = false
+    this.#isLooking = true
+    // Without the rest, it would have found a silent node this much earlier.
+    const lateMs = wasResting ? Math.min(Math.max(0, silenceMs - LOOK_INTERVAL_MS), SILENCE_MS_MAX) : 0
+    const before = this.nodes
+    const change = await this.#look(lateMs)
+    this.#isLooking = false
+    // A look that has come to no result leaves `nodes` alone.
+    const isSettled = change === null && this.nodes !== before && this.nodes.length === memberCount
+    this.#settledState = isSettled ? state : null
+    if (change !== null && this.#own !== null) this.#onChange(change)
+  }
+
   /** Of the nodes that are ready. */
   async #reports(): Promise<Report[]> {
-    const others = await this.#questions.answersOfOthers('sentinel', ABOUT_NO_TENANT, REPORT_WAIT_MS)
+    const asked = { ...ABOUT_NO_TENANT, details: { hasNews: this.#hasOwnNews } }
+    const others = await this.#questions.answersOfOthers('sentinel', asked, REPORT_WAIT_MS)
     return [...others, this.report()].flatMap((one) => one ?? []).sort((left, right) => (left.id < right.id ? -1 : 1))
   }
 
   /** Null if the same nodes are ready as before. */
-  async #look(): Promise<RoleChange | null> {
+  async #look(lateMs: number): Promise<RoleChange | null> {
     const { clock, nodeId, replicator } = this.#deps
     const startMs = clock.monotonicMs()
     let reports = await this.#reports()
@@ -92,7 +130,7 @@ export class SentinelRoles {
     const isSilent = tookMs > REPORT_WAIT_MS / 2
     if (!isSame) {
       // A silent node may wake up. Its clients only leave when it would no longer retry their writes.
-      if (isSilent) await delay(clock, Math.max(0, WAITING_MS_MAX - tookMs))
+      if (isSilent) await delay(clock, Math.max(0, WAITING_MS_MAX - tookMs - lateMs))
       // To a node that is cut off or was frozen, all others seem to be gone. It must not call their clients to itself.
       try {
         await replicator.readBarrier()

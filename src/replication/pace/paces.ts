@@ -35,6 +35,8 @@ export class Paces {
   ranking = NO_RANKING
   readonly #deps: PacesDeps
   readonly #reports = new Map<MemberId, { readonly pace: Pace; readonly isFit: boolean; readonly round: number }>()
+  /** When each member's latest report arrived. Only those since a connection was last lost. */
+  readonly #heardMs = new Map<MemberId, number>()
   /** Identifies this process in its reports, so that it can ignore the echoes that were meant for an earlier one. */
   readonly #startedMs: number
   #judgment = NO_JUDGMENT
@@ -65,6 +67,19 @@ export class Paces {
 
   get usualRoundTrips(): Pace['links'] {
     return this.#reports.get(this.#deps.self)?.pace.links ?? []
+  }
+
+  /** See PeerChannel. */
+  get silenceMs(): number {
+    const { clock, members, self } = this.#deps
+    const nowMs = clock.monotonicMs()
+    return (
+      nowMs - Math.min(...members().map((one) => (one === self ? nowMs : (this.#heardMs.get(one) ?? -Infinity))), nowMs)
+    )
+  }
+
+  onDisconnect(): void {
+    this.#heardMs.clear()
   }
 
   /** Call this when an operator has named the member that should lead, before any transfer. */
@@ -121,6 +136,7 @@ export class Paces {
       const { isFit, judgment, pace, sentMs, startedMs } = message
       this.#deps.send(from, { type: 'PaceEcho', sentMs, startedMs })
       this.#reports.set(from, { pace, isFit, round: this.#round })
+      this.#heardMs.set(from, this.#deps.clock.monotonicMs())
       this.meter.noteStart(from, startedMs)
       for (const { to, usualMs } of pace.links) if (to === this.#deps.self) this.meter.noteUsualRoundTrip(from, usualMs)
       if (isFromLeader) this.#adopt(judgment)

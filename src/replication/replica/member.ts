@@ -199,6 +199,7 @@ export class ReplicaMember {
 
   onDisconnect(raftAddress: string): void {
     this.#proposalRelay.onDisconnect(raftAddress)
+    this.paces.onDisconnect()
     const { leader } = this.raft
     if (leader !== null && this.#deps.addresses.addressOf(leader) === raftAddress) {
       this.#loop.tell((raft) => raft.disconnected(leader))

@@ -73,6 +73,10 @@ export class ServiceChannel {
     return slow && slow.cause !== 'disk' ? this.#deps.addresses.addressOf(slow.member) : undefined
   }
 
+  get silenceMs(): number {
+    return this.#deps.member()?.paces.silenceMs ?? Infinity
+  }
+
   setCacheHolders(term: number, addresses: readonly string[]): void {
     this.#deps.member()?.setCacheHolders(term, addresses)
   }

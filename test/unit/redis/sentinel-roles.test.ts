@@ -18,6 +18,7 @@ test('a partner that freezes while another node returns gets the usual time, and
       Promise.all(['partner', 'returning'].map((id) => ask(id, waitMs))),
   }
   const replicator = {
+    channel: { leadership: { epoch: 1 }, memberCount: 3 },
     status: () => ({ leader: { nodeId: 'own' } }),
     readBarrier: async () => {
       if (ready.includes('returning')) frozenAtMs = Math.min(frozenAtMs, clock.monotonicMs())
