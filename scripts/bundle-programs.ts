@@ -1,7 +1,7 @@
 // Bundles insic and insid into single files in dist. Otherwise, they would spend half of their startup time on finding and reading
 // hundreds of files. Runs after tsc in `npm run build`.
 import { build } from 'esbuild'
-import { chmodSync } from 'node:fs'
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { builtinModules } from 'node:module'
 import path from 'node:path'
 import { ADDONS } from './binary/packages.ts'
@@ -18,6 +18,13 @@ const PROGRAMS = [
   { file: 'bin/insid/quick-healthcheck.js', late: builtinModules },
 ]
 
+/**
+ * V8 keeps the source in memory, with two bytes for each character if one of them needs two. esbuild leaves such characters only in
+ * comments, and in regular expressions and their patterns, where an escape means the same.
+ */
+const asAscii = (source: string): string =>
+  source.replaceAll(/[\u0080-\uffff]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
+
 for (const { file, late } of PROGRAMS) {
   const entry = path.join(DIST, file)
   await build({
@@ -29,6 +36,7 @@ for (const { file, late } of PROGRAMS) {
     // package.json stays a separate file, so that an image can have a different version.
     plugins: [includeFiles({ names: /\.html$/ }), lateBuiltIns(late), noteBundled],
   })
+  writeFileSync(entry, asAscii(readFileSync(entry, 'utf8')))
 }
 // The image has the addons, whose packages lack the licenses of what is compiled into them.
 for (const { loader } of Object.values(ADDONS)) noteFile(path.join(DIST, '../node_modules', loader))
