@@ -60,8 +60,8 @@ LABEL org.opencontainers.image.title="insi" \
       org.opencontainers.image.base.name="${NODE_IMAGE}"
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENV NODE_ENV=production INSI_HOME=/data
-# Otherwise, glibc keeps much of the memory of large commands after they have ended.
-ENV MALLOC_MMAP_THRESHOLD_=262144 MALLOC_TRIM_THRESHOLD_=16777216
+# Otherwise, glibc keeps much of the memory of large commands and bursts after they have ended.
+ENV MALLOC_MMAP_THRESHOLD_=262144 MALLOC_TRIM_THRESHOLD_=16777216 MALLOC_ARENA_MAX=2
 COPY --from=build /build/rootfs/ /
 COPY --from=build /build/LICENSE /build/package.json /app/
 COPY --from=build /build/node_modules /app/node_modules

@@ -9,6 +9,7 @@ const ENVIRONMENT = {
   NODE_OPTIONS: '--max-old-space-size=1228',
   MALLOC_MMAP_THRESHOLD_: '262144',
   MALLOC_TRIM_THRESHOLD_: '16777216',
+  MALLOC_ARENA_MAX: '2',
 }
 const STEP = 1_000
 
