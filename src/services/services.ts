@@ -168,11 +168,12 @@ export function createServices(given: ServicesDeps) {
   const memory = createClientMemory(given.heapBytes, commandBytesMax, given.socketsMax)
   const nodeMemory = new NodeMemory(localClock, given.processMemory ?? UNMEASURED, Object.values(memory))
   const shares = new WorkShares(localClock, channel)
-  const deadlines = new Deadlines(localClock, locks.excusedUntilMs)
+  const commitTime = given.commitTime ?? new CommitTime(localClock)
+  const deadlines = new Deadlines(localClock, locks.excusedUntilMs, commitTime.idleMs)
   const lines = new WorkLines({
     clock: localClock,
     channel,
-    commitTime: given.commitTime ?? new CommitTime(localClock),
+    commitTime,
     shares,
     // A parsed request needs twice its size.
     windowUnitsMax: Math.min(WINDOW_BYTES_MAX, memory.requests.accountBytesMax / 4) / BYTES_PER_UNIT,

@@ -17,8 +17,10 @@ import { socketInternals } from './socket-internals.ts'
 const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
-/** An overloaded listener serves some connections this often, and only two while the node is wasteful. */
+/** An overloaded listener serves some connections this often. While the node is wasteful, it serves two, and waits longer the more is wasted. */
 const PACE_MS = 20
+/** It serves one more after this many rounds, so that no pace lasts. The wait for it can itself make clients give up. */
+const ROUNDS_PER_STEP = 25
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
 
@@ -30,7 +32,7 @@ export interface Accepting {
   /** Runs a callback in the next turn of the event loop. */
   readonly schedule?: (callback: () => void) => void
   /** Absent if the requests of this listener wait in no line. */
-  readonly deadlines?: Pick<Deadlines, 'isWasteful' | 'noteCrowd'> | undefined
+  readonly deadlines?: Pick<Deadlines, 'noteCrowd' | 'wasteAt'> | undefined
   /** Called for each connection that is closed because its client has left. Nothing that it has sent runs. */
   readonly onDropped?: () => void
 }
@@ -48,18 +50,24 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let busyMs: number | null = null
   let turnMs = 0
   let servedMs = 0
-  /** A connection has been dropped in that time. */
+  let pacedCount = 0
+  /** Since then, it has also found that clients give up. */
   let isOverloaded = false
+  let overloadedMs = -Infinity
+
+  /** A crowd that comes back soon after an overload is still part of it. */
+  const isBehind = (): boolean =>
+    (busyMs ?? 0) >= (turnMs - overloadedMs < GONE_CONNECTION_MS_MAX ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
 
   function setOverloaded(isNow: boolean): void {
     if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)
+    if (isOverloaded) overloadedMs = turnMs
     isOverloaded = isNow
   }
 
   /** Returns false if it was dropped. */
   function serve(socket: Socket): boolean {
-    const mayDrop = busyMs !== null && busyMs >= GONE_CONNECTION_MS_MAX
-    const state = !server.listening ? 'silent' : mayDrop ? socketInternals.stateOf(socket) : 'connected'
+    const state = !server.listening ? 'silent' : isBehind() ? socketInternals.stateOf(socket) : 'connected'
     if (state !== 'connected') {
       socket.destroy()
       if (state === 'silent') return false
@@ -93,19 +101,24 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     if (busyMs > PAUSE_MS_MIN) deadlines?.noteCrowd(nowMs)
     const count = arrivedCount
     const isArriving = count > seenCount
-    const isDue = count >= BATCH_COUNT_MAX || (isOverloaded && nowMs - servedMs >= PACE_MS)
+    const waste = deadlines?.wasteAt(nowMs) ?? 0
+    if (waste > 0 && isBehind()) setOverloaded(true)
+    const paceMs = PACE_MS * Math.max(1, waste)
+    const isDue = isOverloaded ? nowMs - servedMs >= paceMs : count >= BATCH_COUNT_MAX
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
     servedMs = nowMs
-    const isPaced = isOverloaded && deadlines?.isWasteful(nowMs) === true
+    const isPaced = isOverloaded && waste > 0
+    pacedCount = isPaced ? pacedCount + 1 : 0
     if (isOverloaded) {
-      for (let left = isPaced ? 1 : NEWEST_PER_OLDEST; left > 0; left -= 1) serveOne('pop')
+      for (let left = isPaced ? Math.ceil(pacedCount / ROUNDS_PER_STEP) : NEWEST_PER_OLDEST; left > 0; left -= 1)
+        serveOne('pop')
       serveOne('shift')
     } else serveAll()
     if (!isArriving && waiting.length === 0) {
       busyMs = null
       setOverloaded(false)
-    } else if (isPaced) clock.after(PACE_MS, () => takeTurn(), { unref: true })
+    } else if (isPaced) clock.after(paceMs, () => takeTurn(), { unref: true })
     else schedule(() => takeTurn())
   }
 

@@ -47,7 +47,7 @@ class RecentMinimum {
 
 export class CommitTime {
   readonly #clock: Clock
-  readonly #idleMs: () => number
+  readonly idleMs: () => number
   #notedIdleMs = -Infinity
   readonly #smallSyncs = new Average()
   readonly #fastestSyncMs = new RecentMinimum()
@@ -60,7 +60,7 @@ export class CommitTime {
   /** `idleMs` returns how long the event loop has been idle in total. */
   constructor(clock: Clock, idleMs = () => clock.monotonicMs()) {
     this.#clock = clock
-    this.#idleMs = idleMs
+    this.idleMs = idleMs
   }
 
   /** What this node's disk typically needs. */
@@ -77,7 +77,7 @@ export class CommitTime {
     sizeBytes,
   }: Readonly<Record<'durationMs' | 'entryCount' | 'sizeBytes', number>>): void {
     // A busy event loop notices late that a sync has ended, which is not the disk's time.
-    const idleMs = this.#idleMs()
+    const idleMs = this.idleMs()
     const waitedMs = Math.min(durationMs, idleMs - this.#notedIdleMs)
     this.#notedIdleMs = idleMs
     if (sizeBytes === 0) return

@@ -17,6 +17,8 @@ export const PAUSE_MS_MIN = 300
 const OVERLOADED_MS = 1_000
 /** The node is wasteful if more than this part of about this much recent work was for clients that had given up. */
 const WASTED = { partMax: 1 / 8, recentCount: 64 }
+/** Waste only harms other clients if the event loop is idle for less than this part of such a period. */
+const BUSY_LOOP = { idlePartMax: 1 / 2, periodMs: 100 }
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
@@ -66,9 +68,15 @@ export class Deadlines {
   #wastedPart = 0
   #wastefulMs = -Infinity
   #crowdedMs = -Infinity
+  readonly #idleMs: () => number
+  #loop = { atMs: -Infinity, idleMs: 0, isBusy: true }
 
-  /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
-  constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number) {
+  /**
+   * Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. `idleMs` returns how long the
+   * event loop has been idle in total.
+   */
+  constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number, idleMs = () => 0) {
+    this.#idleMs = idleMs
     this.#clock = clock
     this.#excusedUntilMs = excusedUntilMs
   }
@@ -89,12 +97,18 @@ export class Deadlines {
 
   #noteOutcome(isWasted: boolean, nowMs: number): void {
     this.#wastedPart += (Number(isWasted) - this.#wastedPart) / WASTED.recentCount
-    if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastefulMs = this.#crowdedMs = nowMs
+    if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastefulMs = nowMs
   }
 
-  /** Whether clients give up on so much of the node's work that more connections would not help. */
-  isWasteful(nowMs: number): boolean {
-    return nowMs - this.#wastefulMs < OVERLOADED_MS
+  /** Zero unless the node is wasteful. Otherwise, how many times the tolerated part of its work is wasted. */
+  wasteAt(nowMs: number): number {
+    if (nowMs - this.#wastefulMs >= OVERLOADED_MS) return 0
+    const periodMs = nowMs - this.#loop.atMs
+    if (periodMs >= BUSY_LOOP.periodMs) {
+      const idleMs = this.#idleMs()
+      this.#loop = { atMs: nowMs, idleMs, isBusy: idleMs - this.#loop.idleMs < BUSY_LOOP.idlePartMax * periodMs }
+    }
+    return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
   }
 
   /** Call this while a listener cannot keep up. */
@@ -104,7 +118,7 @@ export class Deadlines {
 
   /** Whether connections that open and close delay all work of the node. */
   isCrowded(nowMs: number): boolean {
-    return nowMs - this.#crowdedMs < OVERLOADED_MS
+    return nowMs - this.#crowdedMs < OVERLOADED_MS || this.wasteAt(nowMs) > 0
   }
 
   isOverloaded(entityId: EntityId, nowMs: number): boolean {

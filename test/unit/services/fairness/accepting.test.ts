@@ -97,9 +97,13 @@ describe('a listener at which a connection arrives each millisecond', () => {
   afterEach(() => Object.assign(socketInternals, original))
 
   /** Every other client has left. */
-  function flooded() {
+  function flooded(idlePart = 0) {
     const clock = new VirtualClock()
-    const deadlines = new Deadlines(clock, () => 0)
+    const deadlines = new Deadlines(
+      clock,
+      () => 0,
+      () => idlePart * clock.monotonicMs(),
+    )
     const served: number[] = []
     const server = net.createServer((socket) => served.push(arrivalsMs.get(socket) ?? NaN))
     const arrivalsMs = new Map<net.Socket, number>()
@@ -124,13 +128,20 @@ describe('a listener at which a connection arrives each millisecond', () => {
     return { clock, deadlines, run, turn }
   }
 
-  test('serves few, half of them the newest, while clients give up on the work of the node', () => {
+  test('serves few, and prefers the newest, while clients give up on the work of the node', () => {
     const { clock, run } = flooded()
-    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
+    run(GONE_CONNECTION_MS_MAX + 100, 1 / 2)
     const startMs = clock.monotonicMs()
     const arrivalsMs = run(1_000, 1 / 2)
-    expect(arrivalsMs.length).toBe(100)
-    expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBe(50)
+    expect(arrivalsMs.length).toBeGreaterThan(20)
+    expect(arrivalsMs.length).toBeLessThan(30)
+    expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBeGreaterThanOrEqual(arrivalsMs.length / 2)
+  })
+
+  test('serves more and more if that lasts', () => {
+    const { run } = flooded()
+    run(30_000, 1 / 4)
+    expect(run(1_000, 1 / 4).length).toBeGreaterThan(450)
   })
 
   test('is not slowed by a few clients that always give up', () => {
@@ -140,6 +151,22 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(run(1_000, 1 / 2).length).toBeLessThanOrEqual(100)
     run(2_000, 1 / 20)
     expect(run(1_000, 1 / 20).length).toBe(1_000)
+  })
+
+  test('is not slowed by clients that give up while the node has time to spare', () => {
+    const { run, turn } = flooded(3 / 4)
+    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
+    turn.durationMs = 1 / 4
+    run(1_000, 1 / 2)
+    expect(run(1_000, 1 / 2).length).toBe(1_000)
+  })
+
+  test('is soon slowed again if the crowd comes back after an overload', () => {
+    const { clock, run } = flooded()
+    run(2 * GONE_CONNECTION_MS_MAX)
+    clock.advance(GONE_CONNECTION_MS_MAX / 2)
+    run(2 * PAUSE_MS_MIN, 1 / 2)
+    expect(run(1_000, 1 / 2).length).toBeLessThan(100)
   })
 
   test('makes the node count as crowded, until a second after the last one', () => {

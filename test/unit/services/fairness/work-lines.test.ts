@@ -146,10 +146,10 @@ describe.each([
   test.each([250, 1_000])('an overload leaves useful work, and ends with its cause (%d ms)', async (timeoutMs) => {
     const { clock, deadlines, offer } = impatient(timeoutMs)
     expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
-    expect(deadlines.isWasteful(clock.monotonicMs())).toBe(true)
+    expect(deadlines.wasteAt(clock.monotonicMs())).toBeGreaterThan(0)
     await offer(1 / 2, 4_000)
     expect(await offer(1 / 2, 1_000)).toBeGreaterThan(0.99)
-    expect(deadlines.isWasteful(clock.monotonicMs())).toBe(false)
+    expect(deadlines.wasteAt(clock.monotonicMs())).toBe(0)
   })
 
   test('a patient client is served during an overload', async () => {
