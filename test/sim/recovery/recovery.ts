@@ -134,13 +134,20 @@ export interface RecoveryOptions {
 
 /** Returns the trace, which has the violation, if any. */
 export async function checkRecovery(options: RecoveryOptions): Promise<SimTrace> {
+  const { cluster, hasRecovered, scenario } = await runOnce(options)
+  // A few scenarios fail even without their trouble, because a healthy request takes about as long as the timeout.
+  if (hasRecovered !== false || (await runOnce(options, false)).hasRecovered !== false) return cluster.trace
+  return (await runOnce({ ...options, scenario: { ...scenario, timeoutMs: 2 * scenario.timeoutMs } })).cluster.trace
+}
+
+async function runOnce(options: RecoveryOptions, hasTrouble = true): Promise<Recovery> {
   const run = new Recovery(options)
   try {
-    await run.run()
+    await run.run(hasTrouble)
   } catch (error) {
     if (!(error instanceof Violation)) run.cluster.trace.violate(`the recovery check has failed: ${messageOf(error)}`)
   }
-  return run.cluster.trace
+  return run
 }
 
 class Recovery {
@@ -152,6 +159,7 @@ class Recovery {
   capacity = 0
   /** As a part of the capacity. */
   load = 1 / 2
+  hasRecovered: boolean | undefined
   #sentCount = 0
 
   constructor({ print, scenario, seed }: RecoveryOptions) {
@@ -161,7 +169,7 @@ class Recovery {
     this.cluster = new PlainCluster(random.int(2 ** 32), 3, settings)
   }
 
-  async run(): Promise<void> {
+  async run(hasTrouble: boolean): Promise<void> {
     const { cluster } = this
     const { clock, nodes, trace } = cluster
     const { bottleneck, doors, keys, role, syncMs, timeoutMs, trouble, work } = this.scenario
@@ -182,14 +190,15 @@ class Recovery {
     sendNext()
     clock.every(1_000, () => this.#traceOutcomes())
     await clock.run(CALM_MS)
-    trace.line('the trouble begins')
-    await TROUBLES[trouble](this)
+    trace.line(hasTrouble ? 'the trouble begins' : 'the trouble is left out')
+    if (hasTrouble) await TROUBLES[trouble](this)
     trace.line('the trouble has ended')
     counted.fromMs = clock.monotonicMs() + RECOVERY_MS
     await clock.run(2 * RECOVERY_MS)
     await cluster.until('the requests end', () => counted.servedCount + counted.failedCount === counted.sentCount)
     const result = `${counted.servedCount} of ${counted.sentCount} requests were served`
-    if (counted.servedCount >= SERVED_SHARE_MIN * counted.sentCount) trace.line(result)
+    this.hasRecovered = counted.servedCount >= SERVED_SHARE_MIN * counted.sentCount
+    if (this.hasRecovered) trace.line(result)
     else trace.violate(`no recovery from ${name}: 5 to 10 s later, ${result}`)
     this.load = 0
     await cluster.until('all lines are empty', () => nodes.every((node) => node.hasEmptyLines))
