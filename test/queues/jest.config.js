@@ -1,4 +1,4 @@
-// Runs job queues on three nodes. Needs python3, sidekiq and, for all cases, go, java and mvn.
+// Runs job queues and the examples for ServiceAccounts. Needs python3, sidekiq, go and, for all cases, java and mvn.
 import base from '../../jest.config.js'
 import { useDeadlines } from '../support/deadlines.ts'
 

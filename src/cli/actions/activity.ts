@@ -53,12 +53,26 @@ const REPORTS = {
   async clients(client, limit) {
     const found = await client.clients({ limit })
     const more = found.count > found.clients.length ? `${found.clients.length} of ` : ''
+    const headings = [
+      'ADDRESS',
+      'NAME',
+      'STATE',
+      'LAST COMMAND',
+      'IDLE S',
+      'AGE S',
+      'DB',
+      'NODE',
+      'PROTOCOL',
+      'LIBRARY',
+    ]
+    const hasAccounts = found.clients.some(({ account }) => account !== undefined)
     return {
       title: `Connected clients (${more}${found.count})`,
-      headings: ['ADDRESS', 'NAME', 'STATE', 'LAST COMMAND', 'IDLE S', 'AGE S', 'DB', 'NODE', 'PROTOCOL', 'LIBRARY'],
+      headings: hasAccounts ? [...headings, 'ACCOUNT'] : headings,
       rows: found.clients.map((one) => {
         const { address, ageSeconds, db, idleSeconds, lastCommand, library, name, node, protocol, state } = one
-        return [address, name, state, lastCommand, idleSeconds, ageSeconds, db, node, protocol, library]
+        const row = [address, name, state, lastCommand, idleSeconds, ageSeconds, db, node, protocol, library]
+        return hasAccounts ? [...row, one.account ?? null] : row
       }),
       remark: 'No client is connected.',
       silentNodes: found.silentNodes,
