@@ -16,6 +16,8 @@ import { makeAuthority, makeCertificate, makeKey } from './certificate-issuer.ts
 import { CertificateValidity } from './certificate-validity.ts'
 import type { TlsMaterial } from './tls-material.ts'
 
+type WallClock = Pick<Clock, 'nowMs'>
+
 const CERT_FILE = 'server.crt'
 const KEY_FILE = 'server.key'
 const AUTHORITY_KEY_FILE = 'ca.key'
@@ -65,8 +67,11 @@ export function keepRenewed(
   use: (renewed: TlsMaterial) => void,
 ): Timer {
   const generated = config.tls === null ? directory : sharedDirectoryOf(config)
+  // A clock that jumps ahead would give a certificate that no client accepts yet.
+  const originMs = clock.nowMs() - clock.monotonicMs()
+  const steady = { nowMs: () => Math.min(clock.nowMs(), originMs + clock.monotonicMs()) }
   const check = async (): Promise<void> => {
-    const renewed = generated === null ? null : await renew(config, generated, clock)
+    const renewed = generated === null ? null : await renew(config, generated, steady)
     if (renewed !== null && config.tls === null) use(renewed)
   }
   return clock.every(RENEWAL_CHECK_INTERVAL_MS, () => void check(), { unref: true })
@@ -82,7 +87,7 @@ function sharedDirectoryOf({ insiHome, tls }: Config): string | null {
  * Replaces a generated certificate in the second half of its life, if its authority is still valid. Also replaces one that was renewed while
  * the clock was far ahead. The key stays the same, so several nodes can do this at once. Returns null if nothing has changed.
  */
-async function renew(config: Config, directory: string, clock: Clock): Promise<TlsMaterial | null> {
+async function renew(config: Config, directory: string, clock: WallClock): Promise<TlsMaterial | null> {
   const file = path.join(directory, CERT_FILE)
   try {
     const { cert, key } = await readPair(file, path.join(directory, KEY_FILE))
@@ -180,7 +185,7 @@ async function makePair(config: Config, clock: Clock): Promise<TlsMaterial & { r
 }
 
 /** The certificate contains every host name of every node, so that it still works in a copied data directory. */
-async function issue(config: Config, authority: TlsMaterial, key: string, clock: Clock): Promise<string> {
+async function issue(config: Config, authority: TlsMaterial, key: string, clock: WallClock): Promise<string> {
   const hosts = new Set(['localhost', '127.0.0.1', '::1'])
   for (const node of Object.values(config.nodes)) {
     for (const { host } of [node.publicBinding, node.privateBinding]) hosts.add(host)
@@ -190,7 +195,7 @@ async function issue(config: Config, authority: TlsMaterial, key: string, clock:
   return `${cert.trim()}\n${authority.cert.trim()}\n`
 }
 
-function periodOf(clock: Clock, validDays: number) {
+function periodOf(clock: WallClock, validDays: number) {
   return {
     notBefore: new Date(clock.nowMs() - EARLY_DAYS * MS_PER_DAY),
     notAfter: new Date(clock.nowMs() + validDays * MS_PER_DAY),

@@ -86,26 +86,31 @@ test('a generated certificate meets the requirements of Apple, and clients that 
   await node.stop()
 })
 
-test('a generated certificate is renewed while the node runs, also after its clock was far ahead', async () => {
-  const { config } = parseConfig(CONFIG, { path: 'cluster.yaml' })
-  const home = path.join(directory, 'running')
-  let [days, check] = [0, () => {}]
-  const every = (_: number, callback: () => void) => ((check = callback), { cancel: () => {} })
-  const clock = { ...systemClock, every, nowMs: () => Date.now() + days * DAY_MS }
-  const first = await loadCertificate(config, home, clock)
-  const [, authority] = certificatesIn(first?.cert ?? '')
-  const used: TlsMaterial[] = []
-  keepRenewed(config, home, clock, (renewed) => used.push(renewed))
-  for (const [at, day] of [411, 1_500, 412].entries()) {
-    days = day
-    check()
-    const renewed = await eventually('the certificate is renewed', () => used[at])
-    expect(await loadCertificate(config, home, clock)).toEqual({ cert: renewed.cert, key: first?.key })
-    expect(authority && new X509Certificate(renewed.cert).verify(authority.publicKey)).toBe(true)
-    // The clock of a client may be behind.
-    expect(new CertificateValidity(renewed).problemAt(clock.nowMs() - DAY_MS / 2)).toBeNull()
-  }
-})
+test.each([0, 500])(
+  'a running node renews its certificate, also if its clock jumps %d days ahead',
+  async (jumpDays) => {
+    const { config } = parseConfig(CONFIG, { path: 'cluster.yaml' })
+    const home = path.join(directory, `running-${jumpDays}`)
+    let [days, aheadDays, check] = [0, 0, () => {}]
+    const every = (_: number, callback: () => void) => ((check = callback), { cancel: () => {} })
+    const monotonicMs = (): number => systemClock.monotonicMs() + days * DAY_MS
+    const clock = { ...systemClock, every, monotonicMs, nowMs: () => Date.now() + (days + aheadDays) * DAY_MS }
+    const first = await loadCertificate(config, home, clock)
+    const [, authority] = certificatesIn(first?.cert ?? '')
+    const used: TlsMaterial[] = []
+    keepRenewed(config, home, clock, (renewed) => used.push(renewed))
+    for (const [at, day] of [411, 1_500, 412].entries()) {
+      ;[days, aheadDays] = [day, jumpDays]
+      check()
+      const renewed = await eventually('the certificate is renewed', () => used[at])
+      aheadDays = 0
+      expect(await loadCertificate(config, home, clock)).toEqual({ cert: renewed.cert, key: first?.key })
+      expect(authority && new X509Certificate(renewed.cert).verify(authority.publicKey)).toBe(true)
+      // The clock of a client may be behind.
+      expect(new CertificateValidity(renewed).problemAt(clock.nowMs() - DAY_MS / 2)).toBeNull()
+    }
+  },
+)
 
 test('a generated certificate names the key of its authority, as Python 3.13 requires', async () => {
   const { config } = parseConfig(CONFIG, { path: 'cluster.yaml' })
