@@ -1,5 +1,6 @@
 // The attempts of a follower's request to the executor: late answers, withdrawn jobs, and scripts that the leader lacks.
 import { systemRandom } from '../../src/base/random.ts'
+import { Parcels } from '../../src/peers/parcels.ts'
 import type { ServiceResponseTo } from '../../src/peers/service-messages.ts'
 import { Executor } from '../../src/redis/executor/executor.ts'
 import type { ExecutorDeps } from '../../src/redis/executor/executor.ts'
@@ -178,6 +179,30 @@ test('a leader repeats its answer only in the same term', async () => {
   leader.replicator.term = 3
   await expect(replyOf(executor, 1, true)).rejects.toMatchObject({ code: 'NO_LEADER' })
   expect(await replyOf(executor, 3, true)).toBe('+OK\r\n')
+})
+
+test('the next leader answers with a reply that was too large for its receipt', async () => {
+  const client = await node.connect(ROOT_KEY)
+  const long = 'x'.repeat(200)
+  await client.line(`SET long ${long}`)
+  const { request } = await send([jobOf('INCR staged', 'MSET a 1 b 2 c 3', 'GET long')]).attempt(0)
+  const parcels = new Parcels(depsWith({}).deps)
+  const thresholds = { ...THRESHOLDS, keyCountMax: 2, replyBytesMax: 100 }
+  const outcomeFrom = async (term: number) => {
+    const { deps, replicator } = depsWith({})
+    replicator.term = term
+    const executor = new Executor({ ...deps, parcels, thresholds })
+    const answer = await executor.run({ ...request, term, isRepeated: term > 1 })
+    if (answer === 'forgotten') throw new Error(answer)
+    return outcomeFormat.decode(Buffer.from(answer.outcomes[0] ?? []))
+  }
+  expect((await outcomeFrom(1)).parcelId).not.toBe(0)
+
+  const { failure, parcelId } = await outcomeFrom(2)
+  expect(failure).toBeNull()
+  const fetched = await parcels.fetch(null, parcelId)
+  expect(outcomeFormat.decode(Buffer.from(fetched ?? [])).replies?.join('')).toBe(`:1\r\n+OK\r\n$200\r\n${long}\r\n`)
+  expect(await client.line('GET staged')).toBe('1')
 })
 
 test('a script is sent once to each leader that keeps it, and its transaction always runs whole', async () => {

@@ -158,7 +158,7 @@ export class Receipts {
 
   /** The receipt of a large job may have had no room for its reply. */
   async #withStagedReply(request: JobsRequest, result: Result): Promise<Result> {
-    if (result === 'forgotten' || result.outcomes[0] !== UNKNOWN) return result
+    if (result === 'forgotten' || !UNKNOWN.equals(result.outcomes[0] ?? NO_BYTES)) return result
     const pieces = await this.#deps.services.largeCommits.replyOf(request.entityId, nameOfRequest(request))
     return pieces.length === 0 ? result : { ...result, outcomes: this.offer(request, pieces).outcomes }
   }
