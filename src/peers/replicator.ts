@@ -102,7 +102,7 @@ export interface PeerChannel {
   bePatientUntil?(untilMs: number): void
   /** The member that answers much later than the others, because of its network or its processor. */
   readonly slowAddress?: string | undefined
-  /** The longest time since another member reported its pace, which each does twice a second. Infinity right after a lost connection. */
+  /** The age of the latest pace report that all others have answered. One is sent twice a second. Infinity right after a lost connection. */
   readonly silenceMs?: number
   /** The member that is about to get the leadership, so it needs the cache even if it was slow. */
   readonly nextLeaderAddress?: string | undefined

@@ -1,7 +1,7 @@
 // Which nodes serve Redis clients, and which of them Sentinel clients are sent to. Every node serves every command, so a role is only
 // advice: no data is at risk if the nodes disagree.
 // The nodes only ask each other while something may have changed. A node that has news says so in its questions, which makes the others
-// ask too. A node that has died or is frozen cannot do that, but its reports of its pace stop.
+// ask too. A node that is dead, frozen or cut off cannot do that, but it stops answering the pace reports.
 import type { Address } from '../../base/address.ts'
 import { delay } from '../../base/clock.ts'
 import type { Timer } from '../../base/clock.ts'
@@ -13,7 +13,7 @@ import type { AnswerTo, ClusterQuestions } from './questions.ts'
 const LOOK_INTERVAL_MS = 500
 /** A node is gone when it has not answered twice. */
 const REPORT_WAIT_MS = 1_500
-/** After this time, a node has missed a report of its pace. */
+/** After this time, a node has left a pace report unanswered. */
 const SILENCE_MS_MAX = 750
 
 type Report = AnswerTo<'sentinel'>

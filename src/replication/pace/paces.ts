@@ -35,7 +35,7 @@ export class Paces {
   ranking = NO_RANKING
   readonly #deps: PacesDeps
   readonly #reports = new Map<MemberId, { readonly pace: Pace; readonly isFit: boolean; readonly round: number }>()
-  /** When each member's latest report arrived. Only those since a connection was last lost. */
+  /** When this node sent the latest report that each member has answered. Only answers since a connection was last lost. */
   readonly #heardMs = new Map<MemberId, number>()
   /** Identifies this process in its reports, so that it can ignore the echoes that were meant for an earlier one. */
   readonly #startedMs: number
@@ -136,12 +136,13 @@ export class Paces {
       const { isFit, judgment, pace, sentMs, startedMs } = message
       this.#deps.send(from, { type: 'PaceEcho', sentMs, startedMs })
       this.#reports.set(from, { pace, isFit, round: this.#round })
-      this.#heardMs.set(from, this.#deps.clock.monotonicMs())
       this.meter.noteStart(from, startedMs)
       for (const { to, usualMs } of pace.links) if (to === this.#deps.self) this.meter.noteUsualRoundTrip(from, usualMs)
       if (isFromLeader) this.#adopt(judgment)
     } else if (message.type === 'PaceEcho') {
-      const move = message.startedMs === this.#startedMs ? this.meter.noteRoundTrip(from, message.sentMs) : null
+      if (message.startedMs !== this.#startedMs) return
+      this.#heardMs.set(from, message.sentMs)
+      const move = this.meter.noteRoundTrip(from, message.sentMs)
       if (move !== null)
         this.#deps.logger.warn(
           { member: from, ...move },

@@ -4,7 +4,7 @@ import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { SentinelRoles } from '../../../src/redis/cluster/sentinel-roles.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import type { SimNode } from '../world/sim-node.ts'
-import { ScenarioCluster } from './scenario-cluster.ts'
+import { ScenarioCluster, replicaOf } from './scenario-cluster.ts'
 
 /** A lease of the cache is renewed for a minute after its last use. */
 const SETTLE_MS = 70_000
@@ -55,6 +55,17 @@ test.each<[string, (node: SimNode) => void, number]>([
   const others = roles.slice(0, 2)
   await cluster.clock.run(noticeMs)
   expect(others.map((one) => one.nodes.length)).toEqual([2, 2])
+})
+
+test('after a rest, Sentinel clients are not sent to a follower that can send, but hears nothing', async () => {
+  // The connections stay open.
+  cluster.network.setFaults({ detectionMsMax: 1e9 })
+  const [leader, other, deaf] = nodes
+  // In a busy cluster, it does not notice at once that it has no leader.
+  replicaOf(deaf).channel.bePatientUntil(Infinity)
+  for (const { options } of [leader, other]) cluster.network.block(options.raftAddress, deaf.options.raftAddress)
+  await cluster.clock.run(NOTICE_MS + WAITING_MS_MAX + 1_500)
+  expect(roles.slice(0, 2).map((one) => one.nodes.length)).toEqual([2, 2])
 })
 
 test('after a rest, the nodes agree on a new master when the old one has died', async () => {
