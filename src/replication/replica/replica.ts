@@ -503,6 +503,7 @@ export class Replica {
     this.#finalRefusal ??= new InsiError('NODE_STOPPING', 'the node has failed and is stopping')
     this.#ticker?.cancel()
     this.#rejectWaiting()
+    this.#leadership.refresh()
     this.#fatal(error)
   }
 

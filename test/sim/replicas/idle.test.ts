@@ -74,3 +74,18 @@ test('after a rest, the nodes agree on a new master when the old one has died', 
   const masters = () => new Set(roles.toSpliced(at, 1).map(({ master }) => master?.id))
   await cluster.until('they agree', () => masters().size === 1 && !masters().has(nodes[at]?.nodeId))
 })
+
+test('a leader that fails announces that it no longer leads', async () => {
+  const [leader] = nodes
+  const { channel } = replicaOf(leader)
+  let isWoken = false
+  channel.waits.watch(
+    () => channel.leadership.leader !== 'self',
+    () => (isWoken = true),
+    'leadership',
+  )
+  leader.failDisk()
+  leader.services?.entities.create('tenant').catch(() => {})
+  await cluster.until('it has failed', () => !leader.isRunning)
+  expect(isWoken).toBe(true)
+})
