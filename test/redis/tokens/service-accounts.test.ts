@@ -9,6 +9,8 @@ import { API_PREFIX } from '../../../src/contract/route.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
 import type { ServiceAccountsFile } from '../../../src/contract/service-accounts.ts'
 import { createLog } from '../../../src/logging/pino-log.ts'
+import { Executor } from '../../../src/redis/executor/executor.ts'
+import type { JobsRequest } from '../../../src/redis/executor/pending-request.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
 import { openSocket } from '../../support/connections/event-client.ts'
 import type { SocketReader } from '../../support/connections/event-client.ts'
@@ -213,13 +215,45 @@ test.each<[string, Partial<ServiceAccountsFile>]>([
   const [busy, idle, blocked] = [await node.connect(token), await node.connect(token), await node.connect(token)]
   const [other, socket] = [await node.connect(key), await subscribe(token)]
   const popped = blocked.line('BLPOP jobs 0')
-  await eventually('it waits', async () => String(await other.line('CLIENT LIST')).includes('flags=b') || undefined)
+  await eventually(
+    'it waits',
+    async () => JSON.stringify(await other.line('CLIENT LIST')).includes('flags=b') || undefined,
+  )
   trust(changes)
   expect(await busy.line('SET a 1')).toBeInstanceOf(Error)
   clock.advance(SESSION_CHECK_INTERVAL_MS)
   await Promise.all([busy.ended(), idle.ended(), blocked.ended(), popped])
   expect(await socket.ended).toEqual({ code: 4401, reason: 'account removed' })
   expect(await other.line('GET a')).toBeNull()
+})
+
+test('a blocked command takes nothing once its account has been removed', async () => {
+  const [blocked, other] = [await node.connect(token), await node.connect(key)]
+  const popped = blocked.line('BLPOP jobs 0')
+  await eventually(
+    'it waits',
+    async () => JSON.stringify(await other.line('CLIENT LIST')).includes('flags=b') || undefined,
+  )
+  trust({ tenants: {} })
+  await other.line('RPUSH jobs first')
+  expect(await popped).toBeInstanceOf(Error)
+  expect(await other.line('LLEN jobs')).toBe(1)
+})
+
+test.each([
+  ['write', 'run', ['EVAL', "for i = 1, 1000000 do end return redis.call('DEL', KEYS[1])", 1, 'a']],
+  ['read', 'runHere', ['LCS', 'a', 'a', 'LEN']],
+] as const)('a slow %s that waits for its turn ends with its account', async (_, method, command) => {
+  const [redis, other] = [await node.connect(token), await node.connect(key)]
+  await other.send('SET', 'a', 'x'.repeat(4_000))
+  // The first attempt only finds out that the command is slow.
+  const restore = replaceMethod(Executor.prototype, method, (original) => {
+    return function (this: Executor, sent: JobsRequest) {
+      return (original as Executor['runHere']).call(this, sent).finally(() => trust({ tenants: {} }))
+    }
+  })
+  expect(await redis.send(...command).finally(restore)).toEqual(error('NOAUTH'))
+  expect(await other.line('EXISTS a')).toBe(1)
 })
 
 test('a connection gains a new permission, and survives the rotation of the tenant key while it is in use', async () => {

@@ -147,9 +147,11 @@ export class JobSender {
     const encoded =
       brief ??
       (
-        await this.#inSlowTurn(submitted, 'here', () =>
-          submitted.isWanted?.() === false ? Promise.reject(UNWANTED) : run(false),
-        )
+        await this.#inSlowTurn(submitted, 'here', () => {
+          if (submitted.isWanted?.() === false) return Promise.reject(UNWANTED)
+          if (submitted.caller.account?.hasEnded === true) return Promise.reject(insiError('AUTHENTICATION_FAILED'))
+          return run(false)
+        })
       ).outcomes[0]
     const outcome = outcomeOf(must(encoded, 'the first job has run'))
     if (outcome instanceof Error) throw outcome
@@ -224,9 +226,9 @@ export class JobSender {
 
   /** Rejects the job otherwise. */
   #isWanted({ caller, done, isOutdated, isWanted }: Waiting): boolean {
+    const isExpired = (caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs()
     if (isOutdated?.() === true || isWanted?.() === false) done.reject(UNWANTED)
-    else if ((caller.endsAtMs ?? Number.POSITIVE_INFINITY) <= this.#deps.clock.monotonicMs())
-      done.reject(insiError('AUTHENTICATION_FAILED'))
+    else if (isExpired || caller.account?.hasEnded === true) done.reject(insiError('AUTHENTICATION_FAILED'))
     else return true
     return false
   }
