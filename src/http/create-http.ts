@@ -94,7 +94,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
       ...options,
       phases: leaving,
       schedule: (callback) => deps.replicator.channel.schedule(callback),
-      deadlines: isPublic ? deps.services.deadlines : undefined,
+      nodeLoad: isPublic ? deps.services.deadlines.nodeLoad : undefined,
       onDropped: () => onLimit(null, 'waitingRequests'),
     })
     if (isPublic) serveSockets(app, server.server, deps.clock)

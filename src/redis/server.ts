@@ -47,7 +47,7 @@ export class RedisServer {
       room: deps.services.rooms.redis,
       extraCount: TURNED_AWAY_MAX,
       schedule: (callback) => deps.replicator.channel.schedule(callback),
-      deadlines: deps.services.deadlines,
+      nodeLoad: deps.services.deadlines.nodeLoad,
       onDropped: () => deps.services.refusals.note(null, 'waitingRequests', 'connection'),
     })
     this.server.on('drop', () => this.#noteFull())

@@ -10,17 +10,17 @@ import { Fifo } from '../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
 import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
-import type { Deadlines } from './deadlines.ts'
+import type { NodeLoad } from './node-load.ts'
 import { socketInternals } from './socket-internals.ts'
 
 /** While connections keep arriving, this many are accepted before any are served. */
 const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
-/** An overloaded listener serves some connections this often. While the node is wasteful, it serves two, and waits longer the more is wasted. */
+/** An overloaded listener serves some connections this often. While the node thrashes, it serves two, and waits longer the more is wasted. */
 const PACE_MS = 20
-/** It serves one more after this many rounds, so that no pace lasts. The wait for it can itself make clients give up. */
-const ROUNDS_PER_STEP = 25
+/** Clients also give up because of that pace, so it must not last. Each round serves one more after this time. */
+const PACE_STEP_MS = 500
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
 
@@ -32,7 +32,7 @@ export interface Accepting {
   /** Runs a callback in the next turn of the event loop. */
   readonly schedule?: (callback: () => void) => void
   /** Absent if the requests of this listener wait in no line. */
-  readonly deadlines?: Pick<Deadlines, 'noteCrowd' | 'wasteAt'> | undefined
+  readonly nodeLoad?: NodeLoad | undefined
   /** Called for each connection that is closed because its client has left. Nothing that it has sent runs. */
   readonly onDropped?: () => void
 }
@@ -42,7 +42,7 @@ export interface Accepting {
  * it, closing the port drops them.
  */
 export function acceptInBatches(server: Server, options: Accepting): () => void {
-  const { clock, deadlines, extraCount = 0, onDropped, room, schedule = setImmediate } = options
+  const { clock, extraCount = 0, nodeLoad, onDropped, room, schedule = setImmediate } = options
   const listeners = server.listeners('connection') as ((this: Server, socket: Socket) => void)[]
   const waiting = new Fifo<Socket>()
   let arrivedCount = 0
@@ -50,14 +50,15 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let busyMs: number | null = null
   let turnMs = 0
   let servedMs = 0
-  let pacedCount = 0
-  /** Since then, it has also found that clients give up. */
+  /** Set while it serves few because the node thrashes. */
+  let pacedSinceMs: number | null = null
+  /** It has been behind while clients gave up, and connections have been waiting ever since. */
   let isOverloaded = false
   let overloadedMs = -Infinity
 
   /** A crowd that comes back soon after an overload is still part of it. */
   const isBehind = (): boolean =>
-    (busyMs ?? 0) >= (turnMs - overloadedMs < GONE_CONNECTION_MS_MAX ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
+    (busyMs ?? 0) > (turnMs - overloadedMs < GONE_CONNECTION_MS_MAX ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
 
   function setOverloaded(isNow: boolean): void {
     if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)
@@ -98,27 +99,27 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const nowMs = clock.monotonicMs()
     busyMs = (busyMs ?? 0) + Math.min(nowMs - turnMs, PAUSE_MS_MIN)
     turnMs = nowMs
-    if (busyMs > PAUSE_MS_MIN) deadlines?.noteCrowd(nowMs)
+    if (busyMs > PAUSE_MS_MIN) nodeLoad?.noteCrowd(nowMs)
     const count = arrivedCount
     const isArriving = count > seenCount
-    const waste = deadlines?.wasteAt(nowMs) ?? 0
-    if (waste > 0 && isBehind()) setOverloaded(true)
-    const paceMs = PACE_MS * Math.max(1, waste)
+    const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
+    if (thrashing > 0 && isBehind()) setOverloaded(true)
+    const paceMs = PACE_MS * Math.max(1, thrashing)
     const isDue = isOverloaded ? nowMs - servedMs >= paceMs : count >= BATCH_COUNT_MAX
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
     servedMs = nowMs
-    const isPaced = isOverloaded && waste > 0
-    pacedCount = isPaced ? pacedCount + 1 : 0
+    pacedSinceMs = isOverloaded && thrashing > 0 ? (pacedSinceMs ?? nowMs) : null
+    const newestCount =
+      pacedSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - pacedSinceMs) / PACE_STEP_MS)
     if (isOverloaded) {
-      for (let left = isPaced ? Math.ceil(pacedCount / ROUNDS_PER_STEP) : NEWEST_PER_OLDEST; left > 0; left -= 1)
-        serveOne('pop')
+      for (let left = newestCount; left > 0; left -= 1) serveOne('pop')
       serveOne('shift')
     } else serveAll()
     if (!isArriving && waiting.length === 0) {
-      busyMs = null
+      busyMs = pacedSinceMs = null
       setOverloaded(false)
-    } else if (isPaced) clock.after(paceMs, () => takeTurn(), { unref: true })
+    } else if (pacedSinceMs !== null) clock.after(paceMs, () => takeTurn(), { unref: true })
     else schedule(() => takeTurn())
   }
 

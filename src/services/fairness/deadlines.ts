@@ -3,22 +3,17 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
 /**
  * How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. A shorter wait than
  * `overloaded` says nothing about the load, because its client may never have meant to wait.
  */
 const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 50 }
-/** The same for connections. It counts from when they began to wait without a break, and leaves out pauses. */
+/** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A line or listener that makes no progress for this long has paused. */
 export const PAUSE_MS_MIN = 300
-/** How long a sign of overload counts. */
-const OVERLOADED_MS = 1_000
-/** The node is wasteful if more than this part of about this much recent work was for clients that had given up. */
-const WASTED = { partMax: 1 / 8, recentCount: 64 }
-/** Waste only harms other clients if the event loop is idle for less than this part of such a period. */
-const BUSY_LOOP = { idlePartMax: 1 / 2, periodMs: 100 }
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
@@ -61,22 +56,15 @@ export class LineLoad {
 }
 
 export class Deadlines {
+  readonly nodeLoad: NodeLoad
   readonly #clock: Clock
   readonly #excusedUntilMs: (entityId: EntityId) => number
   /** When work of each tenant was last dropped after a wait. */
   readonly #droppedMs = new RecentMap<EntityId, number>(TENANTS_MAX)
-  #wastedPart = 0
-  #wastefulMs = -Infinity
-  #crowdedMs = -Infinity
-  readonly #idleMs: () => number
-  #loop = { atMs: -Infinity, idleMs: 0, isBusy: true }
 
-  /**
-   * Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. `idleMs` returns how long the
-   * event loop has been idle in total.
-   */
-  constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number, idleMs = () => 0) {
-    this.#idleMs = idleMs
+  /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
+  constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number, loopIdleMs = () => clock.monotonicMs()) {
+    this.nodeLoad = new NodeLoad(loopIdleMs)
     this.#clock = clock
     this.#excusedUntilMs = excusedUntilMs
   }
@@ -84,7 +72,7 @@ export class Deadlines {
   /** Call this when work is dropped whose client has given up waiting. */
   noteDrop(entityId: EntityId, nowMs: number): void {
     this.#droppedMs.set(entityId, nowMs)
-    this.#noteOutcome(true, nowMs)
+    this.nodeLoad.noteOutcome(true, nowMs)
   }
 
   /** Call this when work has ended that began at `startMs`. */
@@ -92,33 +80,7 @@ export class Deadlines {
     const isWasted = nowMs - sinceMs >= GONE_MS_MAX.overloaded && client?.isGone === true
     load.noteProgress(nowMs)
     if (isWasted && nowMs - startMs >= Math.max(startMs - sinceMs, GONE_MS_MAX.overloaded)) load.wastedMs = nowMs
-    this.#noteOutcome(isWasted, nowMs)
-  }
-
-  #noteOutcome(isWasted: boolean, nowMs: number): void {
-    this.#wastedPart += (Number(isWasted) - this.#wastedPart) / WASTED.recentCount
-    if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastefulMs = nowMs
-  }
-
-  /** Zero unless the node is wasteful. Otherwise, how many times the tolerated part of its work is wasted. */
-  wasteAt(nowMs: number): number {
-    if (nowMs - this.#wastefulMs >= OVERLOADED_MS) return 0
-    const periodMs = nowMs - this.#loop.atMs
-    if (periodMs >= BUSY_LOOP.periodMs) {
-      const idleMs = this.#idleMs()
-      this.#loop = { atMs: nowMs, idleMs, isBusy: idleMs - this.#loop.idleMs < BUSY_LOOP.idlePartMax * periodMs }
-    }
-    return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
-  }
-
-  /** Call this while a listener cannot keep up. */
-  noteCrowd(nowMs: number): void {
-    this.#crowdedMs = nowMs
-  }
-
-  /** Whether connections that open and close delay all work of the node. */
-  isCrowded(nowMs: number): boolean {
-    return nowMs - this.#crowdedMs < OVERLOADED_MS || this.wasteAt(nowMs) > 0
+    this.nodeLoad.noteOutcome(isWasted, nowMs)
   }
 
   isOverloaded(entityId: EntityId, nowMs: number): boolean {

@@ -191,7 +191,7 @@ export class WorkLines {
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
     // A small window would take the crowd's delay for its own backlog, and serve too little to end the overload.
-    if (deadlines.isCrowded(nowMs)) return ALMOST_ALONE
+    if (deadlines.nodeLoad.isCrowded(nowMs)) return ALMOST_ALONE
     const { busyLineCount, remoteBusyLineCount } = shares.of(entityId)
     const backlogUnits = SHARED.backlogUnits * (channel.leadership.leader === 'self' ? 1 : FOLLOWER_FACTOR)
     const partOf = (count: number): number => Math.max(ALLOWANCE_PART_MIN, 1 / Math.max(1, count))

@@ -20,6 +20,8 @@ const RECOVERY_MS = 5_000
 const SERVED_SHARE_MIN = 0.95
 /** The capacity is what this many clients get if each sends its next request when it has a reply. */
 const MEASURING = { clientCount: 64, requestCount: 5, timeoutMs: 10_000 }
+const TIGHT_TIMEOUT_MS = 250
+export const TIMEOUT_DOUBLED = 'timeout doubled'
 const CALM_MS = 500
 const IMPORTED_COUNT = 200
 const KEY_COUNT = 499
@@ -27,7 +29,7 @@ const FAULTS = { dropRate: 0, disconnectRate: 0, latencyMsMax: 1 }
 
 /** A shorter timeout needs faster nodes, because it has to allow for several commits and turns. */
 const PACES = [
-  { timeoutMs: 250, slowness: 10, syncsMs: [2, 10] },
+  { timeoutMs: TIGHT_TIMEOUT_MS, slowness: 10, syncsMs: [2, 10] },
   { timeoutMs: 1_000, slowness: 20, syncsMs: [2, 10, 40] },
   { timeoutMs: 5_000, slowness: 30, syncsMs: [2, 10, 40] },
 ]
@@ -135,9 +137,12 @@ export interface RecoveryOptions {
 /** Returns the trace, which has the violation, if any. */
 export async function checkRecovery(options: RecoveryOptions): Promise<SimTrace> {
   const { cluster, hasRecovered, scenario } = await runOnce(options)
+  if (hasRecovered !== false || scenario.timeoutMs > TIGHT_TIMEOUT_MS) return cluster.trace
   // A few scenarios fail even without their trouble, because a healthy request takes about as long as the timeout.
-  if (hasRecovered !== false || (await runOnce(options, false)).hasRecovered !== false) return cluster.trace
-  return (await runOnce({ ...options, scenario: { ...scenario, timeoutMs: 2 * scenario.timeoutMs } })).cluster.trace
+  if ((await runOnce(options, false)).hasRecovered !== false) return cluster.trace
+  const { trace } = (await runOnce({ ...options, scenario: { ...scenario, timeoutMs: 2 * TIGHT_TIMEOUT_MS } })).cluster
+  trace.reach(TIMEOUT_DOUBLED)
+  return trace
 }
 
 async function runOnce(options: RecoveryOptions, hasTrouble = true): Promise<Recovery> {

@@ -112,7 +112,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
     const room = createConnectionRooms({ connectionsMax: 100_000, socketsMax: Infinity }).public
     const turn = { durationMs: 1 }
     const schedule = (callback: () => void): void => void clock.after(turn.durationMs, callback)
-    acceptInBatches(server, { clock, deadlines, room, schedule })
+    acceptInBatches(server, { clock, nodeLoad: deadlines.nodeLoad, room, schedule })
     /** Returns when the connections arrived that were served. `wastedPart` of the node's work ends after its client has left. */
     const run = (durationMs: number, wastedPart = 0): number[] => {
       for (let at = 0; at < durationMs; at += 1) {
@@ -134,7 +134,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
     const startMs = clock.monotonicMs()
     const arrivalsMs = run(1_000, 1 / 2)
     expect(arrivalsMs.length).toBeGreaterThan(20)
-    expect(arrivalsMs.length).toBeLessThan(30)
+    expect(arrivalsMs.length).toBeLessThan(40)
     expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBeGreaterThanOrEqual(arrivalsMs.length / 2)
   })
 
@@ -172,11 +172,11 @@ describe('a listener at which a connection arrives each millisecond', () => {
   test('makes the node count as crowded, until a second after the last one', () => {
     const { clock, deadlines, run } = flooded()
     run(PAUSE_MS_MIN / 2)
-    expect(deadlines.isCrowded(clock.monotonicMs())).toBe(false)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
     run(PAUSE_MS_MIN)
-    expect(deadlines.isCrowded(clock.monotonicMs())).toBe(true)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(true)
     clock.advance(1_100)
-    expect(deadlines.isCrowded(clock.monotonicMs())).toBe(false)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
   })
 })
 

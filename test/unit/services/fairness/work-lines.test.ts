@@ -25,7 +25,11 @@ function start(roundTripMs = 1) {
   } as unknown as PeerChannel
   const [commitTime, shares] = [new CommitTime(clock), new WorkShares(clock, channel)]
   commitTime.noteRoundTrips([roundTripMs])
-  const deadlines = new Deadlines(clock, () => 0)
+  const deadlines = new Deadlines(
+    clock,
+    () => 0,
+    () => 0,
+  )
   const lines = new WorkLines({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, deadlines })
   let freeMs = 0
   async function write(entityId: number, units: number, client?: Client): Promise<void> {
@@ -146,10 +150,10 @@ describe.each([
   test.each([250, 1_000])('an overload leaves useful work, and ends with its cause (%d ms)', async (timeoutMs) => {
     const { clock, deadlines, offer } = impatient(timeoutMs)
     expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
-    expect(deadlines.wasteAt(clock.monotonicMs())).toBeGreaterThan(0)
+    expect(deadlines.nodeLoad.thrashingAt(clock.monotonicMs())).toBeGreaterThan(0)
     await offer(1 / 2, 4_000)
     expect(await offer(1 / 2, 1_000)).toBeGreaterThan(0.99)
-    expect(deadlines.wasteAt(clock.monotonicMs())).toBe(0)
+    expect(deadlines.nodeLoad.thrashingAt(clock.monotonicMs())).toBe(0)
   })
 
   test('a patient client is served during an overload', async () => {
