@@ -166,6 +166,7 @@ print_variables() {
   echo "export PATH=$home/bin:\$PATH KUBECONFIG=$KUBECONFIG INSI_KUBE_HOST=$host_address"
   printf 'export %s=%q\n' INSI_KUBE_MACHINE "$here/machine.sh" \
     INSI_KUBE_DNS_STOP "${here@Q}/cluster.sh stop coredns" INSI_KUBE_DNS_START "${here@Q}/cluster.sh start coredns" \
+    INSI_KUBE_KUBELET_RESTART "${here@Q}/cluster.sh stop kubelet && ${here@Q}/cluster.sh start kubelet" \
     INSI_KUBE_OUTAGE_BEGIN "${here@Q}/cluster.sh stop kube-apiserver" INSI_KUBE_OUTAGE_END "${here@Q}/cluster.sh start kube-apiserver"
 }
 

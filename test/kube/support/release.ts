@@ -112,8 +112,9 @@ export class Release {
     return this.#helm(['upgrade', 'insi', CHART], values, [])
   }
 
-  rollBack(): Promise<string> {
-    return helm('rollback', 'insi', '--namespace', this.namespace, ...WAIT)
+  /** Revision 0 is the previous one. */
+  rollBack(revision = 0): Promise<string> {
+    return helm('rollback', 'insi', String(revision), '--namespace', this.namespace, ...WAIT)
   }
 
   #helm(words: readonly string[], values: readonly string[], wait: readonly string[]): Promise<string> {
@@ -170,6 +171,12 @@ export class Release {
 
   uidsOf(names: readonly string[]): Promise<string[]> {
     return Promise.all(names.map((name) => this.field(`pod/${name}`, '.metadata.uid')))
+  }
+
+  /** Lists all pods with the restart counts of their containers. */
+  restarts(): Promise<string> {
+    const format = 'jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[*].restartCount}{"\\n"}{end}'
+    return this.kubectl('get', 'pods', '-l', 'app.kubernetes.io/name=insi', '-o', format)
   }
 
   /** Returns the ConfigMap in which the reconciler reports its status. */
