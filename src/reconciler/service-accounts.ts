@@ -20,6 +20,8 @@ type Signer = Pick<ServiceAccountsFile, 'issuer' | 'keys'>
 interface Hooks extends Pick<Listener, 'tell'> {
   /** Whether the tenant is ready with exactly these values. */
   readonly isReady: (tenant: Tenant) => boolean
+  /** Whether its data belongs to another team, for example after a restore. */
+  readonly isForeign: (tenant: Tenant) => boolean
 }
 
 export class ServiceAccounts extends SideLoop<Observation> {
@@ -81,6 +83,7 @@ export class ServiceAccounts extends SideLoop<Observation> {
     for (const tenant of listed) {
       const { name, serviceAccounts: named = [] } = tenant
       const admitted = new Set(new Map(Object.entries(before?.tenants ?? {})).get(name)?.map(idOf))
+      if (this.#hooks.isForeign(tenant)) admitted.clear()
       // Nodes go by the tenant's name, and its data may belong to another team. See tenant-owner.ts.
       const accounts = this.#hooks.isReady(tenant) ? named : named.filter((one) => admitted.has(idOf(one)))
       if (accounts.length > 0) tenants[name] = accounts

@@ -40,6 +40,7 @@ export class Tenants extends SideLoop<Observation> {
   #failureCount = 0
   /** By name, the values with which each tenant was found ready, as JSON. */
   readonly #ready = new Map<string, string>()
+  readonly #foreign = new Set<string>()
 
   /** `tell` writes an Event, and never rejects. */
   constructor(deps: ReconcilerDeps, tell: (note: EventNote) => Promise<void>) {
@@ -51,6 +52,11 @@ export class Tenants extends SideLoop<Observation> {
   /** Whether the tenant was ready with exactly these values when it was last checked. */
   isReady(tenant: Tenant): boolean {
     return this.#ready.get(tenant.name) === JSON.stringify(tenant)
+  }
+
+  /** Whether the data with its name belonged to another namespace when it was last checked. */
+  isForeign({ name }: Tenant): boolean {
+    return this.#foreign.has(name)
   }
 
   protected override isNews(observed: Observation | null): boolean {
@@ -150,6 +156,7 @@ export class Tenants extends SideLoop<Observation> {
     }
     const owner = entity?.owner ?? ''
     const refusal = foreignData(this.#release, tenant, owner)
+    this.#foreign[refusal === null ? 'delete' : 'add'](name)
     const declare = async (more: EntityDeclaration): Promise<EnsuredEntity> => {
       const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
       const settings = { cacheDatabases, flushProtection, strictTokens }

@@ -45,7 +45,7 @@ const list = (...tenants: Tenant[]): void => put('tenants.json', JSON.stringify(
 /** Each pass is that of a new process. */
 async function pass(isReady = true): Promise<boolean> {
   const tell = ({ reason }: { reason: string }) => Promise.resolve(void told.push(reason))
-  const accounts = new ServiceAccounts(instance.deps, { tell, isReady: () => isReady })
+  const accounts = new ServiceAccounts(instance.deps, { tell, isReady: () => isReady, isForeign: () => false })
   accounts.follow((await instance.reconciler.look()).observed)
   return accounts.pass()
 }
@@ -133,9 +133,9 @@ test("the running reconciler works on without keys, and gives no account to a te
     release.kube.denied.clear()
     await until('the account is written', () => status() === 'Ready')
     expect(file()?.tenants).toEqual({ shop: [API] })
-    list({ ...shop(JOBS), secret: { namespace: 'reports', name: 'shop' } })
+    list({ ...shop(API, JOBS), secret: { namespace: 'reports', name: 'shop' } })
     await until('it is refused', () => status('tenant-shop')?.includes('movedFrom') && status()?.startsWith('waiting'))
-    expect(file()?.tenants).toEqual({})
+    await until('the account that it had is removed too', () => file()?.tenants['shop'] === undefined)
   } finally {
     stopping.abort()
     release.kube.endWatches()
