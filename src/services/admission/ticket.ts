@@ -119,7 +119,11 @@ export class Ticket implements Client, Yielding {
     const { entityId } = this.#caller
     assert(this.#place === undefined, 'work that waits for other work holds no place')
     const sinceMs = (this.#sinceMs = clock.monotonicMs())
-    if (!this.canBeRefused) return writer.turn(this.#caller, describe)
+    if (!this.canBeRefused) {
+      const dropIfGone = (): void => void (writer.hasGivenUp && this.isGone && writer.drop())
+      const timer = deadlines.whenOver(entityId, sinceMs, dropIfGone)
+      return writer.turn(this.#caller, describe).finally(() => timer.cancel())
+    }
     const { promise, reject, resolve } = Promise.withResolvers<void>()
     const timer = deadlines.whenOver(entityId, sinceMs, () => reject(STILL_RUNNING))
     if (writer.isDropped) resolve()

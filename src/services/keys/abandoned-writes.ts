@@ -111,7 +111,19 @@ class Waiter {
   async untilClear(way: string | null, isWanted: () => boolean): Promise<void> {
     const isInWay = (one: Abandoned): boolean => !(way !== null && one.way === way && one.hasBegun) && this.follows(one)
     for (const queue of this.queues)
-      for (let one; isWanted() && (one = queue.findLast(isInWay)) !== undefined;) await one.changed
+      for (let one; isWanted() && (one = this.#lastOf(queue, isInWay)) !== undefined;) await one.changed
+  }
+
+  /** Skips the writes that were abandoned later. After a stall, there can be thousands, and each of them asks too. */
+  #lastOf(queue: Queue, isInWay: (one: Abandoned) => boolean): Abandoned | undefined {
+    let [low, high] = [0, queue.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((queue[middle] as Abandoned).number < this.number) low = middle + 1
+      else high = middle
+    }
+    while (low > 0) if (isInWay(queue[(low -= 1)] as Abandoned)) return queue[low]
+    return undefined
   }
 }
 

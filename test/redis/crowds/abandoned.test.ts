@@ -174,6 +174,20 @@ test.each(Object.entries(BEHIND_A_SLOW_ONE))('a write that stays in the way is d
   expect([await command('GET k'), await command('EXISTS other j'), dropCount()]).toEqual(['new', 1, 1])
 })
 
+test('Redis writes whose clients have given up behind it do not pile up during a long stall', async () => {
+  const { end } = stall('slow')
+  await EARLIER.SET()
+  const [impatient, patient] = [await node.connect(token), await node.connect(token)]
+  impatient.socket.write('SET k impatient\r\n')
+  await roundTrips()
+  impatient.socket.destroy()
+  await roundTrips()
+  clock.advance(WAITING_MS_MAX)
+  await until('it is counted', () => node.http.services.refusals.current.length > 0)
+  await end()
+  expect(await patient.line('GET k')).toBe('slow')
+})
+
 test('a dropped HTTP request takes the rest of its pipeline with it', async () => {
   const { end, held } = stall('slow')
   await sendAndLeave(
