@@ -99,7 +99,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const nowMs = clock.monotonicMs()
     busyMs = (busyMs ?? 0) + Math.min(nowMs - turnMs, PAUSE_MS_MIN)
     turnMs = nowMs
-    if (busyMs > PAUSE_MS_MIN) nodeLoad?.noteCrowd(nowMs)
+    if (isOverloaded) nodeLoad?.noteCrowd(nowMs)
     const count = arrivedCount
     const isArriving = count > seenCount
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0

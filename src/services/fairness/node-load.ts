@@ -36,7 +36,7 @@ export class NodeLoad {
     return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
   }
 
-  /** Call this while a listener cannot keep up. */
+  /** Call this while a listener is overloaded. */
   noteCrowd(nowMs: number): void {
     this.#crowdedMs = nowMs
   }

@@ -169,11 +169,11 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(run(1_000, 1 / 2).length).toBeLessThan(100)
   })
 
-  test('makes the node count as crowded, until a second after the last one', () => {
+  test('makes the node count as crowded once it is overloaded, and for another second', () => {
     const { clock, deadlines, run } = flooded()
-    run(PAUSE_MS_MIN / 2)
+    run(GONE_CONNECTION_MS_MAX - 100)
     expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
-    run(PAUSE_MS_MIN)
+    run(200)
     expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(true)
     clock.advance(1_100)
     expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
