@@ -25,7 +25,7 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   },
   {
     name: 'connections are served although their clients have left',
-    scenario: { doors: ['http'] },
+    scenario: { doors: ['http'], trouble: 'a stall of 15 s' },
     activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
   },
   {
