@@ -43,7 +43,7 @@ export class ServiceAccounts {
   #accounts = new Map<string, OwnAccount>()
   #verified = new RecentMap<string, VerifiedToken>(VERIFIED_TOKENS_MAX)
 
-  /** Null trusts nobody. Connections stay unless their account has lost something, even if the key that signed their token is gone. */
+  /** With null, no account can sign in. Connections only end if their account is removed or loses rights, not if a signing key is removed. */
   trust(config: ServiceAccountsConfig | null): void {
     const isSameIssuer = config?.issuer === this.#config?.issuer && config?.audience === this.#config?.audience
     const accounts = new Map<string, OwnAccount>()
