@@ -335,6 +335,8 @@ export class InSyncSet {
     if (runId === null || next.has(runId) || !this.#recorded.has(runId)) return
     if (member.address === this.#deps.channel.slowAddress) return
     const nowMs = this.#deps.clock.monotonicMs()
+    // This is no new delay. Either the last attempt to remove it has failed, or it has only replaced another slow copy.
+    if (nowMs < slowUntilMs) return
     member.slowMs = nowMs - slowUntilMs > SLOW_MS_MAX ? SLOW_MS_MIN : Math.min(2 * slowMs, SLOW_MS_MAX)
     member.slowUntilMs = nowMs + member.slowMs
     const details = { raftAddress: member.address, durationMs: member.slowMs }

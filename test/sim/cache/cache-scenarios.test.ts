@@ -1,4 +1,5 @@
 // Situations in which the cache in memory could lose or resurrect entries.
+import { InsiError } from '../../../src/base/errors.ts'
 import { openWholeSnapshot } from '../../../src/cache/cache-state.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../../src/contract/limits.ts'
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
@@ -193,6 +194,56 @@ test('a slow member does not delay writes again and again', async () => {
     await pass(100)
   }
   expect(world.clock.monotonicMs() - startMs - count * 100).toBeLessThan(count * 20)
+})
+
+describe('a member that has delayed writes gets its lease back in time', () => {
+  async function delayOneWrite(member: CacheNode): Promise<void> {
+    world.delayOf = (to, { type }) => (to === member && type === 'cache-changes' ? 700 : 0)
+    await submit(a, set('x', '1'))
+    world.delayOf = () => 0
+  }
+
+  async function hasLease(member: CacheNode): Promise<boolean> {
+    await read(member, 'x')
+    await pass(200)
+    return world.isLocal(member, 'x')
+  }
+
+  beforeEach(async () => {
+    await startAll()
+    world.elect(a)
+    await submit(a, set('x', '0'))
+    await pass(1_000)
+  })
+
+  test('if the log has refused to remove it several times', async () => {
+    let refusalCount = 0
+    world.refuse = () => {
+      if (refusalCount === 4) return undefined
+      refusalCount += 1
+      throw new InsiError('OVERLOADED', 'too many writes are already waiting')
+    }
+    await delayOneWrite(c)
+    await pass(1_500)
+
+    expect([refusalCount, await hasLease(c)]).toEqual([4, true])
+  })
+
+  test('if it has replaced another slow member in the meantime', async () => {
+    for (const leftOutMs of [1_000, 2_000]) {
+      await delayOneWrite(c)
+      await pass(leftOutMs + 500)
+    }
+    await delayOneWrite(c)
+    await delayOneWrite(b)
+    // It is only removed again while a write waits.
+    const endMs = world.clock.monotonicMs() + 2_000
+    while (world.clock.monotonicMs() < endMs) await submit(a, set('x', '2'))
+    expect(await hasLease(c)).toBe(false)
+    await pass(2_000)
+
+    expect(await hasLease(c)).toBe(true)
+  })
 })
 
 test('no increment is lost if txns, batches and single commands use the same entries', async () => {
