@@ -1,13 +1,16 @@
 // Who hears of changed keys through notifications and CLIENT TRACKING. test/valkey compares the events of each command.
+import { systemClock } from '../../../src/base/clock.ts'
+import type { Timer } from '../../../src/base/clock.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 
+const clock = { ...systemClock }
 let node: RedisNode
 let token: string
 let writer: RedisClient
-beforeAll(async () => (node = await RedisNode.start()))
+beforeAll(async () => (node = await RedisNode.start({ clock })))
 afterAll(() => node.stop())
 beforeEach(async () => {
   token = await node.http.createKey()
@@ -27,12 +30,29 @@ async function restrictedKey(): Promise<string> {
   return ((await node.http.call('public', '/db/api/v1/keys/create', { token, body })).json() as { key: string }).key
 }
 
-/** The ends of the messages before the one about the key `end`. */
+/** The ends of the messages before the one about the key `end`. Call it once per test, because a later client can hear of that write too. */
 async function heardBy({ others, pushes }: RedisClient): Promise<unknown[]> {
   await writer.line('SET end 1')
   const all = (): unknown[] => [...others, ...pushes].flatMap((one) => (one as unknown[]).at(-1))
   await eventually('all have arrived', () => all().includes('end') || undefined)
   return all().slice(0, all().indexOf('end'))
+}
+
+/** Adds a listener that takes so long that the node leaves the rest for its next turn. Returns a function that starts that turn. */
+async function pauseReportsAtNextWrite(): Promise<() => void> {
+  const { authenticator, keyWrites } = node.http.services
+  let nextTurn = (): void => {}
+  const after = (_delayMs: number, callback: () => void): Timer => {
+    Object.assign(clock, systemClock)
+    leave()
+    nextTurn = callback
+    return { cancel: () => {} }
+  }
+  const leave = keyWrites.listen((await authenticator.authenticate(token)).entityId, {
+    onChanges: () => void Object.assign(clock, { after, monotonicMs: () => Infinity }),
+    onMissed: () => {},
+  })
+  return () => nextTurn()
 }
 
 async function subscriber(pattern: string, key = token): Promise<RedisClient> {
@@ -125,15 +145,17 @@ describe.each(['', ' BCAST'])('CLIENT TRACKING ON NOLOOP%s', (mode) => {
     expect([late.length > 0, await heardBy(client)]).toEqual([true, []])
   })
 
-  test('reports the write of another client to the same key, even in the same commit', async () => {
-    const other = await connect('CLIENT TRACKING ON NOLOOP')
-    for (const line of ['SET a 1', 'SET a 2 NX', 'HINCRBY h f 1']) {
+  test.each(['SET a 1', 'SET a 2 NX', 'HINCRBY h f 1'])(
+    'reports the write of another client to the same key, even in the same commit as %s',
+    async (line) => {
+      if (line.endsWith('NX')) await writer.line('SET a 1')
+      const other = await connect('CLIENT TRACKING ON NOLOOP')
       const client = await connectTo(0)
       await Promise.all([client.line(line), other.line(line.replace(' NX', ''))])
 
       expect(await heardBy(client)).toEqual([line.split(' ')[1]])
-    }
-  })
+    },
+  )
 
   test('reports that a key had expired when the client wrote it', async () => {
     const client = await connectTo(0)
@@ -143,6 +165,19 @@ describe.each(['', ' BCAST'])('CLIENT TRACKING ON NOLOOP%s', (mode) => {
 
     expect(await heardBy(client)).toContain('a')
   })
+})
+
+test('a client that begins to track while the node reports an earlier write hears of that one too, and misses no later one', async () => {
+  const other = await connect('CLIENT TRACKING ON NOLOOP')
+  const resume = await pauseReportsAtNextWrite()
+  await writer.line('SET earlier 1')
+  const client = await connect('CLIENT TRACKING ON NOLOOP BCAST')
+  await Promise.all([client, other].map((one) => one.line('HINCRBY h f 1')))
+  await client.line('SET own 1')
+  expect(client.pushes).toEqual([])
+  resume()
+
+  expect(await heardBy(client)).toEqual(['earlier', 'h'])
 })
 
 test('a key that expires or is flushed is invalidated', async () => {
