@@ -76,7 +76,7 @@ export class ServiceAccounts {
     const { compactVerify, createLocalJWKSet } = await import('jose')
     const config = this.#config
     if (config === null) throw refusedToken('This node trusts no ServiceAccounts')
-    this.#keys ??= createLocalJWKSet({ keys: config.keys })
+    this.#keys ??= createLocalJWKSet({ keys: withoutRepeats(config.keys) })
     await compactVerify(token, this.#keys, { algorithms: ALGORITHMS }).catch(({ code = '' }: { code?: string }) => {
       throw refusedToken(SIGNATURE_FAULTS[code] ?? 'The signature of the token is not valid')
     })
@@ -98,6 +98,11 @@ function subjectOf(token: string): string {
   const subject = partOf(token, 'claims')?.['sub']
   return typeof subject === 'string' ? subject : ''
 }
+
+/** An API server can be given a key twice, and jose refuses a token that matches several keys. */
+const withoutRepeats = <Key>(keys: readonly Key[]): Key[] => [
+  ...new Map(keys.map((key) => [JSON.stringify(key), key])).values(),
+]
 
 /** No message can contain 404, see docs/ARCHITECTURE.md. */
 const refusal = (reason: string, expected: string): Error =>

@@ -97,6 +97,11 @@ test.each(['ES256', 'RS256'])('a token with %s works wherever an API key does', 
   expect(await socket.next()).toMatchObject({ data: 'hello' })
 })
 
+test('a key can be listed twice', async () => {
+  trust({ keys: [issuer.key, rsa.key, issuer.key] })
+  expect((await call('/ping', token)).status).toBe(200)
+})
+
 const claiming = (claims: Record<string, unknown>) => () => sign({ claims })
 test.each<[string, () => Promise<string>, string]>([
   ["a pod's default audience", claiming({ aud: [ISSUER] }), `wrong audience. It must be "${AUDIENCE}"`],
