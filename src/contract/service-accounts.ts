@@ -32,9 +32,11 @@ export const serviceAccountsSchema = z
   .strictObject({
     issuer: z.string().min(1),
     audience: z.string().min(1),
-    keys: z.array(keySchema).min(1).max(KEYS_MAX),
+    keys: z.array(keySchema).max(KEYS_MAX),
     /** By the names of declared tenants. */
     tenants: z.record(z.string().min(1), z.array(accountSchema)),
+    /** Only for the reconciler: who owned each tenant's data when its accounts were admitted. */
+    owners: z.record(z.string(), z.string()).exactOptional(),
   })
   .superRefine(({ tenants }, context) => {
     const tenantOf = new Map<string, string>()

@@ -1,7 +1,7 @@
 // Tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens. This is a separate file next to cluster.yaml, because
 // a sync overwrites that one, and nodes of earlier releases reject options that they do not know.
 import { messageOf } from '../base/errors.ts'
-import { SERVICE_ACCOUNTS_FILE, serviceAccountsSchema } from '../contract/service-accounts.ts'
+import { SERVICE_ACCOUNTS_FILE, accountNameOf, serviceAccountsSchema } from '../contract/service-accounts.ts'
 import type { ServiceAccountsFile } from '../contract/service-accounts.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
 import type { Observation } from './observe.ts'
@@ -9,6 +9,7 @@ import { RepeatedFailure } from './repeated-failure.ts'
 import { SideLoop } from './side-loop.ts'
 import { TENANT_LIST_KEY } from './tenant-list.ts'
 import type { Tenant, TenantList } from './tenant-list.ts'
+import { ownerOf } from './tenant-owner.ts'
 
 const IDLE_MS = 30_000
 const RETRY_MIN_MS = 500
@@ -17,18 +18,22 @@ const READY = 'Ready'
 
 type Signer = Pick<ServiceAccountsFile, 'issuer' | 'keys'>
 
+/** No token is valid with it. It replaces a damaged file, because the nodes keep the accounts of the last valid one. */
+const NO_SIGNER: Signer = { issuer: 'unknown', keys: [] }
+
 interface Hooks extends Pick<Listener, 'tell'> {
   /** Whether the tenant is ready with exactly these values. */
   readonly isReady: (tenant: Tenant) => boolean
-  /** Whether its data belongs to another team, for example after a restore. */
-  readonly isForeign: (tenant: Tenant) => boolean
+  /** The owner of its data if that is another team, for example after a restore. See tenant-owner.ts. */
+  readonly foreignOwnerOf: (tenant: Tenant) => string | undefined
 }
 
 export class ServiceAccounts extends SideLoop<Observation> {
   readonly #hooks: Hooks
   readonly #failing = new RepeatedFailure(this.deps, 'cannot update the ServiceAccounts')
+  readonly #release = `${this.deps.names.set}.${this.deps.kube.namespace}`
   /** The name of the release's Service, as in the chart's notes. */
-  readonly #audience = `${this.deps.names.set}.${this.deps.kube.namespace}.svc`
+  readonly #audience = `${this.#release}.svc`
   #retryCount = 0
 
   constructor(deps: ReconcilerDeps, hooks: Hooks) {
@@ -51,9 +56,15 @@ export class ServiceAccounts extends SideLoop<Observation> {
     const { nodes, status } = this.seen ?? {}
     if (!nodes || (isOff(nodes) && status?.[STATUS_KEY] === undefined)) return true
     try {
-      // A removal must not wait for the keys.
-      const { isOn } = await this.#write()
-      const { waiting } = isOn ? await this.#write(await this.#readSigner()) : { waiting: [] }
+      const files = (await this.deps.kube.readConfigMap(this.deps.names.nodes)) ?? {}
+      const isOn = tenantsIn(files).length > 0
+      const readSigner = () =>
+        this.#readSigner().catch(async (error: unknown) => {
+          // A removal must not wait for the keys.
+          await this.#write(files)
+          throw error
+        })
+      const waiting = await this.#write(files, isOn ? await readSigner() : undefined)
       const text = waiting.length === 0 ? READY : `waiting until these tenants are ready: ${waiting.join(', ')}`
       await this.#report(isOn ? text : undefined)
       return waiting.length === 0
@@ -68,37 +79,50 @@ export class ServiceAccounts extends SideLoop<Observation> {
   async #readSigner(): Promise<Signer> {
     const answer = await this.deps.kube.readSigner()
     const { data, error } = serviceAccountsSchema.safeParse({ ...answer, audience: this.#audience, tenants: {} })
-    if (data !== undefined) return { issuer: data.issuer, keys: data.keys }
-    throw new Error(`Kubernetes has not sent a valid issuer and signing keys: ${faultOf(error)}`)
+    if (data === undefined)
+      throw new Error(`Kubernetes has not sent a valid issuer and signing keys: ${faultOf(error)}`)
+    if (data.keys.length === 0) throw new Error('Kubernetes has sent no signing keys')
+    return data
   }
 
-  /** Without `signer`, keeps the one in the file. `waiting` has the tenants whose new accounts were left out. */
-  async #write(signer?: Signer): Promise<{ readonly isOn: boolean; readonly waiting: readonly string[] }> {
+  /** Without `signer`, keeps the one in the file. Resolves with the tenants whose accounts were left out. */
+  async #write(files: Files, signer?: Signer): Promise<string[]> {
     const { kube, log, names } = this.deps
-    const files = (await kube.readConfigMap(names.nodes)) ?? {}
     const before = fileIn(files)
-    const listed = tenantsIn(files)
     const tenants: ServiceAccountsFile['tenants'] = {}
+    const owners: Record<string, string> = {}
     const waiting: string[] = []
-    for (const tenant of listed) {
+    for (const tenant of tenantsIn(files)) {
       const { name, serviceAccounts: named = [] } = tenant
-      const admitted = new Set(new Map(Object.entries(before?.tenants ?? {})).get(name)?.map(idOf))
-      if (this.#hooks.isForeign(tenant)) admitted.clear()
-      // Nodes go by the tenant's name, and its data may belong to another team. See tenant-owner.ts.
-      const accounts = this.#hooks.isReady(tenant) ? named : named.filter((one) => admitted.has(idOf(one)))
-      if (accounts.length > 0) tenants[name] = accounts
+      const { accounts, owner } = this.#admitted(tenant, before)
       if (accounts.length < named.length) waiting.push(name)
+      if (accounts.length === 0) continue
+      tenants[name] = accounts
+      owners[name] = owner
     }
-    const { issuer, keys } = signer ?? before ?? {}
-    const file = { issuer, audience: this.#audience, keys, tenants }
-    const text = JSON.stringify(file)
-    if (issuer !== undefined && text !== files[SERVICE_ACCOUNTS_FILE] && this.seen !== null) {
+    const { issuer, keys } = signer ?? before ?? NO_SIGNER
+    const file = { issuer, audience: this.#audience, keys, tenants, owners }
+    const [text, found] = [JSON.stringify(file), files[SERVICE_ACCOUNTS_FILE]]
+    if ((signer ?? found) !== undefined && text !== found && this.seen !== null) {
       const { error } = serviceAccountsSchema.safeParse(file)
       if (error !== undefined) throw new Error(`the accounts are invalid: ${faultOf(error)}`)
       await kube.applyServiceAccounts(names.nodes, { [SERVICE_ACCOUNTS_FILE]: text })
-      log.info({ tenants: Object.keys(tenants), keyCount: keys?.length }, `wrote ${SERVICE_ACCOUNTS_FILE}`)
+      log.info({ tenants: Object.keys(tenants), keyCount: keys.length }, `wrote ${SERVICE_ACCOUNTS_FILE}`)
     }
-    return { isOn: listed.length > 0 || (before === undefined && !isOff(files)), waiting }
+    return waiting
+  }
+
+  /**
+   * Nodes go by the tenant's name, and its data may belong to another team. So a tenant that is not ready gets no new accounts. It keeps
+   * the others if only its values are wrong, but not if its data has been replaced.
+   */
+  #admitted(tenant: Tenant, before: ServiceAccountsFile | undefined) {
+    const { name, serviceAccounts: named = [] } = tenant
+    if (this.#hooks.isReady(tenant)) return { accounts: named, owner: ownerOf(this.#release, tenant) }
+    const owner = entryOf(before?.owners, name) ?? ''
+    const isSameData = (this.#hooks.foreignOwnerOf(tenant) ?? owner) === owner
+    const earlier = new Set(entryOf(before?.tenants, name)?.map(accountNameOf))
+    return { accounts: named.filter((one) => isSameData && earlier.has(accountNameOf(one))), owner }
   }
 
   async #report(status: string | undefined): Promise<void> {
@@ -134,6 +158,7 @@ function isOff(files: Files): boolean {
 
 const inputOf = (seen: Observation | null): string =>
   `${seen?.nodes?.[TENANT_LIST_KEY]} ${seen?.nodes?.[SERVICE_ACCOUNTS_FILE]}`
-const idOf = ({ name, namespace }: { name: string; namespace: string }): string => `${namespace}/${name}`
+const entryOf = <Value>(record: Readonly<Record<string, Value>> | undefined, name: string): Value | undefined =>
+  record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined
 const faultOf = ({ issues: [first] }: { issues: readonly { path: PropertyKey[]; message: string }[] }): string =>
   `${first?.path.join('.')}: ${first?.message}`

@@ -40,7 +40,7 @@ export class Tenants extends SideLoop<Observation> {
   #failureCount = 0
   /** By name, the values with which each tenant was found ready, as JSON. */
   readonly #ready = new Map<string, string>()
-  readonly #foreign = new Set<string>()
+  readonly #foreignOwners = new Map<string, string | undefined>()
 
   /** `tell` writes an Event, and never rejects. */
   constructor(deps: ReconcilerDeps, tell: (note: EventNote) => Promise<void>) {
@@ -54,9 +54,9 @@ export class Tenants extends SideLoop<Observation> {
     return this.#ready.get(tenant.name) === JSON.stringify(tenant)
   }
 
-  /** Whether the data with its name belonged to another namespace when it was last checked. */
-  isForeign({ name }: Tenant): boolean {
-    return this.#foreign.has(name)
+  /** The owner of the data with its name, if that was another namespace when it was last checked. */
+  foreignOwnerOf({ name }: Tenant): string | undefined {
+    return this.#foreignOwners.get(name)
   }
 
   protected override isNews(observed: Observation | null): boolean {
@@ -156,7 +156,7 @@ export class Tenants extends SideLoop<Observation> {
     }
     const owner = entity?.owner ?? ''
     const refusal = foreignData(this.#release, tenant, owner)
-    this.#foreign[refusal === null ? 'delete' : 'add'](name)
+    this.#foreignOwners.set(name, refusal === null ? undefined : owner)
     const declare = async (more: EntityDeclaration): Promise<EnsuredEntity> => {
       const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
       const settings = { cacheDatabases, flushProtection, strictTokens }

@@ -35,7 +35,7 @@ test.each<[string, object, RegExp]>([
   ['an unknown field', { jwksUri: 'keys.json' }, /"jwksUri"/],
   ['an empty audience', { audience: '' }, /audience: /],
   ['no issuer', { issuer: undefined }, /issuer: /],
-  ['no keys', { keys: [] }, /keys: /],
+  ['no keys', { keys: undefined }, /keys: /],
   ['a shared secret', { keys: [{ kty: 'oct', k: 'c2VjcmV0' }] }, /keys\.0\.kty/],
 ])('%s is refused', (_, changes, message) => {
   expect(() => parseServiceAccounts(fileWith(changes))).toThrow(message)

@@ -1,5 +1,6 @@
 // The reconciler tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens.
 import { systemClock } from '../../../src/base/clock.ts'
+import { parseServiceAccounts } from '../../../src/config/service-accounts.ts'
 import { SERVICE_ACCOUNTS_FILE } from '../../../src/contract/service-accounts.ts'
 import type { ServiceAccountsFile } from '../../../src/contract/service-accounts.ts'
 import { ServiceAccounts } from '../../../src/reconciler/service-accounts.ts'
@@ -43,9 +44,13 @@ function put(name: string, text: string): void {
 const list = (...tenants: Tenant[]): void => put('tenants.json', JSON.stringify({ address: {}, tenants }))
 
 /** Each pass is that of a new process. */
-async function pass(isReady = true): Promise<boolean> {
+async function pass(isReady = true, foreignOwner?: string): Promise<boolean> {
   const tell = ({ reason }: { reason: string }) => Promise.resolve(void told.push(reason))
-  const accounts = new ServiceAccounts(instance.deps, { tell, isReady: () => isReady, isForeign: () => false })
+  const accounts = new ServiceAccounts(instance.deps, {
+    tell,
+    isReady: () => isReady,
+    foreignOwnerOf: () => foreignOwner,
+  })
   accounts.follow((await instance.reconciler.look()).observed)
   return accounts.pass()
 }
@@ -61,7 +66,8 @@ test('the accounts and the keys are written once, and again when the keys change
   await pass()
   await pass()
   const tenants = { shop: [API, JOBS] }
-  expect(file()).toEqual({ issuer: ISSUER, audience: 'insi.shop.svc', keys: [keyOf('first')], tenants })
+  const owners = { shop: 'insi.shop,shop' }
+  expect(file()).toEqual({ issuer: ISSUER, audience: 'insi.shop.svc', keys: [keyOf('first')], tenants, owners })
   expect([status(), release.kube.writes]).toEqual(['Ready', ['patch configmaps/insi', 'patch configmaps/insi-status']])
   release.kube.documents.set(JWKS, { keys: [keyOf('second')] })
   await pass()
@@ -104,6 +110,40 @@ test('a damaged file is replaced even without accounts, because the nodes keep t
   expect(file()?.tenants).toEqual({})
 })
 
+test('a removed account is not trusted any longer if the file is damaged and the keys cannot be read', async () => {
+  list(shop(JOBS))
+  put(SERVICE_ACCOUNTS_FILE, '{')
+  release.kube.documents.clear()
+  await expect(pass()).rejects.toThrow('404')
+  expect(parseServiceAccounts(JSON.stringify(file()))).toMatchObject({ keys: [], tenants: { shop: [JOBS] } })
+})
+
+test('the first account after a long time does not bring back the old keys', async () => {
+  list(shop(API))
+  await pass()
+  list()
+  await pass()
+  release.kube.documents.set(JWKS, { keys: [keyOf('second')] })
+  list(shop(API))
+  const written: unknown[] = []
+  release.kube.gate = (request, isDone) => {
+    if (isDone && request === 'patch configmaps/insi') written.push(file()?.keys)
+    return true
+  }
+  await pass()
+  expect(written).toEqual([[keyOf('second')]])
+})
+
+test('a tenant only loses its accounts if its data is not the one that they were admitted to', async () => {
+  list(shop(API))
+  await pass()
+  list({ ...shop(API), secret: { namespace: 'reports', name: 'shop' } })
+  for (let round = 0; round < 2; round += 1) await pass(false, 'insi.shop,shop')
+  expect(file()?.tenants).toEqual({ shop: [API] })
+  await pass(false, 'insi.shop,other')
+  expect(file()?.tenants).toEqual({})
+})
+
 test('while a tenant is not ready, it keeps its accounts, can lose some, and gets no new ones', async () => {
   list(shop(API, JOBS))
   await pass()
@@ -135,6 +175,10 @@ test("the running reconciler works on without keys, and gives no account to a te
     expect(file()?.tenants).toEqual({ shop: [API] })
     list({ ...shop(API, JOBS), secret: { namespace: 'reports', name: 'shop' } })
     await until('it is refused', () => status('tenant-shop')?.includes('movedFrom') && status()?.startsWith('waiting'))
+    expect(file()?.tenants).toEqual({ shop: [API] })
+    // As if a backup had been restored.
+    const body = { key_name: 'shop', owner: 'insi.shop,other' }
+    await node.call('private', '/db/api/v1/admin/api/ensure', { token: ROOT_KEY, body })
     await until('the account that it had is removed too', () => file()?.tenants['shop'] === undefined)
   } finally {
     stopping.abort()
