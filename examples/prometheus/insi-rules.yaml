@@ -317,6 +317,17 @@ groups:
           summary: '{{ $labels.pod }} cannot use its new certificate.'
           description: It keeps serving the old certificate until that expires. The log says what is wrong with the new files.
           runbook: docs/runbooks/InsiCertRefused.md
+      - alert: InsiServiceAccountsStale
+        expr: max by (cluster, pod) (insi_service_accounts_refused{namespace="insi",pod!=""}) == 1
+        for: 15m
+        labels:
+          severity: warning
+          namespace: insi
+          release: insi
+        annotations:
+          summary: '{{ $labels.pod }} cannot update the ServiceAccounts.'
+          description: New accounts and new signing keys may be refused, and removed ones may still work. The log or the status says why.
+          runbook: docs/runbooks/InsiServiceAccountsStale.md
       - alert: InsiClockSkew
         expr: min by (cluster, peer) (abs(insi_peer_clock_skew_seconds{namespace="insi",pod!=""})) > 2
         for: 10m

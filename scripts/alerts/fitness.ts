@@ -1,7 +1,7 @@
 // Alerts about nodes that are running but unhealthy.
 import { slowText } from '../../src/contract/cluster-view.ts'
 import { CURES } from '../../src/services/observe/health.ts'
-import { asPod, growing, lasting, onNodes, onPod, ours } from './rule.ts'
+import { asPod, growing, lasting, onNodes, onPod, ours, reconcilers } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 
 const ALWAYS_0 = lasting(0, 40)
@@ -309,6 +309,44 @@ export const FITNESS_ALERTS: readonly AlertRule[] = [
       {
         when: 'one file was replaced before the other',
         series: onNodes('insi_tls_certificate_refused', ['0 1 0x30']),
+        atMinute: 20,
+        fires: [],
+      },
+    ],
+  },
+  {
+    name: 'InsiServiceAccountsStale',
+    severity: 'warning',
+    for: '15m',
+    expression: `max by (pod) (${ours('insi_service_accounts_refused')} or ${reconcilers('insi_reconciler_service_accounts_stale')}) == 1`,
+    expressionOnMachines: `max by (pod) (${ours('insi_service_accounts_refused')}) == 1`,
+    summary: '{{ $labels.pod }} cannot update the ServiceAccounts.',
+    advice:
+      'New accounts and new signing keys may be refused, and removed ones may still work. The log or the status says why.',
+    companions: ['InsiReconcilerApiErrors'],
+    cases: [
+      {
+        when: 'a node cannot use the file',
+        series: onNodes('insi_service_accounts_refused', ['0 0 1x30']),
+        pendingAtMinute: 12,
+        atMinute: 20,
+        fires: [{ labels: { pod: 'RELEASE-0' }, summary: 'RELEASE-0 cannot update the ServiceAccounts.' }],
+      },
+      {
+        when: 'the reconciler cannot read the signing keys',
+        series: [onPod('insi_reconciler_service_accounts_stale', 'RELEASE-reconciler-0', '1x30')],
+        atMinute: 20,
+        fires: [
+          {
+            labels: { pod: 'RELEASE-reconciler-0' },
+            summary: 'RELEASE-reconciler-0 cannot update the ServiceAccounts.',
+          },
+        ],
+        needsKubernetes: true,
+      },
+      {
+        when: 'the file was half written for a moment',
+        series: onNodes('insi_service_accounts_refused', ['0 1 0x30']),
         atMinute: 20,
         fires: [],
       },

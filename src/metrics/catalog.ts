@@ -92,6 +92,10 @@ export const HTTP_SERIES = seriesTable({
     unit: 'none',
     help: '1 while the certificate files are invalid and the node keeps using the previous certificate.',
   },
+  insi_service_accounts_refused: {
+    unit: 'none',
+    help: '1 while `service-accounts.json` is invalid or unreadable, and the node keeps the accounts that it has.',
+  },
   insi_rate_limited_total: {
     unit: 'requests',
     labels: ['limiter', 'class'],

@@ -91,6 +91,11 @@ export class Metrics {
     this.#series.gauge('insi_tls_certificate_refused').set(isRefused ? 1 : 0)
   }
 
+  /** Reports whether the file with the ServiceAccounts is currently invalid. */
+  onServiceAccountsRefused(isRefused: boolean): void {
+    this.#series.gauge('insi_service_accounts_refused').set(isRefused ? 1 : 0)
+  }
+
   onArrived(): void {
     this.#inFlightCount += 1
   }

@@ -59,6 +59,10 @@ export const RECONCILER_SERIES = seriesTable({
   insi_reconciler_backup_last_success_timestamp_seconds: {
     help: 'When the backup job last succeeded, as a Unix timestamp. The creation time of the job if it has never succeeded, or 0 if there is no such job.',
   },
+  insi_reconciler_service_accounts_stale: {
+    unit: 'none',
+    help: '1 while the ServiceAccounts or their signing keys cannot be updated, or accounts wait for their tenant.',
+  },
   insi_reconciler_shared_machine: {
     unit: 'none',
     help: '1 if one machine runs so many voters that its loss would cost the quorum.',

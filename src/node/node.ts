@@ -265,7 +265,8 @@ async function start(context: StartContext): Promise<RunningNode> {
   })
   state.setChangeListener(services.changes)
   state.setDamageListener(fatal.resolve)
-  const watched = { ...context, log: log.child({ part: 'logins' }) }
+  const onRefused = (isRefused: boolean): void => metrics.onServiceAccountsRefused(isRefused)
+  const watched = { ...context, log: log.child({ part: 'logins' }), onRefused }
   parts.add('service accounts', await watchServiceAccounts(watched, services.serviceAccounts))
   const tlsDirectory = path.join(directory, 'tls')
   const tls = await loadCertificate(config, tlsDirectory, clock)

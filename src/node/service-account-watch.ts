@@ -9,31 +9,42 @@ import { regularWork } from '../services/core/regular-work.ts'
 
 const POLL_INTERVAL_MS = 1_000
 
+interface WatchDeps {
+  readonly clock: Clock
+  readonly configPath: string
+  readonly log: Log
+  /** Called after each look at the file. */
+  readonly onRefused: (isRefused: boolean) => void
+}
+
 /** Resolves after the first look at the file, with the function that stops the watch. An invalid file changes nothing. */
 export async function watchServiceAccounts(
-  { clock, configPath, log }: { readonly clock: Clock; readonly configPath: string; readonly log: Log },
+  { clock, configPath, log, onRefused }: WatchDeps,
   accounts: ServiceAccounts,
 ): Promise<() => Promise<void>> {
-  let lastText: string | null = null
-  let lastFault = ''
+  let loadedText: string | null = null
+  let wasMissing = false
+  let lastFault: string | null = null
+  const load = async (): Promise<void> => {
+    const text = await readServiceAccounts(configPath)
+    // A file can be missing for a moment while it is replaced, even by the kubelet.
+    const mayReturn = text === null && !wasMissing
+    wasMissing = text === null
+    if (mayReturn || text === loadedText) return
+    const config = text === null ? null : parseServiceAccounts(text)
+    accounts.trust(config)
+    loadedText = text
+    log.info({ count: Object.values(config?.tenants ?? {}).flat().length }, 'loaded the ServiceAccounts')
+  }
   const look = async (): Promise<void> => {
-    try {
-      const text = await readServiceAccounts(configPath)
-      if (text === lastText) return
-      lastText = text
-      lastFault = ''
-      const config = text === null ? null : parseServiceAccounts(text)
-      accounts.trust(config)
-      log.info({ count: Object.values(config?.tenants ?? {}).flat().length }, 'loaded the ServiceAccounts')
-    } catch (error) {
-      const reason = messageOf(error)
-      if (reason !== lastFault)
-        log.error(
-          { file: SERVICE_ACCOUNTS_FILE, reason },
-          'cannot use the file, so the ServiceAccounts stay as they were',
-        )
-      lastFault = reason
-    }
+    const reason = await load().then(() => null, messageOf)
+    if (reason !== null && reason !== lastFault)
+      log.error(
+        { file: SERVICE_ACCOUNTS_FILE, reason },
+        'cannot use the file, so the ServiceAccounts stay as they were',
+      )
+    lastFault = reason
+    onRefused(reason !== null)
   }
   await look()
   const work = regularWork(clock, POLL_INTERVAL_MS, look)

@@ -47,6 +47,7 @@ export class ServiceAccounts extends SideLoop<Observation> {
 
   protected async round(wasWoken: boolean): Promise<number> {
     const isDone = await this.#failing.note(this.pass())
+    this.deps.metrics.set('insi_reconciler_service_accounts_stale', isDone ? 0 : 1)
     if (isDone || wasWoken) this.#retryCount = 0
     return isDone ? IDLE_MS : Math.min(IDLE_MS, RETRY_MIN_MS * 2 ** this.#retryCount++)
   }

@@ -495,6 +495,7 @@ monitoring:
           - InsiSharedMachine
           - InsiStopBlocked
           - InsiCacheDoesNotFit
+          - InsiServiceAccountsStale
       default: '[]'
     runbookBaseUrl:
       type: string

@@ -87,6 +87,9 @@ metrics:
   insi_tls_certificate_refused:
     type: gauge
     unit: none
+  insi_service_accounts_refused:
+    type: gauge
+    unit: none
   insi_rate_limited_total:
     type: counter
     unit: requests
@@ -551,6 +554,9 @@ metrics:
   insi_reconciler_backup_last_success_timestamp_seconds:
     type: gauge
     unit: seconds
+  insi_reconciler_service_accounts_stale:
+    type: gauge
+    unit: none
   insi_reconciler_shared_machine:
     type: gauge
     unit: none
@@ -686,6 +692,7 @@ alerts:
   InsiCertExpiresSoon: warning
   InsiCertExpiresToday: critical
   InsiCertRefused: warning
+  InsiServiceAccountsStale: warning
   InsiClockSkew: warning
   InsiCacheNoLeader: critical
   InsiCacheEmptied: warning

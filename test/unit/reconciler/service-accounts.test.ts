@@ -162,6 +162,10 @@ test("the running reconciler works on without keys, and gives no account to a te
     instance.reconciler.poke()
     return eventually(what, () => isSo() || undefined)
   }
+  const untilStale = (value: number) =>
+    eventually('the metric says so', async () => {
+      return (await instance.metrics.text()).includes(`insi_reconciler_service_accounts_stale ${value}`) || undefined
+    })
   release.kube.put('secrets', 'v1', 'Secret', 'shop')
   release.kube.denied.add(`get ${JWKS}`)
   list(shop(API))
@@ -170,9 +174,11 @@ test("the running reconciler works on without keys, and gives no account to a te
   try {
     await until('the rest works', () => status('tenant-shop') === 'Ready' && status('RBACDenied') === 'True')
     expect(file()).toBeNull()
+    await untilStale(1)
     release.kube.denied.clear()
     await until('the account is written', () => status() === 'Ready')
     expect(file()?.tenants).toEqual({ shop: [API] })
+    await untilStale(0)
     list({ ...shop(API, JOBS), secret: { namespace: 'reports', name: 'shop' } })
     await until('it is refused', () => status('tenant-shop')?.includes('movedFrom') && status()?.startsWith('waiting'))
     expect(file()?.tenants).toEqual({ shop: [API] })
