@@ -1,4 +1,5 @@
 // How much commands weigh in the rate limits and in their tenant's line.
+import { isPaced } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/fairness/work.ts'
 import type { WorkKind } from '../../services/fairness/work.ts'
@@ -48,7 +49,7 @@ export function workOf(
   }
   const byteUnits = sizeBytes * UNITS.receivedByte
   const units = UNITS.redisRequest + ((operationCount * UNITS.operation + byteUnits) * requests.length) / weighedCount
-  return { kind: kindOf(first, requests, byteUnits, caller?.tokenId !== undefined), units }
+  return { kind: kindOf(first, requests, byteUnits, caller !== null && isPaced(caller)), units }
 }
 
 function kindOf(

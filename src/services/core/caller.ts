@@ -49,3 +49,7 @@ export interface Caller extends Requester {
   /** Only for a token that causes a warning. Whether the tenant has turned on strict tokens since it was accepted. */
   readonly isRefusedNow?: () => boolean
 }
+
+/** Any user of an application may have a signed token, so their jobs get only a share of the time. An account is the application itself. */
+export const isPaced = ({ account, tokenId }: Pick<Caller, 'account' | 'tokenId'>): boolean =>
+  tokenId !== undefined && account === undefined

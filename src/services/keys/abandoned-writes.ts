@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { ABANDONED_WAIT_MAX } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
+import { isPaced } from '../core/caller.ts'
 import type { Caller } from '../core/caller.ts'
 import type { Proposer } from '../core/proposer.ts'
 import type { Deadlines } from '../fairness/deadlines.ts'
@@ -27,7 +28,7 @@ export const DROPPED = new LimitError(
 )
 
 type Later<Value> = Value | Promise<Value>
-type Author = Pick<Caller, 'entityId' | 'grants' | 'presentedKeyUuid' | 'tokenId'>
+type Author = Pick<Caller, 'account' | 'entityId' | 'grants' | 'presentedKeyUuid' | 'tokenId'>
 /** Null if nothing is written. Must not reject. */
 export type Describe = () => Later<Footprint | null>
 type Queue = readonly Abandoned[]
@@ -196,7 +197,7 @@ export class AbandonedWrites {
   }
 
   #add(write: Abandoned, author: Author, footprint: Footprint): Promise<void> {
-    const { entityId, grants, presentedKeyUuid, tokenId } = author
+    const { entityId, grants, presentedKeyUuid } = author
     const [number, extents] = [this.#nextNumber++, footprint.within(grants)]
     const backlog: Backlog = this.#backlogs.get(entityId) ?? new Map()
     const waiter = new Waiter(number, extents, backlog)
@@ -209,8 +210,7 @@ export class AbandonedWrites {
       else if (footprint.way !== null && footprint.commandCount > 0 && this.#withJobs.has(queues)) footprint.way = 'job'
     }
     // The jobs of an API key, and those of its tokens, each keep their order.
-    const way =
-      footprint.way === 'job' ? `${footprint.jobSpace} ${presentedKeyUuid} ${tokenId !== undefined}` : footprint.way
+    const way = footprint.way === 'job' ? `${footprint.jobSpace} ${presentedKeyUuid} ${isPaced(author)}` : footprint.way
     Object.assign(write, { number, author, queued: extents, extents, way })
     return waiter.untilClear(way, () => !write.hasEnded)
   }

@@ -10,7 +10,10 @@ import { ROUTES } from '../../../src/contract/routes.ts'
 import type { ServiceAccountsFile } from '../../../src/contract/service-accounts.ts'
 import { createLog } from '../../../src/logging/pino-log.ts'
 import { Executor } from '../../../src/redis/executor/executor.ts'
+import { workFormat } from '../../../src/redis/executor/formats.ts'
+import type { Submitted } from '../../../src/redis/executor/formats.ts'
 import type { JobsRequest } from '../../../src/redis/executor/pending-request.ts'
+import { JobSender } from '../../../src/redis/executor/sending/job-sender.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
 import { openSocket } from '../../support/connections/event-client.ts'
 import type { SocketReader } from '../../support/connections/event-client.ts'
@@ -245,20 +248,75 @@ test('a blocked command takes nothing once its account has been removed', async 
   expect(await other.line('LLEN jobs')).toBe(1)
 })
 
-test.each([
-  ['write', 'run', ['EVAL', "for i = 1, 1000000 do end return redis.call('DEL', KEYS[1])", 1, 'a']],
-  ['read', 'runHere', ['LCS', 'a', 'a', 'LEN']],
-] as const)('a slow %s that waits for its turn ends with its account', async (_, method, command) => {
+test('a script that waits for its turn ends with its account', async () => {
   const [redis, other] = [await node.connect(token), await node.connect(key)]
-  await other.send('SET', 'a', 'x'.repeat(4_000))
-  // The first attempt only finds out that the command is slow.
-  const restore = replaceMethod(Executor.prototype, method, (original) => {
-    return function (this: Executor, sent: JobsRequest) {
-      return (original as Executor['runHere']).call(this, sent).finally(() => trust({ tenants: {} }))
+  const [arrived, release] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const restore = replaceMethod(Executor.prototype, 'run', (original) => {
+    return async function (this: Executor, ...words: Parameters<Executor['run']>) {
+      arrived.resolve()
+      await release.promise
+      return original.apply(this, words)
     }
   })
-  expect(await redis.send(...command).finally(restore)).toEqual(error('NOAUTH'))
-  expect(await other.line('EXISTS a')).toBe(1)
+  const restoreSender = replaceMethod(JobSender.prototype, 'run', (original) => {
+    return function (this: JobSender, submitted: Submitted) {
+      const outcome = original.call(this, submitted)
+      if (submitted.caller.account !== undefined) release.resolve(trust({ tenants: {} }))
+      return outcome
+    }
+  })
+  try {
+    const first = other.send('EVAL', "return redis.call('INCR', KEYS[1])", 1, 'a')
+    await arrived.promise
+    expect(await redis.send('EVAL', "return redis.call('DEL', KEYS[1])", 1, 'a')).toEqual(error('NOAUTH'))
+    expect([await first, await other.line('EXISTS a')]).toEqual([1, 1])
+  } finally {
+    restore()
+    restoreSender()
+  }
+})
+
+test.each([
+  ['write', 'run', ['EVAL', "for i = 1, 1000000 do end return redis.call('STRLEN', KEYS[1])", 1, 'a']],
+  ['read', 'runHere', ['LCS', 'a', 'a', 'LEN']],
+] as const)('a slow %s runs once and causes no cooldown, as with an API key', async (_, method, command) => {
+  const redis = await node.connect(token)
+  await redis.send('SET', 'a', 'x'.repeat(4_000))
+  const asToken: boolean[] = []
+  const restore = replaceMethod(Executor.prototype, method, (original) => {
+    return function (this: Executor, sent: JobsRequest) {
+      asToken.push(workFormat.decode(Buffer.from(sent.work)).isToken)
+      return (original as Executor['runHere']).call(this, sent)
+    }
+  })
+  expect(await redis.send(...command).finally(restore)).toBe(4_000)
+  expect(asToken).toEqual([false])
+})
+
+test('jobs that share a request keep the permissions of their own account', async () => {
+  trust({ tenants: { shop: [{ ...API, permissions: ['read', 'write'] }] } })
+  const clients = [await node.connect(key), await node.connect(token), await node.connect(key)]
+  const replies = await Promise.all(clients.map((one) => one.send('EVAL', "return redis.call('PUBLISH', 'a', 1)", 0)))
+  expect(replies).toEqual([0, expect.any(Error), 0])
+})
+
+test('CLIENT LIST shows an account its own connections, and no others', async () => {
+  const [redis, worker] = [await node.connect(token), await node.connect(await sign())]
+  const nightly = await node.connect(await sign({}, issuer, NIGHTLY))
+  const owner = await node.connect(key)
+  for (const [name, one] of Object.entries({ redis, worker, nightly, owner })) await one.line(`CLIENT SETNAME ${name}`)
+  const names = async (filter: string) =>
+    JSON.stringify(await redis.line(`CLIENT LIST${filter}`)).match(/(?<= name=)\w+/g)
+  expect(await names('')).toEqual(['redis', 'worker'])
+  expect(await names(` USER ${NAME} NAME worker`)).toEqual(['worker'])
+  for (const filter of [
+    ' USER default',
+    ` NOT-USER ${NAME}`,
+    ' NAME nightly',
+    ` ID ${Number(await owner.line('CLIENT ID'))}`,
+  ])
+    expect(await names(filter)).toBeNull()
+  expect(await redis.line('CLIENT KILL NAME worker')).toEqual(error('NOPERM'))
 })
 
 test('a connection gains a new permission, and survives the rotation of the tenant key while it is in use', async () => {

@@ -108,15 +108,19 @@ function filterOf(ownId: number, args: readonly Buffer[], skipsOwn: boolean): Cl
 async function list(connection: RedisConnection, [, , ...args]: readonly Buffer[]): Promise<void> {
   const { id, out } = connection
   const filter = filterOf(id, args, false)
+  const { account, grants } = await connection.authenticated()
   // A restricted key may belong to a user who must not see the addresses of others.
-  const { grants } = await connection.authenticated()
-  if (grants.length === 0) {
-    await requireKnown(connection, filter)
-    out.bytes((await clientsOf(connection).everywhere('list', filter)).join(''))
-  } else
-    out.bytes(
-      await clientsOf(connection).here('list', { ...filter, ids: filter.ids?.includes(id) === false ? [] : [id] }),
-    )
+  if (grants.length > 0 && account === undefined) {
+    const ids = filter.ids?.includes(id) === false ? [] : [id]
+    return out.bytes(await clientsOf(connection).here('list', { ...filter, ids }))
+  }
+  // An account sees all of its own connections, because queues find their workers in this list.
+  if (account !== undefined) {
+    filter.fields['user'] ??= account.name
+    if (filter.fields['user'] !== account.name) return out.bytes('')
+  }
+  await requireKnown(connection, filter)
+  out.bytes((await clientsOf(connection).everywhere('list', filter)).join(''))
 }
 
 async function kill(connection: RedisConnection, [, , ...args]: readonly Buffer[]): Promise<void> {

@@ -10,6 +10,7 @@ import { JOBS_PER_LANE_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../../contract/
 import { LeaderRequests, errorOf } from '../../../peers/leader-requests.ts'
 import type { Attempt } from '../../../peers/leader-requests.ts'
 import { mayWriteKeys } from '../../../services/authorization/grants.ts'
+import { isPaced } from '../../../services/core/caller.ts'
 import { Turns } from '../../../services/fairness/turns.ts'
 import {
   FIELD_TTLS_VERSION,
@@ -119,7 +120,7 @@ export class JobSender {
       const { caller } = one
       const space = this.#spaceOf(one)
       // A signed token can have fewer permissions than its key.
-      const name = `${space} ${caller.entityId} ${caller.presentedKeyUuid} ${caller.tokenId !== undefined} ${mayWriteKeys(caller)}`
+      const name = `${space} ${caller.entityId} ${caller.presentedKeyUuid} ${isPaced(caller)} ${mayWriteKeys(caller)}`
       const queue = this.#lanes.get(name)
       if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [one])
       else if (queue.length < JOBS_PER_LANE_MAX) queue.push(one)
@@ -143,13 +144,12 @@ export class JobSender {
         handOutReports(answer, [submitted])
         return answer
       })
-    const [brief] = submitted.caller.tokenId === undefined ? [] : (await run(true)).outcomes
+    const [brief] = isPaced(submitted.caller) ? (await run(true)).outcomes : []
     const encoded =
       brief ??
       (
         await this.#inSlowTurn(submitted, 'here', () => {
           if (submitted.isWanted?.() === false) return Promise.reject(UNWANTED)
-          if (submitted.caller.account?.hasEnded === true) return Promise.reject(insiError('AUTHENTICATION_FAILED'))
           return run(false)
         })
       ).outcomes[0]
@@ -180,7 +180,7 @@ export class JobSender {
     for (let [first] = queue; first !== undefined; [first] = queue) {
       await this.#inSlowTurn(first, 'leader', () => this.#sendNext(lane, queue))
       // The next jobs of a token may be brief again.
-      if (first.caller.tokenId !== undefined) return this.#join(queue)
+      if (isPaced(first.caller)) return this.#join(queue)
     }
   }
 
@@ -191,7 +191,7 @@ export class JobSender {
     work: () => Promise<Result>,
   ): Promise<Result> {
     const { entityId, tokenId } = caller
-    if (tokenId === undefined) return work()
+    if (!isPaced(caller)) return work()
     // The turns and cooldowns of tokens are not measured.
     if (client !== undefined) client.tenantRunningMs = Infinity
     const [own, shared] = [`${destination} ${tokenId}`, `${destination} ${entityId} ${mayWriteKeys(caller)}`]
@@ -208,7 +208,7 @@ export class JobSender {
   /** Takes the first jobs from the queue, and answers them. Resolves with false if the first one has to step aside. Never rejects. */
   async #sendNext(lane: Lane, queue: Waiting[]): Promise<boolean> {
     // If a slow job of a token shared its request, it would get its time again to find out which job is to blame.
-    const isSlow = !lane.isShared && queue[0]?.caller.tokenId !== undefined
+    const isSlow = !lane.isShared && queue[0] !== undefined && isPaced(queue[0].caller)
     const taken = queue.splice(0, isSlow ? 1 : countWithRoom(queue)).filter((one) => this.#isWanted(one))
     if (taken.length === 0) return true
     const outcomes = await this.#outcomesOf(lane, taken, queue).catch((error: unknown) =>
@@ -352,7 +352,7 @@ export class JobSender {
     content: Pick<Work, 'jobs' | 'parcelBytes' | 'parcelId'>,
   ): JobsRequest {
     const { auditOrigin = '', caller } = must(all[0], 'a request has a job')
-    const { endsAtMs, entityId, kind, presentedKeyUuid, tokenId } = caller
+    const { endsAtMs, entityId, kind, presentedKeyUuid } = caller
     const { clock, services } = this.#deps
     const hints = new Map<string, Place>()
     for (const one of all)
@@ -365,7 +365,7 @@ export class JobSender {
       isReader: !mayWriteKeys(caller),
       auditOrigin,
       canStepAside: lane.isShared,
-      isToken: tokenId !== undefined,
+      isToken: isPaced(caller),
       tokenEndsAtMs:
         endsAtMs === null || lane.isShared ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
       wantsChanged: all.some(({ onSent }) => onSent !== undefined),
