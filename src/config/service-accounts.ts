@@ -1,6 +1,7 @@
 // Reads the file that says which ServiceAccounts can sign in. It is not a part of cluster.yaml, because earlier releases refuse unknown options.
 import { constants, open, stat } from 'node:fs/promises'
 import path from 'node:path'
+import { messageOf } from '../base/errors.ts'
 import { SERVICE_ACCOUNTS_FILE, serviceAccountsSchema } from '../contract/service-accounts.ts'
 import type { ServiceAccountsConfig } from '../contract/service-accounts.ts'
 
@@ -30,6 +31,17 @@ export function parseServiceAccounts(text: string): ServiceAccountsConfig {
   const { data, error } = serviceAccountsSchema.safeParse(jsonOf(text))
   if (data !== undefined) return data
   throw new Error(error.issues.map((one) => [one.path.join('.'), one.message].filter(Boolean).join(': ')).join('; '))
+}
+
+/** Why a node would not use the file. Null if it is valid or missing. */
+export async function serviceAccountsProblem(configPath: string): Promise<string | null> {
+  try {
+    const text = await readServiceAccounts(configPath)
+    if (text !== null) parseServiceAccounts(text)
+    return null
+  } catch (error) {
+    return `cannot use ${SERVICE_ACCOUNTS_FILE}, so no ServiceAccount can sign in after a start: ${messageOf(error)}`
+  }
 }
 
 function jsonOf(text: string): unknown {

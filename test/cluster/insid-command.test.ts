@@ -97,6 +97,18 @@ test('--check reports an expired certificate', async () => {
   })
 })
 
+test.each([
+  ['{', 'it is not valid JSON'],
+  ['{"issuer": "a", "audiences": "b"}', 'audiences'],
+])('--check reports the ServiceAccounts %s, but lets the node start', async (text, reason) => {
+  const directory = await mkdtemp(path.join(cwd, 'accounts-'))
+  await run('--new-cfg', path.join(directory, 'cluster.yaml'))
+  await writeFile(path.join(directory, 'service-accounts.json'), text)
+  const { code, stderr } = await run('--check', '--config', path.join(directory, 'cluster.yaml'))
+  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining(reason) })
+  expect(stderr).toContain('service-accounts.json')
+})
+
 test('all errors of an invalid configuration are listed, and nothing starts', async () => {
   for (const words of [['--check'], ['--host'], ['--as', 'node0']]) {
     const { code, stdout, stderr } = await run(...words, '--config', 'faulty.yaml')

@@ -397,9 +397,10 @@ function unknownNode(nodeId: string, ids: readonly string[], configPath: string)
 
 async function reportValid({ config, warnings }: LoadedConfig, configPath: string): Promise<number> {
   const { certificateProblem } = await import('../../tls/certificate.ts')
-  const problem = await certificateProblem(config, systemClock)
-  for (const warning of problem === null ? warnings : [...warnings, problem])
-    process.stderr.write(`insid: ${warning}\n`)
+  const { serviceAccountsProblem } = await import('../../config/service-accounts.ts')
+  // A node starts despite these, and systemd would not start it after a failed check.
+  const problems = [await certificateProblem(config, systemClock), await serviceAccountsProblem(configPath)]
+  for (const warning of [...warnings, ...problems]) if (warning !== null) process.stderr.write(`insid: ${warning}\n`)
   const ids = Object.keys(config.nodes)
   const count = ids.length === 1 ? '1 node' : `${ids.length} nodes`
   process.stdout.write(`${configPath} is valid: ${count} (${ids.join(', ')}), default leader ${config.defaultLeader}\n`)
