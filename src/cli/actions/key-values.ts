@@ -25,6 +25,7 @@ import type { CommandContext, Run } from '../command.ts'
 import { STDIO, valueArgument } from '../file-input.ts'
 import { OK_LINE, timeText } from '../output.ts'
 import type { Line } from '../output.ts'
+import { tokenWaitText } from '../token-wait.ts'
 
 const SPACE_TIMEOUT_MS = 2_000
 /** Counting reads all keys with the prefix. The user can interrupt it while waiting for the prompt. */
@@ -367,7 +368,11 @@ export async function watchKeys<Change>(
   const { output, format } = context
   const isForPeople = format === 'table' && output.isTerminal
   const prefix = argument(context, 0)
-  const options = { signal: context.interruption(), since: integerFlag(context, 'since') }
+  const onConnection: WatchOptions['onConnection'] = (_isOnline, reason) => {
+    const text = tokenWaitText(reason)
+    if (text !== undefined) output.complain(text)
+  }
+  const options = { signal: context.interruption(), since: integerFlag(context, 'since'), onConnection }
   const watch = await store.watch(prefix, options)
   if (isForPeople) output.print({ text: `Waiting for changes to ${prefix}. Ctrl-C ends this.`, color: 'bright-green' })
   else context.inform('Watching', { since: watch.revision })

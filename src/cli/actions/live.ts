@@ -1,14 +1,16 @@
 // live: follows a Redis command, and prints its results.
 import { InsiClient } from '../../client/client.ts'
+import type { ClientError } from '../../client/errors.ts'
 import { integerFlag } from '../arguments.ts'
 import { invalidArgument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
+import { tokenWaitText } from '../token-wait.ts'
 
 export async function live(context: CommandContext): Promise<void> {
   const { args, output } = context
   if (args.some((word) => /^--db(=|$)/.test(word))) throw invalidArgument('write --db before the Redis command')
-  const onConnection = (isOnline: boolean): void => {
-    if (!isOnline) output.complain('The connection was lost. Reconnecting.')
+  const onConnection = (isOnline: boolean, reason?: ClientError): void => {
+    if (!isOnline) output.complain(tokenWaitText(reason) ?? 'The connection was lost. Reconnecting.')
   }
   const options = { db: integerFlag(context, 'db'), signal: context.interruption(), onConnection }
   for await (const result of new InsiClient(context.http()).live(args, options)) output.print(jsonOf(result))

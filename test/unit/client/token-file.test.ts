@@ -82,6 +82,14 @@ test('insic watch reconnects with the next token', async () => {
   expect(sent().at(-1)).toBe(SECOND)
 })
 
+test('insic watch says why it cannot reconnect, and keeps trying', async () => {
+  const first = accept(1, (stream) => stream.close({ code: 4401, reason: 'account removed' }))
+  const last = accept(1, (stream) => stream.close({ code: 1001, reason: 'purged' }))
+  server.script = () => [first, REFUSED, REFUSED][server.requests.length - 1] ?? last
+  const { code, stderr } = await insic(['watch', 'a'])
+  expect([code, stderr.match(/wrong audience/g)?.length]).toEqual([0, 1])
+})
+
 test.each<[string, string, (directory: string) => string, string?]>([
   ['a missing file', 'missing does not exist', (directory) => path.join(directory, 'missing')],
   ['a directory', 'is a directory', (directory) => directory],
