@@ -1,5 +1,5 @@
-// The lead: how far the cluster's time is ahead of the wall clocks. The excess: the same, unless the clocks are probably behind.
-// The state has the cluster's times, and users mean the real time. See docs/architecture/failures.md.
+// The excess: how far the cluster's time is ahead of the wall clocks. It is 0 unless most clocks were ahead and have been corrected.
+// The state has the cluster's times, and users mean the wall clock. See docs/architecture/failures.md.
 import { EXPIRES_AT_MS_MAX } from './expiry.ts'
 import { durationText, timeText } from './time-text.ts'
 

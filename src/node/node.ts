@@ -47,7 +47,6 @@ import type { ReplicaObserver } from '../replication/replica-observer.ts'
 import { FIXED_OPTIONS, tickTiming } from '../replication/replica-options.ts'
 import type { ReplicaOptions } from '../replication/replica-options.ts'
 import { Replica } from '../replication/replica/replica.ts'
-import { TimeJumps } from '../replication/reports/time-jumps.ts'
 import { TlsPeerTransport } from '../replication/transport/peer-transport.ts'
 import { PHASE_MS_MIN } from '../services/cluster/stop-phases.ts'
 import { CommitTime } from '../services/fairness/commit-time.ts'
@@ -454,7 +453,6 @@ async function openReplica(
     wanted: config.keptCommandVersion ?? COMMAND_VERSION,
     hasFormatsOf: (version) => state.reader.hasFormatsOf(version),
   })
-  const timeJumps = await TimeJumps.open(disk, identity.hasRun, log)
   const transport = new TlsPeerTransport({
     listen: node.raftBinding,
     connectionsMax: reservedSockets(socketsMax),
@@ -486,7 +484,6 @@ async function openReplica(
     {
       identity,
       formats,
-      timeJumps,
       log: durableLog,
       state,
       transport,

@@ -47,7 +47,6 @@ export interface Replicator {
   /** What the wall clocks of most nodes show. Unlike `clusterTimeMs`, it can go back. Null if it is not known yet. */
   readonly wallTimeMs: number | null
   /** See base/time-excess.ts. */
-  readonly timeLeadMs: number
   readonly timeExcessMs: number
   /** The node's durable term. Unlike status(), this is cheap enough for every response. */
   readonly term: number

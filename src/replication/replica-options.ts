@@ -8,7 +8,6 @@ import type { MemberId, RaftOptions } from '../raft/types.ts'
 import type { FormatHold } from './membership/format-hold.ts'
 import type { NodeIdentity } from './membership/identity.ts'
 import type { DurableLog, PeerTransport, ReplicatedState } from './ports.ts'
-import type { TimeJumps } from './reports/time-jumps.ts'
 import type { DiskReserve } from '../storage/disk-reserve.ts'
 import type { DiskRoomWatch } from '../storage/disk-space.ts'
 import type { ReplicaObserver } from './replica-observer.ts'
@@ -71,7 +70,6 @@ export interface ReplicaDeps {
   readonly options: ReplicaOptions
   readonly identity: NodeIdentity
   readonly formats?: FormatHold
-  readonly timeJumps?: TimeJumps
   readonly log: DurableLog
   readonly state: ReplicatedState
   readonly transport: PeerTransport

@@ -287,7 +287,7 @@ export function createServices(given: ServicesDeps) {
     /** Shows the cluster's time. */
     clock,
     wallClock,
-    timeLeadMs: () => replicator.timeLeadMs,
+    timeExcessMs: () => replicator.timeExcessMs,
     heapBytes: given.heapBytes,
     /** For one Redis command, script or transaction. */
     commandBytesMax,

@@ -13,7 +13,6 @@ export interface Call {
   readonly nowMs: number
   /** See PlanContext. */
   readonly excessMs: number
-  readonly leadMs: number
   readonly valueBytesMax: number
   /** Throws unless the caller may use this access too. */
   require(access: AccessName): void

@@ -72,14 +72,13 @@ function split(texts: readonly string[]): [options: string[], rest: string[]] {
 }
 
 /** It can be over. */
-function expiryOf({ excessMs, leadMs, nowMs }: Call, command: string, option: TimeOption, text = ''): number {
+function expiryOf({ excessMs, nowMs }: Call, command: string, option: TimeOption, text = ''): number {
   if (bigIntegerOf(text) < 0) fail(`ERR invalid expire time in '${lower(command)}' command`)
   const { ms, type } = requestedExpiry(option, Buffer.from(text, 'latin1'), {
     command,
     mayBeOver: true,
     nowMs,
     excessMs,
-    leadMs,
   })
   return type === 'at' ? ms : Math.floor(nowMs) + ms
 }

@@ -179,7 +179,6 @@ function expireCommand(option: TimeOption): Command {
       mayBeOver: true,
       nowMs: context.nowMs(),
       excessMs: context.excessMs,
-      leadMs: context.leadMs,
     })
     return {
       operations: [updateOf(keyOf(key, context), context, { conditions: [EXISTS, ...conditions], expiry })],

@@ -17,8 +17,6 @@ interface Surroundings {
   readonly nowMs: () => number
   /** How far `nowMs` and stored times are ahead of the times that clients send and get. */
   readonly excessMs: number
-  /** How far they are ahead of the nodes' clocks. */
-  readonly leadMs: number
   readonly valueBytesMax: number
   /** For cache entries without a TTL. 0 means that they never expire. */
   readonly cacheTtlMs: number
@@ -36,14 +34,13 @@ export interface PlanContext extends Surroundings, Database {
 }
 
 export function planContextOf(number: number, surroundings: Surroundings): PlanContext {
-  const { cacheTtlMs, excessMs, hasReplicas, leadMs, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
+  const { cacheTtlMs, excessMs, hasReplicas, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
   const space = spaceOf(number)
   const standardTtlMs = space === 'cache' ? cacheTtlMs : 0
   return {
     cacheTtlMs,
     excessMs,
     hasReplicas,
-    leadMs,
     nowMs,
     receiverCount,
     spaceOf,

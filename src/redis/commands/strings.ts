@@ -129,7 +129,7 @@ const isRevealing = (args: readonly Buffer[]): boolean =>
 function optionsOf(
   command: 'set' | 'msetex' | 'getex',
   options: readonly Buffer[],
-  context: Pick<PlanContext, 'excessMs' | 'leadMs' | 'nowMs'>,
+  context: Pick<PlanContext, 'excessMs' | 'nowMs'>,
 ) {
   const isSet = command !== 'getex'
   let condition: UpdateCondition | undefined
@@ -154,12 +154,7 @@ function optionsOf(
   if (timeName === 'KEEPTTL') expiry = { type: 'keep', ms: 0 }
   else if (timeName !== undefined) {
     expiry = isTimeOption(timeName)
-      ? requestedExpiry(timeName, time, {
-          command,
-          nowMs: context.nowMs(),
-          excessMs: context.excessMs,
-          leadMs: context.leadMs,
-        })
+      ? requestedExpiry(timeName, time, { command, nowMs: context.nowMs(), excessMs: context.excessMs })
       : NEVER
   }
   return { conditions: condition === undefined ? [] : [condition], expiry, withValue }
@@ -193,7 +188,6 @@ function setFor(option: TimeOption, [name, key, ttl, value]: readonly Buffer[], 
     command: word(name),
     nowMs: context.nowMs(),
     excessMs: context.excessMs,
-    leadMs: context.leadMs,
   })
   const set = stored(key, value, context, 'replace', expiry.ms)
   const change = { type: 'set', value: set.value } as const
@@ -224,11 +218,7 @@ function countedPairsOf([countText, ...others]: readonly string[]): [string, str
 function setAllFor(call: Call, args: readonly string[]): void {
   const pairs = countedPairsOf(args)
   const options = args.slice(1 + 2 * pairs.length).map((one) => Buffer.from(one, 'latin1'))
-  const { conditions, expiry } = optionsOf('msetex', options, {
-    nowMs: () => call.nowMs,
-    excessMs: call.excessMs,
-    leadMs: call.leadMs,
-  })
+  const { conditions, expiry } = optionsOf('msetex', options, { nowMs: () => call.nowMs, excessMs: call.excessMs })
   const isMet = conditions.every((one) => pairs.every(([key]) => (call.typeOf(key) === 'none') === (one === MISSING)))
   for (const [key, value] of isMet ? pairs : []) call.setExpiring(key, Buffer.from(value, 'latin1'), expiry)
   call.out.integer(Number(isMet))

@@ -62,7 +62,6 @@ export function contextOf(connection: RedisConnection, number = connection.datab
     spaceOf: (one) => connection.databaseOf(one).space,
     nowMs: () => services.clock.nowMs(),
     excessMs: connection.deps.replicator.timeExcessMs,
-    leadMs: connection.deps.replicator.timeLeadMs,
     valueBytesMax: config.limits.redisValueSizeBytesMax,
     cacheTtlMs: config.cache.standardTtlMs,
     hasReplicas: () => connection.deps.replicator.channel.voters.count > 1,

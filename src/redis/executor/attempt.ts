@@ -145,7 +145,6 @@ export class Attempt {
       entityId: this.#caller.entityId,
       nowMs: this.#nowMs,
       excessMs: replicator.timeExcessMs,
-      leadMs: replicator.timeLeadMs,
       valueBytesMax: config.limits.redisValueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
       notifyBits: this.#deps.reader.entity(this.#caller.entityId)?.notifyBits ?? 0,

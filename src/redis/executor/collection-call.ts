@@ -46,7 +46,6 @@ export class CollectionCall implements Call {
   readonly out: Replies
   readonly nowMs: number
   readonly excessMs: number
-  readonly leadMs: number
   readonly valueBytesMax: number
   readonly #parts: CallParts
   readonly #opened = new Map<string, Opened>()
@@ -65,7 +64,6 @@ export class CollectionCall implements Call {
     this.out = parts.out
     this.nowMs = parts.context.nowMs()
     this.excessMs = parts.context.excessMs
-    this.leadMs = parts.context.leadMs
     this.valueBytesMax = parts.context.valueBytesMax
   }
 

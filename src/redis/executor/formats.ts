@@ -373,7 +373,6 @@ export const batchFormat = payloadOf(
     entityId: uint,
     nowMs: double,
     excessMs: double,
-    leadMs: double,
     valueBytesMax: uint,
     cacheTtlMs: uint,
     notifyBits: uint,

@@ -228,7 +228,6 @@ export class JobRun {
       spaceOf: (one) => spaces[one] ?? 'value',
       nowMs: () => batch.nowMs,
       excessMs: batch.excessMs,
-      leadMs: batch.leadMs,
       valueBytesMax: batch.valueBytesMax,
       cacheTtlMs: batch.cacheTtlMs,
       hasReplicas: () => batch.hasReplicas,

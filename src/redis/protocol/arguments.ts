@@ -85,10 +85,9 @@ export function requestedExpiry(
   {
     command,
     excessMs,
-    leadMs,
     mayBeOver = false,
     nowMs,
-  }: Readonly<Record<'excessMs' | 'leadMs' | 'nowMs', number> & { command: string; mayBeOver?: boolean }>,
+  }: { readonly command: string; readonly excessMs: number; readonly mayBeOver?: boolean; readonly nowMs: number },
 ): Expiry {
   const { type, unitMs } = TIME_OPTIONS[option]
   const exactMs = int64Of(text) * BigInt(unitMs)
@@ -100,8 +99,5 @@ export function requestedExpiry(
   if (atMs > EXPIRES_AT_MS_MAX) return { type: 'at', ms: EXPIRES_AT_MS_MAX }
   // Any time that is over will do.
   if (ms <= 0) return { type: 'at', ms: 1 }
-  if (type !== 'at') return { type, ms }
-  // The clocks are probably behind, but a client whose time is over may agree with them. Its key must not vanish at once.
-  const agreesWithClocks = ms + excessMs <= nowMs
-  return { type, ms: Math.min(ms + (agreesWithClocks ? leadMs : excessMs), EXPIRES_AT_MS_MAX) }
+  return { type, ms: type === 'at' ? Math.min(ms + excessMs, EXPIRES_AT_MS_MAX) : ms }
 }

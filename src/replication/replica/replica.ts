@@ -216,10 +216,6 @@ export class Replica {
     return this.#member?.time.nowMs ?? null
   }
 
-  get timeLeadMs(): number {
-    return this.#member?.time.leadMs ?? 0
-  }
-
   get timeExcessMs(): number {
     return this.#member?.time.excessMs ?? 0
   }
@@ -312,7 +308,6 @@ export class Replica {
       ['gate', () => this.#gate.stop()],
       ['member', () => this.#member?.stop()],
       ['formats', () => this.#deps.formats?.saved],
-      ['time jumps', () => this.#deps.timeJumps?.saved],
       ['copy', () => this.#copy.saved],
       ['log', () => log.close()],
       ['state', () => state.close()],

@@ -13,9 +13,10 @@ import { majorityOf } from '../../raft/quorum.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { PeerMessageOf } from '../peer-messages.ts'
 import type { ReplicatedState, ClusterMembers } from '../ports.ts'
-import { SKEW_MS_MAX, TimeJumps } from './time-jumps.ts'
 
 const REPORT_INTERVAL_MS = 5_000
+/** Largest normal difference between clocks in a cluster. Clocks synchronized by a time service differ by milliseconds. */
+const SKEW_MS_MAX = 2_000
 /** The excess changes in steps, so that a client usually reads back exactly the time that it has just written. */
 const EXCESS_STEP_MS = 10
 /** How often a node that does not know the time yet asks a member for it. */
@@ -25,7 +26,6 @@ export interface ClusterTimeDeps extends ClusterMembers<PeerMessageOf<'ClockRepo
   readonly clock: Clock
   readonly logger: Log
   readonly state: Pick<ReplicatedState, 'timeMs'>
-  readonly timeJumps?: TimeJumps
 }
 
 export class ClusterTime {
@@ -43,18 +43,10 @@ export class ClusterTime {
   #skewMs: number | null = null
   /** How far the cluster's time was ahead of each member's wall clock. Both are from one report, so its delay does not matter. */
   readonly #excessesMs = new Map<MemberId, number>()
-  /** The members that have been compared with the cluster's time, and not only with the older time in the state. */
-  readonly #compared = new Set<MemberId>()
-  #leadMs = 0
   #excessMs = 0
-  readonly #jumps: TimeJumps
-  /** The first time that this process has found in the state. */
-  #storedMs: number
 
   constructor(deps: ClusterTimeDeps) {
     this.#deps = deps
-    this.#jumps = deps.timeJumps ?? new TimeJumps()
-    this.#storedMs = deps.state.timeMs
   }
 
   /** Milliseconds since the epoch. Null until this node knows the time. */
@@ -75,11 +67,6 @@ export class ClusterTime {
   }
 
   /** How far the cluster's time is ahead of the wall clocks of most voters. 0 if the difference is small or unknown. */
-  get leadMs(): number {
-    return this.#leadMs
-  }
-
-  /** The same, unless the clocks are probably behind. */
   get excessMs(): number {
     return this.#excessMs
   }
@@ -101,7 +88,6 @@ export class ClusterTime {
     if (nowMs < this.#nextReportMs && !hasJumped) return
     this.#forgetFormerVoters()
     this.#noteSkew()
-    this.#noteExcess()
     this.#nextReportMs = nowMs + (this.#aheadMs === null ? QUESTION_INTERVAL_MS : REPORT_INTERVAL_MS)
     broadcast(this.#message(this.#aheadMs === null))
   }
@@ -112,7 +98,6 @@ export class ClusterTime {
     // A report without a time may only be late, so this node's clock must confirm it.
     const excessMs = timeMs === 0 ? this.#bestKnownMs - Math.max(wallMs, this.#deps.clock.nowMs()) : timeMs - wallMs
     this.#excessesMs.set(from, excessMs)
-    if (timeMs !== 0) this.#compared.add(from)
     this.#noteExcess()
     if (isQuestion) this.#deps.send(from, this.#message(false))
   }
@@ -121,7 +106,7 @@ export class ClusterTime {
   #lead(): void {
     const majorityMs = this.#ofMajority(this.#wallAheadMs)
     if (majorityMs === null) return
-    this.#advance(majorityMs)
+    this.#aheadMs = Math.max(this.#aheadMs ?? majorityMs, majorityMs)
     this.#reach(this.#deps.state.timeMs)
   }
 
@@ -134,14 +119,8 @@ export class ClusterTime {
   }
 
   #reach(timeMs: number): void {
-    if (timeMs !== 0) this.#advance(timeMs - this.#deps.clock.monotonicMs())
-  }
-
-  #advance(aheadMs: number): void {
-    const nowMs = this.#deps.clock.monotonicMs()
-    this.#storedMs ||= this.#deps.state.timeMs
-    const beforeMs = Math.max(this.#storedMs, this.#aheadMs === null ? 0 : nowMs + this.#aheadMs)
-    if (beforeMs > 0) this.#jumps.noteJump(nowMs + aheadMs - beforeMs, nowMs)
+    if (timeMs === 0) return
+    const aheadMs = timeMs - this.#deps.clock.monotonicMs()
     this.#aheadMs = Math.max(this.#aheadMs ?? aheadMs, aheadMs)
   }
 
@@ -161,29 +140,21 @@ export class ClusterTime {
     const ownMs = Math.max(0, this.#bestKnownMs - clock.nowMs())
     const beforeMs = this.#excessesMs.get(self) ?? ownMs
     this.#excessesMs.set(self, ownMs)
-    if (this.#aheadMs !== null) this.#compared.add(self)
-    if (ownMs > SKEW_MS_MAX || this.#leadMs > 0) this.#noteExcess()
+    if (ownMs > SKEW_MS_MAX || this.#excessMs > 0) this.#noteExcess()
     return Math.abs(ownMs - beforeMs) > SKEW_MS_MAX
   }
 
   #noteExcess(): void {
-    const majorityMs = this.#ofMajority(this.#excessesMs)
-    this.#noteLead(Math.round(majorityMs ?? 0))
-    const isFinal = this.#deps.voters().every(({ id }) => this.#compared.has(id))
-    this.#excessMs =
-      majorityMs === null ? 0 : this.#jumps.excessOf(this.#leadMs, this.#deps.clock.monotonicMs(), isFinal)
-  }
-
-  #noteLead(measuredMs: number): void {
     const { logger } = this.#deps
+    const measuredMs = Math.round(this.#ofMajority(this.#excessesMs) ?? 0)
     // Measurements near the limit must not turn it on and off.
-    const limitMs = this.#leadMs === 0 ? SKEW_MS_MAX : SKEW_MS_MAX - EXCESS_STEP_MS
+    const limitMs = this.#excessMs === 0 ? SKEW_MS_MAX : SKEW_MS_MAX - EXCESS_STEP_MS
     const aheadMs = measuredMs > limitMs ? measuredMs : 0
-    if (Math.abs(aheadMs - this.#leadMs) < EXCESS_STEP_MS) return
+    if (Math.abs(aheadMs - this.#excessMs) < EXCESS_STEP_MS) return
     if (aheadMs === 0) logger.info({}, "the cluster's time agrees with the clocks again")
-    else if (this.#leadMs === 0)
+    else if (this.#excessMs === 0)
       logger.warn({ aheadMs }, "the cluster's time is ahead of the clocks. See docs/runbooks/InsiClockSkew.md")
-    this.#leadMs = aheadMs
+    this.#excessMs = aheadMs
   }
 
   #noteSkew(): void {

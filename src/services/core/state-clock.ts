@@ -58,8 +58,8 @@ export class StateClock implements Clock {
 }
 
 /** For times that are only shown, or compared with those from outside. It goes back when most clocks are corrected. */
-export const withoutExcess = (clock: Clock, cluster: Pick<Replicator, 'timeLeadMs'>): Clock => ({
-  nowMs: () => clock.nowMs() - cluster.timeLeadMs,
+export const withoutExcess = (clock: Clock, cluster: Pick<Replicator, 'timeExcessMs'>): Clock => ({
+  nowMs: () => clock.nowMs() - cluster.timeExcessMs,
   monotonicMs: () => clock.monotonicMs(),
   after: (...args) => clock.after(...args),
   every: (...args) => clock.every(...args),

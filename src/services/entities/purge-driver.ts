@@ -116,7 +116,7 @@ export class PurgeDriver {
   /** Whether a command is due that only saves the cluster's time. Without it, a restart of an idle cluster would extend all TTLs. */
   #isTimeUnsaved(): boolean {
     const { reader, replicator } = this.#deps
-    if (replicator.timeLeadMs === 0) return false
+    if (replicator.timeExcessMs === 0) return false
     const nextPollMs = (replicator.clusterTimeMs ?? 0) + EXPIRY_POLL_INTERVAL_MS
     return nextPollMs - reader.timeIn('value') > EXCESS_SAVE_INTERVAL_MS
   }

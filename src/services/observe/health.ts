@@ -113,7 +113,7 @@ export class HealthService {
       this.#serving(isForRollout),
       intact(status, this.#deps.scrubber.status),
       this.#disk(status),
-      clock(status, this.#deps.replicator.timeLeadMs),
+      clock(status, this.#deps.replicator.timeExcessMs),
       ...this.#certificate(),
       ...declarations(this.#deps.declared.refusedCount),
       ...transfer(status),

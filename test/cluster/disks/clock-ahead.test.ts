@@ -17,7 +17,6 @@ const CLOCK = `const { now } = Date
   let hours = Number(process.env.HOURS ?? 0)
   process.on('SIGURG', () => (hours = 2 - hours))
   Date.now = () => now() + hours * ${HOUR_MS}`
-const preload = `data:text/javascript,${encodeURIComponent(CLOCK)}`
 
 let cluster: ProcessCluster
 let other: ProcessCluster | undefined
@@ -53,6 +52,7 @@ async function restartAfter(hours: number): Promise<void> {
 }
 
 beforeAll(async () => {
+  const preload = `data:text/javascript,${encodeURIComponent(CLOCK)}`
   cluster = await ProcessCluster.running(HAS_ALL_CASES ? 3 : 1, { hasRedis: true, preload })
   place = `${cluster.layout.home}/backups/`
   shop = await cluster.createKey('shop')
@@ -136,15 +136,4 @@ step('the difference is gone after all nodes were stopped for that long', async 
   expect(await status()).not.toContain('ahead of the clocks')
   expect(await send('GET order')).toBe('1')
   expect(await hoursLeft('TTL session')).toBe(1)
-})
-
-test('clocks that are behind after a restart extend no expiry time', async () => {
-  const behind = (other = await ProcessCluster.running(HAS_ALL_CASES ? 3 : 1, { hasRedis: true, preload }))
-  const key = await behind.createKey('shop')
-  await Promise.all(behind.nodeIds.map((id) => behind.kill(id)))
-  for (const id of behind.nodeIds) behind.start(id, { HOURS: '-2' })
-  await behind.ready()
-  await until('it is reported', () => behind.nodeIds.every((id) => behind.output(id).includes('time is ahead')))
-  await send(`SET session x PXAT ${Date.now() + HOUR_MS}`, key, behind)
-  expect(await hoursLeft('TTL session', key, behind)).toBe(1)
 })

@@ -14,7 +14,6 @@ beforeAll(async () => {
   node = await RedisNode.start()
   token = await node.http.createKey()
   Object.defineProperty(node.http.replicator, 'clusterTimeMs', { get: () => Date.now() + 2 * HOUR_MS })
-  node.http.replicator.timeLeadMs = 2 * HOUR_MS
   node.http.replicator.timeExcessMs = 2 * HOUR_MS
   client = await node.connect(token)
 })
@@ -85,30 +84,4 @@ test('the audit log has the right times from before and after the jump', async (
   const answer = await node.http.call('private', '/db/api/v1/admin/audit', { token: ROOT_KEY })
   const { records } = answer.json() as { records: { time: string }[] }
   expect(new Set(records.map(({ time }) => hoursFromNow(Date.parse(time))))).toEqual(new Set([0]))
-})
-
-test.each(Object.entries(WAYS))('in doubt, only times that are over are extended: %s', async (_name, way) => {
-  node.http.replicator.timeExcessMs = 0
-  const realMs = Date.now() + 2 * HOUR_MS
-  for (const text of [
-    'SET k v PXAT END',
-    'PEXPIREAT k END',
-    'GETEX k PXAT END',
-    'MSETEX 1 k v PXAT END',
-    'HPEXPIREAT h END FIELDS 1 f',
-    'HSETEX h PXAT END FIELDS 1 f v',
-    'HGETEX h PXAT END FIELDS 1 f',
-  ]) {
-    const expiryFor = async (endMs: number) => {
-      await client.sendAll([
-        ['SET', 'k', 'v'],
-        ['HSET', 'h', 'f', 'v'],
-      ])
-      await way(text.replace(/\bEND/, String(endMs)).split(' '))
-      return Number(await way((text.startsWith('H') ? 'HPEXPIRETIME h FIELDS 1 f' : 'PEXPIRETIME k').split(' ')))
-    }
-    // The last two can be from a client whose clock agrees with those of the nodes.
-    const expiries = [await expiryFor(realMs + HOUR_MS), await expiryFor(realMs - 60_000), await expiryFor(END_MS)]
-    expect([text, ...expiries]).toEqual([text, realMs + HOUR_MS, realMs - 60_000 + 2 * HOUR_MS, END_MS + 2 * HOUR_MS])
-  }
 })

@@ -41,7 +41,6 @@ export class SingleNodeReplicator implements Replicator {
   clusterTimeMs: number | null = null
   /** What most clocks show. null: the same as the clock of the services. */
   wallTimeMs: number | null = null
-  timeLeadMs = 0
   timeExcessMs = 0
   readonly #state: StateMachine
   #queue: Waiting[] = []

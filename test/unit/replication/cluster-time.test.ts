@@ -1,5 +1,4 @@
 import { ClusterTime } from '../../../src/replication/reports/cluster-time.ts'
-import { TimeJumps } from '../../../src/replication/reports/time-jumps.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import type { PeerMessageOf } from '../../../src/replication/peer-messages.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
@@ -16,7 +15,7 @@ class SkewedClock extends VirtualClock {
 
 const clocks: SkewedClock[] = []
 /** All messages between the members arrive immediately. Member 0 is the leader. */
-function members(skewsMs: readonly number[], stateTimeMs = 0, jumps: readonly TimeJumps[] = []): ClusterTime[] {
+function members(skewsMs: readonly number[], stateTimeMs = 0): ClusterTime[] {
   clocks.splice(0)
   const all = skewsMs.map((skewMs, self) => {
     const clock = new SkewedClock()
@@ -29,7 +28,6 @@ function members(skewsMs: readonly number[], stateTimeMs = 0, jumps: readonly Ti
       self: String(self),
       voters: () => skewsMs.map((_, at) => ({ id: String(at), active: true })),
       state: { timeMs: stateTimeMs },
-      timeJumps: jumps[self] ?? new TimeJumps(),
       leader: () => '0',
       send: (to, message) => tell(Number(to), message),
       broadcast: (message) => skewsMs.forEach((_, to) => to !== self && tell(to, message)),
@@ -109,10 +107,8 @@ test('a node knows how far its own clock is off', () => {
 })
 
 test('all nodes know at once how far the time is ahead of corrected clocks, even one whose clock is still wrong', () => {
-  const all = members([0, 0, 0])
-  pass(all, 100)
-  for (const clock of clocks) clock.skewMs = HOUR_MS
-  for (let count = 0; count < 3; count++) pass(all, 5_000)
+  const all = members([HOUR_MS, HOUR_MS, HOUR_MS])
+  for (let count = 0; count < 3; count++) pass(all, 100)
   for (const clock of clocks.slice(1)) clock.skewMs = 0
   pass(all, 100)
   expect(all.map((member) => member.excessMs)).toEqual([HOUR_MS, HOUR_MS, HOUR_MS])
@@ -123,11 +119,11 @@ test.each([[[-HOUR_MS, 0, 0]], [[0, HOUR_MS, -HOUR_MS]], [[0, 0, 0]]])(
   (skewsMs) => {
     const all = members(skewsMs)
     for (let count = 0; count < 3; count++) pass(all, 5_000)
-    expect(all.map((member) => member.leadMs)).toEqual([0, 0, 0])
+    expect(all.map((member) => member.excessMs)).toEqual([0, 0, 0])
     const timeMs = trueMs() - 60_000
     for (const from of ['1', '2'])
       all[0]?.onReport(from, { type: 'ClockReport', isQuestion: false, timeMs, wallMs: timeMs })
-    expect(all[0]?.leadMs).toBe(0)
+    expect(all[0]?.excessMs).toBe(0)
   },
 )
 
@@ -137,7 +133,7 @@ test('a process that is paused in the middle of a tick does not move the time ah
   const tickMs = clocks[0]?.monotonicMs() ?? 0
   clocks[0]?.advance(60_000)
   all[0]?.tick(tickMs)
-  expect([all[0]?.nowMs, all[0]?.leadMs]).toEqual([trueMs(), 0])
+  expect([all[0]?.nowMs, all[0]?.excessMs]).toEqual([trueMs(), 0])
 })
 
 test('late questions from nodes that have restarted are no excess', () => {
@@ -146,98 +142,14 @@ test('late questions from nodes that have restarted are no excess', () => {
   pass(all, 100)
   for (const from of ['1', '2'])
     all[0]?.onReport(from, { type: 'ClockReport', isQuestion: true, timeMs: 0, wallMs: trueMs() - 60_000 })
-  expect(all[0]?.leadMs).toBe(0)
+  expect(all[0]?.excessMs).toBe(0)
 })
 
-test('the lead ends at once when clocks that were behind are corrected', () => {
+test('the excess ends at once when clocks that were behind are corrected', () => {
   const all = members([0, 0, 0])
   for (const skewMs of [0, 0, -HOUR_MS, 0]) {
     for (const clock of clocks) clock.skewMs = skewMs
     pass(all, 100)
-    expect(all.map((member) => member.leadMs + skewMs)).toEqual([0, 0, 0])
+    expect(all.map((member) => member.excessMs + skewMs)).toEqual([0, 0, 0])
   }
-})
-
-test.each([0, HOUR_MS, 3 * HOUR_MS])('a node without its file accepts the lead after %d ms of downtime', (downMs) => {
-  const clock = new VirtualClock()
-  const timeMs = clock.nowMs() + 2 * HOUR_MS
-  const voters = () => ['0', '1', '2'].map((id) => ({ id, active: true }))
-  const peers = { self: '2', voters, leader: () => '0', send: () => {}, broadcast: () => {} }
-  const time = new ClusterTime({ ...peers, clock, logger: silentLog, state: { timeMs: downMs && timeMs - downMs } })
-  // The clock of the first member is still wrong.
-  for (const [from, wallMs] of [timeMs, clock.nowMs()].entries()) {
-    time.tick(clock.monotonicMs())
-    time.onReport(String(from), { type: 'ClockReport', isQuestion: false, timeMs, wallMs })
-  }
-  time.tick(clock.monotonicMs())
-  expect(time.excessMs).toBe(2 * HOUR_MS)
-})
-
-test('a jump does not extend the doubt, and a failed write is logged', async () => {
-  const warnings: object[] = []
-  const disk = { readFile: async () => Buffer.from('0\n'), writeFileAtomic: () => Promise.reject(new Error('full')) }
-  const jumps = await TimeJumps.open(disk, true, { ...silentLog, warn: (fields) => void warnings.push(fields) })
-  expect(jumps.excessOf(HOUR_MS, 0, true)).toBe(0)
-  jumps.noteJump(3_000, 1_000)
-  await jumps.saved
-  expect(warnings).toEqual([{ file: 'time-jumps', reason: 'full' }])
-  expect([HOUR_MS - 1, HOUR_MS].map((nowMs) => jumps.excessOf(HOUR_MS, nowMs, true))).toEqual([0, HOUR_MS])
-})
-
-describe.each([1, 3])('with %d nodes', (count) => {
-  /** A number sets all clocks to that many hours from the real time. `stop` applies to the next such step. */
-  test.each([
-    ['0 -1', 0],
-    ['0 -1 0 -1', 0],
-    ['0 stop -1', 0],
-    ['0 -1 stop -1', 0],
-    ['0 -1 stop -1 0', 0],
-    ['0 1 -2', 0],
-    ['0 2 day 1', 0],
-    ['0 2 0', 2],
-    ['0 2 hour hour 0', 2],
-    ['0 2 stop 0', 2],
-    ['0 stop 2 0', 2],
-    ['0 stop 2 stop 0', 2],
-    ['0 2 stop 2 0 stop 0', 2],
-    ['0 2 0 day stop 0', 2],
-    ['0 2 0 -1', 2],
-    ['0.01 0', 0.01],
-    ['0.16 0.08 0', 0.16],
-    ['2 0 hour', 2],
-    ['2 0 hour stop 0', 2],
-    ['2 stop upgrade 0', 2],
-  ])('the clocks "%s" leave an excess of %d hours', async (steps, hours) => {
-    const files = Array.from({ length: count }, (): Buffer | undefined => undefined)
-    let [all, jumps, stateTimeMs, realMs]: [ClusterTime[], TimeJumps[], number, number] = [[], [], 0, trueMs()]
-    for (const step of steps.split(' ')) {
-      if (step === 'stop') {
-        await Promise.all(jumps.map(({ saved }) => saved))
-        ;[stateTimeMs, realMs, all] = [all[0]?.nowMs ?? 0, trueMs() + 10_000, []]
-      } else if (step === 'upgrade') files.fill(undefined)
-      else if (step === 'hour' || step === 'day')
-        for (let left = step === 'day' ? 1_440 : 60; left > 0; left--) pass(all, 60_000)
-      else {
-        if (all.length === 0) {
-          const disks = files.map((_, at) => ({
-            readFile: async () => files[at],
-            writeFileAtomic: async (_path: string, content: Uint8Array) => void (files[at] = Buffer.from(content)),
-          }))
-          jumps = await Promise.all(disks.map((disk) => TimeJumps.open(disk, true, silentLog)))
-          all = members(
-            files.map(() => 0),
-            stateTimeMs,
-            jumps,
-          )
-          const elapsedMs = stateTimeMs === 0 ? 0 : realMs - trueMs()
-          for (const clock of clocks) clock.advance(elapsedMs)
-        }
-        for (const clock of clocks) clock.skewMs = Number(step) * HOUR_MS
-        for (let left = 3; left > 0; left--) pass(all, 5_000)
-      }
-    }
-    expect(all.map(({ excessMs }) => excessMs / HOUR_MS)).toEqual(
-      files.map(() => expect.closeTo(hours, hours < 1 ? 2 : 0)),
-    )
-  })
 })
