@@ -137,8 +137,8 @@ export function isWorthHandover({ leader, paces, voters }: Evidence, cause: Slow
   const delayMs = delayOf(paces.get(leader), cause, 'lowMs') ?? 0
   // The leader's sync runs during the round trip to the quorum, but that of a follower adds to it.
   if (cause === 'disk') return delayMs > afterMs + (paces.get(successor)?.sync?.lowMs ?? 0)
-  // These delays stay with the node's own clients, so all others must gain much more than they lose.
-  return delayMs * (cause === 'processor' ? WAITS_PER_ROUND_TRIP : 1) > FACTOR * (afterMs - quorumMs(leader))
+  // These delays stay with the node's own clients, which must not lose more than all others gain.
+  return delayMs * (cause === 'processor' ? WAITS_PER_ROUND_TRIP : 1) > afterMs - quorumMs(leader)
 }
 
 /** Whether `durationMs` is much longer than `otherMs`. False if either is unknown. */

@@ -113,8 +113,7 @@ test('a slow node that the reconciler makes the leader only stays long enough fo
 test.each([
   ['disk', 120, 0],
   ['disk', 1_000, 1],
-  ['network', 150, 0],
-  ['network', 500, 1],
+  ['network', 150, 1],
   ['processor', 500, 1],
 ] as const)(
   'between regions that are 100 ms apart, a leader whose %s takes %d ms longer hands over %d times',
@@ -128,6 +127,26 @@ test.each([
     slowDown(cluster.world, leader, cause, delayMs + (cause === 'network' ? 50 : 0))
     await cluster.clock.run(20_000)
     expect(statusOf(leader)).toMatchObject({ slowNode: { nodeId: leader.nodeId, cause }, term: term + electionCount })
+  },
+)
+
+test.each([
+  [60, 0],
+  [250, 1],
+])(
+  'beside a voter that is 100 ms away, a leader whose network takes %d ms longer hands over %d times',
+  async (delayMs, electionCount) => {
+    const cluster = new ScenarioCluster(3, { electionTimeoutMs: 2_000 })
+    const [leader, , distant] = await cluster.settled()
+    await cluster.stop(distant)
+    slowDown(cluster.world, distant, 'network', 100)
+    await cluster.start(distant)
+    cluster.clock.every(400, () => cluster.write())
+    await cluster.clock.run(5_000)
+    const { term } = statusOf(leader)
+    slowDown(cluster.world, leader, 'network', delayMs)
+    await cluster.clock.run(20_000)
+    expect(statusOf(leader)).toMatchObject({ slowNode: { nodeId: leader.nodeId }, term: term + electionCount })
   },
 )
 
