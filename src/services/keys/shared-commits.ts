@@ -24,11 +24,11 @@ interface Group {
 }
 
 export class SharedCommits {
-  readonly #deps: Parts<'commandOf' | 'proposer' | 'replicator'>
+  readonly #deps: Parts<'clock' | 'commandOf' | 'proposer' | 'replicator'>
   /** The groups that writes can still join, by API key or ServiceAccount. */
   readonly #open: Readonly<Record<Space, Map<Account | string, Group>>> = { value: new Map(), cache: new Map() }
 
-  constructor(deps: Parts<'commandOf' | 'proposer' | 'replicator'>) {
+  constructor(deps: Parts<'clock' | 'commandOf' | 'proposer' | 'replicator'>) {
     this.#deps = deps
   }
 
@@ -48,7 +48,7 @@ export class SharedCommits {
     if (known?.caller.entityId === caller.entityId && known.waiting.length < BATCH_COMMANDS_MAX) return known
     const group: Group = { caller, waiting: [] }
     open.set(id, group)
-    whenGathered(this.#deps.replicator.channel, group.waiting, () => {
+    whenGathered(this.#deps.clock, this.#deps.replicator.channel, group.waiting, () => {
       if (open.get(id) === group) open.delete(id)
       this.#commit(group).catch((error: unknown) => group.waiting.forEach(({ reject }) => reject(error)))
     })

@@ -162,7 +162,9 @@ export class JobSender {
     this.#lanes.set(lane.name, queue)
     while (queue.length > 0) {
       // Other connections may have sent jobs at the same time.
-      await new Promise<void>((resolve) => whenGathered(this.#deps.replicator.channel, queue, resolve))
+      await new Promise<void>((resolve) =>
+        whenGathered(this.#deps.clock, this.#deps.replicator.channel, queue, resolve),
+      )
       if (await this.#sendNext(lane, queue)) continue
       // The first job has to wait, and only the rest of its connection has to wait with it.
       const all = queue.splice(0)
