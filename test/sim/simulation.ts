@@ -23,7 +23,7 @@ import { findAnomaly } from './checks/history-check.ts'
 import { findLogMismatch } from './checks/log-checks.ts'
 import { findRepetition } from './checks/repetition-check.ts'
 import { ProgressCheck } from './checks/progress-check.ts'
-import { TIMEOUT_DOUBLED, checkRecovery } from './recovery/recovery.ts'
+import { checkRecovery } from './recovery/recovery.ts'
 import { SimClients } from './world/sim-clients.ts'
 import type { Operation } from './world/sim-clients.ts'
 import { SimClock } from './world/sim-clock.ts'
@@ -103,10 +103,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   }
   const result = run.result()
   if (result.violation !== null || options.bug !== undefined) return result
-  const { checksum, newestLines, reached, violation } = await checkRecovery(options)
+  const { checksum, newestLines, violation } = await checkRecovery(options)
   return {
     ...result,
-    reached: reached.has(TIMEOUT_DOUBLED) ? { ...result.reached, [TIMEOUT_DOUBLED]: 1 } : result.reached,
     violation: violation?.message ?? null,
     newestLines,
     traceChecksum: result.traceChecksum ^ checksum,

@@ -192,6 +192,10 @@ export class SessionAdmission implements WriteProgress {
     return true
   }
 
+  get hasReader(): boolean {
+    return !this.#connection.ticket.isGone
+  }
+
   unfinished(): Footprint | null {
     return this.#footprintOf(this.#commands(this.#connection.upcoming()))
   }

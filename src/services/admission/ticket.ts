@@ -78,6 +78,10 @@ export class Ticket implements Client, Yielding {
     return this.#isGone()
   }
 
+  get leftMs(): number | undefined {
+    return this.writer.leftMs
+  }
+
   get #caller(): Caller {
     return must(this.caller ?? undefined, 'only the work of a known caller is admitted')
   }

@@ -20,7 +20,7 @@ const SHORT_BACKLOG = 128
 /** An overloaded listener serves some connections this often. While the node thrashes, it serves two, and waits longer the more is wasted. */
 const PACE_MS = 20
 /** Clients also give up because of that pace, so it must not last. Each round serves one more after this time. */
-const PACE_STEP_MS = 500
+const PACE_STEP_MS = 2_000
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
 
@@ -57,8 +57,8 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let overloadedMs = -Infinity
 
   /** A crowd that comes back soon after an overload is still part of it. */
-  const isBehind = (): boolean =>
-    (busyMs ?? 0) > (turnMs - overloadedMs < GONE_CONNECTION_MS_MAX ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
+  const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
+  const isBehind = (): boolean => (busyMs ?? 0) > (wasOverloaded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
 
   function setOverloaded(isNow: boolean): void {
     if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)
@@ -103,7 +103,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const count = arrivedCount
     const isArriving = count > seenCount
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
-    if (thrashing > 0 && isBehind()) setOverloaded(true)
+    if (thrashing > 0 && (isBehind() || wasOverloaded())) setOverloaded(true)
     const paceMs = PACE_MS * Math.max(1, thrashing)
     const isDue = isOverloaded ? nowMs - servedMs >= paceMs : count >= BATCH_COUNT_MAX
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))

@@ -5,11 +5,10 @@ import { WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
-/**
- * How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. A shorter wait than
- * `overloaded` says nothing about the load, because its client may never have meant to wait.
- */
-const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: 50 }
+/** A client that leaves sooner may never have meant to wait, so it says nothing about the load. */
+export const PATIENCE_MS_MIN = 50
+/** How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. */
+const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
 /** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A line or listener that makes no progress for this long has paused. */
@@ -24,6 +23,8 @@ export interface Client {
   readonly canBeRefused: boolean
   /** It has left, and nothing shows that it still wants the work done. */
   readonly isGone: boolean
+  /** When it has left. Only known for writes. */
+  readonly leftMs?: number | undefined
   readonly caller?: { readonly presentedKeyUuid: string } | null
 }
 
@@ -33,11 +34,14 @@ export interface WaitingWork {
   readonly client: Client | undefined
 }
 
+/** Work is `too late` if its client has given up, and had waited longer behind the line than in it. It is `unawaited` if it has left sooner. */
+export type Use = 'useful' | 'unawaited' | 'too late'
+
 /** What has recently happened in a line. */
 export class LineLoad {
   progressMs = 0
   pausedMs = -Infinity
-  /** When it has last finished work for a client that had given up, and that had spent most of its time behind the line. */
+  /** When its work has last been too late. */
   wastedMs = -Infinity
 
   noteProgress(nowMs: number): void {
@@ -76,11 +80,14 @@ export class Deadlines {
   }
 
   /** Call this when work has ended that began at `startMs`. */
-  noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): void {
-    const isWasted = nowMs - sinceMs >= GONE_MS_MAX.overloaded && client?.isGone === true
+  noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): Use {
+    const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
-    if (isWasted && nowMs - startMs >= Math.max(startMs - sinceMs, GONE_MS_MAX.overloaded)) load.wastedMs = nowMs
     this.nodeLoad.noteOutcome(isWasted, nowMs)
+    if (!isWasted) return 'useful'
+    if ((client.leftMs ?? nowMs) - startMs < Math.max(startMs - sinceMs, PATIENCE_MS_MIN)) return 'unawaited'
+    load.wastedMs = nowMs
+    return 'too late'
   }
 
   isOverloaded(entityId: EntityId, nowMs: number): boolean {

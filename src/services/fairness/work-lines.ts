@@ -8,7 +8,7 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { CommitTime } from './commit-time.ts'
 import { LineLoad, NEWEST_PER_OLDEST } from './deadlines.ts'
-import type { Client, Deadlines, WaitingWork } from './deadlines.ts'
+import type { Client, Deadlines, Use, WaitingWork } from './deadlines.ts'
 import { NodeWindow } from './node-window.ts'
 import type { WorkShares } from './work-shares.ts'
 import { JOB_KINDS, SMALL_UNITS_MAX, UNITS, WORK_KINDS, WRITE_KINDS } from './work.ts'
@@ -18,10 +18,13 @@ import type { WorkKind } from './work.ts'
 const SHARED = { turnUnits: 16, backlogUnits: 24, backlogMs: 0 }
 const ALMOST_ALONE = { turnUnits: 64, backlogUnits: 32, backlogMs: 90 }
 const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
-/** While clients give up, the backlog stays in the line, where it can be dropped. */
-const WASTEFUL_BACKLOG_UNITS_MAX = 32
-/** A job also waits for the executor's previous batch, and for its way there. */
-const JOB_WAIT_COMMITS = 2
+/** While clients give up, the backlog stays in the line, where it can be dropped. The window grows slowly, and late work shrinks it. */
+const WASTEFUL = { backlogUnitsMax: 32, ratioMax: 5 / 4, tooLateRatio: 2 / 3 }
+/**
+ * The executor commits one batch of a tenant at a time, so its neighbors need no protection from small jobs. Much of a batch's time does
+ * not depend on its size, so a smaller window would only lower the throughput.
+ */
+const JOBS = { backlogUnits: ALONE.backlogUnits, backlogMs: 500 }
 /** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
 const FOLLOWER_FACTOR = 1.5
 /** The busy lines of a tenant divide its allowance, but each gets at least this part. */
@@ -176,12 +179,11 @@ export class WorkLines {
     const share = this.#shareOf(line, nowMs)
     const isWasteful = line.load.isWasteful(nowMs)
     if (!isWasteful && !line.isForJobs) return share
-    // The executor commits one batch of a tenant at a time, so its neighbors need no protection from small jobs.
-    const { backlogMs, backlogUnits } = line.isForJobs ? ALONE : share
+    const { backlogMs, backlogUnits } = line.isForJobs ? JOBS : share
     return {
       turnUnits: share.turnUnits,
-      backlogUnits: isWasteful ? Math.min(backlogUnits, WASTEFUL_BACKLOG_UNITS_MAX) : backlogUnits,
-      backlogMs: backlogMs + (line.isForJobs ? JOB_WAIT_COMMITS * this.#commitMs : 0),
+      backlogUnits: isWasteful ? Math.min(backlogUnits, WASTEFUL.backlogUnitsMax) : backlogUnits,
+      backlogMs,
     }
   }
 
@@ -236,9 +238,9 @@ export class WorkLines {
       if (units + moreUnits > 0) shares.add(entityId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
       if (units === 0) return
       free?.()
-      deadlines.noteEnd(line.load, work, startMs, nowMs)
+      const use = deadlines.noteEnd(line.load, work, startMs, nowMs)
       line.moreUnits += (moreUnits - line.moreUnits) / 8
-      this.#resizeWindow(line, units, nowMs - startMs, nowMs)
+      this.#resizeWindow(line, units, nowMs - startMs, use, nowMs)
       const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))
       if (restMs >= 1 && units > 2 * line.windowUnits && shares.isShared(nowMs))
         clock.after(restMs, leave, { unref: true })
@@ -251,11 +253,14 @@ export class WorkLines {
    * The rule of FAST TCP. The window settles where the line keeps the cluster busy, and has `backlogUnits` queued on top of that. Lines on
    * different nodes see a similar delay, so fixed backlogs give them similar shares without a coordinator.
    */
-  #resizeWindow(line: WorkLine, units: number, durationMs: number, nowMs: number): void {
+  #resizeWindow(line: WorkLine, units: number, durationMs: number, use: Use, nowMs: number): void {
     const { backlogMs, backlogUnits } = this.#allowanceOf(line, nowMs)
     const before = Math.max(line.windowUnits, backlogUnits)
-    const ratio = durationMs === 0 ? 2 : Math.min(2, (this.#commitMs + backlogMs) / durationMs)
-    const wanted = Math.min(this.#deps.windowUnitsMax, before * ratio + backlogUnits)
+    const ratioMax = line.load.isWasteful(nowMs) ? WASTEFUL.ratioMax : 2
+    const ratio = durationMs === 0 ? ratioMax : Math.min(ratioMax, (this.#commitMs + backlogMs) / durationMs)
+    let wanted = Math.min(this.#deps.windowUnitsMax, before * ratio + backlogUnits)
+    if (use === 'too late') wanted = Math.min(wanted, before * WASTEFUL.tooLateRatio)
+    else if (use === 'unawaited' && line.waiting.newest()?.client?.isGone === false) wanted = Math.min(wanted, before)
     // A window that is not used says nothing about a larger one.
     if (wanted > before && line.waiting.length === 0) return
     line.windowUnits = before + (wanted - before) * Math.min(1, units / before)

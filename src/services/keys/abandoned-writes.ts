@@ -10,6 +10,7 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import { isPaced } from '../core/caller.ts'
 import type { Caller } from '../core/caller.ts'
 import type { Proposer } from '../core/proposer.ts'
+import { PATIENCE_MS_MIN } from '../fairness/deadlines.ts'
 import type { Deadlines } from '../fairness/deadlines.ts'
 import { overlap } from './footprint.ts'
 import type { Area, Extents, Footprint } from './footprint.ts'
@@ -47,6 +48,8 @@ interface AbandonedWritesDeps {
 
 /** How far the commands of a connection have come. */
 export interface WriteProgress {
+  /** Its client has only closed its side, and reads the replies. Such a pipeline is not dropped. */
+  readonly hasReader: boolean
   unfinished(): Footprint | null
   /** Called when they are dropped. Returns those that have passed their line, and may still take effect. */
   stop(): Footprint | null
@@ -57,6 +60,9 @@ const NOWHERE: Extents = new Map()
 /** The unfinished writes of a client that has left. */
 class Abandoned {
   readonly writer: Writer
+  readonly leftMs: number
+  /** Its client has left after it had waited for its turn. */
+  readonly hasGivenUp: boolean
   /** Writes with a lower number were abandoned earlier. */
   number = Infinity
   author: Author | undefined
@@ -68,12 +74,14 @@ class Abandoned {
   /** All of it has passed its line. */
   hasBegun = false
   hasEnded = false
-  /** How long connected clients have waited for it. */
+  /** How long connected clients have waited for it, and for the writes behind which its own client gave up. */
   inWayMs = 0
   #changed: PromiseWithResolvers<void> | undefined
 
-  constructor(writer: Writer) {
+  constructor(writer: Writer, leftMs: number, hasGivenUp: boolean) {
     this.writer = writer
+    this.leftMs = leftMs
+    this.hasGivenUp = hasGivenUp
   }
 
   /** Resolves when it has begun, or its extents have shrunk. */
@@ -91,6 +99,8 @@ class Abandoned {
 class Waiter {
   readonly number: number
   readonly queues: readonly Queue[]
+  /** The highest `inWayMs` in its queues. */
+  inWayMs = 0
   readonly #extents: Extents
   /** A large write can be in thousands of its queues. */
   readonly #overlaps = new WeakMap<Extents, boolean>()
@@ -168,6 +178,15 @@ export class AbandonedWrites {
   /** No client waits for this writer any longer. */
   forget(writer: Writer): void {
     this.#waiters.delete(writer)
+  }
+
+  /** Call this when the client has left, before `forget()`. */
+  abandon(writer: Writer): Abandoned {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const { sinceMs = nowMs, waiter } = this.#waiters.get(writer) ?? {}
+    const write = new Abandoned(writer, nowMs, nowMs - sinceMs >= PATIENCE_MS_MIN)
+    if (write.hasGivenUp) write.inWayMs = waiter?.inWayMs ?? 0
+    return write
   }
 
   /** Registers a write whose client has left. Resolves when it may begin. */
@@ -256,9 +275,12 @@ export class AbandonedWrites {
       write.inWayMs += Math.min(COMMIT_MS_MAX, nowMs - Math.max(startMs, sinceMs))
       // A pipeline may be past the keys that clients wait for.
       if ((isFirst || isOverdue(write)) && !write.writer.isDropped) this.narrow(write, write.writer.unfinished())
+      if (isOverdue(write) && write.writer.progress?.hasReader) write.inWayMs = 0
     }
     const dropped = new Set<Abandoned>()
     for (const [queue, waiters] of awaited) {
+      const longestMs = queue.reduce((most, { inWayMs }) => Math.max(most, inWayMs), 0)
+      for (const { waiter } of waiters) waiter.inWayMs = Math.max(waiter.inWayMs, longestMs)
       const overdue = queue.filter(isOverdue)
       // The newest waiter has the most writes in its way.
       const last = waiters.findLast(({ waiter }) => overdue.some(waiter.follows))
@@ -280,8 +302,6 @@ const isOverdue = ({ inWayMs }: Abandoned): boolean => inWayMs >= ABANDONED_WAIT
 export class Writer {
   /** Set for Redis commands. Other writes begin as a whole. */
   progress: WriteProgress | undefined
-  /** Its client has left while it was waiting for its turn. */
-  hasGivenUp = false
   readonly #all: AbandonedWrites
   #left: { readonly write: Abandoned; readonly turn: Promise<void> } | undefined
   /** Ends the wait of `turn()` early. */
@@ -297,6 +317,14 @@ export class Writer {
 
   get hasLeft(): boolean {
     return this.#left !== undefined
+  }
+
+  get hasGivenUp(): boolean {
+    return this.#left?.write.hasGivenUp === true
+  }
+
+  get leftMs(): number | undefined {
+    return this.#left?.write.leftMs
   }
 
   /** Whether a connected client waits for its turn. */
@@ -330,10 +358,9 @@ export class Writer {
 
   /** Call this when the client has left. `footprint` must cover all of its writes that may still run. */
   leave(author: Later<Author | null>, footprint: Later<Footprint | null>): void {
-    this.hasGivenUp = this.isAwaited
+    const write = this.#all.abandon(this)
     this.end()
     void Promise.resolve(footprint).then((known) => (this.#footprint = known))
-    const write = new Abandoned(this)
     this.#left = { write, turn: this.#all.add(write, author, footprint) }
     if (this.#isDroppable) this.end()
   }
@@ -364,6 +391,7 @@ export class Writer {
   /** Keeps everything from running that has not begun. Later writes then only wait for the rest. */
   drop(): void {
     if (this.#left === undefined || this.#isDropped || (this.progress === undefined && this.#hasBegun)) return
+    if (this.progress?.hasReader) return
     this.#isDropped = true
     this.#all.narrow(this.#left.write, this.progress?.stop() ?? null)
     this.#wake?.()

@@ -174,18 +174,34 @@ test.each(Object.entries(BEHIND_A_SLOW_ONE))('a write that stays in the way is d
   expect([await command('GET k'), await command('EXISTS other j'), dropCount()]).toEqual(['new', 1, 1])
 })
 
-test('Redis writes whose clients have given up behind it do not pile up during a long stall', async () => {
+test('a pipeline is not dropped while its client, which has only closed its side, reads the replies', async () => {
+  const [first, second] = [stall('first'), stall('second')]
+  await redis('SET k first', 'PING', 'SET k second', 'PING', 'SET j v', 'SET k last')()
+  await first.end()
+  await until('it has gone on', () => second.held.length > 0)
+  const deleted = command('GETDEL k')
+  for (let count = 0; count < 10; count += 1) await command('INCR other').then(() => clock.advance(200))
+  await second.end()
+  expect([await deleted, await command('EXISTS j'), dropCount()]).toEqual(['last', 1, 0])
+})
+
+test('in a long stall, Redis writes behind it are dropped if their clients have given up, but not if they never waited', async () => {
   const { end } = stall('slow')
   await EARLIER.SET()
-  const [impatient, patient] = [await node.connect(token), await node.connect(token)]
-  impatient.socket.write('SET k impatient\r\n')
-  await roundTrips()
-  impatient.socket.destroy()
-  await roundTrips()
+  const patient = await node.connect(token)
+  for (const [line, patienceMs] of [['SET k forgotten', 0] as const, ['SET k impatient', 250] as const]) {
+    const { socket } = await node.connect(token)
+    socket.write(`${line}\r\n`)
+    await roundTrips()
+    clock.advance(patienceMs)
+    socket.destroy()
+    await roundTrips()
+  }
   clock.advance(WAITING_MS_MAX)
   await until('it is counted', () => node.http.services.refusals.current.length > 0)
   await end()
-  expect(await patient.line('GET k')).toBe('slow')
+  await until('all have ended', () => node.http.services.abandoned.isEmpty)
+  expect(await patient.line('GET k')).toBe('forgotten')
 })
 
 test('a dropped HTTP request takes the rest of its pipeline with it', async () => {

@@ -20,8 +20,6 @@ const RECOVERY_MS = 5_000
 const SERVED_SHARE_MIN = 0.95
 /** The capacity is what this many clients get if each sends its next request when it has a reply. */
 const MEASURING = { clientCount: 64, requestCount: 5, timeoutMs: 10_000 }
-const TIGHT_TIMEOUT_MS = 250
-export const TIMEOUT_DOUBLED = 'timeout doubled'
 const CALM_MS = 500
 const IMPORTED_COUNT = 200
 const KEY_COUNT = 499
@@ -29,9 +27,9 @@ const FAULTS = { dropRate: 0, disconnectRate: 0, latencyMsMax: 1 }
 
 /** A shorter timeout needs faster nodes, because it has to allow for several commits and turns. */
 const PACES = [
-  { timeoutMs: TIGHT_TIMEOUT_MS, slowness: 10, syncsMs: [2, 10] },
-  { timeoutMs: 1_000, slowness: 20, syncsMs: [2, 10, 40] },
-  { timeoutMs: 5_000, slowness: 30, syncsMs: [2, 10, 40] },
+  { timeoutMs: 250, slowness: 10, syncsMs: [2, 10], batchMsMax: 30 },
+  { timeoutMs: 1_000, slowness: 20, syncsMs: [2, 10, 40], batchMsMax: 100 },
+  { timeoutMs: 5_000, slowness: 30, syncsMs: [2, 10, 40], batchMsMax: 100 },
 ]
 
 const stall = (durationMs: number) => async (run: Recovery) => {
@@ -96,6 +94,7 @@ export interface Scenario {
   /** The node that the clients use. */
   readonly role: 'leader' | 'follower'
   readonly syncMs: number
+  readonly batchMsMax: Slowness['batchMsMax']
   /** How many times slower the nodes are than real ones, so that a run needs few requests. */
   readonly slowness: number
   readonly bottleneck: 'event loop' | 'disks and threads'
@@ -106,7 +105,7 @@ const namesOf = <Name extends string>(table: Record<Name, unknown>): Name[] => O
 const keyOf = ({ keys }: Scenario, at: number): string => `k${keys === 'one key' ? 0 : at % KEY_COUNT}`
 
 function scenarioOf(random: SimRandom): Scenario {
-  const { slowness, syncsMs, timeoutMs } = random.pick(PACES)
+  const { batchMsMax, slowness, syncsMs, timeoutMs } = random.pick(PACES)
   return {
     trouble: random.pick(namesOf(TROUBLES)),
     timeoutMs,
@@ -115,6 +114,7 @@ function scenarioOf(random: SimRandom): Scenario {
     doors: random.pick<Door[]>([['redis'], ['http'], ['redis', 'http']]),
     role: random.pick(['leader', 'follower'] as const),
     syncMs: random.pick(syncsMs),
+    batchMsMax,
     slowness,
     awaitsLogin: random.chance(0.5),
     bottleneck: random.pick(['event loop', 'disks and threads'] as const),
@@ -122,9 +122,9 @@ function scenarioOf(random: SimRandom): Scenario {
 }
 
 /** The cache uses neither disks nor threads. */
-function slownessOf({ bottleneck, slowness, work }: Scenario): Slowness {
-  if (bottleneck === 'event loop' || work === 'cache') return { loop: slowness, background: slowness / 8 }
-  return { loop: slowness / 3, background: slowness }
+function slownessOf({ batchMsMax, bottleneck, slowness, work }: Scenario): Slowness {
+  if (bottleneck === 'event loop' || work === 'cache') return { loop: slowness, background: slowness / 8, batchMsMax }
+  return { loop: slowness / 3, background: slowness, batchMsMax }
 }
 
 export interface RecoveryOptions {
@@ -136,23 +136,13 @@ export interface RecoveryOptions {
 
 /** Returns the trace, which has the violation, if any. */
 export async function checkRecovery(options: RecoveryOptions): Promise<SimTrace> {
-  const { cluster, hasRecovered, scenario } = await runOnce(options)
-  if (hasRecovered !== false || scenario.timeoutMs > TIGHT_TIMEOUT_MS) return cluster.trace
-  // A few scenarios fail even without their trouble, because a healthy request takes about as long as the timeout.
-  if ((await runOnce(options, false)).hasRecovered !== false) return cluster.trace
-  const { trace } = (await runOnce({ ...options, scenario: { ...scenario, timeoutMs: 2 * TIGHT_TIMEOUT_MS } })).cluster
-  trace.reach(TIMEOUT_DOUBLED)
-  return trace
-}
-
-async function runOnce(options: RecoveryOptions, hasTrouble = true): Promise<Recovery> {
   const run = new Recovery(options)
   try {
-    await run.run(hasTrouble)
+    await run.run()
   } catch (error) {
     if (!(error instanceof Violation)) run.cluster.trace.violate(`the recovery check has failed: ${messageOf(error)}`)
   }
-  return run
+  return run.cluster.trace
 }
 
 class Recovery {
@@ -164,7 +154,6 @@ class Recovery {
   capacity = 0
   /** As a part of the capacity. */
   load = 1 / 2
-  hasRecovered: boolean | undefined
   #sentCount = 0
 
   constructor({ print, scenario, seed }: RecoveryOptions) {
@@ -174,7 +163,7 @@ class Recovery {
     this.cluster = new PlainCluster(random.int(2 ** 32), 3, settings)
   }
 
-  async run(hasTrouble: boolean): Promise<void> {
+  async run(): Promise<void> {
     const { cluster } = this
     const { clock, nodes, trace } = cluster
     const { bottleneck, doors, keys, role, syncMs, timeoutMs, trouble, work } = this.scenario
@@ -195,15 +184,14 @@ class Recovery {
     sendNext()
     clock.every(1_000, () => this.#traceOutcomes())
     await clock.run(CALM_MS)
-    trace.line(hasTrouble ? 'the trouble begins' : 'the trouble is left out')
-    if (hasTrouble) await TROUBLES[trouble](this)
+    trace.line('the trouble begins')
+    await TROUBLES[trouble](this)
     trace.line('the trouble has ended')
     counted.fromMs = clock.monotonicMs() + RECOVERY_MS
     await clock.run(2 * RECOVERY_MS)
     await cluster.until('the requests end', () => counted.servedCount + counted.failedCount === counted.sentCount)
     const result = `${counted.servedCount} of ${counted.sentCount} requests were served`
-    this.hasRecovered = counted.servedCount >= SERVED_SHARE_MIN * counted.sentCount
-    if (this.hasRecovered) trace.line(result)
+    if (counted.servedCount >= SERVED_SHARE_MIN * counted.sentCount) trace.line(result)
     else trace.violate(`no recovery from ${name}: 5 to 10 s later, ${result}`)
     this.load = 0
     await cluster.until('all lines are empty', () => nodes.every((node) => node.hasEmptyLines))

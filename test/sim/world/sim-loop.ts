@@ -23,11 +23,12 @@ export const COSTS_MS = {
 export interface Slowness {
   readonly loop: number
   readonly background: number
+  /** The longest time that the database needs for a batch. A script waits for up to two of them. */
+  readonly batchMsMax: number
 }
 
 /** How many real requests each simulated request represents. */
-export const weightOf = ({ background, loop }: Slowness = { background: 1, loop: 1 }): number =>
-  Math.max(background, loop)
+export const weightOf = (slowness?: Slowness): number => Math.max(slowness?.background ?? 1, slowness?.loop ?? 1)
 
 /** Makes each entry that `machine` applies cost processor time. */
 export function spendOnEntries(machine: StateMachine, loop: Pick<SimLoop, 'spend'>): void {

@@ -140,7 +140,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
 
   test('serves more and more if that lasts', () => {
     const { run } = flooded()
-    run(30_000, 1 / 4)
+    run(40_000, 1 / 4)
     expect(run(1_000, 1 / 4).length).toBeGreaterThan(450)
   })
 
@@ -161,12 +161,12 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(run(1_000, 1 / 2).length).toBe(1_000)
   })
 
-  test('is soon slowed again if the crowd comes back after an overload', () => {
+  test('is slowed again at once if the crowd comes back after an overload', () => {
     const { clock, run } = flooded()
     run(2 * GONE_CONNECTION_MS_MAX)
     clock.advance(GONE_CONNECTION_MS_MAX / 2)
-    run(2 * PAUSE_MS_MIN, 1 / 2)
-    expect(run(1_000, 1 / 2).length).toBeLessThan(100)
+    run(PAUSE_MS_MIN / 3, 1 / 2)
+    expect(run(1_000, 1 / 2).length).toBeLessThan(60)
   })
 
   test('makes the node count as crowded once it is overloaded, and for another second', () => {
