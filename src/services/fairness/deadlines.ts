@@ -13,6 +13,8 @@ const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A line or listener that makes no progress for this long has paused. */
 export const PAUSE_MS_MIN = 300
+/** A line is overloaded if the clients of more than this part of about this much recent work have given up. */
+const GIVEN_UP = { partMax: 1 / 2, recentCount: 64 }
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
@@ -43,6 +45,8 @@ export class LineLoad {
   pausedMs = -Infinity
   /** When its work has last been too late. */
   wastedMs = -Infinity
+  /** The part of its recent work whose clients had given up. */
+  givenUpPart = 0
 
   noteProgress(nowMs: number): void {
     if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
@@ -54,8 +58,9 @@ export class LineLoad {
     return nowMs - this.wastedMs < OVERLOADED_MS
   }
 
-  hasPaused(nowMs: number): boolean {
-    return nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < GONE_MS_MAX.usual
+  stateAt(nowMs: number): keyof typeof GONE_MS_MAX {
+    const hasPaused = nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < GONE_MS_MAX.usual
+    return hasPaused ? 'usual' : this.givenUpPart > GIVEN_UP.partMax ? 'overloaded' : 'busy'
   }
 }
 
@@ -84,8 +89,11 @@ export class Deadlines {
     const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
     this.nodeLoad.noteOutcome(isWasted, nowMs)
+    const leftMs = client?.leftMs ?? nowMs
+    load.givenUpPart +=
+      (Number(isWasted && leftMs - sinceMs >= PATIENCE_MS_MIN) - load.givenUpPart) / GIVEN_UP.recentCount
     if (!isWasted) return 'useful'
-    if ((client.leftMs ?? nowMs) - startMs < Math.max(startMs - sinceMs, PATIENCE_MS_MIN)) return 'unawaited'
+    if (leftMs - startMs < Math.max(startMs - sinceMs, PATIENCE_MS_MIN)) return 'unawaited'
     load.wastedMs = nowMs
     return 'too late'
   }
@@ -131,8 +139,7 @@ export class Deadlines {
     const { canBeRefused, isGone } = client
     let waitMsMax = !canBeRefused ? Infinity : isGone ? GONE_MS_MAX.usual : WAITING_MS_MAX
     if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
-    else if (isGone && newest?.client?.isGone === false)
-      waitMsMax = GONE_MS_MAX[load.hasPaused(nowMs) ? 'usual' : 'busy']
+    else if (isGone && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX[load.stateAt(nowMs)]
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
     if (isGone) this.noteDrop(entityId, nowMs)
     return true

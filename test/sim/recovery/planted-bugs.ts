@@ -25,7 +25,7 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   },
   {
     name: 'connections are served although their clients have left',
-    scenario: { doors: ['http'], trouble: 'a stall of 15 s' },
+    scenario: { doors: ['http'], trouble: 'a stall of 15 s', work: 'scripts and values' },
     activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
   },
   {

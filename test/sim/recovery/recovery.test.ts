@@ -11,7 +11,7 @@ const USUAL: Scenario = {
   doors: ['redis'],
   role: 'leader',
   syncMs: 10,
-  batchMsMax: 100,
+  batchMsMax: 1,
   slowness: 30,
   bottleneck: 'event loop',
   awaitsLogin: true,

@@ -27,9 +27,9 @@ const FAULTS = { dropRate: 0, disconnectRate: 0, latencyMsMax: 1 }
 
 /** A shorter timeout needs faster nodes, because it has to allow for several commits and turns. */
 const PACES = [
-  { timeoutMs: 250, slowness: 10, syncsMs: [2, 10], batchMsMax: 30 },
-  { timeoutMs: 1_000, slowness: 20, syncsMs: [2, 10, 40], batchMsMax: 100 },
-  { timeoutMs: 5_000, slowness: 30, syncsMs: [2, 10, 40], batchMsMax: 100 },
+  { timeoutMs: 250, slowness: 10, syncsMs: [2, 10], batchesMsMax: [1, 30] },
+  { timeoutMs: 1_000, slowness: 20, syncsMs: [2, 10, 40], batchesMsMax: [1, 30, 100] },
+  { timeoutMs: 5_000, slowness: 30, syncsMs: [2, 10, 40], batchesMsMax: [1, 30, 100] },
 ]
 
 const stall = (durationMs: number) => async (run: Recovery) => {
@@ -105,7 +105,7 @@ const namesOf = <Name extends string>(table: Record<Name, unknown>): Name[] => O
 const keyOf = ({ keys }: Scenario, at: number): string => `k${keys === 'one key' ? 0 : at % KEY_COUNT}`
 
 function scenarioOf(random: SimRandom): Scenario {
-  const { batchMsMax, slowness, syncsMs, timeoutMs } = random.pick(PACES)
+  const { batchesMsMax, slowness, syncsMs, timeoutMs } = random.pick(PACES)
   return {
     trouble: random.pick(namesOf(TROUBLES)),
     timeoutMs,
@@ -114,10 +114,10 @@ function scenarioOf(random: SimRandom): Scenario {
     doors: random.pick<Door[]>([['redis'], ['http'], ['redis', 'http']]),
     role: random.pick(['leader', 'follower'] as const),
     syncMs: random.pick(syncsMs),
-    batchMsMax,
     slowness,
     awaitsLogin: random.chance(0.5),
     bottleneck: random.pick(['event loop', 'disks and threads'] as const),
+    batchMsMax: random.pick(batchesMsMax),
   }
 }
 
@@ -166,8 +166,8 @@ class Recovery {
   async run(): Promise<void> {
     const { cluster } = this
     const { clock, nodes, trace } = cluster
-    const { bottleneck, doors, keys, role, syncMs, timeoutMs, trouble, work } = this.scenario
-    const name = `${trouble} (${work} on ${keys} over ${doors.join(' and ')} to the ${role}, timeout ${timeoutMs} ms, syncs ${syncMs} ms, slow ${bottleneck})`
+    const { batchMsMax, bottleneck, doors, keys, role, syncMs, timeoutMs, trouble, work } = this.scenario
+    const name = `${trouble} (${work} on ${keys} over ${doors.join(' and ')} to the ${role}, timeout ${timeoutMs} ms, syncs ${syncMs} ms, batches ${batchMsMax} ms, slow ${bottleneck})`
     trace.line(`recovery from ${name}`)
     await this.#start()
     await this.#measureCapacity()

@@ -23,7 +23,7 @@ export const COSTS_MS = {
 export interface Slowness {
   readonly loop: number
   readonly background: number
-  /** The longest time that the database needs for a batch. A script waits for up to two of them. */
+  /** The longest time that the database needs for a batch. All nodes have the same, so that a new leader has the same capacity. */
   readonly batchMsMax: number
 }
 

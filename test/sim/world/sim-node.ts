@@ -354,7 +354,7 @@ export class SimNode {
     const pause: Pause = isTimed
       ? (workBytes) => (workBytes < UNPAUSED_BYTES_MAX ? undefined : new Promise((resolve) => clock.schedule(resolve)))
       : () => (random.int(16) === 0 ? work() : undefined)
-    const batchMsMax = Math.min(random.pick(BATCH_MS_MAXES), slowness?.batchMsMax ?? Infinity)
+    const batchMsMax = slowness?.batchMsMax ?? random.pick(BATCH_MS_MAXES)
     const write = (): Promise<void> => delay(clock, random.int(batchMsMax)).then(work)
     const cold = { monotonicMs: () => clock.monotonicMs(), lookupMs: 1, load: work }
     const stores = new SlowStores(this.#stores, {
