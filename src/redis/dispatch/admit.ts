@@ -2,6 +2,7 @@
 // they wait at each step.
 import { delay } from '../../base/clock.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
+import { isPaced } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { UNITS } from '../../services/fairness/work.ts'
 import type { WriteProgress } from '../../services/keys/abandoned-writes.ts'
@@ -192,8 +193,10 @@ export class SessionAdmission implements WriteProgress {
     return true
   }
 
+  /** Never true for a signed token, because any user could then hold up the application's writes. */
   get hasReader(): boolean {
-    return !this.#connection.ticket.isGone
+    const { owner, ticket } = this.#connection
+    return !ticket.isGone && owner !== null && !isPaced(owner)
   }
 
   unfinished(): Footprint | null {

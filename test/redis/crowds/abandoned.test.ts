@@ -1,6 +1,7 @@
 // Writes whose clients have left, through both protocols: they still run, and never undo a later write.
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { SignJWT } from 'jose'
 import { AUTHORIZATION_LEASE_MS, WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { encoded } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -328,6 +329,24 @@ test('a cache that is unavailable does not hold up values', async () => {
   expect((await call('set', { key: 'k', value: 'v' })).status).toBe(200)
   expect(node.http.services.abandoned.isEmpty).toBe(false)
   resolve()
+})
+
+test("a signed token's pipeline is dropped even if its client reads the replies", async () => {
+  const signed = await new SignJWT({ permissions: ['write'], exp: Math.floor(clock.nowMs() / 1000) + 600 })
+    .setProtectedHeader({ alg: 'HS256', kid: token.slice(0, 29) })
+    .sign(Buffer.from(token))
+  const [first, second] = [stall('first'), stall('second')]
+  const { socket } = await node.connect(signed)
+  await once(socket.end('SET j first\r\nPING\r\nSET j second\r\nPING\r\nSET k last\r\n'), 'finish')
+  await roundTrips()
+  await first.end()
+  await until('it has gone on', () => second.held.length > 0)
+  const written = command('SET k new')
+  for (let count = 0; count < 10; count += 1) await command('INCR other').then(() => clock.advance(200))
+  await second.end()
+  await written
+  await until('all have ended', () => node.http.services.abandoned.isEmpty)
+  expect([await command('GET k'), dropCount()]).toEqual(['new', 1])
 })
 
 test('a restricted key holds up only the keys that it may write', async () => {
