@@ -268,7 +268,10 @@ export class AbandonedWrites {
     for (const [queue, waiters] of awaited)
       for (const write of queue) {
         const first = waiters.find(({ waiter }) => waiter.follows(write))
-        if (first !== undefined) sincesMs.set(write, Math.min(first.sinceMs, sincesMs.get(write) ?? Infinity))
+        if (first === undefined) continue
+        sincesMs.set(write, Math.min(first.sinceMs, sincesMs.get(write) ?? Infinity))
+        // Dropping the writes behind it would not end the wait.
+        if (write.writer.progress?.hasReader) break
       }
     for (const [write, sinceMs] of sincesMs) {
       const isFirst = write.inWayMs === 0

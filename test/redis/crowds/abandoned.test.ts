@@ -175,15 +175,16 @@ test.each(Object.entries(BEHIND_A_SLOW_ONE))('a write that stays in the way is d
   expect([await command('GET k'), await command('EXISTS other j'), dropCount()]).toEqual(['new', 1, 1])
 })
 
-test('a pipeline is not dropped while its client, which has only closed its side, reads the replies', async () => {
+test('a pipeline whose client has only closed its side and reads the replies is not dropped, nor is a write behind it', async () => {
   const [first, second] = [stall('first'), stall('second')]
   await redis('SET k first', 'PING', 'SET k second', 'PING', 'SET j v', 'SET k last')()
   await first.end()
   await until('it has gone on', () => second.held.length > 0)
+  await redis('APPEND k +')()
   const deleted = command('GETDEL k')
   for (let count = 0; count < 10; count += 1) await command('INCR other').then(() => clock.advance(200))
   await second.end()
-  expect([await deleted, await command('EXISTS j'), dropCount()]).toEqual(['last', 1, 0])
+  expect([await deleted, await command('EXISTS j'), dropCount()]).toEqual(['last+', 1, 0])
 })
 
 test('in a long stall, Redis writes behind it are dropped if their clients have given up, but not if they never waited', async () => {
