@@ -24,7 +24,7 @@ const WASTEFUL = { backlogUnitsMax: 32, ratioMax: 5 / 4, tooLateRatio: 2 / 3 }
  * The executor commits one batch of a tenant at a time, so its neighbors need no protection from small jobs. Much of a batch's time does
  * not depend on its size, so a smaller window would only lower the throughput.
  */
-const JOBS = { backlogUnits: ALONE.backlogUnits, backlogMs: 500 }
+const JOBS = { backlogUnits: ALONE.backlogUnits, backlogMs: 2_000 }
 /** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
 const FOLLOWER_FACTOR = 1.5
 /** The busy lines of a tenant divide its allowance, but each gets at least this part. */
