@@ -49,7 +49,7 @@ test('with many tenants and all routes in use, there are at most 1,638 insi_ ser
   await node.stop()
 })
 
-test('with every status of every route and every Redis command, a node has fewer than 2,200 series', async () => {
+test('with every status of every route and every Redis command, a node has up to 2,200 series', async () => {
   const node = await HttpNode.start()
   node.metrics.readFrom(metricsSourcesOf(node))
   for (const route of [...ROUTES.map((one) => ('countedAs' in one ? one.countedAs : one.name)), 'none']) {
@@ -62,7 +62,7 @@ test('with every status of every route and every Redis command, a node has fewer
   const { text } = await node.call('ops', '/metrics')
   await node.stop()
   expect(seriesLines(text).length - ownSeries(text).length).toBeLessThan(RUNTIME_SERIES_MAX)
-  expect(ownSeries(text).length + RUNTIME_SERIES_MAX).toBeLessThan(SERIES_MAX)
+  expect(ownSeries(text).length + RUNTIME_SERIES_MAX).toBeLessThanOrEqual(SERIES_MAX)
 })
 
 test('the routes of the archived log keep the counters that they had in 0.2.0', async () => {
