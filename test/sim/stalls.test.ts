@@ -31,7 +31,7 @@ async function start(syncMs: number, nodeCount = 1) {
         seen.durationMs = clock.monotonicMs() - startMs
     })
     connection?.send([['AUTH', token], ...commands, ['PING']])
-    clock.after(timeoutMs, () => connection?.socket.push(null))
+    clock.after(timeoutMs, () => connection?.close())
     return seen
   }
 

@@ -23,6 +23,8 @@ type Args = readonly Buffer[]
 
 const MULTI = [Buffer.from('MULTI')]
 const NONE = [] as const
+/** A closed socket only shows when the second reply is sent to it. So a client that is still there at the third group reads. */
+const READ_GROUPS_MIN = 3
 
 export class SessionAdmission implements WriteProgress {
   readonly #connection: RedisConnection
@@ -32,6 +34,8 @@ export class SessionAdmission implements WriteProgress {
   #running: readonly Request[] = NONE
   /** The size of the unsent replies when they began. */
   #repliedBytes = 0
+  /** The ticket's `enteredCount` when the client left. */
+  #leftAtCount = Infinity
   /** The commands that are being answered. */
   current: readonly Args[] = NONE
 
@@ -174,6 +178,7 @@ export class SessionAdmission implements WriteProgress {
       const entityId = (this.#entityId = known?.entityId ?? Number.NaN)
       return footprintOfCommands(commands, (number) => deps.reader.databaseOf(entityId, number), database.number)
     })
+    this.#leftAtCount = ticket.enteredCount
     ticket.writer.progress = this
     ticket.writer.leave(owner, footprint)
   }
@@ -193,10 +198,11 @@ export class SessionAdmission implements WriteProgress {
     return true
   }
 
-  /** Never true for a signed token, because any user could then hold up the application's writes. */
-  get hasReader(): boolean {
+  /** Never for a signed token, because any user could then hold up the application's writes. */
+  get reads(): WriteProgress['reads'] {
     const { owner, ticket } = this.#connection
-    return !ticket.isGone && owner !== null && !isPaced(owner)
+    if (ticket.isGone || owner === null || isPaced(owner)) return 'no'
+    return ticket.enteredCount >= this.#leftAtCount + READ_GROUPS_MIN ? 'yes' : 'perhaps'
   }
 
   unfinished(): Footprint | null {

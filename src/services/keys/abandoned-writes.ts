@@ -48,8 +48,8 @@ interface AbandonedWritesDeps {
 
 /** How far the commands of a connection have come. */
 export interface WriteProgress {
-  /** Its client has only closed its side, and reads the replies. Such a pipeline is not dropped. */
-  readonly hasReader: boolean
+  /** Whether its client has only closed its side, and reads the replies. If it may, its pipeline is not dropped. */
+  readonly reads: 'yes' | 'perhaps' | 'no'
   unfinished(): Footprint | null
   /** Called when they are dropped. Returns those that have passed their line, and may still take effect. */
   stop(): Footprint | null
@@ -271,14 +271,14 @@ export class AbandonedWrites {
         if (first === undefined) continue
         sincesMs.set(write, Math.min(first.sinceMs, sincesMs.get(write) ?? Infinity))
         // Dropping the writes behind it would not end the wait.
-        if (write.writer.progress?.hasReader) break
+        if (write.writer.progress?.reads === 'yes') break
       }
     for (const [write, sinceMs] of sincesMs) {
       const isFirst = write.inWayMs === 0
       write.inWayMs += Math.min(COMMIT_MS_MAX, nowMs - Math.max(startMs, sinceMs))
       // A pipeline may be past the keys that clients wait for.
       if ((isFirst || isOverdue(write)) && !write.writer.isDropped) this.narrow(write, write.writer.unfinished())
-      if (isOverdue(write) && write.writer.progress?.hasReader) write.inWayMs = 0
+      if (isOverdue(write) && write.writer.progress?.reads === 'yes') write.inWayMs = 0
     }
     const dropped = new Set<Abandoned>()
     for (const [queue, waiters] of awaited) {
@@ -394,7 +394,7 @@ export class Writer {
   /** Keeps everything from running that has not begun. Later writes then only wait for the rest. */
   drop(): void {
     if (this.#left === undefined || this.#isDropped || (this.progress === undefined && this.#hasBegun)) return
-    if (this.progress?.hasReader) return
+    if ((this.progress?.reads ?? 'no') !== 'no') return
     this.#isDropped = true
     this.#all.narrow(this.#left.write, this.progress?.stop() ?? null)
     this.#wake?.()

@@ -177,7 +177,8 @@ test.each(Object.entries(BEHIND_A_SLOW_ONE))('a write that stays in the way is d
 
 test('a pipeline whose client has only closed its side and reads the replies is not dropped, nor is a write behind it', async () => {
   const [first, second] = [stall('first'), stall('second')]
-  await redis('SET k first', 'PING', 'SET k second', 'PING', 'SET j v', 'SET k last')()
+  const groups = ['SET k first', 'SET k 1', 'SET k 2', 'SET k second', 'SET j v']
+  await redis(...groups.flatMap((one) => [one, 'PING']), 'SET k last')()
   await first.end()
   await until('it has gone on', () => second.held.length > 0)
   await redis('APPEND k +')()

@@ -19,7 +19,11 @@ export interface SimRedis {
   /** Sends ASCII commands to a database on a new connection. Resolves with their replies in RESP2, or never if the node dies. */
   (token: string, database: number, commands: readonly Words[]): Promise<string>
   /** Opens a connection that stays. */
-  readonly connect: (receive: (text: string) => void) => { socket: Duplex; send(commands: readonly Words[]): void }
+  readonly connect: (receive: (text: string) => void) => {
+    socket: Duplex
+    send(commands: readonly Words[]): void
+    close(): void
+  }
   readonly deps: ConnectionDeps
 }
 
@@ -36,10 +40,14 @@ export function simRedis(
   const service = createRedisService(node, simEngine(clock, random, database, threadMsPerByte))
   const deps = connectionDepsOf({ ...node, metrics, nodeId: 'simulated' }, service)
   const connect: SimRedis['connect'] = (receive) => {
+    let [isClosed, isReset] = [false, false]
     const socket = new Duplex({
       read: () => {},
       write: (chunk: Buffer, _encoding, done) => {
-        receive(chunk.toString())
+        // The kernel of a client that has closed its socket answers the next data with a reset.
+        if (isReset) return done(Object.assign(new Error('write EPIPE'), { code: 'EPIPE' }))
+        isReset = isClosed
+        if (!isClosed) receive(chunk.toString())
         done()
       },
     })
@@ -47,7 +55,11 @@ export function simRedis(
     const connection = new SocketClient(socket as Socket, deps)
     const check = clock.every(CHECK_MS, () => connection.check(config.limits.headersTimeoutMs))
     socket.on('finish', () => socket.destroy()).on('close', () => check.cancel())
-    return { socket, send: (commands) => socket.push(commands.map(arrayOf).join('')) }
+    const close = (): void => {
+      isClosed = true
+      socket.push(null)
+    }
+    return { socket, send: (commands) => socket.push(commands.map(arrayOf).join('')), close }
   }
   const request = async (token: string, number: number, commands: readonly Words[]): Promise<string> => {
     let replies = ''
