@@ -14,7 +14,7 @@ const CAUSES: Readonly<Record<string, string>> = {
 export function tokenFile(path: string): () => Promise<string> {
   requireArgument(typeof path === 'string' && path !== '', 'the path of the token file is missing')
   // An import would break bundles for browsers.
-  const files = globalThis.process?.getBuiltinModule?.('node:fs/promises')
+  const files = globalThis.process?.getBuiltinModule?.('fs/promises')
   requireArgument(files !== undefined, 'tokenFile needs Node.js 22.3 or newer, Deno or Bun')
   // Text without a directory could be the token itself, passed by mistake. The system's errors would repeat it, too.
   const name = /[/\\]/.test(path) ? `the token file ${path}` : 'the token file'
