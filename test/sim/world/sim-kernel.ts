@@ -148,7 +148,7 @@ export class SimPort {
     })
     const shakeHands = (): void => {
       if (!this.#clients.has(events)) return
-      if (this.#queue.length >= Math.min(BACKLOG_MAX / this.#slowness, backlogs.get(this.#server) ?? 0))
+      if (this.#queue.length >= Math.min(BACKLOG_MAX, backlogs.get(this.#server) ?? 0) / this.#slowness)
         return void this.#clock.after(HANDSHAKE_RETRY_MS, shakeHands)
       this.#queue.push(socket)
       if (this.#queue.length === 1) this.#acceptLater()
