@@ -18,6 +18,8 @@ const GIVEN_UP = { partMax: 1 / 2, recentCount: 64 }
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
+/** The oldest only gets its turn once it has waited this many times longer than they did. */
+const OUTLASTED_FACTOR = 5 / 4
 
 /** Whom work is for. */
 export interface Client {
@@ -36,7 +38,7 @@ export interface WaitingWork {
   readonly client: Client | undefined
 }
 
-/** Work is `too late` if its client has given up, and had waited longer behind the line than in it. It is `unawaited` if it has left sooner. */
+/** Wasted work is `too late` if it has run for at least half of the time that its client waited. Otherwise, it is `unawaited`. */
 export type Use = 'useful' | 'unawaited' | 'too late'
 
 /** What has recently happened in a line. */
@@ -47,6 +49,8 @@ export class LineLoad {
   wastedMs = -Infinity
   /** The part of its recent work whose clients had given up. */
   givenUpPart = 0
+  /** About the longest time that the clients of its recently dropped work have waited. */
+  patienceMs = 0
 
   noteProgress(nowMs: number): void {
     if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
@@ -56,6 +60,11 @@ export class LineLoad {
   /** Whether its backlog should wait in the line, where it can still be dropped. */
   isWasteful(nowMs: number): boolean {
     return nowMs - this.wastedMs < OVERLOADED_MS
+  }
+
+  /** Whether a waiting client is more patient than those that give up. Otherwise, it would leave before its work has ended. */
+  hasOutlasted({ sinceMs }: WaitingWork, nowMs: number): boolean {
+    return nowMs - sinceMs > OUTLASTED_FACTOR * this.patienceMs
   }
 
   stateAt(nowMs: number): keyof typeof GONE_MS_MAX {
@@ -89,11 +98,11 @@ export class Deadlines {
     const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
     this.nodeLoad.noteOutcome(isWasted, nowMs)
-    const leftMs = client?.leftMs ?? nowMs
-    load.givenUpPart +=
-      (Number(isWasted && leftMs - sinceMs >= PATIENCE_MS_MIN) - load.givenUpPart) / GIVEN_UP.recentCount
+    const patienceMs = (client?.leftMs ?? nowMs) - sinceMs
+    const hasGivenUp = isWasted && patienceMs >= PATIENCE_MS_MIN
+    load.givenUpPart += (Number(hasGivenUp) - load.givenUpPart) / GIVEN_UP.recentCount
     if (!isWasted) return 'useful'
-    if (leftMs - startMs < Math.max(startMs - sinceMs, PATIENCE_MS_MIN)) return 'unawaited'
+    if (!hasGivenUp || nowMs - startMs < Math.max(patienceMs / 2, PATIENCE_MS_MIN)) return 'unawaited'
     load.wastedMs = nowMs
     return 'too late'
   }
@@ -141,7 +150,9 @@ export class Deadlines {
     if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
     else if (isGone && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX[load.stateAt(nowMs)]
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
-    if (isGone) this.noteDrop(entityId, nowMs)
+    if (!isGone) return true
+    load.patienceMs = Math.max((client.leftMs ?? nowMs) - sinceMs, load.patienceMs * (1 - 1 / GIVEN_UP.recentCount))
+    this.noteDrop(entityId, nowMs)
     return true
   }
 }

@@ -19,12 +19,12 @@ const SHARED = { turnUnits: 16, backlogUnits: 24, backlogMs: 0 }
 const ALMOST_ALONE = { turnUnits: 64, backlogUnits: 32, backlogMs: 90 }
 const ALONE = { turnUnits: 192, backlogUnits: 384, backlogMs: 50 }
 /** While clients give up, the backlog stays in the line, where it can be dropped. The window grows slowly, and late work shrinks it. */
-const WASTEFUL = { backlogUnitsMax: 32, ratioMax: 5 / 4, tooLateRatio: 2 / 3 }
+const WASTEFUL = { backlogUnitsMax: 32, growthMax: 5 / 4, tooLateFactor: 1 / 2 }
 /**
  * The executor commits one batch of a tenant at a time, so its neighbors need no protection from small jobs. Much of a batch's time does
- * not depend on its size, so a smaller window would only lower the throughput.
+ * not depend on its size, so a smaller window would only lower the throughput, even while it is wasteful.
  */
-const JOBS = { backlogUnits: ALONE.backlogUnits, backlogMs: 2_000 }
+const JOBS = { wastefulUnits: 128, backlogMs: 2_000 }
 /** Beside other tenants, a follower's backlog is this much larger, because its work also queues on the way to the leader and back. */
 const FOLLOWER_FACTOR = 1.5
 /** The busy lines of a tenant divide its allowance, but each gets at least this part. */
@@ -178,13 +178,9 @@ export class WorkLines {
   #allowanceOf(line: WorkLine, nowMs: number): typeof SHARED {
     const share = this.#shareOf(line, nowMs)
     const isWasteful = line.load.isWasteful(nowMs)
-    if (!isWasteful && !line.isForJobs) return share
-    const { backlogMs, backlogUnits } = line.isForJobs ? JOBS : share
-    return {
-      turnUnits: share.turnUnits,
-      backlogUnits: isWasteful ? Math.min(backlogUnits, WASTEFUL.backlogUnitsMax) : backlogUnits,
-      backlogMs,
-    }
+    if (line.isForJobs)
+      return { ...share, backlogUnits: isWasteful ? JOBS.wastefulUnits : ALONE.backlogUnits, backlogMs: JOBS.backlogMs }
+    return isWasteful ? { ...share, backlogUnits: Math.min(share.backlogUnits, WASTEFUL.backlogUnitsMax) } : share
   }
 
   /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
@@ -256,11 +252,11 @@ export class WorkLines {
   #resizeWindow(line: WorkLine, units: number, durationMs: number, use: Use, nowMs: number): void {
     const { backlogMs, backlogUnits } = this.#allowanceOf(line, nowMs)
     const before = Math.max(line.windowUnits, backlogUnits)
-    const ratioMax = line.load.isWasteful(nowMs) ? WASTEFUL.ratioMax : 2
-    const ratio = durationMs === 0 ? ratioMax : Math.min(ratioMax, (this.#commitMs + backlogMs) / durationMs)
-    let wanted = Math.min(this.#deps.windowUnitsMax, before * ratio + backlogUnits)
-    if (use === 'too late') wanted = Math.min(wanted, before * WASTEFUL.tooLateRatio)
-    else if (use === 'unawaited' && line.waiting.newest()?.client?.isGone === false) wanted = Math.min(wanted, before)
+    const ratio = durationMs === 0 ? 2 : Math.min(2, (this.#commitMs + backlogMs) / durationMs)
+    let factorMax = line.load.isWasteful(nowMs) ? WASTEFUL.growthMax : Infinity
+    if (use === 'too late') factorMax = WASTEFUL.tooLateFactor
+    else if (use === 'unawaited' && line.waiting.newest()?.client?.isGone === false) factorMax = 1
+    const wanted = Math.min(this.#deps.windowUnitsMax, before * ratio + backlogUnits, before * factorMax)
     // A window that is not used says nothing about a larger one.
     if (wanted > before && line.waiting.length === 0) return
     line.windowUnits = before + (wanted - before) * Math.min(1, units / before)
@@ -282,8 +278,9 @@ export class WorkLines {
         this.#take(line).reject(WAITED_TOO_LONG)
       while (line.waiting.first && this.#hasRoom(line, line.waiting.first.units, nowMs)) {
         line.takenCount += 1
-        const isNewest =
-          this.#deps.deadlines.isOverloaded(line.entityId, nowMs) && line.takenCount % (NEWEST_PER_OLDEST + 1) !== 0
+        const isOldestDue =
+          line.takenCount % (NEWEST_PER_OLDEST + 1) === 0 && line.load.hasOutlasted(line.waiting.first, nowMs)
+        const isNewest = !isOldestDue && this.#deps.deadlines.isOverloaded(line.entityId, nowMs)
         const next = this.#take(line, isNewest)
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
         else next.resolve(this.#begin(line, next.units, next, nowMs))
@@ -314,7 +311,8 @@ export class WorkLines {
     void this.#deps.commitTime.askVoters(this.#deps.channel)
     for (const window of this.#nodeWindows.values()) window.emptyIfStalled(nowMs - 2 * STALL_MS - this.#commitMs)
     for (const line of this.#busy) {
-      if (nowMs - line.load.progressMs > STALL_MS + this.#commitMs) line.running = { units: 0 }
+      const stallMs = STALL_MS + this.#commitMs + (line.isForJobs ? JOBS.backlogMs : 0)
+      if (nowMs - line.load.progressMs > stallMs) line.running = { units: 0 }
       this.#requestTurn(line)
     }
     if (this.#busy.size > 0) return
