@@ -209,14 +209,23 @@ const KINDS: Readonly<Record<string, (round: number, name: string) => Promise<un
 }
 
 test.each(Object.entries(KINDS))('%s', async (_, send) => {
-  const measureAfter = async (start: number, count: number) => {
+  const sendRounds = async (start: number, count: number) => {
     // V8 copies shorter parts of a string.
     for (let round = start; round < start + count; round += 1) await send(round, `a-name-of-round-${round}`)
+  }
+  const measure = async () => {
     const all = await Promise.all(cluster.nodes.nodeIds.map((nodeId) => cluster.memory(nodeId)))
     return all.reduce((sum, { arrayBuffers }) => sum + arrayBuffers, 0)
   }
-  const beforeBytes = await measureAfter(0, 2)
-  expect(((await measureAfter(2, ROUNDS)) - beforeBytes) / ROUNDS).toBeLessThan(BUFFER_BYTES_MAX)
+  await sendRounds(0, 2)
+  const beforeBytes = await measure()
+  await sendRounds(2, ROUNDS)
+  // Work in the background, such as the purge of a deleted tenant, has buffers until it ends.
+  await eventually('little is kept', async () => {
+    const keptBytes = ((await measure()) - beforeBytes) / ROUNDS
+    expect(keptBytes).toBeLessThan(BUFFER_BYTES_MAX)
+    return true
+  })
 })
 
 test('no string holds the request that it is a part of', async () => {
