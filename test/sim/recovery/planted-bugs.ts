@@ -1,5 +1,6 @@
 // Known bugs that keep a cluster from recovering, to prove that the recovery check finds them.
 import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
+import { NodeLoad } from '../../../src/services/fairness/node-load.ts'
 import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
 import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
 import { AbandonedWrites, Writer } from '../../../src/services/keys/abandoned-writes.ts'
@@ -25,12 +26,23 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   },
   {
     name: 'connections are served although their clients have left',
-    scenario: { doors: ['http'], trouble: 'a stall of 15 s', work: 'scripts and values' },
+    scenario: { doors: ['http'], trouble: 'a stall of 15 s', work: 'scripts and values', timeoutMs: 5_000 },
     activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
   },
   {
+    name: 'a listener serves all connections in order, although their clients have left',
+    scenario: { doors: ['http'], trouble: 'twice the capacity' },
+    activate: () => {
+      const undos = [
+        replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
+        replaceMethod(NodeLoad.prototype, 'thrashingAt', () => () => 0),
+      ]
+      return () => undos.forEach((undo) => undo())
+    },
+  },
+  {
     name: 'a line serves clients that have left first',
-    scenario: { bottleneck: 'disks and threads' },
+    scenario: { bottleneck: 'disks and threads', trouble: 'twice the capacity' },
     activate: () => replaceMethod(Deadlines.prototype, 'isLate', () => () => false),
   },
   {

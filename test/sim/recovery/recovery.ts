@@ -236,15 +236,19 @@ class Recovery {
       if (!isServed) trace.violate('a request has failed while the capacity was measured')
     }
     const durationsMs: number[] = []
+    let endedCount = 0
     const measure = async (): Promise<void> => {
       // The first request opens the connection.
       await ask()
       const startMs = clock.monotonicMs()
       for (let count = 0; count < requestCount; count += 1) await ask()
       durationsMs.push(clock.monotonicMs() - startMs)
+      // Otherwise, the last clients would have the cluster to themselves, and the capacity would seem higher.
+      while (durationsMs.length < clientCount) await ask()
+      endedCount += 1
     }
     for (let count = 0; count < clientCount; count += 1) void measure()
-    await this.cluster.until('the capacity is measured', () => durationsMs.length === clientCount)
+    await this.cluster.until('the capacity is measured', () => endedCount === clientCount)
     const meanMs = durationsMs.reduce((sum, durationMs) => sum + durationMs) / clientCount
     this.capacity = Math.round((1_000 * clientCount * requestCount) / meanMs)
     trace.line(`the capacity is ${this.capacity} requests a second`)
