@@ -161,6 +161,18 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(run(1_000, 1 / 2).length).toBe(1_000)
   })
 
+  test('is not slowed in a short burst, however long clients have been giving up', () => {
+    const { clock, run } = flooded()
+    for (let count = 0; count < 30; count += 1) {
+      run(20, 1 / 2)
+      clock.advance(100)
+    }
+    run(0)
+    const servedCount = run(300, 1 / 2).length
+    clock.advance(10)
+    expect(servedCount + run(0).length).toBe(300)
+  })
+
   test('is slowed again at once if the crowd comes back after an overload', () => {
     const { clock, run } = flooded()
     run(2 * GONE_CONNECTION_MS_MAX)
