@@ -10,6 +10,9 @@ import { parseCommandLine, wholeNumber } from './command-line.ts'
 /** Print progress after this many seeds. */
 const PROGRESS_SEEDS = 50
 
+/** A thread keeps about 35 MB for each seed, so it is replaced after this many. */
+const SEEDS_PER_THREAD = 25
+
 /** This many seeds must reach every rare situation. */
 const REPRESENTATIVE_SEEDS = 200
 
@@ -82,25 +85,23 @@ function needsSeed(): boolean {
   return count >= ALL_TYPES_SEEDS_MIN && begunCount < REPRESENTATIVE_SEEDS && missing(APPLIED_TYPES).length > 0
 }
 
-async function runSeeds(run: (seed: number) => Promise<SimulationResult>): Promise<void> {
-  while (needsSeed()) report(await run(nextSeed++))
+async function runSeeds(run: (seed: number) => Promise<SimulationResult>, countMax = Infinity): Promise<void> {
+  for (let left = countMax; left > 0 && needsSeed(); left -= 1) report(await run(nextSeed++))
 }
 
-async function useThread(): Promise<void> {
-  const thread = new Worker(new URL('./sim-thread.ts', import.meta.url))
-  try {
+async function useThreads(): Promise<void> {
+  while (needsSeed()) {
+    const thread = new Worker(new URL('./sim-thread.ts', import.meta.url))
     await runSeeds(async (seed) => {
       thread.postMessage(seed)
       const [result] = (await once(thread, 'message')) as [SimulationResult]
       return result
-    })
-  } finally {
-    await thread.terminate()
+    }, SEEDS_PER_THREAD).finally(() => thread.terminate())
   }
 }
 
 if (values.trace) await runSeeds((seed) => simulate({ seed, print: (line) => console.log(line) }))
-else await Promise.all(Array.from({ length: Math.min(count, threadCount) }, useThread))
+else await Promise.all(Array.from({ length: Math.min(count, threadCount) }, useThreads))
 for (const [situation, times] of [...reached].toSorted(([, one], [, other]) => other - one))
   console.log(`${times} × ${situation}`)
 const missed = totals.done < REPRESENTATIVE_SEEDS ? [] : missing(RARE_SITUATIONS)
