@@ -272,15 +272,37 @@ test('a command that waits for its rate limit is timed separately', async () => 
   expect(waitedCount).toBe(1)
 })
 
-test('slow commands have a request ID and phases, and all phases from the second one on', async () => {
-  await start()
-  const { parts, replicator, services } = node.http
+/** Returns the commands that are proposed from now on. */
+function slowDownWrites(): Uint8Array[] {
+  const { parts, replicator } = node.http
   const propose = replicator.propose.bind(replicator)
+  const commands: Uint8Array[] = []
   replicator.propose = async (command) => {
+    commands.push(command)
     const endMs = parts.clock.monotonicMs() + SLOW_REQUEST_MS_MIN
     await eventually('the write is slow', async () => parts.clock.monotonicMs() > endMs || undefined)
     return propose(command)
   }
+  return commands
+}
+
+test('the writes of many clients still share commits when they are slow', async () => {
+  await start()
+  const clients = await Promise.all(Array.from({ length: 100 }, () => node.connect(token)))
+  const commands = slowDownWrites()
+  for (let round = 0; round < 3; round += 1) {
+    commands.length = 0
+    await Promise.all(clients.map((one, at) => one.send('SET', `key${at}`, round)))
+    expect(commands.length).toBeLessThan(clients.length / 2)
+  }
+  // Some of them get all their phases in each round.
+  expect(commands.length).toBeGreaterThan(1)
+})
+
+test('slow commands have a request ID and phases, and all phases from the second one on', async () => {
+  await start()
+  const { services } = node.http
+  slowDownWrites()
   await client.line('SET a 1')
   await client.line('SET a 2')
   const slowest = services.slowRequests.slowest.toSorted((one, other) => one.requestId.localeCompare(other.requestId))

@@ -18,6 +18,9 @@ import type { RedisConnection } from '../session/connection.ts'
 import type { Request } from './request.ts'
 import { noteTraffic, subjectOfCommand } from './traffic.ts'
 
+/** A traced write shares no commit. If all of a tenant's slow commands were traced, they would keep each other slow. */
+const TRACED_AT_ONCE_MAX = 4
+
 /** `status` is what HTTP would respond with, and `word` begins the reply. */
 interface Failure {
   readonly status: number
@@ -97,9 +100,12 @@ export class Meter {
   /** Following a command into the services is slow, so only those after a slow one get all their phases. */
   traced<Result>(work: () => Promise<Result>): Promise<Result> {
     if (!this.#wasSlow) return work()
-    this.#trace = new RequestTrace(this.#connection.deps.clock, 'limiter', this.startedMs)
+    const { deps, tenant } = this.#connection
+    if (tenant.tracedCount === TRACED_AT_ONCE_MAX) return work()
+    tenant.tracedCount += 1
+    this.#trace = new RequestTrace(deps.clock, 'limiter', this.startedMs)
     this.#trace.enter('run')
-    return runTraced(this.#trace, work)
+    return runTraced(this.#trace, work).finally(() => (tenant.tracedCount -= 1))
   }
 
   /** Call end() after the last command. `error` can be encoded. */

@@ -45,6 +45,8 @@ export class Tenant<Connection> {
   rejectedCount = 0
   droppedCount = 0
   commandCount = 0
+  /** The commands in progress that get all their phases. */
+  tracedCount = 0
   /** When commands that hold each kind of memory last waited in a line. */
   readonly queuedUntilMs = { arriving: -Infinity, commands: -Infinity }
   commandsPerSecond = 0
