@@ -295,8 +295,10 @@ test('the writes of many clients still share commits when they are slow', async 
     await Promise.all(clients.map((one, at) => one.send('SET', `key${at}`, round)))
     expect(commands.length).toBeLessThan(clients.length / 2)
   }
-  // Some of them get all their phases in each round.
-  expect(commands.length).toBeGreaterThan(1)
+  // Each of these follows a slow command, so it is traced and has its own commit.
+  commands.length = 0
+  await Promise.all(clients.slice(0, 3).map((one) => one.line('SET a 1')))
+  expect(commands).toHaveLength(3)
 })
 
 test('slow commands have a request ID and phases, and all phases from the second one on', async () => {
