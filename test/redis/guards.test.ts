@@ -50,6 +50,22 @@ test('each key of a command counts toward the rate limit', async () => {
   expect(counts).toEqual([3, 4])
 })
 
+test('connections that wait for the same rate limit do not all ask for each token', async () => {
+  const key = await createKey({ permissions: ['read'], requests_per_second: 400 })
+  const clients = await Promise.all(Array.from({ length: 400 }, () => node.connect(key)))
+  const { tokens } = node.http.services.admission
+  const limitKey = tokens.limitKey.bind(tokens)
+  let askedCount = 0
+  tokens.limitKey = (...args) => {
+    askedCount += 1
+    return limitKey(...args)
+  }
+  const replies = await Promise.all(clients.map((one) => one.line('GET a').then(() => one.line('GET b'))))
+  tokens.limitKey = limitKey
+  expect(new Set(replies)).toEqual(new Set([null]))
+  expect(askedCount).toBeLessThan(50 * clients.length)
+})
+
 test('a command that waits for a rate limit fails when its key is deleted', async () => {
   const key = await createKey({ permissions: ['read'], requests_per_second: 1 })
   const client = await node.connect(key)
