@@ -96,7 +96,7 @@ async function useThreads(): Promise<void> {
       thread.postMessage(seed)
       const [result] = (await once(thread, 'message')) as [SimulationResult]
       return result
-    }, SEEDS_PER_THREAD).finally(() => thread.terminate())
+    }, SEEDS_PER_THREAD).finally(() => void thread.terminate())
   }
 }
 
