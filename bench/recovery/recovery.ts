@@ -11,6 +11,7 @@ import type { Surroundings, Target } from '../targets.ts'
 import { buildClients, nowMs, type Counts, type Report } from './clients.ts'
 import { QUIET_HABITS, WINDOW_END_MS, WINDOW_START_MS, measureCapacity, measureTrouble } from './measures.ts'
 import type { Cluster, Outcome } from './measures.ts'
+import { runInOwnNetwork } from './own-network.ts'
 import { ROWS_HELP, appliesTo, rowsFor, type Row } from './rows.ts'
 import { SYNC_MS, TROUBLES } from './troubles.ts'
 import type { Access } from './work.ts'
@@ -180,6 +181,11 @@ export async function measureRecovery(settings: Settings): Promise<void> {
   if (unknown !== undefined) {
     console.error(`No row contains "${unknown}". ${ROWS_HELP}`)
     process.exitCode = 2
+    return
+  }
+  const exitCode = await runInOwnNetwork()
+  if (exitCode !== null) {
+    process.exitCode = exitCode
     return
   }
   const peers = settings.hasPeers ? installedPeers() : []
