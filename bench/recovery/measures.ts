@@ -72,7 +72,7 @@ export function measureCapacity(cluster: Cluster, row: Row, warmUpMs: number, du
     clients.tell('loop', 0)
     const report = await clients.report(({ pendingCount }) => pendingCount === 0)
     const { errors, seconds, timeouts, useful } = report.between(startMs, startMs + durationMs)
-    if (durationMs > 0 && useful <= errors)
+    if (useful <= errors)
       throw new Error(
         `Without a trouble, ${useful} were served and ${timeouts} timed out. Errors: ${JSON.stringify(report.reasons)}`,
       )

@@ -2,14 +2,15 @@
 // A few rows fill that table, and it then drops new connections, whatever the server does.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
 
-const TRACKED_COUNT_PATH = '/proc/sys/net/netfilter/nf_conntrack_count'
+const TRACKING_PATH = '/proc/sys/net/netfilter/nf_conntrack_max'
 const UNSHARE = ['--user', '--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
 
 /** Runs this program again in a network of its own, if it needs one. Resolves with the exit code, or with null if it has not run. */
 export async function runInOwnNetwork(): Promise<number | null> {
-  if (!existsSync(TRACKED_COUNT_PATH) || Number(readFileSync(TRACKED_COUNT_PATH, 'utf8')) === 0) return null
+  if (!existsSync(TRACKING_PATH) || Object.keys(networkInterfaces()).join() === 'lo') return null
   if (spawnSync('unshare', [...UNSHARE, 'true']).status !== 0) {
     console.log('The kernel tracks connections, and may drop some. To avoid that, install ip, and allow unshare -rn.')
     return null

@@ -121,32 +121,27 @@ async function startTenants(server: Access['server'], checkout: string, surround
 /** The rows share a cluster while it is unharmed. Resolves with whether all of them hold. */
 async function printRows(base: Omit<Cluster, 'target' | 'quietToken'>, rows: readonly Row[], settings: Settings) {
   const { server, simulation } = base
-  const surroundings: Surroundings = { ...LOOPBACK, launcher: simulation.launcher }
-  const capacities = new Map<string, number>()
+  // The load generator comes first, or its timeouts would be seconds late on a busy machine.
+  const surroundings: Surroundings = { ...LOOPBACK, launcher: (at) => ['nice', '-n', '10', ...simulation.launcher(at)] }
   let cluster: Cluster | undefined
   const discard = async (): Promise<void> => {
     await cluster?.target.stop('SIGKILL')
     cluster = undefined
   }
-  const measure = async (row: Row, repeatCount = 0): Promise<boolean> => {
+  const measure = async (row: Row, capacityMin = 0, repeatCount = 0): Promise<boolean> => {
     const { harmsLeader = false } = TROUBLES[row.trouble]
     if (cluster && !(await becomesCalm(cluster.target))) await discard()
     if (cluster && harmsLeader && !(await cluster.target.hasSameLeader?.())) await discard()
-    const load = [row.work, row.keyCount, row.doors].join()
-    const [known, isCold] = [capacities.get(load), cluster === undefined && server === 'Insi']
+    const warmUpMs = cluster === undefined && server === 'Insi' ? COLD_WARM_UP_MS : WARM_UP_MS
     cluster ??= { ...base, ...(await startTenants(server, settings.checkout, surroundings)) }
-    const warmUpMs = isCold ? COLD_WARM_UP_MS : WARM_UP_MS
-    const measured = await measureCapacity(cluster, row, warmUpMs, known === undefined ? CAPACITY_MS : 0)
-    const capacity = known ?? measured
-    capacities.set(load, capacity)
+    const capacity = Math.max(capacityMin, await measureCapacity(cluster, row, warmUpMs, CAPACITY_MS))
     if (harmsLeader && !(await cluster.target.hasSameLeader?.())) throw new Error('The leader has changed too early')
     const outcome = await measureTrouble(cluster, row, capacity)
     const { seconds, useful } = outcome.load.between(outcome.startMs, outcome.endMs)
     if (row.trouble === 'overload' && useful / seconds > USEFUL_SHARE_MAX * capacity && isHeld(outcome)) {
-      capacities.set(load, useful / seconds)
       console.error(`The capacity is not ${capacity.toFixed(0)}, but at least ${(useful / seconds).toFixed(0)}.`)
       if (repeatCount === REPEATS_MAX) throw new Error('The load was no overload')
-      return measure(row, repeatCount + 1)
+      return measure(row, useful / seconds, repeatCount + 1)
     }
     printRow(row, server, capacity, outcome)
     if (settings.hasSeries) printSeries(outcome)
