@@ -1,13 +1,10 @@
 // Takes the commands of a session through the admission (services/admission/ticket.ts). Redis clients cannot be told to come back later, so
 // they wait at each step.
-import { delay } from '../../base/clock.ts'
-import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
 import { isPaced } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { UNITS } from '../../services/fairness/work.ts'
 import type { WriteProgress } from '../../services/keys/abandoned-writes.ts'
 import { FOOTPRINT_NAMES_MAX, Footprint } from '../../services/keys/footprint.ts'
-import { fillMsOf } from '../../services/rates/buckets.ts'
 import type { RateDenial, RateVerdict } from '../../services/rates/limiter.ts'
 import type { JobSender } from '../executor/sending/job-sender.ts'
 import { word } from '../protocol/arguments.ts'
@@ -26,10 +23,6 @@ const MULTI = [Buffer.from('MULTI')]
 const NONE = [] as const
 /** A closed socket only shows when the second reply is sent to it. So a client that is still there at the third group reads. */
 const READ_GROUPS_MIN = 3
-/** If all of a tenant's waiting connections asked for each token, they would keep the node busy. Together, they ask about this often. */
-const ASKS_PER_MS = 10
-/** They still ask before this part of the bucket has filled, so that no token is lost. */
-const UNASKED_BURST_PART_MAX = 1 / 4
 
 export class SessionAdmission implements WriteProgress {
   readonly #connection: RedisConnection
@@ -116,17 +109,13 @@ export class SessionAdmission implements WriteProgress {
     return denial === null ? undefined : waitFrom(denial)
   }
 
-  readonly #pause = async ({ burst, limit, retryAfterMs }: RateDenial): Promise<void> => {
+  readonly #pause = async (denial: RateDenial): Promise<void> => {
     const connection = this.#connection
-    if (limit === 0)
+    if (denial.limit === 0)
       throw new RedisError('ERR the rate limit of this API key allows no requests', { limit: 'zeroRate' })
     connection.hasWaited = true
     if (!connection.isClosed) await connection.flush()
-    const { tenant } = connection
-    const crowdMs = Math.min(tenant.rateLimitedCount / ASKS_PER_MS, fillMsOf(UNASKED_BURST_PART_MAX * burst, limit))
-    tenant.rateLimitedCount += 1
-    await delay(connection.deps.clock, Math.min(Math.max(1, retryAfterMs, crowdMs), SESSION_CHECK_INTERVAL_MS))
-    tenant.rateLimitedCount -= 1
+    await connection.ticket.pause(denial)
     const { caller, deps, hasLeft, hasQuit } = connection
     if (hasLeft && !hasQuit) deps.services.refusals.note(caller, { code: 'RATE_LIMITED', text: '' }, 'connection')
     connection.closeIfAbandoned()

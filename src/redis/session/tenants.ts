@@ -47,8 +47,6 @@ export class Tenant<Connection> {
   commandCount = 0
   /** The commands in progress that get all their phases. */
   tracedCount = 0
-  /** The connections that wait for a rate limit. */
-  rateLimitedCount = 0
   /** When commands that hold each kind of memory last waited in a line. */
   readonly queuedUntilMs = { arriving: -Infinity, commands: -Infinity }
   commandsPerSecond = 0

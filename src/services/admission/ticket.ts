@@ -19,6 +19,7 @@ import type { PlaceInLine, WorkLines } from '../fairness/work-lines.ts'
 import type { WorkKind } from '../fairness/work.ts'
 import { DROPPED, Writer } from '../keys/abandoned-writes.ts'
 import type { AbandonedWrites, Describe } from '../keys/abandoned-writes.ts'
+import type { RateDenial } from '../rates/limiter.ts'
 import type { Pause, Tokens } from './tokens.ts'
 
 /** Created once, because a stack trace for each refusal would add to the load. */
@@ -109,6 +110,11 @@ export class Ticket implements Client, Yielding {
       this.#sinceMs = undefined
       this.requireAccess()
     })
+  }
+
+  /** Resolves when it is worth asking a rate limit again. */
+  pause(denial: RateDenial): Promise<void> {
+    return this.#admission.deadlines.pause(this.#caller.entityId, denial)
   }
 
   /** Whether a write may have to wait in `follow()`. */

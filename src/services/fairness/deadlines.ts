@@ -1,8 +1,11 @@
 // Decides how long work may wait before it begins, and who goes first in an overload. See docs/architecture/requests.md.
+import { delay } from '../../base/clock.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { WAITING_MS_MAX } from '../../contract/limits.ts'
+import { SESSION_CHECK_INTERVAL_MS, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
+import { fillMsOf } from '../rates/buckets.ts'
+import type { RateDenial } from '../rates/limiter.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
 /** A client that leaves sooner may never have meant to wait, so it says nothing about the load. */
@@ -20,6 +23,8 @@ const TENANTS_MAX = 10_000
 export const NEWEST_PER_OLDEST = 4
 /** The oldest only gets its turn once it has waited this many times longer than they did. */
 const OUTLASTED_FACTOR = 5 / 4
+/** A tenant's clients that wait for tokens together ask about this often, but before this part of the bucket has filled. */
+const ASKING = { countPerMs: 10, burstPartMax: 1 / 4 }
 
 /** Whom work is for. */
 export interface Client {
@@ -79,6 +84,8 @@ export class Deadlines {
   readonly #excusedUntilMs: (entityId: EntityId) => number
   /** When work of each tenant was last dropped after a wait. */
   readonly #droppedMs = new RecentMap<EntityId, number>(TENANTS_MAX)
+  /** How many clients of each tenant wait for tokens. */
+  readonly #pausedCounts = new Map<EntityId, number>()
 
   /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
   constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number, loopIdleMs = () => clock.monotonicMs()) {
@@ -126,6 +133,17 @@ export class Deadlines {
     }
     let timer = this.#clock.after(WAITING_MS_MAX, check)
     return { cancel: () => timer.cancel() }
+  }
+
+  /** Waits for the tokens of a rate limit. If all clients asked for each token, they would keep the node busy. */
+  async pause(entityId: EntityId, { burst, limit, retryAfterMs }: RateDenial): Promise<void> {
+    const count = this.#pausedCounts.get(entityId) ?? 0
+    const crowdMs = Math.min(count / ASKING.countPerMs, fillMsOf(ASKING.burstPartMax * burst, limit))
+    this.#pausedCounts.set(entityId, count + 1)
+    await delay(this.#clock, Math.min(Math.max(1, retryAfterMs, crowdMs), SESSION_CHECK_INTERVAL_MS))
+    const leftCount = (this.#pausedCounts.get(entityId) ?? 1) - 1
+    if (leftCount === 0) this.#pausedCounts.delete(entityId)
+    else this.#pausedCounts.set(entityId, leftCount)
   }
 
   /** For work that begins to wait now. The result says whether it has waited too long. */
