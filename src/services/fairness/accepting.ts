@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Fifo } from '../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
-import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
+import { GONE_CONNECTION_MS_MAX, GONE_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
 import type { NodeLoad } from './node-load.ts'
 import { socketInternals } from './socket-internals.ts'
 
@@ -59,6 +59,8 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   /** A crowd that comes back soon after an overload is still part of it. */
   const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
   const isBehind = (): boolean => (busyMs ?? 0) > (wasOverloaded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
+  const mayDrop = (): boolean =>
+    isBehind() || ((busyMs ?? 0) > GONE_MS_MAX.busy && nodeLoad?.isTooLate(turnMs) === true)
 
   function setOverloaded(isNow: boolean): void {
     if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)
@@ -68,7 +70,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
 
   /** Returns false if it was dropped. */
   function serve(socket: Socket): boolean {
-    const state = !server.listening ? 'silent' : isBehind() ? socketInternals.stateOf(socket) : 'connected'
+    const state = !server.listening ? 'silent' : mayDrop() ? socketInternals.stateOf(socket) : 'connected'
     if (state !== 'connected') {
       socket.destroy()
       if (state === 'silent') return false

@@ -7,11 +7,12 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import { fillMsOf } from '../rates/buckets.ts'
 import type { RateDenial } from '../rates/limiter.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
+import type { Use } from './node-load.ts'
 
 /** A client that leaves sooner may never have meant to wait, so it says nothing about the load. */
 export const PATIENCE_MS_MIN = 50
 /** How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. */
-const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
+export const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
 /** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A line or listener that makes no progress for this long has paused. */
@@ -42,9 +43,6 @@ export interface WaitingWork {
   /** Absent for the node's own work. */
   readonly client: Client | undefined
 }
-
-/** Wasted work is `too late` if it has run for at least half of the time that its client waited. Otherwise, it is `unawaited`. */
-export type Use = 'useful' | 'unawaited' | 'too late'
 
 /** What has recently happened in a line. */
 export class LineLoad {
@@ -97,21 +95,21 @@ export class Deadlines {
   /** Call this when work is dropped whose client has given up waiting. */
   noteDrop(entityId: EntityId, nowMs: number): void {
     this.#droppedMs.set(entityId, nowMs)
-    this.nodeLoad.noteOutcome(true, nowMs)
+    this.nodeLoad.noteOutcome('unawaited', nowMs)
   }
 
   /** Call this when work has ended that began at `startMs`. */
   noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): Use {
     const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
-    this.nodeLoad.noteOutcome(isWasted, nowMs)
     const patienceMs = (client?.leftMs ?? nowMs) - sinceMs
     const hasGivenUp = isWasted && patienceMs >= PATIENCE_MS_MIN
     load.givenUpPart += (Number(hasGivenUp) - load.givenUpPart) / GIVEN_UP.recentCount
-    if (!isWasted) return 'useful'
-    if (!hasGivenUp || nowMs - startMs < Math.max(patienceMs / 2, PATIENCE_MS_MIN)) return 'unawaited'
-    load.wastedMs = nowMs
-    return 'too late'
+    const isTooLate = hasGivenUp && nowMs - startMs >= Math.max(patienceMs / 2, PATIENCE_MS_MIN)
+    if (isTooLate) load.wastedMs = nowMs
+    const use = isTooLate ? 'too late' : isWasted ? 'unawaited' : 'useful'
+    this.nodeLoad.noteOutcome(use, nowMs)
+    return use
   }
 
   isOverloaded(entityId: EntityId, nowMs: number): boolean {

@@ -97,7 +97,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
   afterEach(() => Object.assign(socketInternals, original))
 
   /** Every other client has left. */
-  function flooded(idlePart = 0) {
+  function flooded(idlePart = 0, patienceMs = 100) {
     const clock = new VirtualClock()
     const deadlines = new Deadlines(
       clock,
@@ -117,7 +117,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
     const run = (durationMs: number, wastedPart = 0): number[] => {
       for (let at = 0; at < durationMs; at += 1) {
         const [socket, nowMs] = [new net.Socket(), clock.monotonicMs()]
-        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart }
+        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart, leftMs: nowMs - 100 + patienceMs }
         deadlines.noteEnd(new LineLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
         arrivalsMs.set(socket, nowMs)
         server.emit('connection', socket)
@@ -171,6 +171,18 @@ describe('a listener at which a connection arrives each millisecond', () => {
     const servedCount = run(300, 1 / 2).length
     clock.advance(10)
     expect(servedCount + run(0).length).toBe(300)
+  })
+
+  test.each([
+    { what: 'after a second if clients give up', patienceMs: 100, isDropped: true },
+    { what: 'later if they never meant to wait', patienceMs: 0, isDropped: false },
+  ])('drops those that have left $what', ({ isDropped, patienceMs }) => {
+    const { run } = flooded(0, patienceMs)
+    const hasGone = (arrivalsMs: number[]): boolean => arrivalsMs.some((atMs) => atMs % 2 === 0)
+    run(800, 1 / 2)
+    expect(hasGone(run(150, 1 / 2))).toBe(true)
+    run(150, 1 / 2)
+    expect(hasGone(run(500, 1 / 2))).toBe(!isDropped)
   })
 
   test('is slowed again at once if the crowd comes back after an overload', () => {
