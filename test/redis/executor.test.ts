@@ -168,6 +168,18 @@ test.each([0, 1])('in database %d, a writer that always gets in the way has to w
   expect(await Promise.all(writes)).toEqual([1, 2])
 })
 
+test('a script that has already lost against a write is only sent to the log once', async () => {
+  const writer = await node.connect(key)
+  afterBatch = async () => void (batchCount === 1 && (await writer.line('SET n 10')))
+  const { transactions } = node.http.services
+  const commit = transactions.commit.bind(transactions)
+  let commitCount = 0
+  transactions.commit = (...args) => ((commitCount += 1), commit(...args))
+  const reply = await client.send('EVAL', 'return redis.call("INCR", "n")', 0)
+  transactions.commit = commit
+  expect([reply, batchCount, commitCount]).toEqual([11, 2, 1])
+})
+
 test.each([0, 1])('in database %d, no key appears between a list and its commit', async (number) => {
   const writer = await node.connect(key)
   for (const one of [client, writer]) await one.send('SELECT', number)

@@ -78,6 +78,7 @@ export class Attempt {
   readonly #lock: OpenCommit | null
   readonly #countEffort = { left: COUNT_EFFORT_MAX }
   readonly #nowMs: number
+  readonly #startIndex: number
   /** Null unless a job has flushed. */
   #flush: Flush | null = null
   /** Whether a thread has read values from the store itself. */
@@ -95,6 +96,7 @@ export class Attempt {
     for (const space of lock?.spaces ?? [])
       this.#snapshots?.set(space, Promise.resolve(deps.reader.freeze(space, caller.entityId)))
     this.#nowMs = deps.services.clock.nowMs()
+    this.#startIndex = deps.reader.appliedIndex
   }
 
   async run(requests: readonly SeededWork[], allowance: Allowance): Promise<Effects> {
@@ -241,6 +243,7 @@ export class Attempt {
       if (isWanted?.() === false) throw insiError('NO_LEADER')
       return holds
     }
+    if (this.#hasLost(reads)) return false
     const more = [
       ...notices.map((notice) => ({ op: 'notice', ...notice }) as const),
       ...events.map((event) => ({ op: 'publish', ...event }) as const),
@@ -322,6 +325,14 @@ export class Attempt {
     if (!(await commit(isInLog ? { ...this.#caller, audit: trail } : this.#caller))) return false
     await noteOthers(isInLog)
     return true
+  }
+
+  /** Whether this node has already applied a write that would make the commit fail. That commit would only add to the load. */
+  #hasLost(reads: Effects['reads']): boolean {
+    const { appliedIndex, coldReads } = this.#deps.reader
+    const isUnguarded = this.#snapshots === null && this.#leading?.hasBegun === false
+    if (!isUnguarded || appliedIndex === this.#startIndex || coldReads?.isCold === true) return false
+    return reads.some((one) => one.space === 'value' && (this.#findAtOnce(one) ?? one).revision !== one.revision)
   }
 
   #withoutFlushed({ cache, value }: Effects['addedBytes']): Effects['addedBytes'] {

@@ -48,6 +48,10 @@ export class BatchClaim {
     return channel.leadership.leader === 'self' && term === this.#term
   }
 
+  get hasBegun(): boolean {
+    return this.#sinceMs !== null
+  }
+
   require(space: Space): void {
     if (!this.spaces.includes(space)) throw new NeedsBothSpaces()
   }
