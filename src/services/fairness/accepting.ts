@@ -60,7 +60,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
   const isBehind = (): boolean => (busyMs ?? 0) > (wasOverloaded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
   const mayDrop = (): boolean =>
-    isBehind() || ((busyMs ?? 0) > GONE_MS_MAX.busy && nodeLoad?.isTooLate(turnMs) === true)
+    isBehind() || ((busyMs ?? 0) > GONE_MS_MAX.busy && nodeLoad?.hasTimeouts(turnMs) === true)
 
   function setOverloaded(isNow: boolean): void {
     if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)

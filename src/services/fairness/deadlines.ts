@@ -7,7 +7,6 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import { fillMsOf } from '../rates/buckets.ts'
 import type { RateDenial } from '../rates/limiter.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
-import type { Use } from './node-load.ts'
 
 /** A client that leaves sooner may never have meant to wait, so it says nothing about the load. */
 export const PATIENCE_MS_MIN = 50
@@ -35,6 +34,8 @@ export interface Client {
   readonly isGone: boolean
   /** When it has left. Only known for writes. */
   readonly leftMs?: number | undefined
+  /** An earlier request on its connection has been answered. */
+  readonly hasHadReply?: boolean
   readonly caller?: { readonly presentedKeyUuid: string } | null
 }
 
@@ -43,6 +44,9 @@ export interface WaitingWork {
   /** Absent for the node's own work. */
   readonly client: Client | undefined
 }
+
+/** Wasted work is `too late` if it has run for at least half of the time that its client waited. Otherwise, it is `unawaited`. */
+export type Use = 'useful' | 'unawaited' | 'too late'
 
 /** What has recently happened in a line. */
 export class LineLoad {
@@ -95,21 +99,23 @@ export class Deadlines {
   /** Call this when work is dropped whose client has given up waiting. */
   noteDrop(entityId: EntityId, nowMs: number): void {
     this.#droppedMs.set(entityId, nowMs)
-    this.nodeLoad.noteOutcome('unawaited', nowMs)
+    this.nodeLoad.noteOutcome(true, nowMs)
   }
 
   /** Call this when work has ended that began at `startMs`. */
   noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): Use {
     const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
+    this.nodeLoad.noteOutcome(isWasted, nowMs)
     const patienceMs = (client?.leftMs ?? nowMs) - sinceMs
     const hasGivenUp = isWasted && patienceMs >= PATIENCE_MS_MIN
     load.givenUpPart += (Number(hasGivenUp) - load.givenUpPart) / GIVEN_UP.recentCount
-    const isTooLate = hasGivenUp && nowMs - startMs >= Math.max(patienceMs / 2, PATIENCE_MS_MIN)
-    if (isTooLate) load.wastedMs = nowMs
-    const use = isTooLate ? 'too late' : isWasted ? 'unawaited' : 'useful'
-    this.nodeLoad.noteOutcome(use, nowMs)
-    return use
+    if (!isWasted) return 'useful'
+    // In a burst, a long turn can hide a close that has arrived with the request.
+    if (hasGivenUp && client?.hasHadReply === true) this.nodeLoad.noteTimeout(nowMs)
+    if (!hasGivenUp || nowMs - startMs < Math.max(patienceMs / 2, PATIENCE_MS_MIN)) return 'unawaited'
+    load.wastedMs = nowMs
+    return 'too late'
   }
 
   isOverloaded(entityId: EntityId, nowMs: number): boolean {

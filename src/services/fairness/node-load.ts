@@ -7,15 +7,12 @@ const WASTED = { partMax: 1 / 8, recentCount: 64 }
 /** That only harms other clients if the event loop is idle for less than this part of such a period. */
 const BUSY_LOOP = { idlePartMax: 1 / 2, periodMs: 100 }
 
-/** Wasted work is `too late` if it has run for at least half of the time that its client waited. Otherwise, it is `unawaited`. */
-export type Use = 'useful' | 'unawaited' | 'too late'
-
 export class NodeLoad {
   readonly #idleMs: () => number
   #loop = { atMs: -Infinity, idleMs: 0, isBusy: true }
   #wastedPart = 0
   #wastedMs = -Infinity
-  #tooLateMs = -Infinity
+  #timedOutMs = -Infinity
   #crowdedMs = -Infinity
 
   /** `idleMs` returns how long the event loop has been idle in total. */
@@ -24,9 +21,7 @@ export class NodeLoad {
   }
 
   /** Call this for work that has ended, or was dropped. */
-  noteOutcome(use: Use, nowMs: number): void {
-    const isWasted = use !== 'useful'
-    if (use === 'too late') this.#tooLateMs = nowMs
+  noteOutcome(isWasted: boolean, nowMs: number): void {
     this.#wastedPart += (Number(isWasted) - this.#wastedPart) / WASTED.recentCount
     if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastedMs = nowMs
   }
@@ -42,9 +37,14 @@ export class NodeLoad {
     return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
   }
 
-  /** Whether it thrashes, and not only because of clients that never wait for a reply. */
-  isTooLate(nowMs: number): boolean {
-    return nowMs - this.#tooLateMs < OVERLOADED_MS && this.thrashingAt(nowMs) > 0
+  /** Call this when a client has given up that usually reads its replies. */
+  noteTimeout(nowMs: number): void {
+    this.#timedOutMs = nowMs
+  }
+
+  /** Whether it thrashes, and not only because of clients that close their side at once. */
+  hasTimeouts(nowMs: number): boolean {
+    return nowMs - this.#timedOutMs < OVERLOADED_MS && this.thrashingAt(nowMs) > 0
   }
 
   /** Call this while a listener is overloaded. */

@@ -97,7 +97,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
   afterEach(() => Object.assign(socketInternals, original))
 
   /** Every other client has left. */
-  function flooded(idlePart = 0, patienceMs = 100) {
+  function flooded(idlePart = 0, hasHadReply = true) {
     const clock = new VirtualClock()
     const deadlines = new Deadlines(
       clock,
@@ -117,7 +117,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
     const run = (durationMs: number, wastedPart = 0): number[] => {
       for (let at = 0; at < durationMs; at += 1) {
         const [socket, nowMs] = [new net.Socket(), clock.monotonicMs()]
-        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart, leftMs: nowMs - 100 + patienceMs }
+        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart, hasHadReply }
         deadlines.noteEnd(new LineLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
         arrivalsMs.set(socket, nowMs)
         server.emit('connection', socket)
@@ -174,10 +174,10 @@ describe('a listener at which a connection arrives each millisecond', () => {
   })
 
   test.each([
-    { what: 'after a second if clients give up', patienceMs: 100, isDropped: true },
-    { what: 'later if they never meant to wait', patienceMs: 0, isDropped: false },
-  ])('drops those that have left $what', ({ isDropped, patienceMs }) => {
-    const { run } = flooded(0, patienceMs)
+    { what: 'after a second if clients give up', hasHadReply: true, isDropped: true },
+    { what: 'later if they may only have closed their side', hasHadReply: false, isDropped: false },
+  ])('drops those that have left $what', ({ hasHadReply, isDropped }) => {
+    const { run } = flooded(0, hasHadReply)
     const hasGone = (arrivalsMs: number[]): boolean => arrivalsMs.some((atMs) => atMs % 2 === 0)
     run(800, 1 / 2)
     expect(hasGone(run(150, 1 / 2))).toBe(true)
