@@ -12,7 +12,7 @@ export const QUIET_HABITS: Habits = { timeoutMs: 10_000, attemptCount: 1, connec
 const QUIET = { openPerSecond: 40, newPerSecond: 10, connectionCount: 120 }
 /** On a slow machine, the warm-up takes longer. */
 const WARM_UP = { requestsPerMs: 2.5, stretchMax: 4 }
-const [ATTEMPT_COUNT, LOOP_COUNT, BEFORE_MS] = [3, 256, 2_000]
+const [ATTEMPT_COUNT, LOOP_COUNT, CAPACITY_MS, BEFORE_MS] = [3, 256, 3_000, 2_000]
 
 export interface Cluster {
   readonly server: Access['server']
@@ -55,7 +55,7 @@ async function startQuiet({ quietToken }: Cluster, access: Access, start: Start)
 }
 
 /** Resolves with the requests a second that clients get which wait for each reply. */
-export function measureCapacity(cluster: Cluster, row: Row, warmUpMs: number, durationMs: number): Promise<number> {
+export function measureCapacity(cluster: Cluster, row: Row, warmUpMs: number): Promise<number> {
   return withClients(cluster, async (start) => {
     const access = accessTo(cluster.server, cluster.target)
     await startQuiet(cluster, access, start)
@@ -68,10 +68,10 @@ export function measureCapacity(cluster: Cluster, row: Row, warmUpMs: number, du
       (report) => report.between(0, Infinity).useful >= WARM_UP.requestsPerMs * warmUpMs || nowMs() > latestMs,
     )
     const startMs = nowMs()
-    await setTimeout(durationMs)
+    await setTimeout(CAPACITY_MS)
     clients.tell('loop', 0)
     const report = await clients.report(({ pendingCount }) => pendingCount === 0)
-    const { errors, seconds, timeouts, useful } = report.between(startMs, startMs + durationMs)
+    const { errors, seconds, timeouts, useful } = report.between(startMs, startMs + CAPACITY_MS)
     if (useful <= errors)
       throw new Error(
         `Without a trouble, ${useful} were served and ${timeouts} timed out. Errors: ${JSON.stringify(report.reasons)}`,

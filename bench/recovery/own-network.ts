@@ -8,11 +8,11 @@ import { networkInterfaces } from 'node:os'
 const TRACKING_PATH = '/proc/sys/net/netfilter/nf_conntrack_max'
 const UNSHARE = ['--user', '--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
 
-/** Runs this program again in a network of its own, if it needs one. Resolves with the exit code, or with null if it has not run. */
+/** Restarts this program in its own network namespace if needed. Resolves with its exit code, or with null if it was not restarted. */
 export async function runInOwnNetwork(): Promise<number | null> {
   if (!existsSync(TRACKING_PATH) || Object.keys(networkInterfaces()).join() === 'lo') return null
   if (spawnSync('unshare', [...UNSHARE, 'true']).status !== 0) {
-    console.log('The kernel tracks connections, and may drop some. To avoid that, install ip, and allow unshare -rn.')
+    console.log('Connection tracking may drop connections. To avoid that, install iproute2 and allow unshare -rn.')
     return null
   }
   const words = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]

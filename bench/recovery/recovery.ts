@@ -20,7 +20,7 @@ const SERVED_SHARE_MIN = 0.95
 /** If an overload yields more than this, the capacity was too low, and the row is repeated with what it has yielded. */
 const [USEFUL_SHARE_MAX, REPEATS_MAX] = [1.25, 2]
 /** Only Insi compiles its code while it runs. */
-const [COLD_WARM_UP_MS, WARM_UP_MS, CAPACITY_MS] = [5_000, 1_000, 3_000]
+const [COLD_WARM_UP_MS, WARM_UP_MS] = [5_000, 1_000]
 const CALM = { coresMax: 0.2, sampleMs: 500, timeoutMs: 10_000 }
 const WINDOW = `${WINDOW_START_MS / 1_000} to ${WINDOW_END_MS / 1_000} s`
 const HEADINGS = [
@@ -121,7 +121,7 @@ async function startTenants(server: Access['server'], checkout: string, surround
 /** The rows share a cluster while it is unharmed. Resolves with whether all of them hold. */
 async function printRows(base: Omit<Cluster, 'target' | 'quietToken'>, rows: readonly Row[], settings: Settings) {
   const { server, simulation } = base
-  // The load generator comes first, or its timeouts would be seconds late on a busy machine.
+  // The servers get a lower priority, or the generator's timeouts would fire seconds late on a busy machine.
   const surroundings: Surroundings = { ...LOOPBACK, launcher: (at) => ['nice', '-n', '10', ...simulation.launcher(at)] }
   let cluster: Cluster | undefined
   const discard = async (): Promise<void> => {
@@ -134,7 +134,7 @@ async function printRows(base: Omit<Cluster, 'target' | 'quietToken'>, rows: rea
     if (cluster && harmsLeader && !(await cluster.target.hasSameLeader?.())) await discard()
     const warmUpMs = cluster === undefined && server === 'Insi' ? COLD_WARM_UP_MS : WARM_UP_MS
     cluster ??= { ...base, ...(await startTenants(server, settings.checkout, surroundings)) }
-    const capacity = Math.max(capacityMin, await measureCapacity(cluster, row, warmUpMs, CAPACITY_MS))
+    const capacity = Math.max(capacityMin, await measureCapacity(cluster, row, warmUpMs))
     if (harmsLeader && !(await cluster.target.hasSameLeader?.())) throw new Error('The leader has changed too early')
     const outcome = await measureTrouble(cluster, row, capacity)
     const { seconds, useful } = outcome.load.between(outcome.startMs, outcome.endMs)

@@ -168,7 +168,7 @@ test.each([0, 1])('in database %d, a writer that always gets in the way has to w
   expect(await Promise.all(writes)).toEqual([1, 2])
 })
 
-test('a script that has already lost against a write is only sent to the log once', async () => {
+test('a script that already conflicts with a write is only sent to the log once', async () => {
   const writer = await node.connect(key)
   afterBatch = async () => void (batchCount === 1 && (await writer.line('SET n 10')))
   const { transactions } = node.http.services

@@ -115,7 +115,7 @@ export class SessionAdmission implements WriteProgress {
       throw new RedisError('ERR the rate limit of this API key allows no requests', { limit: 'zeroRate' })
     connection.hasWaited = true
     if (!connection.isClosed) await connection.flush()
-    await connection.ticket.pause(denial)
+    await connection.ticket.backOff(denial)
     const { caller, deps, hasLeft, hasQuit } = connection
     if (hasLeft && !hasQuit) deps.services.refusals.note(caller, { code: 'RATE_LIMITED', text: '' }, 'connection')
     connection.closeIfAbandoned()

@@ -243,7 +243,7 @@ export class Attempt {
       if (isWanted?.() === false) throw insiError('NO_LEADER')
       return holds
     }
-    if (this.#hasLost(reads)) return false
+    if (this.#hasConflict(reads)) return false
     const more = [
       ...notices.map((notice) => ({ op: 'notice', ...notice }) as const),
       ...events.map((event) => ({ op: 'publish', ...event }) as const),
@@ -327,12 +327,13 @@ export class Attempt {
     return true
   }
 
-  /** Whether this node has already applied a write that would make the commit fail. That commit would only add to the load. */
-  #hasLost(reads: Effects['reads']): boolean {
-    const { appliedIndex, coldReads } = this.#deps.reader
-    const isUnguarded = this.#snapshots === null && this.#leading?.hasBegun === false
-    if (!isUnguarded || appliedIndex === this.#startIndex || coldReads?.isCold === true) return false
-    return reads.some((one) => one.space === 'value' && (this.#findAtOnce(one) ?? one).revision !== one.revision)
+  /** Whether this node has already applied a write that would make the commit fail. Only checks what is cheap to read. */
+  #hasConflict(reads: Effects['reads']): boolean {
+    const { reader } = this.#deps
+    const isUnclaimed = this.#snapshots === null && this.#leading?.hasClaimed === false
+    if (!isUnclaimed || reader.appliedIndex === this.#startIndex || reader.coldReads?.isCold === true) return false
+    const values = reads.slice(0, READ_COUNT_MAX).filter(({ space }) => space === 'value')
+    return this.#recordsOf(reader, values).some(({ revision }, at) => revision !== values[at]?.revision)
   }
 
   #withoutFlushed({ cache, value }: Effects['addedBytes']): Effects['addedBytes'] {

@@ -48,7 +48,7 @@ export class BatchClaim {
     return channel.leadership.leader === 'self' && term === this.#term
   }
 
-  get hasBegun(): boolean {
+  get hasClaimed(): boolean {
     return this.#sinceMs !== null
   }
 

@@ -114,8 +114,8 @@ export class Ticket implements Client, Yielding {
   }
 
   /** Resolves when it is worth asking a rate limit again. */
-  pause(denial: RateDenial): Promise<void> {
-    return this.#admission.deadlines.pause(this.#caller.entityId, denial)
+  backOff(denial: RateDenial): Promise<void> {
+    return this.#admission.deadlines.backOff(this.#caller.entityId, denial)
   }
 
   /** Whether a write may have to wait in `follow()`. */

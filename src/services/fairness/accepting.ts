@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Fifo } from '../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
-import { GONE_CONNECTION_MS_MAX, GONE_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
+import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN, TIMED_OUT_CONNECTION_MS_MAX } from './deadlines.ts'
 import type { NodeLoad } from './node-load.ts'
 import { socketInternals } from './socket-internals.ts'
 
@@ -60,7 +60,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
   const isBehind = (): boolean => (busyMs ?? 0) > (wasOverloaded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
   const mayDrop = (): boolean =>
-    isBehind() || ((busyMs ?? 0) > GONE_MS_MAX.busy && nodeLoad?.hasTimeouts(turnMs) === true)
+    isBehind() || ((busyMs ?? 0) > TIMED_OUT_CONNECTION_MS_MAX && nodeLoad?.thrashesFromTimeouts(turnMs) === true)
 
   function setOverloaded(isNow: boolean): void {
     if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)

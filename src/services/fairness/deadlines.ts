@@ -11,9 +11,11 @@ import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 /** A client that leaves sooner may never have meant to wait, so it says nothing about the load. */
 export const PATIENCE_MS_MIN = 50
 /** How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. */
-export const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
+const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
 /** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
 export const GONE_CONNECTION_MS_MAX = 2_000
+/** The same while the node thrashes because clients time out. */
+export const TIMED_OUT_CONNECTION_MS_MAX = 1_000
 /** A line or listener that makes no progress for this long has paused. */
 export const PAUSE_MS_MIN = 300
 /** A line is overloaded if the clients of more than this part of about this much recent work have given up. */
@@ -23,7 +25,7 @@ const TENANTS_MAX = 10_000
 export const NEWEST_PER_OLDEST = 4
 /** The oldest only gets its turn once it has waited this many times longer than they did. */
 const OUTLASTED_FACTOR = 5 / 4
-/** A tenant's clients that wait for tokens together ask about this often, but before this part of the bucket has filled. */
+/** Together, a tenant's clients ask a rate limit about this often. Each asks before this part of the bucket has filled, so no token is lost. */
 const ASKING = { countPerMs: 10, burstPartMax: 1 / 4 }
 
 /** Whom work is for. */
@@ -34,7 +36,7 @@ export interface Client {
   readonly isGone: boolean
   /** When it has left. Only known for writes. */
   readonly leftMs?: number | undefined
-  /** An earlier request on its connection has been answered. */
+  /** Earlier work of its connection has been answered. */
   readonly hasHadReply?: boolean
   readonly caller?: { readonly presentedKeyUuid: string } | null
 }
@@ -87,7 +89,7 @@ export class Deadlines {
   /** When work of each tenant was last dropped after a wait. */
   readonly #droppedMs = new RecentMap<EntityId, number>(TENANTS_MAX)
   /** How many clients of each tenant wait for tokens. */
-  readonly #pausedCounts = new Map<EntityId, number>()
+  readonly #rateLimitedCounts = new Map<EntityId, number>()
 
   /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
   constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number, loopIdleMs = () => clock.monotonicMs()) {
@@ -106,13 +108,12 @@ export class Deadlines {
   noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): Use {
     const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
-    this.nodeLoad.noteOutcome(isWasted, nowMs)
     const patienceMs = (client?.leftMs ?? nowMs) - sinceMs
     const hasGivenUp = isWasted && patienceMs >= PATIENCE_MS_MIN
+    // After a long turn, a client that has closed its side at once also seems to have given up. It has had no reply, though.
+    this.nodeLoad.noteOutcome(isWasted, nowMs, hasGivenUp && client?.hasHadReply === true)
     load.givenUpPart += (Number(hasGivenUp) - load.givenUpPart) / GIVEN_UP.recentCount
     if (!isWasted) return 'useful'
-    // In a burst, a long turn can hide a close that has arrived with the request.
-    if (hasGivenUp && client?.hasHadReply === true) this.nodeLoad.noteTimeout(nowMs)
     if (!hasGivenUp || nowMs - startMs < Math.max(patienceMs / 2, PATIENCE_MS_MIN)) return 'unawaited'
     load.wastedMs = nowMs
     return 'too late'
@@ -139,15 +140,15 @@ export class Deadlines {
     return { cancel: () => timer.cancel() }
   }
 
-  /** Waits for the tokens of a rate limit. If all clients asked for each token, they would keep the node busy. */
-  async pause(entityId: EntityId, { burst, limit, retryAfterMs }: RateDenial): Promise<void> {
-    const count = this.#pausedCounts.get(entityId) ?? 0
+  /** Waits before a client asks a rate limit again. The more clients wait, the longer, so that they do not keep the node busy. */
+  async backOff(entityId: EntityId, { burst, limit, retryAfterMs }: RateDenial): Promise<void> {
+    const count = this.#rateLimitedCounts.get(entityId) ?? 0
     const crowdMs = Math.min(count / ASKING.countPerMs, fillMsOf(ASKING.burstPartMax * burst, limit))
-    this.#pausedCounts.set(entityId, count + 1)
+    this.#rateLimitedCounts.set(entityId, count + 1)
     await delay(this.#clock, Math.min(Math.max(1, retryAfterMs, crowdMs), SESSION_CHECK_INTERVAL_MS))
-    const leftCount = (this.#pausedCounts.get(entityId) ?? 1) - 1
-    if (leftCount === 0) this.#pausedCounts.delete(entityId)
-    else this.#pausedCounts.set(entityId, leftCount)
+    const remainingCount = (this.#rateLimitedCounts.get(entityId) ?? 1) - 1
+    if (remainingCount === 0) this.#rateLimitedCounts.delete(entityId)
+    else this.#rateLimitedCounts.set(entityId, remainingCount)
   }
 
   /** For work that begins to wait now. The result says whether it has waited too long. */

@@ -4,7 +4,9 @@
 export const OVERLOADED_MS = 1_000
 /** The node thrashes if more than this part of about this much recent work was for clients that had given up. */
 const WASTED = { partMax: 1 / 8, recentCount: 64 }
-/** That only harms other clients if the event loop is idle for less than this part of such a period. */
+/** Timeouts are the cause if they are more than this part of that work. */
+const TIMED_OUT_PART_MAX = 1 / 2
+/** Waste only harms other clients if the event loop is idle for less than this part of such a period. */
 const BUSY_LOOP = { idlePartMax: 1 / 2, periodMs: 100 }
 
 export class NodeLoad {
@@ -12,6 +14,7 @@ export class NodeLoad {
   #loop = { atMs: -Infinity, idleMs: 0, isBusy: true }
   #wastedPart = 0
   #wastedMs = -Infinity
+  #timedOutPart = 0
   #timedOutMs = -Infinity
   #crowdedMs = -Infinity
 
@@ -21,7 +24,9 @@ export class NodeLoad {
   }
 
   /** Call this for work that has ended, or was dropped. */
-  noteOutcome(isWasted: boolean, nowMs: number): void {
+  noteOutcome(isWasted: boolean, nowMs: number, isTimeout = false): void {
+    this.#timedOutPart += (Number(isTimeout) - this.#timedOutPart) / WASTED.recentCount
+    if (isTimeout && this.#timedOutPart > TIMED_OUT_PART_MAX) this.#timedOutMs = nowMs
     this.#wastedPart += (Number(isWasted) - this.#wastedPart) / WASTED.recentCount
     if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastedMs = nowMs
   }
@@ -37,13 +42,8 @@ export class NodeLoad {
     return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
   }
 
-  /** Call this when a client has given up that usually reads its replies. */
-  noteTimeout(nowMs: number): void {
-    this.#timedOutMs = nowMs
-  }
-
   /** Whether it thrashes, and not only because of clients that close their side at once. */
-  hasTimeouts(nowMs: number): boolean {
+  thrashesFromTimeouts(nowMs: number): boolean {
     return nowMs - this.#timedOutMs < OVERLOADED_MS && this.thrashingAt(nowMs) > 0
   }
 

@@ -174,15 +174,16 @@ describe('a listener at which a connection arrives each millisecond', () => {
   })
 
   test.each([
-    { what: 'after a second if clients give up', hasHadReply: true, isDropped: true },
-    { what: 'later if they may only have closed their side', hasHadReply: false, isDropped: false },
-  ])('drops those that have left $what', ({ hasHadReply, isDropped }) => {
+    { what: 'after a second if clients give up', hasHadReply: true, wastedPart: 1, isDropped: true },
+    { what: 'later if they may only have closed their side', hasHadReply: false, wastedPart: 1, isDropped: false },
+    { what: 'later if only some clients give up', hasHadReply: true, wastedPart: 1 / 4, isDropped: false },
+  ])('drops those that have left $what', ({ hasHadReply, isDropped, wastedPart }) => {
     const { run } = flooded(0, hasHadReply)
     const hasGone = (arrivalsMs: number[]): boolean => arrivalsMs.some((atMs) => atMs % 2 === 0)
-    run(800, 1 / 2)
-    expect(hasGone(run(150, 1 / 2))).toBe(true)
-    run(150, 1 / 2)
-    expect(hasGone(run(500, 1 / 2))).toBe(!isDropped)
+    run(800, wastedPart)
+    expect(hasGone(run(150, wastedPart))).toBe(true)
+    run(150, wastedPart)
+    expect(hasGone(run(500, wastedPart))).toBe(!isDropped)
   })
 
   test('is slowed again at once if the crowd comes back after an overload', () => {
