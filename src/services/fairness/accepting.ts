@@ -52,7 +52,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let servedMs = 0
   /** Set while it serves few because the node thrashes. */
   let pacedSinceMs: number | null = null
-  /** It has been behind while clients gave up, and connections have been waiting ever since. */
+  /** Clients have given up while connections waited, and connections have been waiting ever since. */
   let isOverloaded = false
   let overloadedMs = -Infinity
 

@@ -4,7 +4,7 @@
 export const OVERLOADED_MS = 1_000
 /** The node thrashes if more than this part of about this much recent work was for clients that had given up. */
 const WASTED = { partMax: 1 / 8, recentCount: 64 }
-/** Timeouts are the cause if they are more than this part of that work. */
+/** Timeouts are the cause if more than this part of the recent work has run for clients that had had a reply, and then gave up. */
 const TIMED_OUT_PART_MAX = 1 / 2
 /** Waste only harms other clients if the event loop is idle for less than this part of such a period. */
 const BUSY_LOOP = { idlePartMax: 1 / 2, periodMs: 100 }
@@ -42,7 +42,7 @@ export class NodeLoad {
     return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
   }
 
-  /** Whether it thrashes, and not only because of clients that close their side at once. */
+  /** Whether it thrashes, and most of its recent work has timed out. */
   thrashesFromTimeouts(nowMs: number): boolean {
     return nowMs - this.#timedOutMs < OVERLOADED_MS && this.thrashingAt(nowMs) > 0
   }
