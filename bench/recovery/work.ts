@@ -34,7 +34,8 @@ const REQUESTS: Readonly<Record<Exclude<Work, 'mixed'> | 'reads', Requests>> = {
     etcd: ['/v3/kv/range', { key: VALUE_KEY }],
   },
   cache: { http: ['/db/api/v1/cache/set', PAIR], redis: [['SET', VALUE_KEY, VALUE]], database: CACHE_DATABASE },
-  collections: command('HSET', `hash:${KEY_MARK}`, 'field', VALUE),
+  // Setting the same field again would need no commit.
+  collections: command('HINCRBY', `hash:${KEY_MARK}`, 'field', 1),
   transactions: {
     http: [
       '/db/api/v1/txn',
