@@ -19,6 +19,7 @@ import type { PlaceInLine, WorkLines } from '../fairness/work-lines.ts'
 import type { WorkKind } from '../fairness/work.ts'
 import { DROPPED, Writer } from '../keys/abandoned-writes.ts'
 import type { AbandonedWrites, Describe } from '../keys/abandoned-writes.ts'
+import { fillMsOf } from '../rates/buckets.ts'
 import type { RateDenial } from '../rates/limiter.ts'
 import type { Pause, Tokens } from './tokens.ts'
 
@@ -114,8 +115,8 @@ export class Ticket implements Client, Yielding {
   }
 
   /** Resolves when it is worth asking a rate limit again. */
-  backOff(denial: RateDenial): Promise<void> {
-    return this.#admission.deadlines.backOff(this.#caller.entityId, denial)
+  backOff({ burst, limit, retryAfterMs }: RateDenial): Promise<void> {
+    return this.#admission.deadlines.backOff(this.#caller.entityId, retryAfterMs, fillMsOf(burst, limit))
   }
 
   /** Whether a write may have to wait in `follow()`. */

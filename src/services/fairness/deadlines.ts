@@ -4,8 +4,6 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { SESSION_CHECK_INTERVAL_MS, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import { fillMsOf } from '../rates/buckets.ts'
-import type { RateDenial } from '../rates/limiter.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
 /** A client that leaves sooner may never have meant to wait, so it says nothing about the load. */
@@ -141,9 +139,9 @@ export class Deadlines {
   }
 
   /** Waits before a client asks a rate limit again. The more clients wait, the longer, so that they do not keep the node busy. */
-  async backOff(entityId: EntityId, { burst, limit, retryAfterMs }: RateDenial): Promise<void> {
+  async backOff(entityId: EntityId, retryAfterMs: number, bucketFillMs: number): Promise<void> {
     const count = this.#rateLimitedCounts.get(entityId) ?? 0
-    const crowdMs = Math.min(count / ASKING.countPerMs, fillMsOf(ASKING.burstPartMax * burst, limit))
+    const crowdMs = Math.min(count / ASKING.countPerMs, ASKING.burstPartMax * bucketFillMs)
     this.#rateLimitedCounts.set(entityId, count + 1)
     await delay(this.#clock, Math.min(Math.max(1, retryAfterMs, crowdMs), SESSION_CHECK_INTERVAL_MS))
     const remainingCount = (this.#rateLimitedCounts.get(entityId) ?? 1) - 1
