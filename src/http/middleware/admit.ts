@@ -52,8 +52,6 @@ export function admitCaller({ services: { requestCounts } }: HttpDeps): Middlewa
     const { state } = ctx
     const { ticket } = state
     ticket.caller = state.caller
-    // `100 Continue` is no reply.
-    ticket.hasHadReply = ctx.req.headers.expect === undefined && ctx.req.socket.bytesWritten > 0
     try {
       ticket.requireMemory(memoryOfRequest(ctx.req))
       await (takeToken(state)?.then(next) ?? next())

@@ -465,7 +465,6 @@ export class RedisConnection {
     const { client, out } = this
     this.#isBusy = true
     this.#idleEnteredCount = this.ticket.enteredCount
-    this.ticket.hasHadReply ||= this.ticket.hasEntered
     let answerCount = 0
     try {
       while (client.mayRun && !this.#hasQuit) {

@@ -50,7 +50,6 @@ export class Ticket implements Client, Yielding {
   caller: Caller | null = null
   /** Clear this once a part of the work may have had an effect. */
   canBeRefused: boolean
-  hasHadReply = false
   /** Orders its writes among those whose clients have left. */
   writer: Writer
   /** Work that is added to the next that enters a line. */

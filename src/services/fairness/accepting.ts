@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Fifo } from '../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
-import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN, TIMED_OUT_CONNECTION_MS_MAX } from './deadlines.ts'
+import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
 import type { NodeLoad } from './node-load.ts'
 import { socketInternals } from './socket-internals.ts'
 
@@ -52,15 +52,13 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let servedMs = 0
   /** Set while it serves few because the node thrashes. */
   let pacedSinceMs: number | null = null
-  /** Clients have given up while connections waited, and connections have been waiting ever since. */
+  /** It has been behind while clients gave up, and connections have been waiting ever since. */
   let isOverloaded = false
   let overloadedMs = -Infinity
 
   /** A crowd that comes back soon after an overload is still part of it. */
   const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
   const isBehind = (): boolean => (busyMs ?? 0) > (wasOverloaded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
-  const mayDrop = (): boolean =>
-    isBehind() || ((busyMs ?? 0) > TIMED_OUT_CONNECTION_MS_MAX && nodeLoad?.thrashesFromTimeouts(turnMs) === true)
 
   function setOverloaded(isNow: boolean): void {
     if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)
@@ -70,7 +68,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
 
   /** Returns false if it was dropped. */
   function serve(socket: Socket): boolean {
-    const state = !server.listening ? 'silent' : mayDrop() ? socketInternals.stateOf(socket) : 'connected'
+    const state = !server.listening ? 'silent' : isBehind() ? socketInternals.stateOf(socket) : 'connected'
     if (state !== 'connected') {
       socket.destroy()
       if (state === 'silent') return false

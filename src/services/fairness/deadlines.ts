@@ -12,8 +12,6 @@ export const PATIENCE_MS_MIN = 50
 const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
 /** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
 export const GONE_CONNECTION_MS_MAX = 2_000
-/** The same while the node thrashes because clients time out. */
-export const TIMED_OUT_CONNECTION_MS_MAX = 1_000
 /** A line or listener that makes no progress for this long has paused. */
 export const PAUSE_MS_MIN = 300
 /** A line is overloaded if the clients of more than this part of about this much recent work have given up. */
@@ -34,8 +32,6 @@ export interface Client {
   readonly isGone: boolean
   /** When it has left. Only known for writes. */
   readonly leftMs?: number | undefined
-  /** Earlier work of its connection has been answered. */
-  readonly hasHadReply?: boolean
   readonly caller?: { readonly presentedKeyUuid: string } | null
 }
 
@@ -106,10 +102,9 @@ export class Deadlines {
   noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): Use {
     const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
+    this.nodeLoad.noteOutcome(isWasted, nowMs)
     const patienceMs = (client?.leftMs ?? nowMs) - sinceMs
     const hasGivenUp = isWasted && patienceMs >= PATIENCE_MS_MIN
-    // After a long turn, a client that has closed its side at once also seems to have given up. It has had no reply, though.
-    this.nodeLoad.noteOutcome(isWasted, nowMs, hasGivenUp && client?.hasHadReply === true)
     load.givenUpPart += (Number(hasGivenUp) - load.givenUpPart) / GIVEN_UP.recentCount
     if (!isWasted) return 'useful'
     if (!hasGivenUp || nowMs - startMs < Math.max(patienceMs / 2, PATIENCE_MS_MIN)) return 'unawaited'

@@ -4,9 +4,7 @@
 export const OVERLOADED_MS = 1_000
 /** The node thrashes if more than this part of about this much recent work was for clients that had given up. */
 const WASTED = { partMax: 1 / 8, recentCount: 64 }
-/** Timeouts are the cause if more than this part of the recent work has run for clients that had had a reply, and then gave up. */
-const TIMED_OUT_PART_MAX = 1 / 2
-/** Waste only harms other clients if the event loop is idle for less than this part of such a period. */
+/** That only harms other clients if the event loop is idle for less than this part of such a period. */
 const BUSY_LOOP = { idlePartMax: 1 / 2, periodMs: 100 }
 
 export class NodeLoad {
@@ -14,8 +12,6 @@ export class NodeLoad {
   #loop = { atMs: -Infinity, idleMs: 0, isBusy: true }
   #wastedPart = 0
   #wastedMs = -Infinity
-  #timedOutPart = 0
-  #timedOutMs = -Infinity
   #crowdedMs = -Infinity
 
   /** `idleMs` returns how long the event loop has been idle in total. */
@@ -24,9 +20,7 @@ export class NodeLoad {
   }
 
   /** Call this for work that has ended, or was dropped. */
-  noteOutcome(isWasted: boolean, nowMs: number, isTimeout = false): void {
-    this.#timedOutPart += (Number(isTimeout) - this.#timedOutPart) / WASTED.recentCount
-    if (isTimeout && this.#timedOutPart > TIMED_OUT_PART_MAX) this.#timedOutMs = nowMs
+  noteOutcome(isWasted: boolean, nowMs: number): void {
     this.#wastedPart += (Number(isWasted) - this.#wastedPart) / WASTED.recentCount
     if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastedMs = nowMs
   }
@@ -40,11 +34,6 @@ export class NodeLoad {
       this.#loop = { atMs: nowMs, idleMs, isBusy: idleMs - this.#loop.idleMs < BUSY_LOOP.idlePartMax * periodMs }
     }
     return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
-  }
-
-  /** Whether it thrashes, and most of its recent work has timed out. */
-  thrashesFromTimeouts(nowMs: number): boolean {
-    return nowMs - this.#timedOutMs < OVERLOADED_MS && this.thrashingAt(nowMs) > 0
   }
 
   /** Call this while a listener is overloaded. */

@@ -97,7 +97,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
   afterEach(() => Object.assign(socketInternals, original))
 
   /** Every other client has left. */
-  function flooded(idlePart = 0, hasHadReply = true) {
+  function flooded(idlePart = 0) {
     const clock = new VirtualClock()
     const deadlines = new Deadlines(
       clock,
@@ -117,7 +117,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
     const run = (durationMs: number, wastedPart = 0): number[] => {
       for (let at = 0; at < durationMs; at += 1) {
         const [socket, nowMs] = [new net.Socket(), clock.monotonicMs()]
-        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart, hasHadReply }
+        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart }
         deadlines.noteEnd(new LineLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
         arrivalsMs.set(socket, nowMs)
         server.emit('connection', socket)
@@ -171,19 +171,6 @@ describe('a listener at which a connection arrives each millisecond', () => {
     const servedCount = run(300, 1 / 2).length
     clock.advance(10)
     expect(servedCount + run(0).length).toBe(300)
-  })
-
-  test.each([
-    { what: 'after a second if clients give up', hasHadReply: true, wastedPart: 1, isDropped: true },
-    { what: 'later if they may only have closed their side', hasHadReply: false, wastedPart: 1, isDropped: false },
-    { what: 'later if only some clients give up', hasHadReply: true, wastedPart: 1 / 4, isDropped: false },
-  ])('drops those that have left $what', ({ hasHadReply, isDropped, wastedPart }) => {
-    const { run } = flooded(0, hasHadReply)
-    const hasGone = (arrivalsMs: number[]): boolean => arrivalsMs.some((atMs) => atMs % 2 === 0)
-    run(800, wastedPart)
-    expect(hasGone(run(150, wastedPart))).toBe(true)
-    run(150, wastedPart)
-    expect(hasGone(run(500, wastedPart))).toBe(!isDropped)
   })
 
   test('is slowed again at once if the crowd comes back after an overload', () => {
