@@ -168,16 +168,20 @@ test.each([0, 1])('in database %d, a writer that always gets in the way has to w
   expect(await Promise.all(writes)).toEqual([1, 2])
 })
 
-test('a script that already conflicts with a write is only sent to the log once', async () => {
+test.each([
+  { what: 'is only sent to the log once', readCount: 0, expectedCount: 1 },
+  { what: 'is left to the log if it has read very many keys', readCount: 3_000, expectedCount: 2 },
+])('a script that already conflicts with a write $what', async ({ expectedCount, readCount }) => {
   const writer = await node.connect(key)
   afterBatch = async () => void (batchCount === 1 && (await writer.line('SET n 10')))
   const { transactions } = node.http.services
   const commit = transactions.commit.bind(transactions)
   let commitCount = 0
   transactions.commit = (...args) => ((commitCount += 1), commit(...args))
-  const reply = await client.send('EVAL', 'return redis.call("INCR", "n")', 0)
+  const script = 'for at = 1, tonumber(ARGV[1]) do redis.call("GET", at) end return redis.call("INCR", "n")'
+  const reply = await client.send('EVAL', script, 0, readCount)
   transactions.commit = commit
-  expect([reply, batchCount, commitCount]).toEqual([11, 2, 1])
+  expect([reply, batchCount, commitCount]).toEqual([11, 2, expectedCount])
 })
 
 test.each([0, 1])('in database %d, no key appears between a list and its commit', async (number) => {
