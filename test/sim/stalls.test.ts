@@ -24,7 +24,8 @@ async function start(syncMs: number, nodeCount = 1) {
 
   /** Sends commands on a new connection, and closes it after the timeout. */
   function send(commands: readonly Words[], timeoutMs = 60_000) {
-    const [seen, startMs] = [{ replies: '', durationMs: Infinity }, clock.monotonicMs()]
+    const more = (...later: Words[]) => connection?.send(later)
+    const [seen, startMs] = [{ replies: '', durationMs: Infinity, more }, clock.monotonicMs()]
     const connection = node.redis?.connect((text) => {
       seen.replies += text
       if (seen.replies.endsWith('+PONG\r\n') && !/^-/m.test(seen.replies))
@@ -142,6 +143,17 @@ test('a stall does not count toward the time after which a write is dropped', as
   expect([(await ask(['GET', 'n'])).reply, dropCount()]).toEqual(['$2\r\n16\r\n', 0])
 })
 
+test('a connection that has waited for long, and sends a write after another client has left, stays behind it', async () => {
+  const { ask, clock, send, settled, stall } = await start(5)
+  const stalled = stall(1_000)
+  send([...TWO_STEPS, ...TWO_STEPS, ['ECHO', 'then'], ['SET', 'k', 'old']], 250)
+  const { more } = send([['INCR', 'other']], 600)
+  clock.after(400, () => more(['SET', 'k', 'new']))
+  await stalled
+  await settled()
+  expect((await ask(['GET', 'k'])).reply).toBe('$3\r\nnew\r\n')
+})
+
 test('clients that never wait for a reply do not drop each other', async () => {
   const { ask, clock, dropCount, send, settled } = await start(40)
   for (let count = 0; count < 100; count += 1) {
@@ -163,5 +175,19 @@ test.each([1, 3])(
     })
     await stall(1_000)
     expect([(await ask(['INCRBY', 'n', '0'])).reply, dropCount()]).toEqual([':200\r\n', 0])
+  },
+)
+
+test.each([1, 3])(
+  'a stall of a second drops no write of clients that time out, also if those cannot share a commit: %d nodes',
+  async (nodeCount) => {
+    const { ask, clock, dropCount, send, stall } = await start(5, nodeCount)
+    let sentCount = 0
+    const timer = clock.every(4, () => {
+      send(TWO_STEPS, 250)
+      if ((sentCount += 1) === 180) timer.cancel()
+    })
+    await stall(1_000)
+    expect([(await ask(['INCRBY', 'n', '0'])).reply, dropCount()]).toEqual([':360\r\n', 0])
   },
 )

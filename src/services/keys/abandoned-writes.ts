@@ -60,6 +60,8 @@ const NOWHERE: Extents = new Map()
 /** The unfinished writes of a client that has left. */
 class Abandoned {
   readonly writer: Writer
+  /** The node had all of it by then. */
+  readonly receivedMs: number
   readonly leftMs: number
   /** Its client has left after it had waited for its turn. */
   readonly hasGivenUp: boolean
@@ -78,8 +80,9 @@ class Abandoned {
   inWayMs = 0
   #changed: PromiseWithResolvers<void> | undefined
 
-  constructor(writer: Writer, leftMs: number, hasGivenUp: boolean) {
+  constructor(writer: Writer, receivedMs: number, leftMs: number, hasGivenUp: boolean) {
     this.writer = writer
+    this.receivedMs = receivedMs
     this.leftMs = leftMs
     this.hasGivenUp = hasGivenUp
   }
@@ -95,24 +98,25 @@ class Abandoned {
   }
 }
 
-/** A write that waits for those in `queues` that are numbered below `number`, and overlap with it. */
+/** A write that waits for those in `queues` that are earlier, and overlap with it. All earlier ones are at the start of a queue. */
 class Waiter {
-  readonly number: number
   readonly queues: readonly Queue[]
   /** The highest `inWayMs` in its queues. */
   inWayMs = 0
+  readonly #isEarlier: (one: Abandoned) => boolean
   readonly #extents: Extents
   /** A large write can be in thousands of its queues. */
   readonly #overlaps = new WeakMap<Extents, boolean>()
 
-  constructor(number: number, extents: Extents, backlog: Backlog | undefined) {
-    this.number = number
+  constructor(isEarlier: (one: Abandoned) => boolean, extents: Extents, backlog: Backlog | undefined) {
+    this.#isEarlier = isEarlier
     this.queues = [...extents].flatMap(([area, extent]) => [...(backlog?.get(area)?.near(extent) ?? [])])
     this.#extents = extents
   }
 
-  readonly follows = ({ extents, number }: Abandoned): boolean => {
-    if (number >= this.number) return false
+  readonly follows = (one: Abandoned): boolean => {
+    if (!this.#isEarlier(one)) return false
+    const { extents } = one
     const overlaps = this.#overlaps.get(extents) ?? overlap(extents, this.#extents)
     this.#overlaps.set(extents, overlaps)
     return overlaps
@@ -130,7 +134,7 @@ class Waiter {
     let [low, high] = [0, queue.length]
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((queue[middle] as Abandoned).number < this.number) low = middle + 1
+      if (this.#isEarlier(queue[middle] as Abandoned)) low = middle + 1
       else high = middle
     }
     while (low > 0) if (isInWay(queue[(low -= 1)] as Abandoned)) return queue[low]
@@ -167,7 +171,8 @@ export class AbandonedWrites {
     const footprint = await describe()
     if (footprint === null) return
     await identified
-    const waiter = new Waiter(this.#nextNumber, footprint.within(grants), this.#backlogs.get(entityId))
+    const number = this.#nextNumber
+    const waiter = new Waiter((one) => one.number < number, footprint.within(grants), this.#backlogs.get(entityId))
     if (waiter.queues.length === 0 || !writer.isAwaited) return
     this.#waiters.set(writer, { waiter, sinceMs: this.#deps.clock.monotonicMs() })
     if (!this.#isCounting) void this.#countWaits()
@@ -180,11 +185,11 @@ export class AbandonedWrites {
     this.#waiters.delete(writer)
   }
 
-  /** Call this when the client has left, before `forget()`. */
-  abandon(writer: Writer): Abandoned {
+  /** Call this when the client has left, before `forget()`. Without `receivedMs`, the write was complete when it began to wait. */
+  abandon(writer: Writer, receivedMs?: number): Abandoned {
     const nowMs = this.#deps.clock.monotonicMs()
     const { sinceMs = nowMs, waiter } = this.#waiters.get(writer) ?? {}
-    const write = new Abandoned(writer, nowMs, nowMs - sinceMs >= PATIENCE_MS_MIN)
+    const write = new Abandoned(writer, receivedMs ?? sinceMs, nowMs, nowMs - sinceMs >= PATIENCE_MS_MIN)
     if (write.hasGivenUp) write.inWayMs = waiter?.inWayMs ?? 0
     return write
   }
@@ -219,7 +224,10 @@ export class AbandonedWrites {
     const { entityId, grants, presentedKeyUuid } = author
     const [number, extents] = [this.#nextNumber++, footprint.within(grants)]
     const backlog: Backlog = this.#backlogs.get(entityId) ?? new Map()
-    const waiter = new Waiter(number, extents, backlog)
+    // Writes whose clients waited side by side have no order. The node can see a close a little later than the client's next write.
+    const isEarlier = (one: Abandoned): boolean =>
+      one.number < number && one.leftMs <= write.receivedMs + PATIENCE_MS_MIN
+    const waiter = new Waiter(isEarlier, extents, backlog)
     for (const [area, extent] of extents) {
       const queues = backlog.get(area) ?? new WriteQueues()
       this.#backlogs.set(entityId, backlog.set(area, queues))
@@ -359,9 +367,9 @@ export class Writer {
     }).then(() => (this.#wake = undefined))
   }
 
-  /** Call this when the client has left. `footprint` must cover all of its writes that may still run. */
-  leave(author: Later<Author | null>, footprint: Later<Footprint | null>): void {
-    const write = this.#all.abandon(this)
+  /** Call this when the client has left. `footprint` must cover all of its writes that may still run. `receivedMs` is when the last arrived. */
+  leave(author: Later<Author | null>, footprint: Later<Footprint | null>, receivedMs?: number): void {
+    const write = this.#all.abandon(this, receivedMs)
     this.end()
     void Promise.resolve(footprint).then((known) => (this.#footprint = known))
     this.#left = { write, turn: this.#all.add(write, author, footprint) }

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { ANY_UPLOAD } from '../../../src/contract/grant.ts'
 import type { Rule } from '../../../src/contract/grant.ts'
 import { Waits } from '../../../src/peers/waits.ts'
+import { PATIENCE_MS_MIN } from '../../../src/services/fairness/deadlines.ts'
 import { AbandonedWrites, Writer } from '../../../src/services/keys/abandoned-writes.ts'
 import { Footprint } from '../../../src/services/keys/footprint.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
@@ -12,8 +13,9 @@ type Author = Parameters<Writer['turn']>[0]
 const SHOP: Author = { entityId: 1, grants: [], presentedKeyUuid: 'first' }
 
 let all: AbandonedWrites
+let clock: VirtualClock
 beforeEach(() => {
-  const clock = new VirtualClock()
+  clock = new VirtualClock()
   all = new AbandonedWrites({
     deadlines: { noteDrop: () => {} },
     clock,
@@ -65,6 +67,22 @@ test.each([
 ])('an abandoned job of %s', async (_, author, isWaiting) => {
   ;(await abandoned(SHOP)).begin(1)
   expect(await waits(author, await abandoned(author))).toBe(isWaiting)
+})
+
+test.each([
+  [0, true],
+  [PATIENCE_MS_MIN, true],
+  [PATIENCE_MS_MIN + 1, false],
+])('an abandoned write that arrived %d ms before another client left follows its write: %s', async (ms, isWaiting) => {
+  const [first, second, last] = [await abandoned(SHOP), new Writer(all), new Writer(all)]
+  for (const writer of [second, last]) await waits(SHOP, writer)
+  clock.advance(ms)
+  second.leave(SHOP, job())
+  clock.advance(200)
+  last.leave(SHOP, job())
+  expect(await waits(SHOP, last)).toBe(true)
+  first.end()
+  expect([await waits(SHOP, last), await waits(SHOP)]).toEqual([isWaiting, true])
 })
 
 test.each([false, true])('an HTTP write is only dropped before it has begun. Begun: %s', async (hasBegun) => {
