@@ -255,6 +255,7 @@ async function start(context: StartContext): Promise<RunningNode> {
       leftovers: () => leftoversIn(directory),
     },
     commitTime,
+    turnCount: () => performance.nodeTiming.uvMetricsInfo.loopCount,
     version,
     machineLoad: machineLoadOf(directory, clock),
     liveMembers: () => liveMembersOf(replica),

@@ -116,6 +116,8 @@ export interface ServicesDeps
   readonly processMemory?: ProcessMemory
   /** Default: commits take no time. */
   readonly commitTime?: CommitTime
+  /** How many turns the event loop has taken. Default: one in each millisecond. */
+  readonly turnCount?: (() => number) | undefined
   /** The content of blobs. */
   readonly blobFiles: BlobStorage
   /** Absent if the node has no real files. */
@@ -281,7 +283,13 @@ export function createServices(given: ServicesDeps) {
     shares,
     connectionCount: () => rooms.public.count + rooms.redis.count,
   })
-  const abandoned = new AbandonedWrites({ clock: localClock, deadlines, proposer, replicator })
+  const abandoned = new AbandonedWrites({
+    clock: localClock,
+    deadlines,
+    proposer,
+    replicator,
+    turnCount: given.turnCount ?? (() => localClock.monotonicMs()),
+  })
   const traffic = createTraffic(localClock)
   return {
     /** Shows the cluster's time. */

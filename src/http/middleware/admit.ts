@@ -85,6 +85,7 @@ export function admitWork(deps: HttpDeps): Middleware {
     const { caller, ticket } = state
     if (caller === null || !isTenantsWrite(ctx) || !ticket.mayFollow) return enterLineOfRoute(ctx)?.then(next) ?? next()
     state.trace?.enter('line')
+    ticket.writer.noteReceived(deps.clock.monotonicMs())
     return ticket
       .follow(() => footprintOfRequest(ctx, caller, state.body, deps))
       .then(() => enterLineOfRoute(ctx))

@@ -168,7 +168,7 @@ export class SessionAdmission implements WriteProgress {
 
   /** Call this when the client has left. `owner` resolves when a login in progress has ended. */
   abandon(owner: Promise<Caller | null>): void {
-    const { activeMs, database, deps, ticket } = this.#connection
+    const { database, deps, ticket } = this.#connection
     if (ticket.writer.hasLeft) return
     const commands = [...this.#commands(this.#connection.upcoming()).take(FOOTPRINT_NAMES_MAX + 1)]
     if (commands.length <= FOOTPRINT_NAMES_MAX && !commands.some(mayWrite)) return
@@ -178,7 +178,7 @@ export class SessionAdmission implements WriteProgress {
     })
     this.#leftAtCount = ticket.enteredCount
     ticket.writer.progress = this
-    ticket.writer.leave(owner, footprint, activeMs)
+    ticket.writer.leave(owner, footprint)
   }
 
   /** No write waits for this connection any longer. An HTTP request ends its own write. */

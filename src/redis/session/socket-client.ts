@@ -125,6 +125,7 @@ export class SocketClient implements SessionClient {
     if (this.#isEnding || session.activeMs > this.#acceptsUntilMs) return
     if (this.#isDrained) session.arrivedMs = session.activeMs
     this.#isDrained = false
+    session.ticket.writer.noteReceived(session.activeMs)
     this.#parser.push(chunk)
     this.#onMoreData?.(true)
     if (!session.isBusy) void session.answerAll()

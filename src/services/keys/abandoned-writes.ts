@@ -20,6 +20,8 @@ import { WriteQueues } from './write-queues.ts'
 const COUNT_PAUSE_MS = 25
 /** The time until a commit counts at most this much. So slow commits lengthen the wait, and a stall counts like a single one. */
 const COMMIT_MS_MAX = Math.ceil(ABANDONED_WAIT_MAX.durationMs / ABANDONED_WAIT_MAX.commitCount)
+/** The node can see a close this much later than the next write of the same client. The longer of the two applies. */
+export const CLOSE_LAG_MAX = { durationMs: PATIENCE_MS_MIN, turnCount: 4 } as const
 
 /** Created once, because a stack trace for each refusal would add to the load. */
 export const DROPPED = new LimitError(
@@ -39,6 +41,8 @@ type Backlog = Map<Area, WriteQueues<Abandoned>>
 interface AbandonedWritesDeps {
   readonly clock: Clock
   readonly deadlines: Pick<Deadlines, 'noteDrop'>
+  /** How many turns the event loop has taken. */
+  readonly turnCount: () => number
   readonly proposer: Pick<Proposer, 'writeBarrier'>
   readonly replicator: {
     readonly channel: Pick<PeerChannel, 'waits'>
@@ -60,9 +64,8 @@ const NOWHERE: Extents = new Map()
 /** The unfinished writes of a client that has left. */
 class Abandoned {
   readonly writer: Writer
-  /** The node had all of it by then. */
-  readonly receivedMs: number
   readonly leftMs: number
+  readonly leftInTurn: number
   /** Its client has left after it had waited for its turn. */
   readonly hasGivenUp: boolean
   /** Writes with a lower number were abandoned earlier. */
@@ -80,10 +83,10 @@ class Abandoned {
   inWayMs = 0
   #changed: PromiseWithResolvers<void> | undefined
 
-  constructor(writer: Writer, receivedMs: number, leftMs: number, hasGivenUp: boolean) {
+  constructor(writer: Writer, leftMs: number, leftInTurn: number, hasGivenUp: boolean) {
     this.writer = writer
-    this.receivedMs = receivedMs
     this.leftMs = leftMs
+    this.leftInTurn = leftInTurn
     this.hasGivenUp = hasGivenUp
   }
 
@@ -143,6 +146,7 @@ class Waiter {
 }
 
 export class AbandonedWrites {
+  readonly turnCount: () => number
   readonly #deps: AbandonedWritesDeps
   readonly #backlogs = new Map<Author['entityId'], Backlog>()
   readonly #withJobs = new WeakSet<WriteQueues<Abandoned>>()
@@ -155,6 +159,7 @@ export class AbandonedWrites {
 
   constructor(deps: AbandonedWritesDeps) {
     this.#deps = deps
+    this.turnCount = deps.turnCount
   }
 
   get isEmpty(): boolean {
@@ -185,11 +190,11 @@ export class AbandonedWrites {
     this.#waiters.delete(writer)
   }
 
-  /** Call this when the client has left, before `forget()`. Without `receivedMs`, the write was complete when it began to wait. */
-  abandon(writer: Writer, receivedMs?: number): Abandoned {
+  /** Call this when the client has left, before `forget()`. */
+  abandon(writer: Writer): Abandoned {
     const nowMs = this.#deps.clock.monotonicMs()
     const { sinceMs = nowMs, waiter } = this.#waiters.get(writer) ?? {}
-    const write = new Abandoned(writer, receivedMs ?? sinceMs, nowMs, nowMs - sinceMs >= PATIENCE_MS_MIN)
+    const write = new Abandoned(writer, nowMs, this.turnCount(), nowMs - sinceMs >= PATIENCE_MS_MIN)
     if (write.hasGivenUp) write.inWayMs = waiter?.inWayMs ?? 0
     return write
   }
@@ -224,9 +229,12 @@ export class AbandonedWrites {
     const { entityId, grants, presentedKeyUuid } = author
     const [number, extents] = [this.#nextNumber++, footprint.within(grants)]
     const backlog: Backlog = this.#backlogs.get(entityId) ?? new Map()
-    // Writes whose clients waited side by side have no order. The node can see a close a little later than the client's next write.
+    const { receivedInTurn, receivedMs } = write.writer
+    // Writes whose clients waited side by side have no order.
     const isEarlier = (one: Abandoned): boolean =>
-      one.number < number && one.leftMs <= write.receivedMs + PATIENCE_MS_MIN
+      one.number < number &&
+      (one.leftMs <= receivedMs + CLOSE_LAG_MAX.durationMs ||
+        one.leftInTurn <= receivedInTurn + CLOSE_LAG_MAX.turnCount)
     const waiter = new Waiter(isEarlier, extents, backlog)
     for (const [area, extent] of extents) {
       const queues = backlog.get(area) ?? new WriteQueues()
@@ -313,6 +321,8 @@ const isOverdue = ({ inWayMs }: Abandoned): boolean => inWayMs >= ABANDONED_WAIT
 export class Writer {
   /** Set for Redis commands. Other writes begin as a whole. */
   progress: WriteProgress | undefined
+  receivedMs = Infinity
+  receivedInTurn = Infinity
   readonly #all: AbandonedWrites
   #left: { readonly write: Abandoned; readonly turn: Promise<void> } | undefined
   /** Ends the wait of `turn()` early. */
@@ -353,6 +363,12 @@ export class Writer {
     return this.#footprint?.way === 'job'
   }
 
+  /** Call this when the node has all that the client has sent so far. */
+  noteReceived(nowMs: number): void {
+    this.receivedMs = nowMs
+    this.receivedInTurn = this.#all.turnCount()
+  }
+
   /** Resolves when the next write may enter its line, or has been dropped. */
   async turn(author: Author, describe: Describe): Promise<void> {
     if (this.#left === undefined) await this.#unlessWoken(() => this.#all.after(this, author, describe))
@@ -367,9 +383,9 @@ export class Writer {
     }).then(() => (this.#wake = undefined))
   }
 
-  /** Call this when the client has left. `footprint` must cover all of its writes that may still run. `receivedMs` is when the last arrived. */
-  leave(author: Later<Author | null>, footprint: Later<Footprint | null>, receivedMs?: number): void {
-    const write = this.#all.abandon(this, receivedMs)
+  /** Call this when the client has left. `footprint` must cover all of its writes that may still run. */
+  leave(author: Later<Author | null>, footprint: Later<Footprint | null>): void {
+    const write = this.#all.abandon(this)
     this.end()
     void Promise.resolve(footprint).then((known) => (this.#footprint = known))
     this.#left = { write, turn: this.#all.add(write, author, footprint) }

@@ -44,6 +44,7 @@ export function spendOnEntries(machine: StateMachine, loop: Pick<SimLoop, 'spend
 type Callback = () => void
 
 export class SimLoop {
+  turnCount = 0
   readonly #clock: Clock
   readonly #slowness: number
   readonly #events = new Fifo<Callback>()
@@ -96,7 +97,10 @@ export class SimLoop {
   #step(): void {
     while (this.#phase.leftCount === 0) {
       const queue = this.#phase.queue === this.#events ? this.#immediates : this.#events
-      if (queue === this.#events) this.spend(COSTS_MS.turn)
+      if (queue === this.#events) {
+        this.turnCount += 1
+        this.spend(COSTS_MS.turn)
+      }
       this.#phase = { queue, leftCount: queue.length }
     }
     this.#phase.leftCount -= 1

@@ -80,6 +80,7 @@ interface SimProcess {
   services: SimServices | null
   /** Only if its work takes time. */
   readonly commitTime: CommitTime | undefined
+  readonly turnCount: (() => number) | undefined
   doors: SimDoors | null
   isStopping: boolean
 }
@@ -227,6 +228,7 @@ export class SimNode {
     const process = {
       clock,
       commitTime: loop && new CommitTime(clock, () => loop.idleMs),
+      turnCount: loop && (() => loop.turnCount),
       doors: null,
       identity: null,
       replica: null,
@@ -393,6 +395,7 @@ export class SimNode {
         log: this.#logOfServices(),
         thresholds,
         commitTime,
+        turnCount: process.turnCount,
         threadMsPerByte: msPerByte,
       },
       state.inner,

@@ -3,8 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { ANY_UPLOAD } from '../../../src/contract/grant.ts'
 import type { Rule } from '../../../src/contract/grant.ts'
 import { Waits } from '../../../src/peers/waits.ts'
-import { PATIENCE_MS_MIN } from '../../../src/services/fairness/deadlines.ts'
-import { AbandonedWrites, Writer } from '../../../src/services/keys/abandoned-writes.ts'
+import { AbandonedWrites, CLOSE_LAG_MAX, Writer } from '../../../src/services/keys/abandoned-writes.ts'
 import { Footprint } from '../../../src/services/keys/footprint.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
@@ -14,11 +13,13 @@ const SHOP: Author = { entityId: 1, grants: [], presentedKeyUuid: 'first' }
 
 let all: AbandonedWrites
 let clock: VirtualClock
+let turnCount = 0
 beforeEach(() => {
   clock = new VirtualClock()
   all = new AbandonedWrites({
     deadlines: { noteDrop: () => {} },
     clock,
+    turnCount: () => turnCount,
     proposer: { writeBarrier: () => new Promise(() => {}) },
     replicator: {
       channel: { waits: new Waits(clock, setImmediate) },
@@ -70,20 +71,28 @@ test.each([
 })
 
 test.each([
-  [0, true],
-  [PATIENCE_MS_MIN, true],
-  [PATIENCE_MS_MIN + 1, false],
-])('an abandoned write that arrived %d ms before another client left follows its write: %s', async (ms, isWaiting) => {
-  const [first, second, last] = [await abandoned(SHOP), new Writer(all), new Writer(all)]
-  for (const writer of [second, last]) await waits(SHOP, writer)
-  clock.advance(ms)
-  second.leave(SHOP, job())
-  clock.advance(200)
-  last.leave(SHOP, job())
-  expect(await waits(SHOP, last)).toBe(true)
-  first.end()
-  expect([await waits(SHOP, last), await waits(SHOP)]).toEqual([isWaiting, true])
-})
+  [1_000, CLOSE_LAG_MAX.turnCount, true],
+  [CLOSE_LAG_MAX.durationMs, 1_000, true],
+  [CLOSE_LAG_MAX.durationMs + 1, CLOSE_LAG_MAX.turnCount + 1, false],
+])(
+  'an abandoned write follows one whose close was seen %d ms and %d turns later: %s',
+  async (laterMs, laterTurnCount, isWaiting) => {
+    const [first, second, last] = [await abandoned(SHOP), new Writer(all), new Writer(all)]
+    for (const writer of [second, last]) {
+      writer.noteReceived(clock.monotonicMs())
+      await waits(SHOP, writer)
+    }
+    clock.advance(laterMs)
+    turnCount += laterTurnCount
+    second.leave(SHOP, job())
+    clock.advance(200)
+    turnCount += 200
+    last.leave(SHOP, job())
+    expect(await waits(SHOP, last)).toBe(true)
+    first.end()
+    expect([await waits(SHOP, last), await waits(SHOP)]).toEqual([isWaiting, true])
+  },
+)
 
 test.each([false, true])('an HTTP write is only dropped before it has begun. Begun: %s', async (hasBegun) => {
   const writer = await abandoned(SHOP)
