@@ -109,10 +109,16 @@ async function besideQuiet(cluster: Target, other: Target, name: string, seconds
   }
 }
 
+/** The first quiet tenant of a cluster starts its threads and runs cold code, which would slow down the first row. */
+async function warmUp(ours: Target, other: Target, name: string, seconds: number): Promise<void> {
+  await besideQuiet(ours, other, name, seconds)
+  await besideQuiet(other, ours, name, seconds)
+}
+
 async function printRows(ours: Target, other: Target, { commit, only, seconds }: Settings): Promise<void> {
   const isWanted = (name: string): boolean => isIn(only, name)
   const alone = async (cluster: Target, name: string) => (await runNeighbor(cluster, name, seconds)).perSecond
-  await Promise.all([ours, other].map((one) => alone(one, '128 HTTP writers')))
+  await warmUp(ours, other, '128 HTTP writers', seconds)
   const headings = [
     'neighbor',
     'quiet p50 / p99 ms',
@@ -183,9 +189,9 @@ async function printIdleRows(
   console.log()
   print(headings)
   print(headings.map(() => '---'))
-  for (const cluster of commit === undefined ? [ours] : [ours, other]) {
-    await runNeighbor(cluster, '256 Redis writers', seconds)
-    for (const name of LOADS_ON_UNEVEN_DISKS.filter((one) => isIn(only, `${disks}: ${one}`)))
+  await warmUp(ours, other, '256 Redis writers', seconds)
+  for (const name of LOADS_ON_UNEVEN_DISKS.filter((one) => isIn(only, `${disks}: ${one}`)))
+    for (const cluster of commit === undefined ? [ours] : [ours, other])
       await printWatched(cluster, async () => {
         const beside = async (start?: (target: Target) => Promise<() => unknown>): Promise<number> => {
           await setTimeout(ACTIVE_MS - WARM_UP_MS)
@@ -209,7 +215,6 @@ async function printIdleRows(
           quiet.faults,
         ]
       })
-  }
 }
 
 export async function measureNoisy(settings: Settings): Promise<void> {
