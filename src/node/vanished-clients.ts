@@ -6,7 +6,9 @@ import type { Clock, Timer } from '../base/clock.ts'
 
 const TABLES = ['/proc/net/tcp', '/proc/net/tcp6']
 const CHECK_INTERVAL_MS = 20_000
-/** A client has vanished if it was silent in this many checks in a row, which span two minutes. */
+/** The tables also list recently closed connections. After an overload, reading them at once would take a core for half a second. */
+const READ_BYTES_PER_MS = 500
+/** A client has vanished if it was silent in this many checks in a row, which span at least two minutes. */
 const SILENT_CHECKS_MIN = 7
 /** A poor network loses a few packets in a row. Probes go to a client whose buffer is full, and can be two minutes apart. */
 const RETRANSMITS_MIN = 4
@@ -51,7 +53,10 @@ export function closeVanishedClients(servers: readonly Server[], clock: Clock): 
   const check = async (): Promise<void> => {
     if (isChecking || sockets.size === 0) return
     isChecking = true
-    silences = await readSilences(silences)
+    const found: [number, Silence][][] = []
+    for (const table of TABLES)
+      found.push([...(await readSilences(createReadStream(table, 'latin1'), silences, clock))])
+    silences = new Map(found.flat())
     isChecking = false
     if (!silences.values().some(hasVanished)) return
     for (const socket of sockets) {
@@ -62,19 +67,22 @@ export function closeVanishedClients(servers: readonly Server[], clock: Clock): 
   return clock.every(CHECK_INTERVAL_MS, () => void check(), { unref: true })
 }
 
-/** Reads the tables in parts, because they also list the sockets of other processes. */
-async function readSilences(before: ReadonlyMap<number, Silence>): Promise<Map<number, Silence>> {
+/** Reads a table in parts, because it also lists the sockets of other processes. */
+export async function readSilences(
+  table: AsyncIterable<string>,
+  before: ReadonlyMap<number, Silence>,
+  clock: Clock,
+): Promise<Map<number, Silence>> {
   const silences = new Map<number, Silence>()
-  for (const table of TABLES) {
-    let rows = ''
-    try {
-      for await (const part of createReadStream(table, 'latin1') as AsyncIterable<string>) {
-        rows = rows.slice(rows.lastIndexOf('\n') + 1) + part
-        for (const [inode, silence] of silencesIn(rows, before)) silences.set(inode, silence)
-      }
-    } catch {
-      // Without a table, TCP's own timeout applies.
+  let rows = ''
+  try {
+    for await (const part of table) {
+      rows = rows.slice(rows.lastIndexOf('\n') + 1) + part
+      for (const [inode, silence] of silencesIn(rows, before)) silences.set(inode, silence)
+      await new Promise<void>((resolve) => clock.after(part.length / READ_BYTES_PER_MS, resolve, { unref: true }))
     }
+  } catch {
+    // Without a table, TCP's own timeout applies.
   }
   return silences
 }

@@ -1,6 +1,8 @@
 // When the socket table of Linux shows that a client has vanished. test/applications/vanished-clients drops real packets.
-import { hasVanished, silencesIn } from '../../../src/node/vanished-clients.ts'
+import { Readable } from 'node:stream'
+import { hasVanished, readSilences, silencesIn } from '../../../src/node/vanished-clients.ts'
 import type { Silence } from '../../../src/node/vanished-clients.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const row = (timer: string, retransmitCount: number, probeCount: number): string =>
   `   3: 0100007F:1F90 0100007F:D2A4 01 00000009:00000000 ${timer}:000001F3 0000000${retransmitCount.toString(16).toUpperCase()} 65532        ${probeCount} 81234 2 0000000000000000 640 4 30 1 7\n`
@@ -19,4 +21,18 @@ test.each([
 ])('a client that %s', (_name, tables, isGone) => {
   const silence = tables.reduce((before, table) => silencesIn(table, before), new Map<number, Silence>()).get(81_234)
   expect(silence !== undefined && hasVanished(silence)).toBe(isGone)
+})
+
+test('a table with the closed connections of an overload is read slowly, but within the time between two checks', async () => {
+  const clock = new VirtualClock()
+  const rows = row('03', 0, 0).repeat(50_000) + row('01', 6, 0)
+  let silences: Map<number, Silence> | undefined
+  void readSilences(Readable.from(rows.match(/.{1,65000}/gs) ?? []), new Map(), clock).then((all) => (silences = all))
+  while (silences === undefined) {
+    await new Promise(setImmediate)
+    clock.advance(1)
+  }
+  expect([...silences.keys()]).toEqual([81_234])
+  expect(clock.monotonicMs()).toBeGreaterThan(10_000)
+  expect(clock.monotonicMs()).toBeLessThan(20_000)
 })
