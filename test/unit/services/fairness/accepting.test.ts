@@ -96,8 +96,8 @@ describe('a listener at which a connection arrives each millisecond', () => {
   const original = { ...socketInternals }
   afterEach(() => Object.assign(socketInternals, original))
 
-  /** Every other client has left. */
-  function flooded(idlePart = 0) {
+  /** `timeoutMsOf` gets the time at which a client connects. By default, every other one has left. */
+  function flooded(idlePart = 0, timeoutMsOf = (atMs: number): number => (atMs % 2 === 0 ? 0 : Infinity)) {
     const clock = new VirtualClock()
     const deadlines = new Deadlines(
       clock,
@@ -105,10 +105,19 @@ describe('a listener at which a connection arrives each millisecond', () => {
       () => idlePart * clock.monotonicMs(),
     )
     const served: number[] = []
-    const server = net.createServer((socket) => served.push(arrivalsMs.get(socket) ?? NaN))
+    /** By the time of arrival. */
+    const waitsMs = new Map<number, number>()
     const arrivalsMs = new Map<net.Socket, number>()
+    const server = net.createServer((socket) => {
+      const atMs = arrivalsMs.get(socket) ?? NaN
+      served.push(atMs)
+      waitsMs.set(atMs, clock.monotonicMs() - atMs)
+    })
     Object.defineProperty(server, 'listening', { value: true })
-    socketInternals.stateOf = (socket) => ((arrivalsMs.get(socket) ?? 0) % 2 === 0 ? 'gone' : 'connected')
+    socketInternals.stateOf = (socket) => {
+      const atMs = arrivalsMs.get(socket) ?? 0
+      return clock.monotonicMs() - atMs >= timeoutMsOf(atMs) ? 'gone' : 'connected'
+    }
     const room = createConnectionRooms({ connectionsMax: 100_000, socketsMax: Infinity }).public
     const turn = { durationMs: 1 }
     const schedule = (callback: () => void): void => void clock.after(turn.durationMs, callback)
@@ -125,7 +134,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
       }
       return served.splice(0)
     }
-    return { clock, deadlines, run, turn }
+    return { clock, deadlines, run, turn, waitsMs }
   }
 
   test('serves few, and prefers the newest, while clients give up on the work of the node', () => {
@@ -136,6 +145,23 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(arrivalsMs.length).toBeGreaterThan(20)
     expect(arrivalsMs.length).toBeLessThan(40)
     expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBeGreaterThanOrEqual(arrivalsMs.length / 2)
+  })
+
+  test.each([250, 1_000])('serves no client that is about to give up after %d ms', (timeoutMs) => {
+    const { run, waitsMs } = flooded(0, () => timeoutMs)
+    run(3_000, 1 / 2)
+    const servedWaitsMs = run(1_000, 1 / 2).map((atMs) => waitsMs.get(atMs) ?? NaN)
+    expect(servedWaitsMs.length).toBeGreaterThan(20)
+    expect(Math.max(...servedWaitsMs)).toBeLessThan(50)
+  })
+
+  test.each([
+    [200, 1 / 2],
+    [25, 0],
+  ])('soon serves every %dth client, which waits longer than the others', (intervalMs, wastedPart) => {
+    const { run, waitsMs } = flooded(0, (atMs) => (atMs % intervalMs === 0 ? Infinity : 250))
+    run(20_000, wastedPart)
+    for (let atMs = 10_000; atMs < 19_000; atMs += intervalMs) expect(waitsMs.get(atMs)).toBeLessThan(600)
   })
 
   test('serves more and more if that lasts', () => {
@@ -190,6 +216,23 @@ describe('a listener at which a connection arrives each millisecond', () => {
     clock.advance(1_100)
     expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
   })
+})
+
+test('a connection can be checked again, and then gets all that its client has sent', async () => {
+  const server = net.createServer({ pauseOnConnect: true })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const client = net.connect((server.address() as net.AddressInfo).port, '127.0.0.1')
+  const [socket] = (await once(server, 'connection')) as [net.Socket]
+  for (const one of [server, client, socket]) one.unref()
+  for (const part of ['first ', 'second']) {
+    await new Promise((resolve) => client.write(part, resolve))
+    expect(socketInternals.stateOf(socket)).toBe('connected')
+  }
+  client.end()
+  await eventually('the close has arrived', () => socketInternals.stateOf(socket) === 'gone' || undefined)
+  socketInternals.putBack(socket)
+  expect((await socket.ref().toArray()).join('')).toBe('first second')
+  server.close()
 })
 
 test('without the private parts of Node.js, every client counts as connected', () => {
