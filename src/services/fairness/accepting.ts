@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Fifo } from '../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../contract/limits.ts'
 import type { ListenerRoom } from './connection-room.ts'
-import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, OUTLASTED_CONNECTION_MS, PAUSE_MS_MIN } from './deadlines.ts'
+import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from './deadlines.ts'
 import type { NodeLoad } from './node-load.ts'
 import { socketInternals } from './socket-internals.ts'
 
@@ -23,13 +23,6 @@ const PACE_MS = 20
 const PACE_STEP_MS = 2_000
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
-
-interface Waiting {
-  readonly socket: Socket
-  readonly sinceMs: number
-  /** Its client was still connected when it was the oldest. */
-  wasPassedOver: boolean
-}
 
 export interface Accepting {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
@@ -51,7 +44,7 @@ export interface Accepting {
 export function acceptInBatches(server: Server, options: Accepting): () => void {
   const { clock, extraCount = 0, nodeLoad, onDropped, room, schedule = setImmediate } = options
   const listeners = server.listeners('connection') as ((this: Server, socket: Socket) => void)[]
-  const waiting = new Fifo<Waiting>()
+  const waiting = new Fifo<Socket>()
   let arrivedCount = 0
   /** How long connections have been waiting without a break, here or in the kernel, as of `turnMs`. Null if none is waiting. */
   let busyMs: number | null = null
@@ -62,8 +55,6 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   /** It has been behind while clients gave up, and connections have been waiting ever since. */
   let isOverloaded = false
   let overloadedMs = -Infinity
-  /** About how long the clients wait that give up in this overload. */
-  let patienceMs: number | null = null
 
   /** A crowd that comes back soon after an overload is still part of it. */
   const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
@@ -75,49 +66,33 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     isOverloaded = isNow
   }
 
-  /** Returns whether it has closed the connection. */
-  function dropIfGone(socket: Socket): boolean {
+  /** Returns false if it was dropped. */
+  function serve(socket: Socket): boolean {
     const state = !server.listening ? 'silent' : isBehind() ? socketInternals.stateOf(socket) : 'connected'
-    if (state === 'connected') return false
-    socket.destroy()
-    if (state === 'silent') return true
-    setOverloaded(true)
-    onDropped?.()
-    return true
-  }
-
-  function serve(socket: Socket): void {
-    socketInternals.putBack(socket)
+    if (state !== 'connected') {
+      socket.destroy()
+      if (state === 'silent') return false
+      setOverloaded(true)
+      onDropped?.()
+      return false
+    }
     // TLS would pause the sockets that it creates.
     Object.assign(server, { pauseOnConnect: false })
     for (const listener of listeners) listener.call(server, socket)
     if (!(server instanceof TlsServer)) socket.resume()
     Object.assign(server, { pauseOnConnect: true })
+    return true
   }
 
-  function serveNewest(): void {
-    for (let count = 0, one; count < DROPPED_COUNT_MAX && (one = waiting.pop()); count += 1)
-      if (!dropIfGone(one.socket)) return serve(one.socket)
-  }
-
-  /** The oldest client that has not given up is usually about to. Its request would then only delay others. */
-  function serveOldest(): void {
-    for (let count = 0, one; count < DROPPED_COUNT_MAX && (one = waiting.first); count += 1) {
-      const waitedMs = turnMs - one.sinceMs
-      if (!dropIfGone(one.socket)) {
-        one.wasPassedOver = patienceMs !== null && waitedMs < patienceMs + OUTLASTED_CONNECTION_MS
-        if (one.wasPassedOver) return serveNewest()
-        waiting.shift()
-        return serve(one.socket)
-      }
-      // The others may have left long ago.
-      if (one.wasPassedOver || waitedMs < (patienceMs ?? Infinity)) patienceMs = waitedMs
-      waiting.shift()
+  function serveOne(end: 'shift' | 'pop'): void {
+    for (let count = 0; count < DROPPED_COUNT_MAX; count += 1) {
+      const socket = waiting[end]()
+      if (socket === undefined || serve(socket)) return
     }
   }
 
   function serveAll(): void {
-    for (let one; (one = waiting.shift());) if (!dropIfGone(one.socket)) serve(one.socket)
+    while (waiting.length > 0) serveOne('shift')
   }
 
   function takeTurn(seenCount = 0): void {
@@ -138,11 +113,11 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const newestCount =
       pacedSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - pacedSinceMs) / PACE_STEP_MS)
     if (isOverloaded) {
-      for (let left = newestCount; left > 0; left -= 1) serveNewest()
-      serveOldest()
+      for (let left = newestCount; left > 0; left -= 1) serveOne('pop')
+      serveOne('shift')
     } else serveAll()
     if (!isArriving && waiting.length === 0) {
-      busyMs = pacedSinceMs = patienceMs = null
+      busyMs = pacedSinceMs = null
       setOverloaded(false)
     } else if (pacedSinceMs !== null) clock.after(paceMs, () => takeTurn(), { unref: true })
     else schedule(() => takeTurn())
@@ -154,11 +129,10 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   server.removeAllListeners('connection').on('connection', (socket: Socket) => {
     room.count += 1
     socket.once('close', () => (room.count -= 1))
-    const sinceMs = clock.monotonicMs()
-    waiting.push({ socket, sinceMs, wasPassedOver: false })
+    waiting.push(socket)
     arrivedCount += 1
     if (busyMs !== null) return
-    ;[busyMs, turnMs] = [0, sinceMs]
+    ;[busyMs, turnMs] = [0, clock.monotonicMs()]
     schedule(() => takeTurn())
   })
   return serveAll

@@ -21,8 +21,6 @@ const TENANTS_MAX = 10_000
 export const NEWEST_PER_OLDEST = 4
 /** The oldest only gets its turn once it has waited this many times longer than they did. */
 const OUTLASTED_FACTOR = 5 / 4
-/** For a connection, it is this much longer, because it may already have waited seconds in the kernel. */
-export const OUTLASTED_CONNECTION_MS = 100
 /** Together, a tenant's clients ask a rate limit about this often. Each asks before this part of the bucket has filled, so no token is lost. */
 const ASKING = { countPerMs: 10, burstPartMax: 1 / 4 }
 

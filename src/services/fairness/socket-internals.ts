@@ -10,13 +10,11 @@ interface HasHandle {
 /** A client that has sent more than this counts as connected. */
 const READ_BYTES_MAX = 256 * 1024
 let scratch: Buffer | undefined
-/** What `stateOf()` has read. Putting it back would make Node.js read the rest. */
-const readBytes = new WeakMap<Socket, Buffer>()
 
 export const socketInternals = {
   /**
-   * For a paused socket that Node.js has never read. Reads what has arrived, so call `putBack()` before it is served. `silent` means that
-   * the client has closed without sending anything, as probes do.
+   * For a paused socket that has never been read. Reads what has arrived, and puts it back unless the client has closed its side. `silent`
+   * means that it has closed without sending anything, as probes do.
    */
   stateOf(socket: Socket): 'connected' | 'gone' | 'silent' {
     // Sockets have no descriptors on Windows.
@@ -24,7 +22,7 @@ export const socketInternals = {
     if (fd < 0) return 'connected'
     const bytes = (scratch ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX))
     const { stackTraceLimit } = Error
-    let sizeBytes = readBytes.get(socket)?.copy(bytes) ?? 0
+    let sizeBytes = 0
     // For a client that is connected, the last read throws.
     Error.stackTraceLimit = 0
     try {
@@ -38,13 +36,8 @@ export const socketInternals = {
     } finally {
       Error.stackTraceLimit = stackTraceLimit
     }
-    if (sizeBytes > 0) readBytes.set(socket, Buffer.from(bytes.subarray(0, sizeBytes)))
+    if (sizeBytes > 0) socket.unshift(Buffer.from(bytes.subarray(0, sizeBytes)))
     return 'connected'
-  },
-
-  putBack(socket: Socket): void {
-    const bytes = readBytes.get(socket)
-    if (readBytes.delete(socket)) socket.unshift(bytes)
   },
 
   /** Sets how many connections can wait in the kernel. It ignores further ones, whose clients try again after a second. */

@@ -147,16 +147,9 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBeGreaterThanOrEqual(arrivalsMs.length / 2)
   })
 
-  test.each([250, 1_000])('serves no client that is about to give up after %d ms', (timeoutMs) => {
-    const { run, waitsMs } = flooded(0, () => timeoutMs)
-    run(3_000, 1 / 2)
-    const servedWaitsMs = run(1_000, 1 / 2).map((atMs) => waitsMs.get(atMs) ?? NaN)
-    expect(servedWaitsMs.length).toBeGreaterThan(20)
-    expect(Math.max(...servedWaitsMs)).toBeLessThan(50)
-  })
-
   test.each([
     [200, 1 / 2],
+    [50, 1 / 4],
     [25, 0],
   ])('soon serves every %dth client, which waits longer than the others', (intervalMs, wastedPart) => {
     const { run, waitsMs } = flooded(0, (atMs) => (atMs % intervalMs === 0 ? Infinity : 250))
@@ -216,23 +209,6 @@ describe('a listener at which a connection arrives each millisecond', () => {
     clock.advance(1_100)
     expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
   })
-})
-
-test('a connection can be checked again, and then gets all that its client has sent', async () => {
-  const server = net.createServer({ pauseOnConnect: true })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const client = net.connect((server.address() as net.AddressInfo).port, '127.0.0.1')
-  const [socket] = (await once(server, 'connection')) as [net.Socket]
-  for (const one of [server, client, socket]) one.unref()
-  for (const part of ['first ', 'second']) {
-    await new Promise((resolve) => client.write(part, resolve))
-    expect(socketInternals.stateOf(socket)).toBe('connected')
-  }
-  client.end()
-  await eventually('the close has arrived', () => socketInternals.stateOf(socket) === 'gone' || undefined)
-  socketInternals.putBack(socket)
-  expect((await socket.ref().toArray()).join('')).toBe('first second')
-  server.close()
 })
 
 test('without the private parts of Node.js, every client counts as connected', () => {
