@@ -8,7 +8,9 @@ const TABLES = ['/proc/net/tcp', '/proc/net/tcp6']
 const CHECK_INTERVAL_MS = 20_000
 /** The tables also list recently closed connections. After an overload, reading them at once would take a core for half a second. */
 const READ_BYTES_PER_MS = 500
-/** A client has vanished if it was silent in this many checks in a row, which span at least two minutes. */
+/** The rest is then read at once, so that no check is skipped. */
+const SLOW_READ_MS_MAX = 17_000
+/** A client has vanished if it was silent in this many checks in a row, which span two minutes. */
 const SILENT_CHECKS_MIN = 7
 /** A poor network loses a few packets in a row. Probes go to a client whose buffer is full, and can be two minutes apart. */
 const RETRANSMITS_MIN = 4
@@ -53,9 +55,10 @@ export function closeVanishedClients(servers: readonly Server[], clock: Clock): 
   const check = async (): Promise<void> => {
     if (isChecking || sockets.size === 0) return
     isChecking = true
+    const untilMs = clock.monotonicMs() + SLOW_READ_MS_MAX
     const found: [number, Silence][][] = []
     for (const table of TABLES)
-      found.push([...(await readSilences(createReadStream(table, 'latin1'), silences, clock))])
+      found.push([...(await readSilences(createReadStream(table, 'latin1'), silences, clock, untilMs))])
     silences = new Map(found.flat())
     isChecking = false
     if (!silences.values().some(hasVanished)) return
@@ -67,11 +70,12 @@ export function closeVanishedClients(servers: readonly Server[], clock: Clock): 
   return clock.every(CHECK_INTERVAL_MS, () => void check(), { unref: true })
 }
 
-/** Reads a table in parts, because it also lists the sockets of other processes. */
+/** Reads a table in parts, because it also lists the sockets of other processes. Pauses between them until `untilMs`. */
 export async function readSilences(
   table: AsyncIterable<string>,
   before: ReadonlyMap<number, Silence>,
   clock: Clock,
+  untilMs: number,
 ): Promise<Map<number, Silence>> {
   const silences = new Map<number, Silence>()
   let rows = ''
@@ -79,6 +83,7 @@ export async function readSilences(
     for await (const part of table) {
       rows = rows.slice(rows.lastIndexOf('\n') + 1) + part
       for (const [inode, silence] of silencesIn(rows, before)) silences.set(inode, silence)
+      if (clock.monotonicMs() >= untilMs) continue
       await new Promise<void>((resolve) => clock.after(part.length / READ_BYTES_PER_MS, resolve, { unref: true }))
     }
   } catch {

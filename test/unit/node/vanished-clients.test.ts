@@ -1,5 +1,6 @@
 // When the socket table of Linux shows that a client has vanished. test/applications/vanished-clients drops real packets.
 import { Readable } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import { hasVanished, readSilences, silencesIn } from '../../../src/node/vanished-clients.ts'
 import type { Silence } from '../../../src/node/vanished-clients.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
@@ -23,16 +24,13 @@ test.each([
   expect(silence !== undefined && hasVanished(silence)).toBe(isGone)
 })
 
-test('a table with the closed connections of an overload is read slowly, but within the time between two checks', async () => {
+test.each([40_000, 200_000])('a table with %d closed connections is read slowly, but in time', async (count) => {
   const clock = new VirtualClock()
-  const rows = row('03', 0, 0).repeat(50_000) + row('01', 6, 0)
+  const rows = `${row('03', 0, 0).trimEnd().padEnd(149)}\n`.repeat(count) + row('01', 6, 0)
+  const reading = readSilences(Readable.from(rows.match(/.{1,65000}/gs) ?? []), new Map(), clock, 15_000)
   let silences: Map<number, Silence> | undefined
-  void readSilences(Readable.from(rows.match(/.{1,65000}/gs) ?? []), new Map(), clock).then((all) => (silences = all))
-  while (silences === undefined) {
-    await new Promise(setImmediate)
-    clock.advance(1)
-  }
+  while ((silences = await Promise.race([reading, setImmediate(undefined)])) === undefined) clock.step()
   expect([...silences.keys()]).toEqual([81_234])
   expect(clock.monotonicMs()).toBeGreaterThan(10_000)
-  expect(clock.monotonicMs()).toBeLessThan(20_000)
+  expect(clock.monotonicMs()).toBeLessThan(16_000)
 })
