@@ -1,5 +1,6 @@
-// Records in test/surface what others can depend on: routes, commands, options, exports and so on. It adds what is new, and never removes
-// or changes what was recorded. test/surface/surface.test.ts fails if something that was recorded no longer exists.
+// Records in test/surface what others can depend on: routes, commands, options, exports and so on. It only adds to a file that exists, so
+// test/surface/surface.test.ts fails if something disappears or changes. To accept that, delete the file and generate it again.
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { parse, stringify } from 'yaml'
@@ -38,7 +39,8 @@ export async function surfaces(): Promise<RecordedSurface[]> {
   return Promise.all(
     Object.entries(current).map(async ([name, surface]) => {
       const file = `test/surface/${name}.yaml`
-      const recorded = parse(await readFile(path.join(ROOT, file), 'utf8')) as Surface
+      const stored = path.join(ROOT, file)
+      const recorded = existsSync(stored) ? (parse(await readFile(stored, 'utf8')) as Surface) : {}
       return { path: file, recorded: withoutNames(recorded), current: surface }
     }),
   )

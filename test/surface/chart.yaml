@@ -77,10 +77,10 @@ config:
   type:
     rootPrefix?: string
     keepFormatsOf?:
+      - auto
       - none
       - 0.1.0
       - 0.2.0
-      - auto
       - 0.3.0
       - 0.4.0
       - 0.5.0
@@ -461,7 +461,12 @@ monitoring:
           - InsiCertExpiresSoon
           - InsiCertExpiresToday
           - InsiCertRefused
+          - InsiServiceAccountsStale
           - InsiClockSkew
+          - InsiCacheNoLeader
+          - InsiCacheEmptied
+          - InsiCacheDoesNotFit
+          - InsiDeclarationRefused
           - InsiVersionSkew
           - InsiOverloaded
           - InsiErrorBudgetFast
@@ -469,6 +474,8 @@ monitoring:
           - InsiLatencyHigh
           - InsiReplicationSlow
           - InsiRateLimited
+          - InsiQuotaReached
+          - InsiTenantRefused
           - InsiQuotaNear
           - InsiDiskLow
           - InsiDiskFull
@@ -478,24 +485,17 @@ monitoring:
           - InsiDiskStalled
           - InsiSnapshotsFail
           - InsiBlobsMissing
+          - InsiNotProtected
+          - InsiLogArchiveBehind
+          - InsiLogArchiveGap
           - InsiReconcilerStalled
           - InsiReconcilerAbsent
           - InsiReconcilerApiErrors
           - InsiReconcilerRunaway
+          - InsiStopBlocked
+          - InsiSharedMachine
           - InsiVoterCountMismatch
           - InsiBackupTooOld
-          - InsiDeclarationRefused
-          - InsiCacheNoLeader
-          - InsiCacheEmptied
-          - InsiLogArchiveBehind
-          - InsiQuotaReached
-          - InsiTenantRefused
-          - InsiLogArchiveGap
-          - InsiNotProtected
-          - InsiSharedMachine
-          - InsiStopBlocked
-          - InsiCacheDoesNotFit
-          - InsiServiceAccountsStale
       default: '[]'
     runbookBaseUrl:
       type: string

@@ -149,10 +149,13 @@ insi-client:
       - BLOB_JUST_DELETED
       - BLOB_UNAVAILABLE
       - BODY_TOO_LARGE
+      - CACHE_FULL
       - CAS_KEY_MISSING
       - CAS_MISMATCH
       - CHANGE_PENDING
+      - CHOSEN_KEY_IN_USE
       - CLIENT_CLOSED
+      - COMMAND_FAILED
       - COMMAND_UNKNOWN
       - CONFIG_INVALID
       - CONNECTION_LOST
@@ -160,10 +163,12 @@ insi-client:
       - DISK_FULL
       - DISK_LIMIT_EXCEEDED
       - ENTITY_AMBIGUOUS
+      - ENTITY_NOT_DECLARED
       - ENTITY_NOT_FOUND
       - ENTITY_RESTORED
       - EVENTS_LIMIT_EXCEEDED
       - EXPIRED_DATA_LEFT
+      - FLUSH_PROTECTED
       - HEADERS_TOO_LARGE
       - IDEMPOTENCY_KEY_EXPIRED
       - IDEMPOTENCY_KEY_REUSED
@@ -174,6 +179,7 @@ insi-client:
       - INTEGER_OVERFLOW
       - INTERNAL
       - INVALID_ARGUMENT
+      - INVALID_CHOSEN_KEY
       - INVALID_FIELD
       - INVALID_IDEMPOTENCY_KEY
       - INVALID_INCREMENT
@@ -193,6 +199,7 @@ insi-client:
       - KEY_NOT_FOUND
       - KEY_TOO_LARGE
       - LISTEN_FAILED
+      - LOCK_LOST
       - LOG_CONFLICT
       - LOG_CORRUPT
       - MEMBER_EXISTS
@@ -242,18 +249,11 @@ insi-client:
       - UPGRADE_PENDING
       - UPGRADE_REQUIRED
       - UPLOAD_EXPIRED
+      - UPLOAD_INCOMPLETE
       - VALUE_LOST
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
-      - UPLOAD_INCOMPLETE
-      - LOCK_LOST
-      - CACHE_FULL
-      - CHOSEN_KEY_IN_USE
-      - ENTITY_NOT_DECLARED
-      - INVALID_CHOSEN_KEY
       - WRONG_TYPE
-      - COMMAND_FAILED
-      - FLUSH_PROTECTED
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -261,12 +261,12 @@ insi-client:
     - CLIENT_CLOSED
     - CONNECTION_LOST
     - INVALID_ARGUMENT
+    - LOCK_LOST
     - NOT_TEXT
     - REDIRECT_REFUSED
     - TIMED_OUT
     - UNEXPECTED_ANSWER
     - UNREACHABLE
-    - LOCK_LOST
   new InsiError:
     required arguments: '2'
     argument 1: string
@@ -292,19 +292,24 @@ insi-client:
     - BLOB_JUST_DELETED
     - BLOB_UNAVAILABLE
     - BODY_TOO_LARGE
+    - CACHE_FULL
     - CAS_KEY_MISSING
     - CAS_MISMATCH
     - CHANGE_PENDING
+    - CHOSEN_KEY_IN_USE
+    - COMMAND_FAILED
     - COMMAND_UNKNOWN
     - CONFIG_INVALID
     - DATA_DIRECTORY_LOCKED
     - DISK_FULL
     - DISK_LIMIT_EXCEEDED
     - ENTITY_AMBIGUOUS
+    - ENTITY_NOT_DECLARED
     - ENTITY_NOT_FOUND
     - ENTITY_RESTORED
     - EVENTS_LIMIT_EXCEEDED
     - EXPIRED_DATA_LEFT
+    - FLUSH_PROTECTED
     - HEADERS_TOO_LARGE
     - IDEMPOTENCY_KEY_EXPIRED
     - IDEMPOTENCY_KEY_REUSED
@@ -314,6 +319,7 @@ insi-client:
     - IDENTITY_MISMATCH
     - INTEGER_OVERFLOW
     - INTERNAL
+    - INVALID_CHOSEN_KEY
     - INVALID_FIELD
     - INVALID_IDEMPOTENCY_KEY
     - INVALID_INCREMENT
@@ -377,17 +383,11 @@ insi-client:
     - UPGRADE_PENDING
     - UPGRADE_REQUIRED
     - UPLOAD_EXPIRED
+    - UPLOAD_INCOMPLETE
     - VALUE_LOST
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
-    - UPLOAD_INCOMPLETE
-    - CACHE_FULL
-    - CHOSEN_KEY_IN_USE
-    - ENTITY_NOT_DECLARED
-    - INVALID_CHOSEN_KEY
     - WRONG_TYPE
-    - COMMAND_FAILED
-    - FLUSH_PROTECTED
   ApiKey:
     string: string
     function:
@@ -723,8 +723,8 @@ insi-client:
       - list
       - set
       - stream
-      - zset
       - string
+      - zset
     sizeBytes?: number
     members?: number
     fields?:
@@ -749,8 +749,8 @@ insi-client:
       - list
       - set
       - stream
-      - zset
       - string
+      - zset
     sizeBytes?: number
   WatchFrame:
     revision: number
@@ -1769,8 +1769,8 @@ insi-client:
       - list
       - set
       - stream
-      - zset
       - string
+      - zset
     sizeBytes?: number
     members?: number
     fields?:

@@ -173,8 +173,8 @@ routes:
     header: X-Insi-Revision
     response: empty
     errors:
-      - DISK_LIMIT_EXCEEDED
       - WRONG_TYPE
+      - DISK_LIMIT_EXCEEDED
   value.setnx:
     path: /db/api/v1/setnx
     methods:
@@ -231,8 +231,8 @@ routes:
       - CAS_MISMATCH
       - CAS_KEY_MISSING
       - REVISION_MISMATCH
-      - DISK_LIMIT_EXCEEDED
       - WRONG_TYPE
+      - DISK_LIMIT_EXCEEDED
   value.getdel:
     path: /db/api/v1/getdel
     methods:
@@ -377,8 +377,8 @@ routes:
       - NOT_AN_INTEGER
       - INVALID_INCREMENT
       - INTEGER_OVERFLOW
-      - DISK_LIMIT_EXCEEDED
       - WRONG_TYPE
+      - DISK_LIMIT_EXCEEDED
   cache.get:
     path: /db/api/v1/cache/get
     methods:
@@ -552,8 +552,8 @@ routes:
     header: X-Insi-Revision
     response: empty
     errors:
-      - MEMORY_LIMIT_EXCEEDED
       - WRONG_TYPE
+      - MEMORY_LIMIT_EXCEEDED
   cache.setnx:
     path: /db/api/v1/cache/setnx
     methods:
@@ -610,8 +610,8 @@ routes:
       - CAS_MISMATCH
       - CAS_KEY_MISSING
       - REVISION_MISMATCH
-      - MEMORY_LIMIT_EXCEEDED
       - WRONG_TYPE
+      - MEMORY_LIMIT_EXCEEDED
   cache.getdel:
     path: /db/api/v1/cache/getdel
     methods:
@@ -840,13 +840,13 @@ routes:
     header: X-Insi-Revision
     response: empty
     errors:
+      - UPLOAD_INCOMPLETE
       - BLOB_EXISTS
       - BLOB_CHANGED
       - BLOB_JUST_DELETED
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
       - UPLOAD_EXPIRED
-      - UPLOAD_INCOMPLETE
   blob.uploads:
     path: /db/api/v1/blob/uploads
     methods:
@@ -1840,8 +1840,8 @@ routes:
     status: '200'
     response: not JSON
     errors:
-      - COMMAND_FAILED
       - INVALID_PARAMETER
+      - COMMAND_FAILED
   ping:
     path: /db/api/v1/ping
     methods:
@@ -2039,11 +2039,11 @@ routes:
       - INVALID_LIMITS
       - INVALID_CHOSEN_KEY
       - CHOSEN_KEY_IN_USE
+      - KEY_LIMIT_REACHED
       - ENTITY_NOT_DECLARED
+      - PERMISSION_DENIED
       - ENTITY_NOT_FOUND
       - ENTITY_AMBIGUOUS
-      - PERMISSION_DENIED
-      - KEY_LIMIT_REACHED
   admin.entity.restore:
     path: /db/api/v1/admin/entity/restore
     methods:
@@ -2236,8 +2236,8 @@ routes:
     errors:
       - INVALID_TARGET_KEY
       - API_KEY_NOT_FOUND
-      - INVALID_LIMITS
       - ENTITY_AMBIGUOUS
+      - INVALID_LIMITS
   admin.insight.entity:
     path: /db/api/v1/admin/insight/entity
     methods:
@@ -2439,7 +2439,7 @@ routes:
     listener: public
     API key: any
     permissions: manage
-    required fields: name, permissions
+    required fields: name
     requires one of:
       - permissions
       - allow

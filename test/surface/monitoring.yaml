@@ -648,14 +648,14 @@ recording rules:
   - insi:request_errors:ratio_rate1h
   - insi:request_errors:ratio_rate6h
   - insi:request_latency_seconds:p99_5m
-  - insi:raft_commit_latency_seconds:p99_5m
-  - insi:log_fsync_seconds:p99_5m
   - insi:redis_errors:ratio_rate5m
   - insi:redis_errors:ratio_rate30m
   - insi:redis_errors:ratio_rate1h
   - insi:redis_errors:ratio_rate6h
   - insi:redis_latency_seconds:p99_5m
   - insi:outage
+  - insi:raft_commit_latency_seconds:p99_5m
+  - insi:log_fsync_seconds:p99_5m
   - insi:unseen
   - insi:request_availability:ratio
   - insi:redis_availability:ratio

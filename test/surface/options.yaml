@@ -48,10 +48,10 @@ cluster.yaml:
     environment: INSI_IDENTITY_MARKER_FILE
   keepFormatsOf:
     type:
+      - auto
       - none
       - 0.1.0
       - 0.2.0
-      - auto
       - 0.3.0
       - 0.4.0
       - 0.5.0
@@ -643,16 +643,16 @@ cluster.yaml, each entity:
 other environment variables:
   - INSI_INSTANCE_SECRET_FILE
   - INSI_PREVIOUS_INSTANCE_SECRET_FILE
+  - INSI_DEFAULT_API_KEY_FILE
   - INSI_NODE_ID
   - INSI_ENDPOINTS_LIST
   - INSI_API_KEY
+  - INSI_TOKEN_FILE
+  - INSI_URL
   - INSI_PUBLIC_ADDRESS
   - INSI_PRIVATE_ADDRESS
   - INSI_INSTANCE_SECRET
+  - NODE_EXTRA_CA_CERTS
   - INSI_SKIP_VERIFY
   - HTTP_PROXY
   - NO_COLOR
-  - INSI_DEFAULT_API_KEY_FILE
-  - INSI_URL
-  - NODE_EXTRA_CA_CERTS
-  - INSI_TOKEN_FILE

@@ -231,19 +231,14 @@ in transactions and scripts:
   - STRLEN
   - GETRANGE
   - SUBSTR
-  - EXISTS
-  - TOUCH
-  - TYPE
-  - TTL
-  - PTTL
-  - EXPIRETIME
-  - PEXPIRETIME
   - SET
   - SETNX
   - SETEX
   - PSETEX
   - MSET
   - MSETNX
+  - MSETEX
+  - LCS
   - GETSET
   - GETDEL
   - GETEX
@@ -254,20 +249,13 @@ in transactions and scripts:
   - INCRBY
   - DECRBY
   - INCRBYFLOAT
-  - DEL
-  - UNLINK
-  - DELIFEQ
-  - RENAME
-  - RENAMENX
-  - COPY
-  - EXPIRE
-  - PEXPIRE
-  - EXPIREAT
-  - PEXPIREAT
-  - PERSIST
-  - PUBLISH
-  - MEMORY
-  - MOVE
+  - SETBIT
+  - BITOP
+  - BITFIELD
+  - BITFIELD_RO
+  - GETBIT
+  - BITCOUNT
+  - BITPOS
   - HSET
   - HMSET
   - HSETNX
@@ -284,6 +272,18 @@ in transactions and scripts:
   - HGETALL
   - HRANDFIELD
   - HSCAN
+  - HEXPIRE
+  - HPEXPIRE
+  - HEXPIREAT
+  - HPEXPIREAT
+  - HPERSIST
+  - HTTL
+  - HPTTL
+  - HEXPIRETIME
+  - HPEXPIRETIME
+  - HSETEX
+  - HGETEX
+  - HGETDEL
   - LPUSH
   - RPUSH
   - LPUSHX
@@ -373,22 +373,6 @@ in transactions and scripts:
   - XAUTOCLAIM
   - XPENDING
   - XINFO
-  - SETBIT
-  - BITOP
-  - BITFIELD
-  - BITFIELD_RO
-  - GETBIT
-  - BITCOUNT
-  - BITPOS
-  - SCAN
-  - KEYS
-  - RANDOMKEY
-  - DBSIZE
-  - FLUSHDB
-  - FLUSHALL
-  - PING
-  - ECHO
-  - TIME
   - PFADD
   - PFCOUNT
   - PFMERGE
@@ -402,28 +386,44 @@ in transactions and scripts:
   - GEORADIUS_RO
   - GEORADIUSBYMEMBER
   - GEORADIUSBYMEMBER_RO
+  - EXISTS
+  - TOUCH
+  - TYPE
+  - MEMORY
+  - TTL
+  - PTTL
+  - EXPIRETIME
+  - PEXPIRETIME
+  - DEL
+  - UNLINK
+  - DELIFEQ
+  - RENAME
+  - RENAMENX
+  - COPY
+  - MOVE
+  - EXPIRE
+  - PEXPIRE
+  - EXPIREAT
+  - PEXPIREAT
+  - PERSIST
   - SORT
   - SORT_RO
-  - SPUBLISH
-  - MSETEX
-  - LCS
+  - SCAN
+  - KEYS
+  - RANDOMKEY
+  - DBSIZE
+  - FLUSHDB
+  - FLUSHALL
   - SCRIPT
+  - PUBLISH
+  - SPUBLISH
   - PUBSUB
+  - PING
+  - ECHO
   - CLIENT
+  - TIME
   - WAIT
   - SLOWLOG
   - CONFIG
   - SENTINEL
   - COMMAND
-  - HEXPIRE
-  - HPEXPIRE
-  - HEXPIREAT
-  - HPEXPIREAT
-  - HPERSIST
-  - HTTL
-  - HPTTL
-  - HEXPIRETIME
-  - HPEXPIRETIME
-  - HSETEX
-  - HGETEX
-  - HGETDEL

@@ -1,29 +1,13 @@
-// Checks that everything that others can depend on still exists and means the same.
+// Checks that nothing that others can depend on disappears or changes by accident.
 import { surfaces } from '../../scripts/generate-surface.ts'
 import type { RecordedSurface } from '../../scripts/generate-surface.ts'
 import { optionSurface } from '../../scripts/surface/configuration.ts'
 import { breaks, extended } from '../../scripts/surface/surface.ts'
 import { withNames, withoutNames } from '../../scripts/surface/type-names.ts'
 
-const ADVICE = `Programs that work today would stop working. To rename something, put the old name back next to the new one, as described below.
-If no released commit has it, or if everything that was accepted still is, correct the recorded lines by hand instead.`
-
-/** How to keep an old name, by the file in which it is recorded. */
-const KEEPING: Readonly<Record<string, string>> = {
-  'test/surface/chart.yaml': `Chart value: put the old one back into scripts/chart-values.ts. Make null the default of the new one.
-  In the templates, use {{ ternary .Values.old .Values.new (kindIs "invalid" .Values.new) }}.`,
-  'test/surface/client.yaml': `Export: export { name, name as oldName } from src/client/index.ts or src/client/node-client.ts.`,
-  'test/surface/http.yaml': `Route: put the old one back into src/contract. In src/http/routes, let both call the same function.
-Field: put the old one back. Make both optional, and let the handler use \`name ?? oldName\`. If one is required, set \`exactlyOneOf\`.
-  In a response, send both.`,
-  'test/surface/monitoring.yaml': `Metric: put the old one back into src/metrics, and give both the same value.
-Recording rule: put the old one back into scripts/alerts. Alert: keep the old name, because notifications are routed by it.`,
-  'test/surface/options.yaml': `Option: put the old one back into src/config/schema.ts as .optional() and with \`replacedBy: 'newName'\`.
-  If src/cli/cluster-file.ts reads it, let it accept both.`,
-  'test/surface/programs.yaml': `Flag: put the old one back. Give the new one no default, and use \`flags.name ?? flags.oldName\`.
-Command: put the old one back into src/cli/table, with the same \`load\`.`,
-  'test/surface/redis.yaml': `Command: put it back into src/redis.`,
-}
+const ADVICE = `Something that programs can use has disappeared or changed. If that is an accident, put it back.
+If the manual of the latest release shows it, change it only where users gain, and put the upgrade step into CHANGELOG.md.
+Do not keep the old way beside the new one. To accept the change, delete the file that is named below, and run \`npm run generate\`.`
 
 describe('the public surface', () => {
   let all: RecordedSurface[]
@@ -34,7 +18,7 @@ describe('the public surface', () => {
   test('has everything that was recorded, with the same meaning', () => {
     const broken = all.flatMap(({ current, path, recorded }) => {
       const found = breaks(recorded, current)
-      return found.length === 0 ? [] : [`${path}:\n${found.join('\n')}\n\n${KEEPING[path]}`]
+      return found.length === 0 ? [] : [`${path}:\n${found.join('\n')}`]
     })
     expect([ADVICE, ...broken].join('\n\n')).toBe(ADVICE)
   })
