@@ -4,7 +4,7 @@
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml
 #
-# No image is published, so first build insi:0.8.0 as in docs/KUBERNETES.md. If yours has another name, replace it below.
+# No image is published, so first build insi:0.9.0 as in docs/KUBERNETES.md. If yours has another name, replace it below.
 # Applications find the address and an API key in the Secret insi-default.
 ---
 apiVersion: networking.k8s.io/v1
@@ -16,7 +16,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   podSelector:
@@ -104,7 +104,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   podSelector:
@@ -127,7 +127,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   # Does not depend on the number of nodes, because `kubectl scale` can change that. A single node can be drained.
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
@@ -162,7 +162,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
@@ -176,7 +176,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
 ---
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 type: Opaque
 ---
@@ -203,7 +203,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
   annotations:
     insi.io/missing: ""
@@ -263,7 +263,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
   annotations:
     insi.io/if-empty: Without data here, the reconciler has not started. Check its image and your quotas with `kubectl -n insi events --types=Warning`.
@@ -279,7 +279,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
   annotations:
     helm.sh/resource-policy: keep
@@ -294,7 +294,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 rules:
   - apiGroups: [apps]
@@ -336,7 +336,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 rules:
   # Kubernetes cannot limit the permission to create Secrets to one name. Reading, changing and deleting are not allowed.
@@ -354,7 +354,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 rules:
   - apiGroups: ['']
@@ -371,7 +371,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -391,7 +391,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -411,7 +411,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -432,7 +432,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   type: ClusterIP
@@ -454,7 +454,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   clusterIP: None
@@ -490,7 +490,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   type: ClusterIP
@@ -519,7 +519,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   type: ClusterIP
@@ -544,7 +544,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   replicas: 1
@@ -583,7 +583,7 @@ spec:
         tolerationSeconds: 5
       containers:
         - name: reconciler
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -658,7 +658,7 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
 spec:
   replicas: 3
@@ -728,7 +728,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -886,13 +886,13 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-secret-8bb59b32
+  name: insi-secret-ba5d5679
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: secret
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/part-of: insi
   annotations:
     argocd.argoproj.io/compare-options: IgnoreExtraneous
@@ -919,7 +919,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: create
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

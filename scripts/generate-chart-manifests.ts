@@ -14,7 +14,7 @@ const HEAD = `# Three Insi nodes in the namespace insi, without Helm. Generated 
 #   kubectl create namespace insi
 #   kubectl apply -f k8s/insi.yaml
 #
-# No image is published, so first build insi:0.8.0 as in docs/KUBERNETES.md. If yours has another name, replace it below.
+# No image is published, so first build insi:0.9.0 as in docs/KUBERNETES.md. If yours has another name, replace it below.
 # Applications find the address and an API key in the Secret insi-default.
 `
 

@@ -1,4 +1,4 @@
-# Publishes a tag such as v0.8.0. See docs/RELEASING.md.
+# Publishes a tag such as v0.9.0. See docs/RELEASING.md.
 name: Release
 
 on:

@@ -2,8 +2,8 @@ apiVersion: v2
 name: insi
 description: Durable key-value store, cache, events and tenants behind one HTTP API, replicated by Raft
 type: application
-version: 0.8.0
-appVersion: 0.8.0
+version: 0.9.0
+appVersion: 0.9.0
 # The preStop sleep of the pods needs a kubelet of 1.30 or newer.
 kubeVersion: '>=1.30.0-0'
 keywords: [key-value, cache, events, raft]
@@ -13,4 +13,4 @@ annotations:
   artifacthub.io/containsSecurityUpdates: 'false'
   artifacthub.io/images: |
     - name: insi
-      image: insi:0.8.0
+      image: insi:0.9.0

@@ -16,7 +16,7 @@ spec:
   sources:
     - repoURL: registry.example.org/charts
       chart: insi
-      targetRevision: 0.8.0
+      targetRevision: 0.9.0
       helm:
         releaseName: insi
         # Keep the values in a file. A sync that is being retried sees new commits, but no changes to this Application.

@@ -7,7 +7,7 @@ metadata:
 spec:
   interval: 1h
   url: oci://registry.example.org/charts/insi
-  ref: { tag: 0.8.0 }
+  ref: { tag: 0.9.0 }
   layerSelector:
     mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip
     operation: copy

@@ -9,9 +9,10 @@ export const RELEASED_COMMAND_VERSIONS = {
   '0.5.0': 12,
   '0.6.0': 12,
   '0.7.0': 12,
+  '0.8.0': 12,
 } as const
 
-export const PREVIOUS_RELEASE = { name: '0.7.0', commandVersion: RELEASED_COMMAND_VERSIONS['0.7.0'] } as const
+export const PREVIOUS_RELEASE = { name: '0.8.0', commandVersion: RELEASED_COMMAND_VERSIONS['0.8.0'] } as const
 
 /** The oldest release that can apply all commands of a cluster, or the previous one if that has no newer formats. */
 export function releaseWith(commandVersion: number): { readonly name: string; readonly commandVersion: number } {

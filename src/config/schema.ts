@@ -325,9 +325,18 @@ export const clusterSchema = z.strictObject({
       'File in which you keep the cluster ID, instead of the marker that each node keeps in `insiHome`. While it contains an ID, a node with an empty data directory can only join that cluster. The file can be missing or empty.',
   }),
   keepFormatsOf: option(
-    choice(['auto', 'none', '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', PREVIOUS_RELEASE.name]).prefault(
+    choice([
       'auto',
-    ),
+      'none',
+      '0.1.0',
+      '0.2.0',
+      '0.3.0',
+      '0.4.0',
+      '0.5.0',
+      '0.6.0',
+      '0.7.0',
+      PREVIOUS_RELEASE.name,
+    ]).prefault('auto'),
     {
       description:
         'Store nothing that an earlier release cannot read, so that an upgrade can be rolled back. `auto` does that until 24 hours after all nodes are upgraded. `none` confirms the upgrade now. A release number keeps its formats until you change the option.',

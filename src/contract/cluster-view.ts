@@ -84,7 +84,7 @@ export const CLUSTER_STATUS = object({
   /** Whether the previous release can read the data. `kept`: no write can change that. New clusters and earlier releases leave this out. */
   rollback: optional(
     object({
-      release: string('0.7.0'),
+      release: string('0.8.0'),
       state: choice('possible', 'kept', 'impossible'),
       /** When `kept` ends by itself. Null until all nodes are upgraded. Absent if no end is planned. */
       until: optional(nullable(time)),

@@ -86,6 +86,7 @@ config:
       - 0.5.0
       - 0.6.0
       - 0.7.0
+      - 0.8.0
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string

@@ -57,6 +57,7 @@ cluster.yaml:
       - 0.5.0
       - 0.6.0
       - 0.7.0
+      - 0.8.0
     default: auto
     spellings:
       - keepFormatsOf

@@ -35,7 +35,7 @@ export const INSIC_COMMANDS = commandsOf('nothing', {
   },
   version: {
     summary: 'Print the versions of insic and Node.js.',
-    examples: { 'insic version': 'insi 0.8.0 ...' },
+    examples: { 'insic version': 'insi 0.9.0 ...' },
     load: async () => (await import('../actions/session.ts')).version,
   },
 })

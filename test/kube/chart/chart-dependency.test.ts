@@ -63,9 +63,9 @@ describe('a new release', () => {
   })
 
   test('uses the global registry and storage class, unless it has its own or ignores them', async () => {
-    expect(placesOf(await objects(GLOBAL))).toEqual(['mirror.example.org/insi:0.8.0', 'fast'])
+    expect(placesOf(await objects(GLOBAL))).toEqual(['mirror.example.org/insi:0.9.0', 'fast'])
     const own = ['insi.image.registry=own.example.org', 'insi.persistence.storageClass=slow']
-    expect(placesOf(await objects([...GLOBAL, ...own]))).toEqual(['own.example.org/insi:0.8.0', 'slow'])
+    expect(placesOf(await objects([...GLOBAL, ...own]))).toEqual(['own.example.org/insi:0.9.0', 'slow'])
     expect(await objects([...GLOBAL, 'global.imagePullSecrets={a}', 'insi.ignoreGlobal=true'])).toEqual(
       await objects([]),
     )
@@ -93,14 +93,14 @@ describe('an upgrade', () => {
   test('keeps the registry and the storage class of a release that did not use the global ones', async () => {
     const upgrade = await installed(...GLOBAL, 'insi.ignoreGlobal=true')
     expect(await upgrade(...GLOBAL)).toEqual(await upgrade())
-    expect(placesOf(await upgrade(...GLOBAL))).toEqual(['insi:0.8.0'])
+    expect(placesOf(await upgrade(...GLOBAL))).toEqual(['insi:0.9.0'])
   })
 
   test('of a release that uses the global registry follows it, and keeps the storage class', async () => {
     const upgrade = await installed(...GLOBAL)
-    expect(placesOf(await upgrade(...GLOBAL))).toEqual(['mirror.example.org/insi:0.8.0', 'fast'])
+    expect(placesOf(await upgrade(...GLOBAL))).toEqual(['mirror.example.org/insi:0.9.0', 'fast'])
     const changed = await upgrade('global.imageRegistry=new.example.org', 'global.storageClass=slow')
-    expect(placesOf(changed)).toEqual(['new.example.org/insi:0.8.0', 'fast'])
+    expect(placesOf(changed)).toEqual(['new.example.org/insi:0.9.0', 'fast'])
   })
 
   test.each([

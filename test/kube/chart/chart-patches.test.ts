@@ -102,7 +102,7 @@ test('null removes a member, lists are replaced, and a map changes named list el
   const { containers } = (spec as { template: { spec: { containers: { name: string; env?: { name: string }[] }[] } } })
     .template.spec
   expect(containers.map(({ name }) => name)).toEqual(['insi', 'side'])
-  expect(containers[0]).toMatchObject({ workingDir: '/tmp', image: 'insi:0.8.0' })
+  expect(containers[0]).toMatchObject({ workingDir: '/tmp', image: 'insi:0.9.0' })
   const variables = containers[0]?.env?.map(({ name }) => name)
   expect(variables).toContain('MORE')
   expect(variables).not.toContain('INSI_NODE_ID')

@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -119,8 +119,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -145,8 +145,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -170,8 +170,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -186,8 +186,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -203,8 +203,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -220,8 +220,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 type: Opaque
@@ -236,8 +236,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -299,8 +299,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -318,8 +318,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -336,8 +336,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -385,8 +385,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -406,8 +406,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
@@ -426,8 +426,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -449,8 +449,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -472,8 +472,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 roleRef:
@@ -496,8 +496,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -521,8 +521,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -560,8 +560,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -592,8 +592,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -620,8 +620,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: archive
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -655,7 +655,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: archive
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -746,8 +746,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -787,7 +787,7 @@ spec:
         tolerationSeconds: 5
       containers:
         - name: reconciler
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -881,8 +881,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -953,7 +953,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1130,14 +1130,14 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-backup-check-ef5470c0
+  name: insi-backup-check-5d86749d
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1175,7 +1175,7 @@ spec:
                   app.kubernetes.io/component: archive
       containers:
         - name: check
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1258,14 +1258,14 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # A Job cannot be changed, so a change creates another one.
-  name: insi-secret-8bb59b32
+  name: insi-secret-ba5d5679
   namespace: insi
   labels:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: secret
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1293,7 +1293,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: create
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -1383,8 +1383,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1448,7 +1448,7 @@ spec:
                         app.kubernetes.io/component: archive
           initContainers:
             - name: backup
-              image: insi:0.8.0
+              image: insi:0.9.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1499,7 +1499,7 @@ spec:
                   readOnly: true
           containers:
             - name: verify
-              image: insi:0.8.0
+              image: insi:0.9.0
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -1596,8 +1596,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1630,8 +1630,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -1671,8 +1671,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -1693,7 +1693,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: insi:0.8.0
+      image: insi:0.9.0
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false

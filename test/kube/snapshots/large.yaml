@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -112,8 +112,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -137,8 +137,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -164,8 +164,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -190,8 +190,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -214,8 +214,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -232,8 +232,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -250,8 +250,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -267,8 +267,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -351,8 +351,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -371,8 +371,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -390,8 +390,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -441,8 +441,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -462,8 +462,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -486,8 +486,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: tenant
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -511,8 +511,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -537,8 +537,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -577,8 +577,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -604,8 +604,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -633,8 +633,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: archive
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -769,8 +769,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: reconciler
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -914,8 +914,8 @@ spec:
       "app.kubernetes.io/managed-by": "Helm",
       "app.kubernetes.io/name": "insi",
       "app.kubernetes.io/part-of": "insi",
-      "app.kubernetes.io/version": "0.8.0",
-      "helm.sh/chart": "insi-0.8.0",
+      "app.kubernetes.io/version": "0.9.0",
+      "helm.sh/chart": "insi-0.9.0",
       "team": "blue"
     },
     "name": "insi",
@@ -1293,8 +1293,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: backup
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
@@ -1496,8 +1496,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue

@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -87,8 +87,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -113,8 +113,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 automountServiceAccountToken: false
@@ -129,8 +129,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -157,8 +157,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -196,8 +196,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -228,8 +228,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -256,8 +256,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: server
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 spec:
@@ -328,7 +328,7 @@ spec:
               app.kubernetes.io/component: server
       containers:
         - name: insi
-          image: insi:0.8.0
+          image: insi:0.9.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -473,8 +473,8 @@ metadata:
     app.kubernetes.io/name: insi
     app.kubernetes.io/instance: insi
     app.kubernetes.io/component: test
-    helm.sh/chart: insi-0.8.0
-    app.kubernetes.io/version: "0.8.0"
+    helm.sh/chart: insi-0.9.0
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
   annotations:
@@ -495,7 +495,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: insi:0.8.0
+      image: insi:0.9.0
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false
