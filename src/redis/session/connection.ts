@@ -475,7 +475,7 @@ export class RedisConnection {
           this.tenant.commandCount += 1
           await this.dispatcher.answer(received)
           this.dispatcher.admission.current = NO_COMMANDS
-          if (this.tracker !== null) await this.tracker.afterCommands(() => this.flush())
+          if (this.tracker !== null) await this.flush(true)
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = client.isTooSmall(out) && this.subscriptions.count === 0 && !this.#hasQuit
           if (out.sizeBytes > 0 && !canWait) await this.flush()
@@ -533,12 +533,15 @@ export class RedisConnection {
     return new Promise((resolve) => this.deps.replicator.channel.schedule(resolve))
   }
 
-  /** Rejects if no more commands may run. */
-  async flush(): Promise<void> {
+  /** `isLast`: the current commands have no more replies. Rejects if no more commands may run. */
+  async flush(isLast = false): Promise<void> {
+    const { out, tracker } = this
+    const hasReplies = out.sizeBytes > 0 && !this.isInReply
+    if (hasReplies && tracker?.hasWritten === true) await tracker.beforeReplies()
     this.#requireOpen()
-    if (this.out.sizeBytes === 0 || this.isInReply) return
-    if (this.hasNoReader) return void this.out.take()
-    const waiting = this.client.send(this.out)
+    if (!hasReplies) return isLast ? tracker?.afterReplies(true) : undefined
+    if (this.hasNoReader) return void out.take()
+    const waiting = this.client.send(out, tracker === null ? undefined : () => tracker.afterReplies(isLast))
     if (waiting === undefined) return
     this.hasWaited = true
     await waiting

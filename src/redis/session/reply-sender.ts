@@ -55,10 +55,15 @@ export class ReplySender {
     return this.isHolding && sizeBytes < HELD_WRITE_BYTES_MIN
   }
 
-  /** Returns a promise if further commands have to wait. */
-  send(out: ReplyWriter): Promise<void> | undefined {
+  /** What `writeMore` writes to the socket leaves together with the replies. Returns a promise if further commands have to wait. */
+  send(out: ReplyWriter, writeMore?: () => void): Promise<void> | undefined {
     const { sizeBytes } = out
+    if (writeMore !== undefined) this.#socket.cork()
     const hasRoom = out.sendTo(this.#socket)
+    if (writeMore !== undefined) {
+      writeMore()
+      this.#socket.uncork()
+    }
     this.#waitingWriteCount = this.#socket.writableLength === 0 ? 0 : this.#waitingWriteCount + 1
     return hasRoom && this.#waitingWriteCount <= WAITING_WRITES_MAX ? undefined : this.#waitOrHold(sizeBytes)
   }

@@ -52,8 +52,8 @@ interface Commands {
 }
 
 interface Replies {
-  /** Takes everything from `out`. Returns a promise if further commands have to wait. */
-  send(out: ReplyWriter): Promise<void> | undefined
+  /** Takes everything from `out`. The messages of `addMessages` follow in the same write. Returns a promise if further commands have to wait. */
+  send(out: ReplyWriter, addMessages?: () => void): Promise<void> | undefined
   /** The same for the last reply, after which the connection is closed. */
   sendLast(out: ReplyWriter): void
   /** Whether more replies should be added before these are sent. */

@@ -209,24 +209,29 @@ export class SocketClient implements SessionClient {
     if (this.#socket.isPaused()) this.#socket.resume()
   }
 
-  send(out: ReplyWriter): Promise<void> | undefined {
-    const waiting = this.#sendInOrder(out)
+  send(out: ReplyWriter, addMessages?: () => void): Promise<void> | undefined {
+    const waiting = this.#sendInOrder(out, addMessages)
     this.#outbox?.release()
     if (waiting !== undefined) this.#noteUnread()
     return waiting
   }
 
-  #sendInOrder(out: ReplyWriter): Promise<void> | undefined {
+  #sendInOrder(out: ReplyWriter, addMessages?: () => void): Promise<void> | undefined {
     const { session } = this
     const outbox = this.#outbox
     // A subscriber that is behind gets its small replies in line, so that it remains known how far behind it is.
     const isInLine = outbox?.isWaiting === true && session.subscriptions.count > 0 && !session.hasQuit
     if (isInLine && out.sizeBytes <= SMALL_RESPONSE_BYTES_MAX) {
       outbox.add(session.caller.entityId, out, true)
-      return undefined
+      return void addMessages?.()
     }
     outbox?.handOver()
-    return this.#sender.send(out)
+    if (addMessages === undefined) return this.#sender.send(out)
+    return this.#sender.send(out, () => {
+      addMessages()
+      this.#outbox?.release()
+      this.#outbox?.handOver()
+    })
   }
 
   #noteUnread(): void {

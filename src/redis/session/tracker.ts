@@ -54,6 +54,7 @@ export class Tracker {
   /** An invalidation must not overtake the reply that it is about. */
   #isReading = false
   #isSending = false
+  #sent: Promise<void> | undefined
   /** The part of #held for names that are no longer in #pending. */
   #sendingBytes = 0
 
@@ -105,14 +106,31 @@ export class Tracker {
     this.#writtenSpaces.add(space)
   }
 
-  /** Calls `flush` for the replies once the clients of this node know of the writes, and then sends what had to wait. */
-  async afterCommands(flush: () => Promise<void>): Promise<void> {
+  /** Whether the current commands may have written something. */
+  get hasWritten(): boolean {
+    return this.#writtenSpaces.size > 0
+  }
+
+  /** Resolves when the invalidations for its own writes are ahead of the replies. A client uses its cache as soon as it has a reply. */
+  async beforeReplies(): Promise<void> {
     const { caller, deps } = this.#connection
-    const spaces = [...this.#writtenSpaces]
+    const { cacheGroup, keyWrites, readGate } = deps.services
+    // A flush, a copy or a script can also write to the other space.
+    const spaces = [...this.#writtenSpaces.union(this.#readSpaces)]
+    await readGate.enter(caller, 'linearizable', spaces, []).catch(() => this.forgetAll())
+    if (this.options.flags.has('noloop')) return
+    if (cacheGroup.isBehind) this.onMissed('cache')
+    await keyWrites.passed(caller.entityId)
+    // That delivery may have begun before the writes.
+    await this.#sent
+    if (this.#pending?.size !== 0) this.#sendEarly()
+    await this.#sent
+  }
+
+  /** Sends what had to wait for replies. `isLast`: the current commands have no more replies. */
+  afterReplies(isLast: boolean): void {
+    if (!isLast) return this.#sendEarly()
     this.#writtenSpaces.clear()
-    if (spaces.length > 0)
-      await deps.services.readGate.enter(caller, 'linearizable', spaces, []).catch(() => this.forgetAll())
-    await flush()
     this.#isReading = false
     this.send()
   }
@@ -160,8 +178,13 @@ export class Tracker {
     else if (deps.services.cacheGroup.isBehind) this.onMissed('cache')
     this.#cacheBits = cacheBits
     this.#ownWrites?.check()
-    // A slow read must not delay them for long. They are sent again after its reply.
-    if (!this.#isSending) void this.#deliver(this.#pending && [...this.#pending])
+    // A slow read must not delay them for long.
+    this.#sendEarly()
+  }
+
+  /** They are sent again after the reply to the current read. */
+  #sendEarly(): void {
+    if (!this.#isSending) this.#sent = this.#deliver(this.#pending && [...this.#pending])
   }
 
   send(): void {
@@ -169,7 +192,7 @@ export class Tracker {
     const names = this.#pending && [...this.#pending]
     this.#pending = new Set()
     this.#sendingBytes = this.#held.sizeBytes
-    void this.#deliver(names)
+    this.#sent = this.#deliver(names)
   }
 
   /** Does not wait for anything if one message to this node is enough. */

@@ -37,6 +37,10 @@ interface Audience {
   readonly listeners: Set<KeyListener>
   readonly held: HeldBytes
   readonly waiting: Fifo<KeyChange>
+  /** Each is resolved when all listeners have heard of that change. */
+  readonly onPassed: Map<KeyChange, PromiseWithResolvers<void>>
+  /** The newest change, until all listeners have heard of it. */
+  newest: KeyChange | null
 }
 
 export class KeyFeed {
@@ -58,6 +62,8 @@ export class KeyFeed {
       listeners: new Set(),
       held: this.#deps.memory.keys.begin({ entityId }),
       waiting: new Fifo(),
+      onPassed: new Map(),
+      newest: null,
     }
     this.#audiences.set(entityId, audience)
     audience.listeners.add(listener)
@@ -87,6 +93,15 @@ export class KeyFeed {
     return (this.#audiences.get(entityId)?.waiting.length ?? 0) > 0
   }
 
+  /** Resolves when the listeners of an entity have heard of all changes that this node has applied so far. */
+  passed(entityId: EntityId): Promise<void> | undefined {
+    const audience = this.#audiences.get(entityId)
+    if (!audience?.newest) return undefined
+    const passing = audience.onPassed.get(audience.newest) ?? Promise.withResolvers()
+    audience.onPassed.set(audience.newest, passing)
+    return passing.promise
+  }
+
   onMissed(space: Space): void {
     for (const { listeners } of this.#audiences.values()) for (const one of listeners) one.onMissed(space)
   }
@@ -102,7 +117,8 @@ export class KeyFeed {
     if (!audience.held.add(CHANGE_BYTES + name.length)) return false
     const { event = '', replacedRevision = 0, revision = 0 }: Partial<KeyChange> = change
     const isRemoval = change.type === 'write' && change.value === null
-    audience.waiting.push({ number, space, name, event, revision, replacedRevision, isRemoval })
+    audience.newest = { number, space, name, event, revision, replacedRevision, isRemoval }
+    audience.waiting.push(audience.newest)
     if (this.#due.has(audience)) return true
     const steps = stepsOf(audience)
     this.#due.add(audience, () => steps.next().done === true)
@@ -110,12 +126,18 @@ export class KeyFeed {
   }
 }
 
-function* stepsOf({ held, listeners, waiting }: Audience): Generator<void> {
+function* stepsOf(audience: Audience): Generator<void> {
+  const { held, listeners, onPassed, waiting } = audience
   while (waiting.length > 0) {
     const changes = Array.from({ length: Math.min(CHANGES_PER_STEP, waiting.length) }, () =>
       must(waiting.shift(), 'it is not empty'),
     )
     for (const { name } of changes) held.force(-CHANGE_BYTES - name.length)
     for (const listener of listeners) yield listener.onChanges(changes)
+    for (const change of onPassed.size > 0 ? changes : []) {
+      onPassed.get(change)?.resolve()
+      onPassed.delete(change)
+    }
   }
+  audience.newest = null
 }

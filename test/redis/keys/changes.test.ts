@@ -180,6 +180,30 @@ test('a client that begins to track while the node reports an earlier write hear
   expect(await heardBy(client)).toEqual(['earlier', 'h'])
 })
 
+test('the reply to a write waits until its invalidation has been sent, also behind earlier ones', async () => {
+  const client = await connect('CLIENT TRACKING ON; GET a')
+  const resume = await pauseReportsAtNextWrite()
+  await writer.line('SET earlier 1')
+  const pushesAtReply = client.line('SET a 1').then(() => [...client.pushes])
+  await eventually('it is stored', async () => (await writer.line('GET a')) ?? undefined)
+  resume()
+
+  expect(await pushesAtReply).toEqual([['invalidate', ['a']]])
+})
+
+test.each(['', '; BLPOP empty 0'])(
+  'a key that a pipeline reads and then writes is invalidated in the same chunk as the replies%s',
+  async (rest) => {
+    const client = await connect('SET a old; CLIENT TRACKING ON')
+    const chunks: string[] = []
+    client.socket.on('data', (chunk) => chunks.push(String(chunk)))
+    void run(client, `GET a; SET a new${rest}`)
+
+    const chunk = await eventually('the replies arrive', () => chunks.find((one) => one.includes('+OK')))
+    expect(chunk).toMatch(/old\r\n\+OK\r\n>2\r\n\$10\r\ninvalidate\r\n\*1\r\n\$1\r\na\r\n/)
+  },
+)
+
 test('a key that expires or is flushed is invalidated', async () => {
   const reader = await connect('SET a 1; CLIENT TRACKING ON BCAST')
   await writer.line('SET b 1 PX 1')
