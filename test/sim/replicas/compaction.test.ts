@@ -4,6 +4,7 @@ import { delay } from '../../../src/base/clock.ts'
 import type { CompactionProgress } from '../../../src/contract/cluster-view.ts'
 import { requireRoom } from '../../../src/services/cluster/compaction/node-steps.ts'
 import type { StepsDeps } from '../../../src/services/cluster/compaction/node-steps.ts'
+import { ROOT_REQUESTER } from '../../../src/services/core/idempotency.ts'
 import { roomToRewrite } from '../../../src/storage/disk-space.ts'
 import { runCount } from '../../support/run-count.ts'
 import type { SimNode } from '../world/sim-node.ts'
@@ -59,6 +60,20 @@ test('a leader that pauses while it is compacted stays the leader', async () => 
   }
   expect(await cluster.finish(compact(follower, pauseOnce))).toBe('done')
   expect([pause !== undefined, statusOf(leader).term]).toEqual([true, term])
+})
+
+test('it waits for a restore, whose hidden copy can hold the data of a deleted tenant', async () => {
+  const [leader, follower] = await withSecret()
+  const { entities, proposer } = servicesOf(leader)
+  const { entityId } = await cluster.finish(entities.beginRestore('shop', ROOT_REQUESTER))
+  const hasCopy = () => cluster.nodes.map(({ state }) => state?.reader.entity(entityId) !== undefined)
+  let failure: Promise<unknown> | undefined
+  const failRestore = ({ text }: CompactionProgress) => {
+    if (text.includes('restore'))
+      failure ??= proposer.apply({ type: 'restore.end', timeMs: 0, entityId, ending: { type: 'discard' } })
+  }
+  expect(await cluster.finish(compact(follower, failRestore))).toBe('done')
+  expect(hasCopy()).toEqual([false, false, false])
 })
 
 test('a second compaction ends the first', async () => {

@@ -80,10 +80,13 @@ export class NodeSteps {
   async *#finishDeletions(): AsyncGenerator<string> {
     const { clock, reader, snapshots } = this.#deps
     const tables = () => snapshots.loaded.tables
-    for (const { entityId, status } of reader.listEntities(0, Infinity)) {
-      if (status !== 'deleting') continue
+    const entitiesThatAre = (wanted: string) =>
+      reader.listEntities(0, Infinity).filter(({ status }) => status === wanted)
+    // The hidden copy can have deleted data. When the restore ends, it is either deleted or in use.
+    for (const { entityId, name } of entitiesThatAre('restoring'))
+      while (reader.entity(entityId)?.status === 'restoring') yield* this.#wait(`waiting for the restore of ${name}`)
+    for (const { entityId } of entitiesThatAre('deleting'))
       while (reader.entity(entityId) !== undefined) yield* this.#wait('removing the data of deleted tenants')
-    }
     for (const entityId of tables().locks.entityIds()) {
       const lock = () => tables().locks.committed(entityId)
       const { id } = lock()
