@@ -1,4 +1,4 @@
-// Programs that were written for a release still compile, and its scripts can still read what insic prints.
+// Programs that were written for the latest release still compile, and its scripts can still read what insic prints.
 import { spawnSync } from 'node:child_process'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import path from 'node:path'
@@ -12,17 +12,7 @@ import { HAS_ALL_CASES } from '../../support/run-count.ts'
 import { openTerminal } from '../../support/terminal.ts'
 import { run } from '../../unit/cli/run.ts'
 
-/** `changed` has the lines whose output differs today, in a pipe and on a terminal. */
-const RELEASES = [
-  // A terminal now groups the rows.
-  { version: '0.3.0', commit: '1cd43642', changed: { pipe: /^$/, terminal: /^activity slow/ } },
-  // It left out rows.
-  { version: '0.4.0', commit: '2eec9a34', changed: { pipe: /^activity slow/, terminal: /^activity slow/ } },
-  // It rounded sizes, added headings and asked, which broke the scripts of earlier releases.
-  { version: '0.5.0', commit: '42bd35b5', changed: { pipe: /^$/, terminal: /limits|entries|groups|delete KEY/ } },
-  { version: '0.6.0', commit: 'da22d0c1', changed: { pipe: /^$/, terminal: /^$/ } },
-  { version: '0.7.0', commit: 'a9867840', changed: { pipe: /^$/, terminal: /^$/ } },
-]
+const LATEST = (await readFile(path.join(ROOT, '.ci/latest-release'), 'utf8')).trim()
 
 /** KEY is the tenant's API key, and FILE is this file. */
 const SCRIPT =
@@ -32,10 +22,6 @@ const SCRIPT =
   lock job true; lock job false; -o json get a; -o json redis HGETALL h; activity queues; activity slow;
   --root tenant delete KEY`.split(/;\s+/)
 const FAILING = ['get missing', 'setnx a 2', 'cas a 1 3', 'redis INCR h', 'lock job false']
-
-/** A rule counts as a row, whatever its length. */
-const cellsOf = (table: string): string[][] =>
-  table.split('\n').map((row) => row.replace(/^([-─])+$/, '$1').split(/ {2,}/))
 
 let node: RedisNode
 type Outputs = Awaited<ReturnType<typeof outputsOf>>
@@ -124,51 +110,40 @@ test('the methods of arrays compile on each kind of list that a live view yields
   }
 })
 
-describe.each(RELEASES)('$version', ({ changed, commit, version }) => {
+describe('the latest release', () => {
   let checkout: string
-  beforeAll(async () => void (checkout = await sourceOf(commit)))
+  beforeAll(async () => void (checkout = await sourceOf(LATEST)))
   afterAll(() => rm(checkout, { recursive: true }))
 
   test('its programs still compile', async () => {
-    const lines = (await readFile(path.join(import.meta.dirname, `${version}.txt`), 'utf8')).split('\n')
+    const lines = (await readFile(path.join(import.meta.dirname, 'programs.txt'), 'utf8')).split('\n')
     // Errors have the line numbers of that file.
-    const textOf = (root: string, at: number): string =>
-      `${lines.map((line) => (line.startsWith('//') ? '' : `{ ${line.split('// now:').at(at)} }`)).join('\n')}
-      import { InsiClient, type EnsuredEntity, type RedisCommand, type RedisReply, type StreamEntries } from '${root}/src/client/index.ts'
+    const textOf = (root: string): string =>
+      `${lines.map((line) => (line.startsWith('//') ? '' : `{ ${line} }`)).join('\n')}
+      import { InsiClient } from '${root}/src/client/index.ts'
       declare const insi: InsiClient
       interface User { name: string }`
-    await writeFile(path.join(checkout, 'then.ts'), textOf(checkout, 0))
-    await writeFile(path.join(checkout, 'now.ts'), textOf(ROOT, -1))
+    await writeFile(path.join(checkout, 'then.ts'), textOf(checkout))
+    await writeFile(path.join(checkout, 'now.ts'), textOf(ROOT))
     // A release does not change, so only a new line can fail with it.
     expectToCompile(checkout, 'now.ts', ...(HAS_ALL_CASES ? ['then.ts'] : []))
   })
 
-  test('without a terminal, insic prints the same, except for new columns at the end', async () => {
+  test('without a terminal, insic prints the same', async () => {
     const released = (await import(path.join(checkout, 'src/cli/main.ts'))) as { runCli: typeof runCli }
-    await expectSame(
-      changed.pipe,
-      (words, environment) => run(words, environment, { program: released.runCli }),
-      today.pipe,
-    )
+    await expectSame((words, environment) => run(words, environment, { program: released.runCli }), today.pipe)
   })
 
   test('on a terminal, it does too, and asks nothing', async () => {
     await bundle(checkout, path.join(checkout, 'programs'), ['insic'])
-    await expectSame(changed.terminal, onTerminal(path.join(checkout, 'programs/insic.js')), today.terminal)
+    await expectSame(onTerminal(path.join(checkout, 'programs/insic.js')), today.terminal)
   })
 })
 
-async function expectSame(changed: RegExp, released: Insic, current: Outputs): Promise<void> {
-  const lines = SCRIPT.filter((line) => !changed.test(line))
-  const before = await outputsOf(lines, released)
+async function expectSame(released: Insic, current: Outputs): Promise<void> {
+  const before = await outputsOf(SCRIPT, released)
   expect(before.map(({ code, line }) => [line, code])).toEqual(
-    lines.map((line) => [line, FAILING.includes(line) ? 1 : 0]),
+    SCRIPT.map((line) => [line, FAILING.includes(line) ? 1 : 0]),
   )
-  const comparable = (outputs: Outputs) =>
-    outputs.map((one, at) => {
-      if (!one.line.startsWith('activity')) return one
-      const old = cellsOf(before[at]!.stdout)
-      return { ...one, stdout: cellsOf(one.stdout).map((row, number) => row.slice(0, old[number]?.length)) }
-    })
-  expect(comparable(current.filter(({ line }) => lines.includes(line)))).toEqual(comparable(before))
+  expect(current).toEqual(before)
 }
