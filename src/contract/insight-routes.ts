@@ -48,6 +48,8 @@ export const ENTITY = object({
   owner: optional(string('')),
   /** Whether the configuration of this node sets any of its limits. Only for declared entities. */
   hasConfiguredLimits: optional(boolean()),
+  /** The databases that are caches for Redis clients. Only for declared entities. */
+  cacheDatabases: optional(listOf(count(1))),
   /** True if its keys do not work. */
   revoked: optional(boolean()),
   /** While the entity is being deleted, this is the usage of the remaining data. */

@@ -5,6 +5,7 @@ import * as z from 'zod'
 export const SERVICE_ACCOUNTS_FILE = 'service-accounts.json'
 
 const KEYS_MAX = 100
+const OWNER = /^([\da-f-]{36} [\da-f-]{36}|[a-z\d.-]+(,[a-z\d.-]+)+)$/
 /** An account never manages API keys. */
 export const ACCOUNT_PERMISSIONS = ['read', 'write', 'publish', 'subscribe'] as const
 
@@ -35,12 +36,16 @@ export const serviceAccountsSchema = z
     keys: z.array(keySchema).max(KEYS_MAX),
     /** By the names of declared tenants. */
     tenants: z.record(z.string().min(1), z.array(accountSchema)),
-    /** Only for the reconciler: who owned each tenant's data when its accounts were admitted. */
-    owners: z.record(z.string(), z.string()).exactOptional(),
+    /** By the same names, which tenant is meant. See idsIn(). */
+    owners: z.record(z.string(), z.string()).default({}),
   })
-  .superRefine(({ tenants }, context) => {
+  .superRefine(({ owners, tenants }, context) => {
     const tenantOf = new Map<string, string>()
     for (const [tenant, accounts] of Object.entries(tenants)) {
+      if (!Object.hasOwn(owners, tenant) || !OWNER.test(owners[tenant] ?? '')) {
+        const message = 'must have the Key UUID and the Data Scope UUID that `insic --root tenant show` prints'
+        context.addIssue({ code: 'custom', path: ['owners', tenant], message })
+      }
       for (const [at, account] of accounts.map(accountNameOf).entries()) {
         const other = tenantOf.get(account)
         const message = `${account} is already an account of the tenant ${other}`
@@ -53,6 +58,21 @@ export const serviceAccountsSchema = z
 /** As it is written. */
 export type ServiceAccountsFile = z.input<typeof serviceAccountsSchema>
 export type ServiceAccountsConfig = z.output<typeof serviceAccountsSchema>
+
+interface TenantIds {
+  readonly keyUuid: string
+  readonly scopeUuid: string
+}
+
+/** A tenant's entry in `owners`. */
+export const ownerEntryOf = ({ keyUuid, scopeUuid }: TenantIds): string => `${keyUuid} ${scopeUuid}`
+
+/** Null for an entry of the reconciler of 0.8.0, which has namespaces instead. Nodes see those during an upgrade or a rollback. */
+export const idsIn = (entry: string): readonly string[] | null => (entry.includes(',') ? null : entry.split(' '))
+
+/** One ID is enough, because a rotation changes the key UUID, and restoring the tenant changes its scope. */
+export const hasId = ({ keyUuid, scopeUuid }: TenantIds, ids: readonly string[]): boolean =>
+  ids.includes(scopeUuid) || ids.includes(keyUuid)
 
 export const ACCOUNT_PREFIX = 'system:serviceaccount:'
 

@@ -79,7 +79,7 @@ export class Reconciler {
     this.#accounts = new ServiceAccounts(deps, {
       ...listener,
       isReady: (tenant) => this.#tenants.isReady(tenant),
-      foreignOwnerOf: (tenant) => this.#tenants.foreignOwnerOf(tenant),
+      entityOf: (tenant) => this.#tenants.entityOf(tenant),
     })
     this.#cache = new CacheWatch(deps, listener)
     this.#dns = new DnsWatch(deps, listener)

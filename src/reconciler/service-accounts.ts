@@ -1,7 +1,15 @@
 // Tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens. This is a separate file next to cluster.yaml, because
 // a sync overwrites that one, and nodes of earlier releases reject options that they do not know.
 import { messageOf } from '../base/errors.ts'
-import { SERVICE_ACCOUNTS_FILE, accountNameOf, serviceAccountsSchema } from '../contract/service-accounts.ts'
+import type { EntityInsight } from '../contract/insight-routes.ts'
+import {
+  SERVICE_ACCOUNTS_FILE,
+  accountNameOf,
+  hasId,
+  idsIn,
+  ownerEntryOf,
+  serviceAccountsSchema,
+} from '../contract/service-accounts.ts'
 import type { ServiceAccountsFile } from '../contract/service-accounts.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
 import type { Observation } from './observe.ts'
@@ -9,7 +17,6 @@ import { RepeatedFailure } from './repeated-failure.ts'
 import { SideLoop } from './side-loop.ts'
 import { TENANT_LIST_KEY } from './tenant-list.ts'
 import type { Tenant, TenantList } from './tenant-list.ts'
-import { ownerOf } from './tenant-owner.ts'
 
 const IDLE_MS = 30_000
 const RETRY_MIN_MS = 500
@@ -24,16 +31,15 @@ const NO_SIGNER: Signer = { issuer: 'unknown', keys: [] }
 interface Hooks extends Pick<Listener, 'tell'> {
   /** Whether the tenant is ready with exactly these values. */
   readonly isReady: (tenant: Tenant) => boolean
-  /** The owner of its data if that is another team, for example after a restore. See tenant-owner.ts. */
-  readonly foreignOwnerOf: (tenant: Tenant) => string | undefined
+  /** The entity that had its name when it was last checked. */
+  readonly entityOf: (tenant: Tenant) => EntityInsight | undefined
 }
 
 export class ServiceAccounts extends SideLoop<Observation> {
   readonly #hooks: Hooks
   readonly #failing = new RepeatedFailure(this.deps, 'cannot update the ServiceAccounts')
-  readonly #release = `${this.deps.names.set}.${this.deps.kube.namespace}`
   /** The name of the release's Service, as in the chart's notes. */
-  readonly #audience = `${this.#release}.svc`
+  readonly #audience = `${this.deps.names.set}.${this.deps.kube.namespace}.svc`
   #retryCount = 0
 
   constructor(deps: ReconcilerDeps, hooks: Hooks) {
@@ -114,14 +120,17 @@ export class ServiceAccounts extends SideLoop<Observation> {
   }
 
   /**
-   * Nodes go by the tenant's name, and its data may belong to another team. So a tenant that is not ready gets no new accounts. It keeps
-   * the others if only its values are wrong, but not if its data has been replaced.
+   * The data with the tenant's name may belong to another team, so a tenant that is not ready gets no new accounts. It keeps the others
+   * if only its values are wrong, but not if it has been replaced.
    */
   #admitted(tenant: Tenant, before: ServiceAccountsFile | undefined) {
     const { name, serviceAccounts: named = [] } = tenant
-    if (this.#hooks.isReady(tenant)) return { accounts: named, owner: ownerOf(this.#release, tenant) }
-    const owner = entryOf(before?.owners, name) ?? ''
-    const isSameData = (this.#hooks.foreignOwnerOf(tenant) ?? owner) === owner
+    const entity = this.#hooks.entityOf(tenant)
+    if (entity && this.#hooks.isReady(tenant)) return { accounts: named, owner: ownerEntryOf(entity) }
+    const entry = entryOf(before?.owners, name) ?? ''
+    const ids = idsIn(entry)
+    const isSameData = entity === undefined || (ids === null ? entity.owner === entry : hasId(entity, ids))
+    const owner = entity === undefined ? entry : ownerEntryOf(entity)
     const earlier = new Set(entryOf(before?.tenants, name)?.map(accountNameOf))
     return { accounts: named.filter((one) => isSameData && earlier.has(accountNameOf(one))), owner }
   }

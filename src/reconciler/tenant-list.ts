@@ -43,14 +43,21 @@ export function tenantReport({ deleted = [], tenants }: TenantList, filledTenant
   }
 }
 
+/** The caches that a filled Secret was written for, as far as they matter for its fields. */
+export function cachesIn(found: Readonly<Record<string, string>>): number[] | undefined {
+  const cache = /\/(\d\d?)$/.exec(found['cache-uri'] ?? '')?.[1]
+  if (cache !== undefined) return [Number(cache)]
+  return found['password'] === undefined ? undefined : []
+}
+
 /** Every field that a tenant's Secret can have. Those that it must not have now are undefined. */
 export function secretFields(
   address: TenantAddress,
   apiKey: string,
   ca: string | undefined,
-  cacheDatabases?: Tenant['cacheDatabases'],
+  caches: readonly number[],
 ) {
-  const [cache] = cacheDatabases ?? [1]
+  const [cache] = caches
   const { host, port, redisScheme, url } = address
   const uri = (database: number): string | undefined =>
     redisScheme && `${redisScheme}://:${encodeURIComponent(apiKey)}@${host}:${port}/${database}`
@@ -59,7 +66,8 @@ export function secretFields(
     port: String(port),
     password: apiKey,
     'redis-password': apiKey,
-    uri: uri(0),
+    // Never another database, because applications would lose sight of their data if the setting changed again.
+    uri: caches.includes(0) ? undefined : uri(0),
     'cache-uri': cache === undefined ? undefined : uri(cache),
     url,
     'ca.crt': ca,

@@ -11,7 +11,7 @@ import type { ConfigMapData, EventNote, SecretName } from './kube.ts'
 import type { Observation } from './observe.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { SideLoop } from './side-loop.ts'
-import { TENANT_LIST_KEY, secretFields } from './tenant-list.ts'
+import { TENANT_LIST_KEY, cachesIn, secretFields } from './tenant-list.ts'
 import type { Tenant, TenantAddress, TenantList } from './tenant-list.ts'
 import { foreignData, foreignSecret, ownerOf } from './tenant-owner.ts'
 import { hasRoot } from './trusted-root.ts'
@@ -33,6 +33,9 @@ class OlderNode extends Error {
   override readonly message = 'a node runs an earlier version. Finish the upgrade'
 }
 
+/** Everything else about the tenant is as the list says, so its applications can use it. */
+class UnchangedCaches extends Error {}
+
 export class Tenants extends SideLoop<Observation> {
   readonly #tell: (note: EventNote) => Promise<void>
   readonly #failing = new RepeatedFailure(this.deps, 'a tenant is not ready')
@@ -40,7 +43,8 @@ export class Tenants extends SideLoop<Observation> {
   #failureCount = 0
   /** By name, the values with which each tenant was found ready, as JSON. */
   readonly #ready = new Map<string, string>()
-  readonly #foreignOwners = new Map<string, string | undefined>()
+  /** The declared ones, by name. */
+  #entities = new Map<string, EntityInsight>()
 
   /** `tell` writes an Event, and never rejects. */
   constructor(deps: ReconcilerDeps, tell: (note: EventNote) => Promise<void>) {
@@ -54,9 +58,9 @@ export class Tenants extends SideLoop<Observation> {
     return this.#ready.get(tenant.name) === JSON.stringify(tenant)
   }
 
-  /** The owner of the data with its name, if that was another namespace when it was last checked. */
-  foreignOwnerOf({ name }: Tenant): string | undefined {
-    return this.#foreignOwners.get(name)
+  /** The entity that had its name when it was last checked. */
+  entityOf({ name }: Tenant): EntityInsight | undefined {
+    return this.#entities.get(name)
   }
 
   protected override isNews(observed: Observation | null): boolean {
@@ -84,12 +88,11 @@ export class Tenants extends SideLoop<Observation> {
       const key = STATUS_PREFIX + name
       try {
         status[key] = await work()
-        const tenant = status[key] === READY ? list?.tenants.find((one) => one.name === name) : undefined
-        if (tenant === undefined) this.#ready.delete(name)
-        else this.#ready.set(name, JSON.stringify(tenant))
+        if (status[key] !== READY) this.#ready.delete(name)
       } catch (error) {
-        this.#ready.delete(name)
-        if (error instanceof OlderNode && isRolling(this.seen)) {
+        if (!(error instanceof UnchangedCaches)) this.#ready.delete(name)
+        const cause = error instanceof UnchangedCaches ? error.cause : error
+        if (cause instanceof OlderNode && isRolling(this.seen)) {
           status[key] = before[key] ?? WAITING
           continue
         }
@@ -106,6 +109,10 @@ export class Tenants extends SideLoop<Observation> {
   /** By name, what to do about each tenant in the list or in the cluster. Each function resolves with the status. */
   async #workFor(list: TenantList | null, before: ConfigMapData): Promise<Map<string, () => Promise<string>>> {
     const entities = await this.#declared()
+    for (const [name, { scopeUuid }] of this.#entities) {
+      if (entities.get(name)?.scopeUuid !== scopeUuid) this.#ready.delete(name)
+    }
+    this.#entities = new Map(entities)
     const { deleted = [], tenants = [] } = list ?? {}
     const work = new Map<string, () => Promise<string>>()
     const byId = new Map([...entities.values()].map((entity) => [entity.keyUuid, entity]))
@@ -144,45 +151,92 @@ export class Tenants extends SideLoop<Observation> {
     return found
   }
 
-  async #apply(tenant: Tenant, address: TenantAddress, entity: EntityInsight | undefined): Promise<string> {
-    const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name, secret, strictTokens } = tenant
-    const { kube, readCa } = this.deps
+  async #apply(tenant: Tenant, address: TenantAddress, listed: EntityInsight | undefined): Promise<string> {
+    const { cacheDatabases, flushProtection, id, keyFrom, keyOverlapMs, limits, name } = tenant
+    const isNew = listed === undefined && typeof id !== 'string'
+    // Nodes of 0.8.0 would give it a cache.
+    const initial = isNew ? { cacheDatabases: cacheDatabases ?? [] } : {}
     // Nothing that is wrong with its Secrets may prevent this.
     if (tenant.revoked === true) {
-      await this.#ensure(name, { id, owner: entity?.owner || ownerOf(this.#release, tenant), revoked: true })
+      await this.#ensure(name, {
+        id,
+        ...initial,
+        owner: listed?.owner || ownerOf(this.#release, tenant),
+        revoked: true,
+      })
       // Pods of an earlier release still accept its keys.
       if (isRolling(this.seen)) throw new OlderNode()
       return REVOKED
     }
-    const owner = entity?.owner ?? ''
+    const owner = listed?.owner ?? ''
     const refusal = foreignData(this.#release, tenant, owner)
-    this.#foreignOwners.set(name, refusal === null ? undefined : owner)
     const declare = async (more: EntityDeclaration): Promise<EnsuredEntity> => {
       const apiKey = keyFrom && (await this.#chosenKey(keyFrom))
-      const settings = { cacheDatabases, flushProtection, strictTokens }
-      return this.#ensure(name, { apiKey, id, keyOverlapMs, limits, ...settings, ...more })
+      return this.#ensure(name, { apiKey, id, keyOverlapMs, limits, flushProtection, ...initial, ...more })
     }
     const found = await this.#ownSecret(tenant, owner).catch(async (error: unknown) => {
       // A team can change its Secret, which must not let it keep a replaced key or its limits.
-      if (entity !== undefined && refusal === null) await declare({})
+      if (listed !== undefined && refusal === null) await declare({})
       throw error
     })
     if (refusal !== null) throw new Error(refusal)
-    const { key } = await declare({
+    const ensured = await declare({
       knownKey: /^insi_[\w-]{1,64}$/.exec(found['password'] ?? '')?.[0],
       owner: ownerOf(this.#release, tenant),
       revoked: false,
     })
-    if (secret === undefined) return READY
-    const fields = secretFields(address, key, await readCa(), cacheDatabases)
-    if (Object.entries(fields).every(([field, value]) => found[field] === value)) return READY
+    const isAsListed = ensured.outcome === 'unchanged' && ensured.id === listed?.keyUuid
+    let entity = isAsListed ? listed : await this.#lookUp(ensured.id)
+    let unchanged: unknown
+    try {
+      if (!isNew) entity = await this.#chooseCaches(entity, cacheDatabases)
+    } catch (error) {
+      unchanged = error
+      // The outcome may be unknown.
+      entity = await this.#lookUp(ensured.id)
+    }
+    // Nodes of 0.8.0 do not tell the setting.
+    await this.#fill(tenant, found, address, ensured.key, entity.cacheDatabases ?? initial.cacheDatabases)
+    this.#entities.set(name, entity)
+    this.#ready.set(name, JSON.stringify(tenant))
+    if (unchanged === undefined) return READY
+    throw new UnchangedCaches(`cannot apply tenants.${name}.cacheDatabases: ${messageOf(unchanged)}`, {
+      cause: unchanged,
+    })
+  }
+
+  /** A separate request, because it is refused if it would hide keys. Resolves with the entity as it is afterward. */
+  async #chooseCaches(entity: EntityInsight, wanted: Tenant['cacheDatabases']): Promise<EntityInsight> {
+    const { cacheDatabases: current, keyUuid: id, name } = entity
+    if (!wanted || (current && new Set(current).symmetricDifference(new Set(wanted)).size === 0)) return entity
+    // Nodes of 0.8.0 would hide them.
+    if (current === undefined || isRolling(this.seen)) throw new OlderNode()
+    await this.#ensure(name, { id, cacheDatabases: wanted })
+    return this.#lookUp(id)
+  }
+
+  #lookUp(id: string): Promise<EntityInsight> {
+    return this.deps.raft.aside(podsOf(this.seen), (http, options) => new Insight(http).entity(id, options))
+  }
+
+  async #fill(
+    { name, secret }: Tenant,
+    found: Readonly<Record<string, string>>,
+    address: TenantAddress,
+    key: string,
+    caches: readonly number[] | undefined = cachesIn(found),
+  ): Promise<void> {
+    if (secret === undefined) return
+    if (caches === undefined) throw new OlderNode()
+    const { kube, readCa } = this.deps
+    const fields = secretFields(address, key, await readCa(), caches)
+    if (Object.entries(fields).every(([field, value]) => found[field] === value)) return
     await kube.applySecret(secret, fields)
     await this.#changed('TenantSecretWritten', name, `wrote the Secret ${nameOf(secret)}`)
     if (fields['ca.crt'] !== undefined && !hasRoot(fields['ca.crt'])) {
       const note = `${name}: ca.crt has no root certificate. If your CA is private, add ca.crt to the TLS Secret`
       await this.#tell({ reason: 'TenantCaUnusable', note, isWarning: true })
     }
-    return READY
   }
 
   /** Rejects if the Secret is missing, or must be left alone. */
@@ -269,7 +323,7 @@ const nameOf = ({ name, namespace }: SecretName): string => `${namespace}/${name
 
 function isFromOlderNode(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false
-  if (error.code === 'INVALID_FIELD') return /"(known_key|owner|revoked|strict_tokens)"/.test(error.message)
+  if (error.code === 'INVALID_FIELD') return /"(known_key|owner|revoked)"/.test(error.message)
   return error.facts.status === 404 && error.code !== 'ENTITY_NOT_FOUND'
 }
 

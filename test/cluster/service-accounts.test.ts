@@ -6,7 +6,7 @@ import { Redis } from 'ioredis'
 import { SERVICE_ACCOUNTS_FILE } from '../../src/contract/service-accounts.ts'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
-import { testIssuer } from '../support/service-accounts.ts'
+import { ownerOn, testIssuer } from '../support/service-accounts.ts'
 
 const TENANTS = { shop: [{ namespace: 'shop', name: 'api' }] }
 
@@ -34,9 +34,10 @@ const untilStatus = (token: string, status: number) =>
 
 test('accounts and signing keys come and go without a restart, and connections outlive their token', async () => {
   const [first, second] = [await testIssuer('RS256'), await testIssuer()]
+  const owner = await ownerOn(cluster, 'shop')
   const lasting = await first.token('shop', 'api')
   await untilStatus(lasting, 401)
-  await write(first.section(TENANTS))
+  await write(first.section(TENANTS, owner))
   await untilStatus(lasting, 200)
 
   const brief = await first.token('shop', 'api', { lifetimeMs: 10_000 })
@@ -52,16 +53,16 @@ test('accounts and signing keys come and go without a restart, and connections o
   }
   expect(await count()).toBe('6')
 
-  await write(second.section(TENANTS))
+  await write(second.section(TENANTS, owner))
   const renewed = await second.token('shop', 'api')
   await Promise.all([untilStatus(renewed, 200), untilStatus(lasting, 401)])
-  await write({ ...second.section(TENANTS), keys: [first.key, second.key] })
+  await write({ ...second.section(TENANTS, owner), keys: [first.key, second.key] })
   await untilStatus(lasting, 200)
   await untilStatus(brief, 401)
   expect(await count()).toBe('12')
 
   const [restarted = ''] = cluster.nodeIds
-  await write(second.section({ ...TENANTS, blog: TENANTS.shop }))
+  await write(second.section({ ...TENANTS, blog: TENANTS.shop }, owner))
   await onAllNodes('the file is refused', (id) => cluster.output(id).includes('is already an account of the tenant'))
   expect(await count()).toBe('18')
 
@@ -71,7 +72,7 @@ test('accounts and signing keys come and go without a restart, and connections o
   await untilStatus(renewed, 401)
   for (const id of cluster.nodeIds) expect(cluster.output(id)).not.toContain(brief.split('.')[2])
 
-  await write({ ...second.section(TENANTS), audiences: [] })
+  await write({ ...second.section(TENANTS, owner), audiences: [] })
   await cluster.kill(restarted)
   cluster.start(restarted)
   await cluster.ready()

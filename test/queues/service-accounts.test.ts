@@ -10,7 +10,7 @@ import { examplesOf } from '../support/examples/http-guides.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { INSIC, PROGRAM_ENVIRONMENT, ROOT } from '../support/programs.ts'
 import { ProjectedToken } from '../support/projected-token.ts'
-import { testIssuer } from '../support/service-accounts.ts'
+import { ownerOn, testIssuer } from '../support/service-accounts.ts'
 import type { TestIssuer } from '../support/service-accounts.ts'
 import { run } from '../unit/cli/run.ts'
 import { fileOf, packagesOf, starterFor } from './programs.ts'
@@ -29,13 +29,13 @@ beforeEach(async () => {
   const extraYaml = 'entities:\n  shop: {}\n'
   cluster = await ProcessCluster.create({ nodeCount: 1, hasRedis: true, needsDisk: true, preload: CLOCK, extraYaml })
   issuer = await testIssuer('RS256')
-  const trusted = issuer.section({ shop: [{ namespace: 'shop', name: 'api' }] })
-  writeFileSync(inHome(SERVICE_ACCOUNTS_FILE), JSON.stringify(trusted))
   firstToken = await issuer.token('shop', 'api', { lifetimeMs: LIFETIME_MS })
   file = new ProjectedToken(firstToken)
   cluster.start(NODE, { AHEAD_MS: '0' })
   await cluster.ready()
-  await eventually('the tenant exists', async () => (await visits(firstToken)).status === 404 || undefined)
+  const trusted = issuer.section({ shop: [{ namespace: 'shop', name: 'api' }] }, await ownerOn(cluster, 'shop'))
+  writeFileSync(inHome(SERVICE_ACCOUNTS_FILE), JSON.stringify(trusted))
+  await eventually('the account is trusted', async () => (await visits(firstToken)).status === 404 || undefined)
 })
 afterEach(async () => {
   file[Symbol.dispose]()

@@ -2,9 +2,26 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { SignJWT, exportJWK, generateKeyPair } from 'jose'
 import type { ServiceAccountsFile } from '../../src/contract/service-accounts.ts'
+import { eventually } from './eventually.ts'
+import type { ProcessCluster } from './nodes/process-cluster.ts'
 
 export const ISSUER = 'https://kubernetes.default.svc.cluster.local'
 export const AUDIENCE = 'insi.test'
+const UNKNOWN_OWNER = `${randomUUID()} ${randomUUID()}`
+
+/** The entry in `owners`, from the answer of admin/insight/entity. */
+export function ownerIn(answer: unknown): string {
+  const { entity } = answer as { entity: { key_uuid: string; data_scope_uuid: string } }
+  return `${entity.key_uuid} ${entity.data_scope_uuid}`
+}
+
+/** The same for a tenant that the configuration declares, once it exists. */
+export const ownerOn = (cluster: ProcessCluster, name: string): Promise<string> =>
+  eventually('the tenant exists', async () => {
+    const target = `/db/api/v1/admin/insight/entity?root_api_key=${name}`
+    const answer = await cluster.call(cluster.nodeIds[0] ?? '', target, { private: true })
+    return answer.status === 200 ? ownerIn(answer.json()) : undefined
+  })
 
 export interface TokenOptions {
   /** When it is issued. */
@@ -25,12 +42,13 @@ export async function testIssuer(alg: 'ES256' | 'PS256' | 'RS256' = 'ES256') {
   return {
     key,
 
-    /** The content of service-accounts.json. */
-    section: (tenants: ServiceAccountsFile['tenants']): ServiceAccountsFile => ({
+    /** The content of service-accounts.json. `owner` has the IDs for all its tenants. */
+    section: (tenants: ServiceAccountsFile['tenants'], owner = UNKNOWN_OWNER): ServiceAccountsFile => ({
       issuer: ISSUER,
       audience: AUDIENCE,
       keys: [key],
       tenants,
+      owners: Object.fromEntries(Object.keys(tenants).map((name) => [name, owner])),
     }),
 
     /** Has the claims of a pod's projected token. */

@@ -2437,6 +2437,7 @@ insi/client:
     declared?: boolean
     owner?: string
     hasConfiguredLimits?: boolean
+    cacheDatabases?: readonly number[]
     revoked?: boolean
     key: string
     dataScopeUuid: string

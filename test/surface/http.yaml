@@ -2265,6 +2265,7 @@ routes:
         declared?: boolean
         owner?: string
         has_configured_limits?: boolean
+        cache_databases?: array of integer
         revoked?: boolean
         usage:
           usage:
@@ -2313,6 +2314,7 @@ routes:
             declared?: boolean
             owner?: string
             has_configured_limits?: boolean
+            cache_databases?: array of integer
             revoked?: boolean
             usage:
               usage:
@@ -2353,6 +2355,7 @@ routes:
         declared?: boolean
         owner?: string
         has_configured_limits?: boolean
+        cache_databases?: array of integer
         revoked?: boolean
         usage:
           usage:

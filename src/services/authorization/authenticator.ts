@@ -11,6 +11,7 @@ import { GENERATED_KEY, KEY_UUID, OPERATOR_KEY, ROOT_KEY, isIssued } from '../..
 import { CHOSEN_KEY_BYTES_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { CONSOLE_API_KEY } from '../../contract/route.ts'
+import { hasId } from '../../contract/service-accounts.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
@@ -307,11 +308,11 @@ export class Authenticator {
   /** The caller is like that of a token which the entity's own key has signed. */
   #accountCallerOf(account: Account): Caller | undefined {
     const { reader } = this.#deps
-    const { grants, hasEnded, name, tenant } = account
+    const { grants, hasEnded, name, tenant, tenantIds } = account
     if (hasEnded) throw refusedToken(ACCOUNT_ENDED)
     // Names are not unique, but only one entity with a name can be declared.
     const entity = reader.entitiesNamed(tenant).find((one) => reader.usableKey(one.keyUuid)?.name === DECLARED_KEY_NAME)
-    if (entity === undefined) return undefined
+    if (entity === undefined || (tenantIds !== null && !hasId(entity, tenantIds))) return undefined
     const { entityId, keyUuid, scopeUuid: scope } = entity
     const presentedKeyUuid = keyUuid
     return {

@@ -3,7 +3,7 @@ import type { CompactVerifyGetKey } from 'jose'
 import { RecentMap } from '../../base/recent-map.ts'
 import { ANY_UPLOAD, SPACES } from '../../contract/grant.ts'
 import type { Grant, Permission } from '../../contract/grant.ts'
-import { ACCOUNT_PREFIX, accountNameOf } from '../../contract/service-accounts.ts'
+import { ACCOUNT_PREFIX, accountNameOf, idsIn } from '../../contract/service-accounts.ts'
 import type { ServiceAccountsConfig } from '../../contract/service-accounts.ts'
 import type { Account } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
@@ -48,8 +48,15 @@ export class ServiceAccounts {
     const isSameIssuer = config?.issuer === this.#config?.issuer && config?.audience === this.#config?.audience
     const accounts = new Map<string, OwnAccount>()
     for (const [tenant, listed] of Object.entries(config?.tenants ?? {})) {
+      const tenantIds = idsIn(config?.owners[tenant] ?? '')
       for (const { permissions, ...named } of listed) {
-        const account = { name: accountNameOf(named), tenant, grants: grantsOf(permissions), hasEnded: false }
+        const account = {
+          name: accountNameOf(named),
+          tenant,
+          tenantIds,
+          grants: grantsOf(permissions),
+          hasEnded: false,
+        }
         const earlier = this.#accounts.get(account.name)
         const continues = isSameIssuer && earlier?.tenant === tenant && isCovered(earlier, permissions)
         accounts.set(account.name, continues ? Object.assign(earlier, account) : account)

@@ -16,6 +16,8 @@ export interface Account {
   readonly name: string
   /** The name of a declared entity. */
   readonly tenant: string
+  /** Tell that entity from a later one with its name. */
+  readonly tenantIds: readonly string[] | null
   readonly grants: readonly Grant[]
   /** It has been removed or has lost a permission. Its clients have to sign in again. */
   readonly hasEnded: boolean

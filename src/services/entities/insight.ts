@@ -4,6 +4,7 @@ import { insiError } from '../../contract/errors.ts'
 import type { EntityInsight, INSIGHT } from '../../contract/insight-routes.ts'
 import { ENTITIES_PER_PAGE_MAX, KEY_ID_CHARS } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
+import { databasesInBits } from '../../state/database-keys.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
@@ -40,6 +41,7 @@ export function createInsight(
         declared: true,
         owner: noteOf({ clock, reader }, entity).owner,
         hasConfiguredLimits: withLimits.some((one) => one.name === name),
+        cacheDatabases: databasesInBits(entity.cacheBits),
       }),
       ...(reader.isRevoked(entityId) && { revoked: true }),
       usage: { usage: reader.usage(entityId, clock.nowMs()), limits },

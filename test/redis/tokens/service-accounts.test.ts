@@ -20,7 +20,7 @@ import type { SocketReader } from '../../support/connections/event-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
-import { AUDIENCE, ISSUER, testIssuer } from '../../support/service-accounts.ts'
+import { AUDIENCE, ISSUER, ownerIn, testIssuer } from '../../support/service-accounts.ts'
 import type { TestIssuer, TokenOptions } from '../../support/service-accounts.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
@@ -33,6 +33,7 @@ let node: RedisNode
 let clock: VirtualClock
 let written: string[]
 let key: string
+let owners: Record<string, string>
 let token: string
 const sockets: SocketReader[] = []
 let [issuer, rsa, stranger] = [] as unknown as [TestIssuer, TestIssuer, TestIssuer]
@@ -46,6 +47,7 @@ beforeEach(async () => {
   const destination = { write: (line: string) => void written.push(line) }
   const log = await createLog({ level: 'info', format: 'json', color: false, secrets: [], destination })
   node = await RedisNode.start({ clock, log })
+  owners = {}
   key = await declare('shop')
   trust()
   token = await sign()
@@ -56,7 +58,8 @@ afterEach(async () => {
 })
 
 function trust(changes: Partial<ServiceAccountsFile> = {}): void {
-  const file = { ...issuer.section({ shop: [API, NIGHTLY] }), keys: [issuer.key, rsa.key], ...changes }
+  const usual = issuer.section(changes.tenants ?? { shop: [API, NIGHTLY] })
+  const file = { ...usual, owners: { ...usual.owners, ...owners }, keys: [issuer.key, rsa.key], ...changes }
   node.http.services.serviceAccounts.trust(parseServiceAccounts(JSON.stringify(file)))
 }
 const sign = (options: TokenOptions = {}, signer = issuer, { name, namespace } = API): Promise<string> =>
@@ -65,8 +68,11 @@ const call = (path: string, presented: string, body?: unknown) =>
   node.http.call('public', `${API_PREFIX}${path}`, { token: presented, body })
 const admin = async (path: string, body?: unknown) =>
   (await node.http.call('private', `${API_PREFIX}/admin/${path}`, { token: ROOT_KEY, body })).json()
-const declare = async (name: string): Promise<string> =>
-  ((await admin('api/ensure', { key_name: name })) as { key: string }).key
+async function declare(name: string): Promise<string> {
+  const declared = (await admin('api/ensure', { key_name: name })) as { key: string }
+  owners[name] = ownerIn(await admin('insight/entity', { root_api_key: declared.key }))
+  return declared.key
+}
 async function subscribe(presented: string): Promise<SocketReader> {
   const socket = await openSocket(
     `ws://127.0.0.1:${node.http.port('public')}${API_PREFIX}/events/subscribe?topic=news&token=${presented}`,
@@ -160,6 +166,31 @@ test('an account needs a tenant that is declared and not revoked', async () => {
   await admin('api/ensure', { key_name: 'shop', revoked: true })
   await expectRefusal(token, 'revoked')
   expect(await redis.line('GET a')).toBeInstanceOf(Error)
+})
+
+test('an account has no access to a later tenant with the name of its own', async () => {
+  expect((await call('/ping', token)).status).toBe(200)
+  await admin('api/delete', { key })
+  await call('/set', await declare('shop'), { key: 'a', value: 'of the new team' })
+  expect((await call('/get?key=a', token)).status).toBe(401)
+  await expectRefusal(token, 'has been deleted')
+})
+
+test.each([
+  ['a rotation', /^\S+/],
+  ['a restore of the tenant', /\S+$/],
+])('an account keeps its access if %s has changed one of the IDs', async (_, id) => {
+  trust({ owners: { shop: owners['shop']?.replace(id, '00000000-0000-4000-8000-000000000000') ?? '' } })
+  expect((await call('/ping', token)).status).toBe(200)
+})
+
+test('a connection stays open while the reconcilers of 0.8.0 and of this release take turns', async () => {
+  const redis = await node.connect(token)
+  for (const changes of [{ owners: { shop: 'insi.insi,shop' } }, {}]) {
+    trust(changes)
+    clock.advance(SESSION_CHECK_INTERVAL_MS)
+    expect(await redis.line('SET a 1')).toBe('OK')
+  }
 })
 
 test('an account only has its permissions, whatever its token claims', async () => {

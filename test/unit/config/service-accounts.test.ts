@@ -32,6 +32,8 @@ test.each<[string, object, RegExp]>([
   ['a misspelled field', withAccount({ permission: ['read'] }), /shop\.0: .*"permission"/],
   ['a wildcard', withAccount({ name: '*' }), /name: must be a name/],
   ['a colon', withAccount({ namespace: 'shop:api' }), /namespace: must be a name/],
+  ['a tenant without its IDs', { owners: undefined }, /^owners\.shop: must have the Key UUID/],
+  ['a name instead of the IDs', { owners: { shop: 'shop' } }, /^owners\.shop: /],
   ['an unknown field', { jwksUri: 'keys.json' }, /"jwksUri"/],
   ['an empty audience', { audience: '' }, /audience: /],
   ['no issuer', { issuer: undefined }, /issuer: /],

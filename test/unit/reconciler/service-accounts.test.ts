@@ -1,6 +1,7 @@
 // The reconciler tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens.
 import { systemClock } from '../../../src/base/clock.ts'
 import { parseServiceAccounts } from '../../../src/config/service-accounts.ts'
+import type { EntityInsight } from '../../../src/contract/insight-routes.ts'
 import { SERVICE_ACCOUNTS_FILE } from '../../../src/contract/service-accounts.ts'
 import type { ServiceAccountsFile } from '../../../src/contract/service-accounts.ts'
 import { ServiceAccounts } from '../../../src/reconciler/service-accounts.ts'
@@ -17,6 +18,9 @@ const keyOf = (kid: string) => ({ kty: 'RSA', kid, alg: 'RS256', use: 'sig', n: 
 const API = { namespace: 'shop', name: 'api' }
 const JOBS = { namespace: 'reports', name: 'jobs', permissions: ['read' as const] }
 const shop = (...serviceAccounts: (typeof API)[]): Tenant => ({ name: 'shop', serviceAccounts })
+const uuid = (last: number): string => `00000000-0000-4000-8000-00000000000${last}`
+const entityOf = (key: number, scope: number, owner = 'insi.shop,shop') =>
+  ({ keyUuid: uuid(key), scopeUuid: uuid(scope), owner }) as EntityInsight
 
 let release: ReconciledRelease
 let instance: Instance
@@ -44,12 +48,12 @@ function put(name: string, text: string): void {
 const list = (...tenants: Tenant[]): void => put('tenants.json', JSON.stringify({ address: {}, tenants }))
 
 /** Each pass is that of a new process. */
-async function pass(isReady = true, foreignOwner?: string): Promise<boolean> {
+async function pass(isReady = true, entity = entityOf(1, 2)): Promise<boolean> {
   const tell = ({ reason }: { reason: string }) => Promise.resolve(void told.push(reason))
   const accounts = new ServiceAccounts(instance.deps, {
     tell,
     isReady: () => isReady,
-    foreignOwnerOf: () => foreignOwner,
+    entityOf: () => entity,
   })
   accounts.follow((await instance.reconciler.look()).observed)
   return accounts.pass()
@@ -66,7 +70,7 @@ test('the accounts and the keys are written once, and again when the keys change
   await pass()
   await pass()
   const tenants = { shop: [API, JOBS] }
-  const owners = { shop: 'insi.shop,shop' }
+  const owners = { shop: `${uuid(1)} ${uuid(2)}` }
   expect(file()).toEqual({ issuer: ISSUER, audience: 'insi.shop.svc', keys: [keyOf('first')], tenants, owners })
   expect([status(), release.kube.writes]).toEqual(['Ready', ['patch configmaps/insi', 'patch configmaps/insi-status']])
   release.kube.documents.set(JWKS, { keys: [keyOf('second')] })
@@ -138,11 +142,26 @@ test('a tenant only loses its accounts if its data is not the one that they were
   list(shop(API))
   await pass()
   list({ ...shop(API), secret: { namespace: 'reports', name: 'shop' } })
-  for (let round = 0; round < 2; round += 1) await pass(false, 'insi.shop,shop')
-  expect(file()?.tenants).toEqual({ shop: [API] })
-  await pass(false, 'insi.shop,other')
+  // A rotation, and then a restore of the tenant.
+  for (const entity of [entityOf(3, 2), entityOf(3, 4)]) await pass(false, entity)
+  expect(file()).toMatchObject({ tenants: { shop: [API] }, owners: { shop: `${uuid(3)} ${uuid(4)}` } })
+  await pass(false, entityOf(5, 6))
   expect(file()?.tenants).toEqual({})
 })
+
+test.each([
+  ['insi.shop,shop', { shop: `${uuid(1)} ${uuid(2)}` }],
+  ['insi.shop,other', {}],
+])(
+  'a file of 0.8.0 gets the IDs of a tenant that is not ready only if it has the same owner: %s',
+  async (owner, owners) => {
+    list(shop(API))
+    await pass()
+    put(SERVICE_ACCOUNTS_FILE, JSON.stringify({ ...file(), owners: { shop: 'insi.shop,shop' } }))
+    await pass(false, entityOf(1, 2, owner))
+    expect(file()?.owners).toEqual(owners)
+  },
+)
 
 test('while a tenant is not ready, it keeps its accounts, can lose some, and gets no new ones', async () => {
   list(shop(API, JOBS))
@@ -183,8 +202,11 @@ test("the running reconciler works on without keys, and gives no account to a te
     await until('it is refused', () => status('tenant-shop')?.includes('movedFrom') && status()?.startsWith('waiting'))
     expect(file()?.tenants).toEqual({ shop: [API] })
     // As if a backup had been restored.
-    const body = { key_name: 'shop', owner: 'insi.shop,other' }
-    await node.call('private', '/db/api/v1/admin/api/ensure', { token: ROOT_KEY, body })
+    const admin = (path: string, body: object) =>
+      node.call('private', `/db/api/v1/admin/api/${path}`, { token: ROOT_KEY, body })
+    const { id } = (await admin('ensure', { key_name: 'shop' })).json() as { id: string }
+    await admin('ensure', { key_name: 'former', id })
+    await admin('ensure', { key_name: 'shop', owner: 'insi.shop,other' })
     await until('the account that it had is removed too', () => file()?.tenants['shop'] === undefined)
   } finally {
     stopping.abort()

@@ -121,7 +121,6 @@ test('a tenant gets its limits and its Secret, and after that nothing is written
     password: key,
     'redis-password': key,
     uri: `redis://:${key}@insi.shop:6379/0`,
-    'cache-uri': `redis://:${key}@insi.shop:6379/1`,
     url: ADDRESS.url,
   }
   expect([await secret('shop'), status('shop')]).toEqual([filled, 'Ready'])
@@ -161,8 +160,78 @@ test('a chosen key loses its final line break, and is encoded in URIs', async ()
 })
 
 test('a Secret has no Redis URIs without Redis, and has ca.crt with TLS', () => {
-  const fields = secretFields({ host: 'insi', port: 8080, url: 'https://insi:8080' }, 'key', 'PEM')
+  const fields = secretFields({ host: 'insi', port: 8080, url: 'https://insi:8080' }, 'key', 'PEM', [1])
   expect(fields).toMatchObject({ port: '8080', uri: undefined, 'cache-uri': undefined, 'ca.crt': 'PEM' })
+})
+
+describe('the URIs in a Secret', () => {
+  /** The databases of uri and cache-uri. */
+  const databases = async (name = 'shop') => {
+    const found = await secret(name)
+    return [found?.['uri'], found?.['cache-uri']].map((uri) => uri?.split('/').at(-1))
+  }
+  const cachesOf = async (key: string) => (await root.withKey(key).settings.get()).cacheDatabases
+
+  /** They do not tell the setting, and give a new tenant a cache. */
+  function runOlderNodes(): void {
+    const { admin } = release
+    release.admin = async (url, text) => {
+      const isNew = url.endsWith('/ensure') && (await entityNames()).every((name) => !text.includes(`"${name}"`))
+      const sent = isNew ? JSON.stringify({ cache_databases: [1], ...JSON.parse(text) }) : text
+      const { body, status: code } = await admin(url, sent)
+      const older = JSON.stringify(body, (name, value: unknown) => (name === 'cache_databases' ? undefined : value))
+      return { status: code, body: JSON.parse(older) }
+    }
+  }
+
+  test.each([
+    [[], ['0', undefined]],
+    [[1], ['0', '1']],
+    [
+      [7, 3],
+      ['0', '3'],
+    ],
+    [[0], [undefined, '0']],
+  ])('follow the setting %j, whether the values or the tenant have chosen it', async (cacheDatabases, expected) => {
+    await root.entities.ensure('blog', { cacheDatabases })
+    list({ ...tenant('shop'), cacheDatabases }, tenant('blog'))
+    await pass()
+    expect([await databases('shop'), await databases('blog')]).toEqual([expected, expected])
+  })
+
+  test('follow a change of the values, once all pods have been replaced', async () => {
+    const key = await filledShop()
+    list({ ...tenant('shop'), cacheDatabases: [2] })
+    await pass(true)
+    expect([await cachesOf(key), await databases()]).toEqual([[], ['0', undefined]])
+    await pass()
+    expect([await cachesOf(key), await databases()]).toEqual([[2], ['0', '2']])
+  })
+
+  test('stay if a change is refused, which holds up nothing else', async () => {
+    await filledShop({ ...tenant('shop'), cacheDatabases: [1] })
+    const { admin } = release
+    const refusal = refusalOf('PERMISSION_DENIED', 'database 0 has keys')
+    release.admin = (url, text) =>
+      text.includes('"cache_databases":[0]') ? Promise.resolve(refusal) : admin(url, text)
+    putSecret('given', { key: 'chosen' })
+    list({ ...tenant('shop'), cacheDatabases: [0], keyFrom: KEY_FROM }, tenant('blog'))
+    await expect(pass()).rejects.toThrow('cacheDatabases')
+    expect(status('shop')).toMatch(/^cannot apply tenants.shop.cacheDatabases: .*database 0/i)
+    expect([await password('shop'), await read('chosen'), await databases()]).toEqual(['chosen', 'v', ['0', '1']])
+    expect(status('blog')).toBe('Ready')
+  })
+
+  test('are right while nodes of 0.8.0 run, which get no change of the setting', async () => {
+    const key = await filledShop({ ...tenant('shop'), cacheDatabases: [1] })
+    runOlderNodes()
+    putSecret('given', { key: 'chosen' })
+    list({ ...tenant('shop'), cacheDatabases: [2], keyFrom: KEY_FROM }, tenant('blog'))
+    for (let round = 0; round < 2; round += 1) await pass(true)
+    expect([await password('shop'), await cachesOf(key), await databases()]).toEqual(['chosen', [1], ['0', '1']])
+    expect([await cachesOf(await password('blog')), await databases('blog')]).toEqual([[], ['0', undefined]])
+    expect([status('shop'), status('blog')]).toEqual(['Ready', 'Ready'])
+  })
 })
 
 function refuse(answer: { status: number; body: unknown }): void {
