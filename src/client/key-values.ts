@@ -13,7 +13,7 @@ import { keyPages, listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'
 import { liveView } from './live.ts'
 import type { LiveView } from './live.ts'
-import { checked } from './options.ts'
+import { checked, withoutAbsent } from './options.ts'
 import type { CallOptions, PageOptions, ReadOptions } from './options.ts'
 import { wholeEntry } from './stored-entry.ts'
 import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
@@ -36,14 +36,18 @@ export class KeyValueStore extends Resource {
 
   constructor(http: HttpClient, routes: StoreRoutes, scope: KeyScope = {}) {
     super(http)
-    requireKnown(scope, ['db', 'keyEncoding'])
     this.#routes = routes
     this.scope = scope
   }
 
-  /** The same store for another database, or with keys that can be any bytes: `in({ db: 2, keyEncoding: 'escaped' })`. */
+  /** The same store for another database, or with keys that can be any bytes: `in({ db: 2, keyEncoding: 'escaped' })`. The rest stays. */
   in(scope: KeyScope): KeyValueStore {
-    return new KeyValueStore(this.http, this.#routes, scope)
+    return new KeyValueStore(this.http, this.#routes, this.scopeWith(scope))
+  }
+
+  protected scopeWith(scope: KeyScope): KeyScope {
+    requireKnown(scope, ['db', 'keyEncoding'])
+    return { ...this.scope, ...withoutAbsent(scope) }
   }
 
   /** Lists the numbers of the databases that have keys with a prefix. An empty prefix matches all keys. */

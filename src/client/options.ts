@@ -107,7 +107,18 @@ export function checked<Options extends object>(
   ...own: readonly (keyof Options & string)[]
 ): Options {
   requireKnown(options, [...own, 'signal', 'timeoutMs', 'waitForReady', 'consistency'])
-  return options
+  return withoutAbsent(options)
+}
+
+/** An option that is null or undefined counts as not given. */
+export function withoutAbsent<Options extends object>(options: Options): Options {
+  let given = options
+  for (const name in options) {
+    if (options[name] !== null && options[name] !== undefined) continue
+    if (given === options) given = { ...options }
+    delete given[name]
+  }
+  return given
 }
 
 /** Options of a read that returns one page. `offset` defaults to 0, and `limit` to 100. */

@@ -47,7 +47,10 @@ export class Transactions extends Resource {
 function wireOf(operations: readonly Operation[]): readonly Operation[] {
   return operations.map((operation) => {
     const members = Object.entries(operation).map(([name, value]) => [wireNameOf(name), value] as const)
-    return Object.fromEntries(members) as unknown as Operation
+    const wire = Object.fromEntries(members)
+    // Nodes of the previous release have a floor by default.
+    if (operation.op === 'bump') wire['min'] ??= null
+    return wire as unknown as Operation
   })
 }
 

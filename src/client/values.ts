@@ -17,12 +17,12 @@ export class Values extends KeyValueStore {
   }
 
   override in(scope: KeyScope): Values {
-    return new Values(this.http, scope)
+    return new Values(this.http, this.scopeWith(scope))
   }
 
   /**
    * Adds `by` (1 by default) to a 64-bit integer and returns the result, which is a bigint if `by` is one, or if it is not safe as a number.
-   * A missing key counts as 0. `floor` is the lower bound for the result: 0 by default, or null for no bound. NOT_AN_INTEGER,
+   * A missing key counts as 0. The result can be negative, unless you set a lower bound in `floor`. NOT_AN_INTEGER,
    * INTEGER_OVERFLOW.
    */
   async bump(key: string, by?: number | string, options?: BumpOptions): Promise<number>
@@ -33,7 +33,7 @@ export class Values extends KeyValueStore {
     const { floor, ...others } = checked(options, 'floor')
     const value = String(by)
     requireArgument(INTEGER.test(value), `not an integer: ${value}`)
-    const min = floor === undefined ? undefined : wireFloor(floor)
+    const min = wireFloor(floor ?? null)
     const { data } = await this.http.ask(VALUES.bump, { ...this.scope, key, value, min }, others)
     if (!INTEGER.test(data)) {
       throw new ClientError('UNEXPECTED_ANSWER', 'the response does not match the API: not an integer')

@@ -86,7 +86,11 @@ const INCREMENT = requiredField(
   'increment',
   'The number to add: a decimal 64-bit integer as a string. Below 2^53, it can also be a JSON number.',
 )
-const FLOOR = optionalField('min', 'floor', 'Lower bound for the result: an integer, or null for no bound. Default 0.')
+const FLOOR = optionalField(
+  'min',
+  'floor',
+  'Lower bound for the result: an integer, or null for no bound. Without it, a decrement that would cross 0 stops there. In a `txn` or `batch`, there is no bound by default.',
+)
 
 type Noun = 'value' | 'cache'
 

@@ -9,7 +9,8 @@ interface ParsedValues {
   readonly value: Buffer
   readonly increment: bigint
   readonly rules: readonly Rule[]
-  readonly floor: bigint | null
+  /** False if the request has null. */
+  readonly floor: bigint | false
   /** False if the request has null. */
   readonly secret: string | false
   /** JSON text. */
@@ -22,7 +23,7 @@ type ParsedValue<Of extends RequestField> = Of extends { readonly variants: infe
     : FieldValue<Of>
 
 /** Fields of these types are never null. If they are absent, they get their value from TYPES in http/input.ts. */
-type DefaultedType = 'boolean' | 'prefix' | 'floor' | 'topic' | 'json' | 'space' | 'spaces' | 'variants'
+type DefaultedType = 'boolean' | 'prefix' | 'topic' | 'json' | 'space' | 'spaces' | 'variants'
 
 /** Fields of these types only say how to read others. Values are bytes, and keys are stored keys (see state/database-keys.ts). */
 export type ModifierType = 'encoding' | 'keyEncoding' | 'database'

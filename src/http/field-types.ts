@@ -88,10 +88,10 @@ function incrementField(fields: Fields, name: string): bigint {
   return value
 }
 
-/** Lower bound of a counter. Null for no bound. */
-function floorField(fields: Fields, name: string): bigint | null {
+/** Lower bound of a counter. False for no bound. */
+function floorField(fields: Fields, name: string): bigint | false {
   const value = fields.get(name)
-  if (value === null) return null
+  if (value === null) return false
   if (typeof value === 'number' && Number.isSafeInteger(value)) return BigInt(value)
   const floor = typeof value === 'string' ? parseInt64(value, INT64_TEXT) : undefined
   if (floor === undefined) throw invalidField(fields, name, 'must be an integer or null')
@@ -372,7 +372,7 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   prefix: { parse: prefixField, absent: Buffer.alloc(0) },
   value: { parse: valueField, mayBeEmpty: true },
   increment: { parse: incrementField, mayBeEmpty: true },
-  floor: { parse: floorField, absent: 0n },
+  floor: { parse: floorField },
   ttl: { parse: ttlField },
   expiry: { parse: (fields, name) => (fields.get(name) === null ? null : ttlField(fields, name)) },
   member: { parse: memberField },

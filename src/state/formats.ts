@@ -1,6 +1,7 @@
 // The formats of the state. Each includes the earlier ones, and the number only rises, which keeps away releases that cannot read the data.
 import {
   BLOB_HEADERS_VERSION,
+  DECREMENT_VERSION,
   FIELD_TTLS_VERSION,
   LARGE_COMMITS_VERSION,
   STRICT_TOKENS_VERSION,
@@ -17,6 +18,7 @@ export const FORMATS = {
   blobHeaders: { format: 6, commandVersion: BLOB_HEADERS_VERSION },
   stringPieces: { format: 7, commandVersion: STRING_PIECES_VERSION },
   strictTokens: { format: 8, commandVersion: STRICT_TOKENS_VERSION },
+  decrements: { format: 9, commandVersion: DECREMENT_VERSION },
 } as const
 
 export type Feature = keyof typeof FORMATS

@@ -97,11 +97,11 @@ describe.each(SAMPLES)('$commit, $name', ({ commit, name, nodeCount }) => {
         code: 0,
       })
       await expectContent(cluster, home)
-      // A restored cluster has all features at once. They need no newer formats than those of the previous release.
+      // A restored cluster has all features at once. It has not used a newer format than those of the previous release yet.
       expect(await cluster.status('node0')).toHaveProperty('rollback', {
         never_upgraded: true,
         release: PREVIOUS_RELEASE.name,
-        state: 'kept',
+        state: 'possible',
       })
     })
 

@@ -7,7 +7,6 @@ import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { connect } from '../../src/client/client.ts'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
-import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
@@ -250,15 +249,17 @@ describe('keepFormatsOf', () => {
     return cluster.redisConnection('node0')
   }
 
-  test('holds nothing back after an upgrade from the latest release, which has the same formats', async () => {
+  test('keeps a rollback to the latest release possible, with all of its features', async () => {
     await build(LATEST)
     const { version } = JSON.parse(await readFile(path.join(checkout, 'package.json'), 'utf8')) as { version: string }
-    expect(PREVIOUS_RELEASE).toEqual({ name: version, commandVersion: COMMAND_VERSION })
+    expect(PREVIOUS_RELEASE.name).toBe(version)
     expect(await (await restart(released())).send('INCR', 1)).toBe(1)
     const setPart = ['SETRANGE', 'long', 0, 'y']
     expect(await (await restart(INSID)).sendAll([countAll, setLong, setPart, setField])).toEqual(['2', 'OK', 4e6, 1])
     expect((await beStrict()).status).toBe(200)
     expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
+    const decrement = await cluster.call('node0', '/db/api/v1/bump', { body: { key: 'low', value: '-1' } })
+    expect(decrement.json()).toMatchObject({ data: '0' })
     expect(await cluster.insic('--root', 'cluster', 'backup', 'new.insi')).toMatchObject({ code: 0 })
     const restore = ['restore', 'new.insi', '--config', cluster.configPath, '--home', 'restored']
     execFileSync(process.execPath, [released(), ...restore], { cwd: cluster.layout.home })
@@ -279,7 +280,7 @@ describe('keepFormatsOf', () => {
     expect((await cluster.call('node0', '/db/api/v1/settings')).json()).toMatchObject({ strict_tokens: true })
     expect(await cluster.status('node0')).toHaveProperty('rollback', {
       release: PREVIOUS_RELEASE.name,
-      state: 'kept',
+      state: 'possible',
     })
     await expectNoWayBack(cluster, 'node0')
   })

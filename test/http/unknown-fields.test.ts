@@ -224,7 +224,11 @@ test.each([
   ['events', { data: 1 }, 'has no "topic"'],
   ['txn', { then: [{ op: 'publish', topic: 't' }] }, 'then[0]: The event has no "data"'],
   ['bump', { key: 'low', value: -5 }, 'was raised to 0'],
-  ['batch', { operations: [SET, { op: 'bump', key: 'low', value: '-5' }] }, 'operations[1]: The result was raised'],
+  [
+    'batch',
+    { operations: [SET, { op: 'bump', key: 'low', value: '-5', min: 0 }] },
+    'operations[1]: The result was raised',
+  ],
   ['batch', { operations: [SET], ttl_ms: 5 }, '"ttl_ms" was ignored'],
   ['blob/set?key=warned&type=png', 'a file', '"type" was ignored'],
   ['iterate/prefix?prefx=a', null, 'Did you mean "prefix"?'],

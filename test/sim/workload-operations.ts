@@ -118,7 +118,9 @@ export class OperationSource {
     const key = this.#random.chance(0.1) ? this.#random.pick(KEYS) : this.#random.pick(COUNTERS)
     const delta = BigInt(this.#random.between(-3, 9))
     const min = this.#random.chance(0.5) ? 0n : null
-    return { type: 'kv.bump', ...on(target, space, key), ...this.#room(space), ttlMs: 0, delta, min }
+    const common = { ...on(target, space, key), ...this.#room(space), ttlMs: 0, delta }
+    const isDecrement = space === 'value' && min !== null && delta < -1n
+    return isDecrement ? { type: 'kv.decrement', ...common } : { type: 'kv.bump', ...common, min }
   }
 
   /** Expects the value that a client has last seen, so it only sometimes succeeds. */

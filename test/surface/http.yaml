@@ -365,8 +365,6 @@ routes:
       key_encoding:
         - base64
         - escaped
-    defaults:
-      min: '0'
     Idempotency-Key: accepted
     status: '200'
     header: X-Insi-Revision
@@ -1127,8 +1125,6 @@ routes:
             key_encoding:
               - base64
               - escaped
-          defaults:
-            min: '0'
         expire:
           permissions: write
           required fields: key, ttl_ms
@@ -1325,8 +1321,6 @@ routes:
             key_encoding:
               - base64
               - escaped
-          defaults:
-            min: '0'
         expire:
           permissions: write
           required fields: key, ttl_ms
@@ -1442,8 +1436,6 @@ routes:
             key_encoding:
               - base64
               - escaped
-          defaults:
-            min: '0'
         expire:
           permissions: write
           required fields: key, ttl_ms

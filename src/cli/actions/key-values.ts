@@ -206,9 +206,9 @@ async function bump(context: CommandContext): Promise<void> {
   const min = parseFloor(textFlag(context, 'min'))
   requireKey(key)
   const { data, warning } = await context.http().ask(VALUES.bump, { ...scopeFlags(context), key, value, min })
-  // Scripts expect OK, and nothing else.
+  // Scripts expect OK.
   context.result([context.output.isTerminal ? data : OK_LINE], { key, value: data, warning })
-  if (warning !== undefined && context.output.isWatched)
+  if (warning !== undefined && context.format === 'table')
     context.output.warn(`The result stops at ${data}. To allow lower results, use --min none.`)
 }
 

@@ -80,9 +80,9 @@ const VALUES = {
     },
   },
   bump: {
-    summary: 'Add to a number. A missing key counts as 0. By default, a negative result becomes 0.',
+    summary: 'Add to a number. A missing key counts as 0. A decrement that would cross 0 stops there.',
     args: [KEY, parameter('<int>', 'The 64-bit integer to add. May be negative.')],
-    flags: [flag('--min <int>', 'The lowest result, or none to allow any. Default: 0.')],
+    flags: [flag('--min <int>', 'The lowest result, or none to allow any.')],
     examples: {
       'bump visits 1': 'adds one; on a terminal, prints the new number',
       'bump visits -10': 'subtracts ten, but stops at 0',

@@ -8,6 +8,7 @@ import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Caller } from '../../services/core/caller.ts'
+import { stopsAtZero } from '../../services/keys/key-values.ts'
 import type { KeyValueService, OpenLongString } from '../../services/keys/key-values.ts'
 import type { StoredRecord } from '../../state/state-reader.ts'
 import { holdUntilRead, sendJson } from '../answers.ts'
@@ -63,7 +64,7 @@ export function dataHandlers(deps: HttpDeps): Handlers {
       VALUES.bump,
       async (request, { caller, ctx }) => {
         const sum = await values.bump(caller, request)
-        warnOfFloor(ctx, request.min, sum.data, sum.isFloored)
+        warnOfFloor(ctx, stopsAtZero(request) ? 0n : request.min, sum.data, sum.isFloored)
         return sum
       },
       payloadWords('bump'),

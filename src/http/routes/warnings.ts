@@ -13,7 +13,7 @@ export function warnOfEvent(ctx: RequestContext, sent: Pick<Fields, 'get'>, plac
 
 export function warnOfFloor(
   ctx: RequestContext,
-  min: bigint | null,
+  min: bigint | false | null,
   sum: string,
   isFloored: boolean | undefined,
   place = '',

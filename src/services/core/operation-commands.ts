@@ -116,7 +116,7 @@ export function createCommandOf(
           ...writeTarget,
           ttlMs: standardTtlMs[space],
           delta: operation.value,
-          min: operation.min,
+          min: operation.min === false ? null : operation.min,
         }
       case 'cas': {
         const { newValue, oldValue, revision } = operation

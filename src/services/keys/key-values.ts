@@ -8,6 +8,7 @@ import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import { shownKey, valueLost } from '../../state/apply/records.ts'
+import { DECREMENT_VERSION } from '../../state/commands/command-codec.ts'
 import type { RejectionCode, Space } from '../../state/commands/commands.ts'
 import { DATABASE_COUNT, storedPrefixesOf } from '../../state/database-keys.ts'
 import type { LongCollection } from '../../contract/insight-routes.ts'
@@ -164,6 +165,19 @@ export function createKeyValues(
     if (result.ok) return result
     if (result.code === 'KEY_EXISTS') throw insiError('KEY_EXISTS', rejectionText(result.code, operation))
     throw rejectionError(result.code, result.details)
+  }
+
+  /** Until all members support `kv.decrement`, 0 is also the floor of a negative number. */
+  async function decrement(caller: Caller, { key, value: delta }: RequestOf<'bump'>): Promise<AppliedResult> {
+    if (replicator.channel.commandVersion >= DECREMENT_VERSION) {
+      const target = { timeMs: clock.nowMs(), space, entityId: caller.entityId, key }
+      try {
+        return await proposer.applyFor(caller, { type: 'kv.decrement', ...target, ttlMs: 0, delta })
+      } catch (error) {
+        if (!(error instanceof InsiError && error.code === 'UPGRADE_PENDING')) throw error
+      }
+    }
+    return run(caller, { op: 'bump', space, key, value: delta, min: 0n })
   }
 
   return {
@@ -358,7 +372,9 @@ export function createKeyValues(
       caller: Caller,
       request: RequestOf<'bump'>,
     ): Promise<{ data: string; revision: number; isFloored: boolean | undefined }> {
-      const { isFloored, revision, value } = await run(caller, { op: 'bump', space, ...request })
+      const { isFloored, revision, value } = await (stopsAtZero(request)
+        ? decrement(caller, request)
+        : run(caller, { op: 'bump', space, ...request }))
       return { data: String(must(value, 'a bump returns the new number')), revision, isFloored }
     },
 
@@ -417,6 +433,9 @@ export function createKeyValues(
     },
   }
 }
+
+/** Whether a bump by itself has a floor without asking for one. The Go client expects that. */
+export const stopsAtZero = ({ min, value }: RequestOf<'bump'>): boolean => min === null && value < 0n
 
 function requireString(record: StoredRecord | undefined): asserts record is StoredRecord {
   if (record === undefined) throw insiError('KEY_NOT_FOUND')

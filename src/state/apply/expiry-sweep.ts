@@ -20,6 +20,7 @@ const STORING: ReadonlySet<Command['type']> = new Set([
   'kv.cas',
   'kv.cas-revision',
   'kv.bump',
+  'kv.decrement',
   'kv.update',
   'kv.copy',
   'kv.put',

@@ -62,7 +62,7 @@ import {
 } from './records.ts'
 import type { Cell, RecordWrite } from './records.ts'
 import { fetchParts, fetchPieces, wholeRecord, writeParts } from './string-parts.ts'
-import { bumped, changedSizeBytes, needsString, updated } from './updated.ts'
+import { bumped, changedSizeBytes, isNegative, needsString, updated } from './updated.ts'
 
 /** Returns a promise only if it has to fetch or evict. Never evicts those in `used`, by default the one that is being written. */
 export function applyKv(
@@ -127,19 +127,22 @@ const NEEDS_VALUE: ReadonlySet<KvCommand['type']> = new Set([
   'kv.cas',
   'kv.cas-revision',
   'kv.bump',
+  'kv.decrement',
   'kv.get',
   'kv.expire',
   'kv.patch',
 ])
 
+/** The commands that need all bytes of a string, and how they reject a long one. */
 const FOR_LONG_STRINGS: Partial<Record<KvCommand['type'], RejectionCode>> = {
   'kv.cas': 'CAS_MISMATCH',
   'kv.bump': 'NOT_AN_INTEGER',
+  'kv.decrement': 'NOT_AN_INTEGER',
   'kv.get': 'VALUE_TOO_LARGE',
 }
 
 function applyToCell(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CellCommand): CommandResult {
-  const needsBytes = command.type === 'kv.get' || command.type === 'kv.cas' || command.type === 'kv.bump'
+  const needsBytes = command.type in FOR_LONG_STRINGS
   const record = needsBytes ? wholeRecord(tx, cell) : liveRecord(tx, cell)
   if (record?.isLost === true && NEEDS_VALUE.has(command.type)) return rejected('VALUE_LOST')
   const refusal = isLongString(record) ? FOR_LONG_STRINGS[command.type] : undefined
@@ -159,6 +162,8 @@ function applyToCell(tx: EntryContext, cell: Cell, limits: EntityLimits, command
       return applyCasRevision(tx, cell, limits, command)
     case 'kv.bump':
       return applyBump(tx, cell, limits, command, record)
+    case 'kv.decrement':
+      return applyBump(tx, cell, limits, { ...command, min: isNegative(record?.payload) ? null : 0n }, record)
     case 'kv.expire':
       return applyExpire(tx, cell, limits, command)
     case 'kv.update':
@@ -313,7 +318,7 @@ function applyBump(
   tx: EntryContext,
   cell: Cell,
   limits: EntityLimits,
-  command: BumpCommand,
+  command: Omit<BumpCommand, 'type'>,
   record: RecordContent | undefined,
 ): CommandResult {
   const value = bumped(record?.payload, command)

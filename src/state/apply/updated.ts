@@ -66,6 +66,10 @@ export function bumped(
   return Buffer.from(result.toString(), 'latin1')
 }
 
+export function isNegative(current: Buffer | undefined): boolean {
+  return current !== undefined && /^-0*[1-9]/.test(current.toString('latin1', 0, 32))
+}
+
 function expiresAt({ ms, type }: Update['expiry'], timeMs: number): number {
   return type === 'at' ? ms : expiryOf(ms, timeMs)
 }

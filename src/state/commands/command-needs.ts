@@ -128,7 +128,7 @@ export function isLarger(command: KvCommand, storedSizeBytes: () => number | und
   const sizeBytes = storedSizeBytes()
   if (sizeBytes === undefined) return true
   // A counter grows by at most one digit.
-  if (command.type === 'kv.bump') return false
+  if (command.type === 'kv.bump' || command.type === 'kv.decrement') return false
   return ('value' in command ? command.value : command.newValue).length > sizeBytes
 }
 

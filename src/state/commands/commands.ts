@@ -79,6 +79,11 @@ export interface BumpCommand extends WriteCommand {
   readonly isStrict?: true
 }
 
+/** Like a bump by a negative `delta`, whose `min` is 0 unless the number is already negative. */
+export interface DecrementCommand extends WriteCommand, Pick<BumpCommand, 'delta' | 'ttlMs'> {
+  readonly type: 'kv.decrement'
+}
+
 /**
  * Remembers the replies to a request of a node, in the place of those to its earlier requests with the same `key`, which is like an
  * idempotency key. Rejected with KEY_EXISTS unless `sequence` is greater than theirs. Only in an atomic `guarded`.
@@ -236,6 +241,7 @@ export type KvCommand =
   | CasCommand
   | CasRevisionCommand
   | BumpCommand
+  | DecrementCommand
   | GetCommand
   | DeleteCommand
   | ExpireCommand

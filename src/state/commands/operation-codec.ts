@@ -6,6 +6,7 @@
 //     cas-revision  ttlMs u48 | revision u48 | newValue (the rest)
 //     bump          ttlMs u48 | delta i64 | hasMin u8 | min i64 when hasMin        outdated commands have no ttlMs
 //                   hasMin is 2 for isStrict
+//     decrement     ttlMs u48 | delta i64
 //     receipt       sequence u48 | value (the rest)
 //     notice        event text
 //     expire        ttlMs u48
@@ -113,6 +114,11 @@ export const OPERATION_FORMATS: {
       return { ...target, ttlMs, delta, min: code === 0 ? null : reader.int64() }
     },
   },
+  'kv.decrement': {
+    code: 69,
+    write: (writer, command) => void writeKey(writer, command).uint48(command.ttlMs).int64(command.delta),
+    read: (reader) => ({ ...readWriteKey(reader), ttlMs: reader.uint48(), delta: reader.int64() }),
+  },
   'kv.delete': { code: 5, ...onlyKey },
   'kv.cas-revision': {
     code: 6,
@@ -209,6 +215,7 @@ export function operationSizeBytes(command: OperationCommand): number {
     case 'kv.cas-revision':
       return FIXED_SIZE_BYTES + command.key.length + command.newValue.length
     case 'kv.bump':
+    case 'kv.decrement':
     case 'kv.get':
     case 'kv.delete':
     case 'kv.expire':

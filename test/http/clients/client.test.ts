@@ -129,10 +129,22 @@ describe.each(['values', 'cache'] as const)('%s', (noun) => {
   })
 })
 
+test('bump has no floor, whether it is sent alone or together with others', async () => {
+  expect(await tenant.values.bump('alone', -1)).toBe(-1)
+  expect(await Promise.all([tenant.values.bump('alone', -1), tenant.values.bump('other', -3)])).toEqual([-2, -3])
+})
+
+test('a second in() keeps what it does not name', async () => {
+  await tenant.values.in({ db: 2 }).in({ keyEncoding: 'escaped' }).set('\\x69n', 'value')
+  await tenant.cache.in({ keyEncoding: 'escaped' }).in({ db: 3, keyEncoding: undefined }).set('\\x69n', 'cache')
+  const found = [tenant.values.get('in'), tenant.values.in({ db: 2 }).get('in'), tenant.cache.in({ db: 3 }).get('in')]
+  expect(await Promise.all(found)).toEqual([undefined, 'value', 'cache'])
+})
+
 test('bump is exact, with and without a floor', async () => {
   expect(await tenant.values.bump('n', 9_007_199_254_740_993n)).toBe(9_007_199_254_740_993n)
-  expect(await tenant.values.bump('n', -9_007_199_254_740_994n)).toBe(0n)
-  expect(await tenant.values.bump('n', -5, { floor: null })).toBe(-5)
+  expect(await tenant.values.bump('n', -9_007_199_254_740_994n, { floor: 0 })).toBe(0n)
+  expect(await tenant.values.bump('n', -5)).toBe(-5)
   expect(await tenant.values.bump('n', -5, { floor: -7 })).toBe(-7)
   await tenant.values.set('text', 'x')
   await expect(tenant.values.bump('text', 1)).rejects.toMatchObject({ code: 'NOT_AN_INTEGER' })

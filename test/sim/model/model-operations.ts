@@ -200,11 +200,13 @@ function attempt(entity: ModelEntity, step: ModelStep, command: KvCommand): Comm
     case 'kv.expire':
       if (record === undefined) return rejection('KEY_NOT_FOUND')
       return put(record.value, expiryOf(step, command.ttlMs), record.evictable)
-    case 'kv.bump': {
-      const value = sumOf(record, command)
+    case 'kv.bump':
+    case 'kv.decrement': {
+      const min = command.type === 'kv.bump' ? command.min : Number(record?.value) < 0 ? null : 0n
+      const value = sumOf(record, { ...command, min })
       if (typeof value !== 'string') return value
       const isFloored = BigInt(record?.value ?? 0) + command.delta < BigInt(value)
-      const result = { value: bytesOf(value), ...(BigInt(value) === command.min && { isFloored }) }
+      const result = { value: bytesOf(value), ...(BigInt(value) === min && { isFloored }) }
       return put(value, record?.expiresAtMs ?? expiryOf(step, command.ttlMs), evictable, result)
     }
     case 'kv.update':
@@ -288,7 +290,10 @@ function copy(
   return full ?? answer
 }
 
-function sumOf(record: ModelRecord | undefined, { delta, isStrict, min }: BumpCommand): string | CommandResult {
+function sumOf(
+  record: ModelRecord | undefined,
+  { delta, isStrict, min }: Omit<BumpCommand, 'type'>,
+): string | CommandResult {
   const text = record?.value ?? '0'
   if (!/^[+-]?\d{1,19}$/.test(text)) return rejection('NOT_AN_INTEGER')
   const current = BigInt(text.replace('+', ''))

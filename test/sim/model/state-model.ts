@@ -56,7 +56,16 @@ export interface ModelOutcome extends ModelStep {
 function writes(command: Command): boolean {
   if (command.type === 'txn') return [...command.then, ...command.else].some(writes)
   if (command.type === 'batch' || command.type === 'guarded') return command.commands.some(writes)
-  return ['kv.set', 'kv.setnx', 'kv.cas', 'kv.cas-revision', 'kv.bump', 'kv.update', 'kv.copy'].includes(command.type)
+  return [
+    'kv.set',
+    'kv.setnx',
+    'kv.cas',
+    'kv.cas-revision',
+    'kv.bump',
+    'kv.decrement',
+    'kv.update',
+    'kv.copy',
+  ].includes(command.type)
 }
 
 /** The bytes that a command can store in addition to its own. */

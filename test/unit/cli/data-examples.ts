@@ -67,6 +67,8 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
     answer: json({ data: '-2', warning: 'raised' }),
     sent: ['bump', { key: 'k', value: '-10', min: -2 }],
     stdout: 'OK\n',
+    stderr:
+      'time=2023-11-14T22:13:20.000Z level=WARN msg="The result stops at -2. To allow lower results, use --min none."\n',
     json: { key: 'k', value: '-2', warning: 'raised' },
   },
   { words: ['delete', 'k'], sent: ['delete', { key: 'k' }], ...OK },

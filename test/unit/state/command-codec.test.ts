@@ -79,6 +79,7 @@ const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
   evictable({ type: type('kv.setnx'), value: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas'), oldValue: bytes, newValue: bytes, ttlMs: uint48 }),
   evictable({ type: type('kv.cas-revision'), revision: uint48, newValue: bytes, ttlMs: uint48 }),
+  evictable({ type: type('kv.decrement'), ttlMs: uint48, delta: int64 }),
   evictable({ type: type('kv.bump'), ttlMs: uint48, delta: int64, min: fc.option(int64, { nil: null }) }),
   evictable({
     type: type('kv.update'),
@@ -535,6 +536,7 @@ describe('the command codec', () => {
       ['string-pieces.allow', 11, 66],
       ['kv.patch', 11, 67],
       ['settings.tokens', 12, 68],
+      ['kv.decrement', 13, 69],
     ])
   })
 
