@@ -2,7 +2,6 @@
 instanceSecret: '<output of: openssl rand -base64 32>'
 defaultLeader: node0
 insiHome: /var/lib/insi
-metrics: { entities: true }
 
 # Host names or addresses: clients connect to clientDomain, and the other nodes to raftAdvertise.
 nodes:

@@ -19,8 +19,5 @@ scrape_configs:
       - { targets: ['node1:8081'], labels: { namespace: insi, pod: node1 } }
       - { targets: ['node2:8081'], labels: { namespace: insi, pod: node2 } }
 
-  # Usage of each tenant, for the dashboard "Insi / Tenants". Needs `metrics: { entities: true }` in cluster.yaml.
-  - job_name: insi-entities
-    metrics_path: /metrics/entities
-    scrape_interval: 1m
-    static_configs: *nodes
+  # For the dashboard "Insi / Tenants". First read "Turn on tenant metrics" in docs/OBSERVABILITY.md.
+  # - { job_name: insi-entities, metrics_path: /metrics/entities, scrape_interval: 1m, static_configs: *nodes }

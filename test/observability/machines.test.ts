@@ -18,11 +18,12 @@ const execute = promisify(execFile)
 let cluster: ProcessCluster
 let prometheus: Prometheus
 
-/** examples/prometheus/prometheus.yml with the addresses of this cluster, and shorter intervals. */
+/** examples/prometheus/prometheus.yml with the addresses of this cluster, the optional job, and shorter intervals. */
 async function shippedConfig(): Promise<string> {
   const text = await readFile(path.join(ROOT, 'examples/prometheus/prometheus.yml'), 'utf8')
   return cluster.layout.nodes
     .reduce((config, { id, privatePort }) => config.replace(`${id}:8081`, `127.0.0.1:${privatePort}`), text)
+    .replace('# - { job_name', '- { job_name')
     .replace('insi-rules.yaml', 'rules.yaml')
     .replaceAll(/_interval: \w+/g, '_interval: 1s')
 }

@@ -76,7 +76,7 @@ function missingWith(targets: readonly Target[], cluster: string): string[] {
 }
 
 function targetsIn(file: string, discovered: readonly Labels[]): Target[] {
-  const text = readFileSync(path.resolve(import.meta.dirname, '../../..', file), 'utf8')
+  const text = readFileSync(path.resolve(import.meta.dirname, '../../..', file), 'utf8').replace('# - {', '- {')
   const config = parse(text.replaceAll(/NAMESPACE|RELEASE/g, 'insi')) as { global?: Job; scrape_configs: Job[] }
   return config.scrape_configs.flatMap((job) => {
     const {
