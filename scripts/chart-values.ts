@@ -84,7 +84,7 @@ const TENANT = {
     }),
     cacheDatabases: { type: ['array', 'null'], items: { type: 'integer', minimum: 0, maximum: DATABASE_COUNT - 1 } },
     flushProtection: { type: ['boolean', 'null'] },
-    strictTokens: { type: ['boolean', 'null'] },
+    strictTokens: { type: ['boolean', 'null'], description: 'Has no effect, and must not be false.' },
     keyOverlap: { type: ['string', 'null'], pattern: '^[0-9]{1,7}[smh]$' },
     secret: { ...only({ ...SECRET_NAME, takeFrom: OBJECT_NAME }), type: ['object', 'null'] },
     existingSecret: {
@@ -221,11 +221,11 @@ export const CHART_VALUES: ValueTree = {
       additionalProperties: TENANT,
     },
     {},
-    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. serviceAccounts: [{namespace: shop, name: api}] lets pods sign in without a Secret, with a token for the audience SERVICE.NAMESPACE.svc, such as insi.insi.svc. cacheDatabases lists the Redis databases that are caches: [1] by default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither. See "Tenants" in docs/reference/KUBERNETES-REFERENCE.md.',
+    'Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop, name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret. serviceAccounts: [{namespace: shop, name: api}] lets pods sign in without a Secret, with a token for the audience SERVICE.NAMESPACE.svc, such as insi.insi.svc. cacheDatabases lists the Redis databases that are caches, such as [1]. A new tenant has none. flushProtection: true refuses to flush the others. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither, and keeps its Secret. See "Tenants" in docs/reference/KUBERNETES-REFERENCE.md.',
   ),
   defaultTenant: boolean(
     true,
-    'If tenants is empty, create the tenant default, with the Secret RELEASE-default. Needs the reconciler.',
+    'If tenants is empty, create the tenant default, with the Secret RELEASE-default. It stays when you list others. false: no such tenant, unless you list it. Needs the reconciler.',
   ),
   config: field(
     configSchema({ type: 'object', additionalProperties: false, properties: jsonSchema()['properties'] }),
@@ -316,12 +316,12 @@ export const CHART_VALUES: ValueTree = {
     labels: strings('Labels for the pods of the nodes.'),
     annotations: strings('Annotations for the pods of the nodes.'),
     env: list('Additional environment variables for the nodes: [{name: ..., value: ...}].'),
-    affinity: object({}, 'Affinity of the nodes.'),
+    affinity: object({}, 'Affinity of the nodes. A pod affinity term without labelSelector selects the nodes.'),
     requireSpread: boolean(false, 'Never run two nodes on one machine. A node waits until it has a machine to itself.'),
     topologySpreadConstraints: field(
       { type: ['array', 'null'], items: { type: 'object' } },
       null,
-      'How to spread the nodes across machines and zones. null: spread them if possible. []: no constraints.',
+      'How to spread the nodes across machines and zones. null: spread them if possible. []: no constraints. A constraint without labelSelector selects the nodes.',
     ),
     nodeSelector: strings('Labels that a machine must have to run any pod of the release.'),
     tolerations: list('Tolerations of all pods of the release.'),

@@ -35,13 +35,14 @@ secret:
 # Tenants that the reconciler creates, by name: {shop: {limits: {disk: 2Gi, memory: 64Mi}, secret: {namespace: shop,
 # name: shop-insi}}}. The Secret gets the address and the API key. To choose the API key, set existingSecret.
 # serviceAccounts: [{namespace: shop, name: api}] lets pods sign in without a Secret, with a token for the audience
-# SERVICE.NAMESPACE.svc, such as insi.insi.svc. cacheDatabases lists the Redis databases that are caches: [1] by
-# default. flushProtection: true refuses to flush the others. strictTokens: true refuses tokens that allow too much by
-# mistake. revoked: true stops all its API keys, and deleted: true deletes its data. Removing a tenant does neither.
-# See "Tenants" in docs/reference/KUBERNETES-REFERENCE.md.
+# SERVICE.NAMESPACE.svc, such as insi.insi.svc. cacheDatabases lists the Redis databases that are caches, such as [1].
+# A new tenant has none. flushProtection: true refuses to flush the others. revoked: true stops all its API keys, and
+# deleted: true deletes its data. Removing a tenant does neither, and keeps its Secret. See "Tenants" in
+# docs/reference/KUBERNETES-REFERENCE.md.
 tenants: {}
 
-# If tenants is empty, create the tenant default, with the Secret RELEASE-default. Needs the reconciler.
+# If tenants is empty, create the tenant default, with the Secret RELEASE-default. It stays when you list others.
+# false: no such tenant, unless you list it. Needs the reconciler.
 defaultTenant: true
 
 # Options for cluster.yaml (see docs/reference/CONFIG.md), such as {logging: {level: debug}}. A change restarts the
@@ -149,11 +150,12 @@ pod:
   annotations: {}
   # Additional environment variables for the nodes: [{name: ..., value: ...}].
   env: []
-  # Affinity of the nodes.
+  # Affinity of the nodes. A pod affinity term without labelSelector selects the nodes.
   affinity: {}
   # Never run two nodes on one machine. A node waits until it has a machine to itself.
   requireSpread: false
-  # How to spread the nodes across machines and zones. null: spread them if possible. []: no constraints.
+  # How to spread the nodes across machines and zones. null: spread them if possible. []: no constraints. A constraint
+  # without labelSelector selects the nodes.
   topologySpreadConstraints: null
   # Labels that a machine must have to run any pod of the release.
   nodeSelector: {}

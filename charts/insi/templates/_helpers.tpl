@@ -171,17 +171,37 @@ tolerations:
 {{- set $pod "tolerations" (concat $tolerations ($pod.tolerations | default list)) | toYaml -}}
 {{- end -}}
 
-{{- /* pod.affinity, and a rule that keeps the nodes apart. The scheduler ignores insi.spread on machines without a zone label. */ -}}
-{{- define "insi.affinity" -}}
+{{- /* Where the nodes run. Also has an affinity that keeps them apart, because the scheduler ignores insi.spread on machines without a zone label. */ -}}
+{{- define "insi.placement" -}}
+{{- $selector := include "insi.selector" (list . "server") | fromYaml -}}
 {{- $affinity := deepCopy (.Values.pod.affinity | default dict) -}}
-{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "insi.selector" (list . "server") | fromYaml)) -}}
-{{- if or .Values.pod.requireSpread (kindIs "invalid" .Values.pod.topologySpreadConstraints) -}}
+{{- $constraints := .Values.pod.topologySpreadConstraints -}}
+{{- if kindIs "invalid" $constraints }}{{ $constraints = include "insi.spread" (list . "server") | fromYamlArray }}{{ end -}}
+{{- if or .Values.pod.requireSpread $constraints -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" -}}
 {{- $rules := $affinity.podAntiAffinity | default dict -}}
 {{- $kind := print (ternary "required" "preferred" .Values.pod.requireSpread) "DuringSchedulingIgnoredDuringExecution" -}}
 {{- $rule := ternary $term (dict "weight" 100 "podAffinityTerm" $term) .Values.pod.requireSpread -}}
 {{- $_ := set $affinity "podAntiAffinity" (set $rules $kind (append (get $rules $kind | default list) $rule)) -}}
 {{- end -}}
-{{- toYaml $affinity -}}
+{{- $placement := dict -}}
+{{- with $affinity }}{{ $_ := set $placement "affinity" . }}{{ end -}}
+{{- with $constraints }}{{ $_ := set $placement "topologySpreadConstraints" (deepCopy .) }}{{ end -}}
+{{- include "insi.addSelectors" (list $placement $selector) -}}
+{{- with $placement }}{{ toYaml . }}{{ end -}}
+{{- end -}}
+
+{{- /* In Kubernetes, a spread constraint or affinity term without a selector matches no pod. Arguments: the spec of a pod, the labels to select. */ -}}
+{{- define "insi.addSelectors" -}}
+{{- $pod := first . -}}
+{{- $terms := $pod.topologySpreadConstraints | default list -}}
+{{- range compact (list ($pod.affinity).podAffinity ($pod.affinity).podAntiAffinity) -}}
+{{- range .requiredDuringSchedulingIgnoredDuringExecution }}{{ $terms = append $terms . }}{{ end -}}
+{{- range .preferredDuringSchedulingIgnoredDuringExecution }}{{ $terms = append $terms .podAffinityTerm }}{{ end -}}
+{{- end -}}
+{{- range compact $terms -}}
+{{- if kindIs "invalid" .labelSelector }}{{ $_ := set . "labelSelector" (dict "matchLabels" (last $)) }}{{ end -}}
+{{- end -}}
 {{- end -}}
 
 {{- /* The fields that all containers of the release share. */ -}}

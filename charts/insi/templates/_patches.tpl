@@ -42,6 +42,10 @@
 {{- $after := deepCopy $before -}}
 {{- include "insi.mergePatch" (list $after (index . 2)) -}}
 {{- include "insi.keepCertificateVolume" (list $before $after) -}}
+{{- $template := ternary $after (((($after.spec).jobTemplate).spec | default $after.spec).template) (eq $before.kind "Pod") -}}
+{{- with ($template).spec -}}
+{{- include "insi.addSelectors" (list . (pick $before.metadata.labels "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component")) -}}
+{{- end -}}
 {{- if eq (include "insi.at" (list $after "spec.updateStrategy.type")) (toJson "OnDelete") -}}
 {{- $_ := unset $after.spec.updateStrategy "rollingUpdate" -}}
 {{- end -}}

@@ -13,7 +13,6 @@
 {{- $tenant := dict "name" $name "limits" $limits "keyFrom" nil -}}
 {{- if kindIs "slice" $values.cacheDatabases }}{{ $_ := set $tenant "cacheDatabases" $values.cacheDatabases }}{{ end -}}
 {{- if kindIs "bool" $values.flushProtection }}{{ $_ := set $tenant "flushProtection" $values.flushProtection }}{{ end -}}
-{{- if kindIs "bool" $values.strictTokens }}{{ $_ := set $tenant "strictTokens" $values.strictTokens }}{{ end -}}
 {{- with $values.keyOverlap -}}
 {{- $_ := set $tenant "keyOverlapMs" (mul (regexFind "[0-9]+" . | atoi) (get (dict "s" 1000 "m" 60000 "h" 3600000) (trunc -1 .))) -}}
 {{- end -}}
@@ -31,8 +30,16 @@
 {{- $tenants = append $tenants $tenant -}}
 {{- end -}}
 {{- end -}}
-{{- if and (not $tenants) (not (include "insi.deletedTenants" . | fromJsonArray)) .Values.defaultTenant .Values.reconciler.enabled -}}
-{{- $tenants = list (dict "name" "default" "secret" (dict "namespace" .Release.Namespace "name" (printf "%s-default" (include "insi.fullname" .)))) -}}
+{{- if and .Values.defaultTenant .Values.reconciler.enabled (not (kindIs "map" (get .Values.tenants "default"))) -}}
+{{- $default := dict "name" "default" "secret" (dict "namespace" .Release.Namespace "name" (printf "%s-default" (include "insi.fullname" .))) -}}
+{{- $isWanted := and (not $tenants) (not (include "insi.deletedTenants" . | fromJsonArray)) -}}
+{{- if not $isWanted -}}
+{{- /* A release that has it keeps it when others are listed. But a tenant with an ID may be the same one under a new name. */ -}}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "insi.fullname" .) | dig "data" "tenants.json" "{}" | fromJson -}}
+{{- $isWanted = has $default ($live.tenants | default list) -}}
+{{- range $tenants }}{{ if .id }}{{ $isWanted = false }}{{ end }}{{ end -}}
+{{- end -}}
+{{- if $isWanted }}{{ $tenants = append $tenants $default }}{{ end -}}
 {{- end -}}
 {{- toJson $tenants -}}
 {{- end -}}
@@ -77,6 +84,11 @@
 {{- end -}}
 
 {{- define "insi.validateTenants" -}}
+{{- range $name, $values := .Values.tenants -}}
+{{- if eq (toString ($values | default dict).strictTokens) "false" -}}
+{{- fail (printf "tenants.%s.strictTokens=false has no effect, because a token only allows what it names: check your tokens (docs/TOKENS.md), and set the value to null." $name) -}}
+{{- end -}}
+{{- end -}}
 {{- $tenants := include "insi.tenants" . | fromJsonArray -}}
 {{- if and (or $tenants (include "insi.deletedTenants" . | fromJsonArray)) (not .Values.reconciler.enabled) -}}
 {{- fail "tenants are created by the reconciler: set reconciler.enabled=true, or remove them from the values." -}}

@@ -42,18 +42,8 @@ spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ add (int .Values.pod.terminationGracePeriodSeconds) $quorumWaitSeconds }}
       {{- include "insi.pod" . | nindent 6 }}
-      {{- with include "insi.affinity" . | fromYaml }}
-      affinity:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- if kindIs "invalid" .Values.pod.topologySpreadConstraints }}
-      topologySpreadConstraints:
-        {{- include "insi.spread" (list . "server") | trim | nindent 8 }}
-      {{- else }}
-      {{- with .Values.pod.topologySpreadConstraints }}
-      topologySpreadConstraints:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- with include "insi.placement" . }}
+      {{- nindent 6 . }}
       {{- end }}
       containers:
         - name: insi

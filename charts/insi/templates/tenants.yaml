@@ -6,7 +6,6 @@
 {{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get")) }}
 {{- end }}
 {{- end }}
-{{- $chosen := (get $.Values.tenants .name | default dict).secret | default dict }}
 {{- with .secret }}
 {{- if not (include "insi.lacksNamespace" (list $ .namespace)) }}
 {{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get" "patch")) }}
@@ -19,14 +18,12 @@ metadata:
   namespace: {{ .namespace | toYaml }}
   labels:
     {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
-  {{- if or $chosen.namespace $chosen.name }}
-  # A copy of the release can name the same Secret.
+  # Applications may still use it after the values have changed, and a copy of the release can name the same Secret.
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/compare-options: IgnoreExtraneous
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-  {{- end }}
 type: Opaque
 {{- end }}
 {{- end }}

@@ -58,6 +58,54 @@ test.each<[string[], string, string, unknown]>([
   expect(found?.toJS()).toHaveProperty(path, expected)
 })
 
+describe('a rule without a selector', () => {
+  const ZONE = { topologyKey: 'topology.kubernetes.io/zone' }
+  const SPREAD = { ...ZONE, maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule' }
+  const selecting = (component: string) => ({
+    labelSelector: {
+      matchLabels: {
+        'app.kubernetes.io/name': 'insi',
+        'app.kubernetes.io/instance': 'insi',
+        'app.kubernetes.io/component': component,
+      },
+    },
+  })
+  const rendered = async (kind: string, value: string, content: object): Promise<unknown> =>
+    parseAllDocuments(await render(BACKUP, ['--set-json', `${value}=${JSON.stringify(content)}`]))
+      .find((object) => object.get('kind') === kind)
+      ?.toJS()
+
+  test('in the spread constraints selects the nodes, which still prefer different machines', async () => {
+    const own = [{ matchLabels: { team: 'blue' } }, {}].map((labelSelector) => ({ ...SPREAD, labelSelector }))
+    const set = await rendered('StatefulSet', 'pod.topologySpreadConstraints', [SPREAD, ...own])
+    expect(set).toHaveProperty(`${POD}.topologySpreadConstraints`, [{ ...SPREAD, ...selecting('server') }, ...own])
+    expect(set).toHaveProperty(`${POD}.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution`, [
+      { weight: 100, podAffinityTerm: { ...APART, ...selecting('server') } },
+    ])
+  })
+
+  test('in the affinity selects the nodes', async () => {
+    const affinity = (term: object) => ({
+      podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] },
+      podAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1, podAffinityTerm: term }] },
+    })
+    expect(await rendered('StatefulSet', 'pod.affinity', affinity(ZONE))).toMatchObject({
+      spec: { template: { spec: { affinity: affinity({ ...ZONE, ...selecting('server') }) } } },
+    })
+  })
+
+  test.each([
+    ['StatefulSet', 'StatefulSet', POD, 'server'],
+    ['Deployment-reconciler', 'Deployment', POD, 'reconciler'],
+    ['CronJob-backup', 'CronJob', JOB, 'backup'],
+    ['Pod-test', 'Pod', 'spec', 'test'],
+  ])('in a patch of %s selects its pods', async (patched, kind, pod, component) => {
+    const path = `${pod}.topologySpreadConstraints`
+    const found = await rendered(kind, `objectPatches.${patched}.${path}`, [SPREAD])
+    expect(found).toHaveProperty(path, [{ ...SPREAD, ...selecting(component) }])
+  })
+})
+
 test('only replaceLostDisks gives permissions for claims or outside the namespace', async () => {
   expect(await render([])).not.toMatch(/ClusterRole|persistentvolumeclaims/)
   expect(await render(['reconciler.replaceLostDisks=true'])).toContain('kind: ClusterRole')

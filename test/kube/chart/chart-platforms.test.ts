@@ -116,13 +116,9 @@ test('the settings and the overlap of a tenant reach the reconciler', async () =
     'tenants.a.flushProtection=false',
     'tenants.a.keyOverlap=0s',
     'tenants.b.keyOverlap=2h',
-    'tenants.b.strictTokens=true',
   ])
   expect(JSON.parse(String(list))).toMatchObject({
-    tenants: [
-      { flushProtection: false, keyOverlapMs: 0 },
-      { keyOverlapMs: 7_200_000, strictTokens: true },
-    ],
+    tenants: [{ flushProtection: false, keyOverlapMs: 0 }, { keyOverlapMs: 7_200_000 }],
   })
 })
 

@@ -2,6 +2,7 @@
 import { parseAllDocuments } from 'yaml'
 import type { TenantList } from '../../../src/reconciler/tenant-list.ts'
 import { render, requireHelm } from '../support/cluster-tools.ts'
+import { renderOver } from '../support/fake-api.ts'
 
 requireHelm()
 
@@ -36,6 +37,25 @@ test('a release without tenants gets one, unless that or the reconciler is turne
   for (const value of ['defaultTenant=false', 'reconciler.enabled=false']) {
     expect([await listOf(value), await objects('Secret', value)]).toEqual([null, []])
   }
+})
+
+const PAY = 'tenants.pay.limits.disk=1Gi'
+test.each([
+  [[], [PAY], ['insi-pay', 'insi-default']],
+  [[], ['tenants.pay.deleted=true'], ['insi-default']],
+  [[], [PAY, 'defaultTenant=false'], ['insi-pay']],
+  [[], [PAY, 'tenants.default.deleted=true'], ['insi-pay']],
+  [[], ['tenants.pay.id=00000000-0000-4000-8000-00000000000a'], ['insi-pay']],
+  [[PAY], [PAY], ['insi-pay']],
+  [[PAY, 'tenants.default.revoked=true'], [PAY], ['insi-pay']],
+])('an upgrade from %j to %j has the Secrets %j', async (before, after, names) => {
+  const [live] = await objects('ConfigMap', ...before)
+  const all = parseAllDocuments(await renderOver({ '/api/v1/namespaces/insi/configmaps/insi': live }, after))
+  expect(all.filter((one) => one.get('kind') === 'Secret').map((one) => one.getIn(['metadata', 'name']))).toEqual(names)
+})
+
+test('strictTokens=true is accepted, and changes nothing', async () => {
+  expect(await render([...SHOP, 'tenants.shop.strictTokens=true'])).toBe(await render(SHOP))
 })
 
 test('limits are converted to bytes and numbers', async () => {
@@ -84,7 +104,7 @@ test('a copy in another namespace shares only the empty Secret with the release'
   expect(first).toContainEqual(shared[0])
 })
 
-test('Helm, Argo CD and Flux do not delete a Secret that a copy can share', async () => {
+test("Helm, Argo CD and Flux do not delete a tenant's Secret", async () => {
   const others = ['blog.limits.disk=1Gi', 'pay.secret.name=pay', 'wiki.secret.namespace=insi']
   const secrets = await objects('Secret', ...SHOP, ...others.map((value) => `tenants.${value}`))
   const kept = {
@@ -94,11 +114,12 @@ test('Helm, Argo CD and Flux do not delete a Secret that a copy can share', asyn
     'kustomize.toolkit.fluxcd.io/prune': 'disabled',
   }
   expect(Object.fromEntries(secrets.map(({ metadata }) => [metadata.name, metadata.annotations]))).toStrictEqual({
-    'insi-blog': undefined,
+    'insi-blog': kept,
     'shop-insi': kept,
     pay: kept,
     'insi-wiki': kept,
   })
+  expect(await objects('Secret')).toMatchObject([{ metadata: { name: 'insi-default', annotations: kept } }])
 })
 
 test('ServiceAccounts change only the list, so they need no restart and no permission', async () => {
@@ -139,6 +160,7 @@ test.each([
   [permissions('permission={read}'), "'namespace', 'name', 'permissions'"],
   [permissions('permissions={manage}'), "'read', 'write', 'publish', 'subscribe'"],
   [permissions('permissions=null'), 'want array'],
+  [['tenants.shop.strictTokens=false'], 'tenants.shop.strictTokens=false has no effect'],
   [['tenants.shop.limits.memory=64m'], 'does not match pattern'],
   [['tenants.shop.limits.ram=64Mi'], "'disk', 'memory'"],
 ])('%j fails with an explanation', async (values, sentence) => {

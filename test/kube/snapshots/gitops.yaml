@@ -224,6 +224,12 @@ metadata:
     app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
+  # Applications may still use it after the values have changed, and a copy of the release can name the same Secret.
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 type: Opaque
 ---
 # Source: insi/templates/configmap.yaml
@@ -935,22 +941,22 @@ spec:
               topologyKey: kubernetes.io/hostname
             weight: 100
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: insi
-              app.kubernetes.io/instance: insi
-              app.kubernetes.io/component: server
-        - maxSkew: 1
-          topologyKey: topology.kubernetes.io/zone
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: insi
-              app.kubernetes.io/instance: insi
-              app.kubernetes.io/component: server
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: server
+            app.kubernetes.io/instance: insi
+            app.kubernetes.io/name: insi
+        maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/component: server
+            app.kubernetes.io/instance: insi
+            app.kubernetes.io/name: insi
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: insi
           image: insi:0.9.0

@@ -255,6 +255,12 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
     team: blue
+  # Applications may still use it after the values have changed, and a copy of the release can name the same Secret.
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 type: Opaque
 ---
 # Source: insi/templates/configmap.yaml
