@@ -156,7 +156,7 @@ function rowsOf(folder: string, notes: string[]): Row[] {
     (target, seconds) =>
       measure({ ...target, redisPort: target.followerRedisPort ?? target.redisPort ?? 0 }, seconds)
 
-  // Insi's cache is database 1.
+  // asTenant() makes database 1 a cache.
   const cache = ['--dbnum', '1']
   const set = ['SET', 'key:__rand_int__', VALUE]
   return [

@@ -223,18 +223,20 @@ export async function startInsi(
 
 /**
  * Returns the cluster with the API key of a new tenant, because the root key has no limits and skips some checks. The tenant has the
- * default limits, except that its disk quota is at least `diskBytes`.
+ * default limits, except that its disk quota is at least `diskBytes`. Its database 1 is a cache.
  */
 export async function asTenant(target: Target, diskBytes = 0, name = 'bench'): Promise<Target> {
-  const admin = async (route: string, body: object): Promise<string> => {
-    const request = { method: 'POST', headers: { authorization: target.token }, body: JSON.stringify(body) }
-    const answer = await fetch(`${target.privateUrl}/db/api/v1/admin/${route}`, request)
+  const admin = (route: string, body: object) =>
+    post(`${target.privateUrl}/db/api/v1/admin/${route}`, target.token, body)
+  const post = async (url: string, authorization: string, body: object): Promise<string> => {
+    const answer = await fetch(url, { method: 'POST', headers: { authorization }, body: JSON.stringify(body) })
     if (answer.ok) return answer.text()
     const error = new Error(await answer.text())
     await target.stop()
     throw error
   }
   const { key } = JSON.parse(await admin('api/create', { key_name: name })) as { readonly key: string }
+  await post(`${target.url}/db/api/v1/settings/set`, key, { cache_databases: [1] })
   if (diskBytes > DEFAULT_DISK_QUOTA_BYTES) {
     console.error('The load needs more than the default disk quota, so the tenant gets a larger one.')
     await admin('limits/set', { api_key: key, limits: { bytes_on_disk: diskBytes } })

@@ -6,8 +6,6 @@ import { connect } from 'insi-client'
 const { INSI_API_KEY = '', INSI_URL = 'http://localhost:8080', PORT = '3001' } = process.env
 const nodes = INSI_URL.split(',')
 const insi = connect(nodes, INSI_API_KEY)
-// Refuses tokens that would allow too much by mistake, such as those without permissions.
-void insi.settings.set({ strictTokens: true }).catch((error) => console.error(String(error)))
 const page = readFileSync(new URL('index.html', import.meta.url), 'utf8').replace('NODES', JSON.stringify(nodes))
 const client = readFileSync(new URL(import.meta.resolve('insi-client')))
 

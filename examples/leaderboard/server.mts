@@ -44,8 +44,6 @@ function visitorOf({ headers }: IncomingMessage, response: ServerResponse): stri
 // The page gets a token that can only read the board and the visitor's own jobs.
 const nodes = INSI_URL.split(',')
 const insi = connect(nodes, INSI_API_KEY)
-// Refuses tokens that would allow too much by mistake, such as those without permissions.
-void insi.settings.set({ strictTokens: true }).catch((error) => console.error(String(error)))
 const createToken = (visitor: string) =>
   insi.keys.createToken({ permissions: ['read'], db: 0, keys: ['board'], keyPrefixes: [`bull:games:${visitor}.`] })
 

@@ -9,6 +9,7 @@ const CONFLICT_TEXT = 'operation failed due to a conflict (e.g., key exists for 
 
 /** Conflicts with the cluster's state or a key's type, not with another write. */
 const OTHER_CONFLICTS: ReadonlySet<string> = new Set([
+  'DATABASE_NOT_EMPTY',
   'QUORUM_AT_RISK',
   'CHANGE_PENDING',
   'MEMBER_EXISTS',

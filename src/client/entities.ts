@@ -116,10 +116,10 @@ export class SettingsClient extends Resource {
   }
 
   /**
-   * `cacheDatabases` are the databases in which Redis clients use the cache. No data is moved or deleted.
-   * `strictTokens` refuses tokens without permissions, or with a restriction that has no effect.
+   * `cacheDatabases` are the databases in which Redis clients use the cache. DATABASE_NOT_EMPTY if they would lose sight of a key.
+   * An API key that is limited to some keys cannot change them.
    */
-  async set(settings: Partial<Settings>, options: CallOptions = {}): Promise<void> {
+  async set(settings: Partial<Settings> & { readonly strictTokens?: true }, options: CallOptions = {}): Promise<void> {
     await this.http.ask(SETTING_ROUTES.set, settings, options)
   }
 }

@@ -68,6 +68,10 @@ export function boolean() {
   return ofKind(z.boolean(), 'boolean', 'true or false')
 }
 
+export function onlyTrue(expected: string) {
+  return ofKind(z.literal(true), 'boolean', expected)
+}
+
 export function integer(options: { min: number; max?: number; unit?: string }) {
   const { min, max = Number.MAX_SAFE_INTEGER } = options
   const range = options.max === undefined ? `of at least ${min}` : `from ${min} to ${max}`

@@ -24,6 +24,7 @@ import {
   duration,
   integer,
   numberList,
+  onlyTrue,
   option,
   rate,
   section,
@@ -166,15 +167,14 @@ export const entitySchema = z
     }),
     cacheDatabases: option(numberList(DATABASE_COUNT - 1).optional(), {
       description:
-        'The databases in which Redis clients use the cache. All others are durable. Default: unchanged, or [1] for a new tenant.',
+        'The databases in which Redis clients use the cache. All others are durable. Default: unchanged, or none for a new tenant.',
     }),
     flushProtection: option(boolean().optional(), {
       description:
         'Refuse to flush its durable databases, or to delete all of its files. Default: unchanged, or false for a new tenant.',
     }),
-    strictTokens: option(boolean().optional(), {
-      description:
-        'Refuse tokens without permissions, or with a misplaced restriction. Default: unchanged, or false for a new tenant.',
+    strictTokens: option(onlyTrue('true, because tokens are always strict').optional(), {
+      description: 'Has no effect, and can only be true. Tokens are always strict.',
     }),
     keyOverlap: option(duration({ minMs: 0, maxMs: KEY_OVERLAP_MS_MAX }).optional(), {
       description: 'How long the previous API key stays valid after you change it. Default: it stops working at once.',

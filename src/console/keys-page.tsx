@@ -42,7 +42,6 @@ export function ApiKeysPage() {
         />
       </div>
       <Problem error={error} />
-      {keys.length === 0 ? null : <StrictTokens keys={keys} />}
       {created === null ? null : (
         <p role="status" class="notice">
           Copy the new API key now, because it is only shown once: <code>{created}</code> <CopyButton text={created} />
@@ -89,44 +88,6 @@ export function ApiKeysPage() {
           </tr>
         ))}
       </Table>
-    </>
-  )
-}
-
-/** The warnings about unsafe tokens, and the setting that refuses them. */
-function StrictTokens({ keys }: { readonly keys: readonly KeyInfo[] }) {
-  const { reload, value: settings } = useLoaded((signal) => insi.settings.get({ signal }), [])
-  const isOn = settings?.strictTokens === true
-  return (
-    <>
-      {settings === undefined ? null : (
-        <div class="bar">
-          <p class="dim">
-            Strict tokens are {isOn ? 'on' : 'off'}. Tokens without permissions, or with a misplaced restriction, are{' '}
-            {isOn ? 'refused' : 'accepted'}.
-          </p>
-          <FormButton
-            label={isOn ? 'Turn off' : 'Turn on'}
-            class="secondary outline"
-            title={`Turn ${isOn ? 'off' : 'on'} strict tokens?`}
-            action={() => insi.settings.set({ strictTokens: !isOn }).then(reload)}
-          >
-            <p>
-              {isOn
-                ? 'A token without permissions can then read and change all data.'
-                : 'Pages with such tokens stop working immediately.'}
-            </p>
-          </FormButton>
-        </div>
-      )}
-      {keys.map(({ id, tokenWarning }) =>
-        tokenWarning === undefined || isOn ? null : (
-          <p key={id} role="alert" class="notice">
-            The API key <code>{id}</code> has signed an unsafe token in the last day. {nameText(tokenWarning)}. Turn on
-            strict tokens to refuse it.
-          </p>
-        ),
-      )}
     </>
   )
 }

@@ -160,11 +160,13 @@ export const LIMIT_ROUTES = {
 const SETTINGS = object({
   cacheDatabases: listOf(count(1)),
   flushProtection: optional(boolean()),
-  strictTokens: optional(boolean()),
 })
 export type Settings = ValueOf<typeof SETTINGS>
-const STRICT_TOKENS =
-  'Whether to refuse tokens that have no `permissions`, or a restriction in a place where it has no effect.'
+const STRICT_TOKENS = optionalField(
+  'strict_tokens',
+  'switch',
+  'Has no effect, and can only be true. Tokens are always strict.',
+)
 const CACHE_DATABASES = 'The databases, from 0 to 15, in which Redis clients use the cache. All others are durable.'
 
 export const SETTING_ROUTES = {
@@ -174,7 +176,7 @@ export const SETTING_ROUTES = {
     path: '/settings',
     output: SETTINGS,
     meaning:
-      "Returns the settings of the caller's tenant. `flush_protection` is absent unless the operator has turned it on. `strict_tokens` is absent unless it is on.",
+      "Returns the settings of the caller's tenant. `flush_protection` is absent unless the operator has turned it on.",
   }),
   set: route('write', TENANT, {
     name: 'settings.set',
@@ -182,13 +184,11 @@ export const SETTING_ROUTES = {
     path: '/settings/set',
     isExact: true,
     audited: true,
-    fields: [
-      optionalField('cache_databases', 'databases', CACHE_DATABASES),
-      optionalField('strict_tokens', 'switch', STRICT_TOKENS),
-    ],
+    fields: [optionalField('cache_databases', 'databases', CACHE_DATABASES), STRICT_TOKENS],
     output: DONE,
+    errors: ['DATABASE_NOT_EMPTY'],
     meaning:
-      "Changes the settings of the caller's tenant. Those that are left out stay as they are. No data is moved or deleted.",
+      "Changes the settings of the caller's tenant. An API key that is limited to some keys cannot do that. A database can only change while Redis clients see no keys in it.",
   }),
 } as const
 
@@ -254,13 +254,17 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
       'secret',
       'An API key of your choice, which replaces the previous one. null revokes it. If absent, it stays as it is.',
     ),
-    optionalField('cache_databases', 'databases', `${CACHE_DATABASES} If absent, they stay as they are.`),
+    optionalField(
+      'cache_databases',
+      'databases',
+      `${CACHE_DATABASES} If absent, they stay as they are, and a new tenant has none.`,
+    ),
     optionalField(
       'flush_protection',
       'switch',
       'Whether to refuse deleting all keys of a durable database, or all files. If absent, it stays as it is.',
     ),
-    optionalField('strict_tokens', 'switch', `${STRICT_TOKENS} If absent, it stays as it is.`),
+    STRICT_TOKENS,
     optionalField(
       'key_overlap_ms',
       'overlap',
@@ -298,6 +302,7 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
     'CHOSEN_KEY_IN_USE',
     'KEY_LIMIT_REACHED',
     'ENTITY_NOT_DECLARED',
+    'DATABASE_NOT_EMPTY',
     'PERMISSION_DENIED',
     'ENTITY_NOT_FOUND',
     'ENTITY_AMBIGUOUS',
@@ -333,6 +338,7 @@ export const ENTITY_RESTORE = route('write', ROOT, {
     'BACKUP_UNUSABLE',
     'ENTITY_NOT_FOUND',
     'ENTITY_AMBIGUOUS',
+    'DATABASE_NOT_EMPTY',
     'RESTORE_UNDER_WAY',
     'RESTORE_FAILED',
     'DISK_FULL',

@@ -179,6 +179,11 @@ export const ERRORS = {
     'This tenant is protected against flushing its durable data',
     'Delete keys by name or prefix, or ask the operator to turn off `flushProtection`.',
   ),
+  DATABASE_NOT_EMPTY: entry(
+    409,
+    'Redis clients would no longer see the keys of a database',
+    'A database can only become a cache, or durable, while it is empty.',
+  ),
   ALIAS_NOT_FOUND: entry(404, 'Alias not found', 'List your aliases with alias/list.'),
   ALIAS_OF_ROOT: entry(400, 'Cannot set alias for root key', 'Use a tenant key.'),
   ALIAS_OF_ALIAS: entry(400, 'Cannot create an alias from an alias key', 'Use the parent key.'),

@@ -37,11 +37,7 @@ export const ENCODING = optionalField(
   'encoding',
   '`base64` if the values in this object are base64. Needed for values that are not text.',
 )
-const DB = optionalField(
-  'db',
-  'database',
-  'The database: 0 (the default) or 2 to 15 for values, and 1 for the cache, unless the settings differ.',
-)
+const DB = optionalField('db', 'database', 'The database, from 0 to 15. Default: 0 for values, and 1 for the cache.')
 export const KEY_ENCODING = optionalField(
   'key_encoding',
   'keyEncoding',

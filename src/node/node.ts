@@ -56,7 +56,8 @@ import { ClusterHistory } from '../services/observe/cluster-history.ts'
 import type { HealthService } from '../services/observe/health.ts'
 import { createServices } from '../services/services.ts'
 import type { Services } from '../services/services.ts'
-import { COMMAND_VERSION } from '../state/commands/command-codec.ts'
+import { COMMAND_VERSION, encodeCommand } from '../state/commands/command-codec.ts'
+import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
 import { fairPause } from '../state/fair-pause.ts'
 import { STATE_HASH_INTERVAL } from '../state/state-hash.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -555,6 +556,8 @@ function replicaOptions(
       .filter(([peerId]) => peerId !== nodeId)
       .map(([peerId, peer]) => ({ nodeId: peerId, raftAddress: formatAddress(peer.raftAdvertise) })),
     mayBootstrap: nodeId === config.defaultLeader,
+    // Root's databases are durable, like those of a new tenant.
+    firstCommand: encodeCommand({ type: 'settings.set', timeMs: 0, entityId: ROOT_ENTITY_ID, cacheBits: 0 }),
     leaderWaitMs: Math.min(FIXED_OPTIONS.leaderWaitMs, limits.proposalTimeoutMs),
     stateHashIntervalEntries: STATE_HASH_INTERVAL,
   }

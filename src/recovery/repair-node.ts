@@ -5,6 +5,7 @@ import { systemRandom } from '../base/random.ts'
 import type { Config } from '../config/config.ts'
 import { votersOf } from '../raft/membership.ts'
 import { readRemains } from '../replication/log/log-remains.ts'
+import { FIRST_ENTRIES_MAX } from '../replication/membership/bootstrap.ts'
 import { hasData, unrelatedIdentity, writeIdentity } from '../replication/membership/identity.ts'
 import { PeerMemory } from '../replication/membership/peer-memory.ts'
 import { hasSetAside } from '../replication/membership/repair-record.ts'
@@ -85,7 +86,7 @@ async function repairIdentity(
   const { lastIndex, membership } = await readRemains(disk, LOG_DIRECTORY, Number.POSITIVE_INFINITY)
   const fault = await openIdentity(disk, nodeId).then(
     // A node that was creating its cluster has a single entry.
-    ({ clusterId }) => (clusterId === null && lastIndex > 1 ? unrelatedIdentity() : null),
+    ({ clusterId }) => (clusterId === null && lastIndex > FIRST_ENTRIES_MAX ? unrelatedIdentity() : null),
     (error: unknown) => error as Error,
   )
   if (fault === null) return null

@@ -30,6 +30,8 @@ export interface ReplicaOptions extends CoreOptions {
    * True for the default leader. It bootstraps a new cluster once all configured nodes have confirmed that they do not belong to one.
    */
   readonly mayBootstrap: boolean
+  /** A new cluster applies this command before all others. */
+  readonly firstCommand?: Uint8Array
   readonly heartbeatMs: number
   /** Lower bound. The actual timeout is chosen at random from [electionTimeoutMs, 2 · electionTimeoutMs) each time. */
   readonly electionTimeoutMs: number

@@ -62,4 +62,11 @@ export function databasesInBits(bits: number): number[] {
   return Array.from({ length: DATABASE_COUNT }, (_, number) => number).filter((number) => (bits >> number) & 1)
 }
 
+/** What Redis clients get for this number if the databases in `cacheBits` are caches. */
+export const databaseIn = (cacheBits: number, number: number): Database => ({
+  space: (cacheBits >> number) & 1 ? 'cache' : 'value',
+  number,
+})
+
+/** The meaning of entity.create, and of records without the setting, so it must not change. New tenants get no cache. */
 export const DEFAULT_CACHE_BITS = bitsOfDatabases([STANDARD_DATABASES.cache.number])

@@ -16,7 +16,7 @@ import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
 import { onceKeyOf } from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
-import { DEFAULT_CACHE_BITS, storedPrefixesOf } from './database-keys.ts'
+import { DEFAULT_CACHE_BITS, databaseIn, storedPrefixesOf } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
 import { commandVersionOf, hasFeature } from './formats.ts'
 import type { Feature } from './formats.ts'
@@ -495,8 +495,7 @@ export class StateReader {
 
   /** What Redis clients of the entity get when they select this number. */
   databaseOf(entityId: EntityId, number: number): Database {
-    const cacheBits = this.entity(entityId)?.cacheBits ?? DEFAULT_CACHE_BITS
-    return { space: (cacheBits >> number) & 1 ? 'cache' : 'value', number }
+    return databaseIn(this.entity(entityId)?.cacheBits ?? DEFAULT_CACHE_BITS, number)
   }
 
   /** Undefined while its entity is being deleted or restored, because the key must not be accepted then. */

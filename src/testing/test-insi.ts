@@ -8,9 +8,8 @@ export interface TestInsi extends AsyncDisposable {
   readonly url: string
   /** Administration and the console. */
   readonly privateUrl: string
-  /** For Redis clients, with the API key: the values, and the cache. */
+  /** For Redis clients, with the API key. All databases are durable. */
   readonly redisUrl: string
-  readonly cacheUrl: string
   /** The key of an empty tenant. */
   readonly apiKey: string
   readonly rootKey: string
@@ -35,7 +34,6 @@ export async function testInsiAt(addresses: Addresses, secret: string, stop: () 
   // The client repeats the request until there is a leader.
   const root = connect({ publicUrl: url, privateUrl }, rootKey)
   const { key: apiKey } = await root.entities.create('test').finally(() => root.close())
-  const redis = `redis://:${apiKey}@${redisAddress}`
-  const urls = { url, privateUrl, redisUrl: `${redis}/0`, cacheUrl: `${redis}/1` }
+  const urls = { url, privateUrl, redisUrl: `redis://:${apiKey}@${redisAddress}/0` }
   return { ...urls, apiKey, rootKey, stop, [Symbol.asyncDispose]: stop }
 }

@@ -1,7 +1,6 @@
 // Tasks that someone must be able to do in less than a minute, with nothing but the console and without having seen it before.
 import { Queue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
-import { SignJWT } from 'jose'
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -266,7 +265,9 @@ test('find, change, add and remove members of each type, and run a command', asy
   await submit(page, { command: 'FLUSHDB' })
   await shows(page, 'Delete all keys in database 0?')
   expect(await insi.redis(['EXISTS', 'hash'])).toBe(1)
+  await insi.redis(['FLUSHDB'])
   await insi.settings.set({ cacheDatabases: [0] })
+  await insi.values.set('over-http', 'only')
   await press(page, 'Delete all keys')
   await shows(page, 'their database 0 is a cache')
 })
@@ -336,24 +337,6 @@ test('a restricted API key is told why it cannot see the activity', async () => 
   const page = await signedIn(key)
   await click(page, 'Activity')
   await shows(page, 'This page needs an API key that may read everything.')
-})
-
-test('see that an API key signs tokens without permissions, and refuse them', async () => {
-  const { key } = await root.entities.create('careless')
-  const token = await new SignJWT({})
-    .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, 29) })
-    .setExpirationTime('1h')
-    .sign(Buffer.from(key))
-  await root.withKey(token).keys.own()
-  await eventually('there is a warning', async () => (await root.withKey(key).keys.list())[0]?.tokenWarning)
-  const page = await signedIn(key)
-  await click(page, 'API keys')
-  await shows(page, 'The token has no "permissions"')
-  await click(page, 'Turn on')
-  await shows(page, 'Turn on strict tokens?')
-  await click(page, 'Turn on')
-  await shows(page, 'Strict tokens are on.')
-  await expect(root.withKey(token).keys.own()).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
 })
 
 test('find out why a node is unhealthy, and see the activity of a tenant without it', async () => {

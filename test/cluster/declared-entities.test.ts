@@ -18,7 +18,8 @@ const until = (what: string, holds: () => Promise<boolean>) =>
 async function startWithValue(nodeCount: number): Promise<void> {
   cluster = await ProcessCluster.create({
     nodeCount,
-    extraYaml: 'entities: { default: { flushProtection: true, strictTokens: true, limits: { disk: 1MiB } } }\n',
+    extraYaml:
+      'entities: { default: { flushProtection: true, strictTokens: true, cacheDatabases: [1], limits: { disk: 1MiB } } }\n',
   })
   for (const nodeId of cluster.nodeIds) start(nodeId, OLD)
   // The first answer that is not temporary must not be a 401.
@@ -54,8 +55,8 @@ test('a key works from the first request, and changes once most nodes have the n
   await until('the limit is as declared', async () =>
     (await cluster.call('node0', '/db/api/v1/limits', { token: NEW })).text.includes(`"bytes_on_disk":${2 ** 20}`),
   )
-  const lax = { token: NEW, body: { strict_tokens: false } }
-  expect((await cluster.call('node0', '/db/api/v1/settings/set', lax)).status).toBe(403)
+  const other = { token: NEW, body: { cache_databases: [2] } }
+  expect((await cluster.call('node0', '/db/api/v1/settings/set', other)).status).toBe(403)
   const audit = await cluster.call('node0', '/db/api/v1/admin/audit?action=entity', { private: true })
   expect((audit.json() as { records: unknown[] }).records).toHaveLength(3)
   for (const text of [audit.text, ...cluster.nodeIds.map((nodeId) => cluster.output(nodeId))]) {
@@ -65,9 +66,6 @@ test('a key works from the first request, and changes once most nodes have the n
 
 test('a chosen key survives a restore to a cluster with another secret and without the declaration', async () => {
   await startWithValue(1)
-  await until('its tokens are strict', async () =>
-    (await cluster.call('node0', '/db/api/v1/settings', { token: OLD })).text.includes('strict_tokens'),
-  )
   const original = cluster
   try {
     const backup = path.join(original.layout.home, 'backup')
@@ -81,6 +79,6 @@ test('a chosen key survives a restore to a cluster with another secret and witho
   await until('the value can be read', async () => (await statusAt('node0', OLD)) === 200)
   expect((await cluster.call('node0', '/db/api/v1/settings', { token: OLD })).json()).toMatchObject({
     flush_protection: true,
-    strict_tokens: true,
+    cache_databases: [1],
   })
 })

@@ -8,6 +8,7 @@ export default {
   rootDir: '../..',
   testMatch: [
     '<rootDir>/test/{cluster,formats,programs}/**/*.test.ts',
+    ...needsHistory('test/formats/databases.test.ts'),
     ...needsHistory('test/formats/upgrade.test.ts'),
     ...needsHistory('test/programs/releases/releases.test.ts'),
   ],

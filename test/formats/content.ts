@@ -202,10 +202,9 @@ async function writeWithRedis(cluster: ProcessCluster, token: string): Promise<v
 
 /** A declared tenant with all settings, large commits, long values and TTLs of hash fields, in a durable database and in the cache. */
 async function writeDeclared(cluster: ProcessCluster, root: Caller): Promise<void> {
-  const settings = { key_name: 'declared', flush_protection: true, key_overlap_ms: OVERLAP_MS }
+  const settings = { key_name: 'declared', cache_databases: [1], flush_protection: true, key_overlap_ms: OVERLAP_MS }
   for (const key of [REPLACED_KEY, CHOSEN_KEY])
     await root.send('/admin/api/ensure', { ...settings, api_key: key }, true)
-  await new Caller(cluster, CHOSEN_KEY).send('/settings/set', { strict_tokens: true })
   for (const database of [0, 1]) {
     const url = `redis://${cluster.layout.host}:${cluster.node('node0').redisPort}/${database}`
     const client = await RedisClient.connect(url, REPLACED_KEY, new AbortController().signal)

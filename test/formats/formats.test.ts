@@ -52,13 +52,16 @@ async function unpack(cluster: ProcessCluster, home: string, state: string, node
   execFileSync('tar', ['-xzf', path.join(home, `${state}.tar.gz`), '-C', data, node])
 }
 
+/** Responses no longer have this setting. databases.test.ts checks that it is still stored. */
+const withoutStrictTokens = (name: string, value: unknown): unknown => (name === 'strict_tokens' ? undefined : value)
+
 /** Starts the nodes, and compares what they return with what the older release returned. A crash of all nodes empties a cache in memory. */
 async function expectContent(cluster: ProcessCluster, home: string, state = 'stopped'): Promise<void> {
   const afterCrash = path.join(home, 'content-after-crash.json')
   const file = state !== 'stopped' && existsSync(afterCrash) ? afterCrash : path.join(home, 'content.json')
   cluster.startAll()
   await cluster.ready()
-  const readings = JSON.parse(await readFile(file, 'utf8')) as readonly Reading[]
+  const readings = JSON.parse(await readFile(file, 'utf8'), withoutStrictTokens) as readonly Reading[]
   // If expired data had not been removed yet, it still counts as usage for a moment.
   await eventually('the content is the same', async () => {
     const found: unknown[] = []

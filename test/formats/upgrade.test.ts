@@ -1,17 +1,14 @@
 // A cluster of an earlier release is upgraded to the current code, one node at a time, while clients write.
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
-import { readFile, readdir, rm, writeFile } from 'node:fs/promises'
+import { readFile, readdir, rm } from 'node:fs/promises'
 import path from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { connect } from '../../src/client/client.ts'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
 import { AcknowledgedWriter } from '../support/acknowledged-writer.ts'
-import { bundle } from '../support/bundle-programs.ts'
-import { sourceOf } from '../support/released-source.ts'
+import { builtRelease } from '../support/released-source.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectCollections, storeCollections } from '../support/large-collections.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
@@ -34,18 +31,8 @@ const BEFORE_NUMBERS = 'c5b82d34e2a707134caa5104d75a65f6f1ae4035'
 const checkouts = new Map<string, string>()
 let checkout: string
 async function build(commit: string): Promise<void> {
-  checkout = checkouts.get(commit) ?? (await sourceOf(commit))
+  checkout = checkouts.get(commit) ?? (await builtRelease(commit, ['insid']))
   checkouts.set(commit, checkout)
-  if (existsSync(path.join(checkout, 'programs/insid.js'))) return
-  // A generated file that the nodes in this test do not need.
-  await writeFile(path.join(checkout, 'src/http/console.html'), '')
-  if (existsSync(path.join(checkout, 'src/redis/scripts/lua.ts'))) {
-    // Its threads cannot look for a package once they are bundled.
-    const [file, code] = [path.join(checkout, 'src/redis/scripts/lua.ts'), 'wasmoon-lua5.1/dist/liblua5.1.wasm']
-    const url = JSON.stringify(pathToFileURL(path.join(ROOT, 'node_modules', code)))
-    await writeFile(file, (await readFile(file, 'utf8')).replace(`import.meta.resolve('${code}')`, url))
-  }
-  await bundle(checkout, path.join(checkout, 'programs'), ['insid'])
 }
 afterAll(() => Promise.all([...checkouts.values()].map((one) => rm(one, { recursive: true, force: true }))))
 
@@ -239,7 +226,6 @@ describe('keepFormatsOf', () => {
   })
   afterEach(() => cluster.destroy())
 
-  const beStrict = () => cluster.callOnce('node0', '/db/api/v1/settings/set', { body: { strict_tokens: true } })
   const released = (): string => path.join(checkout, 'programs/insid.js')
   const restart = async (program: string, keepFormatsOf?: string) => {
     await cluster.end('node0', 'SIGTERM')
@@ -256,7 +242,6 @@ describe('keepFormatsOf', () => {
     expect(await (await restart(released())).send('INCR', 1)).toBe(1)
     const setPart = ['SETRANGE', 'long', 0, 'y']
     expect(await (await restart(INSID)).sendAll([countAll, setLong, setPart, setField])).toEqual(['2', 'OK', 4e6, 1])
-    expect((await beStrict()).status).toBe(200)
     expect(await cluster.status('node0')).toMatchObject({ rollback: { release: version, state: 'kept' } })
     const decrement = await cluster.call('node0', '/db/api/v1/bump', { body: { key: 'low', value: '-1' } })
     expect(decrement.json()).toMatchObject({ data: '0' })
@@ -267,22 +252,6 @@ describe('keepFormatsOf', () => {
     expect(cluster.output('node0')).not.toContain('keepFormatsOf has no effect')
     const reads = [countAll, ['GETRANGE', 'long', 0, 1], ['HGET', 'timed', 'a']]
     expect(await (await restart(released())).sendAll(reads)).toEqual(['3', 'yx', '1'])
-  })
-
-  test('holds back strict tokens after an upgrade from 0.3.0, which never accepts what they refuse', async () => {
-    await build(BEFORE_STRICT_TOKENS)
-    expect(await (await restart(released())).send('INCR', 1)).toBe(1)
-    await restart(INSID)
-    expect((await beStrict()).json()).toMatchObject({ error_type: 'UPGRADE_PENDING' })
-    await restart(INSID, 'none')
-    expect((await beStrict()).status).toBe(200)
-    await restart(INSID, 'none')
-    expect((await cluster.call('node0', '/db/api/v1/settings')).json()).toMatchObject({ strict_tokens: true })
-    expect(await cluster.status('node0')).toHaveProperty('rollback', {
-      release: PREVIOUS_RELEASE.name,
-      state: 'possible',
-    })
-    await expectNoWayBack(cluster, 'node0')
   })
 
   if (HAS_ALL_CASES)

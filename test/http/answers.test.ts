@@ -74,7 +74,7 @@ test('every route that returns JSON declares its schema and responds accordingly
     await call('ping', {}, token)
     await call('limits', {}, token)
     await call('key.own', {}, token)
-    await call('settings.set', { cache_databases: [0] }, token)
+    await call('settings.set', { cache_databases: [1, 9] }, token)
     await call('settings.get', {}, token)
   }
   await call('admin.api.ensure', { key_name: 'signs', api_key: 'chosen to sign' })

@@ -4,6 +4,7 @@ import type { InsiClient } from '../../src/client/node-client.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { configOf } from '../support/nodes/config-of.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 
 let node: HttpNode
@@ -26,9 +27,9 @@ test('a tenant chooses its caches, and its data stays where it is', async () => 
   await shop.values.set('key', 'durable')
   await shop.cache.set('key', 'cached')
   expect(await shop.settings.get()).toEqual({ cacheDatabases: [1] })
-  await shop.settings.set({ cacheDatabases: [15, 0] })
-  expect(await shop.settings.get()).toEqual({ cacheDatabases: [0, 15] })
-  expect([cachesOf(1), cachesOf(ROOT_ENTITY_ID)]).toEqual([[0, 15], [1]])
+  await shop.settings.set({ cacheDatabases: [15, 1] })
+  expect(await shop.settings.get()).toEqual({ cacheDatabases: [1, 15] })
+  expect([cachesOf(1), cachesOf(ROOT_ENTITY_ID)]).toEqual([[1, 15], [1]])
   expect([await shop.values.get('key'), await shop.cache.get('key')]).toEqual(['durable', 'cached'])
   await root.settings.set({ cacheDatabases: [] })
   expect(cachesOf(ROOT_ENTITY_ID)).toEqual([])
@@ -57,7 +58,9 @@ test('an entity that is restored as a new one has the setting of the backup', as
     encodeCommand({ type: 'settings.change', timeMs: 0, entityId: 1, isProtected: null, notifyBits: 2 ** 31 }),
   )
   await root.entities.ensure('harbor', { apiKey: 'chosen' })
-  await root.withKey('chosen').settings.set({ strictTokens: true })
+  await node.replicator.propose(
+    encodeCommand({ type: 'settings.tokens', timeMs: 0, entityId: 1, hasStrictTokens: true }),
+  )
   const saved = await fetch(`${urlOf('private')}${API_PREFIX}/cluster/backup`, { headers: { Authorization: ROOT_KEY } })
   const request = { token: ROOT_KEY, method: 'PUT', body: Buffer.from(await saved.arrayBuffer()) }
   const restored = await node.call('private', `${API_PREFIX}/admin/entity/restore?entity=harbor&as=copy`, request)
@@ -65,11 +68,23 @@ test('an entity that is restored as a new one has the setting of the backup', as
   expect(await root.withKey(key).settings.get()).toEqual({
     cacheDatabases: [2],
     flushProtection: true,
-    strictTokens: true,
   })
-  expect(node.state.reader.entitiesNamed('copy')).toMatchObject([{ notifyBits: 2 ** 31 }])
+  expect(node.state.reader.entitiesNamed('copy')).toMatchObject([{ notifyBits: 2 ** 31, hasStrictTokens: true }])
 
   // In place, the live tenant keeps its own settings.
   expect((await node.call('private', `${API_PREFIX}/admin/entity/restore?entity=harbor`, request)).status).toBe(200)
-  expect(await root.withKey('chosen').settings.get()).toHaveProperty('strictTokens', true)
+  expect(node.state.reader.entitiesNamed('harbor')).toMatchObject([{ hasStrictTokens: true }])
+})
+
+test('strict tokens can be asked for, but not turned off', async () => {
+  const token = (await root.entities.ensure('shop', { strictTokens: true })).key
+  await root.withKey(token).settings.set({ strictTokens: true })
+  const body = { strict_tokens: false }
+  const answers = [
+    await node.call('public', `${API_PREFIX}/settings/set`, { token, body }),
+    await node.call('private', `${API_PREFIX}/admin/api/ensure`, { token: ROOT_KEY, body: { ...body, key_name: 'a' } }),
+  ]
+  for (const answer of answers) expect(answer.json()).toMatchObject({ error_type: 'INVALID_FIELD' })
+  expect(configOf('entities: { shop: { strictTokens: true } }').entities).toHaveLength(1)
+  expect(() => configOf('entities: { shop: { strictTokens: false } }')).toThrow('always strict')
 })

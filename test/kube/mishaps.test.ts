@@ -63,6 +63,7 @@ step('its storage class does not exist', async () => {
 
 step('a healthy rollout with a full cache shows no advice', async () => {
   await release.createKey()
+  await release.chooseCache()
   await withCache(async (cache) => {
     for (let at = 0; at < ENTRY_COUNT; at += 20)
       await cache.mset(new Map(Array.from({ length: 20 }, (_, more) => [`k${at + more}`, ENTRY])))

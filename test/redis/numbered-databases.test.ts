@@ -1,4 +1,5 @@
 // Sixteen databases, whose keys are any bytes.
+import { chooseCache } from '../support/nodes/choose-cache.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 
@@ -78,14 +79,8 @@ test('keys move and are copied between durable databases', async () => {
   ])
 })
 
-test('a tenant chooses its caches, which never moves or deletes data', async () => {
-  const choose = async (numbers: readonly number[]): Promise<void> => {
-    const answer = await node.http.call('public', '/db/api/v1/settings/set', {
-      token,
-      body: { cache_databases: numbers },
-    })
-    expect(answer.status).toBe(200)
-  }
+test('keys that an earlier release has hidden are neither flushed nor lost', async () => {
+  const choose = (numbers: readonly number[]) => chooseCache(node.http.services, token, numbers)
   await inEach('SET', 'a', 'before')
   await choose([0])
   expect((await inEach('GET', 'a')).slice(0, 3)).toEqual([null, null, 'before'])

@@ -1,6 +1,7 @@
 // Clients that time out or are killed leave writes behind. On a simulated cluster with slow disks, these must not lock others out.
 import { must } from '../../src/base/assert.ts'
 import { UNLIMITED } from '../../src/contract/limits.ts'
+import { chooseCache } from '../support/nodes/choose-cache.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import type { Words } from './world/sim-redis.ts'
 import { slowDown } from './world/sim-slowness.ts'
@@ -15,9 +16,14 @@ async function start(syncMs: number, nodeCount = 1) {
   const cluster = new PlainCluster(1, nodeCount, { faults: FAULTS, hasSkew: false })
   await cluster.formed()
   const node = cluster.pick(nodeCount === 1 ? 'leader' : 'follower')
-  const { entities, limits, refusals } = must(node.services ?? undefined, 'it runs')
+  const services = must(node.services ?? undefined, 'it runs')
+  const { entities, limits, refusals } = services
   let token = ''
-  void entities.create('tenant').then((created) => limits.set(created, UNLIMITED).then(() => (token = created)))
+  void entities.create('tenant').then(async (created) => {
+    await limits.set(created, UNLIMITED)
+    await chooseCache(services, created)
+    token = created
+  })
   await cluster.until('the tenant exists', () => token !== '')
   for (const one of cluster.nodes) slowDown(cluster.world, one, 'disk', syncMs)
   const { clock } = cluster

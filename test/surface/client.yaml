@@ -159,6 +159,7 @@ insi-client:
       - COMMAND_UNKNOWN
       - CONFIG_INVALID
       - CONNECTION_LOST
+      - DATABASE_NOT_EMPTY
       - DATA_DIRECTORY_LOCKED
       - DISK_FULL
       - DISK_LIMIT_EXCEEDED
@@ -300,6 +301,7 @@ insi-client:
     - COMMAND_FAILED
     - COMMAND_UNKNOWN
     - CONFIG_INVALID
+    - DATABASE_NOT_EMPTY
     - DATA_DIRECTORY_LOCKED
     - DISK_FULL
     - DISK_LIMIT_EXCEEDED
@@ -2085,13 +2087,12 @@ insi-client:
         Promise of:
           cacheDatabases: readonly number[]
           flushProtection?: boolean
-          strictTokens?: boolean
     set:
       required arguments: '1'
       argument 1:
         cacheDatabases?: readonly number[]
         flushProtection?: boolean
-        strictTokens?: boolean
+        strictTokens?: 'true'
       argument 2: as CallOptions
       returns: Promise<void>
 insi-client/react:
@@ -3400,7 +3401,6 @@ insi/testing:
     url: string
     privateUrl: string
     redisUrl: string
-    cacheUrl: string
     apiKey: string
     rootKey: string
     stop:
@@ -3434,7 +3434,6 @@ insi/testing/container:
     url: string
     privateUrl: string
     redisUrl: string
-    cacheUrl: string
     apiKey: string
     rootKey: string
     stop:

@@ -1887,7 +1887,6 @@ routes:
     response:
       cache_databases: array of integer
       flush_protection?: boolean
-      strict_tokens?: boolean
   settings.set:
     path: /db/api/v1/settings/set
     methods:
@@ -1904,6 +1903,8 @@ routes:
     response:
       status:
         - ok
+    errors:
+      - DATABASE_NOT_EMPTY
   alias.set:
     path: /db/api/v1/alias/set
     methods:
@@ -2033,6 +2034,7 @@ routes:
       - CHOSEN_KEY_IN_USE
       - KEY_LIMIT_REACHED
       - ENTITY_NOT_DECLARED
+      - DATABASE_NOT_EMPTY
       - PERMISSION_DENIED
       - ENTITY_NOT_FOUND
       - ENTITY_AMBIGUOUS
@@ -2068,6 +2070,7 @@ routes:
       - BACKUP_UNUSABLE
       - ENTITY_NOT_FOUND
       - ENTITY_AMBIGUOUS
+      - DATABASE_NOT_EMPTY
       - RESTORE_UNDER_WAY
       - RESTORE_FAILED
       - DISK_FULL
@@ -3544,6 +3547,7 @@ errors:
   ENTITY_RESTORED: 503, can be retried
   PERMISSION_DENIED: '403'
   FLUSH_PROTECTED: '403'
+  DATABASE_NOT_EMPTY: '409'
   ALIAS_NOT_FOUND: '404'
   ALIAS_OF_ROOT: '400'
   ALIAS_OF_ALIAS: '400'

@@ -431,7 +431,6 @@ insic:
           default: '-1'
         --cache-databases: text
         --flush-protection: text
-        --strict-tokens: text
         --key-file: text
         --overlap: text
         --revoke-key: no value
@@ -502,7 +501,6 @@ insic:
       requires: nothing
       flags:
         --cache-databases: text
-        --strict-tokens: text
     key add:
       requires: <name>
       flags:
@@ -763,7 +761,6 @@ insic:
           default: '-1'
         --cache-databases: text
         --flush-protection: text
-        --strict-tokens: text
         --key-file: text
         --overlap: text
         --revoke-key: no value

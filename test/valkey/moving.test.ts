@@ -132,7 +132,7 @@ test('all types in three databases are the same after an import, an export and a
   ])
   const imported = await insic(first, `import ${address}`)
   expect(imported).toMatchObject({ code: 0, stdout: 'Imported 30 entries.\n' })
-  expect(imported.stderr).toMatch(/db=0 keys=10\n.*db=1 keys=10\n.*Database 1 is a cache.*\n.*db=5 keys=10\n/)
+  expect(imported.stderr).toMatch(/db=0 keys=10\n.*db=1 keys=10\n.*db=5 keys=10\n/)
   for (const store of ['', 'cache ']) {
     const { code, stderr, stdout } = await insic(first, `${store}export`)
     expect([code, stderr]).toEqual([0, store === '' ? expect.stringContaining('insic cache export') : ''])
@@ -291,11 +291,11 @@ test('an API key that can only read some keys exports their hashes with the TTLs
 test('the commands of the guide make a copy without the jobs that were finished after the trial', async () => {
   const guide = /^## From Redis$(.*?)^##/ms.exec(readFileSync('docs/IMPORT.md', 'utf8'))![1]!
   const lines = Array.from(guide.matchAll(/^ +insic (.*)/gm), ([, line]) => line!.replace('redis://localhost', address))
-  expect(lines).toHaveLength(4)
+  expect(lines).toHaveLength(3)
   await fill(
     ...commandsIn('RPUSH jobs a; PFADD visits a b; GEOADD places 13 52 a; SELECT 1; SET a 1; SELECT 5; RPUSH jobs b'),
   )
-  const key = await node.http.createKey()
+  const key = await node.http.createDurableKey()
   for (const line of lines) {
     if (line.includes('--extra')) {
       await fill(...commandsIn('LPOP jobs; SELECT 0; LPOP jobs; SET new 1'))

@@ -85,11 +85,6 @@ export async function listApiKeys(context: CommandContext): Promise<void> {
     ? tableLines(headings, rows, context.output.columns)
     : fixedLines(forScripts(headings), rows.map(forScripts), SCRIPT_WIDTHS)
   context.result(lines, ENTITY_KEYS.list.output.toWire({ keys }))
-  const cure = 'To refuse such tokens, run: insic settings set --strict-tokens on'
-  for (const { id, tokenWarning } of keys) {
-    if (tokenWarning !== undefined)
-      context.output.warn(singleLine(`${id} has signed an unsafe token in the last day. ${tokenWarning}. ${cure}`))
-  }
 }
 
 export function printKey(context: CommandContext, made: NewKey): void {
@@ -190,7 +185,6 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
     id: textFlag(context, 'id'),
     cacheDatabases: cacheDatabasesFlag(context),
     flushProtection: switchFlag(context, 'flush-protection'),
-    strictTokens: switchFlag(context, 'strict-tokens'),
     keyOverlapMs: durationFlag(context, 'overlap'),
     apiKey: await chosenKey(context),
   }
@@ -214,7 +208,6 @@ export async function showSettings(context: CommandContext): Promise<void> {
     [
       `Cache databases: ${settings.cacheDatabases.join() || 'none'}`,
       ...(settings.flushProtection ? ['Flush protection: on'] : []),
-      ...(settings.strictTokens ? ['Strict tokens: on'] : []),
     ],
     SETTING_ROUTES.get.output.toWire(settings),
   )
@@ -222,10 +215,8 @@ export async function showSettings(context: CommandContext): Promise<void> {
 
 export async function changeSettings(context: CommandContext): Promise<void> {
   const cacheDatabases = cacheDatabasesFlag(context)
-  const strictTokens = switchFlag(context, 'strict-tokens')
-  if (cacheDatabases === undefined && strictTokens === undefined)
-    throw invalidArgument('--cache-databases or --strict-tokens is required')
-  await new SettingsClient(context.http()).set({ ...(cacheDatabases && { cacheDatabases }), strictTokens })
+  if (cacheDatabases === undefined) throw invalidArgument('--cache-databases is required')
+  await new SettingsClient(context.http()).set({ cacheDatabases })
   succeed(context)
 }
 

@@ -26,10 +26,6 @@ const LIMIT_FLAGS = [
   limitFlag('--rps-event <n>', 'Maximum requests per second for events.'),
 ]
 
-const STRICT_TOKENS = flag(
-  '--strict-tokens <state>',
-  'Refuse tokens without permissions, or with a misplaced restriction: on or off.',
-)
 const CACHE_DATABASES = flag(
   '--cache-databases <list>',
   'The databases in which Redis clients use the cache, separated by commas, or none.',
@@ -57,7 +53,6 @@ export const TENANT_COMMANDS = commandsOf('root', {
       ...LIMIT_FLAGS,
       CACHE_DATABASES,
       flag('--flush-protection <state>', 'Refuse to flush its durable databases: on or off.'),
-      STRICT_TOKENS,
       flag(
         '--key-file <path>',
         'File with an API key of your choice, or - for standard input. Revokes the previous one.',
@@ -189,12 +184,12 @@ export const TENANT_COMMANDS = commandsOf('root', {
     load: async () => (await import('../actions/keys.ts')).showSettings,
   },
   'settings set': {
-    summary: 'Choose which Redis databases are caches, and which tokens are accepted.',
-    details: 'All other databases are durable. No data is moved or deleted.',
+    summary: 'Choose which Redis databases are caches.',
+    details: 'All other databases are durable. A database can only change while Redis clients see no keys in it.',
     access: 'key',
-    flags: [CACHE_DATABASES, STRICT_TOKENS],
+    flags: [CACHE_DATABASES],
     failure: 'Changing the settings failed',
-    examples: { 'insic settings set --cache-databases 0,2': 'database 1 is durable from now on' },
+    examples: { 'insic settings set --cache-databases 1': 'database 1 is a cache from now on' },
     load: async () => (await import('../actions/keys.ts')).changeSettings,
   },
 })

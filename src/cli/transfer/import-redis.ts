@@ -28,10 +28,6 @@ export async function* entriesInRedis(
   for (const pair of pairs) {
     const { db, keyCount, space } = pair
     if (pairs.length > 1) context.inform('Importing a database', { db, keys: keyCount })
-    if (isWhole && space === 'cache')
-      source.warn(
-        `Database ${db} is a cache in Insi, so its keys can be evicted, and those without a TTL get cache.standard-ttl if it is set. To keep them, run "insic settings set --cache-databases none" and import again. Then delete the copy in the cache with "insic cache delete-range '*' --all --yes --db ${db}".`,
-      )
     const place = { space, db: db === STANDARD_DATABASE[space] ? undefined : db }
     for await (const keys of source.keysIn(pair)) {
       for await (const entry of entriesOf(source, keys)) yield { ...entry, ...place }

@@ -222,9 +222,9 @@ function hiddenKeysWarner(context: CommandContext, space: Space): (db: number | 
   return async (db = STANDARD_DATABASE[space]) => {
     if (checked.has(db)) return
     checked.add(db)
-    // A restricted key cannot read the settings, and an older server has none.
+    // A restricted key cannot read the settings.
     const settings = await new SettingsClient(context.http()).get().catch(() => null)
-    if ((settings?.cacheDatabases ?? [STANDARD_DATABASE.cache]).includes(db) === isCache) return
+    if ((settings?.cacheDatabases ?? []).includes(db) === isCache) return
     const [kind, command] = isCache ? ['durable', 'import'] : ['a cache', 'cache import']
     const text = `Warning: Redis clients will not see these keys, because their database ${db} is ${kind}${settings === null ? ' by default' : ''}. Use "insic ${command}", or change it with "insic settings set --cache-databases".`
     context.output.complain({ text, color: 'yellow' })

@@ -54,13 +54,13 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(
       ENTITY_ENSURE,
       async ({ apiKey, cacheDatabases, id, keyName, limits: changes, ...more }, { caller, ctx }) => {
+        requireStrict(more.strictTokens)
         const wanted = {
           name: keyName.trim(),
           id: id?.trim() ?? null,
           limits: changes ?? {},
           cacheDatabases: cacheDatabases ?? undefined,
           flushProtection: more.flushProtection ?? undefined,
-          strictTokens: more.strictTokens ?? undefined,
           keyOverlapMs: more.keyOverlapMs ?? undefined,
           revoked: more.revoked ?? undefined,
           owner: more.owner ?? undefined,
@@ -112,7 +112,11 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       LIMIT_WORDS,
     ),
     ...routeHandler(SETTING_ROUTES.get, (_input, { caller, consistency }) => settings.get(caller, consistency)),
-    ...routeHandler(SETTING_ROUTES.set, (changed, { caller }) => settings.set(caller, changed)),
+    ...routeHandler(SETTING_ROUTES.set, ({ cacheDatabases, strictTokens }, { caller }) => {
+      requireStrict(strictTokens)
+      if (cacheDatabases === null && strictTokens === null) throw insiError('MISSING_FIELD', 'Send cache_databases')
+      return settings.set(caller, cacheDatabases)
+    }),
     [ENTITY_RESTORE.name]: (ctx) => restore(ctx, deps),
     ...routeHandler(INSIGHT.entity, async ({ rootApiKey }, { caller, consistency }) => ({
       entity: await insight.entity(caller, rootApiKey, consistency),
@@ -124,6 +128,10 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(INSIGHT.operations, () => operations.rates()),
     ...routeHandler(AUDIT, (page, { caller, consistency }) => audit.list(caller, page, consistency)),
   }
+}
+
+function requireStrict(strictTokens: boolean | null): void {
+  if (strictTokens === false) throw insiError('INVALID_FIELD', 'Tokens are always strict. Remove strict_tokens')
 }
 
 /** The body of the request is a backup. */

@@ -5,6 +5,7 @@
 import { InsiError } from '../../base/errors.ts'
 import { encodeMembership } from '../../raft/membership.ts'
 import { unrelatedIdentity } from './identity.ts'
+import type { ReplicaOptions } from '../replica-options.ts'
 import type { NodeIdentity } from './identity.ts'
 import type { DurableLog, ReplicatedState } from '../ports.ts'
 import type { IdentityResponse } from '../peer-messages.ts'
@@ -99,27 +100,34 @@ function wait(reason: string): StartDecision {
   return { type: 'wait', reason }
 }
 
+export const FIRST_ENTRIES_MAX = 2
+
 /**
- * Durably writes the first log entry of a new cluster, so that all members have the same history. It contains the membership, which is only
- * this node. Can be repeated until the cluster ID has been stored in the identity.
+ * Durably writes the first log entries of a new cluster, so that all members have the same history. They contain the membership, which is
+ * only this node, and `firstCommand`. Can be repeated until the cluster ID has been stored in the identity.
  */
-export async function writeFirstEntry(log: DurableLog, identity: NodeIdentity, raftAddress: string): Promise<void> {
+export async function writeFirstEntries(
+  log: DurableLog,
+  identity: NodeIdentity,
+  { firstCommand, raftAddress }: Pick<ReplicaOptions, 'firstCommand' | 'raftAddress'>,
+): Promise<void> {
   if (log.lastIndex > 0) log.truncateFrom(1)
   const data = encodeMembership({ members: [{ id: identity.memberId, role: 'voter', raftAddress }] })
   log.append([{ index: 1, term: 1, kind: 'membership', data }])
+  if (firstCommand !== undefined) log.append([{ index: 2, term: 1, kind: 'command', data: firstCommand }])
   await log.flush({ term: 1, votedFor: null })
 }
 
 /** Removes the remains of an interrupted bootstrap, because a joining node must start with an empty log. */
-export async function clearFirstEntry(log: DurableLog): Promise<void> {
+export async function clearFirstEntries(log: DurableLog): Promise<void> {
   if (log.lastIndex === 0) return
   log.truncateFrom(1)
   await log.flush(null)
 }
 
-/** A node without a cluster can have at most the first entry of an interrupted bootstrap. Throws InsiError IDENTITY_CORRUPT. */
+/** A node without a cluster can have at most the first entries of an interrupted bootstrap. Throws InsiError IDENTITY_CORRUPT. */
 export function assertFresh(log: DurableLog, state: ReplicatedState): void {
-  if (log.base.index === 0 && log.lastIndex <= 1 && state.appliedIndex === 0) return
+  if (log.base.index === 0 && log.lastIndex <= FIRST_ENTRIES_MAX && state.appliedIndex === 0) return
   throw unrelatedIdentity()
 }
 

@@ -2,7 +2,7 @@
 import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { majorityOf } from '../../raft/quorum.ts'
-import { clearFirstEntry, decideStart, writeFirstEntry } from '../membership/bootstrap.ts'
+import { clearFirstEntries, decideStart, writeFirstEntries } from '../membership/bootstrap.ts'
 import type { PeerAnswer, StartDecision } from '../membership/bootstrap.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
 import type { IdentityResponse, PeerRequestOf } from '../peer-messages.ts'
@@ -108,8 +108,8 @@ export class Joining {
     const joined = await this.#findCluster()
     await this.#deps.firstStart?.discard(joined)
     const clusterId = joined ?? random.uuid()
-    if (joined === null) await writeFirstEntry(log, identity, options.raftAddress)
-    else await clearFirstEntry(log)
+    if (joined === null) await writeFirstEntries(log, identity, options)
+    else await clearFirstEntries(log)
     await identity.setClusterId(clusterId)
     await this.#writeMarker(clusterId)
     this.#obstacle = null

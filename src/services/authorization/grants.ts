@@ -169,6 +169,18 @@ export function requireEverything(caller: Pick<Caller, 'grants' | 'tokenId'>): v
   if (!mayReadEverything(caller)) throw insiError('PERMISSION_DENIED', 'This needs an API key that may read everything')
 }
 
+/** For what affects all clients of a tenant. Throws PERMISSION_DENIED unless the caller has the permission for all keys. */
+export function requireAllKeys(caller: Granted, permission: Permission): void {
+  const { grants } = requireAccess(caller, { needs: [permission] })
+  const hasAll = (rules: readonly Rule[], space: GrantSpace): boolean =>
+    rules.some((rule) => rule.keyPrefixes === null && !isNarrow(rule) && rule.spaces.includes(space))
+  if (grants.every(({ rules }) => hasAll(rules, 'value') && hasAll(rules, 'cache'))) return
+  throw insiError(
+    'PERMISSION_DENIED',
+    `This affects the whole tenant, so it needs the permission "${permission}" for all keys`,
+  )
+}
+
 /** Whether the caller may receive an event with this topic. */
 export function mayReceive({ grants }: Granted, topic: string): boolean {
   return grants.every(({ rules }) =>

@@ -11,6 +11,7 @@ import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import { keyIdOf } from '../authorization/tokens.ts'
 import { isRepeated, once, stepOf } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
+import { finalKeyUuid } from './creation.ts'
 import type { Creators } from './creators.ts'
 import { declarationOf } from './declarations.ts'
 import type { Declarations, EnsureRequest } from './declarations.ts'
@@ -94,7 +95,8 @@ export function createAdminTenants(deps: AdminTenantsDeps, configured: Config['e
       const isNew = !wasUpdated && (isRepeated(admin, reader) || oldestNamed(name) === undefined)
       const created = isNew ? await createOnlyOne(wanted, admin) : undefined
       if (created !== undefined) return { name, ...created, outcome: 'created' }
-      const { entityId, keyUuid, limits: before } = await existing(wanted)
+      const { entityId, limits: before, ...found } = await existing(wanted)
+      const keyUuid = finalKeyUuid(found.keyUuid)
       const { limits } = declarationOf(wanted)
       const differs = wasUpdated || Object.entries(limits).some(([one, to]) => before[one as keyof EntityLimits] !== to)
       if (differs) await proposer.apply(once(updating, { type: 'limits.set', timeMs: clock.nowMs(), entityId, limits }))

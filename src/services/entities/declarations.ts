@@ -20,12 +20,12 @@ import type { TokenSecret } from '../authorization/token-secret.ts'
 import { parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
 import { changeNote, noteOf } from '../core/entity-notes.ts'
-import { isRepeated, newUuid, once, stepOf } from '../core/idempotency.ts'
+import { isRepeated, newUuid, once } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
 import type { CommonParts } from '../core/parts.ts'
+import { confirmChange, requireNoneHidden } from './cache-databases.ts'
 import type { Creators } from './creators.ts'
 import { revokingCommands } from './revoking-commands.ts'
-import { setStrictTokens } from './strict-tokens.ts'
 
 /** A declaration as it is written. */
 export interface WantedEntity {
@@ -35,10 +35,9 @@ export interface WantedEntity {
   readonly limits: { readonly [Name in keyof EntityLimits]?: number | null | undefined }
   /** The chosen key. Null revokes it, and undefined leaves it as it is. */
   readonly apiKey: string | null | undefined
-  /** Undefined leaves the setting as it is. */
+  /** Undefined leaves the setting as it is. A new entity then has none. */
   readonly cacheDatabases?: readonly number[] | undefined
   readonly flushProtection?: boolean | undefined
-  readonly strictTokens?: boolean | undefined
   /** How long the previous chosen key stays valid. */
   readonly keyOverlapMs?: number | undefined
 }
@@ -100,7 +99,6 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     const isSame =
       !differs(apiKey, entry.apiKey) &&
       !differs(wanted.flushProtection, entry.flushProtection) &&
-      !differs(wanted.strictTokens, entry.strictTokens) &&
       !differs(declarationOf(wanted).cacheBits, declarationOf(entry).cacheBits) &&
       !names.some((one) => differs(limits[one], entry.limits[one]))
     if (isSame) return
@@ -140,10 +138,16 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       if (plan.type === 'keep' && isUnusable !== true) return { entity: plan.entity, outcome: 'unchanged' as const }
     }
     const chosen = chosenOf(wanted.apiKey, requester)
+    const cacheBits = declaration.cacheBits ?? (plan.type === 'create' ? 0 : null)
+    const change =
+      plan.type === 'update' && cacheBits !== null && cacheBits !== plan.entity.cacheBits
+        ? { entityId: plan.entity.entityId, fromBits: plan.entity.cacheBits, toBits: cacheBits }
+        : null
+    if (change !== null) await requireNoneHidden(deps, change)
     if (plan.type === 'update' && plan.entity.name !== wanted.name) await prepareRenaming(plan.entity, wanted.name)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
-    const { cacheBits = null, id, isProtected = null, limits, name, overlapMs = 0 } = declaration
+    const { id, isProtected = null, limits, name, overlapMs = 0 } = declaration
     const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits: config.entityDefaults }
     const fields = { timeMs: clock.nowMs(), name, id, limits, chosen, ...created }
     // The newest command is only used if it is needed. The formats of earlier releases have no overlap.
@@ -165,17 +169,25 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
         ? await refusalOf(now, declaration)
         : insiError(result.code)
     }
-    const entity = reader.entity(must(result.entityId, 'a declared entity has an ID'))
+    if (change !== null) await confirmChange(deps, change, requester.audit)
+    const entityId = must(result.entityId, 'a declared entity has an ID')
+    if (
+      plan.type === 'update' &&
+      cacheBits === null &&
+      entityId !== plan.entity.entityId &&
+      reader.entity(entityId)?.scopeUuid === scopeUuid
+    ) {
+      // The entity was deleted a moment ago, so the command has created a new one.
+      await proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits: 0 })
+      await replicator.readBarrier()
+    }
+    const entity = reader.entity(entityId)
     if (entity?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
     return {
       entity,
       outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const),
     }
   }
-
-  /** A separate command that comes last, so that the rest of a declaration takes effect even while an upgrade holds this back. */
-  const applyStrictTokens = (entity: EntityRecord, { strictTokens }: WantedEntity, requester: Requester) =>
-    setStrictTokens(deps, entity, strictTokens, (command) => proposer.apply(once(stepOf(requester, 1), command)))
 
   /** Resolves with whether this has changed anything. */
   async function setRevoked(entity: EntityRecord, isRevoked: boolean, { audit }: Requester): Promise<boolean> {
@@ -208,7 +220,6 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
 
   return {
     apply,
-    applyStrictTokens,
     requireNotConfigured,
 
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
@@ -235,10 +246,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
       // An earlier request may have made the change a moment ago.
       const isRecent = outcome !== 'unchanged' || revocations.hasRecentDeletion
       if ([apiKey, flushProtection, revoked].some((one) => one !== undefined) && isRecent) await revocations.settle()
-      const result = { name, key, id: keyUuid, outcome, warning: await warningOf(entity) } as const
-      if (!(await applyStrictTokens(entity, wanted, requester))) return result
-      await revocations.settle()
-      return { ...result, outcome: outcome === 'created' ? outcome : 'updated' }
+      return { name, key, id: keyUuid, outcome, warning: await warningOf(entity) }
     },
   }
 }

@@ -15,7 +15,7 @@ import type { Declarations } from './declarations.ts'
 const DECLARATIONS_INTERVAL_MS = 1_000
 const ANSWER_WAIT_MS = 1_000
 /** Errors that a retry cannot fix. */
-const REFUSALS = /^(ENTITY_|CHOSEN_KEY_|KEY_LIMIT_|INVALID_CHOSEN_KEY|AUTHENTICATION_FAILED)/
+const REFUSALS = /^(ENTITY_|CHOSEN_KEY_|KEY_LIMIT_|INVALID_CHOSEN_KEY|DATABASE_NOT_EMPTY|AUTHENTICATION_FAILED)/
 
 interface DeclaredEntitiesDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
   readonly audit: AuditService
@@ -37,6 +37,7 @@ export class DeclaredEntities {
       const declaration = declarationOf(wanted)
       const { chosenDigest, name } = declaration
       if (chosenDigest) this.#namesByDigest.set(Buffer.from(chosenDigest).toString('hex'), name)
+      // Other releases must get the same fingerprint from the same file.
       const fingerprint = hash('sha256', JSON.stringify({ ...declaration, strictTokens: wanted.strictTokens }))
       return { wanted, declaration, fingerprint }
     })
@@ -72,7 +73,7 @@ export class DeclaredEntities {
   async awaitKey(digest: Buffer): Promise<void> {
     await this.#look()
     const error = this.#failures.get(this.#namesByDigest.get(digest.toString('hex')) ?? '')
-    if (error === undefined) return
+    if (error === undefined || hidesKeys(error)) return
     if (!isRefusal(error)) throw error
     const reason = "This key is in the node's configuration, but is not in effect. The node's log says why."
     throw insiError('AUTHENTICATION_FAILED', undefined, { reason })
@@ -88,14 +89,15 @@ export class DeclaredEntities {
     let votes: Promise<(readonly string[] | null)[]> | undefined
     for (const { declaration, fingerprint, wanted } of this.#entries) {
       try {
-        const plan = planOf(reader, declaration)
-        const isApplied = plan.type === 'keep' && [undefined, plan.entity.hasStrictTokens].includes(wanted.strictTokens)
-        if (!isApplied) {
+        if (planOf(reader, declaration).type !== 'keep') {
           votes ??= replicator.readBarrier().then(() => this.#askVoters())
           this.#requireMajority(await votes, fingerprint)
           const requester = { ...ROOT_REQUESTER, audit: audit.ownTrail(null) }
-          const { entity } = await declarations.apply(wanted, requester)
-          await declarations.applyStrictTokens(entity, wanted, requester)
+          await declarations.apply(wanted, requester).catch(async (error: unknown) => {
+            // The API key and the other settings do not wait until the database is empty.
+            if (hidesKeys(error)) await declarations.apply({ ...wanted, cacheDatabases: undefined }, requester)
+            throw error
+          })
         }
         this.#failures.delete(wanted.name)
       } catch (error) {
@@ -131,6 +133,8 @@ export class DeclaredEntities {
     this.#deps.log.warn({ entity: name, reason: error.message }, 'cannot apply the declaration of an entity')
   }
 }
+
+const hidesKeys = (error: unknown): boolean => error instanceof InsiError && error.code === 'DATABASE_NOT_EMPTY'
 
 function isRefusal(error: unknown): boolean {
   return error instanceof InsiError && REFUSALS.test(error.code)

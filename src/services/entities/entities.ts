@@ -16,6 +16,7 @@ import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../core/idempotency.t
 import type { Requester } from '../core/idempotency.ts'
 import { rejectionErrorForTarget } from '../core/proposer.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
+import { createEntity } from './creation.ts'
 
 export type EntityService = ReturnType<typeof createEntities>
 
@@ -47,8 +48,7 @@ export function createEntities(
     async create(name: string, requester = ROOT_REQUESTER, limits: Partial<EntityLimits> = {}): Promise<string> {
       const { token, ...entity } = await newEntity(name, requester)
       const command = { type: 'entity.create', ...entity, limits: { ...defaultLimits, ...limits } } as const
-      const { entityId } = await proposer.apply(once(requester, command))
-      must(entityId, 'a created entity has an id')
+      await createEntity({ clock, proposer }, command, requester)
       return token
     },
 

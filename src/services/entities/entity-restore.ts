@@ -14,18 +14,19 @@ import { CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/li
 import { KeptPages, isHeadOfPieces, isTimed } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import { DEFAULT_CACHE_BITS } from '../../state/database-keys.ts'
+import { databaseIn, databaseOfKey, databasesInBits } from '../../state/database-keys.ts'
 import { EntityFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
 import type { BackupRecord, EntityDatum } from '../../state/snapshots/backup-records.ts'
 import { recordsInFrame } from '../../state/snapshots/snapshot-format.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
 import type { BlobService } from '../blobs/blobs.ts'
 import type { AuditDetails, AuditTrail } from '../core/audit-note.ts'
-import type { Caller } from '../core/caller.ts'
+import { ownerOf } from './owner.ts'
 import { ROOT_REQUESTER, requiringSame } from '../core/idempotency.ts'
 import type { Requester } from '../core/idempotency.ts'
 import type { CommonParts } from '../core/parts.ts'
 import { originRecords } from '../observe/audit.ts'
+import { settingsCommandFor } from './cache-databases.ts'
 import type { EntityService } from './entities.ts'
 
 /** Restored files that other nodes can be copying at a time. */
@@ -65,7 +66,7 @@ export class EntityRestoreService {
 
   /**
    * Reads a whole backup, compressed or not. If it rejects, nothing has changed, unless the error is OUTCOME_UNKNOWN. Rejects with
-   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, RESTORE_UNDER_WAY, RESTORE_FAILED, or any error of a write.
+   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, DATABASE_NOT_EMPTY, RESTORE_UNDER_WAY, RESTORE_FAILED, or any error of a write.
    */
   async restore(
     request: RestoreRequest,
@@ -117,6 +118,7 @@ export class EntityRestoreService {
     try {
       if (replaced === null) await copy.takeSettings(source)
       await copy.fill(first, frames)
+      if (replaced !== null && !isRestored) await copy.requireNoneHidden(source, replaced)
       const { limits } = replaced ?? source
       await copy.end(
         replaced === null ? { type: 'create', limits } : { type: 'replace', replacedId: replaced.entityId },
@@ -175,6 +177,8 @@ class EntityCopy {
   readonly #files = new Set<Promise<void>>()
   readonly #pages = new KeptPages()
   readonly #begunMs: number
+  /** The databases that have keys. See bitsOfDatabases(). */
+  readonly #usedBits = { value: 0, cache: 0 }
   #batch: RestoredRecord[] = []
   #batchBytes = 0
 
@@ -188,7 +192,6 @@ class EntityCopy {
   async takeSettings({ cacheBits, hasStrictTokens, isProtected, notifyBits }: EntityRecord): Promise<void> {
     const { clock, proposer } = this.#deps
     const entityId = this.#entityId
-    // Members with an earlier release can restore an entity with the default.
     if (entityId === null) return
     if (isProtected || notifyBits !== 0)
       await untilKnown(() =>
@@ -198,7 +201,6 @@ class EntityCopy {
       await untilKnown(() =>
         proposer.apply({ type: 'settings.tokens', timeMs: clock.nowMs(), entityId, hasStrictTokens }),
       )
-    if (cacheBits === DEFAULT_CACHE_BITS) return
     await untilKnown(() => proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits }))
   }
 
@@ -221,6 +223,21 @@ class EntityCopy {
     } finally {
       signs.cancel()
     }
+  }
+
+  /** The live entity keeps its settings, which must show Redis clients the keys that they saw at the time of the backup. */
+  async requireNoneHidden({ cacheBits }: EntityRecord, live: EntityRecord): Promise<void> {
+    const { reader, replicator } = this.#deps
+    await replicator.readBarrier()
+    const hidden = databasesInBits(cacheBits ^ (reader.entity(live.entityId) ?? live).cacheBits)
+      .map((number) => databaseIn(cacheBits, number))
+      .find(({ number, space }) => (this.#usedBits[space] >> number) & 1)
+    if (hidden === undefined) return
+    const [before, now] = hidden.space === 'cache' ? ['a cache', 'durable'] : ['durable', 'a cache']
+    throw insiError(
+      'DATABASE_NOT_EMPTY',
+      `Database ${hidden.number} is ${before} in the backup and ${now} now, so Redis clients would not see its keys. Restore it as a new tenant, or first run this with the tenant's API key: \`${settingsCommandFor(cacheBits)}\``,
+    )
   }
 
   /** `details` are for the audit log. */
@@ -264,6 +281,7 @@ class EntityCopy {
     }
     this.#batch.push(record)
     this.#batchBytes += sizeBytes
+    if (!isPage) this.#usedBits[record.space] |= 1 << databaseOfKey(record.space, record.key).number
     if (!isPage) this.counts[record.space === 'value' ? 'values' : 'cacheEntries'] += 1
     this.counts[record.space === 'value' ? 'diskBytes' : 'memoryBytes'] += chargedBytes
   }
@@ -332,11 +350,6 @@ async function untilKnown(write: () => Promise<unknown>): Promise<void> {
       if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || triesLeft <= 1) throw error
     }
   }
-}
-
-/** Root, acting on an entity's data. */
-function ownerOf(entityId: EntityId): Caller {
-  return { kind: 'root', entityId, keyUuid: '', presentedKeyUuid: '', scope: '', grants: [], endsAtMs: null }
 }
 
 async function* piecesOf(frames: AsyncGenerator<Frame>, sizeBytes: number): AsyncGenerator<Buffer> {

@@ -1,5 +1,5 @@
-// Removes the data of deleted entities and of interrupted restores, expired records, and old audit records. Only the leader does this. The
-// remaining work can be seen in the replicated state, so it continues after a restart or a change of leader.
+// Removes the data of deleted entities and of interrupted restores, expired records, and old audit records, and finishes interrupted
+// creations. Only the leader does this. The remaining work can be seen in the replicated state, so it continues after a change of leader.
 import { messageOf } from '../../base/errors.ts'
 import { EXCESS_SAVE_INTERVAL_MS } from '../../base/time-excess.ts'
 import { ENTITIES_PER_PAGE_MAX, EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
@@ -10,6 +10,7 @@ import type { EntityRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from '../core/parts.ts'
 import { regularWork } from '../core/regular-work.ts'
 import type { RegularWork } from '../core/regular-work.ts'
+import { finishCreation, isUnfinished } from './creation.ts'
 
 /** How often the leader removes old audit records, and how many at a time. */
 export const AUDIT_SWEEP_INTERVAL_MS = 60_000
@@ -89,19 +90,24 @@ export class PurgeDriver {
     return others.length === 0
   }
 
-  /** Finds deleted entities and ends abandoned restores. */
+  /** Finds deleted entities, ends abandoned restores, and finishes creations. */
   async #findUnfinished(): Promise<void> {
     const { reader } = this.#deps
     const index = reader.appliedIndex
     const unfinished: EntityRecord[] = []
     for (let offset = 0, isLast = false; !isLast; offset += ENTITIES_PER_PAGE_MAX) {
       const page = reader.listEntities(offset, ENTITIES_PER_PAGE_MAX)
-      unfinished.push(...page.filter(({ status }) => status !== 'active'))
+      unfinished.push(...page.filter((one) => one.status !== 'active' || isUnfinished(one)))
       isLast = page.length < ENTITIES_PER_PAGE_MAX
     }
     if (unfinished.length === 0) this.#idleAtIndex = index
     this.#deleted = unfinished.filter(({ status }) => status === 'deleting').map(({ entityId }) => entityId)
-    for (const entity of unfinished) if (entity.status === 'restoring') await this.#endSilentRestore(entity)
+    for (const entity of unfinished) {
+      // Only an active entity has a key.
+      const key = reader.key(entity.keyUuid)
+      if (entity.status === 'restoring') await this.#endSilentRestore(entity)
+      else if (key !== undefined) await finishCreation(this.#deps, entity.entityId, key)
+    }
   }
 
   /** The node that restores the entity may have died. */

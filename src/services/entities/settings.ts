@@ -1,34 +1,26 @@
 // Shows and changes the settings that a tenant chooses for itself.
-import { SETTING_ROUTES } from '../../contract/entity-routes.ts'
+import { must } from '../../base/assert.ts'
 import type { Settings } from '../../contract/entity-routes.ts'
-import { insiError } from '../../contract/errors.ts'
 import type { GrantSpace } from '../../contract/grant.ts'
 import type { Consistency } from '../../contract/route.ts'
 import { bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
 import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/entity-table.ts'
-import { requireAccess, requireFlushable } from '../authorization/grants.ts'
+import { requireAllKeys, requireFlushable } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
-import { stepOf } from '../core/idempotency.ts'
+import { isRepeated } from '../core/idempotency.ts'
+import { confirmChange, requireNoneHidden } from './cache-databases.ts'
 import type { Declarations } from './declarations.ts'
-import { setStrictTokens } from './strict-tokens.ts'
-
-/** Null leaves a setting as it is. */
-export interface ChangedSettings {
-  readonly cacheDatabases: readonly number[] | null
-  readonly strictTokens: boolean | null
-}
 
 export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
   const { clock, proposer, reader, readGate, revocations } = deps
   return {
     async get(caller: Caller, consistency: Consistency): Promise<Settings> {
       await readGate.enter(caller, consistency)
-      const { cacheBits, hasStrictTokens, isProtected } = reader.entity(caller.entityId) ?? DEFAULT_SETTINGS
+      const { cacheBits, isProtected } = reader.entity(caller.entityId) ?? DEFAULT_SETTINGS
       return {
         cacheDatabases: databasesInBits(cacheBits),
         ...(isProtected && { flushProtection: true }),
-        ...(hasStrictTokens && { strictTokens: true }),
       }
     },
 
@@ -42,7 +34,7 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
       const { entityId } = caller
       await readGate.enter(caller, 'linearizable')
       if (reader.entity(entityId)?.notifyBits === notifyBits) return
-      requireAccess(caller, SETTING_ROUTES.set)
+      requireAllKeys(caller, 'manage')
       await proposer.applyFor(caller, {
         type: 'settings.change',
         timeMs: clock.nowMs(),
@@ -53,26 +45,32 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
       await revocations.settle()
     },
 
-    /** Resolves once every node uses the new settings. */
-    async set(caller: Caller, { cacheDatabases, strictTokens }: ChangedSettings): Promise<void> {
-      if (cacheDatabases === null && strictTokens === null)
-        throw insiError('MISSING_FIELD', 'Send cache_databases or strict_tokens')
+    /** Resolves once every node uses the new setting. Null leaves it as it is. Rejects with DATABASE_NOT_EMPTY. */
+    async set(caller: Caller, cacheDatabases: readonly number[] | null): Promise<void> {
+      if (cacheDatabases === null) return
       const { entityId } = caller
-      const entity = reader.entity(entityId)
-      if (entity !== undefined && reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME) {
-        const unchanged = { name: entity.name, id: null, limits: {}, apiKey: undefined }
-        const changes = { cacheDatabases: cacheDatabases ?? undefined, strictTokens: strictTokens ?? undefined }
-        declarations.requireNotConfigured({ ...unchanged, ...changes })
-      }
-      // First, because it is refused during an upgrade.
-      if (strictTokens !== null) await readGate.enter(caller, 'linearizable')
-      const ownStep = stepOf(caller, cacheDatabases === null ? 0 : 1)
-      await setStrictTokens(deps, caller, strictTokens, (command) => proposer.applyFor(ownStep, command))
-      if (cacheDatabases !== null) {
-        const cacheBits = bitsOfDatabases(cacheDatabases)
-        await proposer.applyFor(caller, { type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits })
-      }
-      await revocations.settle()
+      await readGate.enter(caller, 'linearizable')
+      const entity = must(reader.entity(entityId), 'the caller has an entity')
+      const change = { entityId, fromBits: entity.cacheBits, toBits: bitsOfDatabases(cacheDatabases) }
+      // An earlier request may have made the change a moment ago.
+      if (change.fromBits === change.toBits && !isRepeated(caller, reader)) return revocations.settle()
+      requireAllKeys(caller, 'manage')
+      if (reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME)
+        declarations.requireNotConfigured({
+          name: entity.name,
+          id: null,
+          limits: {},
+          apiKey: undefined,
+          cacheDatabases,
+        })
+      await requireNoneHidden(deps, change)
+      await proposer.applyFor(caller, {
+        type: 'settings.set',
+        timeMs: clock.nowMs(),
+        entityId,
+        cacheBits: change.toBits,
+      })
+      await confirmChange(deps, change, caller.audit)
     },
   }
 }

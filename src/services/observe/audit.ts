@@ -299,7 +299,6 @@ function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
       return { ...change, details: LIMIT_CHANGES.toWire(command.limits) as AuditChange['details'] }
     case 'settings.set':
     case 'settings.change':
-    case 'settings.tokens':
       return { ...change, action: 'settings.set', details: settingsOf(command) }
     case 'restore.end':
       return { ...change, action: 'entity.restore', details: { data_replaced: command.ending.type === 'replace' } }
@@ -318,7 +317,6 @@ function settingsOf(command: DirectCommand): AuditChange['details'] {
     ...('cacheBits' in command &&
       command.cacheBits !== null && { cache_databases: databasesInBits(command.cacheBits).join() }),
     ...('isProtected' in command && command.isProtected !== null && { flush_protection: command.isProtected }),
-    ...(command.type === 'settings.tokens' && { strict_tokens: command.hasStrictTokens }),
     ...(command.type === 'entity.declare-all' && command.chosen.type === 'set' && { overlap_ms: command.overlapMs }),
   }
 }

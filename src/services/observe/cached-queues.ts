@@ -9,7 +9,7 @@ const SHOWN_MAX = 20
 /** A warning ends this long after the last command of a worker. */
 const REMEMBERED_MS = 24 * 60 * 60 * 1_000
 const CURE =
-  'Move the queue to a durable database such as 0. Or let it run empty, and make its database durable with `insic settings set --cache-databases` or `cacheDatabases`.'
+  'Move the queue to a durable database such as 0. Or make its database durable with `insic settings set --cache-databases` or `cacheDatabases`.'
 
 interface Seen {
   readonly entityId: EntityId

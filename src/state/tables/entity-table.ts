@@ -32,7 +32,7 @@ const entityFields = struct({
   isProtected: added(boolean, false),
   /** The keyspace notifications that Redis clients have turned on. */
   notifyBits: added(uint32, 0),
-  /** Whether it refuses tokens without permissions, or with a restriction that has no effect. */
+  /** Has no effect. It is kept for a rollback, because earlier releases accept tokens without permissions unless it is set. */
   hasStrictTokens: added(boolean, false),
 })
 export const entityPayload = payloadOf('an entity record', entityFields)

@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { connect } from '../../../src/client/client.ts'
+import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
@@ -116,7 +117,7 @@ test('a hash that is larger than any response is exported', async () => {
 
 test('an export lists the collections that Redis commands cannot reach', async () => {
   await insic('import', fileOf(list('a', '1')))
-  await insic('settings set --cache-databases 0')
+  await chooseCache(node.services, token, [0])
   expect(await insic('export')).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('Not exported:\n  collection in a cache database: 1 ("a")'),
@@ -181,7 +182,7 @@ test('an export warns about files and the cache', async () => {
 
 test('an export of the cache says how to delete what remains in a database that became durable', async () => {
   await insic('cache import', fileOf(list('a', 'old')))
-  await insic('settings set --cache-databases none')
+  await chooseCache(node.services, token, [])
   await insic('import --db 1', fileOf(list('a', 'new')))
   expect(await insic('cache export')).toMatchObject({ code: 0, stderr: expect.stringContaining('delete-range') })
   await insic('cache delete-range * --all --yes --db 1')

@@ -1,5 +1,6 @@
 // insic import with the address of a Redis server, against a real node.
 import { TTL_MS_MAX } from '../../../src/contract/limits.ts'
+import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import { RedisServer } from '../../support/redis-server.ts'
@@ -75,7 +76,7 @@ test('a warning says if Redis clients will not see the keys', async () => {
   const warningOf = async (line: string): Promise<string> => (await insic(`${line} redis://${host}/1`)).stderr
   expect(await warningOf('import --db 1')).toContain('database 1 is a cache. Use "insic cache import"')
   expect(await warningOf('cache import --db 2')).toContain('database 2 is durable. Use "insic import"')
-  await insic('settings set --cache-databases 0')
+  await chooseCache(node.services, environment['INSI_API_KEY'] ?? '', [0])
   expect(await warningOf('import --db 1')).toBe('')
   expect(await warningOf('import')).toContain('database 0 is a cache')
 })

@@ -3,17 +3,20 @@ import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
 import { HashReader } from '../../../src/client/hash-reader.ts'
 import { HttpClient } from '../../../src/client/transport/http.ts'
+import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
 import { ScriptedServer, apiError, json } from '../../unit/client/scripted-server.ts'
 
 let node: HttpNode
+let key: string
 let insi: InsiClient
 beforeAll(async () => {
   node = await HttpNode.start()
 })
 afterAll(() => node.stop())
 beforeEach(async () => {
-  insi = connect(`http://127.0.0.1:${node.port('public')}`, await node.createKey())
+  key = await node.createKey()
+  insi = connect(`http://127.0.0.1:${node.port('public')}`, key)
 })
 afterEach(() => insi.close())
 
@@ -94,7 +97,7 @@ test('many hashes, a large one and binary keys are read', async () => {
 
 test('a hash of the other store is not mistaken for it', async () => {
   await insi.redis(['HSET', 'p', 'store', 'values'])
-  await insi.settings.set({ cacheDatabases: [0] })
+  await chooseCache(node.services, key, [0])
   await insi.redis(['HSET', 'p', 'store', 'cache'])
   expect(await allOf(insi.values.json.entries('p'))).toMatchObject([{ value: { type: 'hash' } }])
   await expect(insi.values.json.get('p')).rejects.toMatchObject({ code: 'WRONG_TYPE' })

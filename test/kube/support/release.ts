@@ -84,6 +84,13 @@ export class Release {
     expect(this.#apiKey).not.toBe('')
   }
 
+  /** Makes database 1 of the tenant from createKey() a cache. */
+  async chooseCache(): Promise<void> {
+    const shown = await this.insic('insi-0', '--root', 'tenant', 'show', 'load', '--no-keys')
+    const [id = ''] = /(?<=Key UUID: +)\S+/.exec(shown) ?? []
+    await this.insic('insi-0', 'tenant', 'ensure', 'load', '--id', id, '--cache-databases', '1')
+  }
+
   async createNamespace(): Promise<void> {
     await kubectl('create', 'namespace', this.namespace)
     await kubectl('label', 'namespace', this.namespace, 'pod-security.kubernetes.io/enforce=restricted')

@@ -1,12 +1,8 @@
 // The example apps: their server delivers the page and tokens that can do exactly what the page needs.
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
-import { RELEASED_COMMAND_VERSIONS } from '../../../src/config/previous-release.ts'
-import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
-import { eventually } from '../../support/eventually.ts'
 import { withExampleApp } from '../../support/examples/example-app.ts'
 import { HttpNode } from '../../support/nodes/http-node.ts'
-import { HAS_ALL_CASES } from '../../support/run-count.ts'
 
 let node: HttpNode
 beforeAll(async () => {
@@ -71,12 +67,6 @@ test.each(EXAMPLES)('a visitor of the $app app can do what its page needs, and n
   const insiUrl = `http://127.0.0.1:${node.port('public')}`
   const key = await node.createKey()
   await withExampleApp(example.app, { url: insiUrl, key }, async (address) => {
-    await eventually(
-      'tokens are strict',
-      async () =>
-        (await node.call('public', '/db/api/v1/settings', { token: key })).text.includes('"strict_tokens":true') ||
-        undefined,
-    )
     const page = await (await fetch(address)).text()
     expect(page).toContain(`<title>${example.title}</title>`)
     expect(page).toContain(`["${insiUrl}"]`)
@@ -87,18 +77,3 @@ test.each(EXAMPLES)('a visitor of the $app app can do what its page needs, and n
     for (const request of example.forbidden) expect([request, await statusOf(request)]).toEqual([request, 403])
   })
 })
-
-// The client retries for ten seconds before it reports the error.
-if (HAS_ALL_CASES)
-  test('an app starts while an upgrade holds back strict tokens', async () => {
-    const options = { url: `http://127.0.0.1:${node.port('public')}`, key: await node.createKey() }
-    node.replicator.announce(RELEASED_COMMAND_VERSIONS['0.3.0'])
-    try {
-      await withExampleApp('todo', options, async (address, app) => {
-        await eventually('it says what to do', () => app.output.includes('keepFormatsOf: none') || undefined)
-        expect((await fetch(`${address}/token`)).status).toBe(200)
-      })
-    } finally {
-      node.replicator.announce(COMMAND_VERSION)
-    }
-  })

@@ -1,6 +1,7 @@
 // What happens when the fields of a hash expire. test/valkey compares the replies and events of the commands.
 import { valueLost } from '../../../src/state/apply/records.ts'
 import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
+import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
@@ -221,7 +222,7 @@ test('the fields of many hashes are removed, also in a cache that has become a d
     ['SELECT', 1],
     ['EVAL', script, 0],
   ])
-  await node.http.call('public', `${API}/settings/set`, { token, body: { cache_databases: [] } })
+  await chooseCache(node.http.services, token, [])
   steering.clock.skip(HOUR_MS)
 
   await eventually('the space is free', async () => (await usedBytes()) < 300 * 40 || undefined)

@@ -1,4 +1,5 @@
 // A tenant whose clients use the cluster like an application: through Redis connections and services. They check what they are told.
+import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import { must } from '../../../src/base/assert.ts'
 import { delay } from '../../../src/base/clock.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
@@ -82,9 +83,11 @@ export class Tenant {
   }
 
   create(): Promise<void> {
-    return this.succeed(async (_node, { authenticator, entities, limits }) => {
+    return this.succeed(async (_node, services) => {
+      const { authenticator, entities, limits } = services
       const token = await entities.create('application')
       await limits.set(token, UNLIMITED)
+      await chooseCache(services, token)
       return (this.#login = { token, caller: await authenticator.authenticate(token) })
     })
   }

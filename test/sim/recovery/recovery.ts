@@ -7,6 +7,7 @@ import { PlainCluster } from '../plain-cluster.ts'
 import type { Door } from '../world/sim-doors.ts'
 import { COSTS_MS } from '../world/sim-loop.ts'
 import type { Slowness } from '../world/sim-loop.ts'
+import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import { SimRandom } from '../world/sim-random.ts'
 import { arrayOf } from '../world/sim-redis.ts'
 import { slowDown } from '../world/sim-slowness.ts'
@@ -210,8 +211,12 @@ class Recovery {
     const { awaitsLogin, role, syncMs, work } = this.scenario
     await cluster.formed()
     const node = cluster.pick(role)
-    const { entities, limits } = must(node.services ?? undefined, 'it runs')
-    void entities.create('tenant').then((token) => limits.set(token, UNLIMITED).then(() => (this.token = token)))
+    const services = must(node.services ?? undefined, 'it runs')
+    void services.entities.create('tenant').then(async (token) => {
+      await services.limits.set(token, UNLIMITED)
+      await chooseCache(services, token)
+      this.token = token
+    })
     await cluster.until('the tenant exists', () => this.token !== '')
     for (const one of cluster.nodes) {
       slowDown(cluster.world, one, 'disk', syncMs)

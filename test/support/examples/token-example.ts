@@ -14,7 +14,6 @@ export async function expectOnlyOwnJob(tokenFor: (user: string, apiKey: string) 
   const key = await node.http.createKey()
   const insi = connect(`http://127.0.0.1:${node.http.port('public')}`, key)
   try {
-    await insi.settings.set({ strictTokens: true })
     const users = ['ann', 'anna', '*']
     await (await node.connect(key)).sendAll(users.map((user) => ['HSET', `job:${user}`, 'owner', user]))
     for (const user of users) {

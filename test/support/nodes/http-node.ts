@@ -40,6 +40,7 @@ import { sendRequest } from '../connections/http-call.ts'
 import type { Answer } from '../connections/http-call.ts'
 import { reusedThreads } from './reused-threads.ts'
 import { SingleNodeAdmin } from './single-node-admin.ts'
+import { chooseCache } from './choose-cache.ts'
 import { CACHE_BYTES_MAX, startCache } from './start-cache.ts'
 import { SingleNodeReplicator } from './single-node-replicator.ts'
 import { unwatched } from './unwatched.ts'
@@ -213,8 +214,15 @@ export class HttpNode {
     return answer
   }
 
-  /** Creates an API key for a new entity. */
+  /** Creates a tenant that has chosen database 1 as its cache, so that a test has both kinds. Returns its API key. */
   async createKey(name = 'test'): Promise<string> {
+    const key = await this.createDurableKey(name)
+    await chooseCache(this.services, key)
+    return key
+  }
+
+  /** Creates a tenant with the default settings. */
+  async createDurableKey(name = 'test'): Promise<string> {
     const answer = await this.call('private', '/db/api/v1/admin/api/create', {
       token: ROOT_KEY,
       body: { key_name: name },

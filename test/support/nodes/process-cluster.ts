@@ -314,8 +314,24 @@ export class ProcessCluster {
     return (answer.json() as { data: string }).data
   }
 
-  /** Creates an entity and returns its API key. */
+  /** Creates a tenant that has chosen database 1 as its cache, so that a test has both kinds. Returns its API key. */
   async createKey(name = 'tenant', nodeId = this.nodeIds[0] ?? ''): Promise<string> {
+    const token = await this.createDurableKey(name, nodeId)
+    await this.chooseCache(token, nodeId)
+    return token
+  }
+
+  /** Makes database 1 a cache. The default is the root key. */
+  async chooseCache(token?: string, nodeId = this.nodeIds[0] ?? ''): Promise<void> {
+    const options = { ...(token !== undefined && { token }), body: { cache_databases: [1] } }
+    const answer = await this.call(nodeId, '/db/api/v1/settings/set', options)
+    // In the first releases, database 1 is always a cache.
+    if (![200, 404].includes(answer.status))
+      throw new Error(`choosing a cache returned ${answer.status}: ${answer.text}`)
+  }
+
+  /** Creates a tenant with the default settings. */
+  async createDurableKey(name = 'tenant', nodeId = this.nodeIds[0] ?? ''): Promise<string> {
     const answer = await this.call(nodeId, '/db/api/v1/admin/api/create', { private: true, body: { key_name: name } })
     if (answer.status !== 200) throw new Error(`creating a key returned ${answer.status}: ${answer.text}`)
     return (answer.json() as { key: string }).key

@@ -7,7 +7,7 @@ import { systemRandom as random } from '../../../src/base/random.ts'
 import { openData } from '../../../src/recovery/open-data.ts'
 import { repairLog } from '../../../src/recovery/repair-log.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
-import { writeFirstEntry } from '../../../src/replication/membership/bootstrap.ts'
+import { writeFirstEntries } from '../../../src/replication/membership/bootstrap.ts'
 import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
@@ -36,7 +36,7 @@ test('a flipped bit in the log and another one in the write-ahead log of the sta
   const disk = new NodeDisk(home)
   const identity = await NodeIdentity.open({ disk, nodeId: NODE.nodeId, random })
   const log = await SegmentedLog.open({ disk, directory: 'log', random, create: true })
-  await writeFirstEntry(log, identity, NODE.raftAddress)
+  await writeFirstEntries(log, identity, NODE)
   await identity.setClusterId(random.uuid())
   const state = await StateMachine.open(await ReplaceableLevelStore.open(path.join(home, 'state')))
   for (let index = 1; index <= COUNT; index++) {

@@ -102,9 +102,9 @@ describe('a node without a cluster', () => {
     expect(durableIndexes).toEqual([1])
   })
 
-  test('can have the first entry of an interrupted bootstrap, but nothing else', async () => {
-    expect(() => assertFresh({ base: snapshotAt(0, 0), lastIndex: 1 } as SegmentedLog, stateAt(0))).not.toThrow()
-    const { log } = await openLog(2)
+  test('can have the first entries of an interrupted bootstrap, but nothing else', async () => {
+    expect(() => assertFresh({ base: snapshotAt(0, 0), lastIndex: 2 } as SegmentedLog, stateAt(0))).not.toThrow()
+    const { log } = await openLog(3)
     expect(() => assertFresh(log, stateAt(0))).toThrow(expect.objectContaining({ code: 'IDENTITY_CORRUPT' }))
     expect(() => assertFresh({ base: snapshotAt(0, 0), lastIndex: 0 } as SegmentedLog, stateAt(1))).toThrow(
       expect.objectContaining({ code: 'IDENTITY_CORRUPT' }),

@@ -1,0 +1,93 @@
+// Changes which databases of a tenant are caches. Each number has durable keys and cache entries, and Redis clients see only one kind. So a
+// database can only change while they see no key in it.
+import { insiError } from '../../contract/errors.ts'
+import type { CommandOf, EntityId } from '../../state/commands/commands.ts'
+import { databaseIn, databasesInBits, storedPrefixesOf } from '../../state/database-keys.ts'
+import type { Database } from '../../state/database-keys.ts'
+import type { Revocations } from '../authorization/revocations.ts'
+import { ownerOf } from './owner.ts'
+import type { AuditTrail } from '../core/audit-note.ts'
+import type { Parts } from '../core/parts.ts'
+
+interface CacheDatabasesDeps extends Parts<'clock' | 'proposer' | 'readGate'> {
+  readonly revocations: Revocations
+}
+
+export interface CacheChange {
+  readonly entityId: EntityId
+  readonly fromBits: number
+  readonly toBits: number
+}
+
+/** The databases with a key that Redis clients would no longer see. */
+async function hiddenBy({ clock, readGate }: CacheDatabasesDeps, change: CacheChange): Promise<Database[]> {
+  const hidden = new Set<Database>()
+  const { entityId, fromBits, toBits } = change
+  for (const number of databasesInBits(fromBits ^ toBits)) {
+    const database = databaseIn(fromBits, number)
+    const { space } = database
+    for (const prefix of storedPrefixesOf(database, Buffer.alloc(0))) {
+      const keys = await readGate.list(ownerOf(entityId), 'linearizable', space, (lists) =>
+        lists.listKeys({ space, entityId, prefix, offset: 0, limit: 1 }, clock.nowMs()),
+      )
+      if (keys.length > 0) hidden.add(database)
+    }
+  }
+  return [...hidden]
+}
+
+export const settingsCommandFor = (cacheBits: number): string =>
+  `insic settings set --cache-databases ${databasesInBits(cacheBits).join() || 'none'}`
+
+const insicFor = (isCache: boolean): string => (isCache ? 'insic cache' : 'insic')
+const namesOf = (databases: readonly Database[]): string =>
+  databases.map(({ number }) => `database ${number}`).join(' and ')
+
+function notEmpty(hidden: readonly Database[], toBits: number): Error {
+  const each = (step: (isCache: boolean, number: number) => string): string[] =>
+    hidden.map(({ number, space }) => `${step(space === 'cache', number)} --db ${number}`)
+  const steps = [
+    ...each((isCache, number) => `${insicFor(isCache)} export db${number}.ndjson`),
+    ...each((isCache) => `${insicFor(isCache)} delete-range '*' --all --yes --key-encoding escaped`),
+    settingsCommandFor(toBits),
+    ...each((isCache, number) => `${insicFor(!isCache)} import db${number}.ndjson`),
+  ]
+  return insiError(
+    'DATABASE_NOT_EMPTY',
+    `Redis clients would no longer see the keys in ${namesOf(hidden)}. To take the keys along, stop the clients, and run this once with the tenant's API key: \`${steps.join(' && ')}\``,
+  )
+}
+
+/** Rejects with DATABASE_NOT_EMPTY. */
+export async function requireNoneHidden(deps: CacheDatabasesDeps, change: CacheChange): Promise<void> {
+  const hidden = await hiddenBy(deps, change)
+  if (hidden.length > 0) throw notEmpty(hidden, change.toBits)
+}
+
+/**
+ * Call this after the change. Resolves once every node uses it. If a client has written a key since requireNoneHidden(), this undoes
+ * the change and rejects with DATABASE_NOT_EMPTY.
+ */
+export async function confirmChange(deps: CacheDatabasesDeps, change: CacheChange, audit?: AuditTrail): Promise<void> {
+  const { clock, proposer, revocations } = deps
+  const { entityId, fromBits, toBits } = change
+  await revocations.settle()
+  const hidden = await hiddenBy(deps, change).catch(unknownOutcome)
+  if (hidden.length === 0) return
+  const hiddenByUndo = await hiddenBy(deps, { entityId, fromBits: toBits, toBits: fromBits }).catch(unknownOutcome)
+  if (hiddenByUndo.length > 0) {
+    const exports = hidden.map(({ number, space }) => `${insicFor(space === 'cache')} export --db ${number}`)
+    throw insiError(
+      'DATABASE_NOT_EMPTY',
+      `The setting has changed, but a client wrote to ${namesOf(hidden)} at the same moment, and Redis clients do not see those keys. Get them with \`${exports.join(' && ')}\``,
+    )
+  }
+  const undo: CommandOf<'settings.set'> = { type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits: fromBits }
+  await proposer.apply(audit?.audited(undo) ?? undo).catch(unknownOutcome)
+  await revocations.settle()
+  throw notEmpty(hidden, toBits)
+}
+
+function unknownOutcome(): never {
+  throw insiError('OUTCOME_UNKNOWN')
+}
