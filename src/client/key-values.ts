@@ -42,12 +42,7 @@ export class KeyValueStore extends Resource {
 
   /** The same store for another database, or with keys that can be any bytes: `in({ db: 2, keyEncoding: 'escaped' })`. The rest stays. */
   in(scope: KeyScope): KeyValueStore {
-    return new KeyValueStore(this.http, this.#routes, this.scopeWith(scope))
-  }
-
-  protected scopeWith(scope: KeyScope): KeyScope {
-    requireKnown(scope, ['db', 'keyEncoding'])
-    return { ...this.scope, ...withoutAbsent(scope) }
+    return new KeyValueStore(this.http, this.#routes, changedScope(this.scope, scope))
   }
 
   /** Lists the numbers of the databases that have keys with a prefix. An empty prefix matches all keys. */
@@ -257,6 +252,12 @@ export class KeyValueStore extends Resource {
   get json(): JsonStore {
     return new JsonStore(this, new HashReader(this.http, this.#routes === CACHE ? 'cache' : 'value', this.scope))
   }
+}
+
+/** @internal */
+export function changedScope(scope: KeyScope, change: KeyScope): KeyScope {
+  requireKnown(change, ['db', 'keyEncoding'])
+  return { ...scope, ...withoutAbsent(change) }
 }
 
 function maybe<Result>(

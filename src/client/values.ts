@@ -1,7 +1,7 @@
 // An entity's value store.
 import { VALUES } from '../contract/key-value-routes.ts'
 import { ClientError, requireArgument } from './errors.ts'
-import { KeyValueStore, requireKey } from './key-values.ts'
+import { KeyValueStore, changedScope, requireKey } from './key-values.ts'
 import type { KeyScope } from './key-values.ts'
 import { checked } from './options.ts'
 import type { CallOptions } from './options.ts'
@@ -17,7 +17,7 @@ export class Values extends KeyValueStore {
   }
 
   override in(scope: KeyScope): Values {
-    return new Values(this.http, this.scopeWith(scope))
+    return new Values(this.http, changedScope(this.scope, scope))
   }
 
   /**
