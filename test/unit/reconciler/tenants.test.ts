@@ -24,6 +24,8 @@ let instance: Instance
 let node: HttpNode
 let root: InsiClient
 let told: string[]
+/** That of the last pass. */
+let tenantLoop: Tenants
 
 beforeEach(async () => {
   release = await ReconciledRelease.start()
@@ -80,11 +82,11 @@ function list(...all: (Tenant | string)[]): void {
 }
 
 async function pass(isRolling = false): Promise<void> {
-  const tenants = new Tenants(instance.deps, ({ reason }) => Promise.resolve(void told.push(reason)))
+  tenantLoop = new Tenants(instance.deps, ({ reason }) => Promise.resolve(void told.push(reason)))
   const { observed } = await instance.reconciler.look()
   const set = { ...must(observed.snapshot.set ?? undefined, 'there is a set'), isRolling }
-  tenants.follow({ ...observed, snapshot: { ...observed.snapshot, set } })
-  await tenants.pass()
+  tenantLoop.follow({ ...observed, snapshot: { ...observed.snapshot, set } })
+  await tenantLoop.pass()
 }
 
 async function running(body: () => Promise<unknown>): Promise<void> {
@@ -210,16 +212,13 @@ describe('the URIs in a Secret', () => {
 
   test('stay if a change is refused, which holds up nothing else', async () => {
     await filledShop({ ...tenant('shop'), cacheDatabases: [1] })
-    const { admin } = release
-    const refusal = refusalOf('PERMISSION_DENIED', 'database 0 has keys')
-    release.admin = (url, text) =>
-      text.includes('"cache_databases":[0]') ? Promise.resolve(refusal) : admin(url, text)
     putSecret('given', { key: 'chosen' })
-    list({ ...tenant('shop'), cacheDatabases: [0], keyFrom: KEY_FROM }, tenant('blog'))
+    const shop = { ...tenant('shop'), cacheDatabases: [0], keyFrom: KEY_FROM }
+    list(shop, tenant('blog'))
     await expect(pass()).rejects.toThrow('cacheDatabases')
     expect(status('shop')).toMatch(/^cannot apply tenants.shop.cacheDatabases: .*database 0/i)
     expect([await password('shop'), await read('chosen'), await databases()]).toEqual(['chosen', 'v', ['0', '1']])
-    expect(status('blog')).toBe('Ready')
+    expect([status('blog'), tenantLoop.isReady(shop)]).toEqual(['Ready', true])
   })
 
   test('are right while nodes of 0.8.0 run, which get no change of the setting', async () => {
