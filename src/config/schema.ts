@@ -123,8 +123,7 @@ const sessionsSchema = section('Event subscribers.', {
 
 const eventsSchema = section('Published events.', {
   retain: option(duration({ minMs: 1 }).prefault(60 * 60_000), {
-    description:
-      'How long events are kept, so that subscribers can catch up after a disconnect. Older ones are only removed when their tenant publishes again.',
+    description: 'How long events are kept, so that subscribers can catch up after a disconnect.',
   }),
   retainSize: option(size({ minBytes: 1, maxBytes: 64 * 1_024 * MIB }).prefault(64 * MIB), {
     description: 'Maximum size of the events kept for each tenant. The oldest are removed first.',

@@ -39,6 +39,7 @@ import { PurgeDriver } from './entities/purge-driver.ts'
 import { createSettings } from './entities/settings.ts'
 import { EventService } from './events/events.ts'
 import { Outlets } from './events/outlets.ts'
+import { EventRetention } from './events/retention.ts'
 import type { LiveMembers } from './events/subscription-slots.ts'
 import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from './fairness/client-memory.ts'
 import { createConnectionRooms } from './fairness/connection-room.ts'
@@ -261,7 +262,8 @@ export function createServices(given: ServicesDeps) {
       for (const service of [watches, cacheWatches]) service.loseCache()
     },
   })
-  const purgeDriver = new PurgeDriver(loggingAs('purge'), { auditRetainMs: config.audit.retainMs })
+  const retention = new EventRetention(shared, config.events.retainMs)
+  const purgeDriver = new PurgeDriver(loggingAs('purge'), { auditRetainMs: config.audit.retainMs, retention })
   const largeCommits = new LargeCommits({ ...loggingAs('commits'), cacheGroup, commandBytesMax })
   const logFeed = new LogFeed({ ...shared, blobs, backup: config.backup })
   const protection = new ProtectionService({ ...loggingAs('backup'), backup: config.backup, logFeed })
@@ -272,6 +274,7 @@ export function createServices(given: ServicesDeps) {
     onLimit,
     outlets,
     queueCountMax,
+    retention,
     subscribersMax,
   })
   const rates = new RateLimiter({ clock, reader, channel, observer })
@@ -350,7 +353,15 @@ export function createServices(given: ServicesDeps) {
     cluster,
     backups: new BackupService({ ...loggingAs('backup'), clock: localClock, blobs, largeCommits, snapshots: backedUp }),
     logFeed,
-    compaction: new CompactionService({ ...loggingAs('compaction'), blobs, cacheGroup, logFeed, scrubber, strain }),
+    compaction: new CompactionService({
+      ...loggingAs('compaction'),
+      blobs,
+      cacheGroup,
+      logFeed,
+      retention,
+      scrubber,
+      strain,
+    }),
     entityRestores: new EntityRestoreService({ ...loggingAs('restore'), entities, blobs, evict }),
     ...reports,
     overview: () =>

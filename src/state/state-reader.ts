@@ -8,7 +8,7 @@ import { PREFIXES, createdAtMsOfResult, dataKey, resultKey, stagedKey } from '..
 import type { OrderedStore, SharedStore } from '../storage/ordered-store.ts'
 import { decodeRecord, isHeadRecord } from '../storage/record.ts'
 import { eachAuditRecord, oldestAuditMs } from './apply/audit.ts'
-import { storedEvents, storedWindow } from './apply/events.ts'
+import { hasExpired, lastEventThrough, storedEvents, storedWindow } from './apply/events.ts'
 import type { EventWindow, StoredEvent } from './apply/events.ts'
 import { prefixOf, valueLost } from './apply/records.ts'
 import { isHeadOfPieces, ownExpiryOf, summaryOf } from './collection-records.ts'
@@ -586,6 +586,18 @@ export class StateReader {
     sizeBytesMax = Number.POSITIVE_INFINITY,
   ): StoredEvent[] {
     return storedEvents(this.#current(), entityId, afterEventId, countMax, sizeBytesMax)
+  }
+
+  /** The ID of the newest stored event from `throughMs` or earlier. 0 if there is none. */
+  lastEventThrough(entityId: EntityId, throughMs: number): number {
+    return lastEventThrough(this.#current(), entityId, throughMs)
+  }
+
+  /** Leaves out deleted entities, which lose all their events anyway. */
+  entitiesWithEventsThrough(throughMs: number): EntityId[] {
+    const { eventWindows } = this.#current().tables
+    const isDue = (entityId: EntityId): boolean => hasExpired(eventWindows.committed(entityId), throughMs)
+    return eventWindows.entityIds().filter((one) => isDue(one) && this.entity(one)?.status !== 'deleting')
   }
 
   eventWindow(entityId: EntityId): EventWindow {

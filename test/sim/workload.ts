@@ -248,6 +248,7 @@ export class Workload {
     if (draw < 7)
       return { type: 'limits.set', timeMs, entityId, limits: { diskBytes: this.#random.pick([200, 5_000]) } }
     if (draw < 8 && timeMs % 2 === 0) return { type: 'audit.sweep', timeMs, beforeMs: timeMs - 500, countMax: 2 }
+    if (draw < 8 && timeMs % 4 === 1) return { type: 'event.sweep', timeMs, entityId, retainMs: 200, countMax: 2 }
     if (draw < 8) return { type: 'subscription.shake', timeMs, entityId }
     this.#tenants = this.#tenants.filter((one) => one !== tenant)
     this.#deleted = [...this.#deleted, tenant].slice(-2)

@@ -35,7 +35,7 @@ export async function compact(context: CommandContext): Promise<void> {
     ...nodes.flatMap(({ left, nodeId }) =>
       left.map((text) => ({ text: `Left on ${nodeId}: ${text}`, color: 'yellow' as const })),
     ),
-    'Backups, the archive, kept events, names of keys and free disk blocks are not affected. See docs/reference/ERASURE.md.',
+    'Backups, the archive, events that have not expired, names of keys and free disk blocks are not affected. See docs/reference/ERASURE.md.',
   ]
   context.result(lines, { nodes: nodes.map(({ left, nodeId }) => ({ node_id: nodeId, left })) })
 }

@@ -1,5 +1,5 @@
-// Removes the data of deleted entities and of interrupted restores, expired records, and old audit records, and finishes interrupted
-// creations. Only the leader does this. The remaining work can be seen in the replicated state, so it continues after a change of leader.
+// Removes the data of deleted entities and of interrupted restores, expired records and events, and old audit records, and finishes
+// interrupted creations. Only the leader does this. The remaining work is in the replicated state, so it continues after a change of leader.
 import { messageOf } from '../../base/errors.ts'
 import { EXCESS_SAVE_INTERVAL_MS } from '../../base/time-excess.ts'
 import { ENTITIES_PER_PAGE_MAX, EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
@@ -10,11 +10,14 @@ import type { EntityRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from '../core/parts.ts'
 import { regularWork } from '../core/regular-work.ts'
 import type { RegularWork } from '../core/regular-work.ts'
+import type { EventRetention } from '../events/retention.ts'
 import { finishCreation, isUnfinished } from './creation.ts'
 
 /** How often the leader removes old audit records, and how many at a time. */
 export const AUDIT_SWEEP_INTERVAL_MS = 60_000
 const AUDIT_RECORDS_PER_SWEEP = 1_000
+/** Readers skip expired events, so this only decides how long they stay on the disk. */
+export const EVENT_SWEEP_INTERVAL_MS = 60_000
 /** What one purge command should delete at most. The writes of all other entities wait behind it. */
 const PURGE_RECORDS_PER_COMMAND = 128
 const PURGE_BYTES_PER_COMMAND = 512 * 1024
@@ -34,10 +37,10 @@ export class PurgeDriver {
 
   constructor(
     deps: CommonParts & { readonly snapshots: Pick<StateMachine, 'loaded'> },
-    options: { readonly auditRetainMs: number },
+    { auditRetainMs, retention }: { readonly auditRetainMs: number; readonly retention: EventRetention },
   ) {
     this.#deps = deps
-    this.#auditRetainMs = options.auditRetainMs
+    this.#auditRetainMs = auditRetainMs
     const rounds = new ExpiryRounds(deps.clock, deps.snapshots)
     this.#tasks = [
       leaderTask(deps, {
@@ -54,6 +57,12 @@ export class PurgeDriver {
           if (this.#isTimeUnsaved()) await deps.proposer.writeBarrier()
           return rounds.run(this.#expiredEntities(), (command) => deps.proposer.submit(command))
         },
+      }),
+      leaderTask(deps, {
+        name: 'removal of expired events',
+        intervalMs: EVENT_SWEEP_INTERVAL_MS,
+        isDue: () => retention.canSweep && retention.dueEntities().length > 0,
+        step: () => retention.sweep(retention.dueEntities()),
       }),
       leaderTask(deps, {
         name: 'removal of old audit records',

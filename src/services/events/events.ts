@@ -22,7 +22,7 @@ import type { TopicFilter } from './topics.ts'
 const SUBSCRIBER_DRAIN_SPREAD_MS = 1_000
 
 export interface EventServiceDeps
-  extends CommonParts, Parts<'commandOf' | 'shares'>, Pick<EventHubDeps, 'outlets' | 'queueCountMax'> {
+  extends CommonParts, Parts<'commandOf' | 'shares'>, Pick<EventHubDeps, 'outlets' | 'queueCountMax' | 'retention'> {
   /** Maximum number of subscribers on this node, whatever their protocol. */
   readonly subscribersMax: number
   /** For the subscribers and watches over HTTP. */

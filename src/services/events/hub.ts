@@ -17,7 +17,7 @@ import type { EventFields } from './frame.ts'
 import type { Outlets } from './outlets.ts'
 import { EventPages } from './pages.ts'
 import { EventSubscriber } from './subscriber.ts'
-import type { EventCounters, EventSink, SubscriberRequest } from './subscriber.ts'
+import type { EventCounters, EventSink, SubscriberDeps, SubscriberRequest } from './subscriber.ts'
 import { TopicIndex } from './topics.ts'
 import type { TopicFilter } from './topics.ts'
 
@@ -41,6 +41,7 @@ export interface EventHubDeps extends Parts<'clock' | 'random' | 'reader' | 'sha
   /** Called when a subscriber has ended and its slot can be released. */
   readonly onEnd: (request: SubscriberRequest) => void
   readonly outlets: Outlets
+  readonly retention: SubscriberDeps['retention']
   /** Maximum number of events that can wait for one subscriber. */
   readonly queueCountMax: number
 }
@@ -82,7 +83,7 @@ export class EventHub {
 
   /** Adds a subscriber. It receives all events applied from now on. */
   attach(request: SubscriberRequest, sink: EventSink): EventSubscriber {
-    const { outlets, reader, queueCountMax } = this.#deps
+    const { outlets, reader, retention, queueCountMax } = this.#deps
     const { entityId, filters, scope } = request
     const entity = this.#entities.get(entityId) ?? {
       index: new TopicIndex(),
@@ -95,6 +96,7 @@ export class EventHub {
     const subscriber = new EventSubscriber(request, sink, {
       reader,
       pages: this.#pages,
+      retention,
       queueCountMax,
       counters: this.counters,
       newestDelivered: () => (this.#deliveries.has(entity) ? null : entity.newestEventId),

@@ -16,6 +16,7 @@ const REPLAY_BYTES_MAX = 256 * 1024
 export interface PagedEvent {
   readonly eventId: number
   readonly topic: string
+  readonly timeMs: number
   readonly frame: EventFrame
 }
 
@@ -83,6 +84,7 @@ export class EventPages {
       .map((event) => ({
         eventId: event.eventId,
         topic: event.topic,
+        timeMs: event.timeMs,
         frame: eventFrame(scope, event, this.#cluster.timeExcessMs),
       }))
   }

@@ -17,6 +17,7 @@ import { gapFrame } from './frame.ts'
 import type { EventFrame, FrameSink } from './frame.ts'
 import type { Outlet, Outlets } from './outlets.ts'
 import type { EventPages } from './pages.ts'
+import type { EventRetention } from './retention.ts'
 import { TopicIndex } from './topics.ts'
 import type { TopicFilter } from './topics.ts'
 
@@ -62,6 +63,7 @@ export interface SubscriberDeps {
   readonly reader: StateReader
   /** Shared by all subscribers of the node. */
   readonly pages: EventPages
+  readonly retention: Pick<EventRetention, 'expiredThroughMs'>
   /** Calls the callback in a later turn of the event loop. */
   readonly later: (callback: () => void) => void
   /** Called once when the subscriber has been closed. */
@@ -169,14 +171,19 @@ export class EventSubscriber {
 
   /** Returns the number of events. Reading and switching to live events happen in the same turn, so that no event is missed in between. */
   #replayPage(): number {
-    const { reader, pages } = this.#deps
+    const { reader, pages, retention } = this.#deps
     const { entityId, scope } = this.request
     const events = pages.read(entityId, scope, this.#position)
+    const { expiredThroughMs } = retention
+    const expired = events.findLast(({ timeMs }) => timeMs <= expiredThroughMs)?.eventId
+    // One gap also covers the later pages.
+    const expiredThrough =
+      expired === undefined ? 0 : Math.max(expired, reader.lastEventThrough(entityId, expiredThroughMs))
     // Read this after the events, so that it includes everything removed before or during the read.
-    const { trimmedThrough } = reader.eventWindow(entityId)
-    if (this.#position < trimmedThrough) {
-      this.#enqueue(gapFrame(this.#position, trimmedThrough))
-      this.#position = trimmedThrough
+    const goneThrough = Math.max(expiredThrough, reader.eventWindow(entityId).trimmedThrough)
+    if (this.#position < goneThrough) {
+      this.#enqueue(gapFrame(this.#position, goneThrough))
+      this.#position = goneThrough
     }
     const isWanted = this.#selector()
     for (const { eventId, topic, frame } of events) {

@@ -37,6 +37,7 @@ import {
 } from './entities.ts'
 import type { EntryContext, MutableEntryContext } from './entry-context.ts'
 import { applyCacheTrim } from './eviction.ts'
+import { applyEventSweep } from './events.ts'
 import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, entityShortOfRoom, sweepExpired } from './expiry-sweep.ts'
 import { applyHoldBegin, applyHoldEnd } from './holds.ts'
 import { applyDeleteRange } from './key-values.ts'
@@ -116,6 +117,7 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'entity.delete': applyEntityDelete,
   'entity.purge': applyEntityPurge,
   'expiry.sweep': applyExpirySweep,
+  'event.sweep': applyEventSweep,
   'field-ttls.allow': (tx) => accepted(tx.index),
   'string-pieces.allow': (tx) => accepted(tx.index),
   'blob.put': applyBlobPut,

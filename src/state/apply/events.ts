@@ -7,7 +7,7 @@ import { WAIT_MS_MAX, waitedMsOf } from '../../storage/cold-reads.ts'
 import { eventKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { accepted, rejected } from '../commands/commands.ts'
-import type { CommandResult, EntityId, EventPublishCommand } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, EntityId, EventPublishCommand } from '../commands/commands.ts'
 import type { LoadedState } from '../loaded-state.ts'
 import { quotaCountAt } from '../tables/entity-rows.ts'
 import type { EventWindowRow } from '../tables/entity-rows.ts'
@@ -59,6 +59,25 @@ export function applyEventPublish(tx: EntryContext, command: EventPublishCommand
   return accepted(tx.index, { eventId })
 }
 
+/** The result has `removedCount`. */
+export function applyEventSweep(
+  tx: EntryContext,
+  { countMax, entityId, retainMs }: CommandOf<'event.sweep'>,
+): CommandResult {
+  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const row: MutableRow = { ...tx.tables.eventWindows.get(entityId) }
+  let removedCount = 0
+  for (; removedCount < countMax && hasExpired(row, tx.timeMs - retainMs) && !tx.writes.isEntryFull; removedCount += 1)
+    removeOldest(tx, row, entityId)
+  if (removedCount > 0) tx.tables.eventWindows.set(tx, entityId, row)
+  return accepted(tx.index, { removedCount })
+}
+
+/** Whether the window has an event from `throughMs` or earlier. */
+export function hasExpired({ firstNumber, nextNumber, oldestTimeMs }: EventWindowRow, throughMs: number): boolean {
+  return firstNumber < nextNumber && oldestTimeMs <= throughMs
+}
+
 /**
  * The events that readers can still find. A batch that removes events becomes visible in the store before it becomes visible in the tables,
  * and this function returns what will be left. To detect gaps reliably, readers must call it after reading the events.
@@ -75,37 +94,52 @@ export function storedWindow({ lostEvents, store, tables }: LoadedState, entityI
 
 /** The stored events after `afterEventId`, as seen by readers. */
 export function storedEvents(
-  { store, tables }: LoadedState,
+  state: LoadedState,
   entityId: EntityId,
   afterEventId: number,
   countMax: number,
   sizeBytesMax: number,
 ): StoredEvent[] {
-  const { firstNumber, nextNumber } = tables.eventWindows.committed(entityId)
-  // An event can be missing if a batch has removed it but is not visible to readers yet. Such events are the oldest.
-  const eventAt = (number: number): StoredEvent | undefined => {
-    const key = eventKey(entityId, number)
-    const bytes = store.get(key)
-    return bytes === undefined ? undefined : decodeEvent(key, bytes)
-  }
-  let low = firstNumber
-  let high = nextNumber
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
-    if ((eventAt(middle)?.eventId ?? 0) <= afterEventId) low = middle + 1
-    else high = middle
-  }
+  const { store, tables } = state
+  const { nextNumber } = tables.eventWindows.committed(entityId)
+  const low = firstNumberAfter(state, entityId, ({ eventId }) => eventId <= afterEventId)
   const events: StoredEvent[] = []
   const beforeMs = waitedMsOf(store.coldReads)
   let sizeBytes = 0
   for (let number = low; number < nextNumber && events.length < countMax && sizeBytes < sizeBytesMax; number += 1) {
     if (events.length > 0 && waitedMsOf(store.coldReads) - beforeMs > WAIT_MS_MAX) break
-    const event = eventAt(number)
+    const event = eventAt(state, entityId, number)
     if (event === undefined) continue
     events.push(event)
     sizeBytes += event.data.length
   }
   return events
+}
+
+/** The ID of the newest stored event from `throughMs` or earlier, as seen by readers. 0 if there is none. */
+export function lastEventThrough(state: LoadedState, entityId: EntityId, throughMs: number): number {
+  if (!hasExpired(state.tables.eventWindows.committed(entityId), throughMs)) return 0
+  const number = firstNumberAfter(state, entityId, ({ timeMs }) => timeMs <= throughMs)
+  return eventAt(state, entityId, number - 1)?.eventId ?? 0
+}
+
+/** The number of the first event after those that are earlier. IDs and times both rise with the numbers. */
+function firstNumberAfter(state: LoadedState, entityId: EntityId, isEarlier: (event: StoredEvent) => boolean): number {
+  let { firstNumber: low, nextNumber: high } = state.tables.eventWindows.committed(entityId)
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2)
+    const event = eventAt(state, entityId, middle)
+    if (event === undefined || isEarlier(event)) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** An event can be missing if a batch has removed it but is not visible to readers yet. Such events are the oldest. */
+function eventAt({ store }: LoadedState, entityId: EntityId, number: number): StoredEvent | undefined {
+  const key = eventKey(entityId, number)
+  const bytes = store.get(key)
+  return bytes === undefined ? undefined : decodeEventPayload(decodeRecord(key, bytes).payload)
 }
 
 function append(
@@ -139,18 +173,21 @@ function trim(tx: EntryContext, row: MutableRow, command: EventPublishCommand): 
   while (
     remaining > 0 &&
     row.firstNumber < row.nextNumber &&
-    (row.sizeBytes > retainSizeBytes || row.oldestTimeMs + retainMs <= tx.timeMs)
+    (row.sizeBytes > retainSizeBytes || hasExpired(row, tx.timeMs - retainMs))
   ) {
-    const { key, raw, payload } = storedAt(tx, entityId, row.firstNumber)
-    tx.writes.delete(key, raw)
-    row.trimmedThrough = decodeEventPayload(payload).eventId
-    row.sizeBytes -= sizeOfEvent(payload)
-    row.firstNumber += 1
+    removeOldest(tx, row, entityId)
     remaining -= 1
-    if (row.firstNumber < row.nextNumber) {
-      row.oldestTimeMs = decodeEventPayload(storedAt(tx, entityId, row.firstNumber).payload).timeMs
-    }
   }
+}
+
+function removeOldest(tx: EntryContext, row: MutableRow, entityId: EntityId): void {
+  const { key, raw, payload } = storedAt(tx, entityId, row.firstNumber)
+  tx.writes.delete(key, raw)
+  row.trimmedThrough = decodeEventPayload(payload).eventId
+  row.sizeBytes -= sizeOfEvent(payload)
+  row.firstNumber += 1
+  if (row.firstNumber < row.nextNumber)
+    row.oldestTimeMs = decodeEventPayload(storedAt(tx, entityId, row.firstNumber).payload).timeMs
 }
 
 function storedAt(tx: EntryContext, entityId: EntityId, number: number) {
@@ -162,10 +199,6 @@ function storedAt(tx: EntryContext, entityId: EntityId, number: number) {
 /** The size of a stored event in the window. */
 export function sizeOfEvent(payload: Buffer): number {
   return EVENT_OVERHEAD_BYTES + payload.length
-}
-
-function decodeEvent(key: Buffer, bytes: Buffer): StoredEvent {
-  return decodeEventPayload(decodeRecord(key, bytes).payload)
 }
 
 export function decodeEventPayload(payload: Buffer): StoredEvent {

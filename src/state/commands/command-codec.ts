@@ -115,6 +115,7 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'kv.patch': STRING_PIECES_VERSION,
   'settings.tokens': STRICT_TOKENS_VERSION,
   'kv.decrement': DECREMENT_VERSION,
+  'event.sweep': DECREMENT_VERSION,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */

@@ -175,6 +175,8 @@ export const COMMAND_KINDS = {
   'settings.tokens': steady(68, { ...entity, hasStrictTokens: boolean }),
   /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
   'expiry.sweep': steady(27, { ...entity, countMax }),
+  /** Removes up to `countMax` events of an entity that are at least `retainMs` old, starting with the oldest. */
+  'event.sweep': steady(70, { ...entity, retainMs: uint48, countMax }),
   /** Comes before the first hash whose fields have TTLs, also in the cache. It keeps earlier releases away, which cannot read one. */
   'field-ttls.allow': steady(63, {}),
   /** The same for strings in pieces. From then on, a change of a part of a string stores it that way. */

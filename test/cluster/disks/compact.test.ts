@@ -17,7 +17,18 @@ const CLOCK = `const { now } = Date
   let aheadMs = Number(process.env.AHEAD_MS ?? 0)
   process.on('SIGURG', () => (aheadMs += ${SKIPPED_MS}))
   Date.now = () => now() + aheadMs`
-const DURABLE = ['kept', 'value', 'overwritten', 'expired', 'field', 'collection', 'popped', 'file', 'tenant'] as const
+const DURABLE = [
+  'kept',
+  'value',
+  'overwritten',
+  'expired',
+  'field',
+  'collection',
+  'popped',
+  'file',
+  'event',
+  'tenant',
+] as const
 const markers = Object.fromEntries([...DURABLE, 'cache'].map((name) => [name, newMarker()])) as Record<
   (typeof DURABLE)[number] | 'cache',
   string
@@ -27,7 +38,7 @@ let cluster: ProcessCluster
 const programs: InsidProcess[] = []
 beforeAll(async () => {
   const preload = `data:text/javascript,${encodeURIComponent(CLOCK)}`
-  cluster = await ProcessCluster.running(3, { hasRedis: true, preload })
+  cluster = await ProcessCluster.running(3, { hasRedis: true, preload, extraYaml: 'events: { retain: 1ms }\n' })
 })
 afterAll(async () => {
   for (const program of programs) program.kill('SIGKILL')
@@ -69,6 +80,7 @@ step('no file of any node has deleted data afterward, and nothing else changes',
     `HSET hash gone ${markers.field} stays 1`,
     `SADD set ${members}`,
     `RPUSH list ${markers.popped} stays`,
+    `PUBLISH news ${markers.event}`,
   )
   await send(former, `SET key ${markers.tenant}`, 'SELECT 1', `SET key ${markers.cache}`)
   await succeed('cache', 'set', 'key', markers.cache)

@@ -353,6 +353,13 @@ function trim(
   }
 }
 
+export function sweepEvents(entity: ModelEntity, step: ModelStep, command: CommandOf<'event.sweep'>): CommandResult {
+  const expired = entity.events.filter(({ timeMs }) => timeMs + command.retainMs <= step.timeMs)
+  const removed = entity.events.splice(0, Math.min(expired.length, command.countMax))
+  entity.window = { ...entity.window, trimmedThrough: removed.at(-1)?.eventId ?? entity.window.trimmedThrough }
+  return { ok: true, revision: step.index, removedCount: removed.length }
+}
+
 function sizeOf({ topic, data }: ModelEvent): number {
   return EVENT_BYTES + EVENT_HEAD_BYTES + Buffer.byteLength(topic) + data.length
 }

@@ -18,7 +18,16 @@ import { ModelEntity, byText, isOver } from './model-entity.ts'
 import type { ModelProfile, ModelStep } from './model-entity.ts'
 import { ModelKeys } from './model-keys.ts'
 import { applyRestore } from './model-restore.ts'
-import { PAGE_MARK, applyBatch, applyGuarded, applyTxn, deleteRange, operate, rejection } from './model-operations.ts'
+import {
+  PAGE_MARK,
+  applyBatch,
+  applyGuarded,
+  applyTxn,
+  deleteRange,
+  operate,
+  rejection,
+  sweepEvents,
+} from './model-operations.ts'
 
 /** How many expired records of an entity are removed before a command that may need their space. */
 const ROOM_SWEEP_COUNT = 4_096
@@ -307,6 +316,8 @@ export class StateModel {
         setSlots(entity, command.memberId, (entity.slots.get(command.memberId) ?? 0) + 1)
         return { ok: true, revision: index, epoch: entity.epoch }
       }
+      case 'event.sweep':
+        return sweepEvents(entity, step, command)
       case 'subscription.shake': {
         const removedCount = entity.slotCount
         entity.slots.clear()

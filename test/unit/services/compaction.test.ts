@@ -29,6 +29,7 @@ async function compact({ archived, askedMember = 'a/1', has }: Situation) {
   const deps = {
     clock,
     log: silentLog,
+    retention: nothingDue,
     strain: { tell: () => {} },
     proposer: { writeBarrier: async () => {} },
     reader: { appliedIndex: LAST_INDEX, listEntities: () => [], entitiesWithExpiredFields: () => [] },

@@ -209,6 +209,13 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
     memberId: text,
     counts: fc.array(fc.tuple(entityId, entityId), { maxLength: 5 }),
   }),
+  fc.record({
+    type: type('event.sweep'),
+    timeMs: uint48,
+    entityId,
+    retainMs: uint48,
+    countMax: fc.integer({ min: 1, max: 256 }),
+  }),
   fc.record({ type: type('subscription.shake'), timeMs: uint48, entityId }),
   fc.record({
     type: type('entity.create'),
@@ -537,6 +544,7 @@ describe('the command codec', () => {
       ['kv.patch', 11, 67],
       ['settings.tokens', 12, 68],
       ['kv.decrement', 13, 69],
+      ['event.sweep', 13, 70],
     ])
   })
 

@@ -177,6 +177,16 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
     }),
   },
   { weight: 1, arbitrary: fc.record({ type: fc.constant('subscription.shake' as const), timeMs, entityId }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      type: fc.constant('event.sweep' as const),
+      timeMs,
+      entityId,
+      retainMs: fc.nat({ max: 300 }),
+      countMax: fc.integer({ min: 1, max: 3 }),
+    }),
+  },
   { weight: 6, arbitrary: fc.record({ type: fc.constant('kv.set' as const), ...target, value, ttlMs }) },
   { weight: 2, arbitrary: fc.record({ type: fc.constant('kv.setnx' as const), ...target, value, ttlMs }) },
   {

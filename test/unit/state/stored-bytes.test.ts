@@ -98,6 +98,7 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     { entityId, limits: { memoryBytes: 2, subscribers: null, eventsPerDay: 3 } },
     '000000010e0800000000000000020000000000000003',
   ],
+  'event.sweep': [{ entityId, retainMs: 2, countMax: 3 }, '0000000100000000000200000003'],
   'expiry.sweep': [{ entityId, countMax: 2 }, '0000000100000002'],
   'key.create': [
     { entityId, keyUuid, tokenDigest, name, ttlMs: 2, grant },

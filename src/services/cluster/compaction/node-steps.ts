@@ -11,6 +11,7 @@ import { ExpiryRounds } from '../../../state/expiry-rounds.ts'
 import type { StateMachine } from '../../../state/state-machine.ts'
 import type { BlobService } from '../../blobs/blobs.ts'
 import type { CommonParts } from '../../core/parts.ts'
+import type { EventRetention } from '../../events/retention.ts'
 import type { LogFeed } from '../log-feed.ts'
 import type { Scrubber } from '../scrubber.ts'
 
@@ -43,6 +44,7 @@ export interface StepsDeps extends CommonParts {
   readonly logFeed: Pick<LogFeed, 'archivedIndex' | 'forgetArchive' | 'keepAfter'>
   /** Absent if the node has no real files. */
   readonly dataDirectory?: DataDirectory
+  readonly retention: EventRetention
   readonly scrubber: Pick<Scrubber, 'hurry'>
   readonly snapshots: Pick<StateMachine, 'loaded'>
 }
@@ -68,12 +70,26 @@ export class NodeSteps {
 
   /** Returns what it has left. */
   async *run(): AsyncGenerator<string, string[]> {
+    const keptEvents = yield* this.#removeEvents()
     yield* this.#finishDeletions()
     yield* this.#truncateLog()
     yield* this.#removeContent()
     yield* this.#rewriteTables()
     yield* this.#finishCacheDeletions()
-    return (await this.#deps.dataDirectory?.leftovers()) ?? []
+    return [...keptEvents, ...((await this.#deps.dataDirectory?.leftovers()) ?? [])]
+  }
+
+  /** Returns what it has left. */
+  async *#removeEvents(): AsyncGenerator<string, string[]> {
+    const { retention } = this.#deps
+    const text = 'removing expired events'
+    const throughMs = retention.expiredThroughMs
+    for (let due; (due = retention.dueEntities(throughMs)).length > 0;) {
+      if (!retention.canSweep) return ['expired events, until the upgrade can no longer be rolled back']
+      const isDone = await retention.sweep(due).catch(ignorePassing)
+      yield* isDone === false ? [text] : this.#wait(text)
+    }
+    return []
   }
 
   /** Waits for the records that outlive a deletion. */

@@ -179,6 +179,7 @@ test('if many entities have events, they are delivered over several turns too', 
     shares: { add: () => {}, isShared: () => false } as never,
     random: systemRandom,
     reader: state.reader,
+    retention: { expiredThroughMs: 0 },
     onEnd: () => {},
     queueCountMax: 10,
   })
