@@ -1,6 +1,7 @@
 // Server-sent events for subscribers without a WebSocket. Each event is one message, and comments keep the connection alive. When the
 // server closes the stream, it sends a last message of type `close` with the reason.
 import type { Clock } from '../base/clock.ts'
+import type { ErrorDetails } from '../base/errors.ts'
 import { SOCKET_CLOSE_TIMEOUT_MS } from '../contract/limits.ts'
 import { ERRORS } from '../contract/errors.ts'
 import type { ErrorCode } from '../contract/errors.ts'
@@ -83,17 +84,26 @@ export function sendStreamHead(ctx: RequestContext): void {
  * Answers a request for an event stream that would otherwise fail for a temporary reason. Browsers reconnect after a stream has ended, but
  * never after any status other than 200. Returns false for all other requests and errors.
  */
-export function refuseStream(ctx: RequestContext, code: ErrorCode, message: string): boolean {
+export function refuseStream(
+  ctx: RequestContext,
+  code: ErrorCode,
+  message: string,
+  details: ErrorDetails = {},
+): boolean {
   const { req, res, state } = ctx
   const isStream = state.endpoint?.route.stream === true && req.method === 'GET' && isEventSource(req)
-  const isLost = code === 'WATCH_TOO_OLD'
+  const { since } = details
+  // A position that the browser has got from a node is only too new if the cluster's data was replaced.
+  const isLost = code === 'WATCH_TOO_OLD' || (since !== undefined && req.headers['last-event-id'] === String(since))
   if (!isStream || isSocketRequest(req) || (!isLost && !ERRORS[code].retryable)) return false
   const end: StreamEnd = isLost ? STREAM_ENDS.changesLost : { code: STREAM_ENDS.tooSlow.code, reason: message }
   res.writeHead(OK, streamHeaders(ctx))
   // After lost changes, the client lists the entries again. It must not come back with the same outdated position.
   const revision = ctx.path.endsWith('/cache/watch') ? state.node.cacheRevision() : state.node.appliedIndex()
-  const position = isLost ? `id: ${revision}\n` : ''
-  res.end(`retry: ${state.node.streamRetryMs()}\n${position}${closeMessage(end)}`)
+  // It is an ordinary message, because many pages do not listen for `close`. It is also a valid frame without changes.
+  const gap = { type: 'gap', missed_after: since, missed_through: revision, revision, changes: [] }
+  const gapMessage = isLost ? `id: ${revision}\ndata: ${JSON.stringify(gap)}\n\n` : ''
+  res.end(`retry: ${state.node.streamRetryMs()}\n${gapMessage}${closeMessage(end)}`)
   return true
 }
 

@@ -3,7 +3,7 @@ import { BLOBS, BLOB_WATCH_FRAME } from '../blob-routes.ts'
 import { EVENTS, EVENT_FRAME } from '../event-routes.ts'
 import { CACHE, VALUES, WATCH_FRAME } from '../key-value-routes.ts'
 import { REDIS_LIVE } from '../redis-routes.ts'
-import { anything, choice, count, object, optional, string } from '../shape.ts'
+import { anything, choice, count, listOf, object, optional, string } from '../shape.ts'
 
 export const FRAMES = {
   EventFrame: {
@@ -12,6 +12,16 @@ export const FRAMES = {
   },
   WatchFrame: { ...WATCH_FRAME.schema, description: 'The changes to keys in one revision.' },
   BlobWatchFrame: { ...BLOB_WATCH_FRAME.schema, description: 'The changes to files in one revision.' },
+  WatchGapFrame: {
+    ...object({
+      type: choice('gap'),
+      missedAfter: count(7),
+      missedThrough: count(9),
+      revision: count(9),
+      changes: listOf(anything),
+    }).schema,
+    description: 'Tells an EventSource that its watch has missed changes. `changes` is empty.',
+  },
   LiveFrame: {
     ...object({
       view: count(),
@@ -41,4 +51,9 @@ const DATA_FRAMES: Readonly<Record<string, keyof typeof FRAMES>> = {
 }
 
 export const frameNamesOf = (routeName: string): string[] =>
-  [DATA_FRAMES[routeName] ?? [], 'PositionFrame', 'CloseFrame'].flat()
+  [
+    DATA_FRAMES[routeName] ?? [],
+    routeName.endsWith('.watch') ? 'WatchGapFrame' : [],
+    'PositionFrame',
+    'CloseFrame',
+  ].flat()

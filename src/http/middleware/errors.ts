@@ -53,7 +53,7 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
       const fields = { requestId, route: endpoint?.route.name, err: error }
       log.error(skipped === 0 ? fields : { ...fields, skipped }, 'internal error in a request')
     }
-    if (refuseStream(ctx, code, explained(message))) return
+    if (refuseStream(ctx, code, explained(message), details)) return
     const isUpstashPath = code === 'ROUTE_NOT_FOUND' && isFromUpstash(ctx.req.headers)
     const more = isUpstashPath
       ? { error: NO_PATH_COMMANDS }

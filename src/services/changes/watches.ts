@@ -211,12 +211,14 @@ export class WatchService {
     const revision = since ?? appliedIndex
     // Otherwise the watcher would silently miss all changes up to that revision.
     if (revision > appliedIndex) {
-      throw insiError('INVALID_PARAMETER', `Invalid since parameter: the newest revision is ${appliedIndex}`)
+      throw insiError('INVALID_PARAMETER', `Invalid since parameter: the newest revision is ${appliedIndex}`, {
+        since: revision,
+      })
     }
     const oldest = this.#window.since(entityId)
     if (revision >= oldest) return revision
     const message = `Changes since revision ${revision} are no longer available, only those since revision ${oldest}`
-    throw insiError('WATCH_TOO_OLD', message, { oldest })
+    throw insiError('WATCH_TOO_OLD', message, { oldest, since: revision })
   }
 
   #attach(caller: Caller, { keyEncoding = null, prefixes, space }: WatchRequest, revision: number, sink: EventSink) {

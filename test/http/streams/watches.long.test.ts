@@ -140,7 +140,7 @@ test('a watch cannot resume from what the buffer has dropped, but can from what 
   })
   // A browser comes back with the new position, after the page has listed the entries again.
   expect(answer.text).toMatch(
-    /\nid: \d+\nevent: close\ndata: \{"code":4410,"reason":"changes were lost: list again"\}\n\n$/,
+    /\nid: (\d+)\ndata: \{"type":"gap","missed_after":\d+,"missed_through":\1,"revision":\1,"changes":\[\]\}\n\nevent: close\ndata: \{"code":4410,"reason":"changes were lost: list again"\}\n\n$/,
   )
   const plain = await node.call('public', `/db/api/v1/watch?since=${begin?.revision}`, { token })
   expect(plain.json()).toMatchObject({ error_type: 'UPGRADE_REQUIRED' })
@@ -150,6 +150,15 @@ test('a watch cannot resume from what the buffer has dropped, but can from what 
   expect((await watch(`watch?since=${begin === undefined ? 0 : begin.revision + 15}`)).status).toBe(200)
   // A watcher that kept up has seen everything.
   expect(await framesOf(stream, 21)).toHaveLength(21)
+})
+
+test('an EventSource whose position is from other data gets a gap, and other clients an error', async () => {
+  const ask = (query: string, headers: object): Promise<Answer> =>
+    node.call('public', `/db/api/v1/watch?${query}`, { token, headers: { accept: 'text/event-stream', ...headers } })
+  expect((await ask('', { 'last-event-id': '999999999' })).text).toContain(
+    'data: {"type":"gap","missed_after":999999999,',
+  )
+  expect((await ask('since=999999999', {})).status).toBe(400)
 })
 
 test('the cache has its own watch route, which also supports WebSocket', async () => {
