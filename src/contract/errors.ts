@@ -39,7 +39,7 @@ const REPORT_HINT = "Look for the request ID in the node's logs."
 export const ERRORS = {
   // Requests
   INVALID_JSON: entry(400, 'Invalid JSON payload', 'Send one JSON object as the body.'),
-  INVALID_FIELD: entry(400, 'A request field has the wrong type', "See the route's fields in the API reference."),
+  INVALID_FIELD: entry(400, 'A request field is unknown or invalid', "See the route's fields in the API reference."),
   MISSING_FIELD: entry(400, 'A required field is missing', "See the route's fields in the API reference."),
   INVALID_PARAMETER: entry(400, 'Invalid query parameter', "See the route's fields in the API reference."),
   INVALID_KEY: entry(400, 'Invalid key', 'A key is valid Unicode text of 1 byte to 32 KiB, without NUL characters.'),
@@ -251,6 +251,16 @@ export const ERRORS = {
     400,
     'Could not parse multipart form',
     'Send a form with the fields `key` and `blob`, or the file as the body and the key in the query.',
+  ),
+  INVALID_CHECKSUM: entry(
+    400,
+    'The checksum of the upload is wrong, or cannot be checked. Nothing was stored',
+    'Send the content again, with a header such as Content-Digest: sha-256=:BASE64:',
+  ),
+  UPLOAD_CONFLICT: entry(
+    409,
+    'An earlier upload with this ID had other content. Its parts were removed, and nothing was stored',
+    'Send the file again from offset 0. Use a new upload ID for each file.',
   ),
   UPLOAD_EXPIRED: blaming(
     'client',

@@ -59,7 +59,7 @@ export async function upload(context: CommandContext): Promise<void> {
     ...Object.entries(headers).filter(([, value]) => value !== undefined),
   ]
   const upload = createHash('sha256').update(JSON.stringify(identity)).digest('hex')
-  const content = { ...contentOf(context, file, found.size), type }
+  const content = { ...contentOf(context, file, found.size), type, lastModified: found.mtimeMs }
   await blobs.set(key, content, { overwrite, upload, ...headers })
   succeed(context)
 }

@@ -9,6 +9,7 @@ import type { HttpClient } from '../transport/http.ts'
 import { newIdempotencyKey } from '../transport/idempotency-key.ts'
 import { TransportFailure } from '../transport/transport.ts'
 import type { FileBody, StreamBody } from '../transport/transport.ts'
+import { bytesIn } from './content-bytes.ts'
 import { StreamParts, partsOfFile } from './part-sources.ts'
 import type { PartSource } from './part-sources.ts'
 
@@ -23,6 +24,8 @@ const ATTEMPTS_WITHOUT_PROGRESS_MAX = 8
 /** fetch does not report progress, so a file is sent in parts if that is needed. */
 const PROGRESS_STEPS = 20
 const PROGRESS_BYTES_MIN = 256 * KIB
+/** Leaves room for the version of the file. */
+const OWN_ID_CHARS_MAX = 100
 const CANCEL_MS_MAX = 2_000
 /** Once an upload has begun, it waits longer for a busy cluster, because a stream cannot be read again. */
 const PATIENT = { [PATIENCE]: 60_000 }
@@ -46,14 +49,29 @@ export async function uploadFile(
   onProgress: OnProgress,
 ): Promise<number> {
   const revision = file.size < RESUMABLE_BYTES_MIN ? await sendWhole(upload, file) : undefined
-  const id = ownId ?? newIdempotencyKey(upload.http.clock.nowMs())
+  if (revision !== undefined) return revision
+  const id = ownId === undefined ? newIdempotencyKey(upload.http.clock.nowMs()) : await idOfVersion(ownId, file)
   try {
-    if (revision !== undefined) return revision
     return await sendParts(upload, id, partsOfFile(file), await askOffset(upload, id, file.size), onProgress)
   } catch (error) {
     if (ownId === undefined) void cancel(upload, id)
     throw error
   }
+}
+
+/** The bytes that have already arrived are not sent again. Another file must therefore get another ID, or the two would be mixed. */
+async function idOfVersion(ownId: string, file: FileBody): Promise<string> {
+  // Web Crypto cannot hash a stream, and pages without HTTPS do not have it.
+  let [low, high] = [1, 1]
+  const add = (bytes: Uint8Array): void => {
+    for (const byte of bytes) {
+      low = Math.imul(low ^ byte, 0x01000193)
+      high = Math.imul(high ^ (high >>> 15) ^ low, 0x2c1b3c6d)
+    }
+  }
+  add(new TextEncoder().encode(JSON.stringify([ownId, file.size, file.lastModified])))
+  if (file.lastModified === undefined) for await (const chunk of bytesIn(file.stream())) add(chunk)
+  return `${Array.from(ownId).slice(0, OWN_ID_CHARS_MAX).join('')}-${(low >>> 0).toString(36)}-${(high >>> 0).toString(36)}`
 }
 
 /** Returns the revision. */

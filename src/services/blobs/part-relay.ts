@@ -7,8 +7,8 @@ import type { ServiceRequestOf } from '../../peers/service-messages.ts'
 import { Turns } from '../fairness/turns.ts'
 import type { BlobDeps } from './upload.ts'
 
-/** Releases up to 0.5.0 never respond. */
-const FIND_TIMEOUT_MS = 1_000
+/** A node that hangs must not hold up uploads for long. */
+export const FIND_TIMEOUT_MS = 1_000
 /** The last piece waits until a majority has the file. */
 const PIECE_TIMEOUT_MS = 3 * BLOB_PIECE_TIMEOUT_MS
 /** Pieces share their connections with heartbeats. */
@@ -24,7 +24,7 @@ export class PartRelay {
     this.#deps = deps
   }
 
-  /** The first node that has everything before the part. Null if none responds. */
+  /** The first node that has some of the file, and everything before the part. Null if none responds. */
   find(
     place: Place,
   ): Promise<{ readonly address: string; readonly contentType: string; readonly receivedBytes: number } | null> {
@@ -33,7 +33,7 @@ export class PartRelay {
     const found = channel.otherAddresses().map(async (address) => {
       const answer = await channel.ask(address, request, FIND_TIMEOUT_MS)
       const receivedBytes = answer?.receivedBytes ?? 0
-      if (answer === null || receivedBytes < place.offset) throw insiError('UPLOAD_EXPIRED')
+      if (answer === null || receivedBytes < Math.max(place.offset, 1)) throw insiError('UPLOAD_EXPIRED')
       return { address, contentType: answer.contentType, receivedBytes }
     })
     return Promise.any(found).catch(() => null)
@@ -43,6 +43,7 @@ export class PartRelay {
   async send(address: string, place: Place, chunks: AsyncIterable<Buffer>): Promise<number> {
     const { channel, transfers } = this.#deps
     let { offset } = place
+    let receivedBytes = offset
     for await (const data of this.#piecesOf(chunks)) {
       await transfers.admit(place.entityId, data.length)
       const request = { type: 'upload-piece', ...place, offset, data } as const
@@ -53,9 +54,11 @@ export class PartRelay {
       if (answer === null || answer.receivedBytes === null)
         throw insiError('UPLOAD_EXPIRED', 'The node with the earlier parts did not confirm this one')
       offset += data.length
-      if (answer.receivedBytes !== offset) return answer.receivedBytes
+      receivedBytes = answer.receivedBytes
+      // If that node has more, it still has to compare the rest.
+      if (receivedBytes < offset) break
     }
-    return offset
+    return receivedBytes
   }
 
   async *#piecesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

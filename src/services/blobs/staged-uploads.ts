@@ -3,6 +3,8 @@
 //
 // A file must not belong to two blobs. Once a request has sent the command that turns the content into a blob, no other request can use it
 // unless that command is rejected.
+//
+// A client may start again with the same ID and another file. Bytes that arrive twice are therefore compared, and a difference ends the upload.
 import { createHash } from 'node:crypto'
 import type { Timer } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
@@ -11,6 +13,7 @@ import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
 import {
   IDEMPOTENCY_WINDOW_MS,
   BLOB_PIECE_TIMEOUT_MS,
+  BLOB_READ_BYTES,
   BLOB_SILENCE_MS_MAX,
   PAGES_PER_ENTITY_MAX,
   WAITING_REQUESTS_PER_ENTITY_MAX,
@@ -22,10 +25,11 @@ import { requireUpload } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import { isRepeated } from '../core/idempotency.ts'
-import { PartRelay } from './part-relay.ts'
+import { FIND_TIMEOUT_MS, PartRelay } from './part-relay.ts'
 import { tooManyTransfers } from './transfers.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
 import type { BlobDeps, KeptUpload, UploadTarget } from './upload.ts'
+import { withWholePart } from './whole-part.ts'
 
 /** How long a node keeps an upload that was interrupted. */
 export const STAGED_UPLOAD_MS_MAX = 15 * 60 * 1000
@@ -45,6 +49,8 @@ export interface FilePart {
   readonly headers?: string
   readonly target: Pick<UploadTarget, 'expected' | 'key'>
   readonly chunks: AsyncIterable<Buffer>
+  /** `chunks` throws at its end if the part is damaged, so none of it can be used earlier. */
+  readonly isChecked?: boolean
   /** Ends the request. */
   readonly interrupt: () => void
 }
@@ -55,6 +61,7 @@ interface Kept extends KeptUpload, Pick<Staged, 'contentType' | 'id' | 'sizeByte
   readonly key: string
   /** Absent in earlier releases. */
   readonly headers?: string
+  readonly repeatedBytes?: number | null
   readonly caller: Pick<Caller, 'entityId' | 'keyUuid' | 'kind' | 'presentedKeyUuid' | 'scope'>
 }
 
@@ -68,6 +75,11 @@ interface Staged {
   readonly key: Buffer
   /** Of the whole file. That of a stream grows with each part. */
   sizeBytes: number
+  /**
+   * How far a client has come that has started again. It is told only this much, so that it skips no bytes that could be those of another
+   * file. Null otherwise.
+   */
+  repeatedBytes: number | null
   /** Ends the request that is sending a part. */
   interrupt: () => void
   /** The latest operation on the content. */
@@ -81,7 +93,10 @@ interface Staged {
 
 /** A piece from another node has no target, because that node has checked it. */
 type Addition = Pick<FilePart, 'chunks' | 'interrupt' | 'offset' | 'size' | 'upload'> &
-  Partial<Pick<FilePart, 'target'>>
+  Partial<Pick<FilePart, 'target'>> & {
+    /** Another node has earlier bytes, which should be copied first. */
+    readonly takesOver?: boolean
+  }
 
 type Found = ServiceResponseTo<'upload-find'> & { readonly address: string }
 
@@ -130,6 +145,7 @@ export class StagedUploads {
     const caller = { ...kept.caller, grants: [], endsAtMs: null }
     const key = Buffer.from(kept.key, 'base64')
     const staged = this.#stage({ headers: '', ...kept, key }, caller, new Upload(this.#deps, caller, kept))
+    staged.repeatedBytes = kept.repeatedBytes ?? null
     const resumed = staged.upload.resume(kept)
     staged.work = resumed
     resumed.then(
@@ -156,7 +172,8 @@ export class StagedUploads {
     this.#staged.delete(id)
     const { entityId, keyUuid, kind, presentedKeyUuid, scope } = staged.caller
     const caller = { entityId, keyUuid, kind, presentedKeyUuid, scope }
-    return { id, caller, contentType, headers, key: key.toString('base64'), sizeBytes, ...(await upload.keep()) }
+    const facts = { id, caller, contentType, headers, sizeBytes, repeatedBytes: staged.repeatedBytes }
+    return { ...facts, key: key.toString('base64'), ...(await upload.keep()) }
   }
 
   /** The entity's uploads that no request has used yet, on all nodes, in the order of their keys. */
@@ -216,35 +233,40 @@ export class StagedUploads {
   }
 
   /**
-   * Resolves with how much has arrived. Reads the part only if it starts there. After the last part, a majority has the file. Rejects like
-   * Upload.check() and Upload.append(), or with OVERLOADED.
+   * Resolves with how much has arrived. Does not read a part that starts after that. After the last part, a majority has the file. Rejects
+   * like Upload.check() and Upload.append(), or with UPLOAD_CONFLICT or OVERLOADED.
    */
   async append(caller: Caller, sent: FilePart): Promise<number> {
-    const part = { ...sent, upload: ownUpload(caller, sent.upload, sent.target.key) }
-    const { offset, size, lengthBytes = size - offset } = part
+    const { offset, size, lengthBytes = size - offset, target } = sent
+    if (sent.isChecked === true) {
+      await this.check(caller, sent.upload, target, size)
+      const arriving = { entityId: caller.entityId, key: target.key, chunks: upTo(sent.chunks, size - offset) }
+      return withWholePart(this.#deps, arriving, (chunks) => this.append(caller, { ...sent, chunks, isChecked: false }))
+    }
+    const part = { ...sent, upload: ownUpload(caller, sent.upload, target.key) }
     const ownBytes = this.#staged.get(idOf(caller.entityId, part.upload))?.upload.receivedBytes ?? 0
+    const place = { entityId: caller.entityId, upload: part.upload, offset, size }
+    const holder = lengthBytes > 0 && (ownBytes === 0 || offset > ownBytes) ? await this.#relay.find(place) : null
     // If another node has the earlier parts, pass this one on. Copy them here instead only if they are smaller than this part, and this
     // node has none of them yet.
-    if (offset > ownBytes && lengthBytes > 0 && (lengthBytes <= offset || ownBytes > 0)) {
-      const receivedBytes = await this.#passOn(caller, sent)
-      if (receivedBytes !== null) return receivedBytes
-    }
+    if (holder !== null && (lengthBytes <= holder.receivedBytes || ownBytes > 0))
+      return this.#passOn(caller, sent, holder)
     const staged = this.#staged.get(idOf(caller.entityId, part.upload)) ?? this.#begin(caller, part)
     // The file keeps the type and the headers of its first part.
     requireUpload(caller, { key: staged.key, contentType: staged.contentType, sizeBytes: part.size })
-    return this.#add(staged, part)
+    return this.#add(staged, { ...part, takesOver: holder !== null || offset > 0 })
   }
 
-  /** Null if no other node takes the part. It has not been read then. */
-  async #passOn(caller: Caller, { chunks, offset, size, target, upload: id }: FilePart): Promise<number | null> {
+  async #passOn(
+    caller: Caller,
+    { chunks, offset, size, target, upload: id }: FilePart,
+    found: { readonly address: string; readonly contentType: string },
+  ): Promise<number> {
     const own = { entityId: caller.entityId, upload: ownUpload(caller, id, target.key) }
     const place = { ...own, offset, size }
-    const found = await this.#relay.find(place)
-    if (found === null) return null
     requireUpload(caller, { key: target.key, contentType: found.contentType, sizeBytes: size })
     try {
       await this.check(caller, id, target, size)
-      if (found.receivedBytes > offset) return found.receivedBytes
       return await this.#relay.send(found.address, place, upTo(untilInterrupted(chunks), size - offset))
     } catch (error) {
       if (isFinal(error)) void this.#tellOthers({ ...own, commitId: null })
@@ -253,7 +275,6 @@ export class StagedUploads {
   }
 
   async #add(staged: Staged, part: Addition): Promise<number> {
-    if (staged.commitId !== null) return staged.upload.receivedBytes
     const work = pause(staged).then(() => this.#receive(staged, part))
     staged.work = work
     staged.interrupt = part.interrupt
@@ -264,16 +285,22 @@ export class StagedUploads {
     // All the request still has to do is respond.
     if (staged.interrupt === part.interrupt) staged.interrupt = doNothing
     if (error !== null && isFinal(error.reason)) void this.#end(staged)
-    if (staged.work === work) this.#expireAfter(staged, STAGED_UPLOAD_MS_MAX)
+    if (staged.work === work)
+      this.#expireAfter(staged, staged.commitId === null ? STAGED_UPLOAD_MS_MAX : IDEMPOTENCY_WINDOW_MS)
     if (error !== null) throw error.reason
-    return staged.upload.receivedBytes
+    return reportedBytesOf(staged)
   }
 
   /**
    * Turns an upload into a key's blob and resolves with its revision. Rejects with UPLOAD_EXPIRED unless the whole file has arrived, or
-   * with BLOB_JUST_DELETED.
+   * with BLOB_JUST_DELETED or UPLOAD_CONFLICT. If `checkHash` throws, the upload ends.
    */
-  async commit(caller: Caller, id: string, target: FilePart['target']): Promise<number> {
+  async commit(
+    caller: Caller,
+    id: string,
+    target: FilePart['target'],
+    checkHash: (sha256: Uint8Array) => void = doNothing,
+  ): Promise<number> {
     const upload = ownUpload(caller, id, target.key)
     const { entityId, idempotency } = caller
     const isKnown = await isRepeatedUpload(this.#deps, caller)
@@ -288,14 +315,23 @@ export class StagedUploads {
     try {
       const content = isKnown ? null : await this.#contentFor(caller, upload, commitId)
       // Another token of the same API key may have sent it.
-      if (content !== null) requireUpload(caller, { ...content, key: target.key })
+      if (content !== null) {
+        requireUpload(caller, { ...content, key: target.key })
+        checkHash(content.sha256)
+      }
       // An earlier attempt may have been applied or may be in flight. Only the state machine can tell.
       revision = await putBlob(this.#deps, caller, { ...target, contentType: '' }, content ?? NO_CONTENT)
     } catch (error) {
       // The client can then retry, for example with `overwrite`, without resending the file.
+      let released: Promise<void> | undefined
       if (isRejection(error, idempotency !== undefined)) {
         if (staged !== undefined) this.#release(staged, commitId)
-        void this.#tellOthers({ entityId, upload, commitId })
+        released = this.#tellOthers({ entityId, upload, commitId })
+      }
+      if (error instanceof InsiError && WRONG_CONTENT.has(error.code)) {
+        if (staged !== undefined) await this.#end(staged)
+        await released
+        await this.#tellOthers({ entityId, upload, commitId: null })
       }
       throw await this.#withMissing(error, entityId, upload)
     }
@@ -321,11 +357,47 @@ export class StagedUploads {
   async #contentFor(caller: Caller, upload: string, commitId: string): Promise<ReadyContent | null> {
     const staged = this.#staged.get(idOf(caller.entityId, upload))
     // Another node may have continued this node's upload.
-    const answers = staged?.upload.isComplete === true ? [] : await this.#askOthers(caller.entityId, upload, commitId)
-    const found = longestOf(answers)
+    const isHere = staged?.upload.isComplete === true
+    const answers = await (isHere
+      ? this.#askOthers(caller.entityId, upload, null, FIND_TIMEOUT_MS)
+      : this.#askOthers(caller.entityId, upload, commitId))
+    const found = answers.find((one) => one?.content) ?? undefined
     const content = found === undefined && staged !== undefined ? await this.#use(staged, commitId) : found?.content
-    if (!content && answers.includes(null)) await this.#requireResult(caller)
-    return content ?? null
+    if (!content && !isHere && answers.includes(null)) await this.#requireResult(caller)
+    if (!content) return null
+    const own = staged && { address: null, contentId: '', receivedBytes: staged.upload.receivedBytes }
+    const [whole, others] = found === undefined ? [own, answers] : [found, [own, ...answers]]
+    // Nodes that could not reach each other may have received the beginnings of different files.
+    for (const other of others) {
+      if (!whole || !other || other === whole || other.receivedBytes === 0) continue
+      if (other.receivedBytes > content.sizeBytes) throw insiError('UPLOAD_CONFLICT')
+      const [one, two] = await Promise.all([whole, other].map((at) => this.#hashOf(at, other.receivedBytes, staged)))
+      // A node that has given its bytes to the other one removes them in the meantime.
+      if (one !== null && two !== null && one !== two) throw insiError('UPLOAD_CONFLICT')
+    }
+    return content
+  }
+
+  /** The SHA-256 of the first bytes that a node has of an upload. Null if they cannot be read. */
+  async #hashOf(
+    { address, contentId }: { readonly address: string | null; readonly contentId: string },
+    end: number,
+    own: Staged | undefined,
+  ): Promise<string | null> {
+    const hash = createHash('sha256')
+    try {
+      if (address !== null)
+        for await (const piece of this.#deps.exchange.read(contentId, [address], { end })) hash.update(piece)
+      else
+        for (let at = 0; at < end; at += BLOB_READ_BYTES) {
+          const piece = await own?.upload.read(at, Math.min(BLOB_READ_BYTES, end - at))
+          if (!piece) return null
+          hash.update(piece)
+        }
+    } catch {
+      return null
+    }
+    return hash.digest('hex')
   }
 
   /** A node that does not respond may have the content. Rejects with BLOB_UNAVAILABLE unless the request's result is already known. */
@@ -359,6 +431,7 @@ export class StagedUploads {
       headers: keptText(headers),
       key: keptBytes(key),
       sizeBytes,
+      repeatedBytes: null,
       interrupt: doNothing,
       work: Promise.resolve(),
       timer: undefined,
@@ -381,20 +454,38 @@ export class StagedUploads {
     void this.#end(oldest)
   }
 
-  async #receive(staged: Staged, { chunks, offset, size, target, upload: id }: Addition): Promise<void> {
+  async #receive(staged: Staged, { chunks, offset, size, takesOver, target, upload: id }: Addition): Promise<void> {
     const { caller, upload } = staged
+    const { transfers } = this.#deps
     if (this.#staged.get(staged.id) !== staged) throw insiError('UPLOAD_EXPIRED')
     staged.timer?.cancel()
     staged.idleSinceMs = Number.POSITIVE_INFINITY
-    if (target !== undefined) await requireRoom(upload, target, size)
-    if (offset > 0 && upload.receivedBytes === 0) await this.#takeOver(caller.entityId, id, upload)
-    if (upload.isComplete) return
-    staged.sizeBytes = Math.max(staged.sizeBytes, size)
-    if (offset === upload.receivedBytes) await upload.append(upTo(untilInterrupted(chunks), size - offset))
-    // If the other node had everything, this part is not needed. A late repeat of a stream's part has an outdated size.
-    else if (upload.receivedBytes !== size || size < staged.sizeBytes || size === 0) return
-    if (upload.receivedBytes > size) throw tooLarge()
-    if (upload.receivedBytes < size) return
+    // The key of an upload that is being committed may already have its file.
+    if (target !== undefined && staged.commitId === null) await requireRoom(upload, target, size)
+    if (takesOver === true && upload.receivedBytes === 0) await this.#takeOver(caller.entityId, id, upload)
+    if (!upload.isComplete) staged.sizeBytes = Math.max(staged.sizeBytes, size)
+    const knownBytes = upload.receivedBytes
+    if (offset > knownBytes) return
+    let end = offset
+    async function* newBytes(): AsyncGenerator<Buffer> {
+      for await (const chunk of upTo(untilInterrupted(chunks), size - offset)) {
+        const known = chunk.subarray(0, Math.max(0, knownBytes - end))
+        if (known.length > 0) {
+          await transfers.admit(caller.entityId, known.length)
+          if ((await upload.read(end, known.length))?.equals(known) !== true) throw insiError('UPLOAD_CONFLICT')
+        }
+        end += chunk.length
+        if (known.length < chunk.length) yield known.length === 0 ? chunk : chunk.subarray(known.length)
+      }
+    }
+    if (!upload.isComplete) await upload.append(newBytes())
+    else if ((await newBytes().next()).done !== true) throw insiError('UPLOAD_CONFLICT')
+    // The file ends here, but the earlier one was longer.
+    if (end >= size && upload.receivedBytes > size) throw insiError('UPLOAD_CONFLICT')
+    const isRepeating = offset === 0 || staged.repeatedBytes !== null
+    staged.repeatedBytes = isRepeating && end < knownBytes ? end : null
+    // If the other node had everything, any part completes the file. A late repeat of a stream's part has an outdated size.
+    if (upload.isComplete || upload.receivedBytes !== size || (end < size && size < staged.sizeBytes)) return
     await upload.finish()
     await upload.copied()
   }
@@ -447,12 +538,17 @@ export class StagedUploads {
   }
 
   /** What the other nodes have received. Null for those that do not respond. */
-  #askOthers(entityId: EntityId, upload: string, commitId: string | null): Promise<(Found | null)[]> {
+  #askOthers(
+    entityId: EntityId,
+    upload: string,
+    commitId: string | null,
+    timeoutMs = BLOB_PIECE_TIMEOUT_MS,
+  ): Promise<(Found | null)[]> {
     const { channel } = this.#deps
     const request = { type: 'upload-find', entityId, upload, commitId, isOver: false } as const
     return Promise.all(
       channel.otherAddresses().map(async (address) => {
-        const answer = await channel.ask(address, request, BLOB_PIECE_TIMEOUT_MS)
+        const answer = await channel.ask(address, request, timeoutMs)
         return answer === null ? null : { ...answer, address }
       }),
     )
@@ -494,6 +590,9 @@ function isRejection(error: unknown, isRepeatable: boolean): boolean {
   if (!(error instanceof InsiError)) return false
   return isRepeatable ? REMEMBERED.has(error.code) : error.code !== 'OUTCOME_UNKNOWN'
 }
+
+/** The upload is not the file that the client has. */
+const WRONG_CONTENT: ReadonlySet<string> = new Set(['INVALID_CHECKSUM', 'UPLOAD_CONFLICT'])
 
 const REMEMBERED: ReadonlySet<string> = new Set([
   'BLOB_CHANGED',
@@ -542,8 +641,10 @@ function longestOf(answers: readonly (Found | null)[]): Found | undefined {
 async function pause(staged: Staged): Promise<number> {
   staged.interrupt()
   await staged.work.catch(() => {})
-  return staged.upload.receivedBytes
+  return reportedBytesOf(staged)
 }
+
+const reportedBytesOf = ({ repeatedBytes, upload }: Staged): number => repeatedBytes ?? upload.receivedBytes
 
 const tooLarge = (): InsiError => insiError('INVALID_UPLOAD', 'The file is larger than `size`')
 

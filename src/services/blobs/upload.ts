@@ -210,6 +210,17 @@ export class Upload {
     }
   }
 
+  /** Bytes that have arrived. Null if they are damaged or gone. */
+  async read(offsetBytes: number, lengthBytes: number): Promise<Buffer | null> {
+    if (this.#received === null) return (await this.#writer?.read(offsetBytes, lengthBytes)) ?? null
+    const content = await this.#deps.files.open(this.contentName)
+    try {
+      return (await content?.read(offsetBytes, lengthBytes)) ?? null
+    } finally {
+      await content?.close()
+    }
+  }
+
   /** Call this after the last part. */
   async finish(expectedSha256?: Uint8Array): Promise<void> {
     const writer = must(this.#writer, 'something was received')

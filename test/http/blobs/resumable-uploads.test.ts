@@ -53,10 +53,37 @@ test('parts become a blob when the upload is committed', async () => {
   expect(await call('get?key=a')).toMatchObject({ text: 'Hello world', headers: { 'content-type': 'text/markdown' } })
 })
 
-test('a part that does not start where the last one ended is ignored', async () => {
+test('a restarted upload of another file is refused, and then succeeds', async () => {
+  await append('firmware', 0, 10, 'AAAA')
+  const refused = await append('firmware', 0, 10, 'BBBB')
+  expect([refused.status, refused.json()]).toMatchObject([409, { error_type: 'UPLOAD_CONFLICT' }])
+  expect((await append('firmware', 4, 10, 'BBBBBB')).json()).toEqual({ received_bytes: 0 })
+  expect((await commit('firmware')).status).not.toBe(200)
+  await append('firmware', 0, 10, 'BBBB')
+  await append('firmware', 4, 10, 'BBBBBB')
+  await commit('firmware')
+  expect((await call('get?key=firmware')).text).toBe('BBBBBBBBBB')
+})
+
+test('the client continues an upload with its own ID only for the same file', async () => {
+  const client = connect(`http://127.0.0.1:${node.port('public')}`, token)
+  const [old, other] = [Buffer.alloc(2 * MIB, 'A'), Buffer.alloc(2 * MIB, 'A').fill('B', 100, 101)]
+  const interrupt = (receivedBytes: number): void => {
+    if (receivedBytes > 0) throw new Error('interrupted')
+  }
+  await expect(client.blobs.set('mine', old, { upload: 'mine', onProgress: interrupt })).rejects.toThrow('interrupted')
+  for (const content of [other, old]) {
+    const offsets: number[] = []
+    await client.blobs.set('mine', content, { upload: 'mine', onProgress: (bytes) => offsets.push(bytes) })
+    expect([offsets[0] !== 0, (await call('get?key=mine')).text === String(content)]).toEqual([content === old, true])
+  }
+  client.close()
+})
+
+test('a part can overlap the earlier ones, but is not stored if it starts after them', async () => {
   await append('b', 0, 6, 'abc')
-  expect((await append('b', 2, 6, 'cd')).json()).toEqual({ received_bytes: 3 })
   expect((await append('b', 4, 6, 'ef')).json()).toEqual({ received_bytes: 3 })
+  expect((await append('b', 2, 6, 'cd')).json()).toEqual({ received_bytes: 4 })
   expect((await append('b', 3, 6, 'def')).json()).toEqual({ received_bytes: 6 })
   expect((await append('b', 3, 6, 'def')).json()).toEqual({ received_bytes: 6 })
   await commit('b')
