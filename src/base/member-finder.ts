@@ -18,9 +18,14 @@ export function memberFinder(members: Readonly<Record<string, unknown>>): (name:
 
 /** The first of `members` that memberFinder() does not find by any of the names. */
 export function unknownMember(members: readonly string[], names: readonly string[]): string | undefined {
-  return members.find(
-    (member) => !names.includes(member) && !names.some((name) => spellingsOf(name).includes(member.toLowerCase())),
-  )
+  return members.find((member) => knownName(member, names) === undefined)
+}
+
+/** The one of `names` by which memberFinder() finds `member`. */
+export function knownName(member: string, names: readonly string[]): string | undefined {
+  if (names.includes(member)) return member
+  const lowerCase = member.toLowerCase()
+  return names.find((name) => spellingsOf(name).includes(lowerCase))
 }
 
 /** In lower case. */

@@ -1,5 +1,4 @@
 // Accepted spellings of the keys in cluster.yaml, and suggestions for unknown keys.
-import { restrictionNamed } from '../contract/restriction-names.ts'
 
 /** Additional spellings: an older name for the data directory, and an acronym. */
 const EXTRA_SPELLINGS: Readonly<Record<string, readonly string[]>> = {
@@ -47,12 +46,7 @@ const NAME_CHARS_MAX = 64
 /** The known name that someone who wrote `unknown` probably meant. */
 export function meantName(unknown: string, known: readonly string[]): string | undefined {
   const name = unknown.slice(0, NAME_CHARS_MAX)
-  const restriction = restrictionNamed(name)
-  return (
-    nearestName(name, known) ??
-    known.find((one) => one.includes(name)) ??
-    known.find((one) => restriction !== undefined && (one === restriction || restrictionNamed(one) === restriction))
-  )
+  return nearestName(name, known) ?? known.find((one) => one.includes(name))
 }
 
 /** An error about an unknown name, with the correct one if it is similar. */
@@ -62,7 +56,8 @@ export function unknownName(
 ): { readonly name: string; readonly reason: string } {
   const name = unknown.slice(0, NAME_CHARS_MAX)
   const meant = meantName(name, known)
-  const advice = meant === undefined ? `Valid names: ${known.join(', ')}` : `Did you mean "${meant}"?`
+  const valid = known.length === 0 ? 'Leave it out' : `Valid names: ${known.join(', ')}`
+  const advice = meant === undefined ? valid : `Did you mean "${meant}"?`
   return { name, reason: `is unknown. ${advice}` }
 }
 

@@ -10,6 +10,7 @@ import {
   requiredField,
   route,
 } from './route.ts'
+import type { Route } from './route.ts'
 import { count, listOf, memberOf, nullable, object, optional, string, time } from './shape.ts'
 
 /** A proxy that compresses a download removes its `Content-Length`. */
@@ -69,7 +70,7 @@ export const BLOBS = {
       ...HEADERS,
     ],
     header: REVISION_HEADER,
-    errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
+    errors: ['INVALID_UPLOAD', 'INVALID_CHECKSUM', ...COMMIT_ERRORS],
     meaning: 'Uploads a file. See [Files](../FILES.md#store-files).',
   }),
   get: route('read', group('blob', 'read'), {
@@ -102,9 +103,9 @@ export const BLOBS = {
       ...HEADERS,
     ],
     output: RECEIVED,
-    errors: ['INVALID_UPLOAD', ...COMMIT_ERRORS],
+    errors: ['INVALID_UPLOAD', 'INVALID_CHECKSUM', 'UPLOAD_CONFLICT', ...COMMIT_ERRORS],
     meaning:
-      'Uploads a part of a file. The part is ignored unless it starts where the last one ended. See [Resumable uploads](../FILES.md#resumable-uploads).',
+      'Uploads a part of a file. Continue at `received_bytes`, because a part that starts later is not stored. See [Resumable uploads](../FILES.md#resumable-uploads).',
   }),
   received: route('read', group('blob', 'write'), {
     name: 'blob.received',
@@ -129,7 +130,7 @@ export const BLOBS = {
     path: '/blob/commit',
     fields: [KEY, UPLOAD, OVERWRITE],
     header: REVISION_HEADER,
-    errors: ['UPLOAD_INCOMPLETE', ...COMMIT_ERRORS],
+    errors: ['UPLOAD_INCOMPLETE', 'INVALID_CHECKSUM', 'UPLOAD_CONFLICT', ...COMMIT_ERRORS],
     meaning: 'Stores a complete upload as the file of a key.',
   }),
   uploads: route('read', group('blob', 'write'), {
@@ -163,7 +164,6 @@ export const BLOBS = {
     name: 'blob.copy',
     path: '/blob/copy',
     needs: ['read', 'write'],
-    isExact: true,
     countedAs: 'blob.set',
     fields: [
       { ...KEY, needs: ['read'] },
@@ -180,7 +180,6 @@ export const BLOBS = {
     name: 'blob.move',
     path: '/blob/move',
     needs: ['read', 'write'],
-    isExact: true,
     countedAs: 'blob.commit',
     fields: [KEY, TARGET, OVERWRITE],
     header: REVISION_HEADER,
@@ -200,7 +199,6 @@ export const BLOBS = {
   deleteRange: route('write', group('blob', 'write'), {
     name: 'blob.deleteRange',
     path: '/blob/delete/range',
-    isExact: true,
     unaudited: 'It deletes files one by one, so its records would displace those about API keys.',
     fields: RANGE,
     output: VALUES.deleteRange.output,
@@ -246,3 +244,13 @@ export const BLOBS = {
       'Streams uploads and deletions of files, without their content. See [Watch keys](../EVENTS.md#watch-keys).',
   }),
 } as const
+
+/** The writes that honor If-Match and If-None-Match. */
+export const CONDITIONAL_BLOB_ROUTES: readonly Route[] = [
+  BLOBS.set,
+  BLOBS.append,
+  BLOBS.commit,
+  BLOBS.copy,
+  BLOBS.move,
+  BLOBS.delete,
+]

@@ -25,7 +25,6 @@ function step<const Action extends string, const Fields extends readonly Request
   return route('write', ADMIN, {
     name: `cluster.${action}`,
     path: `/cluster/${action}`,
-    isExact: true,
     unreplicated: true,
     audited: true,
     fields: [...fields, PLAN],
@@ -130,7 +129,6 @@ export const CLUSTER = {
     name: 'cluster.compact',
     countedAs: 'cluster.backup',
     path: '/cluster/compact',
-    isExact: true,
     unreplicated: true,
     audited: true,
     fields: [

@@ -182,7 +182,6 @@ export const SETTING_ROUTES = {
     name: 'settings.set',
     needs: ['manage'],
     path: '/settings/set',
-    isExact: true,
     audited: true,
     fields: [optionalField('cache_databases', 'databases', CACHE_DATABASES), STRICT_TOKENS],
     output: DONE,
@@ -238,7 +237,6 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
   name: 'admin.api.ensure',
   path: '/admin/api/ensure',
   reveals: 'keys',
-  isExact: true,
   audited: true,
   fields: [
     requiredField('key_name', 'name', 'The name of the tenant: 1 to 128 characters after trimming.'),
@@ -316,7 +314,6 @@ export const ENTITY_RESTORE = route('write', ROOT, {
   name: 'admin.entity.restore',
   path: '/admin/entity/restore',
   reveals: 'keys',
-  isExact: true,
   audited: true,
   methods: ['POST', 'PUT'],
   upload: true,

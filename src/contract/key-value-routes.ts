@@ -267,8 +267,12 @@ function writes(noun: Noun) {
       header: REVISION_HEADER,
       fields: [KEY, ...SCOPE],
       conditions: [
-        optionalField('value', 'value', 'Only delete the key if it has this value. Ignored if it is empty.'),
-        optionalField('revision', 'revision', 'Only delete the key if it has this revision. Ignored if it is 0.'),
+        optionalField(
+          'value',
+          'value',
+          'Only delete the key if it has this value. An empty one only counts with `encoding`.',
+        ),
+        optionalField('revision', 'revision', 'Only delete the key if it has this revision. No existing key has 0.'),
         ENCODING,
       ],
       meaning:
@@ -292,7 +296,6 @@ function deleteRange(noun: Noun) {
   return route('write', group(noun, 'write'), {
     name: `${noun}.deleteRange`,
     path: `${PATHS[noun]}/delete/range`,
-    isExact: true,
     ...(noun === 'value'
       ? { audited: true as const, errors: ['FLUSH_PROTECTED'] as const }
       : { unaudited: 'Apps clear parts of the cache all the time, and its entries can disappear anyway.' }),

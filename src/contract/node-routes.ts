@@ -190,7 +190,7 @@ export const REQUESTS = route('node', VIEWER, {
 })
 
 const SESSION = '/console/session'
-const CONSOLE_PAGE = {
+export const CONSOLE_PAGE = {
   ...route('node', OPS, {
     name: 'console.page',
     path: '/',
@@ -231,8 +231,8 @@ export const CONSOLE = {
 /** They are also on the public listener if `console` is `public`. */
 export const CONSOLE_ROUTES: readonly Route[] = [CONSOLE_PAGE, ...Object.values(CONSOLE)]
 
-function probe(name: string, answer: string, meaning: string): Route {
-  return route('node', OPS, { name: `ops.${name}`, path: `/${name}`, methods: ['GET'], answer, meaning })
+function probe(name: string, answer: string, meaning: string, parameters: readonly string[] = []): Route {
+  return route('node', OPS, { name: `ops.${name}`, path: `/${name}`, methods: ['GET'], answer, meaning, parameters })
 }
 
 export const VERSION = route('node', OPS, {
@@ -253,6 +253,7 @@ const OPS_ROUTES: readonly Route[] = [
     'readyz',
     'ok, or one line per check with ?verbose',
     '200 if the node knows the leader, is up to date and is not about to stop, otherwise 503. Stays 200 for a few seconds during an election. With `?rollout`, also 200 between the leave gate and the stop signal, and while a node without a cluster makes way for the next pod.',
+    ['verbose', 'rollout'],
   ),
   probe(
     'startupz',

@@ -55,10 +55,6 @@ export interface Input {
   readonly needs: readonly Permission[] | null
   /** Two optional fields, exactly one of which must be present. */
   readonly exactlyOneOf?: readonly [string, string] | undefined
-  /**
-   * Whether unknown fields are rejected, because a misspelled one would have restricted what the request does. The Go client's requests can
-   * have any field.
-   */
   readonly isExact?: true
 }
 
@@ -115,6 +111,8 @@ export interface Route extends Input {
   readonly linkable?: true
   /** Further fields, which the handler parses itself. The operation with the same name does not have them. */
   readonly conditions?: readonly RequestField[]
+  /** Query parameters that are not fields, so that clients do not offer them. */
+  readonly parameters?: readonly string[]
   /** The JSON of the response. */
   readonly output?: Shape
   /** Describes the body of a response that is not JSON. Without this and `output`, the body is empty. */

@@ -11,7 +11,7 @@ const REVISION = requiredField('revision', 'revision', 'The revision of the key.
 
 /** An operation or comparison on a single key. */
 const onKey = <const Of extends Input>({ exactlyOneOf, fields, needs }: Of, returns?: string) =>
-  ({ fields: [SPACE, ...(fields as Of['fields'])], needs, exactlyOneOf, returns, isExact: true }) as const
+  ({ fields: [SPACE, ...(fields as Of['fields'])], needs, exactlyOneOf, returns }) as const
 
 const READ = ['read'] as const
 
@@ -24,7 +24,7 @@ export const OPERATIONS = {
   expire: onKey(VALUES.expire),
   get: onKey({ fields: [KEY, ...SCOPE], needs: READ }, '`data`: the value, if the key exists'),
   delete: onKey(VALUES.delete),
-  publish: { fields: EVENTS.publish.fields, needs: EVENTS.publish.needs, returns: '`event_id`', isExact: true },
+  publish: { fields: EVENTS.publish.fields, needs: EVENTS.publish.needs, returns: '`event_id`' },
 } as const
 
 export const COMPARISONS = {
@@ -76,7 +76,6 @@ export const TRANSACTIONS = {
     name: 'txn',
     brief: true,
     path: '/txn',
-    isExact: true,
     fields: [
       {
         ...BRANCH,

@@ -18,15 +18,14 @@ const NO_HEADERS: HeaderList = []
 /** Proxies limit the size of headers. */
 const WARNINGS_MAX = 8
 
-export const canWarn = ({ state }: RequestContext): boolean => (state.warnings?.length ?? 0) < WARNINGS_MAX
-
 /**
- * Makes the response say that something was ignored or changed: in a header, and in `warning` if its body is empty or an object. That is a
+ * Makes the response say that its result may be a surprise: in a header, and in `warning` if its body is empty or an object. That is a
  * single string, because the Go client decodes some responses into maps of strings. If `isInBody` is false, only the header has it.
  */
 export function warn(ctx: RequestContext, sentence: string, { isInBody = true } = {}): void {
   const warnings = (ctx.state.warnings ??= [])
-  if (canWarn(ctx) && !warnings.some((one) => one.sentence === sentence)) warnings.push({ sentence, isInBody })
+  if (warnings.length < WARNINGS_MAX && !warnings.some((one) => one.sentence === sentence))
+    warnings.push({ sentence, isInBody })
 }
 
 const textOf = (warnings: readonly { readonly sentence: string }[]): string =>

@@ -6,7 +6,7 @@ import { messageOf } from '../base/errors.ts'
 import type { Listener } from '../contract/route.ts'
 import { checkSession, useSession } from './console-session.ts'
 import type { AppDeps, Middleware, RequestContext, RequestState } from './context.ts'
-import { checkIgnored } from './ignored-fields.ts'
+import { requireHonored } from './honored-fields.ts'
 import { admitAddress, admitCaller, admitWork, isAdmittedByHandler } from './middleware/admit.ts'
 import { authenticate } from './middleware/authenticate.ts'
 import { noteForAudit } from './middleware/audit.ts'
@@ -17,7 +17,6 @@ import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
 import { observeRequests, traceRequests } from './middleware/observe.ts'
 import { paceParsing } from './middleware/pace-parsing.ts'
-import { queryFields } from './request-fields.ts'
 
 interface AppOptions {
   readonly name: Listener
@@ -92,6 +91,6 @@ const handle: Middleware = (ctx) => {
   ctx.state.trace?.enter('parse')
   const { endpoint, ticket } = ctx.state
   if (!isAdmittedByHandler(endpoint?.route)) ticket.writer.begin()
-  if (endpoint?.route.stream === true) checkIgnored(ctx, queryFields(ctx.req), endpoint.route)
+  if (endpoint !== null) requireHonored(ctx, endpoint.route, endpoint.isPathCommand === true)
   return Promise.resolve(endpoint?.handle(ctx))
 }

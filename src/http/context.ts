@@ -83,7 +83,7 @@ export interface RequestState {
   caller: Caller | null
   /** The console session that the request belongs to. */
   session: ConsoleSession | null
-  /** The raw body. Empty unless the route has fields. */
+  /** The raw body. Empty for uploads. */
   body: Buffer
   /** Roughly how many JSON values the body has. 0 if it is tiny. */
   valueCount: number
@@ -104,7 +104,7 @@ export interface RequestState {
   trace: RequestTrace | null
   /** Who is to blame for its error, which the status does not always show. */
   fault: Fault
-  /** What was ignored or changed. See warn(). */
+  /** See warn(). */
   warnings: { readonly sentence: string; readonly isInBody: boolean }[] | null
 }
 
@@ -124,6 +124,6 @@ export interface Endpoint {
   readonly isPathCommand?: true
   readonly route: Route
   readonly handle: Handler
-  /** Size limit for the body in bytes. 0 if the route has no fields. */
+  /** Size limit for the body in bytes. 0 if it is not read into memory. */
   readonly bodyBytesMax: number
 }

@@ -73,9 +73,9 @@ function checkComplete(handlers: Handlers): void {
   for (const name of Object.keys(handlers)) assert(names.has(name), `handler ${name} has no route`)
 }
 
-/** In bytes. 0 if the route takes no body. Writes without fields have one too, so that restrictions in it can be rejected. */
-export function routeBodyBytesMax({ commands, fields, kind, stream, upload }: Route, valueBytesMax: number): number {
-  if ((fields.length === 0 && kind !== 'write') || stream === true || upload === true) return 0
+/** In bytes. 0 if the route takes no body. Routes without fields read one too, to refuse what it contains. */
+export function routeBodyBytesMax({ auth, commands, fields, stream, upload }: Route, valueBytesMax: number): number {
+  if (auth === 'none' || stream === true || upload === true) return 0
   const valueCount = fields.filter(({ type }) => type === 'value' || type === 'json').length
   if (commands !== true && !fields.some(({ type }) => type === 'variants'))
     return bodyBytesMax(valueCount, valueBytesMax)

@@ -1,7 +1,5 @@
 // Parses the fields of a request, or of an object in it, as the contract defines them.
 import { InsiError, LimitError, limitNameOf } from '../base/errors.ts'
-import { unknownMember } from '../base/member-finder.ts'
-import { unknownName } from '../config/spelling.ts'
 import { insiError } from '../contract/errors.ts'
 import type { FieldType } from '../contract/field-schemas.ts'
 import type { Rule } from '../contract/grant.ts'
@@ -13,6 +11,7 @@ import type { RequestField, Input, Variant } from '../contract/route.ts'
 import { areRulesSmall } from '../services/authorization/grants.ts'
 import { PLAIN_TYPES } from './field-types.ts'
 import type { TypeRules } from './field-types.ts'
+import { requireKnownFields } from './honored-fields.ts'
 import { PLAIN, keyScopeOf } from './key-scope.ts'
 import type { KeyScope } from './key-scope.ts'
 import { rawElements } from './raw-member.ts'
@@ -25,13 +24,18 @@ const TYPES: Readonly<Record<Exclude<FieldType, ModifierType>, TypeRules>> = {
   rules: { parse: rulesField, mayBeEmpty: true },
 }
 
-/** The kind of an operation, a query parameter of every route, and labels that programs add for themselves. */
-export const COMMON_NAMES = ['op', 'explain', 'id', 'comment', 'description', 'note']
+/** The field that says what an object in a list is. */
+const KIND = ['op']
 
-/** Throws an error about the first field that is missing or invalid. Only inputs with values need `valueSizeBytesMax`. */
-export function parseInput<Of extends Input>(source: Fields, input: Of, valueSizeBytesMax = 0): ParsedInputOf<Of> {
+/** Throws an error about the first field that is unknown, missing or invalid. Only inputs with values need `valueSizeBytesMax`. The caller reads the fields in `others`. */
+export function parseInput<Of extends Input>(
+  source: Fields,
+  input: Of,
+  valueSizeBytesMax = 0,
+  others?: readonly string[],
+): ParsedInputOf<Of> {
   const parsed: Record<string, unknown> = {}
-  if (input.isExact === true) rejectUnknown(source, input)
+  if (source.source === 'body') requireKnownFields(source, input, others)
   const scope = keyScopeOf(source, input)
   const types = scope === PLAIN[scope.database.space] ? TYPES : typesIn(scope)
   for (const field of input.fields) {
@@ -54,14 +58,6 @@ function typesIn(scope: KeyScope): typeof TYPES {
   return { ...TYPES, prefix, key: scope.encoding === 'base64' ? { ...key, mayBeEmpty: true } : key }
 }
 
-function rejectUnknown(source: Fields, { fields }: Input): void {
-  const names = fields.map(({ name }) => name)
-  const unknown = unknownMember(source.names(), [...names, ...COMMON_NAMES])
-  if (unknown === undefined) return
-  const { name, reason } = unknownName(unknown, names)
-  throw invalidField(source, name, reason)
-}
-
 function parse(fields: Fields, field: RequestField, rules: TypeRules, valueSizeBytesMax: number): unknown {
   const { name, required } = field
   const value = fields.get(name)
@@ -77,7 +73,7 @@ function parse(fields: Fields, field: RequestField, rules: TypeRules, valueSizeB
 function variantsField(fields: Fields, name: string, valueSizeBytesMax: number, field: RequestField): object[] {
   return eachVariant(fields, field, name).map(({ op, location, source, variant }) => ({
     op,
-    ...locating(location, () => parseInput(source, variant, valueSizeBytesMax)),
+    ...locating(location, () => parseInput(source, variant, valueSizeBytesMax, KIND)),
   }))
 }
 

@@ -1,4 +1,5 @@
 // Parses query strings directly from the request line. A general-purpose parser would cost more than serving the read.
+import { unescape } from 'node:querystring'
 
 /** The scheme and host of a request target in absolute form, as sent through some proxies (RFC 9112 §3.2.2). */
 const ORIGIN = /^https?:\/\/[^/?]*/i
@@ -33,15 +34,20 @@ export function queryValues(query: string, name: string): string[] {
   return values
 }
 
-/** The names of all parameters, in order. */
+/** The names of the parameters, in order. Stops at one more than PARAMETERS_MAX. */
 export function queryNames(query: string): string[] {
   // Most reads have no other parameter.
   if (query.startsWith('key=') && !query.includes('&')) return ['key']
-  return [...new URLSearchParams(query).keys()].slice(0, PARAMETERS_MAX)
+  return query.split('&', PARAMETERS_MAX + 1).map((parameter) => {
+    const equals = parameter.indexOf('=')
+    // A query can end with `&`, which is as harmless as a label.
+    const name = parameter === '' ? '_' : equals === -1 ? parameter : parameter.slice(0, equals)
+    return name.includes('%') ? unescape(name) : name
+  })
 }
 
-/** More than any request needs. The rest is ignored, because queries are read before the client is authenticated. */
-const PARAMETERS_MAX = 2_000
+/** More than any request needs. The rest is not searched, because queries are read before the client is authenticated. */
+export const PARAMETERS_MAX = 2_000
 
 /** The first value at or after `from`, and where it ends. */
 function valueFrom(query: string, name: string, from: number): { value: string; end: number } | undefined {

@@ -90,9 +90,9 @@ function objectFields(
   return { source: 'body', words, get: memberFinder(members), raw: rawOf, names: () => Object.keys(members) }
 }
 
-/** The fields of a read, from the body of a POST if there is one, otherwise from the query. */
+/** The fields of a read, from the body if there is one, otherwise from the query. */
 export function readFields(ctx: RequestContext, words = PARAMETER_WORDS): Fields {
-  if (ctx.req.method === 'POST' && ctx.state.body.length > 0) return bodyFields(ctx, words)
+  if (ctx.state.body.length > 0) return bodyFields(ctx, words)
   return queryFields(ctx.req, words)
 }
 

@@ -8,12 +8,12 @@ import { fingerprintOf, stepOf } from '../services/core/idempotency.ts'
 import { sendEmpty, sendJson } from './answers.ts'
 import type { Handlers, RequestContext } from './context.ts'
 import { consistencyOf } from './field-types.ts'
-import { checkIgnored } from './ignored-fields.ts'
 import { parseInput } from './input.ts'
 import { callerOf } from './middleware/authenticate.ts'
 import { RequestAborted } from './middleware/body.ts'
 import { REQUEST_WORDS, bodyFields, readFields } from './request-fields.ts'
 import type { FieldWords, Fields } from './request-fields.ts'
+import { warnOfDatabase, warnOfLimit } from './routes/warnings.ts'
 
 const OK = 200
 
@@ -24,13 +24,15 @@ export function routeHandler<Of extends Route>(
   words: FieldWords = REQUEST_WORDS,
 ): Handlers {
   const { fields, header, kind, name, output } = route
+  const [hasDatabase, hasLimit] = ['db', 'limit'].map((one) => fields.some((field) => field.name === one))
   const serve = async (ctx: RequestContext): Promise<void> => {
     const caller = kind === 'write' ? writerOf(ctx, route) : callerOf(ctx)
     const hasBody = kind === 'write' && fields.length > 0
     const source = hasBody ? bodyFields(ctx, words) : readFields(ctx, words)
-    checkIgnored(ctx, source, route)
     const input = parseInput(source, route, ctx.state.node.valueSizeBytesMax)
     ctx.state.input = input
+    if (hasDatabase) warnOfDatabase(ctx, route.space, source.get('db'))
+    if (hasLimit) warnOfLimit(ctx, source.get('limit'))
     if (kind === 'read') ctx.state.trace?.enter('read')
     const call = new Call(ctx, caller, source, kind === 'read' ? consistencyOf(ctx, source) : 'linearizable')
     const result = await handle(input, call)

@@ -38,7 +38,7 @@ test('every route that returns JSON declares its schema and responds accordingly
     await call(`${noun}.expire`, { key: 'k', ttl_ms: null }, key)
     for (const meta of [false, true]) await call(`${noun}.get`, { key: meta ? 'ttl' : 'k', meta }, key)
     await call(`${noun}.get`, { key: 'k', meta: true }, key)
-    for (const operation of ['iterate', 'entries', 'count']) await call(`${noun}.${operation}`, { limit: 1 }, key)
+    for (const operation of ['iterate', 'entries']) await call(`${noun}.${operation}`, { limit: 1 }, key)
     await call(`${noun}.groups`, {}, key)
     await call(`${noun}.delete`, { key: 'k' }, key)
     await call(`${noun}.set`, { key: 'job', value: '1' }, key)

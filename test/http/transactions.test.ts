@@ -254,7 +254,7 @@ describe('events published by a batch or txn', () => {
     const [first = '', second = '', ...rest] = data
     await post(
       'batch',
-      ` { "x" : [[{}]], "operations" : [ {"op":"delete","key":"data"} ,${publishOf(first)} , ${publishOf(second)}] }`,
+      ` { "_x" : [[{}]], "operations" : [ {"op":"delete","key":"data"} ,${publishOf(first)} , ${publishOf(second)}] }`,
     )
     await post('txn', `{"then":[${rest.map(publishOf).join(',')}],"else":[${publishOf('"no"')}]}`)
     await reader.take(data.length)

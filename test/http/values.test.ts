@@ -179,11 +179,10 @@ test('a value of one megabyte of characters that JSON escapes sixfold is accepte
   expect(data(await call('get?key=escaped'))).toBe('\u0001'.repeat(1024 * 1024))
 })
 
-test('member names are case-insensitive, and an exact match takes precedence', async () => {
-  expect((await post('set', { KEY: 'a', Value: '1', other: true })).status).toBe(200)
-  expect((await post('set', { KEY: 'b', key: 'c', value: '2' })).status).toBe(200)
+test('member names are case-insensitive, and two spellings of one are refused', async () => {
+  expect((await post('set', { KEY: 'a', Value: '1' })).status).toBe(200)
+  expect((await post('set', { KEY: 'b', key: 'c', value: '2' })).status).toBe(400)
   expect(data(await call('get?key=a'))).toBe('1')
-  expect(data(await call('get?key=c'))).toBe('2')
 })
 
 test('a member that is disabled with an underscore has no effect', async () => {

@@ -255,6 +255,8 @@ insi-client:
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
       - WRONG_TYPE
+      - INVALID_CHECKSUM
+      - UPLOAD_CONFLICT
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -390,6 +392,8 @@ insi-client:
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
     - WRONG_TYPE
+    - INVALID_CHECKSUM
+    - UPLOAD_CONFLICT
   ApiKey:
     string: string
     function:
@@ -1568,6 +1572,7 @@ insi-client:
       returns: Promise<Of>
   FileBody:
     size: number
+    lastModified?: number
     slice:
       required arguments: '1'
       argument 1: number

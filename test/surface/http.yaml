@@ -751,6 +751,7 @@ routes:
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
       - UPLOAD_EXPIRED
+      - INVALID_CHECKSUM
   blob.get:
     path: /db/api/v1/blob/get
     methods:
@@ -799,6 +800,8 @@ routes:
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
       - UPLOAD_EXPIRED
+      - INVALID_CHECKSUM
+      - UPLOAD_CONFLICT
   blob.received:
     path: /db/api/v1/blob/received
     methods:
@@ -845,6 +848,8 @@ routes:
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
       - UPLOAD_EXPIRED
+      - INVALID_CHECKSUM
+      - UPLOAD_CONFLICT
   blob.uploads:
     path: /db/api/v1/blob/uploads
     methods:
@@ -3569,6 +3574,8 @@ errors:
   BLOB_CHANGED: '412'
   BLOB_UNAVAILABLE: 503, can be retried
   INVALID_UPLOAD: '400'
+  INVALID_CHECKSUM: '400'
+  UPLOAD_CONFLICT: '409'
   UPLOAD_EXPIRED: 503, can be retried
   UPLOAD_INCOMPLETE: '400'
   RANGE_NOT_SATISFIABLE: '416'

@@ -12,9 +12,9 @@ export type RequestFields = Readonly<Record<string, unknown>>
 /** Request fields by their API names. */
 export function fieldsOf<Of extends Route>(route: Of, input: InputOf<Of>): RequestFields {
   const values = input as Readonly<Record<string, unknown>>
-  if (route.isExact === true)
+  if (route.kind === 'write')
     requireKnown(
-      values,
+      Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)),
       route.fields.map(({ name }) => programNameOf(name)),
     )
   const fields = route.fields.map(({ name, shape }) => {

@@ -35,6 +35,7 @@ const COMMANDS_BODY: JsonObject = {
 
 const INTRODUCTION =
   'Links lead to the manual, which is in the `docs` directory of Insi. Reads also accept their fields as a JSON body with POST. ' +
+  'Fields and parameters that are not described are refused with a 400, unless they are null, start with `_`, or are `id`, `comment`, `description` or `note`. So is a conditional header that a write does not describe. Downloads ignore unknown parameters. ' +
   '`components.parameters` has further optional headers and query parameters. Errors also have the headers of the `default` response.'
 
 /**
@@ -243,7 +244,7 @@ function streamResponses(frameNames: readonly string[]): Record<number, JsonObje
 function withWarning(schema: JsonObject): JsonObject {
   const properties = schema['properties'] as JsonObject | undefined
   if (properties === undefined || 'warning' in properties) return schema
-  return { ...schema, ...extraMember('warning', 'What was ignored or changed, if anything.') }
+  return { ...schema, ...extraMember('warning', 'Why the result may be a surprise, if there is a reason.') }
 }
 
 /** The status of a successful response. */

@@ -1,5 +1,5 @@
 // Describes the headers of requests and responses. They are not in the route table, because the client would have to ship them.
-import { BLOBS, FILE_SIZE_HEADER } from '../blob-routes.ts'
+import { BLOBS, CONDITIONAL_BLOB_ROUTES, FILE_SIZE_HEADER } from '../blob-routes.ts'
 import { DETAIL_HEADERS } from '../errors.ts'
 import type { ErrorCode } from '../errors.ts'
 import { EVENTS } from '../event-routes.ts'
@@ -20,7 +20,7 @@ export const GENERAL_HEADERS: Meanings = {
   'X-Insi-Term': 'The Raft term of that node.',
   'X-Insi-Applied-Index': 'The last log entry that the node has applied.',
   'X-Insi-Read': 'On reads: `linearizable` or `local`.',
-  'X-Insi-Warning': 'What was ignored or changed, if anything.',
+  'X-Insi-Warning': 'Why the result may be a surprise, if there is a reason.',
   'Server-Timing': 'With `X-Insi-Explain`: how long each part of the request took.',
   'Cache-Control': '`no-store`, except for files.',
 }
@@ -95,8 +95,6 @@ export const errorHeadersOf = (route: Route, status: number, codes: readonly Err
   ...(route === BLOBS.set ? Object.keys(UPLOAD_HEADERS) : []),
 ]
 
-const FILE_CHANGES: readonly Route[] = [BLOBS.set, BLOBS.append, BLOBS.commit, BLOBS.copy, BLOBS.move, BLOBS.delete]
-
 export const requestHeadersOf = (route: Route): Meanings => ({
   ...(takesIdempotencyKey(route) && {
     'Idempotency-Key':
@@ -106,7 +104,7 @@ export const requestHeadersOf = (route: Route): Meanings => ({
     'Last-Event-ID': 'For an event stream: the last `id` that has arrived. It replaces `since`.',
     'Sec-WebSocket-Protocol': 'For a WebSocket: `insi.v1`, and optionally `insi.bearer.KEY` with the API key.',
   }),
-  ...(FILE_CHANGES.includes(route) && {
+  ...(CONDITIONAL_BLOB_ROUTES.includes(route) && {
     'If-Match': 'Only change the file if it has this ETag. `*` matches any existing file.',
     'If-None-Match': '`*` to never change an existing file.',
   }),
@@ -134,6 +132,9 @@ export const SHARED_PARAMETERS: Readonly<Record<'header' | 'query', Meanings>> =
     'X-Insi-Explain': 'For any operation: `1` adds `Server-Timing` to the response.',
     'Upstash-Encoding': 'For Redis commands: `base64` encodes the strings in the replies.',
     'Upstash-Response-Format': 'For Redis commands: `json` or `resp2`.',
+    'Content-Digest': 'For uploads: a checksum of the body, such as `sha-256=:BASE64:`.',
+    'Repr-Digest': 'For uploads: the same as `Content-Digest`. For `blob/commit`: the SHA-256 of the file.',
+    'Content-MD5': 'For uploads: the MD5 of the body.',
     'Content-Disposition': 'For uploads: the same as `content_disposition`.',
     'Cache-Control': 'For uploads: the same as `cache_control`.',
     'Content-Language': 'For uploads: the same as `content_language`.',

@@ -12,6 +12,9 @@ const PARTS_MAX = 16
 /** A key that is too long is truncated to one byte more than the limit, so that it is still recognized as too long. */
 const LIMITS = { fieldSize: KEY_BYTES_MAX + 1, parts: PARTS_MAX, headerPairs: 32 }
 
+/** As for S3, these fields can also have the names of their headers. */
+const HEADER_FIELD = /^(content[-_]?(disposition|language)|cache[-_]?control)$/i
+
 export interface FormFile {
   readonly stream: Readable
   readonly contentType: string
@@ -42,7 +45,12 @@ export function readForm(
         () => reject(error),
       )
     }
-    form.on('field', (field, value) => void fields.set(field, value))
+    form.on('field', (sent, value) => {
+      const field = HEADER_FIELD.test(sent) ? sent.toLowerCase().replace(/^(content|cache)[-_]?/, '$1_') : sent
+      if (field === name) fail(insiError('INVALID_UPLOAD', `Invalid file upload: '${name}' field missing`))
+      else if ((fields.get(field) ?? value) === value) fields.set(field, value)
+      else fail(insiError('INVALID_UPLOAD', `The form has two values for '${field.slice(0, 64)}'. Nothing was stored`))
+    })
     form.on('file', (field, stream, fileName, _encoding, contentType) => {
       // Errors reach the receiver, or are reported by the form.
       stream.on('error', () => {})

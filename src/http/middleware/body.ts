@@ -30,7 +30,11 @@ export const TINY_BODY_BYTES_MAX = 256
 export function readBody(arriving: ByteBudget): Middleware {
   return (ctx, next) => {
     const bytesMax = ctx.state.endpoint?.bodyBytesMax ?? 0
-    if ((ctx.req.method !== 'POST' && ctx.req.method !== 'PUT') || bytesMax === 0) return next()
+    const { headers, method } = ctx.req
+    // Other methods rarely have a body. Some proxies announce an empty one.
+    const mayHaveBody =
+      method === 'POST' || method === 'PUT' || 'transfer-encoding' in headers || Number(headers['content-length']) > 0
+    if (!mayHaveBody || bytesMax === 0) return next()
     ctx.state.trace?.enter('body')
     requireJson(ctx)
     ctx.state.unparsed = arriving.begin(ctx.state.caller)

@@ -4,7 +4,6 @@ import { InsiError } from '../../base/errors.ts'
 import { BLOBS, FILE_SIZE_HEADER } from '../../contract/blob-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
-import { plainName } from '../../contract/restriction-names.ts'
 import { REVISION_HEADER } from '../../contract/route.ts'
 import { requireAccess, requireKeys, requireUpload } from '../../services/authorization/grants.ts'
 import type { KnownFile } from '../../services/authorization/grants.ts'
@@ -22,12 +21,13 @@ import {
   typeOfBody,
   typeOfCopy,
 } from '../blobs/blob-headers.ts'
+import { ContentCheck, checksumsIn, mismatch, unchecked } from '../blobs/checksums.ts'
 import { cacheHeaders, headersToKeep, presentationHeaders } from '../blobs/served-headers.ts'
 import { OvertakenUploads } from '../blobs/overtaken-uploads.ts'
 import { readForm } from '../blobs/upload-form.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { booleanField, consistencyOf, keyBytes, keyField, textField } from '../field-types.ts'
-import { checkIgnored, checkNames } from '../ignored-fields.ts'
+import { requireKnownFields } from '../honored-fields.ts'
 import { parseInput } from '../input.ts'
 import { authenticateAgain, callerOf } from '../middleware/authenticate.ts'
 import { requireNoEncoding } from '../middleware/body.ts'
@@ -52,7 +52,6 @@ const ACCEPTED = 202
 const FORM = /^multipart\/form-data/i
 /** How much larger a form can be than its file. */
 const FORM_OVERHEAD_BYTES = 128 * 1024
-const KEPT_HEADER = /^(contentdisposition|cachecontrol|contentlanguage)$/
 const EXISTS_HEADER = 'X-Blob-Already-Exists'
 const EXISTS_CODES: ReadonlySet<string> = new Set(['BLOB_EXISTS', 'BLOB_JUST_DELETED'])
 
@@ -72,11 +71,11 @@ export function blobHandlers(deps: HttpDeps): Handlers {
     [BLOBS.commit.name]: async (ctx) => {
       const caller = writerOf(ctx, BLOBS.commit)
       const fields = bodyFields(ctx, REQUEST_WORDS)
-      checkIgnored(ctx, fields, BLOBS.commit)
       const { key, overwrite, upload: id } = parseInput(fields, BLOBS.commit)
       const target = { key, expected: expectedOf(ctx, key, overwrite) }
+      const checkHash = fileCheckOf(ctx)
       overtaken.noteChange(ctx, key)
-      const revision = await withConditions(ctx, () => blobs.staged.commit(caller, id, target))
+      const revision = await withConditions(ctx, () => blobs.staged.commit(caller, id, target, checkHash))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
     ...placing(BLOBS.copy, overtaken, (caller, key, place, fields) => {
@@ -99,8 +98,7 @@ export function blobHandlers(deps: HttpDeps): Handlers {
     [BLOBS.delete.name]: async (ctx) => {
       const caller = writerOf(ctx, BLOBS.delete)
       const fields = bodyFields(ctx, payloadWords('blob delete'))
-      checkIgnored(ctx, fields, BLOBS.delete)
-      const key = keyField(fields)
+      const { key } = parseInput(fields, BLOBS.delete)
       const expected = expectedOf(ctx, key, true)
       if (expected === 'nothing') throw insiError('BLOB_CHANGED')
       overtaken.noteChange(ctx, key)
@@ -131,6 +129,26 @@ export function blobHandlers(deps: HttpDeps): Handlers {
   }
 }
 
+/** By the standards, the checksums of a commit are those of its JSON. The others are meant for the file. */
+function fileCheckOf({ req, state }: RequestContext): (sha256: Uint8Array) => void {
+  const checksums = new ContentCheck(checksumsIn(req.headers)).add(state.body).wrong()
+  const other = checksums.find(({ algorithm }) => algorithm !== 'sha256')
+  if (other !== undefined) throw unchecked(other.header, 'A commit can only check the SHA-256 of the file')
+  return (sha256) => {
+    const wrong = checksums.find(({ value }) => !value.equals(sha256))
+    if (wrong !== undefined) throw mismatch(wrong)
+  }
+}
+
+/** The body of an upload. It throws at its end if a checksum is wrong. */
+function bodyOf({ req }: RequestContext): { readonly chunks: AsyncIterable<Buffer>; readonly isChecked: boolean } {
+  const checksums = checksumsIn(req.headers)
+  // The connection is still needed for the response if the file is rejected.
+  const chunks = req.iterator({ destroyOnReturn: false })
+  const isChecked = checksums.length > 0
+  return { chunks: isChecked ? new ContentCheck(checksums).passed(chunks) : chunks, isChecked }
+}
+
 type Place = Pick<UploadTarget, 'expected' | 'key'>
 
 /** The handler of a route that puts a blob under another key. Conditions apply to that key. */
@@ -143,7 +161,6 @@ function placing(
     [route.name]: async (ctx) => {
       const caller = writerOf(ctx, route)
       const fields = bodyFields(ctx, REQUEST_WORDS)
-      checkIgnored(ctx, fields, route)
       const { key, overwrite, target } = parseInput(fields, route)
       const place = { key: target, expected: expectedOf(ctx, target, overwrite) }
       for (const changed of route === BLOBS.move ? [key, target] : [target]) overtaken.noteChange(ctx, changed)
@@ -160,17 +177,14 @@ function mediaTypeField(fields: Fields, name: string): string | undefined {
   throw invalidField(fields, name, 'must be a media type, such as image/png')
 }
 
-/** The headers that an upload asks to keep. A form can also have them under their own names, as for S3. */
+/** The headers that an upload asks to keep. */
 function headersOf({ req }: RequestContext, form: ReadonlyMap<string, string> = new Map()): string {
-  const inForm = (name: string): string | undefined =>
-    [...form].find(([one]) => plainName(one) === plainName(name))?.[1]
-  return headersToKeep((name) => inForm(name) ?? queryText(req, name), req.headers)
+  return headersToKeep((name) => form.get(name) ?? queryText(req, name), req.headers)
 }
 
 async function upload(ctx: RequestContext, { clock, services }: HttpDeps, overtaken: OvertakenUploads): Promise<void> {
   const { req, res } = ctx
   const caller = writerOf(ctx, BLOBS.set)
-  checkIgnored(ctx, queryFields(req), BLOBS.set)
   requireWhole(ctx)
   // Clients use these headers to tell the reasons for a 400 apart.
   res.setHeader(EXISTS_HEADER, 'false')
@@ -192,7 +206,6 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
   const { req } = ctx
   const caller = writerOf(ctx, BLOBS.append)
   const fields = queryFields(req)
-  checkIgnored(ctx, fields, BLOBS.append)
   const { key, offset, overwrite, size, upload: id } = parseInput(fields, BLOBS.append)
   const contentType = typeOfBody(req.headers, String(key))
   requireUpload(caller, { key, contentType, sizeBytes: size })
@@ -204,7 +217,7 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
     contentType,
     headers: headersOf(ctx),
     target: { key, expected: expectedOf(ctx, key, overwrite) },
-    chunks: req.iterator({ destroyOnReturn: false }),
+    ...bodyOf(ctx),
     interrupt: () => void req.destroy(),
   } as const
   const receivedBytes = await withConditions(ctx, () =>
@@ -231,8 +244,7 @@ async function receiveBody(ctx: RequestContext, one: FileUpload, overtaken: Over
   await one.check(target)
   overtaken.noteChange(ctx, target.key)
   one.expect(sizeBytes)
-  // The connection is still needed for the response if the file is rejected.
-  await one.receive(new GuardedFile(ctx, target).passed(req.iterator({ destroyOnReturn: false })))
+  await one.receive(new GuardedFile(ctx, target).passed(bodyOf(ctx).chunks))
   overtaken.requireWanted(ctx, target.key)
   return one.commit(target)
 }
@@ -244,6 +256,10 @@ async function receiveForm(ctx: RequestContext, one: FileUpload, overtaken: Over
   let type = ''
   let name = ''
   let file: GuardedFile | undefined
+  // By the standards, a checksum is that of the whole form. Few clients can compute that, so it can also be that of the file.
+  const checksums = checksumsIn(req.headers)
+  const [ofForm, ofFile] = [new ContentCheck(checksums), new ContentCheck(checksums)]
+  if (checksums.length > 0) req.on('data', (chunk: Buffer) => ofForm.add(chunk))
   const fields = await readForm(req, 'blob', async ({ contentType, fileName, stream }, before) => {
     const key = before.get('key') ?? keyInQuery
     if (key !== '') await one.check(targetOf(ctx, key, before))
@@ -252,8 +268,11 @@ async function receiveForm(ctx: RequestContext, one: FileUpload, overtaken: Over
     name = fileName
     // The key can also follow the file.
     file = new GuardedFile(ctx, key === '' ? {} : { key: keyBytes(key), contentType: typeOf(type, name, key) })
-    await one.receive(file.passed(stream))
+    await one.receive(file.passed(stream, ofFile))
   })
+  const notOfForm = ofForm.wrong()
+  const wrong = ofFile.wrong().find((checksum) => notOfForm.includes(checksum))
+  if (wrong !== undefined) throw mismatch(wrong)
   const key = fields.get('key') ?? keyInQuery
   const target = {
     ...targetOf(ctx, key, fields),
@@ -276,10 +295,11 @@ class GuardedFile {
     this.#bytesMax = this.#check(0)
   }
 
-  async *passed(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+  async *passed(chunks: AsyncIterable<Buffer>, check?: ContentCheck): AsyncIterable<Buffer> {
     for await (const chunk of chunks) {
       this.sizeBytes += chunk.length
       if (this.sizeBytes > this.#bytesMax) this.#check(this.sizeBytes)
+      check?.add(chunk)
       yield chunk
     }
   }
@@ -295,10 +315,12 @@ function targetOf(
   const bytes = keyBytes(key)
   requireUpload(callerOf(ctx), { key: bytes })
   const query = queryFields(ctx.req)
-  // headersOf() also accepts the names of the headers.
-  const names = (): string[] => [...form.keys()].filter((name) => !KEPT_HEADER.test(plainName(name)))
-  const fields: Fields = { ...query, get: (name) => form.get(name) ?? query.get(name), names }
-  checkNames(ctx, fields, BLOBS.set)
+  const fields: Fields = { ...query, get: (name) => form.get(name) ?? query.get(name), names: () => [...form.keys()] }
+  requireKnownFields(fields, BLOBS.set)
+  for (const { name } of BLOBS.set.fields) {
+    if (fields.get(name) !== (query.get(name) ?? form.get(name)))
+      throw invalidField(fields, name, 'has different values in the form and in the query')
+  }
   const overwrites = booleanField(fields, 'overwrite')
   return { key: bytes, expected: expectedOf(ctx, bytes, overwrites) }
 }
@@ -319,17 +341,14 @@ async function withConditions<Result>({ req }: RequestContext, work: () => Promi
   }
 }
 
-/** The blob that a request may replace or delete. Throws BLOB_CHANGED for conditions that cannot be checked together with the change. */
+/** The blob that a request may replace or delete. Throws for conditions that cannot be checked together with the change. */
 function expectedOf(ctx: RequestContext, key: Buffer, overwrites: boolean): UploadTarget['expected'] {
   const { req } = ctx
-  const { 'if-none-match': ifNoneMatch, 'if-unmodified-since': date } = req.headers
+  const ifNoneMatch = req.headers['if-none-match']
   const header = req.headers['if-match']
   if (ifNoneMatch?.trim() === '*' && header === undefined) return 'nothing'
-  if (ifNoneMatch !== undefined) throw insiError('BLOB_CHANGED', 'If-None-Match must be *, without If-Match')
-  if (header === undefined) {
-    if (date !== undefined) throw insiError('BLOB_CHANGED', 'Use If-Match with the ETag of the file, not a date')
-    return overwrites ? 'anything' : 'nothing'
-  }
+  if (ifNoneMatch !== undefined) throw insiError('INVALID_PARAMETER', 'If-None-Match must be *, without If-Match')
+  if (header === undefined) return overwrites ? 'anything' : 'nothing'
   if (header.trim() === '*') return 'blob'
   const sha256 = /^"([\da-f]{64})"$/.exec(strongEtag(header))?.[1]
   if (sha256 === undefined) throw insiError('BLOB_CHANGED', 'If-Match must be * or one ETag of a file')
@@ -341,7 +360,7 @@ function expectedOf(ctx: RequestContext, key: Buffer, overwrites: boolean): Uplo
 async function download(ctx: RequestContext, deps: HttpDeps): Promise<void> {
   const { blobs, clock } = deps.services
   const fields = readFields(ctx)
-  checkIgnored(ctx, fields, BLOBS.get)
+  if (fields.source === 'body') requireKnownFields(fields, BLOBS.get)
   const key = keyField(fields)
   const asked = { isDownload: booleanField(fields, 'download'), name: textField(fields, 'filename') ?? '' }
   const blob = await blobs.find(callerOf(ctx), key, consistencyOf(ctx, fields))

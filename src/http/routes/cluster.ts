@@ -12,7 +12,6 @@ import { publicStatusOf } from '../../services/observe/public-views.ts'
 import { binaryHeaders, streamHeaders } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { consistencyOf } from '../field-types.ts'
-import { checkIgnored } from '../ignored-fields.ts'
 import { parseInput } from '../input.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { REQUEST_WORDS, invalidField, readFields } from '../request-fields.ts'
@@ -97,9 +96,7 @@ export function clusterHandlers(deps: HttpDeps): Handlers {
 async function compact(ctx: RequestContext, { clock, services }: HttpDeps): Promise<void> {
   const { res } = ctx
   const { audit } = writerOf(ctx, CLUSTER.compact)
-  const fields = readFields(ctx)
-  checkIgnored(ctx, fields, CLUSTER.compact)
-  const { ignoreArchive } = parseInput(fields, CLUSTER.compact)
+  const { ignoreArchive } = parseInput(readFields(ctx), CLUSTER.compact)
   let sent = { json: '', atMs: 0 }
   const send = (progress: CompactionProgress): void => {
     const next = { json: JSON.stringify(COMPACTION_PROGRESS.toWire(progress)), atMs: clock.monotonicMs() }

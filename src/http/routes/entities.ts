@@ -16,6 +16,7 @@ import { ENTITY_KEYS, ENTITY_ROTATE, KEY_SECRET_RENEW, OPERATOR_KEYS } from '../
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { EntityLimits } from '../../state/commands/commands.ts'
 import { sendJson, warn } from '../answers.ts'
+import { checksumsIn, unchecked } from '../blobs/checksums.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { parseInput } from '../input.ts'
 import { whileReceiving } from '../receiving.ts'
@@ -138,6 +139,8 @@ function requireStrict(strictTokens: boolean | null): void {
 async function restore(ctx: RequestContext, { clock, services: { entityRestores } }: HttpDeps): Promise<void> {
   const { req } = ctx
   const caller = writerOf(ctx, ENTITY_RESTORE)
+  const [checksum] = checksumsIn(req.headers)
+  if (checksum !== undefined) throw unchecked(checksum.header, 'Leave it out, because a backup has its own checksums')
   const fields = queryFields(req)
   const { as, entity, into } = parseInput(fields, ENTITY_RESTORE)
   const request = { entity: entity.trim(), newName: as?.trim() ?? null, replacedKeyUuid: into }

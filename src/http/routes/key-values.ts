@@ -13,9 +13,9 @@ import type { KeyValueService, OpenLongString } from '../../services/keys/key-va
 import type { StoredRecord } from '../../state/state-reader.ts'
 import { holdUntilRead, sendJson } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
-import { booleanField, consistencyOf, uint48Field, valueField } from '../field-types.ts'
-import { checkIgnored, isDeleteCondition } from '../ignored-fields.ts'
-import { keyScopeOf } from '../key-scope.ts'
+import { booleanField, consistencyOf, isBase64, uint48Field, valueField } from '../field-types.ts'
+import { requireKnownFields } from '../honored-fields.ts'
+import { PLAIN, keyScopeOf } from '../key-scope.ts'
 import { LONG_TEXT, sendLongJson } from '../long-answers.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { requireRights } from '../middleware/authorize.ts'
@@ -25,7 +25,7 @@ import type { Fields } from '../request-fields.ts'
 import { abortSignalOf, routeHandler } from '../route-handler.ts'
 import { checkStream, lastEventId, serveStream } from '../serve-stream.ts'
 import { listHandlers } from './key-lists.ts'
-import { warnOfFloor } from './warnings.ts'
+import { warnOfDatabase, warnOfFloor } from './warnings.ts'
 
 /** The name of each write in error messages. Fixed for compatibility with the Go client. */
 const VALUE_WRITES = {
@@ -83,8 +83,10 @@ async function get(
   open: OpenLongString,
 ): Promise<void> {
   const fields = readFields(ctx)
-  checkIgnored(ctx, fields, route)
-  const key = keyScopeOf(fields, route).key(fields)
+  if (fields.source === 'body') requireKnownFields(fields, route)
+  const scope = keyScopeOf(fields, route)
+  const key = scope.key(fields)
+  if (scope !== PLAIN[scope.database.space]) warnOfDatabase(ctx, route.space, fields.get('db'))
   const meta = booleanField(fields, 'meta')
   const consistency = consistencyOf(ctx, fields)
   const record = await store.get(callerOf(ctx), (ctx.state.input = { key }), consistency)
@@ -92,13 +94,13 @@ async function get(
   if (record.collection !== undefined) {
     const admit = (sizeBytes: number): number => (holdUntilRead(ctx, sizeBytes), sizeBytes)
     const long = await store.getLong(callerOf(ctx), { key, open, admit, signal: abortSignalOf(ctx.res) }, consistency)
-    const isBase64 = !isUtf8(long.value)
+    const isBinary = !isUtf8(long.value)
     const output = {
       data: LONG_TEXT,
-      encoding: isBase64 ? 'base64' : undefined,
+      encoding: isBinary ? 'base64' : undefined,
       ...(meta && metaOf(store, long)),
     } as const
-    return sendLongJson(ctx, route.output.toWire(output), [{ bytes: long.value, isBase64 }])
+    return sendLongJson(ctx, route.output.toWire(output), [{ bytes: long.value, isBase64: isBinary }])
   }
   const { text: data, encoding } = encodeValue(record.value)
   if (!meta && encoding === undefined) {
@@ -135,7 +137,7 @@ function writeHandlers(
     ...routeHandler(
       routes.delete,
       (request, { caller, ctx, fields }) => {
-        if (!isDeleteCondition(fields, 'value') && !isDeleteCondition(fields, 'revision'))
+        if (!comparesValue(fields) && uint48Field(fields, 'revision') === undefined)
           return store.delete(caller, request)
         // The outcome reveals something about the value.
         requireRights(ctx, caller, routes.getdel)
@@ -155,6 +157,12 @@ function writeHandlers(
   }
 }
 
+/** The Go client sends an empty `value` with every deletion, but no `encoding`. */
+function comparesValue(fields: Fields): boolean {
+  const value = fields.get('value') ?? null
+  return value !== null && (value !== '' || isBase64(fields))
+}
+
 /** Deletes a key if it has the value and the revision in `fields`. As without them, a missing key is not an error. */
 async function deleteIf(
   { config, services }: HttpDeps,
@@ -162,8 +170,8 @@ async function deleteIf(
   place: { readonly key: Buffer; readonly space: 'value' | 'cache' },
   fields: Fields,
 ): Promise<{ readonly revision: number }> {
-  const revision = isDeleteCondition(fields, 'revision') ? (uint48Field(fields, 'revision') ?? null) : null
-  const value = isDeleteCondition(fields, 'value') ? valueField(fields, 'value', config.limits.valueSizeBytesMax) : null
+  const revision = uint48Field(fields, 'revision') ?? null
+  const value = comparesValue(fields) ? valueField(fields, 'value', config.limits.valueSizeBytesMax) : null
   const compare = [
     ...(revision === null ? [] : [{ op: 'revision', ...place, revision } as const]),
     ...(value === null ? [] : [{ op: 'value', ...place, value } as const]),

@@ -9,7 +9,6 @@ import type { Route } from '../../contract/route.ts'
 import { sendBytes } from '../answers.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { routeBodyBytesMax } from '../endpoints.ts'
-import { checkQueryBesideBody } from '../ignored-fields.ts'
 import { joined } from '../joined-bytes.ts'
 import { sendLongJson } from '../long-answers.ts'
 import type { LongText } from '../long-answers.ts'
@@ -44,7 +43,6 @@ export function redisHandlers(deps: HttpDeps, trustedProxies: NetworkList): Hand
   /** Resolves with a reply for each command. A transaction also has those of MULTI and EXEC. `raw` is what Redis would send. */
   const run = async (ctx: RequestContext, route: Route, texts: LongText[], isRaw: boolean) => {
     writerOf(ctx, route)
-    if (ctx.state.endpoint?.isPathCommand !== true && ctx.req.url?.includes('?')) checkQueryBesideBody(ctx, route)
     const isBase64 = ctx.req.headers['upstash-encoding'] === 'base64'
     // Upstash's client merges unrelated calls into a pipeline, so an invalid one must not fail the others.
     const invalid =

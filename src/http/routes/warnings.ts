@@ -1,6 +1,7 @@
 // Warns about operations whose result may be a surprise. `place` is where the operation is in a list, such as `then[0]: `.
 import type { GrantSpace } from '../../contract/grant.ts'
 import { VALUES } from '../../contract/key-value-routes.ts'
+import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { warn } from '../answers.ts'
 import type { RequestContext } from '../context.ts'
 import { callerOf } from '../middleware/authenticate.ts'
@@ -21,6 +22,10 @@ export function warnOfFloor(
   if (isFloored === false || sum !== String(min)) return
   const verb = isFloored ? 'was' : 'may have been'
   warn(ctx, `${place}The result ${verb} raised to ${min}. To allow lower results, send "min": null.`)
+}
+
+export function warnOfLimit(ctx: RequestContext, limit: unknown): void {
+  if (Number(limit) > ITERATE_LIMIT_MAX) warn(ctx, `"limit" was lowered to ${ITERATE_LIMIT_MAX}.`)
 }
 
 const DATABASE_NUMBER = /^(\d|1[0-5])$/

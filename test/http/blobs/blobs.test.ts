@@ -158,9 +158,9 @@ test('conditions and parts that a write cannot honor are rejected instead of ign
     (await call('/db/api/v1/blob/delete', { body: { key: 'kept' }, headers })).json()
   const [changed, date] = [{ error_type: 'BLOB_CHANGED' }, new Date(0).toUTCString()]
   expect(await set({ 'If-None-Match': '*' })).toMatchObject(changed)
-  expect(await set({ 'If-Unmodified-Since': date })).toMatchObject(changed)
+  expect(await set({ 'If-Unmodified-Since': date })).toMatchObject({ error_type: 'INVALID_PARAMETER' })
   expect(await remove({ 'If-None-Match': '*' })).toMatchObject(changed)
-  expect(await remove({ 'If-Unmodified-Since': date })).toMatchObject(changed)
+  expect(await remove({ 'If-Unmodified-Since': date })).toMatchObject({ error_type: 'INVALID_PARAMETER' })
   expect(await set({ 'Content-Range': 'bytes 6-10/11' })).toMatchObject({ error_type: 'INVALID_UPLOAD' })
   expect(await set({ 'Content-Encoding': 'compress' })).toMatchObject({ error_type: 'UNSUPPORTED_MEDIA_TYPE' })
   expect(String((await download('kept')).body)).toBe('old')

@@ -4,7 +4,6 @@ import { SHARED_PARAMETERS } from '../../../src/contract/openapi/headers.ts'
 import { API_PREFIX, methodOf } from '../../../src/contract/route.ts'
 import type { Route } from '../../../src/contract/route.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
-import { COMMON_NAMES } from '../../../src/http/input.ts'
 import { checkAnswer, exact, operationOf } from '../../support/answer-check.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 
@@ -29,27 +28,22 @@ function fieldsOf(route: Route): string[] {
     readonly properties?: object
   }
   const names = [...parametersOf(route, 'query'), ...Object.keys(body.properties ?? {})]
-  return names.filter((name) => ![...COMMON_NAMES, 'consistency'].includes(name))
+  return names.filter((name) => !['id', 'consistency'].includes(name))
 }
 
-/** Only the archiver calls these. They do not report which fields they ignore. */
-const ARCHIVER_ROUTES = ['cluster.log', 'cluster.logFile']
-const WITH_FIELDS = ROUTES.filter(({ fields, name }) => fields.length > 0 && !ARCHIVER_ROUTES.includes(name))
+/** Downloads ignore unknown parameters. */
+const WITH_FIELDS = ROUTES.filter(({ fields, linkable }) => fields.length > 0 && linkable !== true)
 
 test.each(WITH_FIELDS)('$name uses the described fields, and none of any other route', async (route) => {
   const method = methodOf(route)
   const [listener, key] = route.listener === 'private' ? (['private', ROOT_KEY] as const) : (['public', token] as const)
   const used = []
   for (const name of new Set(WITH_FIELDS.flatMap(fieldsOf))) {
-    // An encoding needs a value. The invalid limit keeps lists from running.
-    const body =
-      method === 'POST'
-        ? { [name]: 'x', ...(name === 'encoding' && fieldsOf(route).includes('value') && { value: 'x' }) }
-        : undefined
-    const query = body === undefined ? `?${name}=x${route.upload ? '' : '&limit=x'}` : ''
-    const { headers, text } = await node.call(listener, route.path + query, { method, token: key, body })
-    const isIgnored = String(headers['x-insi-warning']).includes(`"${name}" was ignored`)
-    if (!isIgnored && !/is unknown|has no effect/.test(text)) used.push(name)
+    // The first unknown field is reported. The second one keeps the request from running.
+    const body = method === 'POST' ? { [name]: 'x', unheard: 'x' } : undefined
+    const query = body === undefined ? `?${name}=x&unheard=x` : ''
+    const { text } = await node.call(listener, route.path + query, { method, token: key, body })
+    if (!new RegExp(`${name}(\\\\"| parameter:) is unknown`).test(text)) used.push(name)
   }
   // It shares its schema with delete.
   const others = route.name.endsWith('.getdel') ? ['value', 'revision', 'encoding'] : []
@@ -63,7 +57,8 @@ test('each request header that the server reads is described', () => {
     ...ROUTES.flatMap((route) => parametersOf(route, 'header')),
     ...Object.keys(SHARED_PARAMETERS.header),
   ].map((name) => name.toLowerCase())
-  const forTransport = /^(sec-|access-control-|x-forwarded-|content-(type|length|range)|transfer-encoding|user-agent)/
+  const forTransport =
+    /^(sec-|access-control-|x-forwarded-|content-(type|length|range)|transfer-encoding|user-agent|x-amz-trailer)/
   expect(read).toContain('if-match')
   expect(read.filter((name) => !described.includes(name) && !forTransport.test(name))).toEqual([])
 })
@@ -75,9 +70,10 @@ test('the statuses of a download are described', async () => {
   expect(answers.map(({ status }) => status)).toEqual([206, 304, 412, 416])
 })
 
-test.each(ROUTES.filter(({ stream }) => stream))('the frames of $name are described', async ({ path }) => {
+test.each(ROUTES.filter(({ stream }) => stream))('the frames of $name are described', async ({ name, path }) => {
   const { alias } = (await call('alias/set', {})).json() as { readonly alias: string }
-  const url = `http://127.0.0.1:${node.port('public')}${path}?topic=t&command=["GET","news"]&command=["NONE"]`
+  const query = { 'event.subscribe': 'topic=t', 'redis.live': 'command=["GET","news"]&command=["NONE"]' }[name] ?? ''
+  const url = `http://127.0.0.1:${node.port('public')}${path}?${query}`
   const { body, headers, status } = await fetch(url, { headers: { Authorization: alias, Accept: 'text/event-stream' } })
   // fetch() cancels an unused body when its response is garbage collected.
   const chunks = body!.pipeThrough(new TextDecoderStream())

@@ -91,9 +91,3 @@ describe('a database that is something else for Redis clients', () => {
     }
   })
 })
-
-test('set with an outdated revision replaces the value, and warns', async () => {
-  await call('set', { key: 'k', value: 'old' })
-  expect(await warningOf('set', { key: 'k', value: 'new', revision: 1 })).toMatch(/"revision" was ignored.* cas/)
-  expect((await call('get?key=k')).json()).toEqual({ data: 'new' })
-})
