@@ -18,9 +18,12 @@ export interface FlagSpec {
   readonly isCount?: boolean
   /** Whether an integer is a number of bytes, which can have a unit. */
   readonly isSize?: boolean
-  /** Whether the value is a list, separated by commas. If the flag is repeated, the lists are combined. */
+  /** Whether the flag can be repeated. Its values are then joined with REPEAT_SEPARATOR. */
   readonly isList?: boolean
 }
+
+/** No argument of a program can contain it. */
+export const REPEAT_SEPARATOR = '\0'
 
 /** Declares a flag with its usage, such as `--yes` or `--ttl <duration>`. Its value is text unless `details` says otherwise. */
 export function flag(usage: string, meaning: string, details: Partial<FlagSpec> = {}): FlagSpec {
@@ -82,7 +85,7 @@ export function parseFlags(specs: readonly FlagSpec[], words: readonly string[])
 /** If a flag is repeated, the last one counts, as in Go. But lists add up. */
 export function combined(specs: readonly FlagSpec[], earlier: FlagValues, later: FlagValues): FlagValues {
   const lists = specs.filter(({ isList, name }) => isList === true && name in earlier && name in later)
-  const sums = lists.map(({ name }) => [name, `${earlier[name]},${later[name]}`] as const)
+  const sums = lists.map(({ name }) => [name, `${earlier[name]}${REPEAT_SEPARATOR}${later[name]}`] as const)
   return { ...earlier, ...later, ...Object.fromEntries(sums) }
 }
 

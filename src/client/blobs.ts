@@ -10,7 +10,6 @@ import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
 import type { KeyGroup } from './key-values.ts'
 import { linkTokenOf, tokenOf } from './keys.ts'
-import type { TokenOptions, TokenRules } from './keys.ts'
 import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { claimsIn } from './transport/api-key.ts'
@@ -88,7 +87,7 @@ export class Blobs extends Resource {
   /**
    * Returns a link to a file for `<img>` or a download. It works for `expiresIn` seconds, at most a day. Without that, it works for 60 to
    * 75 minutes, and stays the same for 15 minutes, so that browsers can use their cache. If this
-   * client has a token instead of an API key, the link expires with it, and never allows more than reading. A token that is about
+   * client has a token instead of an API key, the link expires with it, and only opens this file. A token that is about
    * to expire is replaced first. AUTHENTICATION_FAILED if it has expired and there is no newer one. With `download`, browsers save the file
    * instead of showing it. `filename` is the name that it gets.
    */
@@ -118,9 +117,7 @@ export class Blobs extends Resource {
       await http.ask(PING, {})
       token = await http.token()
     }
-    const claims = claimsIn(token) as ReturnType<typeof claimsIn> & TokenOptions & Partial<TokenRules>
-    const onlyReads = (claims.allow ?? [claims]).every(({ permissions }) => String(permissions) === 'read')
-    return http.linkTo(BLOBS.get, { key, ...asked }, onlyReads ? token : await linkTokenOf(token, key))
+    return http.linkTo(BLOBS.get, { key, ...asked }, await linkTokenOf(token, key))
   }
 
   /**

@@ -1,29 +1,43 @@
 // An entity's API keys, each with its own permissions. Requires the entity's own key, or one with the permission `manage`.
-import type { Permission } from '../contract/grant.ts'
+import { PERMISSIONS_OF_SCOPE } from '../contract/grant.ts'
+import type { Permission, Scope } from '../contract/grant.ts'
 import { ENTITY_KEYS, RULE } from '../contract/key-routes.ts'
 import { GENERATED_KEY, isIssued } from '../contract/key-shapes.ts'
-import { SIGNED_TOKEN_LIFETIME_MS_MAX, KEY_ID_CHARS } from '../contract/limits.ts'
+import { KEY_ID_CHARS, SIGNED_TOKEN_CHARS_MAX, SIGNED_TOKEN_LIFETIME_MS_MAX } from '../contract/limits.ts'
 import { programNameOf } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { wireNameOf } from '../contract/shape.ts'
+import { rulesIn } from '../contract/token-claims.ts'
 import { base64Of, fromBase64Url } from './bytes.ts'
-import { requireArgument, requireKnown } from './errors.ts'
+import { ClientError, requireArgument, requireKnown } from './errors.ts'
 import { checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 import type { HttpClient } from './transport/http.ts'
 
 type Fields = Omit<InputOf<typeof ENTITY_KEYS.create>, 'name'>
-/** What a new key may do, and for how long. */
-export type KeyOptions = Omit<Fields, 'allow' | 'permissions'> & { readonly permissions: readonly Permission[] }
+/** What a new key may do, and for how long. Without `permissions`, they follow from `keyPrefixes` and `topics`. */
+export type KeyOptions = Omit<Fields, 'allow' | 'permissions'> &
+  (Permitted | { readonly keyPrefixes: readonly string[] } | { readonly topics: readonly string[] })
+interface Permitted {
+  readonly permissions: readonly Permission[]
+}
 /** The same with several rules. */
 export type KeyRules = Pick<Fields, 'requestsPerSecond' | 'ttlMs'> & { readonly allow: NonNullable<Fields['allow']> }
 /** `key` is only returned once. `id` is its prefix, which is not secret. */
 export type NewKey = OutputOf<typeof ENTITY_KEYS.create>
 /** What a token may do, and for how long. */
-export type TokenOptions = Omit<KeyOptions, 'requestsPerSecond'> & TokenLimits
-export type TokenRules = Pick<Fields, 'ttlMs'> & {
-  readonly allow: readonly (KeyRules['allow'][number] & TokenLimits)[]
+export type TokenOptions = Omit<Fields, 'allow' | 'permissions' | 'requestsPerSecond'> &
+  Permitted &
+  TokenLimits &
+  AllKeys
+export type TokenRules = Pick<Fields, 'ttlMs'> &
+  AllKeys & {
+    readonly allow: readonly (KeyRules['allow'][number] & Permitted & TokenLimits)[]
+  }
+interface AllKeys {
+  /** Lets the rules that name no keys use all of them. */
+  readonly allKeys?: boolean
 }
 /** Restrictions that only tokens can have. */
 interface TokenLimits {
@@ -50,21 +64,23 @@ const SIGNING_KEYS = new WeakMap<HttpClient, { readonly key: Promise<string>; re
 
 const RULE_NAMES = RULE.fields.map(({ name }) => programNameOf(name))
 const TOKEN_RULE_NAMES = [...RULE_NAMES, 'keys', 'topicNames', 'db']
-/** Earlier servers would ignore these at the top level. In `allow`, they reject what they do not know. */
-const ONLY_IN_RULES = ['maxUploadBytes', 'uploadTypes', 'keys', 'topicNames', 'db']
+/** A token with one of these has its rule in `allow`. */
+const ONLY_IN_RULES = ['keys', 'topicNames', 'db']
 
-let hasWarned = false
+/** The key prefixes or topics that a rule gives access to. Null means all, and undefined that none of its permissions is about them. */
+export function scopeOf(rule: RuleInfo, scope: Scope): readonly string[] | null | undefined {
+  const texts = rule[scope] ?? null
+  const isUsed = PERMISSIONS_OF_SCOPE[scope].some((one) => rule.permissions.includes(one))
+  return isUsed || (texts !== null && rule.permissions.includes('manage')) ? texts : undefined
+}
 
-/** A warning for rights that restrict keys but not subscriptions, which is rarely intended. */
-export function topicsWarningOf({ allow, ...rule }: Fields & TokenLimits): string | undefined {
-  const rules: readonly (Fields & TokenLimits)[] = allow ?? [rule]
-  const restrictsKeys = rules.some(({ keyPrefixes, keys }) => keyPrefixes ?? keys)
-  const hearsAll = rules.some(
-    ({ permissions, topicNames, topics }) => permissions?.includes('subscribe') && !topics && !topicNames,
-  )
-  return restrictsKeys && hearsAll
-    ? 'may subscribe to every topic, because key prefixes do not restrict events. List its topics, or ">" for all'
-    : undefined
+/** For showing prefixes or topics in a list. */
+export const quotedIfNeeded = (text: string): string => (/[\s,;"]/.test(text) ? JSON.stringify(text) : text)
+
+/** For prefixes that a person has typed. Lists accept `order:*` for `order:`, but in a rule it would only match a real `*`. */
+export function requirePlainPrefixes(prefixes: readonly string[] = []): void {
+  const starred = prefixes.find((prefix) => prefix.endsWith('*'))
+  requireArgument(starred === undefined, `a prefix is not a pattern. Remove the * at the end of ${starred}`)
 }
 
 /** Rejects null and undefined, for example from a misspelled variable, and unknown names in rules. Both would mean no restriction. */
@@ -76,12 +92,15 @@ function requireSet(restrictions: Fields, names: readonly string[] = RULE_NAMES)
   requireArgument(Array.isArray(rules), 'allow must be a list of rules')
   for (const rule of rules) {
     requireKnown(rule, names)
-    requireSet({ permissions: undefined, ...rule })
+    requireSet(rule)
   }
 }
 
 export class Keys extends Resource {
-  /** Pass `permissions` with restrictions such as `keyPrefixes`, or several such rules in `allow`. PERMISSION_DENIED, KEY_LIMIT_REACHED. */
+  /**
+   * Pass `permissions` with restrictions such as `keyPrefixes`, or several such rules in `allow`. A rule that names keys or topics must name
+   * them for each of its permissions. MISSING_FIELD, PERMISSION_DENIED, KEY_LIMIT_REACHED.
+   */
   async create(name: string, rights: KeyOptions | KeyRules, options: CallOptions = {}): Promise<NewKey> {
     requireSet(rights)
     return this.http.ask(ENTITY_KEYS.create, { name, ...rights }, options)
@@ -90,6 +109,7 @@ export class Keys extends Resource {
   /**
    * Signs a token locally for one user, such as a visitor to a web page. It has at most the permissions of this client's key, and can never
    * manage keys. It is valid for an hour, or for `ttlMs`, which is at most a day. It stops working when the key is deleted.
+   * Each permission needs its keys or topics. For all of them, pass `allKeys: true` or `topics: ['>']`.
    * The root key cannot sign tokens. A chosen key makes a request once a minute, to get the key that signs in its place.
    */
   async createToken(options: TokenOptions | TokenRules): Promise<string> {
@@ -115,7 +135,10 @@ export class Keys extends Resource {
     return this.http.ask(ENTITY_KEYS.rotate, { key, overlapMs }, others)
   }
 
-  /** Resolves when no node accepts the key anymore. API_KEY_NOT_FOUND. */
+  /**
+   * Deletes a key, given as itself, its ID or its name, and the replaced keys with its name and rights. Resolves when no node accepts them
+   * anymore. API_KEY_NOT_FOUND.
+   */
   async delete(key: string, options: CallOptions = {}): Promise<void> {
     await this.http.ask(ENTITY_KEYS.delete, { key }, options)
   }
@@ -132,11 +155,20 @@ async function signToken(apiKey: string, claims: object, typ: string | undefined
 export async function linkTokenOf(token: string, key: string): Promise<string> {
   requireArgument(
     'subtle' in crypto,
-    'without HTTPS, a link needs a token that can only read. Or use URL.createObjectURL with blobs.get',
+    'without HTTPS, a page cannot create links. Create the link in your backend, or use URL.createObjectURL with blobs.get',
   )
   const at = token.lastIndexOf('.') + 1
   const signature = Uint8Array.from(fromBase64Url(token.slice(at)), (character) => character.charCodeAt(0))
-  return token.slice(0, at) + base64UrlOf(Uint8Array.from([...(await macOf(signature, key)), ...utf8Of(key)]))
+  const proof = Uint8Array.from([...(await macOf(signature, key)), ...utf8Of(key)])
+  return requireShort(token.slice(0, at) + base64UrlOf(proof))
+}
+
+function requireShort(token: string): string {
+  requireArgument(
+    token.length <= SIGNED_TOKEN_CHARS_MAX,
+    `a token can have at most ${SIGNED_TOKEN_CHARS_MAX} characters. Use fewer or shorter keys and topics`,
+  )
+  return token
 }
 
 async function macOf(secret: Uint8Array<ArrayBuffer>, text: string): Promise<Uint8Array> {
@@ -153,19 +185,18 @@ function base64UrlOf(value: string | Uint8Array): string {
 /** A stable token stays the same for a quarter of its lifetime, so it can be valid for that much longer. */
 export async function tokenOf(
   http: HttpClient,
-  options: Omit<Fields, 'requestsPerSecond'> & TokenLimits,
+  options: Omit<Fields, 'requestsPerSecond'> & TokenLimits & AllKeys,
   { isStable = false, typ }: { readonly isStable?: boolean; readonly typ?: string } = {},
 ): Promise<string> {
-  requireKnown(options, [...TOKEN_RULE_NAMES, 'allow', 'ttlMs'])
+  requireKnown(options, [...TOKEN_RULE_NAMES, 'allow', 'allKeys', 'ttlMs'])
   const { ttlMs, ...restrictions } = options
-  const { allow, ...rule } = restrictions
+  const { allKeys, allow, ...rule } = restrictions
   const lifetimeMs = ttlMs ?? TOKEN_TTL_MS_DEFAULT
   const { apiKey, clock } = http
   requireArgument(
     typeof apiKey === 'string' && (GENERATED_KEY.test(apiKey) || !isIssued(apiKey)),
     'tokens need an API key of a tenant, not the root key or a token',
   )
-  requireArgument(allow !== undefined || rule.permissions !== undefined, 'permissions are missing')
   requireArgument(
     allow === undefined || Object.keys(rule).length === 0,
     'with allow, put all restrictions in its rules',
@@ -178,16 +209,12 @@ export async function tokenOf(
   const stepMs = lifetimeMs / 4
   const endMs = clock.nowMs() + lifetimeMs
   const exp = (isStable ? (Math.floor(endMs / stepMs) + 1) * stepMs : endMs) / 1000
-  const warning = hasWarned ? undefined : topicsWarningOf(restrictions)
-  if (warning !== undefined) {
-    hasWarned = true
-    // oxlint-disable-next-line no-console -- An error would break programs that work today.
-    console.warn(`insi-client: this token ${warning}`)
-  }
   const rules = allow ?? (ONLY_IN_RULES.some((name) => name in rule) ? [rule] : null)
+  const claims = { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), all_keys: allKeys, exp }
+  rulesIn(claims, (reason) => new ClientError('INVALID_ARGUMENT', reason.replaceAll(/\w+_\w+/g, programNameOf)))
   // A token has the beginning of its key, and lets anyone test guesses of the rest. Only a generated key can afford that.
   const signer = GENERATED_KEY.test(apiKey) ? apiKey : await signingKeyOf(http)
-  return signToken(signer, { ...(rules ? { allow: rules.map(claimsOf) } : claimsOf(rule)), exp }, typ)
+  return requireShort(await signToken(signer, claims, typ))
 }
 
 function signingKeyOf(http: HttpClient): Promise<string> {

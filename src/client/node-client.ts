@@ -154,7 +154,8 @@ class Keys extends CurrentKeys {
     rights: KeyOptions | KeyRules | CallOptions = {},
     options?: CallOptions,
   ): Promise<CreatedEntity | NewKey> {
-    if ('permissions' in rights || 'allow' in rights) return super.create(name, rights, options)
+    if ('permissions' in rights || 'allow' in rights || 'keyPrefixes' in rights || 'topics' in rights)
+      return super.create(name, rights, options)
     return new EntitiesByKey(this.http).create(name, rights)
   }
 

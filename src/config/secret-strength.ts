@@ -27,6 +27,9 @@ const PLACEHOLDERS: readonly RegExp[] = [
 /** The output of `openssl rand` for at least 32 bytes with -base64 or -hex. */
 const RANDOM = /^(?=.*\d)(?:(?=.*[a-z])(?=.*[A-Z])[A-Za-z0-9+/]{42,}={0,2}|[0-9a-f]{64,})$/
 
+/** 32 random bytes have about 29 different steps from one to the next. Fewer than one secret in 10^20 has this many or less. */
+const PATTERN_STEPS_MAX = 12
+
 /** Words with the same separator between them, as password managers create them: at least five, or four with a digit. */
 const PASSPHRASE = /^(?=.*[a-z])(?=.*\d|([^ -]+[ -]){4})[A-Za-z0-9]+([ -])[A-Za-z0-9]+(\2[A-Za-z0-9]+){2,}$/
 /** At least 64 bits in hexadecimal, which can follow a label such as `shop-test-secret`. */
@@ -91,6 +94,7 @@ export function secretWeakness(secret: string): string | null {
   const isPassphrase = isVaried && PASSPHRASE.test(text) && (/\d/.test(text) || !SENTENCE.test(text))
   const isText = /\s/.test(text) || REFERENCE.test(text) || hasWords(text) || isKnownHash(text)
   const isWritten = !isPassphrase && isText
+  if (RANDOM.test(text) && isPattern(text)) return EASY_TO_GUESS
   // Existing clusters can have a phrase. It must be NOT_RANDOM, because other weaknesses would stop or confine them.
   if (!isWritten && RANDOM.test(text)) return !text.endsWith('=') && isPhrase(text) ? NOT_RANDOM : null
   const { guessesLog10 } = estimator().check(text.slice(0, ESTIMATED_CHARS_MAX))
@@ -98,6 +102,15 @@ export function secretWeakness(secret: string): string | null {
   if (isPassphrase && (isFromWordList(words) || words.some((word) => RANDOM_PART.test(word)))) return null
   const isTemplate = isPassphrase && words.filter((word) => WRITTEN.test(word)).length >= PHRASE_WORDS_MIN
   return isText || isTemplate || isPhrase(text) || isJoinedPhrase(text) ? NOT_RANDOM : null
+}
+
+/** Whether text that looks like encoded bytes repeats itself or counts, either as text or as bytes. */
+function isPattern(text: string): boolean {
+  const start = text.slice(0, ESTIMATED_CHARS_MAX)
+  const bytes = Buffer.from(start, HEX.test(start) ? 'hex' : 'base64')
+  const steps = new Set(bytes.subarray(1).map((byte, at) => byte - (bytes[at] ?? 0)))
+  const triples = new Set(Array.from(start.slice(2), (_, at) => start.slice(at, at + 3)))
+  return steps.size <= PATTERN_STEPS_MAX || triples.size <= start.length / 2
 }
 
 /** Whether a program may have chosen the words. People use common ones, and most of those are not on the list. */

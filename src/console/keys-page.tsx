@@ -1,5 +1,6 @@
 // Lists, creates and deletes a tenant's API keys.
 import { useState } from 'preact/hooks'
+import { quotedIfNeeded, requirePlainPrefixes, scopeOf } from '../client/keys.ts'
 import type { KeyInfo, RuleInfo } from '../client/keys.ts'
 import { sizeText } from '../client/monitoring.ts'
 import { PERMISSIONS, SPACES } from '../contract/grant.ts'
@@ -62,7 +63,7 @@ export function ApiKeysPage() {
               {(key.allow ?? [key]).map((rule) => (
                 <div>
                   {rule.permissions?.join(', ') ?? 'everything'}
-                  {restrictionsOf(rule).map((text) => (
+                  {restrictionsOf({ ...rule, permissions: rule.permissions ?? [] }).map((text) => (
                     <small key={text} class="note dim">
                       {nameText(text)}
                     </small>
@@ -81,7 +82,10 @@ export function ApiKeysPage() {
                   isDangerous
                   action={() => remove(key)}
                 >
-                  <p>Everything that uses it stops working immediately. This cannot be undone.</p>
+                  <p>
+                    Everything that uses it stops working immediately. So do the API keys that it has replaced. This
+                    cannot be undone.
+                  </p>
                 </FormButton>
               )}
             </td>
@@ -104,35 +108,38 @@ export function typedTtlMs(text: string): number | null {
   return ttlMs
 }
 
-type ListedRule = Omit<RuleInfo, 'permissions'>
-
-function restrictionsOf(rule: ListedRule): string[] {
-  const { keyPrefixes, maxUploadBytes, topics, uploadTypes } = rule
-  const restrictions = [
-    ['only', spacesOf(rule)],
-    ['only keys that start with', keyPrefixes],
-    ['only the topics', topics],
-    ['only files of the types', uploadTypes],
-    ['only files up to', typeof maxUploadBytes === 'number' ? [sizeText(maxUploadBytes)] : []],
-  ] as const
-  return restrictions.flatMap(([label, texts]) => (texts?.length ? `${label} ${texts.join(', ')}` : []))
+function restrictionsOf(rule: RuleInfo): string[] {
+  const { maxUploadBytes, uploadTypes } = rule
+  const only = (label: string, texts: readonly string[] | null | undefined, noun: string) =>
+    texts && (texts.length === 0 ? `no ${noun}` : `only ${label} ${texts.map(quotedIfNeeded).join(', ')}`)
+  const scope = (label: string, texts: readonly string[] | null | undefined, noun: string) =>
+    texts === null ? (rule.keyPrefixes ?? rule.topics) && `all ${noun}` : only(label, texts, noun)
+  const spaces = spacesOf(rule)
+  return [
+    spaces.length > 0 && `only ${spaces.join(', ')}`,
+    scope('keys that start with', scopeOf(rule, 'keyPrefixes'), 'keys'),
+    scope('the topics', scopeOf(rule, 'topics'), 'topics'),
+    only('files of the types', uploadTypes, 'uploads'),
+    typeof maxUploadBytes === 'number' && `only files up to ${sizeText(maxUploadBytes)}`,
+  ].filter((text) => typeof text === 'string')
 }
 
 /** What the API key may use. Empty if there is no restriction. */
-function spacesOf({ spaces }: ListedRule): string[] {
+function spacesOf({ spaces }: RuleInfo): string[] {
   if (!spaces || spaces.length === SPACES.length) return []
   return spaces.length === 0 ? ['events'] : SPACES.filter((one) => spaces.includes(one)).map((one) => SPACE_NAMES[one])
 }
 
 function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
   const listOf = (text: string): string[] | undefined => {
-    const parts = text.split(/[\s,]+/).filter((part) => part !== '')
+    const parts = text.split(/\r?\n/).filter((part) => part !== '')
     return parts.length === 0 ? undefined : parts
   }
   const create = async (field: (name: string) => string): Promise<void> => {
     const ttlMs = typedTtlMs(field('ttl'))
     const permissions = PERMISSIONS.filter((one) => field(one) !== '')
     const [keyPrefixes, topics] = [listOf(field('prefixes')), listOf(field('topics'))]
+    requirePlainPrefixes(keyPrefixes)
     const spaces = SPACES.filter((one) => field(one) !== '')
     const options = {
       ...(keyPrefixes === undefined ? {} : { keyPrefixes }),
@@ -160,8 +167,14 @@ function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
           </label>
         ))}
       </fieldset>
-      <LabeledInput label="Only keys that start with" name="prefixes" placeholder="all keys" spellcheck={false} />
-      <LabeledInput label="Only these topics" name="topics" placeholder="all topics" spellcheck={false} />
+      <label>
+        Only keys that start with
+        <textarea name="prefixes" rows={2} placeholder="One prefix per line" spellcheck={false} />
+      </label>
+      <label>
+        Only these topics
+        <textarea name="topics" rows={2} placeholder="One topic per line, or > for all" spellcheck={false} />
+      </label>
       <LabeledInput label="Expires in" name="ttl" placeholder="never" />
     </FormButton>
   )

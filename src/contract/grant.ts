@@ -1,4 +1,5 @@
 // What an API key may do. An entity's own key and its aliases may do everything. All other keys have a grant.
+import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from './limits.ts'
 
 export const PERMISSIONS = ['read', 'write', 'publish', 'subscribe', 'manage'] as const
 /**
@@ -30,6 +31,9 @@ export interface Rule {
   readonly uploadTypes: readonly string[] | null
 }
 
+/** A rule in a request for a new API key. Without permissions, they follow from its scopes. */
+export type AskedRule = Omit<Rule, 'permissions'> & { readonly permissions: Rule['permissions'] | null }
+
 export const ANY_UPLOAD = { maxUploadBytes: null, uploadTypes: null } as const
 
 /** Whether earlier releases can store and check these rules. */
@@ -42,6 +46,34 @@ export function isSimple([first, second]: readonly Rule[]): boolean {
 
 /** Whether a rule names keys or a database. */
 export const isNarrow = ({ db, keys }: Pick<Rule, 'db' | 'keys'>): boolean => keys !== undefined || db !== undefined
+
+/** The permissions that each scope of a rule restricts. */
+export const PERMISSIONS_OF_SCOPE = {
+  keyPrefixes: ['read', 'write'],
+  topics: ['publish', 'subscribe'],
+} as const satisfies Record<string, readonly Permission[]>
+export type Scope = keyof typeof PERMISSIONS_OF_SCOPE
+
+/** A permission that the rule has for all keys or all topics, because it does not name any. */
+export function permissionWithoutScope(rule: Pick<Rule, 'permissions' | Scope>, scope: Scope): Permission | undefined {
+  return rule[scope] === null ? PERMISSIONS_OF_SCOPE[scope].find((one) => rule.permissions.includes(one)) : undefined
+}
+
+/** Whether a grant can have these prefixes, topics or types. */
+export function arePatternsSmall(texts: readonly string[]): boolean {
+  return (
+    texts.length <= GRANT_PATTERNS_MAX && new TextEncoder().encode(texts.join('')).length <= GRANT_PATTERNS_BYTES_MAX
+  )
+}
+
+/** The limits for patterns apply to all rules together. */
+export const areRulesSmall = (rules: readonly AskedRule[]): boolean =>
+  (['keyPrefixes', 'keys', 'topics', 'topicNames', 'uploadTypes'] as const).every((name) =>
+    arePatternsSmall(rules.flatMap((rule) => rule[name] ?? [])),
+  )
+
+/** Whether a rule can list this media type: `image/png` or `image/*`. */
+export const isUploadType = (text: string): boolean => /^[a-z\d][\w!#$&^.+-]*\/(\*|[a-z\d][\w!#$&^.+-]*)$/i.test(text)
 
 export interface Grant {
   /** Something is allowed if one of these allows it. */

@@ -25,8 +25,9 @@ const OVERLAP = optionalField(
 )
 const TTL = optionalField('ttl_ms', 'ttl', 'TTL in milliseconds. By default, it never expires.')
 const TEXTS = nullable(listOf(string()))
+const PERMISSION_LIST = listOf(string('read') as Shape<Permission>)
 const RULE_MEMBERS = {
-  permissions: listOf(string('read') as Shape<Permission>),
+  permissions: PERMISSION_LIST,
   spaces: optional(nullable(listOf(string('value') as Shape<GrantSpace>))),
   keyPrefixes: optional(TEXTS),
   topics: optional(TEXTS),
@@ -43,10 +44,12 @@ const RIGHTS = {
   allow: optional(RULES),
 } as const
 
-const PERMISSIONS_MEANING = 'A list of `read`, `write`, `publish`, `subscribe` and `manage`.'
-
-/** The fields of a rule, apart from its permissions. */
-const RESTRICTIONS = [
+const RULE_FIELDS = [
+  optionalField(
+    'permissions',
+    'permissions',
+    'A list of `read`, `write`, `publish`, `subscribe` and `manage`. By default, `read` and `write` if there are `key_prefixes`, and `publish` and `subscribe` if there are `topics`.',
+  ),
   optionalField(
     'spaces',
     'spaces',
@@ -55,12 +58,12 @@ const RESTRICTIONS = [
   optionalField(
     'key_prefixes',
     'prefixes',
-    'If present, the API key can only use keys that start with one of these strings.',
+    'If present, the API key can only use keys that start with one of these strings. With `topics`, `read` and `write` need this.',
   ),
   optionalField(
     'topics',
     'topics',
-    'If present, the API key can only use topics that match one of these topics or patterns.',
+    'If present, the API key can only use topics that match one of these topics or patterns. With `key_prefixes`, `publish` and `subscribe` need this. `>` matches all.',
   ),
   optionalField('max_upload_bytes', 'sizeLimit', 'If present, the API key can only upload files up to this size.'),
   optionalField(
@@ -72,7 +75,7 @@ const RESTRICTIONS = [
 
 /** An object in `allow`. */
 export const RULE = {
-  fields: [requiredField('permissions', 'permissions', PERMISSIONS_MEANING), ...RESTRICTIONS],
+  fields: RULE_FIELDS,
   needs: [],
   isExact: true,
 } as const
@@ -86,15 +89,14 @@ export const ENTITY_KEYS = {
     audited: true,
     fields: [
       requiredField('name', 'name', 'What the API key is for: 1 to 128 characters.'),
-      optionalField('permissions', 'permissions', PERMISSIONS_MEANING),
-      ...RESTRICTIONS,
+      ...RULE_FIELDS,
       {
         ...optionalField(
           'allow',
           'rules',
           `Instead of the fields from \`permissions\` to \`upload_types\`: up to ${GRANT_RULES_MAX} rules, each an object with those fields. The API key can do what any of them allows.`,
         ),
-        shape: RULES,
+        shape: listOf(object({ ...RULE_MEMBERS, permissions: optional(PERMISSION_LIST) })),
       },
       optionalField(
         'requests_per_second',
@@ -103,7 +105,6 @@ export const ENTITY_KEYS = {
       ),
       TTL,
     ],
-    exactlyOneOf: ['permissions', 'allow'],
     output: NEW_KEY,
     errors: ['INVALID_NAME', 'KEY_LIMIT_REACHED'],
     meaning:
@@ -123,12 +124,11 @@ export const ENTITY_KEYS = {
           createdAt: time,
           expiresAt: nullable(time),
           lastUsedAt: nullable(time),
-          tokenWarning: optional(string()),
         }),
       ),
     }),
     meaning:
-      "Lists the tenant's API keys, starting with its own. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour. `token_warning` is present for a day after a token from that API key had no permissions, or a restriction without effect.",
+      "Lists the tenant's API keys, starting with its own. An API key with permissions only sees those with the same or fewer rights. `permissions` is null for unrestricted ones. Those with several rules or with upload limits list them in `allow`. `last_used_at` is accurate to the hour.",
   }),
   own: route('node', GROUP, {
     name: 'key.own',
@@ -182,10 +182,11 @@ export const ENTITY_KEYS = {
     name: 'key.delete',
     path: '/keys/delete',
     audited: true,
-    fields: [TARGET],
+    fields: [requiredField('key', 'token', 'The API key, its ID or its name.')],
     output: always('status', 'ok'),
     errors: ['INVALID_TARGET_KEY', 'API_KEY_NOT_FOUND'],
-    meaning: 'Deletes an API key. When the response arrives, no node accepts it anymore, and its streams are closed.',
+    meaning:
+      'Deletes an API key, and the replaced ones with its name and rights that still overlap. When the response arrives, no node accepts them anymore, and their streams are closed.',
   }),
 } as const
 

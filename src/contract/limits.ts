@@ -153,12 +153,14 @@ export const PAGES_PER_ENTITY_MAX = 2
 /** Length of an API key's ID, which is the beginning of the key. */
 export const KEY_ID_CHARS = 29
 
+/** Longest possible signed token. */
+export const SIGNED_TOKEN_CHARS_MAX = 4 * 1024
 /** How far in the future a signed token can expire. */
 export const SIGNED_TOKEN_LIFETIME_MS_MAX = 24 * 60 * 60 * 1000
 
 /** How long a browser remains signed in to the console. */
 export const CONSOLE_SESSION_LIFETIME_MS = 12 * 60 * 60 * 1000
-/** How often a node checks whether the users of open streams have signed out, or their tokens are refused by now. */
+/** How often a node checks whether the users of open streams have signed out, or their ServiceAccounts have been removed. */
 export const SESSION_CHECK_INTERVAL_MS = 1_000
 
 /**

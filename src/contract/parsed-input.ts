@@ -1,5 +1,5 @@
 // The types of requests after the server has parsed them.
-import type { Rule } from './grant.ts'
+import type { AskedRule } from './grant.ts'
 import type { RequestField, FieldValue, Input, ProgramName, Variants } from './route.ts'
 
 /** The types of fields that the server represents differently from the client. All others are the same in both. */
@@ -8,7 +8,7 @@ interface ParsedValues {
   readonly prefix: Buffer
   readonly value: Buffer
   readonly increment: bigint
-  readonly rules: readonly Rule[]
+  readonly rules: readonly AskedRule[]
   /** False if the request has null. */
   readonly floor: bigint | false
   /** False if the request has null. */

@@ -32,8 +32,6 @@ export const STREAM_ENDS = {
   keyDeleted: { code: ACCESS_ENDED_CODE, reason: 'key deleted' },
   /** The signed token that opened the stream has expired. Clients should connect again with a new one. */
   tokenExpired: { code: ACCESS_ENDED_CODE, reason: 'token expired' },
-  /** The tenant has turned on strict tokens, which refuses the one that opened the stream. */
-  tokenRefused: { code: ACCESS_ENDED_CODE, reason: 'token is not strict' },
   /** The ServiceAccount has been removed from its tenant, or has lost a permission. */
   accountRemoved: { code: ACCESS_ENDED_CODE, reason: 'account removed' },
   /** The watcher was too slow, or the node's state or the entity's data was replaced. Clients should list the entries again, then watch. */

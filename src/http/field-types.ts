@@ -8,7 +8,7 @@ import { decodeBase64 } from '../contract/encoded-value.ts'
 import { insiError } from '../contract/errors.ts'
 import { FIELD_SCHEMAS } from '../contract/field-schemas.ts'
 import type { FieldType } from '../contract/field-schemas.ts'
-import { PERMISSIONS, SPACES } from '../contract/grant.ts'
+import { PERMISSIONS, SPACES, arePatternsSmall, isUploadType } from '../contract/grant.ts'
 import type { GrantSpace, Permission } from '../contract/grant.ts'
 import {
   DATABASE_COUNT,
@@ -26,7 +26,6 @@ import {
 import type { ModifierType } from '../contract/parsed-input.ts'
 import type { Consistency, RequestField } from '../contract/route.ts'
 import type { Shape } from '../contract/shape.ts'
-import { arePatternsSmall, isUploadType } from '../services/authorization/grants.ts'
 import { parsePattern } from '../services/events/topics.ts'
 import { checkedKey, checkedTopic, checkedTopicBytes, checkedValue, valueTooLarge } from '../services/keys/names.ts'
 import type { RequestContext } from './context.ts'
@@ -292,7 +291,8 @@ function waitField(fields: Fields, name: string): number {
 }
 
 /** At least one permission, in the order of PERMISSIONS. */
-function permissionsField(fields: Fields, name: string): Permission[] {
+function permissionsField(fields: Fields, name: string): Permission[] | null {
+  if (fields.get(name) === null) return null
   const permissions = choicesField(fields, name, PERMISSIONS)
   if (permissions.length > 0) return permissions
   throw invalidField(fields, name, `must have at least one of ${PERMISSIONS.join(', ')}`)
@@ -391,11 +391,11 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   role: { parse: choiceField(FIELD_SCHEMAS.role.enum) },
   level: { parse: choiceField(LOG_LEVELS) },
   replacementStep: { parse: choiceField(FIELD_SCHEMAS.replacementStep.enum) },
-  permissions: { parse: permissionsField },
-  spaces: { parse: spacesField, absent: SPACES },
-  prefixes: { parse: prefixesField },
-  topics: { parse: topicsField },
   // An empty variable must not remove the restriction.
+  permissions: { parse: permissionsField, mayBeEmpty: true },
+  spaces: { parse: spacesField, absent: SPACES, mayBeEmpty: true },
+  prefixes: { parse: prefixesField, mayBeEmpty: true },
+  topics: { parse: topicsField, mayBeEmpty: true },
   mediaTypes: { parse: mediaTypesField, mayBeEmpty: true },
   sizeLimit: { parse: uint48Field, mayBeEmpty: true },
   overlap: { parse: (fields, name) => rangeField(fields, name, [0, KEY_OVERLAP_MS_MAX], ' milliseconds') },

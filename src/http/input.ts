@@ -2,13 +2,13 @@
 import { InsiError, LimitError, limitNameOf } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
 import type { FieldType } from '../contract/field-schemas.ts'
-import type { Rule } from '../contract/grant.ts'
+import { areRulesSmall } from '../contract/grant.ts'
+import type { AskedRule } from '../contract/grant.ts'
 import { RULE } from '../contract/key-routes.ts'
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX, GRANT_RULES_MAX } from '../contract/limits.ts'
 import type { ModifierType, ParsedInputOf } from '../contract/parsed-input.ts'
 import { programNameOf } from '../contract/route.ts'
 import type { RequestField, Input, Variant } from '../contract/route.ts'
-import { areRulesSmall } from '../services/authorization/grants.ts'
 import { PLAIN_TYPES } from './field-types.ts'
 import type { TypeRules } from './field-types.ts'
 import { requireKnownFields } from './honored-fields.ts'
@@ -77,7 +77,7 @@ function variantsField(fields: Fields, name: string, valueSizeBytesMax: number, 
   }))
 }
 
-function rulesField(fields: Fields, name: string): Rule[] | undefined {
+function rulesField(fields: Fields, name: string): AskedRule[] | undefined {
   const list = fields.get(name)
   if (list === null) return undefined
   if (!Array.isArray(list) || list.length === 0 || list.length > GRANT_RULES_MAX)

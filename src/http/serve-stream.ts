@@ -110,16 +110,14 @@ async function openStream(ctx: RequestContext, clock: Clock, admit: () => Promis
 export function untilAccessEnds(ctx: RequestContext, clock: Clock, attach: AttachSink): AttachSink {
   const caller = callerOf(ctx)
   const { session } = ctx.state
-  const { account, endsAtMs, isRefusedNow } = caller
+  const { account, endsAtMs } = caller
   if (endsAtMs === null && session === null && account === undefined) return attach
   return (sink) => {
     const end = (): void => stream?.close(STREAM_ENDS.tokenExpired)
-    const endIfRefused = () => isRefusedNow?.() === true && stream?.close(STREAM_ENDS.tokenRefused)
     const endIfRemoved = () => account?.hasEnded === true && stream?.close(STREAM_ENDS.accountRemoved)
     const timers = [
       endsAtMs === null ? [] : clock.after(endsAtMs - clock.monotonicMs(), end),
       session === null ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, () => session.isOver(caller) && end()),
-      isRefusedNow === undefined ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, endIfRefused),
       account === undefined ? [] : clock.every(SESSION_CHECK_INTERVAL_MS, endIfRemoved),
     ].flat()
     // Every stream closes its sink when it ends. The timers must not outlive it, because the connection can be reused for other streams.

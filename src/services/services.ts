@@ -15,7 +15,6 @@ import { createConsoleSessions } from './authorization/console-sessions.ts'
 import { AuthorizationLease, Revocations } from './authorization/revocations.ts'
 import { ServiceAccounts } from './authorization/service-accounts.ts'
 import { TokenSecret } from './authorization/token-secret.ts'
-import { createTokenWarnings } from './authorization/token-warnings.ts'
 import { BackupService } from './cluster/backups.ts'
 import type { BackupServiceDeps } from './cluster/backups.ts'
 import type { BlobStorage } from './blobs/blob-storage.ts'
@@ -203,7 +202,6 @@ export function createServices(given: ServicesDeps) {
       lease,
       secret,
       serviceAccounts,
-      warnings: createTokenWarnings(loggingAs('keys')),
       onUse: (key) => apiKeyKeeper.noteUse(key),
     },
     { instanceSecret, rootPrefix, rememberMs: config.cache.keysMs, isReachable: isReachable(config), ...config.limits },

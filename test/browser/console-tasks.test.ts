@@ -339,6 +339,18 @@ test('a restricted API key is told why it cannot see the activity', async () => 
   await shows(page, 'This page needs an API key that may read everything.')
 })
 
+test('create an API key for prefixes with a space or a comma', async () => {
+  const { key } = await root.entities.create('people')
+  const page = await signedIn(key)
+  await click(page, 'API keys')
+  await press(page, 'New API key')
+  await submit(page, { name: 'smith', prefixes: 'Smith, John:\norder:*' })
+  await shows(page, 'Remove the * at the end of order:*')
+  await submit(page, { prefixes: 'Smith, John:\norder:' })
+  await shows(page, 'only keys that start with "Smith, John:", order:')
+  expect((await root.withKey(key).keys.list())[1]?.keyPrefixes).toEqual(['Smith, John:', 'order:'])
+})
+
 test('find out why a node is unhealthy, and see the activity of a tenant without it', async () => {
   const page = await signedIn(cluster.rootKey)
   await shows(page, 'All nodes are up.')

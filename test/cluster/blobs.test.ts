@@ -198,7 +198,7 @@ describe('a part that is passed to the node with the earlier parts', () => {
     await append('node0', 'passed', 0)
     expect(await (await append('node2', 'passed', 4_000, headers())).json()).toEqual({ received_bytes: 0 })
     await cluster.call('node2', '/db/api/v1/blob/cancel', { body: { key: 'passed' } })
-    const forImages = await new SignJWT({ permissions: ['write'], upload_types: ['image/*'] })
+    const forImages = await new SignJWT({ permissions: ['write'], all_keys: true, upload_types: ['image/*'] })
       .setProtectedHeader({ alg: 'HS256', kid: token.slice(0, 29) })
       .setExpirationTime('10m')
       .sign(Buffer.from(token))

@@ -258,7 +258,7 @@ export async function writeAsAdmin(cluster: ProcessCluster, [operator = '']: rea
 /** Audit records of what a signed token has done, and root in the console. */
 export async function writeAsOthers(cluster: ProcessCluster, [, , tenant = '']: readonly string[]): Promise<void> {
   const insi = connect(cluster.publicUrl('node0'), tenant)
-  const signed = await insi.keys.createToken({ permissions: ['read', 'write'] })
+  const signed = await insi.keys.createToken({ permissions: ['read', 'write'], allKeys: true })
   insi.close()
   const session = await cluster.call('node0', `${API}/console/session`, { body: {}, private: true })
   const [cookie = ''] = String(session.headers['set-cookie']).split(';')

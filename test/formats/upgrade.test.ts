@@ -53,7 +53,7 @@ async function expectJobsRun(cluster: ProcessCluster, key: string): Promise<void
 async function expectOnlyNamedTopics(cluster: ProcessCluster): Promise<void> {
   const insi = connect(cluster.publicUrl('node0'), await cluster.createKey())
   const page = insi.withKey(
-    await insi.keys.createToken({ permissions: ['publish', 'read', 'write'], topicNames: ['a'] }),
+    await insi.keys.createToken({ permissions: ['publish', 'read', 'write'], allKeys: true, topicNames: ['a'] }),
   )
   await expect(page.redis(['EVAL', 'return redis.call("PUBLISH", "b", 1)', 0])).rejects.toThrow(/NOPERM|API key|token/)
   insi.close()
@@ -337,7 +337,7 @@ test('0.4.0 refuses operator keys, and keeps them and a renewed secret for the n
   const cluster = await ProcessCluster.running(1)
   const insi = connect(cluster.publicUrl('node0'), await cluster.createKey())
   try {
-    const token = await insi.keys.createToken({ permissions: ['read'] })
+    const token = await insi.keys.createToken({ permissions: ['read'], allKeys: true })
     const { stdout } = await cluster.insic('--root', 'operator', 'add', 'ann', '--role', 'admin', '--key-only')
     expect(await cluster.insic('--root', 'key', 'renew-secret')).toMatchObject({ code: 0 })
     const later = await cluster.createKey()

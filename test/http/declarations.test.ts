@@ -119,7 +119,11 @@ test('a replaced chosen key works until its overlap ends, or until it is deleted
   expect((await keys.list()).filter(({ expiresAt }) => expiresAt !== null)).toHaveLength(3)
   await expect(keys.rotate('b')).rejects.toMatchObject(refusal('PERMISSION_DENIED'))
   await keys.delete('b')
+  expect(await valid()).toBe('a')
+  for (const key of ['c', 'a']) await choose(key)
   await root.entities.delete('c')
+  expect(await valid()).toBe('a')
+  for (const key of ['d', 'a']) await choose(key)
   expect(await valid()).toBe('ad')
   await choose('a', 0)
   expect(await valid()).toBe('a')
@@ -198,7 +202,7 @@ test('tokens and links of a chosen key are not signed with its text, and end wit
   await root.entities.ensure('shop', { apiKey: STRONG })
   const { blobs, keys } = root.withKey(STRONG)
   await blobs.set('logo', 'picture')
-  const [token, link] = [await keys.createToken({ permissions: ['read'] }), await blobs.url('logo')]
+  const [token, link] = [await keys.createToken({ permissions: ['read'], allKeys: true }), await blobs.url('logo')]
   const signingKeyFor = (key: string) => node.http.call('public', '/db/api/v1/keys/signing-key', { token: key })
   const { key: signer } = (await signingKeyFor(STRONG)).json() as { readonly key: string }
   const [header, claims, signature] = token.split('.')
@@ -228,7 +232,10 @@ test('a guessable key is neither accepted nor declared once other machines can c
   const { config } = parseConfig(`instanceSecret: ${SECRET}\nnodes: { node0: ${bindings} }`, { path: 'cluster.yaml' })
   const { authenticator, declarations } = createServices({ ...node.http.servicesDeps, config })
   expect(await authenticator.authenticate(STRONG)).toMatchObject({ kind: 'entity' })
-  for (const text of ['secret', await root.withKey('secret').keys.createToken({ permissions: ['read'] })])
+  for (const text of [
+    'secret',
+    await root.withKey('secret').keys.createToken({ permissions: ['read'], allKeys: true }),
+  ])
     await expect(async () => authenticator.authenticate(text)).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
   const weak = declarations.ensure({ name: 'shop', id: null, limits: {}, apiKey: 'secret' }, ROOT_REQUESTER)
   await expect(weak).rejects.toMatchObject(refusal('INVALID_CHOSEN_KEY', 'shorter than 16'))
@@ -237,7 +244,7 @@ test('a guessable key is neither accepted nor declared once other machines can c
 test('after a restore with another instance secret, a known key is returned and signs tokens again', async () => {
   const { key } = await root.entities.ensure('shop')
   const { key: other } = await root.entities.ensure('blog')
-  const token = await root.withKey(key).keys.createToken({ permissions: ['read'] })
+  const token = await root.withKey(key).keys.createToken({ permissions: ['read'], allKeys: true })
   await loseTokenSecret(node.http)
   for (const knownKey of [other, `${key.slice(0, 30)}${'A'.repeat(key.length - 30)}`])
     expect([key, knownKey]).not.toContain((await root.entities.ensure('shop', { knownKey })).key)
@@ -270,7 +277,13 @@ test('while an entity is revoked, none of its keys, tokens and connections work'
   await root.entities.ensure('shop', { apiKey: STRONG })
   const { aliases, keys, values } = root.withKey(key)
   const { key: restricted } = await keys.create('reader', { permissions: ['read'] })
-  const all = [key, STRONG, restricted, await aliases.add(), await keys.createToken({ permissions: ['read'] })]
+  const all = [
+    key,
+    STRONG,
+    restricted,
+    await aliases.add(),
+    await keys.createToken({ permissions: ['read'], allKeys: true }),
+  ]
   await values.set('k', 'v')
   const [watch, redis] = [await values.watch(''), await node.connect(key)]
   const watched = watch[Symbol.asyncIterator]()

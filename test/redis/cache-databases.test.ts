@@ -191,9 +191,7 @@ describe('a change of the setting', () => {
       const notify = (flags: string) => ['CONFIG', 'SET', 'notify-keyspace-events', flags]
       await inDatabase(owner, 0, notify('KEA'))
       const listener = await root.withKey(owner).keys.create('listener', {
-        permissions: ['read', 'manage', 'subscribe'],
-        topics: ['>'],
-        ...limit,
+        allow: [{ permissions: ['read', 'manage'], ...limit }, { permissions: ['subscribe'] }],
       })
       expect(await (await node.connect(listener.key)).sendAll([notify('KEA'), notify('')])).toMatchObject([
         'OK',

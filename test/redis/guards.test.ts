@@ -133,7 +133,7 @@ test('says why a token with a valid signature was refused', async () => {
     .sign(new TextEncoder().encode(ownerKey))
   const client = await node.connect(null)
   expect(await client.send('AUTH', token)).toMatchObject({
-    message: expect.stringMatching(/^WRONGPASS .* The claim "key_prefix" is unknown/) as string,
+    message: expect.stringMatching(/^WRONGPASS .* The claim "key_prefix" looks like a restriction/) as string,
   })
 })
 

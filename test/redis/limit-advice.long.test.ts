@@ -53,7 +53,11 @@ test.each([
 
 test('a quota is not shown to those who cannot ask for it', async () => {
   const key = await start()
-  const token = await new SignJWT({})
+  const token = await new SignJWT({
+    permissions: ['read', 'write', 'publish', 'subscribe'],
+    all_keys: true,
+    topics: ['>'],
+  })
     .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, 29) })
     .setExpirationTime('1h')
     .sign(new TextEncoder().encode(key))

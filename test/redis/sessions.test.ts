@@ -259,7 +259,7 @@ describe('lists of keys', () => {
 describe('a restricted key', () => {
   test('can only use its keys, and only sees those in lists', async () => {
     await client.line('MSET a:1 1 a:2 2 b:1 3 c 4')
-    const app = await node.connect(await restrictedKey({ key_prefixes: ['a:', 'b:'] }))
+    const app = await node.connect(await restrictedKey({ key_prefixes: ['a:', 'b:'], topics: ['>'] }))
     const denied = 'GET c,MGET a:1 c,SET c 1,MSET a:1 9 c 1,DEL a:1 c,INCR c,RENAME a:1 c,COPY c a:1,EXPIRE c 1,WATCH c'
     for (const line of denied.split(',')) expect([line, await app.line(line)]).toEqual([line, NO_PERMISSION])
     expect(await app.sendAll([['MULTI'], ['SET', 'a:1', 9], ['GET', 'c'], ['EXEC']])).toContainEqual(NO_PERMISSION)
@@ -309,7 +309,7 @@ describe('a restricted key', () => {
   })
 
   test('only receives the topics that it may use', async () => {
-    const app = await node.connect(await restrictedKey({ topics: ['a.*'] }))
+    const app = await node.connect(await restrictedKey({ permissions: ['publish', 'subscribe'], topics: ['a.*'] }))
     expect(await app.line('SUBSCRIBE b')).toEqual(NO_PERMISSION)
     expect(await app.line('PUBLISH b 1')).toEqual(NO_PERMISSION)
     await client.line('SUBSCRIBE b a.x')
@@ -347,7 +347,9 @@ describe('messages', () => {
 
   test('are counted once for each channel and pattern that receives them', async () => {
     const subscriber = await node.connect(token)
-    const restricted = await node.connect(await restrictedKey({ topics: ['other'] }))
+    const restricted = await node.connect(
+      await restrictedKey({ permissions: ['publish', 'subscribe'], topics: ['other'] }),
+    )
     await restricted.line('PSUBSCRIBE *')
     await subscriber.line('PSUBSCRIBE zzz*')
     expect(await client.line('PUBLISH ch x')).toBe(0)

@@ -230,7 +230,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
   ],
   'Keys.createToken': [
     async ({ insi, key, options }) =>
-      insi.withKey(await insi.keys.createToken({ ...READ, ...(options as object) })).values.get(key),
+      insi.withKey(await insi.keys.createToken({ ...READ, allKeys: true, ...(options as object) })).values.get(key),
     '1',
   ],
   'Keys.own': [async ({ insi, options }) => typeof (await insi.keys.own(options)), 'object'],

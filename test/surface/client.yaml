@@ -838,27 +838,49 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
-    tokenWarning?: string
   KeyOptions:
-    keyPrefixes?: readonly string[] | null
-    maxUploadBytes?: number | null
-    requestsPerSecond?: number | null
-    spaces?:
-      'null': 'null'
-      ReadonlyArray of:
-        ReadonlyArray of: as Space
-    topics?: readonly string[] | null
-    ttlMs?: number | null
-    uploadTypes?: readonly string[] | null
     permissions:
-      ReadonlyArray of: as Permission
+      keyPrefixes?: readonly string[] | null
+      maxUploadBytes?: number | null
+      requestsPerSecond?: number | null
+      spaces?:
+        'null': 'null'
+        ReadonlyArray of:
+          ReadonlyArray of: as Space
+      topics?: readonly string[] | null
+      ttlMs?: number | null
+      uploadTypes?: readonly string[] | null
+      permissions:
+        ReadonlyArray of: as Permission
+    keyPrefixes:
+      keyPrefixes?: readonly string[] | null
+      maxUploadBytes?: number | null
+      requestsPerSecond?: number | null
+      spaces?:
+        'null': 'null'
+        ReadonlyArray of:
+          ReadonlyArray of: as Space
+      topics?: readonly string[] | null
+      ttlMs?: number | null
+      uploadTypes?: readonly string[] | null
+      keyPrefixes: readonly string[]
+    topics:
+      keyPrefixes?: readonly string[] | null
+      maxUploadBytes?: number | null
+      requestsPerSecond?: number | null
+      spaces?:
+        'null': 'null'
+        ReadonlyArray of:
+          ReadonlyArray of: as Space
+      topics?: readonly string[] | null
+      ttlMs?: number | null
+      uploadTypes?: readonly string[] | null
+      topics: readonly string[]
   KeyRules:
     requestsPerSecond?: number | null
     ttlMs?: number | null
     allow:
       ReadonlyArray of:
-        permissions:
-          ReadonlyArray of: as Permission
         spaces?:
           'null': 'null'
           ReadonlyArray of:
@@ -867,12 +889,13 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
+        permissions?:
+          ReadonlyArray of: as Permission
   TokenRules:
     ttlMs?: number | null
+    allKeys?: boolean
     allow:
       ReadonlyArray of:
-        permissions:
-          ReadonlyArray of: as Permission
         spaces?:
           'null': 'null'
           ReadonlyArray of:
@@ -881,6 +904,10 @@ insi-client:
         topics?: readonly string[] | null
         maxUploadBytes?: number | null
         uploadTypes?: readonly string[] | null
+        permissions?:
+          ReadonlyArray of: as Permission
+        permissions:
+          ReadonlyArray of: as Permission
         keys?: readonly string[]
         topicNames?: readonly string[]
         db?: number
@@ -888,8 +915,6 @@ insi-client:
     id: string
     key: string
   TokenOptions:
-    permissions:
-      ReadonlyArray of: as Permission
     keyPrefixes?: readonly string[] | null
     maxUploadBytes?: number | null
     spaces?:
@@ -899,9 +924,12 @@ insi-client:
     topics?: readonly string[] | null
     ttlMs?: number | null
     uploadTypes?: readonly string[] | null
+    permissions:
+      ReadonlyArray of: as Permission
     keys?: readonly string[]
     topicNames?: readonly string[]
     db?: number
+    allKeys?: boolean
   Permission:
     - manage
     - publish
@@ -1995,8 +2023,44 @@ insi-client:
       required arguments: '2'
       argument 1: string
       argument 2:
-        permissions: as KeyOptions
         allow: as KeyRules
+        permissions:
+          keyPrefixes?: readonly string[] | null
+          maxUploadBytes?: number | null
+          requestsPerSecond?: number | null
+          spaces?:
+            'null': 'null'
+            ReadonlyArray of:
+              ReadonlyArray of: as Space
+          topics?: readonly string[] | null
+          ttlMs?: number | null
+          uploadTypes?: readonly string[] | null
+          permissions:
+            ReadonlyArray of: as Permission
+        keyPrefixes:
+          keyPrefixes?: readonly string[] | null
+          maxUploadBytes?: number | null
+          requestsPerSecond?: number | null
+          spaces?:
+            'null': 'null'
+            ReadonlyArray of:
+              ReadonlyArray of: as Space
+          topics?: readonly string[] | null
+          ttlMs?: number | null
+          uploadTypes?: readonly string[] | null
+          keyPrefixes: readonly string[]
+        topics:
+          keyPrefixes?: readonly string[] | null
+          maxUploadBytes?: number | null
+          requestsPerSecond?: number | null
+          spaces?:
+            'null': 'null'
+            ReadonlyArray of:
+              ReadonlyArray of: as Space
+          topics?: readonly string[] | null
+          ttlMs?: number | null
+          uploadTypes?: readonly string[] | null
+          topics: readonly string[]
       argument 3: as CallOptions
       returns:
         Promise of: as NewKey
@@ -2756,12 +2820,57 @@ insi/client:
       returns:
         Promise of: as OperationRates
   Keys:
+    rotate:
+      required arguments: '1'
+      argument 1: string
+      argument 2:
+        signal?: AbortSignal
+        timeoutMs?: number
+        overlapMs?: number
+      returns:
+        Promise of: as NewKey
     create:
       required arguments: '2'
       argument 1: string
       argument 2:
-        permissions: as KeyOptions
         allow: as KeyRules
+        permissions:
+          keyPrefixes?: readonly string[] | null
+          maxUploadBytes?: number | null
+          requestsPerSecond?: number | null
+          spaces?:
+            'null': 'null'
+            ReadonlyArray of:
+              ReadonlyArray of: as Space
+          topics?: readonly string[] | null
+          ttlMs?: number | null
+          uploadTypes?: readonly string[] | null
+          permissions:
+            ReadonlyArray of: as Permission
+        keyPrefixes:
+          keyPrefixes?: readonly string[] | null
+          maxUploadBytes?: number | null
+          requestsPerSecond?: number | null
+          spaces?:
+            'null': 'null'
+            ReadonlyArray of:
+              ReadonlyArray of: as Space
+          topics?: readonly string[] | null
+          ttlMs?: number | null
+          uploadTypes?: readonly string[] | null
+          keyPrefixes: readonly string[]
+        topics:
+          keyPrefixes?: readonly string[] | null
+          maxUploadBytes?: number | null
+          requestsPerSecond?: number | null
+          spaces?:
+            'null': 'null'
+            ReadonlyArray of:
+              ReadonlyArray of: as Space
+          topics?: readonly string[] | null
+          ttlMs?: number | null
+          uploadTypes?: readonly string[] | null
+          topics: readonly string[]
       argument 3: as CallOptions
       returns:
         Promise of: as NewKey
@@ -2815,15 +2924,6 @@ insi/client:
       returns:
         Promise of:
           ReadonlyArray of: as KeyInfo
-    rotate:
-      required arguments: '1'
-      argument 1: string
-      argument 2:
-        signal?: AbortSignal
-        timeoutMs?: number
-        overlapMs?: number
-      returns:
-        Promise of: as NewKey
   Transactions:
     batch:
       required arguments: '1'

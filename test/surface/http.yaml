@@ -2443,9 +2443,6 @@ routes:
     API key: any
     permissions: manage
     required fields: name
-    requires one of:
-      - permissions
-      - allow
     fields:
       name: string
       permissions:
@@ -2466,7 +2463,7 @@ routes:
       upload_types: array or null of string
       allow:
         array of:
-          permissions: array of string
+          permissions?: array of string
           spaces?: array of string or null
           key_prefixes?: array of string or null
           topics?: array of string or null
@@ -2517,7 +2514,6 @@ routes:
           created_at: string
           expires_at: string or null
           last_used_at: string or null
-          token_warning?: string
   key.own:
     path: /db/api/v1/keys/own
     methods:

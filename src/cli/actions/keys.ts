@@ -2,7 +2,7 @@
 // Also handles the settings of an entity.
 import { buffer } from 'node:stream/consumers'
 import { Entities, LimitsClient, Aliases, SettingsClient } from '../../client/entities.ts'
-import { Keys, topicsWarningOf } from '../../client/keys.ts'
+import { Keys, quotedIfNeeded, requirePlainPrefixes, scopeOf } from '../../client/keys.ts'
 import type { KeyInfo, KeyOptions, KeyRules, NewKey, RuleInfo } from '../../client/keys.ts'
 import { parseSizeBytes } from '../../config/amounts.ts'
 import { secretOf } from '../../config/secret-text.ts'
@@ -18,6 +18,7 @@ import { argument, invalidArgument, succeed, CommandFailure } from '../command.t
 import type { CommandContext } from '../command.ts'
 import { errorText } from '../error-text.ts'
 import { readChunks } from '../file-input.ts'
+import { REPEAT_SEPARATOR } from '../flags.ts'
 import { OK_LINE, abbreviateKey, orRemark } from '../output.ts'
 import type { Line, Output } from '../output.ts'
 import { hidesKeys, isKeyId, limitFlags, wantsKeyOnly, wholeKey } from './insight.ts'
@@ -28,13 +29,15 @@ const SCRIPT_WIDTHS = [KEY_ID_CHARS, 16, 16, 0]
 
 export async function addKey(context: CommandContext): Promise<void> {
   const allow = rulesFlag(context)
+  const [keyPrefixes, topics] = [repeatedFlag(context, 'prefixes'), repeatedFlag(context, 'topics')]
+  requirePlainPrefixes(keyPrefixes)
   const rights = {
     // If one is unknown, the server lists the valid ones.
-    permissions: (listFlag(context, 'allow') ?? (allow ? undefined : ['read', 'write'])) as
+    permissions: (listFlag(context, 'allow') ?? ((allow ?? keyPrefixes ?? topics) ? undefined : ['read', 'write'])) as
       readonly Permission[] | undefined,
     spaces: listFlag(context, 'spaces') as readonly GrantSpace[] | undefined,
-    keyPrefixes: listFlag(context, 'prefixes'),
-    topics: listFlag(context, 'topics'),
+    keyPrefixes,
+    topics,
     maxUploadBytes: sizeFlag(context, 'max-upload'),
     uploadTypes: listFlag(context, 'upload-types'),
     allow,
@@ -43,8 +46,6 @@ export async function addKey(context: CommandContext): Promise<void> {
   }
   const given = Object.fromEntries(Object.entries(rights).filter(([, value]) => value !== undefined)) as KeyOptions
   printKey(context, await new Keys(context.http()).create(argument(context, 0), given))
-  const warning = topicsWarningOf(given)
-  if (warning !== undefined) context.output.log('WARN', `This key ${warning}`)
 }
 
 export function overlapOf(context: CommandContext): number | undefined {
@@ -95,11 +96,12 @@ export function printKey(context: CommandContext, made: NewKey): void {
   context.result(lines, { ...made })
 }
 
+const repeatedFlag = (context: CommandContext, name: string): string[] | undefined =>
+  textFlag(context, name)?.split(REPEAT_SEPARATOR)
+
 /** The parts of a comma-separated flag, if it is set. */
 function listFlag(context: CommandContext, name: string): string[] | undefined {
-  return textFlag(context, name)
-    ?.split(',')
-    .map((part) => part.trim())
+  return repeatedFlag(context, name)?.flatMap((text) => text.split(',').map((part) => part.trim()))
 }
 
 function sizeFlag(context: CommandContext, name: string): number | undefined {
@@ -111,7 +113,7 @@ function sizeFlag(context: CommandContext, name: string): number | undefined {
 
 /** The client and the server check the rules. */
 function rulesFlag(context: CommandContext): KeyRules['allow'] | undefined {
-  const text = textFlag(context, 'rules')
+  const text = repeatedFlag(context, 'rules')?.join()
   if (text === undefined) return undefined
   try {
     return (JSON.parse(`[${text}]`) as object[][])
@@ -143,15 +145,17 @@ function rightsText(
   )
 }
 
-function ruleText(
-  output: Output,
-  { keyPrefixes, maxUploadBytes, permissions, spaces, topics, uploadTypes }: RuleInfo,
-): string {
+function ruleText(output: Output, rule: RuleInfo): string {
+  const { maxUploadBytes, permissions, spaces, uploadTypes } = rule
+  const scopeText = (label: string, texts: readonly string[] | null | undefined) =>
+    texts === null
+      ? (rule.keyPrefixes ?? rule.topics) && `all ${label}`
+      : texts && `${label} ${texts.map(quotedIfNeeded).join(' ') || '(none)'}`
   return [
     permissions.join(' '),
     spaces && spaces.length < SPACES.length && `spaces ${spaces.join(' ') || '(none)'}`,
-    keyPrefixes && `keys ${keyPrefixes.join(' ')}`,
-    topics && `topics ${topics.join(' ')}`,
+    scopeText('keys', scopeOf(rule, 'keyPrefixes')),
+    scopeText('topics', scopeOf(rule, 'topics')),
     uploadTypes && `uploads ${uploadTypes.join(' ') || '(none)'}`,
     typeof maxUploadBytes === 'number' && `uploads up to ${bytesText(output, maxUploadBytes, ' bytes')}`,
   ]

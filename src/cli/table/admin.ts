@@ -237,7 +237,7 @@ export const KEY_COMMANDS = commandsOf('key', {
     flags: [
       flag(
         '--allow <list>',
-        `Permissions, separated by commas: ${PERMISSIONS.join(', ')}. By default, read and write.`,
+        `Permissions, separated by commas: ${PERMISSIONS.join(', ')}. By default, publish and subscribe with --topics, and read and write with --prefixes or with neither.`,
         LIST,
       ),
       flag(
@@ -245,8 +245,8 @@ export const KEY_COMMANDS = commandsOf('key', {
         `Allow only these kinds of data, separated by commas: ${SPACES.join(', ').replace('blob', '`blob` (files)')}.`,
         LIST,
       ),
-      flag('--prefixes <list>', 'Allow only keys that start with one of these, separated by commas.', LIST),
-      flag('--topics <list>', 'Allow only these topics or patterns, separated by commas.', LIST),
+      flag('--prefixes <prefix>', 'Allow only keys that start with this. Repeat the flag for several.', LIST),
+      flag('--topics <pattern>', 'Allow only this topic or pattern. Repeat the flag for several.', LIST),
       flag('--max-upload <size>', 'Allow only uploads up to this size, such as 5MB.'),
       flag('--upload-types <list>', 'Allow only uploads of these types, such as image/*, separated by commas.', LIST),
       flag('--rules <json>', 'Instead of the flags above: a list of rules, as in `allow` of keys/create.', LIST),
@@ -258,7 +258,7 @@ export const KEY_COMMANDS = commandsOf('key', {
     examples: {
       'insic key add page --allow read --spaces value --prefixes todo:':
         'can only read values whose keys start with todo:',
-      "insic key add chat --allow publish,subscribe --topics 'chat.*'": 'can only use chat topics',
+      "insic key add chat --topics 'chat.*'": 'can only publish and subscribe to chat topics',
       [`insic key add ann --rules '[{"permissions":["read"]},{"permissions":["write"],"key_prefixes":["ann/"]}]'`]:
         'can read everything, but only write keys that start with ann/',
     },
@@ -285,6 +285,7 @@ export const KEY_COMMANDS = commandsOf('key', {
   },
   'key delete': {
     summary: 'Revoke an API key on all nodes.',
+    details: 'You can also give its name. Replaced API keys with the same name and rights end too.',
     args: [KEY],
     failure: 'Deleting the key failed',
     examples: { 'insic key delete insi_...': 'its open streams are closed, too' },

@@ -77,12 +77,8 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       },
     ),
     ...routeHandler(KEYS.delete, ({ key }, { caller }) => entities.delete(key, caller), KEY_WORDS),
-    ...routeHandler(
-      ENTITY_KEYS.create,
-      ({ allow, name, permissions, requestsPerSecond, ttlMs, ...rule }, { caller }) => {
-        const rules = allow ?? [{ ...rule, permissions: permissions ?? [] }]
-        return apiKeys.create(caller, name.trim(), { rules, requestsPerSecond }, ttlMs)
-      },
+    ...routeHandler(ENTITY_KEYS.create, ({ allow, name, requestsPerSecond, ttlMs, ...rule }, { caller }) =>
+      apiKeys.create(caller, name.trim(), { rules: allow ?? [rule], requestsPerSecond }, ttlMs),
     ),
     ...routeHandler(ENTITY_KEYS.own, (_input, { caller }) => apiKeys.own(caller)),
     [ENTITY_KEYS.signing.name]: async (ctx) => {

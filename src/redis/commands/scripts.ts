@@ -1,6 +1,6 @@
 // The commands that run and load scripts.
 import { must } from '../../base/assert.ts'
-import { requireAccess } from '../../services/authorization/grants.ts'
+import { requireAllKeys } from '../../services/authorization/grants.ts'
 import { word } from '../protocol/arguments.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { RedisConnection } from '../session/connection.ts'
@@ -55,7 +55,7 @@ async function find({ caller, deps, out }: RedisConnection, [, , ...hashes]: rea
 
 async function show({ caller, deps, out }: RedisConnection, [, , hash]: readonly Buffer[]): Promise<void> {
   // A script can contain secrets, which a key that only runs it must not see.
-  requireAccess(caller, { needs: ['manage'] })
+  requireAllKeys(caller, 'manage')
   const text = await deps.questions.scriptOf(caller.entityId, hashOf(must(hash, 'the arity has been checked')))
   out.bytes(text ?? fail('NOSCRIPT No matching script.'))
 }
@@ -63,7 +63,7 @@ async function show({ caller, deps, out }: RedisConnection, [, , hash]: readonly
 async function forget({ caller, deps, out }: RedisConnection, [, , mode, more]: readonly Buffer[]): Promise<void> {
   if (more !== undefined || !['', 'ASYNC', 'SYNC'].includes(word(mode)))
     fail('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
-  requireAccess(caller, { needs: ['write'] })
+  requireAllKeys(caller, 'write')
   await deps.questions.forgetScripts(caller.entityId)
   out.status('OK')
 }

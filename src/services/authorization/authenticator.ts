@@ -8,7 +8,7 @@ import { SECRET_CHARS_MIN } from '../../config/secret-strength.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { Grant } from '../../contract/grant.ts'
 import { GENERATED_KEY, KEY_UUID, OPERATOR_KEY, ROOT_KEY, isIssued } from '../../contract/key-shapes.ts'
-import { CHOSEN_KEY_BYTES_MAX } from '../../contract/limits.ts'
+import { CHOSEN_KEY_BYTES_MAX, SIGNED_TOKEN_CHARS_MAX } from '../../contract/limits.ts'
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { CONSOLE_API_KEY } from '../../contract/route.ts'
 import { hasId } from '../../contract/service-accounts.ts'
@@ -21,13 +21,7 @@ import type { Parts } from '../core/parts.ts'
 import type { AuthorizationLease } from './revocations.ts'
 import { isAccountToken } from './service-accounts.ts'
 import type { ServiceAccounts, VerifiedToken } from './service-accounts.ts'
-import {
-  SIGNED_TOKEN_CHARS_MAX,
-  expiredToken,
-  isSignedToken,
-  refusedToken,
-  verifySignedToken,
-} from './signed-tokens.ts'
+import { expiredToken, isSignedToken, refusedToken, verifySignedToken } from './signed-tokens.ts'
 import type { SignedToken } from './signed-tokens.ts'
 import type { TokenSecret } from './token-secret.ts'
 import { keyIdOf, parseKeyId, parseToken, roleOf, tokenDigest } from './tokens.ts'
@@ -50,8 +44,6 @@ interface AuthenticatorDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   readonly lease: AuthorizationLease
   readonly serviceAccounts: ServiceAccounts
   readonly secret: TokenSecret
-  /** See token-warnings.ts. */
-  readonly warnings: { note(key: KeyRecord, warning: string): void }
   /** Called with the key of each request. */
   readonly onUse: (key: KeyRecord) => void
 }
@@ -71,7 +63,7 @@ export interface AuthenticatorOptions {
 interface CheckedToken {
   readonly content: TokenContent
   /** Only signed tokens have a grant and an expiration. */
-  readonly signed: (Pick<SignedToken, 'expiresAtMs' | 'grants' | 'warning'> & { readonly id: string }) | null
+  readonly signed: (Pick<SignedToken, 'expiresAtMs' | 'grants'> & { readonly id: string }) | null
   readonly untilMs: number
   /** The same text is another key if it is revoked and chosen again. */
   readonly isChosen: boolean
@@ -295,9 +287,9 @@ export class Authenticator {
       nowMs: this.#signersTimeMs(),
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
-    const { content, expiresAtMs, grants, identity, warning } = found
+    const { content, expiresAtMs, grants, identity } = found
     const id = tokenDigest(identity).toString('base64', 0, TOKEN_ID_BYTES)
-    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs, warning }))
+    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs }))
   }
 
   #authenticateVerified({ account, expiresAtMs }: VerifiedToken): Caller | Promise<Caller> {
@@ -350,10 +342,6 @@ export class Authenticator {
     const { clock } = this.#deps
     const leftMs = signed === null ? null : signed.expiresAtMs - this.#signersTimeMs()
     if (signed !== null && leftMs !== null && leftMs <= 0) throw expiredToken(signed.expiresAtMs)
-    if (signed?.warning !== undefined) {
-      if (entity.hasStrictTokens) throw refusedToken(`This tenant only accepts strict tokens. ${signed.warning}`)
-      this.#deps.warnings.note(key, signed.warning)
-    }
     this.#deps.onUse(key)
     return {
       kind: content.kind,
@@ -365,12 +353,7 @@ export class Authenticator {
       endsAtMs: leftMs === null ? null : clock.monotonicMs() + leftMs,
       ...(role !== undefined && { role }),
       ...(signed !== null && { tokenId: signed.id }),
-      ...(signed?.warning !== undefined && { isRefusedNow: () => this.#isStrict(entity.entityId) }),
     }
-  }
-
-  #isStrict(entityId: number): boolean {
-    return this.#deps.reader.entity(entityId)?.hasStrictTokens === true
   }
 
   #lookUp({ kind, keyUuid }: TokenContent): ResolvedApiKey | undefined {

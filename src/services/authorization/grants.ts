@@ -2,7 +2,6 @@
 import { insiError } from '../../contract/errors.ts'
 import { PERMISSIONS, SPACES, isNarrow } from '../../contract/grant.ts'
 import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.ts'
-import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from '../../contract/limits.ts'
 import type { Input } from '../../contract/route.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
@@ -181,6 +180,17 @@ export function requireAllKeys(caller: Granted, permission: Permission): void {
   )
 }
 
+/** For what manages the whole tenant. Throws PERMISSION_DENIED if the caller only manages some keys or some topics. */
+export function requireTenantManager(caller: Granted): void {
+  requireAllKeys(caller, 'manage')
+  const { grants } = requireAccess(caller, { needs: ['manage'] })
+  if (grants.every(({ rules }) => rules.some((rule) => hasTopic(rule, '>')))) return
+  throw insiError(
+    'PERMISSION_DENIED',
+    'This affects the whole tenant, so it needs the permission "manage" for all topics',
+  )
+}
+
 /** Whether the caller may receive an event with this topic. */
 export function mayReceive({ grants }: Granted, topic: string): boolean {
   return grants.every(({ rules }) =>
@@ -242,12 +252,13 @@ export function mayGrant({ grants }: Granted, { requestsPerSecond, rules }: Gran
 
 /** Whether `own` allows everything that `rule` allows with this permission. */
 function covers(own: Rule, rule: Rule, permission: Permission): boolean {
+  const usesTopics = permission === 'publish' || permission === 'subscribe'
   const uploads = permission === 'write' && rule.spaces.includes('blob')
   return (
     own.permissions.includes(permission) &&
     rule.spaces.every((space) => own.spaces.includes(space)) &&
     isWithin('keyPrefixes', rule.keyPrefixes, own.keyPrefixes) &&
-    isWithin('topics', rule.topics, own.topics) &&
+    isWithin('topics', rule.topics ?? (usesTopics ? null : ['>']), own.topics) &&
     (!uploads || isWithin('uploadTypes', rule.uploadTypes, own.uploadTypes)) &&
     (!uploads || (rule.maxUploadBytes ?? Infinity) <= (own.maxUploadBytes ?? Infinity))
   )
@@ -288,21 +299,6 @@ export const permissionsOf = (rules: readonly Rule[]): Permission[] =>
 export function patternsOf(rules: readonly Rule[], name: PatternName): string[] | null {
   return rules.some((rule) => rule[name] === null) ? null : [...new Set(rules.flatMap((rule) => rule[name] ?? []))]
 }
-
-/** Whether a grant can have these prefixes, topics or types. */
-export function arePatternsSmall(texts: readonly string[]): boolean {
-  const sizeBytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0)
-  return texts.length <= GRANT_PATTERNS_MAX && sizeBytes <= GRANT_PATTERNS_BYTES_MAX
-}
-
-/** The limits for patterns apply to all rules together. */
-export const areRulesSmall = (rules: readonly Rule[]): boolean =>
-  (['keyPrefixes', 'keys', 'topics', 'topicNames', 'uploadTypes'] as const).every((name) =>
-    arePatternsSmall(rules.flatMap((rule) => rule[name] ?? [])),
-  )
-
-/** Whether a rule can list this media type: `image/png` or `image/*`. */
-export const isUploadType = (text: string): boolean => /^[a-z\d][\w!#$&^.+-]*\/(\*|[a-z\d][\w!#$&^.+-]*)$/i.test(text)
 
 const hasKey = (rule: Rule, key: Uint8Array): boolean => isInDatabase(rule, key) && hasName(rule, nameOf(key))
 const hasNumber = ({ db }: Rule, number: number): boolean => db === undefined || db === number

@@ -48,8 +48,6 @@ export interface Caller extends Requester {
   readonly account?: Account
   /** Only for writes. They give up their place while they wait for a lock or a claim. */
   readonly ticket?: Yielding
-  /** Only for a token that causes a warning. Whether the tenant has turned on strict tokens since it was accepted. */
-  readonly isRefusedNow?: () => boolean
 }
 
 /** Any user of an application may have a signed token, so their jobs get only a share of the time. An account is the application itself. */

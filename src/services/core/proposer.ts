@@ -146,8 +146,6 @@ export class Proposer {
     if (caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()) {
       throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: the token expired before the request was complete.')
     }
-    if (caller.isRefusedNow?.() === true)
-      throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: this tenant now only accepts strict tokens.')
     if (caller.account?.hasEnded === true) throw insiError('AUTHENTICATION_FAILED', `Unauthorized. ${ACCOUNT_ENDED}`)
     const { presentedKeyUuid: keyUuid } = caller
     return await this.submit(

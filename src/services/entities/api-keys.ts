@@ -3,7 +3,7 @@ import { expiryOf } from '../../base/expiry.ts'
 import { expiryText } from '../../base/time-excess.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SPACES, isSimple } from '../../contract/grant.ts'
-import type { Grant, Permission, Role, Rule } from '../../contract/grant.ts'
+import type { AskedRule, Grant, Permission, Role, Rule } from '../../contract/grant.ts'
 import type { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
@@ -12,16 +12,26 @@ import { isChosen, isCurrentChosen } from '../../state/tables/entity-table.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
-import { tokenWarningOf } from '../authorization/token-warnings.ts'
+import { newRuleOf } from '../authorization/new-rules.ts'
 import { keyIdOf, operatorKeyOf, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { isRepeated, newUuid } from '../core/idempotency.ts'
-import { isPlaceholder, overlapFor, requireMayCreate, requireNotSuccessor } from './replaced-keys.ts'
+import { rejectionError } from '../core/proposer.ts'
+import {
+  deleteWithReplaced,
+  endsWith,
+  isPlaceholder,
+  isReplaced,
+  overlapFor,
+  requireMayCreate,
+  requireNotSuccessor,
+} from './replaced-keys.ts'
 
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
 
+type AskedGrant = Omit<Grant, 'rules'> & { readonly rules: readonly AskedRule[] }
 type NewKey = OutputOf<typeof ENTITY_KEYS.create>
 
 /** Requires the entity's own API key, or one with permission to manage them. */
@@ -34,9 +44,10 @@ export function createApiKeys(deps: ApiKeyParts) {
   }
 
   return {
-    /** `ttlMs` is null for a key that never expires. Rejects with PERMISSION_DENIED or KEY_LIMIT_REACHED. */
-    async create(caller: Caller, name: string, grant: Grant, ttlMs: number | null): Promise<NewKey> {
+    /** `ttlMs` is null for a key that never expires. Rejects with MISSING_FIELD, PERMISSION_DENIED or KEY_LIMIT_REACHED. */
+    async create(caller: Caller, name: string, asked: AskedGrant, ttlMs: number | null): Promise<NewKey> {
       requireManager(caller)
+      const grant = { ...asked, rules: asked.rules.map(newRuleOf) }
       if (!mayGrant(caller, grant)) throw insiError('PERMISSION_DENIED', 'A key cannot create one that has more access')
       return createKey(deps, caller, { name, grant, ttlMs: ttlMs ?? 0 })
     },
@@ -79,7 +90,7 @@ export function createApiKeys(deps: ApiKeyParts) {
         return {
           keys: ordered
             .filter((key) => mayChange(caller, key))
-            .map((key) => described(key, deps.replicator.timeExcessMs, tokenWarningOf(deps, key))),
+            .map((key) => described(key, deps.replicator.timeExcessMs)),
         }
       })
     },
@@ -115,12 +126,12 @@ export function createApiKeys(deps: ApiKeyParts) {
     },
 
     /** Resolves once no node accepts the key anymore. Rejects with API_KEY_NOT_FOUND, PERMISSION_DENIED or INVALID_TARGET_KEY. */
-    async delete(caller: Caller, tokenOrId: string): Promise<void> {
+    async delete(caller: Caller, reference: string): Promise<void> {
       await begin(caller)
-      const target: TokenContent = isRepeated(caller, reader)
-        ? authenticator.identify(tokenOrId)
-        : changeable(caller, authenticator.resolve(tokenOrId).key, isCurrentChosen)
-      const { keyUuid } = target
+      // The key is gone if the request is repeated. Any command then gets the remembered result.
+      if (isRepeated(caller, reader)) return deleteKey(deps, caller, '')
+      const found = authenticator.resolveIfKnown(reference)?.key ?? keyNamed(reader, caller, reference.trim())
+      const { keyUuid } = changeable(caller, found ?? authenticator.resolve(reference).key, isCurrentChosen)
       if (keyUuid === caller.keyUuid) {
         throw insiError('INVALID_TARGET_KEY', "The tenant's own API key cannot be deleted, but it can be rotated")
       }
@@ -186,6 +197,16 @@ export function aliasTokens(
     .sort()
 }
 
+/** The key with permissions that a name stands for. Throws INVALID_TARGET_KEY if deleting it would leave another one with that name. */
+function keyNamed(reader: StateReader, caller: Caller, name: string): KeyRecord | undefined {
+  const named = (reader.entity(caller.entityId)?.otherKeyUuids ?? [])
+    .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
+    .filter((key) => key.kind === 'key' && key.name === name && mayChange(caller, key))
+  const key = named.find((one) => !isReplaced(one)) ?? named[0]
+  if (key === undefined || named.every((other) => other === key || endsWith(key, other))) return key
+  throw insiError('INVALID_TARGET_KEY', 'Several API keys have this name. Use the ID from the list of keys')
+}
+
 /** Returns `key` if it belongs to the caller's entity and may do no more than the caller. */
 function changeable(caller: Caller, key: KeyRecord, isDeclared: (key: KeyRecord) => boolean): KeyRecord {
   if (key.entityId !== caller.entityId) throw insiError('API_KEY_NOT_FOUND')
@@ -237,7 +258,10 @@ export async function deleteKey(
 ): Promise<void> {
   const key = reader.key(keyUuid)
   if (key !== undefined) requireNotSuccessor(reader, caller, key)
-  await proposer.applyFor(caller, { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid })
+  const result = await deleteWithReplaced(reader, caller, keyUuid, (step, one) =>
+    proposer.submitFor(step, { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid: one }),
+  )
+  if (!result.ok) throw rejectionError(result.code, result.details)
   await revocations.settle()
 }
 
@@ -266,11 +290,7 @@ function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof EN
   }
 }
 
-export function described(
-  record: KeyRecord,
-  excessMs: number,
-  tokenWarning?: string,
-): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
+export function described(record: KeyRecord, excessMs: number): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
   const { createdAtMs, expiresAtMs, grant, kind, lastUsedAtMs, name } = record
   return {
     id: keyIdOf(record),
@@ -281,6 +301,5 @@ export function described(
     createdAt: new Date(createdAtMs).toISOString(),
     expiresAt: expiryText(expiresAtMs, excessMs),
     lastUsedAt: lastUsedAtMs === 0 ? null : new Date(lastUsedAtMs).toISOString(),
-    ...(tokenWarning !== undefined && { tokenWarning }),
   }
 }

@@ -17,6 +17,7 @@ import type { Requester } from '../core/idempotency.ts'
 import { rejectionErrorForTarget } from '../core/proposer.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import { createEntity } from './creation.ts'
+import { deleteWithReplaced } from './replaced-keys.ts'
 
 export type EntityService = ReturnType<typeof createEntities>
 
@@ -97,11 +98,13 @@ export function createEntities(
       const { kind, keyUuid } = isGone ? ({ kind: 'entity', keyUuid: '' } as const) : ownKeyFor(token)
       const entityIdOf = (): EntityId =>
         isRepeated(requester, reader) ? requester.entityId : authenticator.resolve(token).entity.entityId
-      const command =
-        kind === 'entity'
-          ? ({ type: 'entity.delete', timeMs, keyUuid } as const)
-          : ({ type: 'key.delete', timeMs, entityId: entityIdOf(), keyUuid } as const)
-      const result = await proposer.submit(once(requester, command))
+      const deleteKey = (entityId: EntityId) =>
+        deleteWithReplaced(reader, requester, keyUuid, (step, one) =>
+          proposer.submit(once(step, { type: 'key.delete', timeMs, entityId, keyUuid: one })),
+        )
+      const result = await (kind === 'entity'
+        ? proposer.submit(once(requester, { type: 'entity.delete', timeMs, keyUuid }))
+        : deleteKey(entityIdOf()))
       // Wait even if the key is already gone, because its deletion may not have reached all nodes yet.
       await revocations.settle()
       if (!result.ok) throw rejectionErrorForTarget(result.code, result.details)

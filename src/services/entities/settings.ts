@@ -5,7 +5,7 @@ import type { GrantSpace } from '../../contract/grant.ts'
 import type { Consistency } from '../../contract/route.ts'
 import { bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
 import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/entity-table.ts'
-import { requireAllKeys, requireFlushable } from '../authorization/grants.ts'
+import { requireFlushable, requireTenantManager } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import { isRepeated } from '../core/idempotency.ts'
@@ -34,7 +34,7 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
       const { entityId } = caller
       await readGate.enter(caller, 'linearizable')
       if (reader.entity(entityId)?.notifyBits === notifyBits) return
-      requireAllKeys(caller, 'manage')
+      requireTenantManager(caller)
       await proposer.applyFor(caller, {
         type: 'settings.change',
         timeMs: clock.nowMs(),
@@ -54,7 +54,7 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
       const change = { entityId, fromBits: entity.cacheBits, toBits: bitsOfDatabases(cacheDatabases) }
       // An earlier request may have made the change a moment ago.
       if (change.fromBits === change.toBits && !isRepeated(caller, reader)) return revocations.settle()
-      requireAllKeys(caller, 'manage')
+      requireTenantManager(caller)
       if (reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME)
         declarations.requireNotConfigured({
           name: entity.name,

@@ -20,5 +20,5 @@ export function refusalOfStream(reader: StateReader, caller: Caller): StreamEnd 
 /** Whether the caller's key was deleted or has expired since the caller was authenticated. */
 export function hasLostAccess(reader: StateReader, clock: Clock, caller: Caller): boolean {
   const isOver = caller.endsAtMs !== null && caller.endsAtMs <= clock.monotonicMs()
-  return isOver || caller.isRefusedNow?.() === true || refusalOfStream(reader, caller) !== null
+  return isOver || refusalOfStream(reader, caller) !== null
 }

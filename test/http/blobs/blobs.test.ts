@@ -295,7 +295,7 @@ test('a compressed file is served as such, so that browsers decompress it', asyn
 test('a link with a signed token opens the blobs that it names', async () => {
   await upload('shared.txt', 'for everyone')
   const sign = (claims: object): Promise<string> =>
-    new SignJWT({ permissions: ['read'], ...claims })
+    new SignJWT({ permissions: ['read'], all_keys: true, ...claims })
       .setProtectedHeader({ alg: 'HS256', kid: token.slice(0, 29) })
       .setExpirationTime('5m')
       .sign(new TextEncoder().encode(token))

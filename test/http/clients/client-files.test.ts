@@ -177,9 +177,9 @@ describe('a link to a file', () => {
   test('contains the token of a page only if that cannot change anything', async () => {
     const server = connect(url(), key)
     await server.blobs.set('logo', 'content')
-    const page = connect(url(), () => server.keys.createToken({ permissions: ['read'] }))
+    const page = connect(url(), () => server.keys.createToken({ permissions: ['read'], allKeys: true }))
     expect(await (await fetch(await page.blobs.url('logo'))).text()).toBe('content')
-    const editor = connect(url(), () => server.keys.createToken({ permissions: ['read', 'write'] }))
+    const editor = connect(url(), () => server.keys.createToken({ permissions: ['read', 'write'], allKeys: true }))
     const link = new URL(await editor.blobs.url('logo'))
     expect(await (await fetch(link)).text()).toBe('content')
     const token = link.searchParams.get('token') ?? ''
@@ -197,7 +197,7 @@ describe('a link to a file', () => {
       const holder = server.withKey(`${header}.${claims}.${changed.toString('base64url')}`)
       await expect(holder.blobs.get('other')).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
     }
-    const uploader = server.withKey(await server.keys.createToken({ permissions: ['write'] }))
+    const uploader = server.withKey(await server.keys.createToken({ permissions: ['write'], allKeys: true }))
     expect((await fetch(await uploader.blobs.url('logo'))).status).toBe(403)
     for (const client of [server, page, editor]) client.close()
   })
@@ -206,12 +206,13 @@ describe('a link to a file', () => {
   const clientAt = (offsetMs: number, apiKey: ApiKey): InsiClient =>
     connect(url(), apiKey, { clock: { ...systemClock, nowMs: () => Date.now() + offsetMs } })
   const HOUR_MS = 3_600_000
-  const tokenLeft = (leftMs: number) => clientAt(leftMs - HOUR_MS, key).keys.createToken({ permissions: ['read'] })
+  const tokenLeft = (leftMs: number) =>
+    clientAt(leftMs - HOUR_MS, key).keys.createToken({ permissions: ['read'], allKeys: true })
 
   test.each([-1_000, 30_000])('has a new token if the one of the page has %d ms left', async (leftMs) => {
     await clientAt(0, key).blobs.set('logo', 'content')
     const tokens = [await tokenLeft(leftMs), await tokenLeft(HOUR_MS)]
-    const newer = tokens[1]
+    const newer = await linkTokenOf(tokens[1] ?? '', 'logo')
     const page = clientAt(0, () => tokens.shift() ?? '')
     for (const link of [
       ...(await Promise.all([page.blobs.url('logo'), page.blobs.url('logo')])),
@@ -228,7 +229,7 @@ describe('a link to a file', () => {
       await expect(clientAt(0, apiKey).blobs.url('logo')).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
     }
     const valid = await tokenLeft(HOUR_MS)
-    expect(await clientAt(2 * HOUR_MS, valid).blobs.url('logo')).toContain(valid)
+    expect(await clientAt(2 * HOUR_MS, valid).blobs.url('logo')).toContain(await linkTokenOf(valid, 'logo'))
   })
 
   test('cannot be signed with the root key, and neither can a token', async () => {
@@ -250,7 +251,7 @@ test('an upload reports its progress, is removed if it is aborted, and is listed
   const controller = new AbortController()
   const onProgress = (bytes: number): void => (bytes > 0 ? controller.abort() : undefined)
   await expect(client.blobs.set('p/2', file, { onProgress, signal: controller.signal })).rejects.toBeDefined()
-  const token = await client.keys.createToken({ permissions: ['write'] })
+  const token = await client.keys.createToken({ permissions: ['write'], allKeys: true })
   await eventually('the upload is removed', async () =>
     (await node.call('public', '/db/api/v1/blob/uploads', { token })).text.includes('p/2') ? undefined : true,
   )

@@ -304,7 +304,7 @@ test('if all clocks were ahead and have been corrected, writes and new tokens st
   await app.values.set('a', '1')
   other.replicator.clusterTimeMs = null
   await app.values.set('a', '2')
-  const page = connect(url, await app.keys.createToken({ permissions: ['read'], ttlMs: 60_000 }))
+  const page = connect(url, await app.keys.createToken({ permissions: ['read'], allKeys: true, ttlMs: 60_000 }))
   expect(await page.values.get('a')).toBe('2')
   page.close()
   admin.close()

@@ -37,7 +37,11 @@ const ENDINGS: [string, () => Promise<{ readonly token: string; readonly end?: (
   [
     'the signed token has expired',
     async () => ({
-      token: await new SignJWT({})
+      token: await new SignJWT({
+        permissions: ['read', 'write', 'publish', 'subscribe'],
+        all_keys: true,
+        topics: ['>'],
+      })
         .setProtectedHeader({ alg: 'HS256', kid: owner.slice(0, 29) })
         .setExpirationTime(new Date(systemClock.nowMs() + TTL_MS))
         .sign(Buffer.from(owner)),

@@ -38,7 +38,7 @@ const operator = async (name: string, more = {}): Promise<string> =>
 const works = async (key: string): Promise<boolean> => (await call('ping', key)).status === 200
 const aliasOf = async (key: string): Promise<string> => (await done<{ alias: string }>('alias.set', key)).alias
 const signed = (key: string) =>
-  new SignJWT({ permissions: ['read'] })
+  new SignJWT({ permissions: ['read'], all_keys: true })
     .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, KEY_ID_CHARS) })
     .setExpirationTime('1h')
     .sign(Buffer.from(key))

@@ -154,7 +154,9 @@ describe.each([
 
 test('a token has no more rights than the rules of its key', async () => {
   const signer = clientOf((await owner.keys.create('signer', { permissions: ['write'], maxUploadBytes: 2 })).key)
-  const visitor = clientOf(await signer.keys.createToken({ permissions: ['read', 'write'], maxUploadBytes: 9 }))
+  const visitor = clientOf(
+    await signer.keys.createToken({ permissions: ['read', 'write'], allKeys: true, maxUploadBytes: 9 }),
+  )
   await visitor.blobs.set('a', '12')
   await expect(visitor.blobs.set('b', '123')).rejects.toThrow('up to 2 bytes')
   await expect(visitor.values.get('a')).rejects.toMatchObject(DENIED)
@@ -164,7 +166,7 @@ test('a token cannot commit an upload that it could not have sent', async () => 
   const body = new Blob(['123'], { type: 'image/png' })
   expect(await send(ownKey, 'blob/append?upload=1&offset=0&size=3&key=a', { body })).toBe(200)
   const commit = async (maxUploadBytes: number): Promise<number> =>
-    send(await owner.keys.createToken({ permissions: ['write'], maxUploadBytes }), 'blob/commit', {
+    send(await owner.keys.createToken({ permissions: ['write'], allKeys: true, maxUploadBytes }), 'blob/commit', {
       body: '{"upload":"1","key":"a"}',
     })
   expect([await commit(2), await commit(3)]).toEqual([403, 200])
@@ -183,7 +185,7 @@ test('INFO counts the keys for an API key that can read all of them', async () =
   const allow = [{ permissions: ['read'] }, { permissions: ['write'], keyPrefixes: ['a'] }] as const
   const infoFor = async (rights: TokenOptions | TokenRules) =>
     clientOf(await owner.keys.createToken(rights)).redis(['INFO', 'keyspace'])
-  expect(await infoFor({ allow })).toContain('db0:keys=1')
+  expect(await infoFor({ allow, allKeys: true })).toContain('db0:keys=1')
   expect(await infoFor(BOARD)).not.toContain('db0')
 })
 
@@ -199,13 +201,13 @@ test('a key can only create keys within its own rules', async () => {
 
 test.each([
   [{ allow: [{ permissions: ['read'], prefix: 'a' }] }, 'A rule cannot have "prefix"'],
-  [{ allow: [{ key_prefixes: ['a'] }] }, 'Each rule needs "permissions"'],
+  [{ allow: [{ key_prefixes: ['a'] }] }, 'has no "permissions"'],
   [{ allow: [{ permissions: ['read'] }], key_prefixes: ['a'] }, 'cannot be combined'],
   [{ allow: [] }, 'must be a list of 1 to 16 rules'],
-  [{ permissions: ['read'], rules: [{ permissions: ['write'] }] }, 'Did you mean "allow"'],
-  [{ permissions: ['write'], max_upload_size: 5 }, 'Did you mean "max_upload_bytes"'],
-  [{ permissions: ['write'], max_file_size: 5 }, 'Did you mean "max_upload_bytes"'],
-  [{ permissions: ['write'], mime_types: ['image/png'] }, 'Did you mean "upload_types"'],
+  [{ permissions: ['read'], rules: [{ permissions: ['write'] }] }, 'looks like a restriction'],
+  [{ permissions: ['write'], max_upload_size: 5 }, 'looks like a restriction'],
+  [{ permissions: ['write'], max_file_size: 5 }, 'looks like a restriction'],
+  [{ permissions: ['write'], mime_types: ['image/png'] }, 'looks like a restriction'],
   [{ permissions: ['write'], max_upload_bytes: '5MB' }, 'must be a number of bytes'],
   [{ permissions: ['write'], upload_types: ['png'] }, 'must only contain media types'],
 ])('a token with the claims %j is rejected', async (claims, message) => {

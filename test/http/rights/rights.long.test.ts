@@ -1,49 +1,63 @@
-// Tokens and API keys may do exactly what they could in each release. write.ts has recorded that from the release's own code.
-import { readFileSync, readdirSync } from 'node:fs'
+// Tokens and API keys may do what they could in the latest release, apart from the listed changes. write.ts has recorded that from the
+// release's own code.
+import { readFileSync } from 'node:fs'
 import path from 'node:path'
-import { RELEASED_COMMAND_VERSIONS } from '../../../src/config/previous-release.ts'
+import { PREVIOUS_RELEASE } from '../../../src/config/previous-release.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 import { allowedRequests, prepare } from './rights.ts'
-import type { ReleaseRights } from './rights.ts'
+import type { Credential, ReleaseRights } from './rights.ts'
 
-/** The releases that a later one differs from. Only add something that a release has refused altogether, and that is a feature now. */
-const CHANGED: Readonly<Record<string, readonly string[]>> = {
-  'token: exact keys': ['0.1.0', '0.2.0'],
-  'token: database': ['0.1.0', '0.2.0'],
-  'token: exact topics': ['0.1.0', '0.2.0', '0.3.0'],
-  // 0.3.0 has broken the promise with these.
-  'token: db outside a rule': ['0.3.0'],
-  'token: colons': ['0.1.0', '0.2.0'],
-  'token: colons around a word': ['0.1.0', '0.2.0'],
-  'key: colons': ['0.1.0', '0.2.0'],
-  'key: colons around a word': ['0.1.0', '0.2.0'],
+/** They have a permission without its keys or topics, or a restriction without effect. */
+const REFUSED = [
+  ...['no permissions', 'only a prefix', 'only a topic', 'read', 'write', 'prefix', 'topic without keys', 'space'],
+  ...['uploads', 'two rules', 'database', 'db outside a rule', 'db as text', 'all keys and db outside a rule'],
+  'claims of the application',
+]
+  .map((name) => `token: ${name}`)
+  .concat('key: prefix', 'key: topic without keys')
+
+/** The requests that these can no longer send, because they are limited to some keys. */
+const LOST: Readonly<Record<string, readonly string[]>> = {
+  'token: prefix and topic': ['SCRIPT FLUSH'],
+  'token: manage a prefix': ['SCRIPT FLUSH'],
+  'token: all keys of a space': ['SCRIPT FLUSH'],
+  'key: prefix and topic': ['SCRIPT FLUSH'],
+  'key: two rules': ['SCRIPT FLUSH'],
+  'token: all keys for one rule': ['SCRIPT FLUSH'],
+  'key: manage a prefix': ['SCRIPT FLUSH', 'SLOWLOG RESET', '/events/purge {}', '/events/shake {}'],
 }
 
-const releases = readdirSync(import.meta.dirname).flatMap((file) => /^(.*)\.json$/.exec(file)?.[1] ?? [])
+/** The release could not create these API keys. They equal the one with the permissions that follow from their scopes. */
+const NEW: Readonly<Record<string, object>> = {
+  'key: only a prefix': { permissions: ['read', 'write'] },
+  'key: only a topic': { permissions: ['publish', 'subscribe'] },
+}
+
+const text = readFileSync(path.join(import.meta.dirname, `${PREVIOUS_RELEASE.name}.json`), 'utf8')
+const { credentials, requests } = JSON.parse(text) as ReleaseRights
 
 let node: RedisNode
 beforeAll(async () => (node = await RedisNode.start()))
 afterAll(() => node.stop())
 
-test('each release has a record', () => {
-  expect(releases).toEqual(expect.arrayContaining(Object.keys(RELEASED_COMMAND_VERSIONS)))
+async function tried(credential: Credential): Promise<readonly string[] | null> {
+  const url = `http://127.0.0.1:${node.http.port('public')}`
+  const target = { url, redisPort: node.port, key: await node.http.createKey() }
+  await prepare(target)
+  return allowedRequests(target, credential, requests)
+}
+
+test('the listed changes are about what the release has recorded', () => {
+  for (const name of REFUSED) expect([name, credentials[name]?.may]).toEqual([name, expect.any(Array)])
+  for (const [name, lost] of Object.entries(LOST))
+    expect([name, credentials[name]?.may]).toEqual([name, expect.arrayContaining([...lost])])
+  for (const name of Object.keys(NEW)) expect(credentials[name]?.may).toBeNull()
 })
 
-/** Most records are the same in all releases. */
-const tried = new Map<string, readonly string[] | null>()
-
-test.each(releases)('tokens and API keys may do neither more nor less than in %s', async (release) => {
-  const text = readFileSync(path.join(import.meta.dirname, `${release}.json`), 'utf8')
-  const { credentials, requests } = JSON.parse(text) as ReleaseRights
-  const url = `http://127.0.0.1:${node.http.port('public')}`
-  for (const [name, { may, ...credential }] of Object.entries(credentials)) {
-    if (CHANGED[name]?.includes(release) === true) continue
-    const attempt = JSON.stringify([credential, requests])
-    if (!tried.has(attempt)) {
-      const target = { url, redisPort: node.port, key: await node.http.createKey() }
-      await prepare(target)
-      tried.set(attempt, await allowedRequests(target, credential, requests))
-    }
-    expect({ [name]: tried.get(attempt) }).toEqual({ [name]: may })
-  }
+test.each(Object.entries(credentials))('%s may do no more than before', async (name, { may, ...credential }) => {
+  const expected =
+    name in NEW && 'key' in credential
+      ? ((await tried({ key: { ...credential.key, ...NEW[name] } })) ?? 'refused')
+      : (may?.filter((request) => LOST[name]?.includes(request) !== true) ?? null)
+  expect(await tried(credential)).toEqual(REFUSED.includes(name) ? null : expected)
 })

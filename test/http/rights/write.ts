@@ -24,9 +24,14 @@ const REQUESTS = [
   ...['chat.*', 'chat.>', '>'].map((topic) => `/events/subscribe?topic=${topic}`),
   '/keys/list',
   '/limits',
+  'SCRIPT LOAD return',
+  'SCRIPT FLUSH',
+  'SLOWLOG RESET',
+  '/events/purge {}',
+  '/events/shake {}',
 ]
 
-const [read, events] = [['read'], ['publish', 'subscribe']]
+const [read, data, events] = [['read'], ['read', 'write'], ['publish', 'subscribe']]
 /** Each is tried as a token and as an API key. Add what is new in a release. */
 const RULES = {
   'no permissions': {},
@@ -35,6 +40,21 @@ const RULES = {
   write: { permissions: ['write'] },
   manage: { permissions: ['manage'] },
   prefix: { permissions: ['read', 'write', 'subscribe'], key_prefixes: ['user:7:'] },
+  'only a topic': { topics: ['chat.>'] },
+  'prefix and topic': { permissions: [...data, ...events], key_prefixes: ['user:7:'], topics: ['user:7'] },
+  'topic without keys': { permissions: [...data, ...events], topics: ['user:7'] },
+  'manage a prefix': { permissions: [...data, 'manage'], key_prefixes: ['user:7:'] },
+  'all keys': { permissions: data, all_keys: true },
+  'all topics': { permissions: events, topics: ['>'] },
+  'all keys of a database': { allow: [{ permissions: data, db: 2 }], all_keys: true },
+  'all keys of a space': { permissions: data, spaces: ['cache'], all_keys: true },
+  'all keys for one rule': {
+    allow: [{ permissions: read }, { permissions: ['write'], key_prefixes: ['user:7:'] }],
+    all_keys: true,
+  },
+  'all keys and db outside a rule': { permissions: read, db: 2, all_keys: true },
+  'all keys and a misspelled prefix': { permissions: read, prefixes: ['user:7:'], all_keys: true },
+  'prefix and a user': { permissions: read, key_prefixes: ['user:7:'], sub: 'ann', email: 'ann@example.com' },
   space: { permissions: read, spaces: ['cache'] },
   topic: { permissions: events, topics: ['user:7'] },
   'one word': { permissions: events, topics: ['chat.*'] },

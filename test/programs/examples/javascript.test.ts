@@ -103,7 +103,7 @@ test('its calls, and their retries, finish under fake timers', async () => {
     await write()
     await Promise.all([insi.values.set('a', '1'), insi.values.set('b', '2')])
     await connect('${server.url}', 'insi_key').values.set('retried', '1')
-    const token = await insi.keys.createToken({ permissions: ['read'] })
+    const token = await insi.keys.createToken({ permissions: ['read'], allKeys: true })
     console.log(await insi.withKey(token).values.get('timers'))`)
   await server.stop()
   expect(printed).toEqual({ stdout: '4\n', stderr: '' })

@@ -198,7 +198,7 @@ test('only an API key that may read everything sees the activity', async () => {
     await keyWith({ permissions: ['read', 'manage'], keyPrefixes: ['a'] }),
     await keyWith({ permissions: ['read'], spaces: ['value'] }),
     await keyWith({ permissions: ['write', 'manage'] }),
-    await insi.keys.createToken({ permissions: ['read'] }),
+    await insi.keys.createToken({ permissions: ['read'], allKeys: true }),
   ]
   for (const token of refused) {
     for (const path of ['collections', 'clients', 'slow', 'hot-keys', 'monitor'])

@@ -334,7 +334,11 @@ test('a cache that is unavailable does not hold up values', async () => {
 })
 
 test("a signed token's pipeline is dropped even if its client reads the replies", async () => {
-  const signed = await new SignJWT({ permissions: ['write'], exp: Math.floor(clock.nowMs() / 1000) + 600 })
+  const signed = await new SignJWT({
+    permissions: ['write'],
+    all_keys: true,
+    exp: Math.floor(clock.nowMs() / 1000) + 600,
+  })
     .setProtectedHeader({ alg: 'HS256', kid: token.slice(0, 29) })
     .sign(Buffer.from(token))
   const [first, second] = [stall('first'), stall('second')]

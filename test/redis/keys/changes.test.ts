@@ -26,7 +26,7 @@ async function connect(lines: string, key = token): Promise<RedisClient> {
 }
 
 async function restrictedKey(): Promise<string> {
-  const body = { name: 'app', permissions: ['read', 'subscribe'], key_prefixes: ['own:', 'end'] }
+  const body = { name: 'app', permissions: ['read', 'subscribe'], key_prefixes: ['own:', 'end'], topics: ['>'] }
   return ((await node.http.call('public', '/db/api/v1/keys/create', { token, body })).json() as { key: string }).key
 }
 

@@ -271,7 +271,10 @@ test('a deleted key and an expired token end their pages, and the others continu
   const { id, key } = await insi.keys.create('first', { permissions: ['read'] })
   const deleted = await page('command=["GET","a"]', key)
   const brief = await eventually('a page has connected before its token expired', async () => {
-    const one = await page('command=["GET","a"]', await insi.keys.createToken({ permissions: ['read'], ttlMs: 2_000 }))
+    const one = await page(
+      'command=["GET","a"]',
+      await insi.keys.createToken({ permissions: ['read'], allKeys: true, ttlMs: 2_000 }),
+    )
     return one.response.statusCode === 200 ? one : undefined
   })
   const next = follow(['GET', 'a'])
@@ -286,7 +289,7 @@ test('a deleted key and an expired token end their pages, and the others continu
 
 test('when a database becomes a cache, its views are authorized again', async () => {
   await insi.redis(['SET', 'a', 'durable'], { db: 2 })
-  const client = insi.withKey(await insi.keys.createToken({ permissions: ['read'], spaces: ['value'] }))
+  const client = insi.withKey(await insi.keys.createToken({ permissions: ['read'], allKeys: true, spaces: ['value'] }))
   const [own, limited] = [follow(['GET', 'a'], { db: 2 }), follow(['GET', 'a'], { db: 2 }, client)]
   expect([await own(), await limited()]).toEqual(['durable', 'durable'])
   await insi.redis(['DEL', 'a'], { db: 2 })

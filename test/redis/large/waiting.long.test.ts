@@ -29,7 +29,7 @@ beforeEach(async () => {
 
 let tokenCount = 0
 const signed = (signingKey = key, hourCount = 1, clock: Clock = steering.clock): Promise<string> =>
-  new SignJWT({ permissions: ['read', 'write'], jti: String((tokenCount += 1)) })
+  new SignJWT({ permissions: ['read', 'write'], all_keys: true, jti: String((tokenCount += 1)) })
     .setProtectedHeader({ alg: 'HS256', kid: signingKey.slice(0, 29) })
     .setExpirationTime(Math.floor(clock.nowMs() / 1000) + hourCount * 3600)
     .sign(new TextEncoder().encode(signingKey))

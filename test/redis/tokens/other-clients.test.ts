@@ -71,7 +71,7 @@ const EVERYWHERE = { accepted: DOORS.length, heard: 2 * DOORS.length - 1 }
 test.each(['+switch-master', '+sentinel', '-sdown', '+failover-end', '__sentinel__:hello', '__redis__:invalidate'])(
   'Redis clients hear nothing that is published on %s',
   async (topic) => {
-    for (const token of [ownerKey, await signed({ permissions: ['publish'] })])
+    for (const token of [ownerKey, await signed({ permissions: ['publish'], topics: ['>'] })])
       expect(await tryDoors(token, topic)).toEqual({ accepted: DOORS.length, heard: 0 })
     expect(await owner.send('PUBLISH', topic, 'x')).toBe(0)
   },
@@ -85,13 +85,16 @@ test('a transaction does not hear its own message on a channel of the server', a
 })
 
 test.each(['+15551234', '-x', '+switch-master.eu', '__keys'])('%s is an ordinary channel', async (topic) => {
-  expect(await tryDoors(await signed({ permissions: ['publish'] }), topic)).toEqual(EVERYWHERE)
+  expect(await tryDoors(await signed({ permissions: ['publish'], topics: ['>'] }), topic)).toEqual(EVERYWHERE)
 })
 
 test.each(['__keyevent@0__:expired', '__keyspace@1__:session:1'])(
   'only a key without restrictions can publish on %s',
   async (topic) => {
-    for (const token of [await signed({ permissions: ['publish'] }), await restricted({ permissions: ['publish'] })])
+    for (const token of [
+      await signed({ permissions: ['publish'], topics: ['>'] }),
+      await restricted({ permissions: ['publish'] }),
+    ])
       expect(await tryDoors(token, topic)).toEqual({ accepted: 0, heard: 0 })
     expect(await tryDoors(ownerKey, topic)).toEqual(EVERYWHERE)
   },
@@ -131,7 +134,9 @@ test.each([
 ])('a token does not learn who has sent %s for a key that it may not read', async (subscribe, count) => {
   const [hidden, own] = ['__keyspace@0__:secret', '__keyspace@0__:u1:a']
   await owner.send(subscribe, hidden, own)
-  const client = await node.connect(await signed({ permissions: ['read', 'subscribe'], key_prefixes: ['u1:'] }))
+  const client = await node.connect(
+    await signed({ permissions: ['read', 'subscribe'], key_prefixes: ['u1:'], topics: ['>'] }),
+  )
 
   expect(await client.send('PUBSUB', count, hidden, own)).toEqual([hidden, 0, own, 1])
 })

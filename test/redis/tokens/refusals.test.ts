@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => node.stop())
 
 const sign = (header: object, secret = key, claims: object = {}): Promise<string> =>
-  new SignJWT({ permissions: ['read'], ...claims })
+  new SignJWT({ permissions: ['read'], all_keys: true, ...claims })
     .setProtectedHeader({ alg: 'HS256', kid: secret.slice(0, 29), ...header })
     .setExpirationTime('1h')
     .sign(Buffer.from(secret))

@@ -93,7 +93,7 @@ test('a page can follow only the named keys in its database', async () => {
 })
 
 test('a token for one database lists, counts and flushes no other', async () => {
-  const token = await insi.keys.createToken({ permissions, db: 0 })
+  const token = await insi.keys.createToken({ permissions, allKeys: true, db: 0 })
   const { text } = await node.http.call('public', '/db/api/v1/databases', { token })
   expect(JSON.parse(text)).toMatchObject({ databases: [0] })
   expect(await accepts(token, 2, ['DBSIZE'])).toEqual([false, false, false])
@@ -139,22 +139,14 @@ async function reaches(token: string, other: string): Promise<boolean> {
 }
 
 test("a link cannot reach the connections of its page's token", async () => {
-  const token = await insi.keys.createToken({ permissions })
+  const token = await insi.keys.createToken({ permissions, allKeys: true })
   const link = new URL(await insi.withKey(token).blobs.url('a')).searchParams.get('token') ?? ''
   expect(await reaches(link, token)).toBe(false)
 })
 
 test('a token stays the same client if its signature is spelled differently', async () => {
-  const token = await insi.keys.createToken({ permissions })
+  const token = await insi.keys.createToken({ permissions, allKeys: true })
   expect(await reaches(`${token}=`, token)).toBe(true)
-})
-
-test.each([2, '2'])('the claim db: %j has no effect outside a rule, as in 0.2.0', async (db) => {
-  const token = await new SignJWT({ permissions, db })
-    .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, 29) })
-    .setExpirationTime('1h')
-    .sign(Buffer.from(key))
-  expect([await statusOf(token, 'get?key=p:1'), await statusOf(token, 'get?key=p:1&db=2')]).toEqual([200, 200])
 })
 
 test.each([{ keys: ['a'] }, { allow: [{ permissions, db: 16 }] }, { allow: [{ permissions, db: null }] }])(
@@ -214,36 +206,10 @@ test('exact topics add to the patterns of their rule, and stay within those of t
   expect((await insi.withKey(token).keys.own()).allow).toMatchObject([{ topicNames: ['user:7'], topics: ['news.*'] }])
 })
 
-test('insic accepts a pattern with colons, and warns of a key with prefixes that has no topics', async () => {
-  const add = (...flags: string[]) =>
-    run(
-      [
-        '--public',
-        `http://127.0.0.1:${node.http.port('public')}`,
-        'key',
-        'add',
-        'page',
-        '--allow',
-        'subscribe',
-        '--prefixes',
-        'a',
-        ...flags,
-      ],
-      { INSI_API_KEY: key },
-    )
-  expect(await add('--topics', 'chat:*')).toMatchObject({ stdout: expect.stringContaining('API Key'), stderr: '' })
-  expect((await add()).stderr).toContain('every topic')
-})
-
-test('a token with key prefixes that may subscribe to every topic causes one warning', async () => {
-  const [{ warn }, warnings] = [console, [] as unknown[]]
-  Object.assign(console, { warn: (text: unknown) => warnings.push(text) })
-  const rights = { permissions: ['read', 'subscribe'], keyPrefixes: ['user:7:'] } as const
-  await insi.keys.createToken({ ...rights, topics: ['user:7:*'] })
-  expect(warnings).toEqual([])
-  for (const again of [rights, rights]) await insi.keys.createToken(again)
-  Object.assign(console, { warn })
-  expect(warnings).toEqual([expect.stringContaining('every topic')])
+test('insic accepts a pattern with colons', async () => {
+  const url = `http://127.0.0.1:${node.http.port('public')}`
+  const added = await run(['--public', url, 'key', 'add', 'page', '--topics', 'chat:*'], { INSI_API_KEY: key })
+  expect(added).toMatchObject({ stdout: expect.stringContaining('API Key'), stderr: '' })
 })
 
 async function connectWith(allow: readonly object[]): Promise<RedisClient> {
@@ -265,7 +231,7 @@ test('a key neither sees nor receives the channels to which it may only publish'
 
 test('a key is not notified of keys that it may only write', async () => {
   const client = await connectWith([
-    { permissions: ['read', 'subscribe'], key_prefixes: ['own:'] },
+    { permissions: ['read', 'subscribe'], key_prefixes: ['own:'], topics: ['>'] },
     { permissions: ['write'] },
   ])
   await owner.line('CONFIG SET notify-keyspace-events AE')

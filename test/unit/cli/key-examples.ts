@@ -160,7 +160,7 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
     stdout: [
       'ID                             LAST USED (HOUR)  EXPIRES           NAME AND RIGHTS',
       'insi_AaAaAaAaAaAaAaAaAaAaAaAa  2026-01-02 03:00  never             everything',
-      'insi_BbBbBbBbBbBbBbBbBbBbBbBb  never             2026-02-02 03:04  page: read, spaces value, keys todo:, topics chat.*, 5 requests/s',
+      'insi_BbBbBbBbBbBbBbBbBbBbBbBb  never             2026-02-02 03:04  page: read, spaces value, keys todo:, 5 requests/s',
       '',
     ].join('\n'),
     json: { keys: LISTED_KEYS },

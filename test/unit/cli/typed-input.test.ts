@@ -25,7 +25,7 @@ const insic = (words: readonly string[], environment = {}, options = {}): Promis
 
 test.each([
   [['--allow', 'read', '--allow', 'publish, subscribe'], { permissions: ['read', 'publish', 'subscribe'] }],
-  [['--prefixes', 'a:, b:', '--prefixes=c'], { permissions: ['read', 'write'], key_prefixes: ['a:', 'b:', 'c'] }],
+  [['--prefixes', 'a:, b:', '--prefixes=c'], { key_prefixes: ['a:, b:', 'c'] }],
   [['--topics', 'a', '--rps', '1', '--topics', 'b', '--rps', '2'], { topics: ['a', 'b'], requests_per_second: 2 }],
 ])('the lists of repeated flags add up: %j', async (flags, fields) => {
   server.script = () => json({ id: 'insi_id', key: 'insi_id_secret' })

@@ -17,6 +17,14 @@ describe('a secret', () => {
     ['Summer2026!Summer2026!', 'is too easy to guess'],
     ['{{ .Values.secret }}', 'is too easy to guess'],
     ['k8sclustersecret2026', 'is too easy to guess'],
+    ['0'.repeat(64), 'is too easy to guess'],
+    ['0'.repeat(128), 'is too easy to guess'],
+    [`${'0'.repeat(63)}1`, 'is too easy to guess'],
+    ['0123456789abcdef'.repeat(4), 'is too easy to guess'],
+    ['00112233445566778899aabbccddeeff'.repeat(2), 'is too easy to guess'],
+    [Buffer.from(Array.from({ length: 32 }, (_, at) => at)).toString('hex'), 'is too easy to guess'],
+    [Buffer.from('0123456789abcdef'.repeat(2)).toString('base64'), 'is too easy to guess'],
+    ['Zq7xK2vB9'.repeat(5), 'is too easy to guess'],
   ])('%s %s', (secret, weakness) => {
     expect(secretWeakness(secret)).toContain(weakness)
   })

@@ -1,6 +1,6 @@
 // Shows a tenant the statistics of its commands, in Valkey's formats.
 import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
-import { mayReadEverything, requireAccess } from '../../../services/authorization/grants.ts'
+import { mayReadEverything, requireAccess, requireTenantManager } from '../../../services/authorization/grants.ts'
 import type { NotedCommand } from '../../../services/traffic/slow-commands.ts'
 import { integerOf } from '../../protocol/arguments.ts'
 import { wordsOfCommand } from '../../session/activity.ts'
@@ -29,7 +29,9 @@ export function statisticsIn(figures: Figures, start: string): Record<string, st
 }
 
 async function slowOf(connection: RedisConnection, isReset = false): Promise<NotedCommand[]> {
-  requireAccess(await connection.authenticated(), LIMIT_ROUTES.own)
+  const caller = await connection.authenticated()
+  if (isReset) requireTenantManager(caller)
+  else requireAccess(caller, LIMIT_ROUTES.own)
   const all = await clientsOf(connection).everywhere('slow', { isReset })
   return all.flat().sort((one, other) => other.timeMs - one.timeMs)
 }

@@ -1,0 +1,81 @@
+// Deleting an API key also ends the keys that it has replaced.
+import { connect } from '../../../src/client/client.ts'
+import type { InsiClient } from '../../../src/client/client.ts'
+import type { NewKey } from '../../../src/client/keys.ts'
+import { insiError } from '../../../src/contract/errors.ts'
+import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
+import { run } from '../../unit/cli/run.ts'
+
+let node: HttpNode
+let owner: string
+let insi: InsiClient
+const url = (): string => `http://127.0.0.1:${node.port('public')}`
+beforeAll(async () => (node = await HttpNode.start()))
+afterAll(() => node.stop())
+beforeEach(async () => {
+  owner = await node.createKey()
+  insi = connect(url(), owner, { retry: { roundsMax: 1 } })
+})
+afterEach(() => insi.close())
+
+const RIGHTS = { permissions: ['write'], keyPrefixes: ['m1:'] } as const
+const work = (...keys: readonly { readonly key: string }[]): Promise<boolean[]> =>
+  Promise.all(
+    keys.map(async ({ key }) => (await node.call('public', '/db/api/v1/ping', { token: key })).status === 200),
+  )
+
+async function rotatedTwice(name = 'm1', more: object = {}): Promise<[NewKey, NewKey, NewKey]> {
+  const first = await insi.keys.create(name, { ...RIGHTS, ...more })
+  const second = await insi.keys.rotate(first.id)
+  return [first, second, await insi.keys.rotate(second.id)]
+}
+
+test.each<[string, (key: NewKey) => Promise<unknown>]>([
+  ['by its ID', ({ id }) => insi.keys.delete(id)],
+  ['by its name', () => run(['--public', url(), 'key', 'delete', 'm1'], { INSI_API_KEY: owner })],
+  ['as root', ({ key }) => node.call('private', '/db/api/v1/admin/api/delete', { token: ROOT_KEY, body: { key } })],
+])('deleting a key %s ends its predecessors, and no others', async (_name, remove) => {
+  const [keys, others] = [await rotatedTwice(), await rotatedTwice('m2')]
+  await remove(keys[2])
+  expect(await work(...keys, ...others)).toEqual([false, false, false, true, true, true])
+})
+
+test('so does deleting an alias', async () => {
+  const old = await insi.aliases.add()
+  const [successor, other] = [await insi.keys.rotate(old), await insi.aliases.add()]
+  await insi.aliases.delete(successor.key)
+  expect(await work({ key: old }, successor, { key: other })).toEqual([false, false, true])
+})
+
+test('it also ends a predecessor that expires during its overlap', async () => {
+  const keys = await rotatedTwice('m1', { ttlMs: 3_600_000 })
+  await insi.keys.delete(keys[2].id)
+  expect(await work(...keys)).toEqual([false, false, false])
+})
+
+test('keys with the same name stay if they have other rights or have not been replaced', async () => {
+  const [keys, others] = [await rotatedTwice(), await rotatedTwice('m1', { keyPrefixes: ['other:'] })]
+  const twin = await insi.keys.create('m1', RIGHTS)
+  await expect(insi.keys.delete('m1')).rejects.toThrow('Several API keys have this name')
+  await insi.keys.delete(keys[2].id)
+  expect(await work(...keys, ...others, twin)).toEqual([false, false, false, true, true, true, true])
+})
+
+test('a replaced manager that deletes itself ends no newer key', async () => {
+  const keys = await rotatedTwice('m1', { permissions: ['manage'] })
+  await insi.withKey(keys[0].key).keys.delete(keys[0].id)
+  expect(await work(...keys)).toEqual([false, true, true])
+})
+
+test('an interrupted deletion has an unknown outcome, and a retry completes it', async () => {
+  const keys = await rotatedTwice()
+  const { replicator } = node
+  const propose = replicator.propose.bind(replicator)
+  let count = 0
+  replicator.propose = (...args) => (++count > 1 ? Promise.reject(insiError('NO_LEADER')) : propose(...args))
+  const answer = await node.call('public', '/db/api/v1/keys/delete', { token: owner, body: { key: keys[2].id } })
+  replicator.propose = propose
+  expect(answer.json()).toMatchObject({ error_type: 'OUTCOME_UNKNOWN' })
+  await insi.keys.delete(keys[2].id)
+  expect(await work(...keys)).toEqual([false, false, false])
+})
