@@ -29,6 +29,7 @@ import type { Shape } from '../contract/shape.ts'
 import { parsePattern } from '../services/events/topics.ts'
 import { checkedKey, checkedTopic, checkedTopicBytes, checkedValue, valueTooLarge } from '../services/keys/names.ts'
 import type { RequestContext } from './context.ts'
+import { isLabel } from './honored-fields.ts'
 import { invalidField, isObject, queryText } from './request-fields.ts'
 import type { Fields } from './request-fields.ts'
 
@@ -202,14 +203,15 @@ function limitsField(fields: Fields, name: string, shape: Shape | undefined): un
   const value = fields.get(name)
   if (!isObject(value)) throw invalidField(fields, name, 'must be an object')
   const wireNames = Object.keys(shape?.schema['properties'] ?? {})
-  const limits = Object.entries(value).map(([member, limit]) => {
+  const limits = Object.entries(value).flatMap(([member, limit]) => {
     const wireName = member.toLowerCase()
     if (!wireNames.includes(wireName)) {
+      if (limit === null || isLabel(member)) return []
       throw insiError('INVALID_LIMITS', `"${member}" is not a limit. The limits are ${wireNames.join(', ')}`)
     }
     if (limit !== null && !Number.isSafeInteger(limit))
       throw insiError('INVALID_LIMITS', `"${member}" must be an integer or null`)
-    return [wireName, limit] as const
+    return [[wireName, limit] as const]
   })
   return shape?.fromWire(Object.fromEntries(limits))
 }

@@ -6,6 +6,7 @@ import { insiError } from '../contract/errors.ts'
 import { CONSOLE_PAGE } from '../contract/node-routes.ts'
 import type { Input, Route } from '../contract/route.ts'
 import type { RequestContext } from './context.ts'
+import { commandNameIn, isSubscription } from './path-commands.ts'
 import { PARAMETERS_MAX, queryNames, queryOf } from './query.ts'
 import { REQUEST_WORDS, bodyFields, invalidField, queryFields } from './request-fields.ts'
 import type { Fields } from './request-fields.ts'
@@ -26,7 +27,7 @@ export function requireHonored(ctx: RequestContext, route: Route, isPathCommand:
     throw insiError('INVALID_PARAMETER', `A ${method} request cannot have a body. Use the query, or POST`)
   if (route.kind === 'write' || (!isGet && !route.methods.includes('GET'))) requireConditionsHonored(ctx, route)
   // The query of a command in the path has its arguments.
-  if (isPathCommand) return
+  if (isPathCommand && !isSubscription(commandNameIn(url))) return
   const query = queryOf(url)
   if (query !== '') requireKnownParameters(ctx, route, queryNames(query))
   if (hasBody && route.fields.length === 0 && route.commands !== true)
@@ -47,7 +48,7 @@ function requireKnownParameters(ctx: RequestContext, route: Route, sent: readonl
   if (sent.length > PARAMETERS_MAX)
     throw insiError('INVALID_PARAMETER', `A query can have at most ${PARAMETERS_MAX} parameters`)
   const { fields, parameters } = namesOf(route)
-  const usesBody = route.upload !== true && (ctx.state.body.length > 0 || (route.kind === 'write' && fields.length > 0))
+  const usesBody = ctx.state.body.length > 0
   const refuse = (name: string, reason: string): Error => invalidField(queryFields(ctx.req), name, reason)
   for (let at = 0; at < sent.length; at += 1) {
     const name = sent[at] ?? ''
@@ -81,7 +82,7 @@ export function requireKnownFields(source: Fields, input: Input, others: readonl
 }
 
 /** People disable a field with an underscore. */
-const isLabel = (name: string): boolean => name.startsWith('_') || LABELS.includes(name)
+export const isLabel = (name: string): boolean => name.startsWith('_') || LABELS.includes(name)
 
 interface Names {
   readonly fields: readonly string[]

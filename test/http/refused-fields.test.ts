@@ -39,7 +39,8 @@ test.each([
   ['cache/delete/range', { prefix: 'a', after: 'b' }, '"after" is unknown. Valid names: prefix, all'],
 ])('%s rejects %j', async (path, body, message) => expectRejected(await send(path, body), message))
 
-const get = (path: string): Promise<Answer> => node.call('public', `/db/api/v1/${path}`, { token, method: 'GET' })
+const get = (path: string): Promise<Answer> =>
+  node.call('public', path.startsWith('/') ? path : `/db/api/v1/${path}`, { token, method: 'GET' })
 
 const KEPT = { key: 'kept', value: 'new' }
 
@@ -71,6 +72,7 @@ test.each([
   ['delete?revision=1', { key: 'kept' }, 'revision'],
   ['get?db=2', { key: 'kept' }, 'db'],
   ['/pipeline?db=2', [['DEL', 'kept']], 'db'],
+  ['/subscribe/news?since=1', null, 'since'],
   ['count?prefx=a', null, 'prefx'],
   ['count?prefix=a&prefix=b', null, 'prefix'],
   ['count?%70refix=a&prefix=b', null, 'prefix'],
@@ -144,6 +146,11 @@ test.each([
   const answer = await fetch(url, { method: 'POST', headers: { authorization: token }, body })
   expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining(text)])
   expect((await get('blob/iterate/prefix')).json()).toEqual({ data: [] })
+})
+
+test.each(['content_disposition', 'cache_control', 'content_language'])('an invalid %s is refused', async (name) => {
+  const answer = await send(`blob/set?key=served&${name}=max_age=1`, 'content')
+  expect([answer.status, answer.text]).toEqual([400, expect.stringContaining(`Invalid ${name}`)])
 })
 
 test('a download ignores unknown parameters', async () => {
@@ -240,6 +247,8 @@ test('the restore of an entity with a misspelled parameter replaces nothing', as
 test('requests can have labels that programs add for themselves', async () => {
   expect((await send('batch', { operations: [{ ...SET, id: 7 }], comment: 'x' })).status).toBe(200)
   expect((await send('keys/create', { ...KEY, description: 'for the page' })).status).toBe(200)
+  const limits = { note: 'x', _subscribers: 1, other: null }
+  expect((await sendAsRoot('admin/limits/set', { api_key: token, limits })).status).toBe(200)
 })
 
 test('names in other spellings are known', async () => {

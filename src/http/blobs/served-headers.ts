@@ -1,7 +1,8 @@
 // The headers that say how to serve a file: which of them an upload keeps, and what a download makes of them. They are parsed and written
-// again, so nothing that a client has sent reaches a response as it is. What cannot be understood is left out.
+// again, so nothing that a client has sent reaches a response as it is. A header that cannot be understood is left out, and such a field is refused.
 import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
+import { insiError } from '../../contract/errors.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
 
 /** A blob has this as JSON. */
@@ -27,12 +28,27 @@ const DIRECTIVE =
 const ABOUT_REQUEST = /^((no-cache|max-age=0)[\s,]*)+$|max-stale|min-fresh|only-if-cached/i
 const LANGUAGES = /^(?=.{1,100}$)[a-z]{1,8}(-[a-z\d]{1,8})*( *, *[a-z]{1,8}(-[a-z\d]{1,8})*)*$/i
 
+const FIELDS: readonly (readonly [name: string, isValid: (text: string) => boolean, example: string])[] = [
+  ['content_disposition', (text) => dispositionOf(text) !== undefined, 'attachment; filename="a.pdf"'],
+  [
+    'cache_control',
+    (text) => text.split(',').every((one) => DIRECTIVE.test(one.trim().toLowerCase())),
+    'public, max-age=60',
+  ],
+  ['content_language', (text) => LANGUAGES.test(text), 'en-US'],
+]
+
 /** What to store for an upload. `field` returns a field of the request, which counts before its header. Empty if there is nothing. */
 export function headersToKeep(
   field: (name: string) => string | undefined,
   headers: IncomingHttpHeaders,
   before = '',
 ): string {
+  for (const [name, isValid, example] of FIELDS) {
+    const text = field(name)?.trim() ?? ''
+    if (text !== '' && (text.length > HEADER_CHARS_MAX || !isValid(text)))
+      throw insiError('INVALID_PARAMETER', `Invalid ${name}: must be a value of that header, such as ${example}`)
+  }
   const given = (name: string, header?: string): string | undefined =>
     (field(name) ?? header)?.slice(0, HEADER_CHARS_MAX).trim()
   const { 'cache-control': ownCaching = '', expires = '' } = headers
