@@ -77,7 +77,6 @@ const RULE_FIELDS = [
 export const RULE = {
   fields: RULE_FIELDS,
   needs: [],
-  isExact: true,
 } as const
 
 export const ENTITY_KEYS = {
@@ -85,7 +84,6 @@ export const ENTITY_KEYS = {
     name: 'key.create',
     path: '/keys/create',
     reveals: 'keys',
-    isExact: true,
     audited: true,
     fields: [
       requiredField('name', 'name', 'What the API key is for: 1 to 128 characters.'),
@@ -170,7 +168,6 @@ export const ENTITY_KEYS = {
     name: 'key.rotate',
     path: '/keys/rotate',
     reveals: 'keys',
-    isExact: true,
     audited: true,
     fields: [TARGET, OVERLAP],
     output: NEW_KEY,
@@ -195,7 +192,6 @@ export const ENTITY_ROTATE = route('write', ROOT, {
   countedAs: 'key.rotate',
   path: '/admin/api/rotate',
   reveals: 'keys',
-  isExact: true,
   audited: true,
   fields: [requiredField('tenant', 'token', TENANT_REFERENCE), OVERLAP],
   output: object({
@@ -213,7 +209,6 @@ export const KEY_SECRET_RENEW = route('write', ROOT, {
   name: 'admin.api.renewSecret',
   countedAs: 'key.rotate',
   path: '/admin/api/renew-secret',
-  isExact: true,
   audited: true,
   unreplicated: true,
   output: always('status', 'ok'),
@@ -228,7 +223,6 @@ export const OPERATOR_KEYS = {
     countedAs: 'key.create',
     path: '/admin/operators/create',
     reveals: 'keys',
-    isExact: true,
     audited: true,
     fields: [
       requiredField('name', 'name', 'Who uses the key: 1 to 128 characters. The audit log shows it.'),
@@ -261,7 +255,6 @@ export const OPERATOR_KEYS = {
     name: 'admin.operator.revoke',
     countedAs: 'key.delete',
     path: '/admin/operators/revoke',
-    isExact: true,
     audited: true,
     fields: [requiredField('key', 'token', 'The name of the operator key, its ID, or the key.')],
     output: always('status', 'ok'),

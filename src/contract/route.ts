@@ -55,7 +55,6 @@ export interface Input {
   readonly needs: readonly Permission[] | null
   /** Two optional fields, exactly one of which must be present. */
   readonly exactlyOneOf?: readonly [string, string] | undefined
-  readonly isExact?: true
 }
 
 export interface Variant extends Input {

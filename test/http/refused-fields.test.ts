@@ -204,14 +204,9 @@ test('a condition of delete needs the permission to read', async () => {
   expect(await remove({ key: 'a', value: '' })).toBe(200)
 })
 
-test.each([
-  ['events', { topic: 't' }, 'has no "data"'],
-  ['events', { data: 1 }, 'has no "topic"'],
-  ['txn', { then: [{ op: 'publish', topic: 't' }] }, 'then[0]: The event has no "data"'],
-  ['iterate/prefix?limit=20000', null, '"limit" was lowered to 10000'],
-])('%s with %j succeeds with a warning', async (path, body, text) => {
-  const { headers, json, status } = await (body === null ? get(path) : send(path, body))
-  const warning = expect.stringContaining(text)
+test('a limit above the maximum is lowered with a warning', async () => {
+  const { headers, json, status } = await get('iterate/prefix?limit=20000')
+  const warning = '"limit" was lowered to 10000.'
   expect([status, json(), headers['x-insi-warning']]).toMatchObject([200, { warning }, warning])
 })
 

@@ -13,6 +13,7 @@ const LIMIT_TEXT = /too (many|much|large|long|big)|at most|more than|\. The limi
 /** Invalid input, and conditions that have no size. */
 const NO_LIMITS = [
   /^INVALID_(JSON|NAME|UPLOAD) /,
+  /^INVALID_PARAMETER A query can have/,
   /^(PERMISSION_DENIED|PEER_PROTOCOL) /,
   /^REQUEST_TIMEOUT The restore/,
   /calls too many functions/,

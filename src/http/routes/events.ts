@@ -10,7 +10,6 @@ import { eachValue, payloadWords, queryText } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
 import { checkStream, lastEventId, serveStream } from '../serve-stream.ts'
-import { warnOfEvent } from './warnings.ts'
 
 const EVENT_ID = /^\d{1,16}$/
 
@@ -19,10 +18,7 @@ export function eventHandlers(deps: HttpDeps): Handlers {
   return {
     ...routeHandler(
       EVENTS.publish,
-      async (event, { caller, ctx, fields }) => {
-        warnOfEvent(ctx, fields)
-        return { eventId: await events.publish(caller, event) }
-      },
+      async (event, { caller }) => ({ eventId: await events.publish(caller, event) }),
       payloadWords('events'),
     ),
     'event.subscribe': (ctx) => {

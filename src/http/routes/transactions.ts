@@ -17,7 +17,7 @@ import { callerOf } from '../middleware/authenticate.ts'
 import { payloadWords } from '../request-fields.ts'
 import type { Fields } from '../request-fields.ts'
 import { routeHandler } from '../route-handler.ts'
-import { warnOfDatabase, warnOfEvent, warnOfFloor } from './warnings.ts'
+import { warnOfDatabase, warnOfFloor } from './warnings.ts'
 
 const BATCH = payloadWords('batch')
 
@@ -86,11 +86,9 @@ function warnOfAll(
   results: readonly CommandResult[],
 ): void {
   warnOfDatabases(ctx, fields, list, operations)
-  const sent = fields.get(list) as readonly Record<string, unknown>[]
   operations.forEach((one, at) => {
     const result = results[at]
     if (result?.ok !== true) return
-    if (one.op === 'publish') warnOfEvent(ctx, { get: memberFinder(sent[at] ?? {}) }, `${list}[${at}]: `)
     if (one.op === 'bump') warnOfFloor(ctx, one.min, String(result.value), result.isFloored, `${list}[${at}]: `)
   })
 }

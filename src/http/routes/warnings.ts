@@ -5,12 +5,6 @@ import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { warn } from '../answers.ts'
 import type { RequestContext } from '../context.ts'
 import { callerOf } from '../middleware/authenticate.ts'
-import type { Fields } from '../request-fields.ts'
-
-export function warnOfEvent(ctx: RequestContext, sent: Pick<Fields, 'get'>, place = ''): void {
-  if (sent.get('data') === undefined) warn(ctx, `${place}The event has no "data", so subscribers get null.`)
-  if (sent.get('topic') === undefined) warn(ctx, `${place}The event has no "topic".`)
-}
 
 export function warnOfFloor(
   ctx: RequestContext,
