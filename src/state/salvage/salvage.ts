@@ -455,6 +455,8 @@ function restoreEntity(
     createdAtMs: state.applied.timeMs,
     otherKeyUuids: keys.flatMap((key) => (key.keyUuid === keyUuid ? [] : [key.keyUuid])).sort(),
     ...DEFAULT_SETTINGS,
+    // A cache would hide durable keys from Redis clients.
+    cacheBits: 0,
   })
   if (entityId !== ROOT_ENTITY_ID)
     report.lost(`the name and limits of entity ${entityId}; it is now called ${name} and has no limits`)

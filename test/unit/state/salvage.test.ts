@@ -310,7 +310,7 @@ describe('a damaged internal record', () => {
     expect(state.reader.entity(ENTITY)).toMatchObject({
       keyUuid: 'tenant',
       otherKeyUuids: ['alias'],
-      cacheBits: 2,
+      cacheBits: 0,
       isProtected: false,
       notifyBits: 0,
       hasStrictTokens: false,
