@@ -10,7 +10,7 @@ import type { KeysPage } from './key-pages.ts'
 import { addUpGroups, orMissing, requireKey } from './key-values.ts'
 import type { KeyGroup } from './key-values.ts'
 import { linkTokenOf, tokenOf } from './keys.ts'
-import { BLOB_TIMEOUT_MS_DEFAULT, checked } from './options.ts'
+import { BLOB_TIMEOUT_MS_DEFAULT, checked, withoutAbsent } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { claimsIn } from './transport/api-key.ts'
 import { Resource } from './transport/http.ts'
@@ -97,7 +97,7 @@ export class Blobs extends Resource {
   ): Promise<string> {
     requireKey(key)
     requireKnown(options, ['expiresIn', 'download', 'filename'])
-    const { expiresIn, ...asked } = options
+    const { expiresIn, ...asked } = withoutAbsent(options)
     const { http } = this
     let token = await http.token()
     if (!SIGNED_TOKEN.test(token)) {
@@ -194,7 +194,7 @@ export class Blobs extends Resource {
     return this.http.ask(BLOBS.deleteRange, { prefix, all }, others)
   }
 
-  /** Lists up to `limit` keys (100 by default) in byte order. An empty prefix matches all keys. */
+  /** Lists all keys with a prefix in byte order, or the first `limit`. An empty prefix matches all keys. */
   async keys(prefix: string, page: KeysPage = {}): Promise<readonly string[]> {
     return listKeys(
       ({ after, limit, offset, ...options }) => this.http.ask(BLOBS.iterate, { prefix, after, offset, limit }, options),
@@ -202,7 +202,7 @@ export class Blobs extends Resource {
     )
   }
 
-  /** Lists up to `limit` files (100 by default) with their size, media type and upload time. For the next page, set `after` to `next`. */
+  /** Returns one page of `limit` files (100 by default) with their size, type and upload time. For the next, set `after` to `next`. */
   async entries(prefix: string, page: Omit<KeysPage, 'offset'> = {}): Promise<OutputOf<typeof BLOBS.entries>> {
     const { after, limit, ...options } = checked(page, 'after', 'limit')
     return this.http.ask(BLOBS.entries, { prefix, after, limit }, options)

@@ -76,7 +76,7 @@ export class Subscription<Data = unknown> extends ResumingStream<InsiEvent<Data>
   constructor(http: HttpClient, topic: string | readonly string[], options: SubscribeOptions) {
     requireKnown(options, [...STREAM_OPTIONS, 'reviver'])
     const request: StreamRequest = (since, how) => http.open(EVENTS.subscribe, { topic, since }, how)
-    super(http, { request, shape: EVENT, reviver: options.reviver }, options)
+    super(http, { request, shape: EVENT, reviver: options.reviver ?? undefined }, options)
   }
 
   /** The ID of the last event that was read, or the one after which the subscription began. To resume later, use it as `since`. */

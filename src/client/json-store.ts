@@ -5,6 +5,7 @@ import { ClientError } from './errors.ts'
 import { HASHES_PER_REQUEST } from './hash-reader.ts'
 import type { HashOptions, HashReader } from './hash-reader.ts'
 import type { LiveView } from './live.ts'
+import { withoutAbsent } from './options.ts'
 import type { ReadOptions } from './options.ts'
 import { wholeEntry } from './stored-entry.ts'
 import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
@@ -92,7 +93,7 @@ export class JsonStore {
   async *live<Of>(prefix: string, options: ResumingOptions = {}): AsyncGenerator<JsonView<Of>, void> {
     const all = new Map<string, JsonEntry<Of>>()
     const leaving = new AbortController()
-    const signal = AbortSignal.any([leaving.signal, ...(options.signal === undefined ? [] : [options.signal])])
+    const signal = AbortSignal.any([leaving.signal, options.signal ?? leaving.signal])
     const views = this.#store.live(prefix, { ...options, signal })
     const reading = { signal, reconnectForMs: options.reconnectForMs ?? Infinity }
     const changed = new Map<string, StoredEntry | undefined>()
@@ -131,7 +132,7 @@ export class JsonStore {
   /** Leaves out the hashes that are gone by now. */
   async #withHashes<Of>(stored: readonly StoredEntry[], options: HashOptions): Promise<JsonEntry<Of>[]> {
     const hashes = (await this.#hashes.read(stored.filter(isHash), options)).values()
-    const { signal, waitForReady = options.reconnectForMs === Infinity } = options
+    const { signal, waitForReady = options.reconnectForMs === Infinity } = withoutAbsent(options)
     const entries: JsonEntry<Of>[] = []
     for (const entry of stored) {
       const hash = isHash(entry) ? hashes.next().value : undefined

@@ -1,24 +1,26 @@
 // Lists more keys than fit on one page of a response.
-import { ITERATE_LIMIT_DEFAULT, ITERATE_LIMIT_MAX, ITERATE_PAGE_BYTES_MAX } from '../contract/limits.ts'
+import { ITERATE_LIMIT_MAX, ITERATE_PAGE_BYTES_MAX } from '../contract/limits.ts'
+import { requireArgument } from './errors.ts'
 import { checked } from './options.ts'
 import type { PageOptions } from './options.ts'
 
-/** The page starts after the key `after`, then skips `offset` keys. */
-export type KeysPage = PageOptions & { readonly after?: string | undefined }
+/** The list starts after the key `after`, then skips `offset` keys. */
+export type KeysPage = PageOptions & { readonly after?: string | null | undefined }
 
-type ReadPage = (page: KeysPage) => Promise<readonly string[]>
+export type ReadPage = (page: KeysPage) => Promise<readonly string[]>
 
-/** Yields up to `limit` keys (100 by default) in pages. Always yields at least one page, which can be empty. */
-export async function* keyPages(read: ReadPage, page: KeysPage): AsyncGenerator<readonly string[], void> {
-  const { limit = 0 } = checked(page, 'after', 'limit', 'offset')
-  let rest = limit > 0 ? limit : ITERATE_LIMIT_DEFAULT
-  let keys = await read(page)
+/** Yields all keys in pages, or the first `limit`. Always yields at least one page, which can be empty. */
+export async function* keyPages(read: ReadPage, options: KeysPage): AsyncGenerator<readonly string[], void> {
+  const { limit = 0, ...page } = checked(options, 'after', 'limit', 'offset')
+  requireArgument(!Number.isNaN(Number(limit)), 'limit must be a number')
+  let rest = limit > 0 ? limit : Infinity
+  let keys = await read({ ...page, limit: Math.min(rest, ITERATE_LIMIT_MAX) })
   for (;;) {
     yield keys
     const [after, asked] = [keys.at(-1), Math.min(rest, ITERATE_LIMIT_MAX)]
     rest -= keys.length
     if (after === undefined || rest <= 0 || (keys.length < asked && !mayBeCut(keys))) return
-    keys = await read({ ...page, after, offset: 0, limit: rest })
+    keys = await read({ ...page, after, offset: 0, limit: Math.min(rest, ITERATE_LIMIT_MAX) })
     if (keys.length === 0) return
   }
 }

@@ -2,7 +2,7 @@
 import { InsiError } from '../base/errors.ts'
 import { CACHE, WATCH_FRAME } from '../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../contract/key-value-routes.ts'
-import { ITERATE_LIMIT_MAX, ITERATE_OFFSET_MAX } from '../contract/limits.ts'
+import { ITERATE_LIMIT_MAX } from '../contract/limits.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
 import { bytesOf, textOf, valueFields } from './bytes.ts'
 import type { EncodedValue, Value } from './bytes.ts'
@@ -14,7 +14,7 @@ import type { KeysPage } from './key-pages.ts'
 import { liveView } from './live.ts'
 import type { LiveView } from './live.ts'
 import { checked, withoutAbsent } from './options.ts'
-import type { CallOptions, PageOptions, ReadOptions } from './options.ts'
+import type { CallOptions, ReadOptions } from './options.ts'
 import { wholeEntry } from './stored-entry.ts'
 import type { CasChange, EntriesOptions, EntriesPage, StoredEntry, StoredValue, WriteOptions } from './stored-entry.ts'
 import { Resource } from './transport/http.ts'
@@ -189,10 +189,10 @@ export class KeyValueStore extends Resource {
       previewBytes: preview,
       previewFields: _fields,
       ...reading
-    } = page
+    } = withoutAbsent(page)
     const whole = (key: string) => wholeEntry(this, key, reading)
     async function* all(): AsyncGenerator<StoredEntry, void> {
-      let { limit: rest = Infinity } = page
+      let rest = page.limit || Infinity
       let next: string | null
       for (
         let list = await first;
@@ -228,19 +228,18 @@ export class KeyValueStore extends Resource {
     return liveView(this, prefix, options)
   }
 
-  /** Yields all keys with a prefix in byte order. Skips none, even if others are created or deleted in the meantime. */
-  async *keys(prefix: string, page: PageOptions = {}): AsyncGenerator<string, void> {
-    const { limit = ITERATE_OFFSET_MAX } = checked<KeysPage>(page, 'after', 'limit', 'offset')
-    for await (const keys of this.pages(prefix, { ...page, limit })) yield* keys
+  /** Yields all keys with a prefix in byte order, or the first `limit`. Skips none, even if others are created or deleted in the meantime. */
+  async *keys(prefix: string, page: KeysPage = {}): AsyncGenerator<string, void> {
+    for await (const keys of this.pages(prefix, page)) yield* keys
   }
 
-  /** Like `keys`, but returns a list of up to `limit` keys (100 by default). */
+  /** Like `keys`, but returns them as a list. */
   async iterate(prefix: string, page: KeysPage = {}): Promise<readonly string[]> {
     return listKeys((one) => this.#keysPage(prefix, one), page)
   }
 
   /** Like `iterate`, but yields the list in pages. */
-  pages(prefix: string, page: PageOptions = {}): AsyncGenerator<readonly string[], void> {
+  pages(prefix: string, page: KeysPage = {}): AsyncGenerator<readonly string[], void> {
     return keyPages((one) => this.#keysPage(prefix, one), page)
   }
 

@@ -6,7 +6,7 @@ import { REDIS_LIVE } from '../contract/redis-routes.ts'
 import { PURGED_CODE } from '../contract/stream-ends.ts'
 import { bytesOf } from './bytes.ts'
 import { ClientError, requireArgument, requireKnown } from './errors.ts'
-import { ON_RETRY } from './options.ts'
+import { ON_RETRY, withoutAbsent } from './options.ts'
 import { wordsOf } from './redis.ts'
 import type { RedisCommand } from './redis.ts'
 import { Connectivity } from './transport/connectivity.ts'
@@ -141,7 +141,7 @@ export class LiveCommands {
     requireArgument(Array.isArray(command) && command.length > 0, "command must be an array, such as ['GET', 'a']")
     requireKnown(options, ['db', 'raw', 'signal', 'waitForReady', 'onConnection'])
     if (options[ON_NEW_TOKEN] && options.signal) this.#http.onNewToken(options[ON_NEW_TOKEN], options.signal)
-    const view = new View(command, options, this.#http.clock)
+    const view = new View(command, withoutAbsent(options), this.#http.clock)
     const results = this.#results(view) as AsyncGenerator<Result, void>
     const leave = results.return.bind(results)
     // Otherwise, this would first wait for the next result, which may never arrive.

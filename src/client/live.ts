@@ -43,7 +43,7 @@ export async function* liveView(
   }: ResumingOptions & ReadOptions = checked(options, 'reconnectForMs', 'onConnection')
   const { consistency: _consistency, timeoutMs: _timeoutMs, ...watching } = reading
   const entries = new Map<string, StoredEntry>()
-  const waitForReady = options.reconnectForMs === undefined
+  const waitForReady = (options.reconnectForMs ?? null) === null
   /** Reads the strings that are too long for lists and watches. */
   const viewOf = async (changes: KeyChange[]): Promise<LiveView> => {
     for (const [at, { key, keyEncoding, type }] of changes.entries()) {

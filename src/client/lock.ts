@@ -5,6 +5,7 @@ import { delay } from '../base/clock.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { ClientError, requireArgument, requireKnown } from './errors.ts'
+import { withoutAbsent } from './options.ts'
 import type { CallOptions } from './options.ts'
 import type { Transactions } from './transactions.ts'
 import { LOCK_RENEWAL } from './transport/endpoints.ts'
@@ -155,7 +156,7 @@ export class Lock {
 /** Resolves when the caller holds the lock. After `waitMs`, rejects with KEY_EXISTS, or OUTCOME_UNKNOWN if the cluster does not respond. */
 export async function acquireLock(deps: LockDeps, name: string, options: LockOptions = {}): Promise<Lock> {
   requireKnown(options, ['ttlMs', 'waitMs', 'signal'])
-  const { signal, ttlMs = TTL_MS_DEFAULT, waitMs = Number.POSITIVE_INFINITY } = options
+  const { signal, ttlMs = TTL_MS_DEFAULT, waitMs = Number.POSITIVE_INFINITY } = withoutAbsent(options)
   requireArgument(ttlMs >= TTL_MS_MIN, `ttlMs must be at least ${TTL_MS_MIN}`)
   requireArgument(typeof waitMs === 'number' && waitMs >= 0, 'waitMs must be 0 or a positive number')
   const { clock, values } = deps

@@ -20,7 +20,7 @@ import { Insight as CurrentInsight } from './insight.ts'
 import type { KeyValueStore } from './key-values.ts'
 import { Keys as CurrentKeys } from './keys.ts'
 import type { KeyOptions, KeyRules, NewKey } from './keys.ts'
-import { checked } from './options.ts'
+import { checked, withoutAbsent } from './options.ts'
 import type { ApiKey, CallOptions, ClientOptions, PageOptions, ReadOptions } from './options.ts'
 import { Transactions as CurrentTransactions } from './transactions.ts'
 import type { Operation, OperationResult } from './transactions.ts'
@@ -197,7 +197,8 @@ export class InsiClient extends AdminClient {
   }
 }
 
-function httpClientOf({ ca, connectTimeoutMs, skipVerify, ...options }: NodeClientOptions): HttpClient {
+function httpClientOf(given: NodeClientOptions): HttpClient {
+  const { ca, connectTimeoutMs, skipVerify, ...options } = withoutAbsent(given)
   const { clock = systemClock } = options
   return new HttpClient({ transport: new NodeTransport({ clock, ca, connectTimeoutMs, skipVerify }), ...options })
 }

@@ -121,7 +121,7 @@ export function withoutAbsent<Options extends object>(options: Options): Options
   return given
 }
 
-/** Options of a read that returns one page. `offset` defaults to 0, and `limit` to 100. */
+/** Options of a read that returns a list. */
 export interface PageOptions extends ReadOptions {
   readonly offset?: number | undefined
   readonly limit?: number | undefined

@@ -27,7 +27,7 @@ export type CasChange =
 export type EntriesPage = OutputOf<StoreRoutes['entries']>
 
 export type EntriesOptions = ReadOptions & {
-  readonly after?: string | undefined
+  readonly after?: string | null | undefined
   readonly limit?: number
   readonly reverse?: boolean
   /** Returns only this many bytes of each value, and adds `sizeBytes` and `members`. */

@@ -180,6 +180,7 @@ insi-client:
       - INTEGER_OVERFLOW
       - INTERNAL
       - INVALID_ARGUMENT
+      - INVALID_CHECKSUM
       - INVALID_CHOSEN_KEY
       - INVALID_FIELD
       - INVALID_IDEMPOTENCY_KEY
@@ -249,14 +250,13 @@ insi-client:
       - UNSUPPORTED_MEDIA_TYPE
       - UPGRADE_PENDING
       - UPGRADE_REQUIRED
+      - UPLOAD_CONFLICT
       - UPLOAD_EXPIRED
       - UPLOAD_INCOMPLETE
       - VALUE_LOST
       - VALUE_TOO_LARGE
       - WATCH_TOO_OLD
       - WRONG_TYPE
-      - INVALID_CHECKSUM
-      - UPLOAD_CONFLICT
     argument 2: string
     argument 3: as ErrorFacts
     argument 4: unknown
@@ -323,6 +323,7 @@ insi-client:
     - IDENTITY_MISMATCH
     - INTEGER_OVERFLOW
     - INTERNAL
+    - INVALID_CHECKSUM
     - INVALID_CHOSEN_KEY
     - INVALID_FIELD
     - INVALID_IDEMPOTENCY_KEY
@@ -386,14 +387,13 @@ insi-client:
     - UNSUPPORTED_MEDIA_TYPE
     - UPGRADE_PENDING
     - UPGRADE_REQUIRED
+    - UPLOAD_CONFLICT
     - UPLOAD_EXPIRED
     - UPLOAD_INCOMPLETE
     - VALUE_LOST
     - VALUE_TOO_LARGE
     - WATCH_TOO_OLD
     - WRONG_TYPE
-    - INVALID_CHECKSUM
-    - UPLOAD_CONFLICT
   ApiKey:
     string: string
     function:
@@ -487,7 +487,7 @@ insi-client:
     consistency?:
       - linearizable
       - local
-    after?: string
+    after?: string | null
   KeyScope:
     db?: number | null
     keyEncoding?:
@@ -1378,7 +1378,7 @@ insi-client:
           - local
         signal?: AbortSignal
         timeoutMs?: number
-        after?: string
+        after?: string | null
         limit?: number
         reverse?: boolean
         previewBytes?: number
@@ -1398,7 +1398,7 @@ insi-client:
     keys:
       required arguments: '1'
       argument 1: string
-      argument 2: as PageOptions
+      argument 2: as KeysPage
       returns: AsyncGenerator<string, void, any>
     iterate:
       required arguments: '1'
@@ -1408,7 +1408,7 @@ insi-client:
     pages:
       required arguments: '1'
       argument 1: string
-      argument 2: as PageOptions
+      argument 2: as KeysPage
       returns: AsyncGenerator<readonly string[], void, any>
     json: JsonStore
   JsonEntry:
@@ -1462,7 +1462,7 @@ insi-client:
           - local
         signal?: AbortSignal
         timeoutMs?: number
-        after?: string
+        after?: string | null
         limit?: number
         reverse?: boolean
         previewBytes?: number
@@ -1550,7 +1550,7 @@ insi-client:
           - linearizable
           - local
         limit?: number
-        after?: string
+        after?: string | null
       returns:
         Promise of:
           blobs:
@@ -1737,7 +1737,7 @@ insi-client:
           - local
         signal?: AbortSignal
         timeoutMs?: number
-        after?: string
+        after?: string | null
         limit?: number
         reverse?: boolean
         previewBytes?: number
@@ -1757,7 +1757,7 @@ insi-client:
     keys:
       required arguments: '1'
       argument 1: string
-      argument 2: as PageOptions
+      argument 2: as KeysPage
       returns: AsyncGenerator<string, void, any>
     iterate:
       required arguments: '1'
@@ -1767,7 +1767,7 @@ insi-client:
     pages:
       required arguments: '1'
       argument 1: string
-      argument 2: as PageOptions
+      argument 2: as KeysPage
       returns: AsyncGenerator<readonly string[], void, any>
     json: JsonStore
   Transactions:
@@ -3183,7 +3183,7 @@ insi/client:
     keys:
       required arguments: '1'
       argument 1: string
-      argument 2: as KeysOptions
+      argument 2: as KeysPage
       returns: AsyncGenerator<string, void, any>
     scope: string
     pushScope:
@@ -3304,7 +3304,7 @@ insi/client:
           - local
         signal?: AbortSignal
         timeoutMs?: number
-        after?: string
+        after?: string | null
         limit?: number
         reverse?: boolean
         previewBytes?: number
@@ -3324,7 +3324,7 @@ insi/client:
     keys:
       required arguments: '1'
       argument 1: string
-      argument 2: as KeysOptions
+      argument 2: as KeysPage
       returns: AsyncGenerator<string, void, any>
     iterate:
       required arguments: '1'
@@ -3334,7 +3334,7 @@ insi/client:
     pages:
       required arguments: '1'
       argument 1: string
-      argument 2: as KeysOptions
+      argument 2: as KeysPage
       returns: AsyncGenerator<readonly string[], void, any>
     json: JsonStore
   KeysOptions:

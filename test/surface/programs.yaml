@@ -91,9 +91,7 @@ insic:
       requires: <prefix>
       flags:
         --after: text
-        --limit:
-          type: integer
-          default: '100'
+        --limit: integer
         --reverse: no value
         --all: no value
         --db: integer
@@ -219,9 +217,7 @@ insic:
       requires: <prefix>
       flags:
         --after: text
-        --limit:
-          type: integer
-          default: '100'
+        --limit: integer
         --reverse: no value
         --all: no value
         --db: integer
@@ -387,13 +383,13 @@ insic:
       flags:
         --rows:
           type: integer
-          default: '20'
+          default: '100'
     activity clients:
       requires: nothing
       flags:
         --rows:
           type: integer
-          default: '20'
+          default: '1000'
     activity slow:
       requires: nothing
       flags:
@@ -642,9 +638,7 @@ insic:
         --tenant: text
         --entity: text
         --action: text
-        --limit:
-          type: integer
-          default: '100'
+        --limit: integer
     log level:
       requires: --root
       accepts:

@@ -6,6 +6,7 @@ import { STREAM_ACCEPT } from '../../client/transport/event-stream.ts'
 import { COLLECTIONS, MONITOR, TRAFFIC } from '../../contract/insight-routes.ts'
 import type { LongCollection, SlowCommand, SlowGroup } from '../../contract/insight-routes.ts'
 import type { Json } from '../../contract/shape.ts'
+import { ACTIVITY_COLLECTIONS_MAX, ACTIVITY_ROWS_MAX } from '../../contract/limits.ts'
 import { integerFlag } from '../arguments.ts'
 import { singleLine, tableLines } from '../columns.ts'
 import { CommandFailure } from '../command.ts'
@@ -22,6 +23,8 @@ interface Report {
   readonly headings: readonly string[]
   readonly rows: readonly (readonly (number | string | null)[])[]
   /** Instead of an empty table. */
+  /** The most that the server returns. */
+  readonly rowsMax?: number
   readonly remark: string
   readonly silentNodes?: readonly string[]
   readonly json: Json
@@ -45,6 +48,7 @@ const REPORTS = {
         databaseText(one),
         groupsText(one),
       ]),
+      rowsMax: ACTIVITY_COLLECTIONS_MAX,
       remark: 'There is no list, sorted set or stream.',
       json: COLLECTIONS.output.toWire({ collections }),
     }
@@ -156,18 +160,12 @@ const keyText = ({ key, keyEncoding }: Pick<SlowCommand, 'key' | 'keyEncoding'>)
 const databaseText = ({ db, space }: Pick<SlowCommand, 'db' | 'space'>): number | string | null =>
   space === 'cache' ? `${db} (cache)` : db
 
-function linesOf(
-  { headings, remark, rows, silentNodes = [], title }: Report,
-  { flags, output }: CommandContext,
-): Line[] {
+function linesOf({ headings, remark, rows, silentNodes = [], title }: Report, { output }: CommandContext): Line[] {
   const texts = rows.map((row) => row.map((field) => singleLine(String(field ?? '')) || '-'))
   const missing = `Nodes that did not answer are missing: ${silentNodes.join(', ')}`
   return [
     title,
     ...(rows.length === 0 ? [remark] : tableLines(headings, texts, output.columns)),
-    ...(output.isTerminal && rows.length > 0 && rows.length === flags['rows']
-      ? ['There may be more. Use --rows to see them.']
-      : []),
     ...(silentNodes.length === 0 ? [] : [{ text: missing, color: 'yellow' } as const]),
   ]
 }
@@ -175,11 +173,19 @@ function linesOf(
 const loaded = (load: Load, context: CommandContext): Promise<Report> =>
   load(new Activity(context.http()), integerFlag(context, 'rows'), context.output.isTerminal)
 
+function warnIfCut(context: CommandContext, reports: readonly Report[]): void {
+  const full = reports.find(({ rows, rowsMax = ACTIVITY_ROWS_MAX }) => rows.length >= rowsMax)
+  if (full !== undefined) context.output.warn(`There may be more. This list has at most ${full.rows.length} rows.`)
+  else if (reports.some(({ rows }) => rows.length > 0 && rows.length === context.flags['rows']))
+    context.output.warn('There may be more. Use --rows to see them.')
+}
+
 const showing =
   (load: Load): Run =>
   async (context) => {
     const report = await loaded(load, context)
     context.result(linesOf(report, context), report.json)
+    warnIfCut(context, [report])
   }
 
 export const queues = showing(REPORTS.queues)
@@ -194,6 +200,10 @@ export async function activity(context: CommandContext): Promise<void> {
   context.result(
     all.flatMap(({ report }) => ['', ...linesOf(report, context)]).slice(1),
     Object.fromEntries(all.map(({ name, report }) => [name, report.json])),
+  )
+  warnIfCut(
+    context,
+    all.map(({ report }) => report),
   )
 }
 

@@ -1,27 +1,25 @@
 // The blob commands.
 import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
+import { createReadStream, createWriteStream } from 'node:fs'
 import type { Stats } from 'node:fs'
-import { open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import path from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { systemClock } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
-import { syncDirectoryIfPossible } from '../../base/files.ts'
 import { mediaTypeOf } from '../../base/media-type.ts'
-import { systemRandom } from '../../base/random.ts'
 import { Blobs } from '../../client/blobs.ts'
 import type { KeysPage } from '../../client/key-pages.ts'
 import type { FileBody } from '../../client/transport/transport.ts'
 import { BLOBS, BLOB_WATCH_FRAME } from '../../contract/blob-routes.ts'
 import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
-import { pageOf } from '../arguments.ts'
 import { row } from '../columns.ts'
 import { CommandFailure, argument, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { STDIO, readChunks } from '../file-input.ts'
+import { isReplaceable, writeWhole } from '../file-output.ts'
 import { orRemark } from '../output.ts'
-import { deleteKeys, printGroups, watchKeys, printKeyPage } from './key-values.ts'
+import { deleteKeys, printGroups, printKeys, watchKeys } from './key-values.ts'
 
 const MIB = 1024 * 1024
 const PROGRESS_INTERVAL_MS = 100
@@ -124,29 +122,13 @@ export async function download(context: CommandContext): Promise<void> {
       if (error.code !== 'EPIPE') throw error
     })
   }
-  // A link must not be replaced, not even /dev/stdout, and neither can a pipe or a device.
-  const place = await realpath(out).catch(() => out)
-  const isFile = await stat(place).then(
-    (found) => found.isFile(),
-    () => true,
-  )
-  // Two downloads must never write to the same file.
-  const target = isFile ? path.join(path.dirname(place), `.insic-${systemRandom.uuid()}.part`) : place
-  // Opening a pipe blocks until someone reads it, and cannot be canceled. Ctrl-C then ends the process, as there is no file to clean up.
-  const signal = isFile ? context.interruption() : new AbortController().signal
-  try {
-    const file = await open(target, 'w')
-    await pipeline(withProgress(context, content), file.createWriteStream({ flush: isFile }), { signal })
-    if (isFile) {
-      await rename(target, place)
-      await syncDirectoryIfPossible(path.dirname(place))
-    }
-  } catch (error) {
-    if (isFile) await rm(target, { force: true })
+  // Opening a pipe blocks until someone reads it, and cannot be canceled, so Ctrl-C has to end the process. The device may be stdout.
+  if (!(await isReplaceable(out))) return pipeline(withProgress(context, content), createWriteStream(out))
+  const signal = context.interruption()
+  await writeWhole(out, withProgress(context, content), signal).catch((error: unknown) => {
     throw signal.aborted ? new CommandFailure(['Error: interrupted']) : error
-  }
-  // The device may be stdout.
-  if (isFile) succeed(context)
+  })
+  succeed(context)
 }
 
 export async function remove(context: CommandContext): Promise<void> {
@@ -164,14 +146,10 @@ export function deleteRange(context: CommandContext): Promise<void> {
   return deleteKeys(context, { count, deleteRange: blobs.deleteRange.bind(blobs) })
 }
 
-export async function iterate(context: CommandContext): Promise<void> {
+export function iterate(context: CommandContext): Promise<void> {
   const list = (page: KeysPage) => new Blobs(context.http()).keys(argument(context, 0), page)
-  const keys = await list(pageOf(context.args.slice(1)))
-  const lines = orRemark(
-    keys.map((key) => row(key)),
-    context.output.isTerminal ? 'No file has this prefix.' : 'No blob keys found matching prefix.',
-  )
-  await printKeyPage(context, lines, { keys, count: keys.length }, list)
+  const remark = context.output.isTerminal ? 'No file has this prefix.' : 'No blob keys found matching prefix.'
+  return printKeys(context, list, remark)
 }
 
 export async function entries(context: CommandContext): Promise<void> {

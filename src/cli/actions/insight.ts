@@ -9,6 +9,7 @@ import type { EntityInsight } from '../../contract/insight-routes.ts'
 import { GENERATED_KEY } from '../../contract/key-shapes.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
 import { pageOf } from '../arguments.ts'
+import { readPages } from '../pages.ts'
 import { bytesText, singleLine, tableLines } from '../columns.ts'
 import { CommandFailure, argument, invalidArgument, requireRoot, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
@@ -17,7 +18,6 @@ import type { Line } from '../output.ts'
 
 export const isKeyId = (key: string): boolean => key.length === KEY_ID_CHARS && GENERATED_KEY.test(key)
 
-const ENTITIES_LIMIT_DEFAULT = 10
 const SEPARATOR: Line = { text: '--------------------', color: 'green' }
 
 const RATE_COLUMN = 16
@@ -81,8 +81,13 @@ export async function entityByAlias(context: CommandContext): Promise<void> {
 
 export async function entities(context: CommandContext): Promise<void> {
   const isTable = (context.output.isTerminal || hidesKeys(context)) && context.format === 'table'
-  const { offset = 0, limit = isTable ? 0 : ENTITIES_LIMIT_DEFAULT } = pageOf(context.args)
-  const found = await new Insight(context.http()).entities({ offset, limit })
+  const { offset = 0, limit } = pageOf(context.args)
+  const insight = new Insight(context.http())
+  const { items, next } = await readPages(limit, async (start = offset, count) => {
+    const page = await insight.entities({ offset: start, limit: count })
+    return { items: page.entities, next: page.nextOffset }
+  })
+  const found = { entities: items, nextOffset: next }
   if (isTable) {
     const more = found.nextOffset === null ? [] : [`There are more. To see them, add the offset ${found.nextOffset}.`]
     return context.result([...tenantTable(found.entities), ...more], null)

@@ -6,7 +6,8 @@ import { InsiError } from '../../base/errors.ts'
 import { isInt64 } from '../../base/int64.ts'
 import { bytesOf, valueFields } from '../../client/bytes.ts'
 import type { Value } from '../../client/bytes.ts'
-import type { KeysPage } from '../../client/key-pages.ts'
+import { keyPages } from '../../client/key-pages.ts'
+import type { ReadPage } from '../../client/key-pages.ts'
 import { KeyValueStore, requireKey } from '../../client/key-values.ts'
 import type { KeyGroup } from '../../client/key-values.ts'
 import type { StoredEntry } from '../../client/stored-entry.ts'
@@ -14,7 +15,7 @@ import type { ChangeStream, FrameOf, KeyChange, WatchFrame, WatchOptions } from 
 import { encodeValue } from '../../contract/encoded-value.ts'
 import { VALUES, CACHE } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
-import { ITERATE_LIMIT_DEFAULT } from '../../contract/limits.ts'
+import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { programNameOf } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
@@ -23,8 +24,7 @@ import { row, tableLines } from '../columns.ts'
 import { CommandFailure, argument, confirm, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
 import { STDIO, valueArgument } from '../file-input.ts'
-import { OK_LINE, timeText } from '../output.ts'
-import type { Line } from '../output.ts'
+import { OK_LINE, orRemark, timeText } from '../output.ts'
 import { tokenWaitText } from '../token-wait.ts'
 
 const SPACE_TIMEOUT_MS = 2_000
@@ -66,7 +66,11 @@ const SPECIAL_COMMANDS: Readonly<Record<string, StoreCommand>> = {
     await store.expire(argument(context, 0), null)
     succeed(context)
   },
-  'iterate prefix': printKeys,
+  async 'iterate prefix'(context, store) {
+    const prefix = argument(context, 0)
+    if (prefix === '') throw new InsiError('INVALID_ARGUMENT', "prefix cannot be empty: '*' lists all keys")
+    await printKeys(context, (page) => store.iterate(prefix, page))
+  },
   'iterate entries': printEntries,
   'delete-range': deleteKeys,
   async databases(context, store) {
@@ -95,10 +99,14 @@ function storeCommands(routes: StoreRoutes, texts: StoreTexts): (name: string) =
   }
 }
 
-/** Tells a person if --db has another meaning for Redis clients. */
+/** Scripts read stdout and stderr of these commands together, and compare them exactly. */
+const mayWarn = ({ command, output }: CommandContext): boolean =>
+  output.isWatched || !command.path.some((word) => ['get', 'iterate', 'cache'].includes(word))
+
+/** Warns if --db has another meaning for Redis clients. */
 async function warnIfHidden(context: CommandContext, space: Space): Promise<void> {
   const db = integerFlag(context, 'db')
-  if (db === undefined || !context.output.isWatched) return
+  if (db === undefined || !mayWarn(context)) return
   const { RedisDatabases } = await import('./redis-databases.ts')
   // The command itself reports errors.
   const actual = await new RedisDatabases(context.http())
@@ -243,55 +251,38 @@ function keyText(context: CommandContext, key: string): string {
   return context.flags['key-encoding'] === undefined ? row(key) : key
 }
 
-/** Prints keys. A list of more than 10,000 keys takes several requests. */
-async function printKeys(context: CommandContext, store: KeyValueStore): Promise<void> {
-  const prefix = argument(context, 0)
-  if (prefix === '') throw new InsiError('INVALID_ARGUMENT', "prefix cannot be empty: '*' lists all keys")
+/** Prints keys page by page, and says if a limit has cut off the list. `remark` takes the place of an empty list. */
+export async function printKeys(context: CommandContext, list: ReadPage, remark?: string): Promise<void> {
+  const { format, output } = context
+  const { limit = 0, offset = 0 } = pageOf(context.args.slice(1))
   let count = 0
-  for await (const keys of store.pages(prefix, pageOf(context.args.slice(1)))) {
+  for await (const keys of keyPages(list, { limit, offset })) {
     count += keys.length
-    await printKeyPage(
-      context,
-      keys.map((key) => keyText(context, key)),
-      { keys, count },
-      (page) => store.iterate(prefix, page),
-    )
-    await context.output.drained()
+    const isAsked = limit > 0 && count >= limit && (format === 'json' || mayWarn(context))
+    const hasMore = isAsked && (await list({ after: keys.at(-1), limit: 1 })).length > 0
+    const lines = keys.map((key) => keyText(context, key))
+    context.result(remark === undefined ? lines : orRemark(lines, remark), { keys, more: hasMore || undefined })
+    if (hasMore && format === 'table')
+      output.warn(`There are more keys. To see them, use the offset ${offset + count}, or leave out the limit.`)
+    await output.drained()
   }
 }
 
-/** Prints a page, and says if the limit has cut off the list there. `count` includes the earlier pages. */
-export async function printKeyPage(
-  context: CommandContext,
-  lines: readonly Line[],
-  { count, keys }: { readonly count: number; readonly keys: readonly string[] },
-  list: (page: KeysPage) => Promise<readonly string[]>,
-): Promise<void> {
-  const { limit = 0, offset = 0 } = pageOf(context.args.slice(1))
-  const isFull = count >= (limit > 0 ? limit : ITERATE_LIMIT_DEFAULT)
-  // Existing scripts read stdout and stderr together, and expect only keys.
-  const isWanted = context.format === 'json' || context.output.isWatched
-  const hasMore = isFull && isWanted && (await list({ after: keys.at(-1), limit: 1 })).length > 0
-  context.result(lines, { keys, more: hasMore || undefined })
-  if (hasMore && context.format === 'table')
-    context.output.warn(`There are more keys. To see them, add an offset and a limit, such as ${offset + count} 1000.`)
-}
-
-/** Prints one page of entries, or all of them with --all. */
+/** Prints entries page by page. With --all, --limit is only the size of a page. */
 async function printEntries(context: CommandContext, store: KeyValueStore): Promise<void> {
-  const { limit, reverse, all } = context.flags
+  const { reverse, all } = context.flags
+  const given = integerFlag(context, 'limit') ?? 0
+  const limit = given > 0 ? given : Infinity
   let after = textFlag(context, 'after')
-  for (;;) {
-    const page = { after, limit: Number(limit), ...(reverse === true ? { reverse } : {}) }
+  for (let rest = limit; ;) {
+    const page = { after, limit: Math.min(rest, ITERATE_LIMIT_MAX), ...(reverse === true ? { reverse } : {}) }
     const { entries, next, asOf } = await store.entries(argument(context, 0), page)
     const { keyEncoding } = scopeFlags(context)
     const lines = entries.map((entry) => `${keyText(context, entry.key)}\t${valueText(entry)}`)
     context.result(lines, { entries: entries.map((entry) => entryToWire(entry, keyEncoding)), next, as_of: asOf })
     if (next === null) return
-    if (all !== true) {
-      context.inform('There are more keys', { after: next })
-      return
-    }
+    if (all !== true) rest -= entries.length
+    if (rest <= 0) return context.inform('There are more keys', { after: next })
     after = next
     await context.output.drained()
   }
@@ -311,10 +302,12 @@ export async function deleteKeys(
   }
   if (isConfirmed !== true) await confirmDeletion(context, await store.count(prefix, { timeoutMs: COUNT_TIMEOUT_MS }))
   let removed = 0
-  for (let requests = 1; requests <= RANGE_REQUESTS_MAX; requests++) {
+  for (let requests = 1; ; requests++) {
     const step = await store.deleteRange(prefix, prefix === '*' ? { all: true } : {})
     removed += step.removed
     if (step.done) break
+    if (requests === RANGE_REQUESTS_MAX)
+      throw new CommandFailure([`Error: ${removed} keys were deleted, but more are left. Run the command again.`])
   }
   const text = `Deleted ${removed} ${removed === 1 ? 'key' : 'keys'}.`
   context.result([{ text, color: 'bright-green' }], { removed })

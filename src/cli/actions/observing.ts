@@ -21,6 +21,7 @@ import { durationFlag, integerFlag, textFlag } from '../arguments.ts'
 import { singleLine, tableLines } from '../columns.ts'
 import type { CommandContext } from '../command.ts'
 import type { Line, Output } from '../output.ts'
+import { readPages } from '../pages.ts'
 
 const STEP_MS = 5 * 60_000
 /** The position of the hours and minutes in an ISO time. */
@@ -103,18 +104,24 @@ function loadLines(nodes: readonly NodeRequests[], space: string): Line[] {
 const TIME_CHARS = 19
 
 export async function audit(context: CommandContext): Promise<void> {
-  const page = await new Insight(context.http()).audit({
+  const filter = {
     action: textFlag(context, 'action'),
     entity: textFlag(context, 'tenant'),
     maxAgeMs: durationFlag(context, 'since'),
-    limit: integerFlag(context, 'limit'),
+  }
+  const insight = new Insight(context.http())
+  const { items, next } = await readPages(integerFlag(context, 'limit'), async (after, limit) => {
+    const found = await insight.audit({ ...filter, after, limit })
+    return { items: found.records, next: found.next }
   })
+  const page = { records: items, next }
   context.result(linesOf(page, context), AUDIT.output.toWire(page))
 }
 
 function linesOf({ next, records }: ValueOf<typeof AUDIT.output>, { output }: CommandContext): Line[] {
   if (records.length === 0) return [{ text: 'No changes found.', color: 'yellow' }]
-  const more: Line[] = next === null ? [] : [{ text: 'There are more. Use --limit to see them.', color: 'yellow' }]
+  const more: Line[] =
+    next === null ? [] : [{ text: 'There are more. Leave out --limit to see them.', color: 'yellow' }]
   const rows = records.map((record) => fieldsOf(record, output.isTerminal))
   const headings = ['TIME (UTC)', 'ACTION', tenantHeading(output), 'TARGET', 'BY', 'ADDRESS', 'DETAILS']
   return [...tableLines(headings, rows, output.columns), ...more]

@@ -30,6 +30,7 @@ export async function rotateTenant(context: CommandContext): Promise<void> {
     ...(output.isTerminal ? [`The old keys ${end}.`] : []),
   ]
   context.result(lines, ENTITY_ROTATE.output.toWire({ ...rotated, key, otherKeys }))
+  if (!output.isTerminal) context.inform(`The old keys ${end}`)
   if (hidesKeys(context) && otherKeys.length > 0)
     output.warn(
       'Its other API keys were replaced too. To get new ones that you can hand out, run this command again without --no-keys',

@@ -60,6 +60,7 @@ async function currentLines(context: CommandContext): Promise<Line[]> {
   const seen = await http.ask(OVERVIEW, {})
   const isLimited = seen.cluster?.limited === true
   const { nodes } = isLimited ? { nodes: [] } : await http.ask(REQUESTS, {}).catch(() => ({ nodes: [] }))
+  if (!output.isTerminal && !seen.cluster?.leader) output.warn(noLeaderText(seen.nodeId))
   return [
     ...headLines(seen, output),
     ...(output.isTerminal && !seen.cluster?.leader ? wrapped([noLeaderText(seen.nodeId)], lineCharsOf(output)) : []),

@@ -1,9 +1,11 @@
 // The commands that show a tenant what its application does.
+import { ACTIVITY_COLLECTIONS_MAX, ACTIVITY_ROWS_MAX } from '../../contract/limits.ts'
 import { commandsOf } from '../command.ts'
 import { flag } from '../flags.ts'
 
 const rows = (defaultText: string) =>
   flag('--rows <n>', 'Number of rows to show.', { type: 'integer', isCount: true, defaultText })
+/** For rankings, in which only the first rows matter. */
 const ROWS = rows('20')
 
 export const ACTIVITY_COMMANDS = commandsOf('key', {
@@ -17,13 +19,13 @@ export const ACTIVITY_COMMANDS = commandsOf('key', {
   'activity queues': {
     summary: 'List the longest lists, sorted sets and streams, with their growth.',
     details: 'Those that grow or lag come first, even if others are longer.',
-    flags: [ROWS],
+    flags: [rows(String(ACTIVITY_COLLECTIONS_MAX))],
     examples: { 'insic activity queues': 'also shows the lag of consumer groups' },
     load: async () => (await import('../actions/activity.ts')).queues,
   },
   'activity clients': {
     summary: 'List the connected clients, most recently active first.',
-    flags: [ROWS],
+    flags: [rows(String(ACTIVITY_ROWS_MAX))],
     examples: { 'insic activity clients': 'Redis connections, subscribers, watches and live views' },
     load: async () => (await import('../actions/activity.ts')).clients,
   },

@@ -77,7 +77,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
       'Scripts get all details and API keys, sorted by key UUID. With --no-keys, they get the same table as a terminal.',
     args: [
       parameter('[offset]', 'How many to skip (default 0).'),
-      parameter('[limit]', 'Maximum number to show. By default, 10000 on a terminal, and 10 in scripts.'),
+      parameter('[limit]', 'Maximum number to show (default: all).'),
     ],
     flags: [NO_KEYS],
     flagsAround: true,

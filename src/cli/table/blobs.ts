@@ -130,9 +130,9 @@ export const BLOB_COMMANDS = commandsOf('key', {
     args: [
       parameter('<prefix>', "The prefix of the keys. Use '*' for all keys."),
       parameter('[offset]', 'How many to skip (default 0).'),
-      parameter('[limit]', 'Maximum number of keys (default 100, up to 10000).'),
+      parameter('[limit]', 'Maximum number of keys (default: all).'),
     ],
-    examples: { 'insic file iterate photos/': 'the first 100' },
+    examples: { 'insic file iterate photos/': 'all of them' },
     load: blobCommand('iterate'),
   },
   'file entries': {

@@ -261,7 +261,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
       flag('--since <duration>', 'Only changes within this period, such as 24h.'),
       flag('--tenant <name>', 'Only changes to this tenant.', { formerName: 'entity' }),
       flag('--action <action>', 'Only this action, such as key.delete, or kind of action, such as key.'),
-      flag('--limit <n>', 'Maximum number to show.', { type: 'integer', defaultText: '100' }),
+      flag('--limit <n>', 'Maximum number to show. By default, all are shown.', { type: 'integer' }),
     ],
     failure: 'Reading the audit log failed',
     examples: {

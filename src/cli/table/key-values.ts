@@ -98,16 +98,15 @@ const VALUES = {
   'iterate prefix': {
     summary: 'List keys in byte order, one per line.',
     details:
-      'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\. If there are more keys, a terminal shows a warning, and the output of -o json has "more".',
+      'Tabs, line breaks and backslashes in keys are escaped as \\t, \\n, \\r and \\\\. With -o json, prints one line per page. The last one has "more" if the limit has left out keys.',
     args: [
       PREFIX,
       parameter('[offset]', 'How many to skip (default 0).'),
-      parameter('[limit]', 'Maximum number of keys (default 100). More than 10000 are fetched in pages.'),
+      parameter('[limit]', 'Maximum number of keys (default: all).'),
     ],
     examples: {
-      'iterate prefix user:': 'the first 100',
-      'iterate prefix user: 100 1000': 'the next 1000',
-      "iterate prefix '*' 0 1000000": 'fetches up to a million keys; -o json prints one line per page',
+      'iterate prefix user:': 'all of them',
+      'iterate prefix user: 0 100': 'the first 100',
     },
   },
   getdel: {
@@ -135,18 +134,18 @@ const VALUES = {
   'iterate entries': {
     summary: 'List keys in byte order, each followed by a tab and its value.',
     details:
-      'Tabs, line breaks and backslashes in keys and values are escaped as \\t, \\n, \\r and \\\\. With -o json, each entry has its revision and expiration. The output also includes "next", for --after, and "as_of", for watch --since.',
+      'Tabs, line breaks and backslashes in keys and values are escaped as \\t, \\n, \\r and \\\\. With -o json, prints one line per page, and each entry has its revision and expiration. A page also includes "next", for --after, and "as_of", for watch --since.',
     args: [PREFIX],
     flags: [
       flag('--after <key>', 'Start after this key, usually the last one of the previous page.'),
-      flag('--limit <n>', 'Maximum entries per page, up to 10000.', { type: 'integer', defaultText: '100' }),
+      flag('--limit <n>', 'Maximum number of entries. By default, all are listed.', { type: 'integer' }),
       flag('--reverse', 'List in reverse order.'),
-      flag('--all', 'Fetch all pages. With -o json, prints one page per line.'),
+      flag('--all', 'List all entries, in pages of the size in --limit.'),
     ],
     examples: {
-      'iterate entries user:': 'the first 100',
+      'iterate entries user:': 'all of them',
       'iterate entries user: --after user:42 --limit 10': 'the next ten after user:42',
-      "iterate entries '*' --reverse --all": 'everything in reverse order',
+      "iterate entries '*' --reverse": 'everything in reverse order',
     },
   },
   count: {

@@ -234,7 +234,7 @@ async function readablePrefixes(context: CommandContext, signal: AbortSignal): P
     throw error
   })
   if (keyPrefixes === null) return [Buffer.alloc(0)]
-  context.inform('The API key can only read some of the keys', { prefixes: keyPrefixes.join(' ') })
+  context.output.log('WARN', 'The API key can only read some of the keys', { prefixes: keyPrefixes.join(' ') })
   const isCovered = (prefix: string): boolean => keyPrefixes.some((one) => one !== prefix && prefix.startsWith(one))
   return [...new Set(keyPrefixes)]
     .filter((prefix) => !isCovered(prefix))

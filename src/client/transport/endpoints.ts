@@ -84,9 +84,10 @@ export class EndpointList {
 
 function parseEndpoint(options: EndpointOptions): ParsedEndpoint {
   // `privateUrl` may be misspelled. An endpoint that has both URLs can also have labels, such as the name of its node.
-  if (options.privateUrl === undefined) requireKnown(options, ['publicUrl', 'privateUrl'])
+  const { privateUrl = null } = options
+  if (privateUrl === null) requireKnown(options, ['publicUrl', 'privateUrl'])
   const publicUrl = parseBaseUrl(options.publicUrl)
-  return { publicUrl, privateUrl: options.privateUrl === undefined ? publicUrl : parseBaseUrl(options.privateUrl) }
+  return { publicUrl, privateUrl: privateUrl === null ? publicUrl : parseBaseUrl(privateUrl) }
 }
 
 function parseBaseUrl(text: string): URL {

@@ -19,6 +19,7 @@ import {
   TIMEOUT_MS_DEFAULT,
   TOTAL_TIMEOUT_MS_DEFAULT,
   checked,
+  withoutAbsent,
 } from '../options.ts'
 import type { ApiKey, CallOptions, ClientOptions, ReadOptions, RetryOptions, RetryPolicy } from '../options.ts'
 import { errorOfAnswer, factsOf, parseSuccess, printableUrl } from './answer.ts'
@@ -74,17 +75,18 @@ export class HttpClient {
   /** The routes whose rate limit was reached, until they can be used again. */
   readonly #pauses = new Map<Route, Promise<void>>()
 
-  constructor(options: ClientOptions, endpoints?: EndpointList) {
+  constructor(given: ClientOptions, endpoints?: EndpointList) {
     // The newest functions that the client needs. Without this check, the first call would fail with a message that does not help.
     if (!('parse' in URL && 'withResolvers' in Promise)) {
       throw new Error('insi-client needs Node.js 22.1 or newer, or a browser from September 2024')
     }
-    requireKnown(options, CLIENT_OPTIONS)
+    requireKnown(given, CLIENT_OPTIONS)
+    const options = withoutAbsent(given)
     requireKnown(options.retry ?? {}, Object.keys(RETRY_DEFAULT))
     this.#options = options
     this.#clock = options.clock ?? systemClock
     this.#apiKey = new ApiKeySource(options.apiKey, this.#clock)
-    this.#policy = { ...RETRY_DEFAULT, ...options.retry }
+    this.#policy = { ...RETRY_DEFAULT, ...withoutAbsent(options.retry ?? {}) }
     this.#endpoints = endpoints ?? new EndpointList(options.endpoints, this.#clock)
     this.#transport = options.transport ?? new FetchTransport(this.#clock)
     this.#serverTime = new ServerTime(this.#clock)
@@ -112,10 +114,10 @@ export class HttpClient {
   async ask<Of extends Route>(
     route: Of,
     input: InputOf<Of>,
-    options: SendOptions = {},
+    given: SendOptions = {},
     isConclusive?: (output: OutputOf<Of>) => boolean,
   ): Promise<OutputOf<Of>> {
-    if (route.upload !== true && route.commands !== true) checked(options)
+    const options = route.upload === true || route.commands === true ? withoutAbsent(given) : checked(given)
     const fields = fieldsOf(route, input)
     const { batching = true, consistency } = this.#options
     // Local reads can be stale, but also work while writes have to wait for a leader.
@@ -157,9 +159,9 @@ export class HttpClient {
   async open<Of extends Route>(
     route: Of,
     input: InputOf<Of>,
-    options: ReadOptions & RetryOptions & { readonly accept?: string } = {},
+    given: ReadOptions & RetryOptions & { readonly accept?: string } = {},
   ): Promise<OpenBody> {
-    if (options.accept === undefined) checked(options)
+    const options = given.accept === undefined ? checked(given) : withoutAbsent(given)
     const fields = fieldsOf(route, input)
     const clock = this.#clock
     // A backup can wait for a large command.

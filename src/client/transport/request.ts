@@ -38,7 +38,7 @@ export function buildRequest(
   if (method !== 'GET' && method !== 'PUT') return { method, url, body: JSON.stringify(all, requireFinite) }
   const withQuery = new URL(url)
   for (const [name, value] of Object.entries(all)) {
-    if (value === undefined) continue
+    if (value === undefined || value === null) continue
     for (const one of Array.isArray(value) ? value : [value]) {
       const text = typeof one === 'string' ? one : JSON.stringify(one)
       requireArgument(text.isWellFormed(), `${name} contains a lone surrogate`)

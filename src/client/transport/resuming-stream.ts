@@ -3,7 +3,7 @@ import { delay } from '../../base/clock.ts'
 import { PURGED_CODE } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import { ClientError } from '../errors.ts'
-import { ON_RETRY } from '../options.ts'
+import { ON_RETRY, withoutAbsent } from '../options.ts'
 import { Connectivity } from './connectivity.ts'
 import { CLOSED_BY_CLIENT, HEARTBEATS_ACCEPT, STREAM_ACCEPT, isRenewal, openStream } from './event-stream.ts'
 import type { Connection, StreamSource } from './event-stream.ts'
@@ -42,11 +42,8 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
   /** Failed attempts to connect since the last frame arrived. The pauses grow with them. */
   #attempts = 0
 
-  constructor(
-    http: HttpClient,
-    source: StreamSource<Frame>,
-    { onConnection, reconnectForMs = Infinity, signal }: ResumingOptions,
-  ) {
+  constructor(http: HttpClient, source: StreamSource<Frame>, options: ResumingOptions) {
+    const { onConnection, reconnectForMs = Infinity, signal } = withoutAbsent(options)
     this.http = http
     this.#source = source
     this.#reconnectForMs = reconnectForMs
@@ -70,11 +67,8 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
   }
 
   /** Connects for the first time. Rejects with the server's error, such as SUBSCRIBER_LIMIT_EXCEEDED, or with UNREACHABLE. */
-  async open({
-    signal,
-    since,
-    waitForReady,
-  }: ResumingOptions & { readonly since?: number | undefined }): Promise<this> {
+  async open(options: ResumingOptions & { readonly since?: number | undefined }): Promise<this> {
+    const { signal, since, waitForReady } = withoutAbsent(options)
     signal?.throwIfAborted()
     while (this.#connection === undefined) {
       try {

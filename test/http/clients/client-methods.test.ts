@@ -59,6 +59,18 @@ test.each(WITH_OPTIONS)('%s works, but not with an unknown option', async (name,
   }
 })
 
+// A restriction that is null is refused, because leaving it out could allow more.
+test.each(WITH_OPTIONS.filter(([name]) => name !== 'Keys.createToken'))(
+  '%s takes null for an option that is not given',
+  async (name, [, result]) => {
+    const refusal = String(await runMethod(name, exports, cluster, { upsert: false }))
+    const names = refusal.split('Valid options: ')[1]?.split(', ') ?? []
+    const optional = names.filter((one) => one !== 'endpoints' && one !== 'apiKey')
+    const options = Object.fromEntries(optional.map((one) => [one, null]))
+    expect([optional.length > 0, await runMethod(name, exports, cluster, options)]).toEqual([true, result])
+  },
+)
+
 // As in JavaScript, where the compiler does not check them.
 const untyped = (value: unknown): never => value as never
 

@@ -30,7 +30,7 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
   {
     words: ['blob', 'iterate', 'a'],
     answer: json({ data: [] }),
-    sent: ['blob/iterate/prefix', { prefix: 'a' }],
+    sent: ['blob/iterate/prefix', { prefix: 'a', offset: '0', limit: '10000' }],
     stdout: 'No blob keys found matching prefix.\n',
     json: { keys: [] },
   },
@@ -75,14 +75,14 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
   {
     words: ['iterate', 'prefix', 'u:'],
     answer: json({ data: ['u:1', 'u:2'] }),
-    sent: ['iterate/prefix', { prefix: 'u:' }],
+    sent: ['iterate/prefix', { prefix: 'u:', offset: '0', limit: '10000' }],
     stdout: 'u:1\nu:2\n',
     json: { keys: ['u:1', 'u:2'] },
   },
   {
     words: ['iterate', 'prefix', 'u:', '5', '-2'],
     answer: json({ data: null }),
-    sent: ['iterate/prefix', { prefix: 'u:', offset: '5', limit: '-2' }],
+    sent: ['iterate/prefix', { prefix: 'u:', offset: '5', limit: '10000' }],
     stdout: '',
     json: { keys: [] },
   },
@@ -114,7 +114,7 @@ export const DATA_EXAMPLES: readonly CommandExample[] = [
   {
     words: ['cache', 'iterate', 'prefix', 's:', '1'],
     answer: json(['s:2']),
-    sent: ['cache/iterate/prefix', { prefix: 's:', offset: '1' }],
+    sent: ['cache/iterate/prefix', { prefix: 's:', offset: '1', limit: '10000' }],
     stdout: 's:2\n',
     json: { keys: ['s:2'] },
   },

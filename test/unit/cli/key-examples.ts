@@ -239,7 +239,7 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
   {
     words: ['--root', 'admin', 'insight', 'entities'],
     answer: json({ entities: [ENTITY, { ...ENTITY, aliases: [] }], next_offset: null }),
-    sent: ['admin/insight/entities', { offset: '0', limit: '10' }],
+    sent: ['admin/insight/entities', { offset: '0', limit: '10000' }],
     stdout: `${ENTITY_TEXT}--------------------\n${ENTITY_TEXT.replace(/ {2}Aliases:\n.*\n.*\n/, '  Aliases:         None\n')}`,
     json: { entities: [ENTITY, { ...ENTITY, aliases: [] }], next_offset: null },
   },

@@ -346,12 +346,14 @@ test('audit shows who changed what, without control characters in names that ten
 2026-01-02 03:04:05  key.delete       myapp   page    myapp (deployment)  192.0.2.1  id=8 at=2026-01-02T03:04:05Z
 2026-01-02 03:04:05  key.delete       myapp   a\uFFFD[2J   myapp (deployment)  192.0.2.1  id=8 bytes_on_disk=5 at=2026-01-02T03:04:05Z
 2026-01-02 03:04:05  cluster.restore  -       page    insid               -          id=8 at=2026-01-02T03:04:05Z
-There are more. Use --limit to see them.
+There are more. Leave out --limit to see them.
 `)
   expect(server.requests[0]).toMatchObject({ path: '/db/api/v1/admin/audit' })
   expect(server.requests[0]?.query).toEqual({ max_age_ms: '86400000', entity: 'myapp', limit: '3' })
-  expect((await onTerminal('--root audit', 200)).stdout).toMatch(/^2026-01-02T03:04:05Z {2}key.delete .* id=8$/m)
-  expect(JSON.parse((await insic('--root -o json audit')).stdout)).toEqual(answer)
+  expect((await onTerminal('--root audit --limit 3', 200)).stdout).toMatch(
+    /^2026-01-02T03:04:05Z {2}key.delete .* id=8$/m,
+  )
+  expect(JSON.parse((await insic('--root -o json audit --limit 3')).stdout)).toEqual(answer)
   server.script = () => json({ records: [], next: null })
   expect((await insic('--root audit')).stdout).toBe('No changes found.\n')
 })

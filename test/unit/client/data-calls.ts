@@ -151,14 +151,14 @@ export const DATA_CALLS: readonly ClientCall[] = [
     name: 'iterate without a match',
     call: (client) => client.values.iterate('u:'),
     answer: json({ data: null }),
-    sent: { method: 'GET', path: `${API}/iterate/prefix`, query: { prefix: 'u:' } },
+    sent: { method: 'GET', path: `${API}/iterate/prefix`, query: { prefix: 'u:', limit: '10000' } },
     result: [],
   },
   {
     name: 'cache iterate without a match',
     call: (client) => client.cache.iterate('s:'),
     answer: json(null),
-    sent: { method: 'GET', path: `${API}/cache/iterate/prefix`, query: { prefix: 's:' } },
+    sent: { method: 'GET', path: `${API}/cache/iterate/prefix`, query: { prefix: 's:', limit: '10000' } },
     result: [],
   },
 ]

@@ -49,9 +49,9 @@ test('more pages are read until the requested number of keys is reached', async 
 
 test('reading continues after a page that ended because of its size', async () => {
   const asked = serve(10, (n) => `${n}${LARGE}`)
-  expect(await sizesOf({})).toEqual([4, 4, 2])
+  expect(await sizesOf({ limit: 100 })).toEqual([4, 4, 2])
   expect(asked).toEqual([
-    { after: '', limit: '' },
+    { after: '', limit: '100' },
     { after: '3kkkk', limit: '96' },
     { after: '7kkkk', limit: '92' },
     { after: '9kkkk', limit: '90' },

@@ -1,0 +1,60 @@
+// Writes a file that appears only when it is complete, and that nobody can read who could not read the file that it replaces.
+import type { Stats } from 'node:fs'
+import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
+import path from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { missingAsUndefined, syncDirectoryIfPossible } from '../base/files.ts'
+import { systemRandom } from '../base/random.ts'
+
+/** The umask applies to it. */
+const NEW_FILE_MODE = 0o666
+const OWNER_ONLY = 0o600
+
+/** False for a pipe or a device, which cannot be replaced. */
+export async function isReplaceable(file: string): Promise<boolean> {
+  return (await stat(file).catch(missingAsUndefined))?.isFile() ?? true
+}
+
+/** Creates or replaces `file`, or the target of a link. If `content` fails, nothing is changed. */
+export async function writeWhole(file: string, content: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
+  const place = await targetOf(file)
+  const replaced = await stat(place).catch(missingAsUndefined)
+  // Two downloads must never write to the same file.
+  const draft = path.join(path.dirname(place), `.insic-${systemRandom.uuid()}.part`)
+  try {
+    const handle = await open(draft, 'wx', replaced === undefined ? NEW_FILE_MODE : replaced.mode & OWNER_ONLY)
+    if (replaced !== undefined) await copyAccess(handle, replaced)
+    await pipeline(content, handle.createWriteStream({ flush: true }), { signal })
+    await rename(draft, place)
+  } catch (error) {
+    await rm(draft, { force: true })
+    throw error
+  }
+  await syncDirectoryIfPossible(path.dirname(place))
+}
+
+/** Unlike realpath(), also follows a link whose target does not exist yet. */
+async function targetOf(file: string): Promise<string> {
+  const existing = await realpath(file).catch(missingAsUndefined)
+  if (existing !== undefined) return existing
+  const link = await readlink(file).catch(missingAsUndefined)
+  return link === undefined ? file : targetOf(path.resolve(await realpath(path.dirname(file)), link))
+}
+
+/** Only root can keep the owner, and only a member can keep the group. */
+async function copyAccess(handle: FileHandle, { gid, mode, uid }: Stats): Promise<void> {
+  await handle
+    .chown(uid, gid)
+    .catch(() => handle.chown(-1, gid))
+    .catch(() => {})
+  const hasGroup = (await handle.stat()).gid === gid
+  // With another group, users move between the group and the others, so both get only what both had.
+  const common = (mode >> 3) & mode & 0o7
+  await handle.chmod(hasGroup ? mode & 0o777 : (mode & 0o700) | (common << 3) | common).catch(unlessUnsupported)
+}
+
+/** Some file systems, such as FAT, give all files the same mode. */
+function unlessUnsupported(error: NodeJS.ErrnoException): void {
+  if (error.code !== 'EPERM' && error.code !== 'ENOTSUP') throw error
+}
