@@ -293,8 +293,7 @@ function waitField(fields: Fields, name: string): number {
 }
 
 /** At least one permission, in the order of PERMISSIONS. */
-function permissionsField(fields: Fields, name: string): Permission[] | null {
-  if (fields.get(name) === null) return null
+function permissionsField(fields: Fields, name: string): Permission[] {
   const permissions = choicesField(fields, name, PERMISSIONS)
   if (permissions.length > 0) return permissions
   throw invalidField(fields, name, `must have at least one of ${PERMISSIONS.join(', ')}`)

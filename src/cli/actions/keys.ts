@@ -118,9 +118,7 @@ function rulesFlag(context: CommandContext): KeyRules['allow'] | undefined {
   try {
     return (JSON.parse(`[${text}]`) as object[][])
       .flat()
-      .map((rule) =>
-        Object.fromEntries(Object.entries(rule).map(([name, value]) => [programNameOf(name), value])),
-      ) as unknown as KeyRules['allow']
+      .map((rule) => Object.fromEntries(Object.entries(rule).map(([name, value]) => [programNameOf(name), value])))
   } catch {
     throw invalidArgument('--rules must be a JSON list, such as [{"permissions":["read"]}]')
   }

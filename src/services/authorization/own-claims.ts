@@ -53,8 +53,7 @@ function hasRestriction(name: string, value: unknown, isAboutInsi: boolean): boo
       ? value.split(/[\s,]+/)
       : []
   if (PERMISSIONS.some((permission) => words.includes(permission))) return true
-  if (DATABASE.test(plain) && [value].flat().some((one) => typeof one !== 'object' && /^\d+$/.test(String(one))))
-    return true
+  if (DATABASE.test(plain) && [value].flat().some(isWholeNumber)) return true
   const inner = typeof value === 'string' ? jsonIn(value) : value
   const isInside = isAboutInsi || /insi/i.test(name)
   // Identity providers list the roles that a user has in other applications.
@@ -65,6 +64,10 @@ function hasRestriction(name: string, value: unknown, isAboutInsi: boolean): boo
     )
   )
 }
+
+/** Also accepts a string of digits. */
+const isWholeNumber = (value: unknown): boolean =>
+  (typeof value === 'string' || typeof value === 'number') && /^\d+$/.test(String(value))
 
 /** Also for the value of a claim, because some identity providers only allow text there. */
 export function jsonIn(text: string): Readonly<Record<string, unknown>> | undefined {

@@ -17,7 +17,8 @@ export function times<Item>(count: number, itemAt: (at: number) => Item): Item[]
 
 /** A token for browsers. Each number gives another one. */
 export function signedToken({ token }: Tenant, number: number): string {
-  const claims = { exp: Math.floor(Date.now() / 1000) + 3_600, permissions: ['read', 'subscribe'], jti: `${number}` }
+  const rights = { permissions: ['read', 'subscribe'], all_keys: true, topics: ['>'] }
+  const claims = { exp: Math.floor(Date.now() / 1000) + 3_600, ...rights, jti: `${number}` }
   const parts = [{ alg: 'HS256', typ: 'JWT', kid: token.slice(0, KEY_ID_CHARS) }, claims]
   const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
   return `${signed}.${createHmac('sha256', token).update(signed).digest('base64url')}`

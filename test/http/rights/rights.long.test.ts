@@ -9,8 +9,20 @@ import type { Credential, ReleaseRights } from './rights.ts'
 
 /** They have a permission without its keys or topics, or a restriction without effect. */
 const REFUSED = [
-  ...['no permissions', 'only a prefix', 'only a topic', 'read', 'write', 'prefix', 'topic without keys', 'space'],
-  ...['uploads', 'two rules', 'database', 'db outside a rule', 'db as text', 'all keys and db outside a rule'],
+  'no permissions',
+  'only a prefix',
+  'only a topic',
+  'read',
+  'write',
+  'prefix',
+  'topic without keys',
+  'space',
+  'uploads',
+  'two rules',
+  'database',
+  'db outside a rule',
+  'db as text',
+  'all keys and db outside a rule',
   'claims of the application',
 ]
   .map((name) => `token: ${name}`)
@@ -22,6 +34,8 @@ const LOST: Readonly<Record<string, readonly string[]>> = {
   'token: manage a prefix': ['SCRIPT FLUSH'],
   'token: all keys of a space': ['SCRIPT FLUSH'],
   'key: prefix and topic': ['SCRIPT FLUSH'],
+  'token: all keys of a database': ['SCRIPT FLUSH'],
+  'key: uploads': ['SCRIPT FLUSH'],
   'key: two rules': ['SCRIPT FLUSH'],
   'token: all keys for one rule': ['SCRIPT FLUSH'],
   'key: manage a prefix': ['SCRIPT FLUSH', 'SLOWLOG RESET', '/events/purge {}', '/events/shake {}'],
