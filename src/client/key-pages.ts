@@ -12,7 +12,8 @@ export type ReadPage = (page: KeysPage) => Promise<readonly string[]>
 /** Yields all keys in pages, or the first `limit`. Always yields at least one page, which can be empty. */
 export async function* keyPages(read: ReadPage, options: KeysPage): AsyncGenerator<readonly string[], void> {
   const { limit = 0, ...page } = checked(options, 'after', 'limit', 'offset')
-  requireArgument(!Number.isNaN(Number(limit)), 'limit must be a number')
+  // This is also false for NaN, and for text that is not a number.
+  requireArgument(limit < Infinity, 'limit must be a number')
   let rest = limit > 0 ? limit : Infinity
   let keys = await read({ ...page, limit: Math.min(rest, ITERATE_LIMIT_MAX) })
   for (;;) {
