@@ -70,7 +70,7 @@ step(
     // The features of the previous release are not held back.
     expect(await redis('insi-2', 'HSETEX', 'hash', 'EX', 1000, 'FIELDS', 1, 'a', 1)).toEqual({ result: 1 })
     expect(await release.insic('insi-0', '--root', 'cluster', 'status')).toMatch(
-      /Formats: a rollback to \S+ is possible, because/,
+      /Formats: a rollback to \S+ is possible until/,
     )
     await release.underLoad('rollback of a completed upgrade', { through: pods(3), target: TARGET }, async () => {
       await release.rollBack()
