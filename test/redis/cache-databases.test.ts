@@ -161,7 +161,9 @@ describe('a change of the setting', () => {
     const key = await node.http.createKey()
     intercept('settings.set', async (propose) => {
       await inDatabase(key, 1, ['SET', 'before', 'hidden'])
-      return propose().finally(() => inDatabase(key, 1, ['SET', 'after', 'kept']))
+      const result = await propose()
+      await inDatabase(key, 1, ['SET', 'after', 'kept'])
+      return result
     })
     await expect(choose(key, [])).rejects.toThrow(/has changed.*insic cache export --db 1/)
     expect(await inDatabase(key, 1, ['GET', 'after'])).toEqual(['kept'])

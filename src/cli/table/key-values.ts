@@ -19,10 +19,10 @@ const TARGET = flag(
 )
 const BY_REVISION = flag('--by-revision', 'OLD is a revision instead of a value. 0 means that the key must not exist.')
 
-const DB = flag('--db <n>', 'A durable database: 0 (the default), or 2 to 15. For 1, use insic cache.', {
+const DB = flag('--db <n>', 'The database, from 0 to 15. Default: 0.', {
   type: 'integer',
 })
-const CACHE_DB = flag('--db <n>', 'A database that is a cache. Default: 1. See insic settings set.', {
+const CACHE_DB = flag('--db <n>', 'The database. Default: 1. Redis clients only see it if it is a cache.', {
   type: 'integer',
 })
 const KEY_ENCODING = flag('--key-encoding <name>', 'For keys that are not text: escaped, as in a\\xff, or base64.')
