@@ -58,7 +58,7 @@ test.each([
   { 'X-Amz-Content-Sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER' },
   { 'X-Amz-Trailer': 'x-amz-checksum-crc32' },
 ])('%j is refused, because it cannot be checked', async (headers) => {
-  expectRefused(await call('set?key=a', FILE, headers as unknown as Headers), 'cannot be checked')
+  expectRefused(await call('set?key=a', FILE, headers), 'cannot be checked')
 })
 
 test('headers without a checksum of the content are left alone', async () => {
