@@ -78,8 +78,8 @@ test('a node that received a snapshot ends its watches and the streams of delete
   try {
     expect((await post(leader, 'alias/delete', { alias })).status).toBe(200)
     for (let n = 0; n < 400; n += 1) {
-      const path = n % 4 === 0 ? 'events' : 'set'
-      expect((await post(leader, path, { topic: 't', data: n, key: 'k', value: `${n}` })).status).toBe(200)
+      const [path, body] = n % 4 === 0 ? ['events', { topic: 't', data: n }] : ['set', { key: 'k', value: `${n}` }]
+      expect((await post(leader, path, body)).status).toBe(200)
     }
   } finally {
     cluster.process(away)?.kill('SIGCONT')

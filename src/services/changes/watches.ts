@@ -96,6 +96,11 @@ export class WatchService {
   readonly #seats: StreamSeats
   /** All changes up to this revision are in the window. */
   #seenIndex: number
+  /**
+   * Entities whose data was replaced without a new revision, as in the cache. Positions from before and after that are the same, so they all
+   * end with the next revision. The removal of the replaced entries is one.
+   */
+  readonly #replaced = new Set<EntityId>()
   #isStopping = false
   /** Number of watchers. */
   count = 0
@@ -137,6 +142,10 @@ export class WatchService {
   onApplied(changes: readonly Change[]): void {
     const touched = new Set<Audience>()
     const split = new Set<EntityId>()
+    if (this.#replaced.size > 0 && this.#deps.data.appliedIndex > this.#seenIndex) {
+      for (const entityId of this.#replaced) split.add(entityId)
+      this.#replaced.clear()
+    }
     for (const change of changes) {
       if (change.type === 'write' || change.type === 'blob') {
         const audience = this.#audiences.get(change.entityId)
@@ -342,6 +351,7 @@ export class WatchService {
   #onRestored({ entityId, replacedId }: Extract<Change, { readonly type: 'entity-restored' }>): void {
     this.#window.beginAfter(entityId, this.#deps.data.appliedIndex)
     if (replacedId === null) return
+    if (this.#deps.data.appliedIndex === this.#seenIndex) this.#replaced.add(entityId)
     this.#close(replacedId, STREAM_ENDS.changesLost)
     this.#window.forget(replacedId)
   }
