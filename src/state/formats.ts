@@ -1,11 +1,11 @@
 // The formats of the state. Each includes the earlier ones, and the number only rises, which keeps away releases that cannot read the data.
 import {
   BLOB_HEADERS_VERSION,
-  DECREMENT_VERSION,
   FIELD_TTLS_VERSION,
   LARGE_COMMITS_VERSION,
   STRICT_TOKENS_VERSION,
   STRING_PIECES_VERSION,
+  VERSION_OF_0_9,
 } from './commands/command-codec.ts'
 
 /** `format` is stored, so it must not change. The state has it from the first command with `commandVersion` or a newer one. */
@@ -18,7 +18,7 @@ export const FORMATS = {
   blobHeaders: { format: 6, commandVersion: BLOB_HEADERS_VERSION },
   stringPieces: { format: 7, commandVersion: STRING_PIECES_VERSION },
   strictTokens: { format: 8, commandVersion: STRICT_TOKENS_VERSION },
-  decrements: { format: 9, commandVersion: DECREMENT_VERSION },
+  commandsOf09: { format: 9, commandVersion: VERSION_OF_0_9 },
 } as const
 
 export type Feature = keyof typeof FORMATS

@@ -1,5 +1,5 @@
 // Decides which events have expired, and removes them. A publish only removes those of its own tenant, so a quiet one would keep them.
-import { SINCE } from '../../state/commands/command-codec.ts'
+import { VERSION_OF_0_9 } from '../../state/commands/command-codec.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { Parts } from '../core/parts.ts'
 
@@ -22,7 +22,7 @@ export class EventRetention {
 
   /** Not while an upgrade can be rolled back. */
   get canSweep(): boolean {
-    return this.#deps.replicator.channel.commandVersion >= (SINCE['event.sweep'] ?? 0)
+    return this.#deps.replicator.channel.commandVersion >= VERSION_OF_0_9
   }
 
   /** The entities that still store expired events. */

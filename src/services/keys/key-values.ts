@@ -8,7 +8,7 @@ import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import { shownKey, valueLost } from '../../state/apply/records.ts'
-import { DECREMENT_VERSION } from '../../state/commands/command-codec.ts'
+import { VERSION_OF_0_9 } from '../../state/commands/command-codec.ts'
 import type { RejectionCode, Space } from '../../state/commands/commands.ts'
 import { DATABASE_COUNT, storedPrefixesOf } from '../../state/database-keys.ts'
 import type { LongCollection } from '../../contract/insight-routes.ts'
@@ -169,7 +169,7 @@ export function createKeyValues(
 
   /** Until all members support `kv.decrement`, 0 is also the floor of a negative number. */
   async function decrement(caller: Caller, { key, value: delta }: RequestOf<'bump'>): Promise<AppliedResult> {
-    if (replicator.channel.commandVersion >= DECREMENT_VERSION) {
+    if (replicator.channel.commandVersion >= VERSION_OF_0_9) {
       const target = { timeMs: clock.nowMs(), space, entityId: caller.entityId, key }
       try {
         return await proposer.applyFor(caller, { type: 'kv.decrement', ...target, ttlMs: 0, delta })

@@ -83,8 +83,8 @@ export const STRING_PIECES_VERSION = 11
 /** The version that added the setting for strict tokens. */
 export const STRICT_TOKENS_VERSION = 12
 
-/** The version that added decrements that stop at zero. */
-export const DECREMENT_VERSION = 13
+/** All types of commands that 0.9.0 has added share this version. */
+export const VERSION_OF_0_9 = 13
 
 /** The version that added each type, if it was not the first. Logs contain these versions, so they must not change after a release. */
 export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
@@ -114,8 +114,8 @@ export const SINCE: Readonly<Partial<Record<Command['type'], number>>> = {
   'string-pieces.allow': STRING_PIECES_VERSION,
   'kv.patch': STRING_PIECES_VERSION,
   'settings.tokens': STRICT_TOKENS_VERSION,
-  'kv.decrement': DECREMENT_VERSION,
-  'event.sweep': DECREMENT_VERSION,
+  'kv.decrement': VERSION_OF_0_9,
+  'event.sweep': VERSION_OF_0_9,
 }
 
 /** The version that added databases, strict counters, and larger transactions. */
