@@ -52,7 +52,7 @@ async function sessionOf(apiKey: string, authorization = 'session'): Promise<Hea
 }
 
 function tokenOf(apiKey: string): string {
-  const claims = { exp: Math.floor(clock.nowMs() / 1_000) + 600, permissions: ['read', 'write'] }
+  const claims = { exp: Math.floor(clock.nowMs() / 1_000) + 600, permissions: ['read', 'write'], all_keys: true }
   const text = [{ alg: 'HS256', kid: apiKey.slice(0, KEY_ID_CHARS) }, claims]
     .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
     .join('.')

@@ -244,7 +244,7 @@ test('keys and values are the same as over HTTP, including bytes that are not te
   await client.send('SET', 'ü', bytes)
   expect(await client.send('GET', 'ü')).toEqual(bytes)
   const call = (path: string, body: unknown) => node.http.call('public', `/db/api/v1/${path}`, { token, body })
-  expect((await call('get', { key: 'ü', encoding: 'base64' })).json()).toMatchObject({ data: bytes.toString('base64') })
+  expect((await call('get', { key: 'ü' })).json()).toMatchObject({ data: bytes.toString('base64') })
   await call('cache/set', { key: 'a', value: 'cached' })
   expect(
     await client.sendAll([

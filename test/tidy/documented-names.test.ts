@@ -24,11 +24,9 @@ const EXEMPT = new Set([
   // These only look like options.
   'camelCase',
   'limits.set',
-  // An upgrade step says that these are gone.
-  'leaderService',
-  'readService',
-  '--leader-endpoint-slice',
 ])
+/** These also name what earlier releases had. */
+const HISTORY = new Set(['CHANGELOG.md', 'docs/UPGRADING.md'])
 
 /** test/surface/surface.test.ts checks that these records match the code. */
 const recorded = (name: string): Tree =>
@@ -55,7 +53,7 @@ function unknown(namesIn: (text: string) => string[], exists: (name: string) => 
   )
   expect(found).not.toEqual([])
   return found
-    .filter(({ name }) => !EXEMPT.has(name) && !exists(name))
+    .filter(({ file, name }) => !HISTORY.has(file.path) && !EXEMPT.has(name) && !exists(name))
     .map(({ file, name }) => `${file.path} names ${name}`)
 }
 

@@ -223,7 +223,8 @@ export class SocketClient implements SessionClient {
     const isInLine = outbox?.isWaiting === true && session.subscriptions.count > 0 && !session.hasQuit
     if (isInLine && out.sizeBytes <= SMALL_RESPONSE_BYTES_MAX) {
       outbox.add(session.caller.entityId, out, true)
-      return void addMessages?.()
+      addMessages?.()
+      return undefined
     }
     outbox?.handOver()
     if (addMessages === undefined) return this.#sender.send(out)

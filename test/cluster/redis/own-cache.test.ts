@@ -30,8 +30,11 @@ const WRITES: Record<string, (client: Client, value: string) => Promise<unknown>
   'a large script': (client, value) =>
     client.eval(`for n = 1, ${MANY} do redis.call('SET', n, ARGV[1]) end ${SET}`, { arguments: [value] }),
   'a pipeline': (client, value) => Promise.all([client.set('city', value), client.exists('other')]),
-  'a pipeline that then blocks': (client, value) =>
-    Promise.all([client.exists('other'), client.set('city', value), void client.blPop('empty', 0.01)]),
+  'a pipeline that then blocks': (client, value) => {
+    const written = Promise.all([client.exists('other'), client.set('city', value)])
+    void client.blPop('empty', 0.01)
+    return written
+  },
   'a transaction': (client, value) => client.multi().get('other').set('city', value).exec(),
   'a transaction that publishes': (client, value) => client.multi().publish('a', 'b').set('city', value).exec(),
   'a transaction with both databases': (client, value) => {
