@@ -1,4 +1,5 @@
 // A new tenant has no cache databases, and no change of that setting hides a key from Redis clients.
+import { readFile } from 'node:fs/promises'
 import { connect } from '../../src/client/node-client.ts'
 import type { InsiClient } from '../../src/client/node-client.ts'
 import { insiError } from '../../src/contract/errors.ts'
@@ -69,6 +70,8 @@ describe('a new tenant', () => {
       await expect(node.http.services.entities.create('shop')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
       const key = (await root.insight.entities()).entities[0]?.token ?? ''
       await expect(cachesOf(key)).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
+      // A follower can still see it like this when its creation is answered.
+      expect(node.http.services.entities.countOthersNamed('shop', key)).toBe(0)
       node.http.services.purgeDriver.start()
       expect(await eventually('it is finished', () => cachesOf(key).catch(() => undefined))).toEqual([])
     },
@@ -144,6 +147,20 @@ describe('a change of the setting', () => {
       const found = await inDatabase(key, number, ['RPOP', 'jobs'], ['GET', binary], ['PERSIST', 'timed'])
       expect(found).toEqual([`${number}`, `${number}`, 1])
     }
+  })
+
+  test('says what the commands mean for HTTP clients, and first saves the keys that they would replace', async () => {
+    const key = await node.http.createKey()
+    const values = root.withKey(key).values
+    await values.set('order', 'paid')
+    await expect(choose(key, [0, 1])).rejects.toThrow('database 0 only in the cache, which can lose them')
+    await values.in({ db: 1 }).set('k', 'durable')
+    await inDatabase(key, 1, ['SET', 'k', 'cached'])
+    const message = await choose(key, []).then(String, (error: Error) => error.message)
+    for (const words of recipeIn(message, node.http.directory))
+      await run(words, { INSI_PUBLIC_ADDRESS: urlOf('public'), INSI_API_KEY: key })
+    expect(await inDatabase(key, 1, ['GET', 'k'])).toEqual(['cached'])
+    expect(await readFile(`${node.http.directory}/db1-replaced.ndjson`, 'utf8')).toContain('durable')
   })
 
   test.each(['settings.set', 'entity.declare-settings'])(

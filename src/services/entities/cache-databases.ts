@@ -43,25 +43,44 @@ const insicFor = (isCache: boolean): string => (isCache ? 'insic cache' : 'insic
 const namesOf = (databases: readonly Database[]): string =>
   databases.map(({ number }) => `database ${number}`).join(' and ')
 
-function notEmpty(hidden: readonly Database[], toBits: number): Error {
-  const each = (step: (isCache: boolean, number: number) => string): string[] =>
-    hidden.map(({ number, space }) => `${step(space === 'cache', number)} --db ${number}`)
+const reversed = ({ entityId, fromBits, toBits }: CacheChange): CacheChange => ({
+  entityId,
+  fromBits: toBits,
+  toBits: fromBits,
+})
+
+/** `shown` are the databases whose keys Redis clients would see instead. The import could replace those. */
+function notEmpty(hidden: readonly Database[], shown: readonly Database[], toBits: number): Error {
+  const each = (databases: readonly Database[], step: (isCache: boolean, number: number) => string): string[] =>
+    databases.map(({ number, space }) => `${step(space === 'cache', number)} --db ${number}`)
+  const replaced = shown.filter(({ number }) => hidden.some((one) => one.number === number))
   const steps = [
-    ...each((isCache, number) => `${insicFor(isCache)} export db${number}.ndjson`),
-    ...each((isCache) => `${insicFor(isCache)} delete-range '*' --all --yes --key-encoding escaped`),
+    ...each(replaced, (isCache, number) => `${insicFor(isCache)} export db${number}-replaced.ndjson`),
+    ...each(hidden, (isCache, number) => `${insicFor(isCache)} export db${number}.ndjson`),
+    ...each(hidden, (isCache) => `${insicFor(isCache)} delete-range '*' --all --yes --key-encoding escaped`),
     settingsCommandFor(toBits),
-    ...each((isCache, number) => `${insicFor(!isCache)} import db${number}.ndjson`),
+    ...each(hidden, (isCache, number) => `${insicFor(!isCache)} import db${number}.ndjson`),
+  ]
+  const effects = [
+    ...hidden.map(({ number, space }) =>
+      space === 'cache'
+        ? `HTTP clients then find the keys of database ${number} as values, and no longer in the cache.`
+        : `HTTP clients then find the keys of database ${number} only in the cache, which can lose them.`,
+    ),
+    ...(replaced.length > 0
+      ? ['Keys with the same names that are already there are replaced, and saved in a file.']
+      : []),
   ]
   return insiError(
     'DATABASE_NOT_EMPTY',
-    `Redis clients would no longer see the keys in ${namesOf(hidden)}. To take the keys along, stop the clients, and run this once with the tenant's API key: \`${steps.join(' && ')}\``,
+    `Redis clients would no longer see the keys in ${namesOf(hidden)}. You can move the keys along. ${effects.join(' ')} Stop all clients, and run this with the tenant's API key. If a step fails, continue from that step: \`${steps.join(' && ')}\``,
   )
 }
 
 /** Rejects with DATABASE_NOT_EMPTY. */
 export async function requireNoneHidden(deps: CacheDatabasesDeps, change: CacheChange): Promise<void> {
   const hidden = await hiddenBy(deps, change)
-  if (hidden.length > 0) throw notEmpty(hidden, change.toBits)
+  if (hidden.length > 0) throw notEmpty(hidden, await hiddenBy(deps, reversed(change)), change.toBits)
 }
 
 /**
@@ -74,7 +93,7 @@ export async function confirmChange(deps: CacheDatabasesDeps, change: CacheChang
   await revocations.settle()
   const hidden = await hiddenBy(deps, change).catch(unknownOutcome)
   if (hidden.length === 0) return
-  const hiddenByUndo = await hiddenBy(deps, { entityId, fromBits: toBits, toBits: fromBits }).catch(unknownOutcome)
+  const hiddenByUndo = await hiddenBy(deps, reversed(change)).catch(unknownOutcome)
   if (hiddenByUndo.length > 0) {
     const exports = hidden.map(({ number, space }) => `${insicFor(space === 'cache')} export --db ${number}`)
     throw insiError(
@@ -85,7 +104,7 @@ export async function confirmChange(deps: CacheDatabasesDeps, change: CacheChang
   const undo: CommandOf<'settings.set'> = { type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits: fromBits }
   await proposer.apply(audit?.audited(undo) ?? undo).catch(unknownOutcome)
   await revocations.settle()
-  throw notEmpty(hidden, toBits)
+  throw notEmpty(hidden, [], toBits)
 }
 
 function unknownOutcome(): never {

@@ -16,7 +16,7 @@ import { ROOT_REQUESTER, isRepeated, newUuid, once } from '../core/idempotency.t
 import type { Requester } from '../core/idempotency.ts'
 import { rejectionErrorForTarget } from '../core/proposer.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
-import { createEntity } from './creation.ts'
+import { createEntity, finalKeyUuid } from './creation.ts'
 import { deleteWithReplaced } from './replaced-keys.ts'
 
 export type EntityService = ReturnType<typeof createEntities>
@@ -56,7 +56,7 @@ export function createEntities(
     /** The number of entities with this name, except the one that `token` was created with. */
     countOthersNamed(name: string, token: string): number {
       const own = parseToken(token)?.keyUuid
-      return reader.entitiesNamed(name).filter(({ keyUuid }) => keyUuid !== own).length
+      return reader.entitiesNamed(name).filter(({ keyUuid }) => finalKeyUuid(keyUuid) !== own).length
     },
 
     /**

@@ -236,7 +236,7 @@ class EntityCopy {
     const [before, now] = hidden.space === 'cache' ? ['a cache', 'durable'] : ['durable', 'a cache']
     throw insiError(
       'DATABASE_NOT_EMPTY',
-      `Database ${hidden.number} is ${before} in the backup and ${now} now, so Redis clients would not see its keys. Restore it as a new tenant, or first run this with the tenant's API key: \`${settingsCommandFor(cacheBits)}\``,
+      `Database ${hidden.number} is ${before} in the backup and ${now} now, so Redis clients would not see its keys. Restore it as a new tenant. To restore it in place, first empty that database, and make it ${before} again with the tenant's API key: \`${settingsCommandFor(cacheBits)}\``,
     )
   }
 
