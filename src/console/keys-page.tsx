@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import { quotedIfNeeded, requirePlainPrefixes, scopeOf } from '../client/keys.ts'
 import type { KeyInfo, RuleInfo } from '../client/keys.ts'
 import { sizeText } from '../client/monitoring.ts'
-import { PERMISSIONS, SPACES } from '../contract/grant.ts'
+import { PERMISSIONS, SPACES, permissionWithoutScope } from '../contract/grant.ts'
 import { KEY_USE_RESOLUTION_MS } from '../contract/limits.ts'
 import { nameText, typedDurationMs, time } from './format.ts'
 import { CopyButton, LabeledInput, FormButton, Problem, Table, useLoaded } from './parts.tsx'
@@ -140,6 +140,12 @@ function NewApiKey({ onDone }: { readonly onDone: (key: string) => void }) {
     const permissions = PERMISSIONS.filter((one) => field(one) !== '')
     const [keyPrefixes, topics] = [listOf(field('prefixes')), listOf(field('topics'))]
     requirePlainPrefixes(keyPrefixes)
+    const rule = { permissions, keyPrefixes: keyPrefixes ?? null, topics: topics ?? null }
+    const unscoped = (keyPrefixes ?? topics) && permissionWithoutScope(rule, topics ? 'keyPrefixes' : 'topics')
+    if (unscoped)
+      throw new Error(
+        `To ${MEANINGS[unscoped]}, it needs ${topics ? 'prefixes' : 'topics'}. Enter some, or clear that box`,
+      )
     const spaces = SPACES.filter((one) => field(one) !== '')
     const options = {
       ...(keyPrefixes === undefined ? {} : { keyPrefixes }),

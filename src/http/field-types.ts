@@ -329,7 +329,9 @@ function mediaTypesField(fields: Fields, name: string): string[] | null {
 /** Null means no restriction, as in the list of keys. */
 function patternsField(fields: Fields, name: string, parse: (element: Fields) => string): string[] | null {
   if (fields.get(name) === null) return null
-  const texts = listField(fields, name, GRANT_PATTERNS_MAX).map((text) => parse(elementOf(fields, text)))
+  const list = listField(fields, name, GRANT_PATTERNS_MAX)
+  if (list.includes('')) throw invalidField(fields, name, 'contains an empty string')
+  const texts = list.map((text) => parse(elementOf(fields, text)))
   if (arePatternsSmall(texts)) return texts
   throw invalidField(fields, name, `must have at most ${GRANT_PATTERNS_BYTES_MAX} bytes in total`)
 }

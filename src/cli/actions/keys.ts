@@ -49,10 +49,8 @@ export async function addKey(context: CommandContext): Promise<void> {
 }
 
 export function overlapOf(context: CommandContext): number | undefined {
-  const overlapMs = durationFlag(context, 'overlap')
-  if (context.flags.now !== true) return overlapMs
-  if (overlapMs && context.givenFlags.includes('overlap'))
-    context.output.warn('--now revokes at once, so --overlap is ignored.')
+  if (context.flags.now !== true) return durationFlag(context, 'overlap')
+  if (context.givenFlags.includes('overlap')) throw invalidArgument('--now and --overlap cannot be combined')
   return 0
 }
 
@@ -190,10 +188,10 @@ export async function ensureEntity(context: CommandContext): Promise<void> {
     keyOverlapMs: durationFlag(context, 'overlap'),
     apiKey: await chosenKey(context),
   }
+  if (declaration.keyOverlapMs !== undefined && !declaration.apiKey) throw invalidArgument('--overlap needs --key-file')
   const ensured = await new Entities(context.http()).ensure(argument(context, 0), declaration)
   const { id, key, name, outcome, warning } = ensured
   if (warning !== undefined) context.output.warn(singleLine(warning))
-  if (declaration.keyOverlapMs && !declaration.apiKey) context.output.warn('--overlap is ignored without --key-file.')
   const keyLine = { text: `API Key:      ${key}`, color: 'green' } as const
   const lines = [
     `${nameLabel(context.output)} ${name} (${outcome})`,

@@ -5,10 +5,9 @@ import { Insight } from '../../client/insight.ts'
 import { sizeText } from '../../client/monitoring.ts'
 import { ENTITY_ROTATE } from '../../contract/key-routes.ts'
 import { GENERATED_KEY } from '../../contract/key-shapes.ts'
-import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
-import { durationFlag, textFlag } from '../arguments.ts'
+import { textFlag } from '../arguments.ts'
 import { listLines, row, singleLine } from '../columns.ts'
-import { CommandFailure, argument, confirm, invalidArgument, succeed } from '../command.ts'
+import { CommandFailure, argument, confirm, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { abbreviateKey } from '../output.ts'
 import { hidesKeys, idOf, isKeyId } from './insight.ts'
@@ -16,8 +15,6 @@ import { overlapOf } from './keys.ts'
 
 export async function rotateTenant(context: CommandContext): Promise<void> {
   const { output } = context
-  if (context.flags.now === true && durationFlag(context, 'overlap') !== KEY_OVERLAP_MS_DEFAULT)
-    throw invalidArgument('--now and --overlap cannot be combined')
   const overlapMs = overlapOf(context)
   const rotated = await new Entities(context.http()).rotate(argument(context, 0), { overlapMs })
   const { hasChosenKey, name } = rotated

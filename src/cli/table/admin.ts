@@ -57,7 +57,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
         '--key-file <path>',
         'File with an API key of your choice, or - for standard input. Revokes the previous one.',
       ),
-      flag('--overlap <duration>', 'Keep the previous chosen API key valid for this long.'),
+      flag('--overlap <duration>', 'Keep the previous chosen API key valid for this long. Needs --key-file.'),
       flag('--revoke-key', 'Revoke the API key that was chosen.'),
       flag('--id <uuid>', 'Key UUID of an existing tenant, to take it over or to rename it.'),
       KEY_ONLY,
@@ -285,7 +285,7 @@ export const KEY_COMMANDS = commandsOf('key', {
   },
   'key delete': {
     summary: 'Revoke an API key on all nodes.',
-    details: 'You can also give its name. Replaced API keys with the same name and rights end too.',
+    details: 'Replaced API keys with the same name and rights end too. Its successor stays, unless you give its name.',
     args: [KEY],
     failure: 'Deleting the key failed',
     examples: { 'insic key delete insi_...': 'its open streams are closed, too' },

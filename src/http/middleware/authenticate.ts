@@ -7,6 +7,7 @@ import type { Role } from '../../contract/grant.ts'
 import { isOpenTo } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Authenticator } from '../../services/authorization/authenticator.ts'
+import { LINK_REFUSED } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
@@ -122,6 +123,7 @@ function admit(ctx: RequestContext, caller: Caller): void {
   const route = ctx.state.endpoint?.route
   if (caller.role !== undefined) requireRole(caller.role, route)
   else if (route?.auth === 'root' && caller.kind !== 'root') throw insiError('ROOT_REQUIRED')
+  if (caller.isLink && route?.linkable !== true) throw insiError('PERMISSION_DENIED', LINK_REFUSED)
   ctx.state.caller = caller
   ownersOfSockets.set(ctx.req.socket, caller)
 }

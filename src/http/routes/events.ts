@@ -1,6 +1,7 @@
 // The routes that publish events and manage subscriptions.
 import { insiError } from '../../contract/errors.ts'
 import { EVENTS } from '../../contract/event-routes.ts'
+import { requireTenantManager } from '../../services/authorization/grants.ts'
 import { filterOf } from '../../services/events/events.ts'
 import { memoryOfFilter } from '../../services/events/topics.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -30,15 +31,14 @@ export function eventHandlers(deps: HttpDeps): Handlers {
         return { filtersBytes, admit: () => events.admit(callerOf(ctx), request) }
       })
     },
-    ...routeHandler(EVENTS.purge, (_input, { caller }) => ({
-      success: true,
-      keyUuid: caller.keyUuid,
-      disconnectedSessions: events.purge(caller),
-    })),
-    ...routeHandler(EVENTS.shake, async (_input, { caller }) => ({
-      success: true,
-      disconnectedSessions: await events.shake(caller),
-    })),
+    ...routeHandler(EVENTS.purge, (_input, { caller }) => {
+      requireTenantManager(caller)
+      return { success: true, keyUuid: caller.keyUuid, disconnectedSessions: events.purge(caller) }
+    }),
+    ...routeHandler(EVENTS.shake, async (_input, { caller }) => {
+      requireTenantManager(caller)
+      return { success: true, disconnectedSessions: await events.shake(caller) }
+    }),
   }
 }
 

@@ -41,6 +41,13 @@ export class LoadedScripts {
     return hash
   }
 
+  /** Whether adding the script pushes out no other one, and leaves half of the entity's room free. */
+  hasSpareRoom(entityId: EntityId, text: Buffer): boolean {
+    const sizeBytes = text.length + OVERHEAD_BYTES
+    const ownBytes = this.usageOf(entityId).sizeBytes + sizeBytes
+    return ownBytes <= BYTES_PER_ENTITY_MAX / 2 && this.#sizeBytes + sizeBytes <= BYTES_MAX
+  }
+
   get(entityId: EntityId, hash: string): Buffer | undefined {
     const own = this.#entities.get(entityId)
     const text = own?.texts.get(hash)

@@ -17,6 +17,8 @@ import {
 import type { Shape, ValueOf } from '../../contract/shape.ts'
 import { askNode, askOtherNodes } from '../../peers/json-questions.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
+import { hasAllKeys } from '../../services/authorization/grants.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import { Turns } from '../../services/fairness/turns.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { Pace } from '../protocol/pace.ts'
@@ -24,6 +26,8 @@ import { Cursors } from './cursors.ts'
 import type { ScanBookmark } from './cursors.ts'
 import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './loaded-scripts.ts'
+
+type ScriptUser = Pick<Caller, 'entityId' | 'grants'>
 
 const ANSWER_WAIT_MS = 1_000
 const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
@@ -174,8 +178,11 @@ export class ClusterQuestions {
     return this.#evaluated.add(entityId, text, this.#loaded)
   }
 
-  /** The same for SCRIPT LOAD. */
-  loadScript(entityId: EntityId, text: Buffer): string {
+  /** The same for SCRIPT LOAD. Whoever may not flush the loaded scripts cannot push them out either. */
+  loadScript(caller: ScriptUser, text: Buffer): string {
+    const { entityId } = caller
+    if (!hasAllKeys(caller, 'write') && !this.#loaded.hasSpareRoom(entityId, text))
+      return this.addScript(entityId, text)
     const hash = this.#loaded.add(entityId, text)
     this.#evaluated.delete(entityId, hash)
     return hash
@@ -187,7 +194,8 @@ export class ClusterQuestions {
   }
 
   /** Undefined if no node knows the script. */
-  async scriptOf(entityId: EntityId, hash: string): Promise<Buffer | undefined> {
+  async scriptOf(caller: ScriptUser, hash: string): Promise<Buffer | undefined> {
+    const { entityId } = caller
     const own = this.knownScriptOf(entityId, hash)
     if (own !== undefined) return own
     const knowing = (await this.askOthers('script', { script: hash, entityId })).filter(
@@ -199,7 +207,7 @@ export class ClusterQuestions {
       knowing.map(({ address }) => this.ask(address, 'isLoaded', { entityId, details: hash })),
     )
     // Releases before 0.5.0 do not answer, and their clients may rely on the script.
-    if (areLoaded.some((one) => one !== false)) this.loadScript(entityId, Buffer.from(found, 'base64'))
+    if (areLoaded.some((one) => one !== false)) this.loadScript(caller, Buffer.from(found, 'base64'))
     else this.addScript(entityId, Buffer.from(found, 'base64'))
     return this.knownScriptOf(entityId, hash)
   }

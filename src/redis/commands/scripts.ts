@@ -42,13 +42,13 @@ async function load(
   memory.addKeys([text])
   const reply = await dispatcher.compile(text)
   if (isError(reply)) out.raw(reply)
-  else out.bytes(deps.questions.loadScript(caller.entityId, text))
+  else out.bytes(deps.questions.loadScript(caller, text))
 }
 
 async function find({ caller, deps, out }: RedisConnection, [, , ...hashes]: readonly Buffer[]): Promise<void> {
   const found: boolean[] = []
   // One after the other, because each may ask all nodes.
-  for (const hash of hashes) found.push((await deps.questions.scriptOf(caller.entityId, hashOf(hash))) !== undefined)
+  for (const hash of hashes) found.push((await deps.questions.scriptOf(caller, hashOf(hash))) !== undefined)
   out.array(found.length)
   for (const isFound of found) out.integer(Number(isFound))
 }
@@ -56,7 +56,7 @@ async function find({ caller, deps, out }: RedisConnection, [, , ...hashes]: rea
 async function show({ caller, deps, out }: RedisConnection, [, , hash]: readonly Buffer[]): Promise<void> {
   // A script can contain secrets, which a key that only runs it must not see.
   requireAllKeys(caller, 'manage')
-  const text = await deps.questions.scriptOf(caller.entityId, hashOf(must(hash, 'the arity has been checked')))
+  const text = await deps.questions.scriptOf(caller, hashOf(must(hash, 'the arity has been checked')))
   out.bytes(text ?? fail('NOSCRIPT No matching script.'))
 }
 

@@ -186,7 +186,7 @@ async function partsOf(errand: Errand, requests: readonly Request[]): Promise<Pa
     }
     const { args, command } = request
     // A later command of this transaction may need it.
-    if (command.fullName === 'script|load') deps.questions.loadScript(caller.entityId, must(args[2], 'it has a text'))
+    if (command.fullName === 'script|load') deps.questions.loadScript(caller, must(args[2], 'it has a text'))
     // The executor and the connection both have to know of a SELECT.
     parts.push(usesData(request) || command.name === 'SELECT' ? await partOrErrorOf(errand, request) : null)
   }

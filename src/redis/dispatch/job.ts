@@ -78,7 +78,7 @@ async function scriptPartOf({ caller, connection }: Errand, { args, command, con
   if (3 + keyCount > args.length) throw new RedisError("ERR Number of keys can't be greater than number of args")
   const [, source = NO_BYTES] = args
   const hash = command.script === 'hash' ? hashOf(source) : questions.addScript(caller.entityId, source)
-  const text = await questions.scriptOf(caller.entityId, hash)
+  const text = await questions.scriptOf(caller, hash)
   if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
   return {
     command: { args: args.with(1, NO_BYTES), text },

@@ -1,6 +1,6 @@
 // Shows a tenant what its clients do on all nodes together.
 import type { ActivityReports, HotKey, SlowCommand, SlowGroup } from '../../contract/insight-routes.ts'
-import { mayUse } from '../../services/authorization/grants.ts'
+import { hasAllKeys } from '../../services/authorization/grants.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import { groupNameOf } from '../../services/traffic/slow-commands.ts'
 import type { NotedCommand } from '../../services/traffic/slow-commands.ts'
@@ -12,7 +12,7 @@ import type { ConnectionDeps } from './connection.ts'
 type NodeCommand = NotedCommand & { readonly node: string }
 
 /** A script can contain secrets, which an API key that only runs it must not see. */
-export const maySeeScripts = (caller: Caller): boolean => mayUse(caller, { needs: ['manage'] })
+export const maySeeScripts = (caller: Caller): boolean => hasAllKeys(caller, 'manage')
 
 export function activityOf(deps: ConnectionDeps, caller: Caller): ActivityReports {
   const { byNode } = clientsOf({ caller, deps })

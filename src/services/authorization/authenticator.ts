@@ -15,7 +15,7 @@ import { hasId } from '../../contract/service-accounts.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
-import { ACCOUNT_ENDED } from '../core/caller.ts'
+import { ACCOUNT_ENDED, LINK_REFUSED } from '../core/caller.ts'
 import type { Account, Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import type { AuthorizationLease } from './revocations.ts'
@@ -63,7 +63,7 @@ export interface AuthenticatorOptions {
 interface CheckedToken {
   readonly content: TokenContent
   /** Only signed tokens have a grant and an expiration. */
-  readonly signed: (Pick<SignedToken, 'expiresAtMs' | 'grants'> & { readonly id: string }) | null
+  readonly signed: (Pick<SignedToken, 'expiresAtMs' | 'grants' | 'isLink'> & { readonly id: string }) | null
   readonly untilMs: number
   /** The same text is another key if it is revoked and chosen again. */
   readonly isChosen: boolean
@@ -123,10 +123,10 @@ export class Authenticator {
    */
   authenticate(token: string | undefined): Caller | Promise<Caller> {
     const caller = this.authenticateAnyone(token)
-    return caller instanceof Promise ? caller.then(unlessOperator) : unlessOperator(caller)
+    return caller instanceof Promise ? caller.then(asClient) : asClient(caller)
   }
 
-  /** Also accepts operator keys. Whoever calls this must check their role. */
+  /** Also accepts operator keys and links. Whoever calls this must check what they are for. */
   authenticateAnyone(token: string | undefined): Caller | Promise<Caller> {
     if (token === undefined || token === '') throw insiError('AUTHENTICATION_FAILED')
     if (this.isRootKey(token)) return this.#rootCaller
@@ -287,9 +287,9 @@ export class Authenticator {
       nowMs: this.#signersTimeMs(),
     })
     if (found === undefined) throw insiError('AUTHENTICATION_FAILED')
-    const { content, expiresAtMs, grants, identity } = found
+    const { content, expiresAtMs, grants, identity, isLink } = found
     const id = tokenDigest(identity).toString('base64', 0, TOKEN_ID_BYTES)
-    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs }))
+    return this.#authenticateBehindBarrier(this.#remember(token, content, { id, grants, expiresAtMs, isLink }))
   }
 
   #authenticateVerified({ account, expiresAtMs }: VerifiedToken): Caller | Promise<Caller> {
@@ -353,6 +353,7 @@ export class Authenticator {
       endsAtMs: leftMs === null ? null : clock.monotonicMs() + leftMs,
       ...(role !== undefined && { role }),
       ...(signed !== null && { tokenId: signed.id }),
+      ...(signed?.isLink === true && { isLink: true }),
     }
   }
 
@@ -391,6 +392,11 @@ export class Authenticator {
     this.#checked.set(token, checked)
     return checked
   }
+}
+
+function asClient(caller: Caller): Caller {
+  if (caller.isLink) throw refusedToken(LINK_REFUSED)
+  return unlessOperator(caller)
 }
 
 function unlessOperator(caller: Caller): Caller {

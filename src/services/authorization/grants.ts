@@ -168,12 +168,19 @@ export function requireEverything(caller: Pick<Caller, 'grants' | 'tokenId'>): v
   if (!mayReadEverything(caller)) throw insiError('PERMISSION_DENIED', 'This needs an API key that may read everything')
 }
 
+/** Whether the caller has the permission for all values and cache entries. */
+export function hasAllKeys({ grants }: Granted, permission: Permission): boolean {
+  const isFor = (rule: Rule, space: GrantSpace): boolean =>
+    rule.permissions.includes(permission) && rule.keyPrefixes === null && !isNarrow(rule) && rule.spaces.includes(space)
+  return grants.every(
+    ({ rules }) => rules.some((one) => isFor(one, 'value')) && rules.some((one) => isFor(one, 'cache')),
+  )
+}
+
 /** For what affects all clients of a tenant. Throws PERMISSION_DENIED unless the caller has the permission for all keys. */
 export function requireAllKeys(caller: Granted, permission: Permission): void {
-  const { grants } = requireAccess(caller, { needs: [permission] })
-  const hasAll = (rules: readonly Rule[], space: GrantSpace): boolean =>
-    rules.some((rule) => rule.keyPrefixes === null && !isNarrow(rule) && rule.spaces.includes(space))
-  if (grants.every(({ rules }) => hasAll(rules, 'value') && hasAll(rules, 'cache'))) return
+  requireAccess(caller, { needs: [permission] })
+  if (hasAllKeys(caller, permission)) return
   throw insiError(
     'PERMISSION_DENIED',
     `This affects the whole tenant, so it needs the permission "${permission}" for all keys`,
@@ -252,13 +259,14 @@ export function mayGrant({ grants }: Granted, { requestsPerSecond, rules }: Gran
 
 /** Whether `own` allows everything that `rule` allows with this permission. */
 function covers(own: Rule, rule: Rule, permission: Permission): boolean {
-  const usesTopics = permission === 'publish' || permission === 'subscribe'
+  const usesKeys = permission !== 'publish' && permission !== 'subscribe'
+  const usesTopics = permission !== 'read' && permission !== 'write'
   const uploads = permission === 'write' && rule.spaces.includes('blob')
   return (
     own.permissions.includes(permission) &&
-    rule.spaces.every((space) => own.spaces.includes(space)) &&
-    isWithin('keyPrefixes', rule.keyPrefixes, own.keyPrefixes) &&
-    isWithin('topics', rule.topics ?? (usesTopics ? null : ['>']), own.topics) &&
+    (!usesKeys || rule.spaces.every((space) => own.spaces.includes(space))) &&
+    (!usesKeys || isWithin('keyPrefixes', rule.keyPrefixes, own.keyPrefixes)) &&
+    (!usesTopics || isWithin('topics', rule.topics ?? (permission === 'manage' ? ['>'] : null), own.topics)) &&
     (!uploads || isWithin('uploadTypes', rule.uploadTypes, own.uploadTypes)) &&
     (!uploads || (rule.maxUploadBytes ?? Infinity) <= (own.maxUploadBytes ?? Infinity))
   )

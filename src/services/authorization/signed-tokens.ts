@@ -36,6 +36,7 @@ export interface SignedToken {
   readonly identity: string
   readonly grants: readonly Grant[]
   readonly expiresAtMs: number
+  readonly isLink: boolean
 }
 
 export interface SignedTokenOptions {
@@ -103,7 +104,7 @@ export async function verifySignedToken(
   if (isLink) grants.push(linkGrant(grant.rules[0]?.keyPrefixes ?? []))
   if (file.length > 0) grants.push(linkGrant([file.toString()]))
   const identity = file.length > 0 ? `link ${signed}` : `${signed}.${signature.toString('base64url')}`
-  return { content, identity, expiresAtMs, grants }
+  return { content, identity, expiresAtMs, grants, isLink: isLink || file.length > 0 }
 }
 
 function linkGrant(keys: readonly string[]): Grant {

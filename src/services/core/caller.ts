@@ -24,6 +24,7 @@ export interface Account {
 }
 
 export const ACCOUNT_ENDED = 'The ServiceAccount has been removed from its tenant, or has lost a permission'
+export const LINK_REFUSED = 'A link only opens its file. Use an API key or a token'
 
 export interface Caller extends Requester {
   readonly kind: 'root' | KeyKind
@@ -45,6 +46,8 @@ export interface Caller extends Requester {
   readonly isUnconfirmed?: true
   /** Identifies a signed token without revealing it. All tokens of a ServiceAccount count as one. */
   readonly tokenId?: string
+  /** The token is that of a link, which can only download its file. */
+  readonly isLink?: true
   readonly account?: Account
   /** Only for writes. They give up their place while they wait for a lock or a claim. */
   readonly ticket?: Yielding

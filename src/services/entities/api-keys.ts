@@ -1,4 +1,5 @@
 // Creates, lists, rotates and deletes the API keys of an entity, including its aliases.
+import { messageOf } from '../../base/errors.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { expiryText } from '../../base/time-excess.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -7,16 +8,17 @@ import type { AskedRule, Grant, Permission, Role, Rule } from '../../contract/gr
 import type { ENTITY_KEYS } from '../../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
+import type { CommandResult } from '../../state/commands/commands.ts'
 import type { EntityRecord, KeyRecord, StateReader } from '../../state/state-reader.ts'
 import { isChosen, isCurrentChosen } from '../../state/tables/entity-table.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 import type { TokenSecret } from '../authorization/token-secret.ts'
 import { commonRules, mayGrant, patternsOf, permissionsOf } from '../authorization/grants.ts'
 import { newRuleOf } from '../authorization/new-rules.ts'
-import { keyIdOf, operatorKeyOf, tokenDigest } from '../authorization/tokens.ts'
+import { keyIdOf, operatorKeyOf, parseKeyId, parseToken, tokenDigest } from '../authorization/tokens.ts'
 import type { TokenCodec, TokenContent } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
-import { isRepeated, newUuid } from '../core/idempotency.ts'
+import { isRepeated, newUuid, once, stepOf } from '../core/idempotency.ts'
 import { rejectionError } from '../core/proposer.ts'
 import {
   deleteWithReplaced,
@@ -30,6 +32,8 @@ import {
 
 /** The memory that a key needs in a list. */
 const LISTED_KEY_BYTES = 1024
+/** A key can be rotated until it is deleted. The next round finds its successor. */
+const DELETION_ROUNDS_MAX = 6
 
 type AskedGrant = Omit<Grant, 'rules'> & { readonly rules: readonly AskedRule[] }
 type NewKey = OutputOf<typeof ENTITY_KEYS.create>
@@ -128,10 +132,12 @@ export function createApiKeys(deps: ApiKeyParts) {
     /** Resolves once no node accepts the key anymore. Rejects with API_KEY_NOT_FOUND, PERMISSION_DENIED or INVALID_TARGET_KEY. */
     async delete(caller: Caller, reference: string): Promise<void> {
       await begin(caller)
+      const isName =
+        (authenticator.resolveIfKnown(reference) ?? parseKeyId(reference) ?? parseToken(reference)) === undefined
+      if (isName) return deleteNamed(deps, caller, reference.trim())
       // The key is gone if the request is repeated. Any command then gets the remembered result.
       if (isRepeated(caller, reader)) return deleteKey(deps, caller, '')
-      const found = authenticator.resolveIfKnown(reference)?.key ?? keyNamed(reader, caller, reference.trim())
-      const { keyUuid } = changeable(caller, found ?? authenticator.resolve(reference).key, isCurrentChosen)
+      const { keyUuid } = changeable(caller, authenticator.resolve(reference).key, isCurrentChosen)
       if (keyUuid === caller.keyUuid) {
         throw insiError('INVALID_TARGET_KEY', "The tenant's own API key cannot be deleted, but it can be rotated")
       }
@@ -197,14 +203,47 @@ export function aliasTokens(
     .sort()
 }
 
-/** The key with permissions that a name stands for. Throws INVALID_TARGET_KEY if deleting it would leave another one with that name. */
-function keyNamed(reader: StateReader, caller: Caller, name: string): KeyRecord | undefined {
-  const named = (reader.entity(caller.entityId)?.otherKeyUuids ?? [])
+/** The keys with permissions that have this name, and that the caller may change. */
+function keysNamed(reader: StateReader, caller: Caller, name: string): KeyRecord[] {
+  return (reader.entity(caller.entityId)?.otherKeyUuids ?? [])
     .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
     .filter((key) => key.kind === 'key' && key.name === name && mayChange(caller, key))
+}
+
+/** The key that a name stands for. Throws INVALID_TARGET_KEY if there is none, or if deleting it would leave another one with that name. */
+function keyNamed(reader: StateReader, caller: Caller, name: string): KeyRecord {
+  const named = keysNamed(reader, caller, name)
   const key = named.find((one) => !isReplaced(one)) ?? named[0]
-  if (key === undefined || named.every((other) => other === key || endsWith(key, other))) return key
+  if (key === undefined)
+    throw insiError('INVALID_TARGET_KEY', 'No API key has this name. Look it up in the list of keys')
+  if (named.every((other) => other === key || endsWith(key, other))) return changeable(caller, key, isCurrentChosen)
   throw insiError('INVALID_TARGET_KEY', 'Several API keys have this name. Use the ID from the list of keys')
+}
+
+/** Also deletes the successors of rotations at the same time. A repeated request completes the first one. Call this after a read barrier. */
+async function deleteNamed(deps: ApiKeyParts, caller: Caller, name: string): Promise<void> {
+  const { clock, proposer, reader, replicator, revocations } = deps
+  async function remove(step: Caller, keyUuid: string): Promise<void> {
+    const result = await submitDeletion(deps, step, keyUuid)
+    // A rotation may have ended it.
+    if (!result.ok && result.code !== 'API_KEY_NOT_FOUND') throw rejectionError(result.code, result.details)
+  }
+  await remove(caller, isRepeated(caller, reader) ? '' : keyNamed(reader, caller, name).keyUuid)
+  const { audit: _, ...last } = stepOf(caller, 'last')
+  try {
+    for (let round = 0; !isRepeated(last, reader); round += 1) {
+      await replicator.readBarrier()
+      const left = keysNamed(reader, caller, name)
+      if (left.length === 0) break
+      if (round === DELETION_ROUNDS_MAX) throw new Error('it keeps being rotated')
+      await Promise.all(left.map(({ keyUuid }) => remove(stepOf(caller, keyUuid), keyUuid)))
+    }
+    // It changes nothing, but marks the request as complete, so that a repetition leaves a later key with this name alone.
+    await proposer.apply(once(last, { type: 'keys.used', timeMs: clock.nowMs(), keyUuids: [] }))
+  } catch (error) {
+    throw insiError('OUTCOME_UNKNOWN', `An API key with this name may still work (${messageOf(error)}). Try again`)
+  }
+  await revocations.settle()
 }
 
 /** Returns `key` if it belongs to the caller's entity and may do no more than the caller. */
@@ -251,18 +290,22 @@ export async function createKey(
   return { id: keyIdOf(content), key }
 }
 
-export async function deleteKey(
-  { clock, proposer, reader, revocations }: ApiKeyParts,
+export async function deleteKey(deps: ApiKeyParts, caller: Caller, keyUuid: string): Promise<void> {
+  const result = await submitDeletion(deps, caller, keyUuid)
+  if (!result.ok) throw rejectionError(result.code, result.details)
+  await deps.revocations.settle()
+}
+
+function submitDeletion(
+  { clock, proposer, reader }: ApiKeyParts,
   caller: Caller,
   keyUuid: string,
-): Promise<void> {
+): Promise<CommandResult> {
   const key = reader.key(keyUuid)
   if (key !== undefined) requireNotSuccessor(reader, caller, key)
-  const result = await deleteWithReplaced(reader, caller, keyUuid, (step, one) =>
+  return deleteWithReplaced(reader, caller, keyUuid, (step, one) =>
     proposer.submitFor(step, { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid: one }),
   )
-  if (!result.ok) throw rejectionError(result.code, result.details)
-  await revocations.settle()
 }
 
 /** Keys with a grant have already passed a permission check. */

@@ -3,7 +3,6 @@ import { insiError } from '../../contract/errors.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../contract/stream-ends.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import { requireTenantManager } from '../authorization/grants.ts'
 import type { Caller } from '../core/caller.ts'
 import type { RequestOf } from '../core/operation-commands.ts'
 import type { CommonParts, Parts } from '../core/parts.ts'
@@ -126,13 +125,11 @@ export class EventService {
 
   /** Closes the caller's subscriptions on this node and returns their number. */
   purge(caller: Caller): number {
-    requireTenantManager(caller)
     return this.hub.closeEntity(caller.entityId, STREAM_ENDS.purged)
   }
 
   /** Closes the caller's subscriptions on all nodes. Resolves with the number of freed slots. */
   async shake(caller: Caller): Promise<number> {
-    requireTenantManager(caller)
     const { clock, proposer } = this.#deps
     const command = { timeMs: clock.nowMs(), entityId: caller.entityId }
     return (await proposer.applyFor(caller, { type: 'subscription.shake', ...command })).removedCount ?? 0

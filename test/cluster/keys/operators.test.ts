@@ -111,13 +111,11 @@ step('the steps after a leaked secret work while an application writes', async (
   first.close()
 })
 
-step('contradicting flags, and a limit below the usage, get a warning', async () => {
+step('a limit below the usage gets a warning', async () => {
   const key = await typed('tenant ensure full --key-only')
   await cluster.call('node0', '/db/api/v1/set', { token: key, body: { key: 'k', value: 'v' } })
   for (const command of ['set-limits', 'ensure'])
     expect(await typed(`--root tenant ${command} full --disk 1`)).toContain('below the usage')
-  expect(await typed('--root tenant rotate full --now --overlap 24h')).toContain('--overlap is ignored')
-  expect(await typed('--root tenant rotate full --now')).not.toContain('ignored')
 })
 
 step('without a quorum, an operator key shows only health and members', async () => {

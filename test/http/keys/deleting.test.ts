@@ -2,6 +2,7 @@
 import { connect } from '../../../src/client/client.ts'
 import type { InsiClient } from '../../../src/client/client.ts'
 import type { NewKey } from '../../../src/client/keys.ts'
+import { newIdempotencyKey } from '../../../src/client/transport/idempotency-key.ts'
 import { insiError } from '../../../src/contract/errors.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
@@ -78,4 +79,57 @@ test('an interrupted deletion has an unknown outcome, and a retry completes it',
   expect(answer.json()).toMatchObject({ error_type: 'OUTCOME_UNKNOWN' })
   await insi.keys.delete(keys[2].id)
   expect(await work(...keys)).toEqual([false, false, false])
+})
+
+/** Rotates the newest key just before each of the next `count` proposals, and adds its successor to `keys`. */
+function rotateMeanwhile(keys: NewKey[], count: number, overlapMs = 60_000): () => void {
+  const { replicator } = node
+  const propose = replicator.propose.bind(replicator)
+  let isRotating = false
+  replicator.propose = async (...args) => {
+    if (!isRotating && keys.length <= count) {
+      isRotating = true
+      keys.push(await insi.keys.rotate(keys.at(-1)?.id ?? '', { overlapMs }))
+      isRotating = false
+    }
+    return propose(...args)
+  }
+  return () => void (replicator.propose = propose)
+}
+
+test.each([
+  [1, 60_000],
+  [1, 0],
+  [3, 60_000],
+])(
+  'deleting a name ends the successors of %d rotations at the same time, with overlap %d',
+  async (count, overlapMs) => {
+    const keys = [await insi.keys.create('m1', RIGHTS)]
+    const stop = rotateMeanwhile(keys, count, overlapMs)
+    await insi.keys.delete('m1').finally(stop)
+    expect(await work(...keys)).toEqual(Array.from({ length: count + 1 }, () => false))
+  },
+)
+
+test('a key that keeps being rotated makes the outcome unknown, and a repetition only completes the deletion', async () => {
+  const keys = [await insi.keys.create('m1', RIGHTS)]
+  const request = { token: owner, body: { key: 'm1' }, headers: { 'Idempotency-Key': newIdempotencyKey(Date.now()) } }
+  const remove = async () => (await node.call('public', '/db/api/v1/keys/delete', request)).json()
+  const stop = rotateMeanwhile(keys, Infinity, 0)
+  expect(await remove().finally(stop)).toMatchObject({ error_type: 'OUTCOME_UNKNOWN' })
+  expect(await remove()).toEqual({ status: 'ok' })
+  expect(await work(...keys)).not.toContain(true)
+  const later = await insi.keys.create('m1', RIGHTS)
+  expect(await remove()).toEqual({ status: 'ok' })
+  expect(await work(later)).toEqual([true])
+})
+
+test('a manager can delete itself by its name', async () => {
+  const manager = await insi.keys.create('m1', { permissions: ['manage'] })
+  await insi.withKey(manager.key).keys.delete('m1')
+  expect(await work(manager)).toEqual([false])
+})
+
+test('an unknown name is refused', async () => {
+  await expect(insi.keys.delete('nosuch')).rejects.toThrow('No API key has this name')
 })

@@ -58,6 +58,8 @@ test.each([
 test.each([
   [['--allow', 'write,publish', '--prefixes', 'm2:'], 'names no topics'],
   [['--prefixes', 'order:*'], 'Remove the *'],
+  [['--prefixes', ''], 'contains an empty string'],
+  [['--topics', ''], 'contains an empty string'],
 ])('insic key add refuses %j', async (flags, reason) => {
   expect(await insic('add', 'm2', ...flags)).toMatchObject({ code: 1, stderr: expect.stringContaining(reason) })
   expect(await insi.keys.list()).toHaveLength(1)
@@ -89,4 +91,41 @@ test.each<[Pick<Rule, 'keyPrefixes' | 'permissions' | 'topics'>, string]>([
   const device = insi.withKey((await insi.keys.rotate(keyIdOf({ kind: 'key', keyUuid }), { overlapMs: 0 })).key)
   await (rule.topics === null ? device.events.publish('other', 1) : device.values.set('other', '1'))
   expect((await insic('list')).stdout).toContain(`old: ${listed}\n`)
+})
+
+test('a limited manager manages the keys that name only prefixes or only topics, and gains nothing', async () => {
+  const permissions = ['read', 'write', 'publish', 'subscribe', 'manage'] as const
+  const rights = { permissions, spaces: ['value'], keyPrefixes: ['site1:'], topics: ['site1.>'] } as const
+  const { keys } = insi.withKey((await insi.keys.create('gw', rights)).key)
+  await insi.keys.create('devA', { spaces: ['value'], keyPrefixes: ['site1:a:'] })
+  const d1 = insi.withKey((await keys.create('d1', { spaces: ['value'], keyPrefixes: ['site1:d1:'] })).key)
+  const d2 = insi.withKey((await keys.create('d2', { topics: ['site1.d2'] })).key)
+  expect((await keys.list()).map(({ name }) => name).toSorted()).toEqual(['d1', 'd2', 'devA', 'gw'])
+  await keys.delete('devA')
+  for (const refused of [
+    () => keys.create('wider', { spaces: ['value'], keyPrefixes: ['site2:'] }),
+    () => keys.create('wider', { keyPrefixes: ['site1:'] }),
+    () => keys.create('wider', { topics: ['>'] }),
+    () => keys.create('wider', { permissions: ['publish'] }),
+    () => keys.create('wider', { permissions: ['manage'], spaces: ['value'], keyPrefixes: ['site1:'] }),
+    () => keys.create('wider', { permissions: ['manage'], spaces: ['value'], topics: ['site1.>'] }),
+    () => d1.events.publish('site2.a', 1),
+    () => d2.values.get('site2:a'),
+    () => d2.blobs.keys(''),
+  ])
+    await expect(refused()).rejects.toMatchObject(DENIED)
+  await expect(d2.redis(['EVAL', "return redis.call('GET', 'site2:a')", 0])).rejects.toThrow('permission "read"')
+})
+
+test.each([
+  [['key', 'rotate', 'insi_id', '--now', '--overlap', '24h'], 'cannot be combined'],
+  [['--root', 'tenant', 'rotate', 'shop', '--now', '--overlap', '24h'], 'cannot be combined'],
+  [['--root', 'tenant', 'ensure', 'shop', '--overlap', '1h'], '--overlap needs --key-file'],
+])('insic refuses %j', async (words, reason) => {
+  const addresses = ['--public', url(), '--private', `http://127.0.0.1:${node.port('private')}`]
+  const { code, stderr } = await run([...addresses, ...words], {
+    INSI_API_KEY: key,
+    INSI_INSTANCE_SECRET: crypto.randomUUID(),
+  })
+  expect([code > 0, stderr]).toEqual([true, expect.stringContaining(reason)])
 })

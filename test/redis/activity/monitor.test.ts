@@ -90,6 +90,13 @@ test('an API key that only reads sees neither messages nor scripts, and nothing 
   expect(linesOf(monitor).join()).not.toContain('later')
 })
 
+test('a manager of only some keys sees no scripts', async () => {
+  const allow = [{ permissions: ['read'] }, { permissions: ['manage'], keyPrefixes: ['m1:'] }] as const
+  const monitor = await monitoring((await insi.keys.create('manager', { allow })).key)
+  await client.send('EVAL', 'return 1', 0)
+  expect(await seenBy(monitor)).toContain('0 "EVAL" "(redacted)"')
+})
+
 test('the calls of a script follow it, without secrets, and only for those who may see scripts', async () => {
   const watcherWith = async (...permissions: ('manage' | 'read')[]) =>
     monitoring((await insi.keys.create(permissions.join('-'), { permissions })).key)

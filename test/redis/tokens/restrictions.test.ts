@@ -141,7 +141,7 @@ async function reaches(token: string, other: string): Promise<boolean> {
 test("a link cannot reach the connections of its page's token", async () => {
   const token = await insi.keys.createToken({ permissions, allKeys: true })
   const link = new URL(await insi.withKey(token).blobs.url('a')).searchParams.get('token') ?? ''
-  expect(await reaches(link, token)).toBe(false)
+  expect(await (await node.connect(null)).send('AUTH', link)).toBeInstanceOf(Error)
 })
 
 test('a token stays the same client if its signature is spelled differently', async () => {

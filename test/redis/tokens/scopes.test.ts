@@ -123,6 +123,31 @@ test('a link from a token that can only read opens only its file', async () => {
   for (const path of others) expect((await call(token, path)).status).toBe(403)
 })
 
+test.each(['the backend', 'a page'])('a link from %s is refused wherever no file is downloaded', async (origin) => {
+  const client = origin === 'a page' ? insi.withKey(await insi.keys.createToken({ permissions, allKeys: true })) : insi
+  const token = new URL(await client.blobs.url('ann/cat.jpg')).searchParams.get('token') ?? ''
+  expect(await (await node.connect(null)).send('AUTH', token)).toHaveProperty(
+    'message',
+    expect.stringContaining('A link only opens its file'),
+  )
+  for (const path of ['ping', 'keys/own']) expect((await call(token, path)).status).toBe(403)
+  await expect(insi.withKey(token).redis(['EVAL', 'return 1', 0])).rejects.toThrow('A link only opens its file')
+})
+
+test('a limited credential loads and runs scripts, but pushes out none that others have loaded', async () => {
+  const owner = await node.http.createKey()
+  const limited = async () =>
+    node.connect((await insi.withKey(owner).keys.create('device', { keyPrefixes: ['m1:'] })).key)
+  const [backend, service, device] = [await node.connect(owner), await limited(), await limited()]
+  const large = (at: number): string => `return ${at} --${'x'.repeat(500_000)}`
+  const hashes = [await backend.send('SCRIPT', 'LOAD', 'return 0'), await service.send('SCRIPT', 'LOAD', 'return 1')]
+  for (let at = 0; at < 8; at += 1)
+    expect(await device.send('EVALSHA', String(await device.send('SCRIPT', 'LOAD', large(at))), 0)).toBe(at)
+  await device.sendAll([['MULTI'], ...[8, 9, 10, 11, 12].map((at) => ['SCRIPT', 'LOAD', large(at)]), ['EXEC']])
+  await backend.send('SCRIPT', 'LOAD', large(13))
+  expect(await backend.send('SCRIPT', 'EXISTS', ...hashes.map(String))).toEqual([1, 1])
+})
+
 describe('what affects the whole tenant', () => {
   const manager = ['read', 'write', 'manage'] as const
   const keyWith = async (rights: KeyOptions): Promise<string> => (await insi.keys.create('app', rights)).key
