@@ -1,4 +1,4 @@
-// Writes a file that appears only when it is complete, and that nobody can read who could not read the file that it replaces.
+// Writes a file that appears only when it is complete, with the mode of the file that it replaces.
 import type { Stats } from 'node:fs'
 import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
@@ -42,7 +42,10 @@ async function targetOf(file: string): Promise<string> {
   return link === undefined ? file : targetOf(path.resolve(await realpath(path.dirname(file)), link))
 }
 
-/** Only root can keep the owner, and only a member can keep the group. */
+/**
+ * Only root can keep the owner, and only a member can keep the group. Node.js cannot read an ACL, so that is lost, and the group gets the
+ * rights of its mask.
+ */
 async function copyAccess(handle: FileHandle, { gid, mode, uid }: Stats): Promise<void> {
   await handle
     .chown(uid, gid)

@@ -52,7 +52,7 @@ export interface UploadOptions extends CallOptions, FileHeaders {
    * A stream of another size is not stored. After that many bytes, a second of silence counts as the end.
    */
   readonly size?: number
-  /** Identifies a large upload, so that a later call can continue it within 15 minutes. Default: a new one. */
+  /** Identifies a large upload, so that a later call can continue it within 15 minutes if the content is the same. The file is then read twice. Default: a new one. */
   readonly upload?: string
   /** Called with the number of bytes that have arrived, while a `File`, `Blob` or bytes of 1 MiB or more are being uploaded. */
   readonly onProgress?: (receivedBytes: number) => void

@@ -43,22 +43,15 @@ export function nearestName(unknown: string, known: readonly string[]): string |
 /** The longest name that is compared and shown in full. Names in requests can be much longer. */
 const NAME_CHARS_MAX = 64
 
-/** The known name that someone who wrote `unknown` probably meant. */
-export function meantName(unknown: string, known: readonly string[]): string | undefined {
-  const name = unknown.slice(0, NAME_CHARS_MAX)
-  return nearestName(name, known) ?? known.find((one) => one.includes(name))
-}
-
-/** An error about an unknown name, with the correct one if it is similar. */
+/** For an error about an unknown name, with the correct one if it is similar. */
 export function unknownName(
   unknown: string,
   known: readonly string[],
-): { readonly name: string; readonly reason: string } {
+): { readonly name: string; readonly advice: string } {
   const name = unknown.slice(0, NAME_CHARS_MAX)
-  const meant = meantName(name, known)
+  const meant = nearestName(name, known) ?? known.find((one) => one.includes(name))
   const valid = known.length === 0 ? 'Leave it out' : `Valid names: ${known.join(', ')}`
-  const advice = meant === undefined ? valid : `Did you mean "${meant}"?`
-  return { name, reason: `is unknown. ${advice}` }
+  return { name, advice: meant === undefined ? valid : `Did you mean "${meant}"?` }
 }
 
 function squash(name: string): string {

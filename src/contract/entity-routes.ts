@@ -187,7 +187,7 @@ export const SETTING_ROUTES = {
     output: DONE,
     errors: ['DATABASE_NOT_EMPTY'],
     meaning:
-      "Changes the settings of the caller's tenant. An API key that is limited to some keys cannot do that. A database can only change while Redis clients see no keys in it.",
+      "Changes the settings of the caller's tenant. An API key that is limited to some keys cannot do that. You can only switch a database between cache and durable while Redis clients see no keys in it.",
   }),
 } as const
 

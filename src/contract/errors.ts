@@ -182,7 +182,7 @@ export const ERRORS = {
   DATABASE_NOT_EMPTY: entry(
     409,
     'Redis clients would no longer see the keys of a database',
-    'A database can only become a cache, or durable, while it is empty.',
+    'You can only switch a database between cache and durable while it is empty.',
   ),
   ALIAS_NOT_FOUND: entry(404, 'Alias not found', 'List your aliases with alias/list.'),
   ALIAS_OF_ROOT: entry(400, 'Cannot set alias for root key', 'Use a tenant key.'),

@@ -9,7 +9,7 @@ import { insiError } from '../contract/errors.ts'
 import { FIELD_SCHEMAS } from '../contract/field-schemas.ts'
 import type { FieldType } from '../contract/field-schemas.ts'
 import { PERMISSIONS, SPACES, arePatternsSmall, isUploadType } from '../contract/grant.ts'
-import type { GrantSpace, Permission } from '../contract/grant.ts'
+import type { Permission } from '../contract/grant.ts'
 import {
   DATABASE_COUNT,
   EVENT_LEVELS_MAX,
@@ -143,8 +143,8 @@ export function uint48Field(fields: Fields, name: string): number | undefined {
 
 /** A boolean. In a query, `1` or `true` and `0` or `false`. Absent means false. */
 export function booleanField(fields: Fields, name: string): boolean {
-  const value = fields.get(name)
-  if (value === undefined || typeof value === 'boolean') return value ?? false
+  const value = fields.get(name) ?? false
+  if (typeof value === 'boolean') return value
   if (fields.source === 'query') {
     if (value === '1' || value === 'true') return true
     if (value === '0' || value === 'false' || value === '') return false
@@ -171,10 +171,10 @@ export function spaceField(fields: Fields, name: string): 'value' | 'cache' {
   throw invalidField(fields, name, 'must be value or cache')
 }
 
-function databasesField(fields: Fields, name: string): readonly number[] | undefined {
-  const list = fields.get(name) ?? undefined
+function databasesField(fields: Fields, name: string): readonly number[] {
+  const list = fields.get(name)
   const isNumber = (one: unknown): boolean => Number.isInteger(one) && Number(one) >= 0 && Number(one) < DATABASE_COUNT
-  if (list === undefined || (Array.isArray(list) && list.every(isNumber))) return list
+  if (Array.isArray(list) && list.every(isNumber)) return list
   throw invalidField(fields, name, `must be an array of numbers between 0 and ${DATABASE_COUNT - 1}`)
 }
 
@@ -232,17 +232,17 @@ function countField(fields: Fields, name: string): number | null {
 
 /** The consistency of a read, from the query or from the body of a POST. */
 export function consistencyOf(ctx: RequestContext, fields?: Fields): Consistency {
-  const mode = queryText(ctx.req, 'consistency') ?? fields?.get('consistency')
-  if (mode !== undefined && mode !== 'linearizable' && mode !== 'local') {
+  const mode = queryText(ctx.req, 'consistency') ?? fields?.get('consistency') ?? 'linearizable'
+  if (mode !== 'linearizable' && mode !== 'local') {
     throw insiError('INVALID_PARAMETER', 'Invalid consistency parameter: must be linearizable or local')
   }
-  ctx.state.read = mode ?? 'linearizable'
+  ctx.state.read = mode
   return ctx.state.read
 }
 
 /** Undefined if it is absent. */
 export function textField(fields: Fields, name: string): string | undefined {
-  const value = fields.get(name)
+  const value = fields.get(name) ?? undefined
   if (value === undefined || typeof value === 'string') return value
   throw invalidField(fields, name, 'must be a string')
 }
@@ -292,25 +292,21 @@ function waitField(fields: Fields, name: string): number {
   throw invalidField(fields, name, `must be an integer between 0 and ${LEAVE_TIMEOUT_MS_MAX}`)
 }
 
-/** At least one permission, in the order of PERMISSIONS. */
-function permissionsField(fields: Fields, name: string): Permission[] {
+/** At least one permission, in the order of PERMISSIONS. Null is refused unless rules name them, because absent can mean all. */
+function permissionsField(fields: Fields, name: string): Permission[] | undefined {
+  if (fields.get(name) === null && Array.isArray(fields.get('allow'))) return undefined
   const permissions = choicesField(fields, name, PERMISSIONS)
   if (permissions.length > 0) return permissions
   throw invalidField(fields, name, `must have at least one of ${PERMISSIONS.join(', ')}`)
 }
 
-/** Null means all, as for prefixes and topics. */
-function spacesField(fields: Fields, name: string): readonly GrantSpace[] {
-  return fields.get(name) === null ? SPACES : choicesField(fields, name, SPACES)
-}
-
 /** Key prefixes. None can be empty. */
-function prefixesField(fields: Fields, name: string): string[] | null {
+function prefixesField(fields: Fields, name: string): string[] {
   return patternsField(fields, name, (element) => keyField(element, name).toString())
 }
 
 /** Topics and patterns. */
-function topicsField(fields: Fields, name: string): string[] | null {
+function topicsField(fields: Fields, name: string): string[] {
   return patternsField(fields, name, (element) => {
     const topic = textTopicField(element, name)
     if (parsePattern(topic) === undefined) throw insiError('INVALID_TOPIC')
@@ -318,7 +314,7 @@ function topicsField(fields: Fields, name: string): string[] | null {
   })
 }
 
-function mediaTypesField(fields: Fields, name: string): string[] | null {
+function mediaTypesField(fields: Fields, name: string): string[] {
   return patternsField(fields, name, (element) => {
     const type = textField(element, name) ?? ''
     if (isUploadType(type)) return type
@@ -326,9 +322,7 @@ function mediaTypesField(fields: Fields, name: string): string[] | null {
   })
 }
 
-/** Null means no restriction, as in the list of keys. */
-function patternsField(fields: Fields, name: string, parse: (element: Fields) => string): string[] | null {
-  if (fields.get(name) === null) return null
+function patternsField(fields: Fields, name: string, parse: (element: Fields) => string): string[] {
   const list = listField(fields, name, GRANT_PATTERNS_MAX)
   if (list.includes('')) throw invalidField(fields, name, 'contains an empty string')
   const texts = list.map((text) => parse(elementOf(fields, text)))
@@ -346,7 +340,7 @@ function choicesField<Choice extends string>(fields: Fields, name: string, choic
 
 function listField(fields: Fields, name: string, countMax: number): unknown[] {
   const list = fields.get(name)
-  if (!Array.isArray(list)) throw invalidField(fields, name, 'must be an array of strings')
+  if (!Array.isArray(list) || list.includes(null)) throw invalidField(fields, name, 'must be an array of strings')
   if (list.length <= countMax) return list
   throw invalidField(fields, name, `must have at most ${countMax} elements`)
 }
@@ -361,12 +355,14 @@ function ttlField(fields: Fields, name: string): number | undefined {
 }
 
 export interface TypeRules {
-  /** Parses a field that is present. Returns undefined if its value means that it is absent, such as null for an integer. */
+  /** Parses a field that is present. Returns undefined if its value means that it is absent. */
   readonly parse: (fields: Fields, name: string, valueSizeBytesMax: number, field: RequestField) => unknown
   /** The value of an absent field. By default null. */
   readonly absent?: unknown
   /** Whether an empty string is a value. Otherwise, it means that the field is absent. */
   readonly mayBeEmpty?: true
+  /** Whether null is passed to `parse`. Otherwise, it means that the field is absent. */
+  readonly readsNull?: true
 }
 
 /** All types except lists of objects. */
@@ -375,28 +371,32 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   prefix: { parse: prefixField, absent: Buffer.alloc(0) },
   value: { parse: valueField, mayBeEmpty: true },
   increment: { parse: incrementField, mayBeEmpty: true },
-  floor: { parse: floorField },
+  floor: { parse: floorField, readsNull: true },
   ttl: { parse: ttlField },
-  expiry: { parse: (fields, name) => (fields.get(name) === null ? null : ttlField(fields, name)) },
+  expiry: { parse: (fields, name) => (fields.get(name) === null ? null : ttlField(fields, name)), readsNull: true },
   member: { parse: memberField },
   address: { parse: addressField },
   duration: { parse: waitField },
   boolean: { parse: booleanField, absent: false },
-  switch: { parse: (fields, name) => (fields.get(name) === null ? undefined : booleanField(fields, name)) },
+  switch: { parse: booleanField },
   revision: { parse: uint48Field },
   size: { parse: uint48Field },
   offset: { parse: offsetField },
   count: { parse: countField },
   text: { parse: requiredText },
   token: { parse: requiredText },
-  secret: { parse: (fields, name) => fields.get(name) !== null && requiredText(fields, name), mayBeEmpty: true },
+  secret: {
+    parse: (fields, name) => fields.get(name) !== null && requiredText(fields, name),
+    mayBeEmpty: true,
+    readsNull: true,
+  },
   name: { parse: nameField, mayBeEmpty: true },
   role: { parse: choiceField(FIELD_SCHEMAS.role.enum) },
   level: { parse: choiceField(LOG_LEVELS) },
   replacementStep: { parse: choiceField(FIELD_SCHEMAS.replacementStep.enum) },
   // An empty variable must not remove the restriction.
-  permissions: { parse: permissionsField, mayBeEmpty: true },
-  spaces: { parse: spacesField, absent: SPACES, mayBeEmpty: true },
+  permissions: { parse: permissionsField, mayBeEmpty: true, readsNull: true },
+  spaces: { parse: (fields, name) => choicesField(fields, name, SPACES), absent: SPACES, mayBeEmpty: true },
   prefixes: { parse: prefixesField, mayBeEmpty: true },
   topics: { parse: topicsField, mayBeEmpty: true },
   mediaTypes: { parse: mediaTypesField, mayBeEmpty: true },

@@ -1,10 +1,11 @@
-// Refuses each field, query parameter and conditional header that a route would not honor.
+// Refuses each field, query parameter, conditional header and checksum that a route would not honor.
 import { knownName } from '../base/member-finder.ts'
 import { unknownName } from '../config/spelling.ts'
 import { BLOBS, CONDITIONAL_BLOB_ROUTES } from '../contract/blob-routes.ts'
 import { insiError } from '../contract/errors.ts'
 import { CONSOLE_PAGE } from '../contract/node-routes.ts'
 import type { Input, Route } from '../contract/route.ts'
+import { requireChecksumsOfBody } from './blobs/checksums.ts'
 import type { RequestContext } from './context.ts'
 import { commandNameIn, isSubscription } from './path-commands.ts'
 import { PARAMETERS_MAX, queryNames, queryOf } from './query.ts'
@@ -25,7 +26,10 @@ export function requireHonored(ctx: RequestContext, route: Route, isPathCommand:
   const isGet = method === 'GET' || method === 'HEAD'
   if (isGet && (hasBody || Number(headers['content-length'] ?? 0) > 0))
     throw insiError('INVALID_PARAMETER', `A ${method} request cannot have a body. Use the query, or POST`)
-  if (route.kind === 'write' || (!isGet && !route.methods.includes('GET'))) requireConditionsHonored(ctx, route)
+  if (route.kind === 'write' || (!isGet && !route.methods.includes('GET'))) {
+    requireConditionsHonored(ctx, route)
+    if (route.upload !== true && route !== BLOBS.commit) requireChecksumsOfBody(headers, ctx.state.body)
+  }
   // The query of a command in the path has its arguments.
   if (isPathCommand && !isSubscription(commandNameIn(url))) return
   const query = queryOf(url)
@@ -58,8 +62,7 @@ function requireKnownParameters(ctx: RequestContext, route: Route, sent: readonl
         throw refuse(name, 'can appear only once')
       // Mail programs and login proxies add their own parameters to links.
     } else if (!isLabel(name) && route !== BLOBS.get && route !== CONSOLE_PAGE) {
-      const unknown = unknownName(name, fields)
-      throw refuse(unknown.name, unknown.reason)
+      throw unknownField(queryFields(ctx.req), name, fields)
     }
   }
 }
@@ -75,10 +78,15 @@ export function requireKnownFields(source: Fields, input: Input, others: readonl
       const first = sent.includes(known) ? known : sent.find((one) => knownName(one, [known]) !== undefined)
       if (first !== name) throw invalidField(source, name, `is another spelling of "${first}". Send only one of them`)
     } else if (!isLabel(name) && source.get(name) !== null) {
-      const unknown = unknownName(name, fields)
-      throw invalidField(source, unknown.name, unknown.reason)
+      throw unknownField(source, name, fields)
     }
   }
+}
+
+function unknownField(source: Fields, sent: string, known: readonly string[]): Error {
+  const { advice, name } = unknownName(sent, known)
+  if (source.source === 'body') return invalidField(source, name, `is unknown. ${advice}`)
+  return insiError('INVALID_PARAMETER', `Unknown parameter "${name}". ${advice}`)
 }
 
 /** People disable a field with an underscore. */

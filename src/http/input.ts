@@ -60,7 +60,7 @@ function typesIn(scope: KeyScope): typeof TYPES {
 
 function parse(fields: Fields, field: RequestField, rules: TypeRules, valueSizeBytesMax: number): unknown {
   const { name, required } = field
-  const value = fields.get(name)
+  const value = rules.readsNull === true ? fields.get(name) : (fields.get(name) ?? undefined)
   if (value !== undefined && (value !== '' || rules.mayBeEmpty === true)) {
     const parsed = rules.parse(fields, name, valueSizeBytesMax, field)
     if (parsed !== undefined) return parsed
@@ -77,9 +77,8 @@ function variantsField(fields: Fields, name: string, valueSizeBytesMax: number, 
   }))
 }
 
-function rulesField(fields: Fields, name: string): AskedRule[] | undefined {
+function rulesField(fields: Fields, name: string): AskedRule[] {
   const list = fields.get(name)
-  if (list === null) return undefined
   if (!Array.isArray(list) || list.length === 0 || list.length > GRANT_RULES_MAX)
     throw invalidField(
       fields,

@@ -63,7 +63,7 @@ function addFields(footprint: Footprint, source: Fields, input: Input & Pick<Rou
   const area = input.space === 'blob' ? 'blob' : space
   return input.fields.flatMap((field) => {
     const { name, type } = field
-    if (type === 'variants' && source.get(name) !== undefined) {
+    if (type === 'variants' && (source.get(name) ?? null) !== null) {
       // Reads make nothing wait, but they decide the way.
       return eachVariant(source, field, name).flatMap(({ op, source: fields, variant }) =>
         addFields(op === 'get' ? new Footprint() : footprint, fields, variant),

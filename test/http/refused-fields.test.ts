@@ -2,6 +2,7 @@
 import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { PERMISSIONS } from '../../src/contract/grant.ts'
+import type { Route } from '../../src/contract/route.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import type { Answer } from '../support/nodes/http-node.ts'
@@ -82,7 +83,7 @@ test.each([
 ])('%s with %j is refused because of %s, and changes nothing', async (path, body, name) => {
   await send('set', { key: 'kept', value: 'old' })
   const answer = await (body === null ? get(path) : send(path, body))
-  const message = expect.stringMatching(`"${name}" is |Invalid ${name} parameter`)
+  const message = expect.stringMatching(`"${name}" is |Invalid ${name} parameter|Unknown parameter "${name}"`)
   expect([answer.status, answer.json()]).toMatchObject([400, { message }])
   expect((await get('get?key=kept')).json()).toEqual({ data: 'old' })
 })
@@ -120,13 +121,88 @@ describe.each(ROUTES)('$name', (route) => {
   })
 })
 
+/** A request to the route in which each optional field is null. */
+const nullsOf = ({ fields }: Route): object =>
+  Object.fromEntries(fields.filter(({ required }) => !required).map(({ name }) => [name, null]))
+
+test.each(ROUTES.filter(({ kind, methods, output }) => kind === 'read' && methods.includes('POST') && output))(
+  '$name reads null as absent',
+  async (route) => {
+    const call = async (more: object): Promise<unknown> => {
+      const body = { ...(route.fields.some(({ name }) => name === 'key') && { key: 'none' }), ...more }
+      const listener = route.listener === 'public' ? 'public' : 'private'
+      return (await node.call(listener, route.path, { token: route.auth === 'root' ? ROOT_KEY : token, body })).status
+    }
+    expect(await call({ ...nullsOf(route), consistency: null })).toBe(await call({}))
+  },
+)
+
+test('writes read null as absent, also with an API key that has rules', async () => {
+  const created = await send('keys/create', { name: 'ruled', permissions: null, allow: [{ permissions: PERMISSIONS }] })
+  const { key } = created.json() as { key: string }
+  await send('blob/set?key=null/a', 'content')
+  for (const [path, given] of Object.entries({
+    set: { key: 'null', value: '1' },
+    cas: { key: 'null', old_value: '1', new_value: '2' },
+    txn: { then: [{ op: 'delete', key: 'null', space: null }] },
+    'blob/copy': { key: 'null/a', target: 'null/b' },
+    'blob/delete/range': { prefix: 'null/' },
+  })) {
+    const route = ROUTES.find((one) => one.path === `/db/api/v1/${path}`) as Route
+    const answer = await node.call('public', route.path, { token: key, body: { ...nullsOf(route), ...given } })
+    expect([path, answer.status]).toEqual([path, 200])
+  }
+  expect((await sendAsRoot('admin/api/ensure', { key_name: 'null', limits: null, id: null })).status).toBe(200)
+})
+
+test.each([{ permissions: null }, { topics: [null] }])('no API key is created with %j', async (fields) => {
+  expectRejected(await send('keys/create', { name: 'a', ...fields }), 'must be an array of strings')
+})
+
+test('the requests of the Go client are accepted', async () => {
+  const own = await node.createKey()
+  const call = async (method: string, path: string, body?: object, key = own): Promise<Answer> => {
+    const request = { token: key, method, body, headers: { 'content-type': 'application/json' } }
+    const answer = await node.call(key === ROOT_KEY ? 'private' : 'public', `/db/api/v1/${path}`, request)
+    expect([path, answer.status < 300]).toEqual([path, true])
+    return answer
+  }
+  for (const store of ['', 'cache/']) {
+    await call('POST', `${store}setnx`, { key: 'k', value: '' })
+    await call('POST', `${store}cas`, { key: 'k', old_value: '', new_value: '1' })
+    await call('POST', `${store}set`, { key: 'k', value: '1' })
+    await call('GET', `${store}get?key=k`)
+    await call('POST', `${store}delete`, { key: 'k' })
+  }
+  for (const store of ['', 'cache/', 'blob/']) await call('GET', `${store}iterate/prefix?limit=0&offset=0&prefix=k`)
+  await call('POST', 'bump', { key: 'k', value: '-1' })
+  await call('POST', 'events', { topic: 't', data: null })
+  for (const path of ['events/purge', 'events/shake']) await call('POST', path)
+  for (const path of ['ping', 'limits', 'alias/list']) await call('GET', path)
+  const { alias } = (await call('GET', 'alias/set')).json() as { alias: string }
+  await call('POST', 'admin/insight/entity_by_alias', { alias }, ROOT_KEY)
+  await call('POST', 'alias/delete', { alias })
+  const sizes = { bytes_on_disk: 9, bytes_in_memory: 9, events_emitted: 9, subscribers: 9 }
+  const limits = { ...sizes, rate_per_second_data_limit: 9, rate_per_second_event_limit: 9 }
+  await call('GET', 'admin/metrics/ops', undefined, ROOT_KEY)
+  for (const [path, body] of Object.entries({
+    'limits/set': { api_key: own, limits },
+    'limits/get': { api_key: own },
+    'insight/entity': { root_api_key: own },
+    'insight/entities': { offset: 0, limit: 0 },
+    'api/create': { key_name: 'go' },
+    'api/delete': { key: own },
+  }))
+    await call('POST', `admin/${path}`, body, ROOT_KEY)
+})
+
 test('a WebSocket with an unknown parameter is refused', async () => {
   const headers = { connection: 'upgrade', upgrade: 'websocket', 'sec-websocket-version': '13' }
   const answer = await node.call('public', '/db/api/v1/events/subscribe?topic=a&from=1', {
     token,
     headers: { ...headers, 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' },
   })
-  expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('Invalid from parameter')])
+  expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('Unknown parameter \\"from')])
 })
 
 test('a parameter cannot hide behind thousands of others', async () => {
@@ -236,7 +312,7 @@ test('a dry run with a misspelled flag changes no member', async () => {
 
 test('the restore of an entity with a misspelled parameter replaces nothing', async () => {
   const answer = await sendAsRoot('admin/entity/restore?entity=test&name=copy', 'backup')
-  expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('Invalid name parameter: is unknown')])
+  expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('Unknown parameter \\"name')])
 })
 
 test('requests can have labels that programs add for themselves', async () => {

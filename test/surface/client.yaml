@@ -1600,7 +1600,6 @@ insi-client:
       returns: Promise<Of>
   FileBody:
     size: number
-    lastModified?: number
     slice:
       required arguments: '1'
       argument 1: number

@@ -22,9 +22,9 @@ interface Report {
   readonly title: string
   readonly headings: readonly string[]
   readonly rows: readonly (readonly (number | string | null)[])[]
-  /** Instead of an empty table. */
   /** The most that the server returns. */
   readonly rowsMax?: number
+  /** Instead of an empty table. */
   readonly remark: string
   readonly silentNodes?: readonly string[]
   readonly json: Json

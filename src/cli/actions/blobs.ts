@@ -48,16 +48,9 @@ export async function upload(context: CommandContext): Promise<void> {
     return succeed(context)
   }
   // Running the same command again resumes an interrupted upload, unless the file has changed.
-  const identity = [
-    key,
-    path.resolve(file),
-    found.size,
-    found.mtimeMs,
-    found.ino,
-    ...Object.entries(headers).filter(([, value]) => value !== undefined),
-  ]
+  const identity = [key, path.resolve(file), ...Object.entries(headers).filter(([, value]) => value !== undefined)]
   const upload = createHash('sha256').update(JSON.stringify(identity)).digest('hex')
-  const content = { ...contentOf(context, file, found.size), type, lastModified: found.mtimeMs }
+  const content = { ...contentOf(context, file, found.size), type }
   await blobs.set(key, content, { overwrite, upload, ...headers })
   succeed(context)
 }
@@ -91,13 +84,19 @@ async function statOf(file: string): Promise<Stats> {
   return found
 }
 
-/** The file's content up to its current size. */
-function contentOf(context: CommandContext, file: string, fileBytes: number, startBytes = 0): FileBody {
+/** The file's content up to its current size. The client first reads all of it, and then sends slices. */
+function contentOf(
+  context: CommandContext,
+  file: string,
+  fileBytes: number,
+  startBytes = 0,
+  label = 'Reading: ',
+): FileBody {
   const range = { start: startBytes, end: fileBytes - 1, highWaterMark: MIB / 4 }
   return {
     size: fileBytes - startBytes,
-    stream: () => withProgress(context, createReadStream(file, range), { fileBytes, startBytes }),
-    slice: (start) => contentOf(context, file, fileBytes, startBytes + start),
+    stream: () => withProgress(context, createReadStream(file, range), { fileBytes, label, startBytes }),
+    slice: (start) => contentOf(context, file, fileBytes, startBytes + start, ''),
   }
 }
 
@@ -194,7 +193,11 @@ export async function cancel(context: CommandContext): Promise<void> {
 async function* withProgress(
   { output }: CommandContext,
   source: AsyncIterable<Uint8Array>,
-  { fileBytes, startBytes }: { readonly fileBytes?: number; readonly startBytes: number } = { startBytes: 0 },
+  {
+    fileBytes,
+    label = '',
+    startBytes = 0,
+  }: { readonly fileBytes?: number; readonly label?: string; readonly startBytes?: number } = {},
 ): AsyncGenerator<Uint8Array> {
   let doneBytes = startBytes
   // Each part of an upload may take less than the interval.
@@ -209,7 +212,7 @@ async function* withProgress(
         fileBytes === undefined
           ? ''
           : ` of ${Math.ceil(fileBytes / MIB)} (${Math.floor((100 * doneBytes) / fileBytes)}%)`
-      output.progress(`${Math.floor(doneBytes / MIB)}${share} MiB`)
+      output.progress(`${label}${Math.floor(doneBytes / MIB)}${share} MiB`)
     }
   } finally {
     output.progress('')

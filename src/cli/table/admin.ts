@@ -185,7 +185,8 @@ export const TENANT_COMMANDS = commandsOf('root', {
   },
   'settings set': {
     summary: 'Choose which Redis databases are caches.',
-    details: 'All other databases are durable. A database can only change while Redis clients see no keys in it.',
+    details:
+      'All other databases are durable. You can only switch a database between cache and durable while Redis clients see no keys in it.',
     access: 'key',
     flags: [CACHE_DATABASES],
     failure: 'Changing the settings failed',

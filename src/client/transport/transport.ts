@@ -14,8 +14,6 @@ export const canRepeat = ({ isRepeatable, size }: StreamBody): boolean => isRepe
 /** A file to send. Every Blob qualifies. */
 export interface FileBody extends StreamBody {
   readonly size: number
-  /** When the file was changed, in ms. Without it, an upload that can be continued later has to read the file twice. */
-  readonly lastModified?: number
   /** The content from `startBytes` on. It can ignore `endBytes`. */
   slice(startBytes: number, endBytes?: number): FileBody
 }

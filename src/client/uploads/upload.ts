@@ -50,7 +50,10 @@ export async function uploadFile(
 ): Promise<number> {
   const revision = file.size < RESUMABLE_BYTES_MIN ? await sendWhole(upload, file) : undefined
   if (revision !== undefined) return revision
-  const id = ownId === undefined ? newIdempotencyKey(upload.http.clock.nowMs()) : await idOfVersion(ownId, file)
+  const id =
+    ownId === undefined
+      ? newIdempotencyKey(upload.http.clock.nowMs())
+      : await idOfVersion(ownId, file, upload.options.signal)
   try {
     return await sendParts(upload, id, partsOfFile(file), await askOffset(upload, id, file.size), onProgress)
   } catch (error) {
@@ -60,17 +63,22 @@ export async function uploadFile(
 }
 
 /** The bytes that have already arrived are not sent again. Another file must therefore get another ID, or the two would be mixed. */
-async function idOfVersion(ownId: string, file: FileBody): Promise<string> {
+async function idOfVersion(ownId: string, file: FileBody, signal: AbortSignal | undefined): Promise<string> {
   // Web Crypto cannot hash a stream, and pages without HTTPS do not have it.
-  let [low, high] = [1, 1]
+  const hash: [number, number] = [1, 1]
   const add = (bytes: Uint8Array): void => {
-    for (const byte of bytes) {
-      low = Math.imul(low ^ byte, 0x01000193)
-      high = Math.imul(high ^ (high >>> 15) ^ low, 0x2c1b3c6d)
+    for (let at = 0; at < bytes.length; at += 1) {
+      hash[0] = Math.imul(hash[0] ^ (bytes[at] ?? 0), 0x01000193)
+      hash[1] = Math.imul(hash[1] ^ (hash[1] >>> 15) ^ hash[0], 0x2c1b3c6d)
     }
   }
-  add(new TextEncoder().encode(JSON.stringify([ownId, file.size, file.lastModified])))
-  if (file.lastModified === undefined) for await (const chunk of bytesIn(file.stream())) add(chunk)
+  add(new TextEncoder().encode(JSON.stringify([ownId, file.size])))
+  for await (const chunk of bytesIn(file.stream())) {
+    // The first request reports it.
+    if (signal?.aborted === true) break
+    add(chunk)
+  }
+  const [low, high] = hash
   return `${Array.from(ownId).slice(0, OWN_ID_CHARS_MAX).join('')}-${(low >>> 0).toString(36)}-${(high >>> 0).toString(36)}`
 }
 

@@ -1,4 +1,4 @@
-// Reads the checksums in the headers of an upload, and compares them with its content.
+// Reads the checksums in the headers of a write, and compares them with its content.
 import { createHash } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { crc32 } from 'node:zlib'
@@ -26,12 +26,11 @@ const ALGORITHMS = new Map<string, { readonly sizeBytes: number; readonly begin:
 ])
 
 /** The value has algorithms and their checksums, as in `sha-256=:…:, md5=:…:`. */
-const LIST_HEADER = /^(x-)?((content-|repr-)?digest|goog-hash|(upload-|oc-|content-)?checksum)$/
+const LIST_HEADER = /^(x-)?(content-|repr-)?digest$|checksum$/
 /** The name ends with the algorithm, as in Content-MD5 or X-Amz-Checksum-Sha256. */
-const SINGLE_HEADER =
-  /(?:^|-)(?:content|checksum)-(md\d|sha-?\d+|crc\w+|xxhash\w+)$|^x-amz-checksum-(?!algorithm|type|mode)(\w+)$/
-/** How clients of S3 and B2 say that there is no checksum. */
-const NO_CHECKSUM = /^(UNSIGNED-PAYLOAD|do_not_verify)$/
+const SINGLE_HEADER = /(?:content-(?=md\d|sha-?\d|crc)|checksum-(?!algorithm|type|mode))([\w-]{1,32})$/
+/** How clients of S3 say that there is no checksum. */
+const NO_CHECKSUM = 'UNSIGNED-PAYLOAD'
 const SHOWN_CHARS_MAX = 64
 
 interface Checksum {
@@ -46,12 +45,11 @@ export function checksumsIn(headers: IncomingHttpHeaders): readonly Checksum[] {
     .join()
     .toLowerCase()
     .split(/\s*,\s*/)
-  const late = trailers.find((name) => LIST_HEADER.test(name) || SINGLE_HEADER.test(name))
+  const late = trailers.find(isChecksumHeader)
   if (late !== undefined) throw unchecked(late, 'It must be a header, not a trailer')
   return Object.entries(headers).flatMap(([header, sent]) => {
-    const [, algorithm, other] = SINGLE_HEADER.exec(header) ?? []
-    const name = algorithm ?? other
-    if (name !== undefined) return NO_CHECKSUM.test(String(sent)) ? [] : [checksumOf(header, name, String(sent))]
+    const name = SINGLE_HEADER.exec(header)?.[1]
+    if (name !== undefined) return sent === NO_CHECKSUM ? [] : [checksumOf(header, name, String(sent))]
     if (!LIST_HEADER.test(header)) return []
     return String(sent)
       .split(',')
@@ -61,6 +59,15 @@ export function checksumsIn(headers: IncomingHttpHeaders): readonly Checksum[] {
       })
   })
 }
+
+/** For a write that is not an upload. */
+export function requireChecksumsOfBody(headers: IncomingHttpHeaders, body: Buffer): void {
+  if (!Object.keys(headers).some(isChecksumHeader)) return
+  const [wrong] = new ContentCheck(checksumsIn(headers)).add(body).wrong()
+  if (wrong !== undefined) throw unchecked(wrong.header, 'This route takes no file, and it is not that of the body')
+}
+
+const isChecksumHeader = (name: string): boolean => LIST_HEADER.test(name) || SINGLE_HEADER.test(name)
 
 function checksumOf(header: string, name: string, text: string): Checksum {
   const algorithm = name.toLowerCase().replace('-', '').replace(/^sha$/, 'sha1')

@@ -1,5 +1,5 @@
 // The headers that say how to serve a file: which of them an upload keeps, and what a download makes of them. They are parsed and written
-// again, so nothing that a client has sent reaches a response as it is. A header that cannot be understood is left out, and such a field is refused.
+// again, so nothing that a client has sent reaches a response as it is. Invalid values are refused.
 import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
 import { insiError } from '../../contract/errors.ts'
@@ -26,13 +26,26 @@ const DIRECTIVE =
   /^(public|private|no-store|no-cache|no-transform|immutable|(must|proxy)-revalidate|(max-age|s-maxage|stale-while-revalidate|stale-if-error)=\d{1,10})$/
 /** What browsers and proxies say about the request itself. */
 const ABOUT_REQUEST = /^((no-cache|max-age=0)[\s,]*)+$|max-stale|min-fresh|only-if-cached/i
+/** Valid in a header, but not about how to serve the file. Proxies and libraries add their own directives (RFC 9111 §5.2.3). */
+const OTHER_DIRECTIVE = /^(?!max-age|s-maxage)([\w-]+(=[^\s;]+)?)?$/
 const LANGUAGES = /^(?=.{1,100}$)[a-z]{1,8}(-[a-z\d]{1,8})*( *, *[a-z]{1,8}(-[a-z\d]{1,8})*)*$/i
 
-const FIELDS: readonly (readonly [name: string, isValid: (text: string) => boolean, example: string])[] = [
-  ['content_disposition', (text) => dispositionOf(text) !== undefined, 'attachment; filename="a.pdf"'],
+type IsValid = (text: string, isHeader: boolean) => boolean
+
+const FIELDS: readonly (readonly [name: string, isValid: IsValid, example: string])[] = [
+  [
+    'content_disposition',
+    (text, isHeader) => dispositionOf(text) !== undefined || (isHeader && /^form-data\b/i.test(text)),
+    'attachment; filename="a.pdf"',
+  ],
   [
     'cache_control',
-    (text) => text.split(',').every((one) => DIRECTIVE.test(one.trim().toLowerCase())),
+    (text, isHeader) =>
+      text
+        .toLowerCase()
+        .split(',')
+        .map((one) => one.trim())
+        .every((one) => DIRECTIVE.test(one) || (isHeader && OTHER_DIRECTIVE.test(one))),
     'public, max-age=60',
   ],
   ['content_language', (text) => LANGUAGES.test(text), 'en-US'],
@@ -45,12 +58,16 @@ export function headersToKeep(
   before = '',
 ): string {
   for (const [name, isValid, example] of FIELDS) {
-    const text = field(name)?.trim() ?? ''
-    if (text !== '' && (text.length > HEADER_CHARS_MAX || !isValid(text)))
-      throw insiError('INVALID_PARAMETER', `Invalid ${name}: must be a value of that header, such as ${example}`)
+    const header = name.replace('_', '-')
+    const isHeader = field(name) === undefined
+    const text = String(field(name) ?? headers[header] ?? '').trim()
+    if (text !== '' && (text.length > HEADER_CHARS_MAX || !isValid(text, isHeader)))
+      throw insiError(
+        'INVALID_PARAMETER',
+        `Invalid ${isHeader ? header : name}: must be a value of that header, such as ${example}`,
+      )
   }
-  const given = (name: string, header?: string): string | undefined =>
-    (field(name) ?? header)?.slice(0, HEADER_CHARS_MAX).trim()
+  const given = (name: string, header?: string): string | undefined => (field(name) ?? header)?.trim()
   const { 'cache-control': ownCaching = '', expires = '' } = headers
   const disposition = given('content_disposition', textOf(headers['content-disposition']))
   const caching = given('cache_control', ownCaching === '' || ABOUT_REQUEST.test(ownCaching) ? undefined : ownCaching)

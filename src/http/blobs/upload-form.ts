@@ -1,8 +1,8 @@
 // Reads a multipart form with one file. The fields can come before or after it.
-import type { IncomingMessage } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { Readable } from 'node:stream'
 import { Busboy } from '@fastify/busboy'
-import type { BusboyHeaders } from '@fastify/busboy'
+import type { BusboyHeaders, Dicer } from '@fastify/busboy'
 import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
@@ -20,6 +20,7 @@ export interface FormFile {
   readonly contentType: string
   /** Empty if the client did not send one. */
   readonly fileName: string
+  readonly headers: IncomingHttpHeaders
 }
 
 /**
@@ -33,6 +34,10 @@ export function readForm(
 ): Promise<ReadonlyMap<string, string>> {
   const fields = new Map<string, string>()
   const form = newForm(request)
+  let headers: IncomingHttpHeaders = {}
+  // Busboy does not pass on the headers of a part, but the parser inside it does.
+  const { parser } = Reflect.get(form, '_parser') as { readonly parser: Dicer }
+  parser.prependListener('part', (part) => part.on('header', (sent) => (headers = sent as IncomingHttpHeaders)))
   return new Promise((resolve, reject) => {
     let file: Readable | undefined
     let received: Promise<void> = Promise.resolve()
@@ -63,7 +68,7 @@ export function readForm(
       }
       file = stream
       // Some clients send no name.
-      received = onFile({ stream, contentType, fileName: fileName ?? '' }, fields)
+      received = onFile({ stream, contentType, fileName: fileName ?? '', headers }, fields)
       received.catch(fail)
     })
     form.on('partsLimit', () => fail(insiError('INVALID_UPLOAD', `A form can have at most ${PARTS_MAX} parts`)))

@@ -48,7 +48,7 @@ function checkField(access: Access, source: Fields, { name, required, type }: Re
 }
 
 function checkVariants(caller: Caller, source: Fields, field: RequestField): void {
-  if (source.get(field.name) === undefined) return
+  if ((source.get(field.name) ?? null) === null) return
   for (const { location, source: element, variant } of eachVariant(source, field, field.name)) {
     locating(location, () => {
       const space = variant.fields.find(({ type }) => type === 'space')

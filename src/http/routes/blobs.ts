@@ -260,7 +260,8 @@ async function receiveForm(ctx: RequestContext, one: FileUpload, overtaken: Over
   const checksums = checksumsIn(req.headers)
   const [ofForm, ofFile] = [new ContentCheck(checksums), new ContentCheck(checksums)]
   if (checksums.length > 0) req.on('data', (chunk: Buffer) => ofForm.add(chunk))
-  const fields = await readForm(req, 'blob', async ({ contentType, fileName, stream }, before) => {
+  const fields = await readForm(req, 'blob', async ({ contentType, fileName, headers, stream }, before) => {
+    const ofPart = new ContentCheck(checksumsIn(headers))
     const key = before.get('key') ?? keyInQuery
     if (key !== '') await one.check(targetOf(ctx, key, before))
     one.expect(Number(req.headers['content-length'] ?? 0) - FORM_OVERHEAD_BYTES)
@@ -268,7 +269,7 @@ async function receiveForm(ctx: RequestContext, one: FileUpload, overtaken: Over
     name = fileName
     // The key can also follow the file.
     file = new GuardedFile(ctx, key === '' ? {} : { key: keyBytes(key), contentType: typeOf(type, name, key) })
-    await one.receive(file.passed(stream, ofFile))
+    await one.receive(ofPart.passed(file.passed(stream, ofFile)))
   })
   const notOfForm = ofForm.wrong()
   const wrong = ofFile.wrong().find((checksum) => notOfForm.includes(checksum))

@@ -80,7 +80,7 @@ export interface BumpCommand extends WriteCommand {
 }
 
 /** Like a bump by a negative `delta`, whose `min` is 0 unless the number is already negative. */
-export interface DecrementCommand extends WriteCommand, Pick<BumpCommand, 'delta' | 'ttlMs'> {
+interface DecrementCommand extends WriteCommand, Pick<BumpCommand, 'delta' | 'ttlMs'> {
   readonly type: 'kv.decrement'
 }
 

@@ -37,11 +37,11 @@ test.each([
   ['X-Amz-Content-Sha256', hash('sha256', FILE, 'hex')],
   ['X-Amz-Checksum-Sha256', hash('sha256', FILE)],
   ['X-Amz-Checksum-Crc32', 'y/Q5Jg=='],
-  ['X-Goog-Hash', `crc32c=4waSgw==,md5=${hash('md5', FILE)}`],
+  ['X-Amz-Checksum-Crc32c', '4waSgw=='],
   ['X-Ms-Blob-Content-Md5', hash('md5', FILE)],
   ['X-Checksum-Sha1', hash('sha1', FILE, 'hex')],
   ['Upload-Checksum', `sha1 ${hash('sha1', FILE)}`],
-  ['OC-Checksum', `MD5:${hash('md5', FILE, 'hex')}`],
+  ['X-File-Checksum', `MD5:${hash('md5', FILE, 'hex')}`],
 ])('%s is checked', async (name, value) => {
   expectRefused(await call('set?key=a', '123456780', { [name]: value }), `${name.toLowerCase()} does not match`)
   expect((await call('get?key=a')).status).toBe(404)
@@ -56,6 +56,7 @@ test.each([
   { 'X-Checksum': hash('md5', FILE) },
   { 'X-Amz-Checksum-Crc64nvme': 'AAAAAAAAAAA=' },
   { 'X-Amz-Content-Sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER' },
+  { 'X-Checksum-Blake3': 'AAAAAAAAAAA=' },
   { 'X-Amz-Trailer': 'x-amz-checksum-crc32' },
 ])('%j is refused, because it cannot be checked', async (headers) => {
   expectRefused(await call('set?key=a', FILE, headers), 'cannot be checked')
@@ -84,6 +85,32 @@ test('the checksum of a form is that of the form or of its file', async () => {
   expect((await call('get?key=a')).status).toBe(404)
   for (const content of [body, file])
     expect((await call('set', body, { ...type, ...digestOf(content) })).status).toBe(200)
+})
+
+test("a checksum in the headers of a form's file is checked", async () => {
+  const send = (header: string): Promise<Answer> => {
+    const part = `Content-Disposition: form-data; name="blob"; filename="a"\r\n${header}\r\n\r\n${FILE}`
+    return call('set?key=a', `--b\r\n${part}\r\n--b--\r\n`, { 'Content-Type': 'multipart/form-data; boundary=b' })
+  }
+  expectRefused(await send(`Content-MD5: ${hash('md5', 'other')}`), 'content-md5 does not match')
+  expectRefused(await send(`Content-Digest: sha-256=:${hash('sha256', 'other')}:`), 'does not match')
+  expectRefused(await send('Content-Digest: adler=:AAAAAA==:'), 'cannot be checked')
+  expect((await call('get?key=a')).status).toBe(404)
+  expect((await send(`Content-MD5: ${hash('md5', FILE)}`)).status).toBe(200)
+})
+
+test.each([
+  ['blob/copy', { key: 'a', target: 'b' }, 200],
+  ['blob/move', { key: 'a', target: 'b' }, 200],
+  ['blob/delete', { key: 'a' }, 202],
+  ['set', { key: 'a', value: FILE }, 200],
+])('%s refuses every checksum but that of its own body', async (route, fields, status) => {
+  await call('set?key=a', FILE)
+  const body = JSON.stringify(fields)
+  const send = (headers: Headers) => node.call('public', `/db/api/v1/${route}`, { token, body, headers })
+  expectRefused(await send(digestOf(FILE)), 'cannot be checked')
+  expect((await call('iterate/prefix')).json()).toEqual({ data: ['a'] })
+  expect((await send(digestOf(body))).status).toBe(status)
 })
 
 test('a part with a wrong checksum is not stored, and the earlier ones stay', async () => {

@@ -85,7 +85,17 @@ describe('headers', () => {
     expect(await headersOf(key)).toMatchObject({ 'content-disposition': served, 'content-security-policy': policy })
   })
 
-  test.each(['no-cache', 'max-age=0', 'max-age=9, max-stale', 'nonsense'])(
+  test.each([
+    ['Cache-Control', 'no-store; private'],
+    ['Cache-Control', 'max-age=1h'],
+    ['Content-Disposition', 'filename="a.pdf"'],
+    ['Content-Language', 'en_US'],
+  ])('%s: %s is refused', async (name, value) => {
+    const answer = await call('blob/set?key=a', 'text', { [name]: value })
+    expect([answer.status, answer.text]).toEqual([400, expect.stringContaining(`Invalid ${name.toLowerCase()}`)])
+  })
+
+  test.each(['no-cache', 'max-age=0', 'post-check=0, pre-check=0', 'max-age=9, max-stale', 'nonsense'])(
     'Cache-Control: %s is not kept',
     async (sent) => {
       await upload('a', { 'Cache-Control': sent })

@@ -1,10 +1,12 @@
 // Uploads files in parts, with interruptions.
 import { randomBytes } from 'node:crypto'
-import { readdir, stat } from 'node:fs/promises'
+import { readdir, stat, utimes, writeFile } from 'node:fs/promises'
 import http from 'node:http'
 import path from 'node:path'
 import { SignJWT } from 'jose'
 import { connect } from '../../../src/client/client.ts'
+import { insiError } from '../../../src/contract/errors.ts'
+import { run } from '../../unit/cli/run.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import type { Answer, CallOptions } from '../../support/nodes/http-node.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -78,6 +80,35 @@ test('the client continues an upload with its own ID only for the same file', as
     expect([offsets[0] !== 0, (await call('get?key=mine')).text === String(content)]).toEqual([content === old, true])
   }
   client.close()
+})
+
+test('files with the same size and time are not mixed', async () => {
+  const client = connect(`http://127.0.0.1:${node.port('public')}`, token)
+  const fileOf = (fill: string): File => new File([Buffer.alloc(2 * MIB, fill)], 'fw.bin', { lastModified: 1 })
+  const onProgress = (receivedBytes: number): void => {
+    if (receivedBytes > 0) throw new Error('interrupted')
+  }
+  await expect(client.blobs.set('fw', fileOf('A'), { upload: 'fw', onProgress })).rejects.toThrow('interrupted')
+  await client.blobs.set('fw', fileOf('B'), { upload: 'fw' })
+  expect((await call('get?key=fw')).text.includes('A')).toBe(false)
+  await call('cancel', { body: { key: 'fw' } })
+  await client.close()
+})
+
+test('insic does not continue an upload after the file was overwritten with the same size and time', async () => {
+  const file = path.join(node.directory, 'built.bin')
+  const env = { INSI_API_KEY: token, INSI_PUBLIC_ADDRESS: `127.0.0.1:${node.port('public')}` }
+  const upload = async (fill: string): Promise<string> => {
+    await writeFile(file, Buffer.alloc(2 * MIB, fill))
+    await utimes(file, 1, 1)
+    return (await run(['blob', 'upload', 'built', file], env)).stdout
+  }
+  const { staged } = node.services.blobs
+  staged.commit = () => Promise.reject(insiError('INVALID_UPLOAD'))
+  expect(await upload('A').finally(() => Reflect.deleteProperty(staged, 'commit'))).not.toBe('OK\n')
+  expect(await upload('B')).toBe('OK\n')
+  expect((await call('get?key=built')).text.includes('A')).toBe(false)
+  await call('cancel', { body: { key: 'built' } })
 })
 
 test('a part can overlap the earlier ones, but is not stored if it starts after them', async () => {
