@@ -142,7 +142,7 @@ test('a limited credential loads and runs scripts, but pushes out none that othe
   const large = (at: number): string => `return ${at} --${'x'.repeat(500_000)}`
   const hashes = [await backend.send('SCRIPT', 'LOAD', 'return 0'), await service.send('SCRIPT', 'LOAD', 'return 1')]
   for (let at = 0; at < 8; at += 1)
-    expect(await device.send('EVALSHA', String(await device.send('SCRIPT', 'LOAD', large(at))), 0)).toBe(at)
+    expect(await device.send('EVALSHA', (await device.send('SCRIPT', 'LOAD', large(at))) as Buffer, 0)).toBe(at)
   await device.sendAll([['MULTI'], ...[8, 9, 10, 11, 12].map((at) => ['SCRIPT', 'LOAD', large(at)]), ['EXEC']])
   await backend.send('SCRIPT', 'LOAD', large(13))
   expect(await backend.send('SCRIPT', 'EXISTS', ...hashes.map(String))).toEqual([1, 1])
