@@ -92,7 +92,7 @@ test('files with the same size and time are not mixed', async () => {
   await client.blobs.set('fw', fileOf('B'), { upload: 'fw' })
   expect((await call('get?key=fw')).text.includes('A')).toBe(false)
   await call('cancel', { body: { key: 'fw' } })
-  await client.close()
+  client.close()
 })
 
 test('insic does not continue an upload after the file was overwritten with the same size and time', async () => {
