@@ -35,7 +35,7 @@ export interface TenantContext {
   readonly events: RealTimeOrder<RecordedOperation>
 }
 
-/** Creates an entity with only the given limits, and returns its API key. Null if the cluster did not respond in time. */
+/** Creates an entity with only the given limits, whose database 1 is a cache. Returns its API key, or null if the cluster did not respond in time. */
 export async function createEntity(
   context: RunContext,
   name: string,
@@ -54,7 +54,13 @@ export async function createEntity(
     send: (client) => client.limits.set(key, { ...UNLIMITED, ...limits }),
     describe: () => 'changed',
   })
-  return changed.type === 'ok' ? key : null
+  if (changed.type !== 'ok') return null
+  const chosen = await sender.call({
+    operation: sender.operation(`choose the cache of ${name}`),
+    send: (client) => client.withKey(key).settings.set({ cacheDatabases: [1] }),
+    describe: () => 'changed',
+  })
+  return chosen.type === 'ok' ? key : null
 }
 
 export async function deleteEntity({ sender }: RunContext, apiKey: string): Promise<void> {
