@@ -11,6 +11,8 @@ interface RecoveryBug {
   readonly name: string
   /** In which the bug shows. */
   readonly scenario: Partial<Scenario>
+  /** For a bug that other rules often make up for. Default: 1. */
+  readonly seed?: number
   /** Changes the program. Returns a function that reverts the change. */
   readonly activate: () => () => void
 }
@@ -27,6 +29,7 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   {
     name: 'connections are served although their clients have left',
     scenario: { doors: ['http'], trouble: 'a stall of 15 s', work: 'scripts and values', timeoutMs: 5_000 },
+    seed: 11,
     activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
   },
   {

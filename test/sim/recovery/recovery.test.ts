@@ -17,12 +17,15 @@ const USUAL: Scenario = {
   awaitsLogin: true,
 }
 
-test.each(RECOVERY_BUGS)('the recovery check finds the planted bug: $name', async ({ activate, scenario }) => {
-  const check = async () => (await checkRecovery({ seed: 1, scenario: { ...USUAL, ...scenario } })).violation?.message
-  expect(await check()).toBeUndefined()
-  const undo = activate()
-  expect(await check().finally(undo)).toMatch(/^no recovery/)
-})
+test.each(RECOVERY_BUGS)(
+  'the recovery check finds the planted bug: $name',
+  async ({ activate, scenario, seed = 1 }) => {
+    const check = async () => (await checkRecovery({ seed, scenario: { ...USUAL, ...scenario } })).violation?.message
+    expect(await check()).toBeUndefined()
+    const undo = activate()
+    expect(await check().finally(undo)).toMatch(/^no recovery/)
+  },
+)
 
 const TIGHT: Partial<Scenario> = { timeoutMs: 250, slowness: 10, bottleneck: 'disks and threads' }
 
