@@ -134,6 +134,7 @@ step('a backup contains everything acknowledged before it, and three nodes can s
   const tenantKey = /insi_[\w-]+/.exec(created.stdout)?.[0] ?? 'none'
   expect((await cluster.set('node0', 'canary', CANARY)).status).toBe(200)
   expect((await photoOn('node1', { method: 'PUT', body: PHOTO }))[0]).toBe(200)
+  await cluster.chooseCache()
   await storeCollections(cluster.redis('node1'))
   await storeLongValues(cluster.redis('node1'))
   const tenant = await useTenant(tenantKey)

@@ -10,6 +10,7 @@ let cluster: ProcessCluster
 beforeAll(async () => {
   const extraYaml = 'raft: { logEntriesMax: 100, logRetainedEntries: 0 }\n'
   cluster = await ProcessCluster.running(3, { hasRedis: true, extraYaml })
+  await cluster.chooseCache()
   await storeCollections(cluster.redis('node0'))
 })
 afterAll(() => cluster.destroy())
