@@ -1,4 +1,5 @@
 // Creates, lists, rotates and deletes the API keys of an entity, including its aliases.
+import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/errors.ts'
 import { expiryOf } from '../../base/expiry.ts'
 import { expiryText } from '../../base/time-excess.ts'
@@ -215,7 +216,7 @@ function keyNamed(reader: StateReader, caller: Caller, name: string): KeyRecord 
   const named = keysNamed(reader, caller, name)
   const key = named.find((one) => !isReplaced(one)) ?? named[0]
   if (key === undefined)
-    throw insiError('INVALID_TARGET_KEY', 'No API key has this name. Look it up in the list of keys')
+    throw insiError('INVALID_TARGET_KEY', 'No API key has this name, ID or text. Look it up in the list of keys')
   if (named.every((other) => other === key || endsWith(key, other))) return changeable(caller, key, isCurrentChosen)
   throw insiError('INVALID_TARGET_KEY', 'Several API keys have this name. Use the ID from the list of keys')
 }
@@ -228,12 +229,14 @@ async function deleteNamed(deps: ApiKeyParts, caller: Caller, name: string): Pro
     // A rotation may have ended it.
     if (!result.ok && result.code !== 'API_KEY_NOT_FOUND') throw rejectionError(result.code, result.details)
   }
-  await remove(caller, isRepeated(caller, reader) ? '' : keyNamed(reader, caller, name).keyUuid)
+  const first = isRepeated(caller, reader) ? undefined : keyNamed(reader, caller, name)
+  const maySucceed = ({ grant }: KeyRecord): boolean => first === undefined || isDeepStrictEqual(grant, first.grant)
+  await remove(caller, first?.keyUuid ?? '')
   const { audit: _, ...last } = stepOf(caller, 'last')
   try {
     for (let round = 0; !isRepeated(last, reader); round += 1) {
       await replicator.readBarrier()
-      const left = keysNamed(reader, caller, name)
+      const left = keysNamed(reader, caller, name).filter(maySucceed)
       if (left.length === 0) break
       if (round === DELETION_ROUNDS_MAX) throw new Error('it keeps being rotated')
       await Promise.all(left.map(({ keyUuid }) => remove(stepOf(caller, keyUuid), keyUuid)))

@@ -124,6 +124,20 @@ test('a key that keeps being rotated makes the outcome unknown, and a repetition
   expect(await work(later)).toEqual([true])
 })
 
+test('deleting a name spares a key with other rights that gets the name at the same time', async () => {
+  const old = await insi.keys.create('m1', RIGHTS)
+  const { replicator } = node
+  const propose = replicator.propose.bind(replicator)
+  const created: (typeof old)[] = []
+  replicator.propose = async (...args) => {
+    replicator.propose = propose
+    created.push(await insi.keys.create('m1', { ...RIGHTS, keyPrefixes: ['other:'] }))
+    return propose(...args)
+  }
+  await insi.keys.delete('m1')
+  expect(await work(old, ...created)).toEqual([false, true])
+})
+
 test('a manager can delete itself by its name', async () => {
   const manager = await insi.keys.create('m1', { permissions: ['manage'] })
   await insi.withKey(manager.key).keys.delete('m1')
