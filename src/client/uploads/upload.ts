@@ -26,6 +26,8 @@ const PROGRESS_STEPS = 20
 const PROGRESS_BYTES_MIN = 256 * KIB
 /** Leaves room for the version of the file. */
 const OWN_ID_CHARS_MAX = 100
+/** Content that is in memory would otherwise block the application while it is hashed. */
+const HASHED_BYTES_PER_TURN = 4 * 1024 * 1024
 const CANCEL_MS_MAX = 2_000
 /** Once an upload has begun, it waits longer for a busy cluster, because a stream cannot be read again. */
 const PATIENT = { [PATIENCE]: 60_000 }
@@ -50,10 +52,7 @@ export async function uploadFile(
 ): Promise<number> {
   const revision = file.size < RESUMABLE_BYTES_MIN ? await sendWhole(upload, file) : undefined
   if (revision !== undefined) return revision
-  const id =
-    ownId === undefined
-      ? newIdempotencyKey(upload.http.clock.nowMs())
-      : await idOfVersion(ownId, file, upload.options.signal)
+  const id = ownId === undefined ? newIdempotencyKey(upload.http.clock.nowMs()) : await idOfVersion(upload, ownId, file)
   try {
     return await sendParts(upload, id, partsOfFile(file), await askOffset(upload, id, file.size), onProgress)
   } catch (error) {
@@ -63,7 +62,7 @@ export async function uploadFile(
 }
 
 /** The bytes that have already arrived are not sent again. Another file must therefore get another ID, or the two would be mixed. */
-async function idOfVersion(ownId: string, file: FileBody, signal: AbortSignal | undefined): Promise<string> {
+async function idOfVersion({ http, options: { signal } }: Upload, ownId: string, file: FileBody): Promise<string> {
   // Web Crypto cannot hash a stream, and pages without HTTPS do not have it.
   const hash: [number, number] = [1, 1]
   const add = (bytes: Uint8Array): void => {
@@ -73,10 +72,19 @@ async function idOfVersion(ownId: string, file: FileBody, signal: AbortSignal | 
     }
   }
   add(new TextEncoder().encode(JSON.stringify([ownId, file.size])))
+  let hashedBytes = 0
+  // The first request reports an abort.
+  const isAborted = (): boolean => signal?.aborted === true
   for await (const chunk of bytesIn(file.stream())) {
-    // The first request reports it.
-    if (signal?.aborted === true) break
-    add(chunk)
+    for (let at = 0; at < chunk.length && !isAborted(); at += HASHED_BYTES_PER_TURN) {
+      const slice = chunk.subarray(at, at + HASHED_BYTES_PER_TURN)
+      add(slice)
+      hashedBytes += slice.length
+      if (hashedBytes < HASHED_BYTES_PER_TURN) continue
+      hashedBytes = 0
+      await delay(http.clock, 0)
+    }
+    if (isAborted()) break
   }
   const [low, high] = hash
   return `${Array.from(ownId).slice(0, OWN_ID_CHARS_MAX).join('')}-${(low >>> 0).toString(36)}-${(high >>> 0).toString(36)}`

@@ -26,7 +26,7 @@ const ALGORITHMS = new Map<string, { readonly sizeBytes: number; readonly begin:
 ])
 
 /** The value has algorithms and their checksums, as in `sha-256=:…:, md5=:…:`. */
-const LIST_HEADER = /^(x-)?(content-|repr-)?digest$|checksum$/
+const LIST_HEADER = /^(x-)?(content-|repr-)?digest$|checksum$|^x-goog-hash$/
 /** The name ends with the algorithm, as in Content-MD5 or X-Amz-Checksum-Sha256. */
 const SINGLE_HEADER = /(?:content-(?=md\d|sha-?\d|crc)|checksum-(?!algorithm|type|mode))([\w-]{1,32})$/
 /** How clients of S3 say that there is no checksum. */
@@ -49,7 +49,7 @@ export function checksumsIn(headers: IncomingHttpHeaders): readonly Checksum[] {
   if (late !== undefined) throw unchecked(late, 'It must be a header, not a trailer')
   return Object.entries(headers).flatMap(([header, sent]) => {
     const name = SINGLE_HEADER.exec(header)?.[1]
-    if (name !== undefined) return sent === NO_CHECKSUM ? [] : [checksumOf(header, name, String(sent))]
+    if (name !== undefined) return String(sent) === NO_CHECKSUM ? [] : [checksumOf(header, name, String(sent))]
     if (!LIST_HEADER.test(header)) return []
     return String(sent)
       .split(',')

@@ -40,6 +40,7 @@ test.each([
   ['X-Amz-Checksum-Crc32c', '4waSgw=='],
   ['X-Ms-Blob-Content-Md5', hash('md5', FILE)],
   ['X-Checksum-Sha1', hash('sha1', FILE, 'hex')],
+  ['X-Goog-Hash', `crc32c=4waSgw==, md5=${hash('md5', FILE)}`],
   ['Upload-Checksum', `sha1 ${hash('sha1', FILE)}`],
   ['X-File-Checksum', `MD5:${hash('md5', FILE, 'hex')}`],
 ])('%s is checked', async (name, value) => {
