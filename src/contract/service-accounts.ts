@@ -43,7 +43,8 @@ export const serviceAccountsSchema = z
     const tenantOf = new Map<string, string>()
     for (const [tenant, accounts] of Object.entries(tenants)) {
       if (!Object.hasOwn(owners, tenant) || !OWNER.test(owners[tenant] ?? '')) {
-        const message = 'must have the Key UUID and the Data Scope UUID that `insic --root tenant show --no-keys` prints'
+        const message =
+          'must have the Key UUID and the Data Scope UUID that `insic --root tenant show --no-keys` prints'
         context.addIssue({ code: 'custom', path: ['owners', tenant], message })
       }
       for (const [at, account] of accounts.map(accountNameOf).entries()) {
