@@ -5,7 +5,7 @@ export type Received =
   /** A connection that starts after `position`. `isNew`: it does not resume an earlier one. */
   | { readonly type: 'begin'; readonly position: number; readonly isNew: boolean }
   | { readonly type: 'item'; readonly position: number; readonly json: string }
-  /** The events after `after` up to `through` were reported as missed. The node had deleted all events up to `trimmedThrough`. */
+  /** The events after `after` up to `through` were reported as missed. All events up to `trimmedThrough` were deleted or had expired. */
   | { readonly type: 'gap'; readonly after: number; readonly through: number; readonly trimmedThrough: number }
 
 export interface Expected {

@@ -14,6 +14,8 @@ import type { SimRandom } from './sim-random.ts'
 import type { SimTrace } from './sim-trace.ts'
 import type { Interest } from '../checks/expected-stream.ts'
 
+/** The default of `events.retain`. */
+const RETAIN_MS = 3_600_000
 const THINK_MS_MAX = 150
 /** How often a stream disconnects by itself. Each stream uses one of these rates. */
 const LEAVE_RATES = [0.01, 0.1] as const
@@ -217,7 +219,11 @@ export class SimStream {
       return
     }
     const gap = JSON.parse(text) as { missed_after: number; missed_through: number }
-    const trimmedThrough = session.node.state?.reader.eventWindow(this.caller.entityId).trimmedThrough ?? 0
+    const { services, state } = session.node
+    const { entityId } = this.caller
+    // A clock that jumps ahead lets stored events expire.
+    const expiredThrough = state?.reader.lastEventThrough(entityId, (services?.clock.nowMs() ?? 0) - RETAIN_MS) ?? 0
+    const trimmedThrough = Math.max(expiredThrough, state?.reader.eventWindow(entityId).trimmedThrough ?? 0)
     this.received.push({ type: 'gap', after: gap.missed_after, through: gap.missed_through, trimmedThrough })
     this.#world.trace.reach('events gap')
   }
