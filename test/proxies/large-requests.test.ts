@@ -20,6 +20,7 @@ let folder: string
 beforeAll(async () => {
   folder = await mkdtemp(path.join(tmpdir(), 'insic-'))
   cluster = await ProcessCluster.running(3)
+  await cluster.chooseCache()
   proxy = await startChosenProxy(
     cluster.nodeIds.map((nodeId) => cluster.node(nodeId)),
     'publicPort',

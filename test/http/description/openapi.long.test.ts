@@ -43,7 +43,7 @@ test.each(WITH_FIELDS)('$name uses the described fields, and none of any other r
     const body = method === 'POST' ? { [name]: 'x', unheard: 'x' } : undefined
     const query = body === undefined ? `?${name}=x&unheard=x` : ''
     const { text } = await node.call(listener, route.path + query, { method, token: key, body })
-    if (!new RegExp(`${name}(\\\\"| parameter:) is unknown`).test(text)) used.push(name)
+    if (!new RegExp(`"${name}\\\\" is unknown|Unknown parameter \\\\"${name}\\\\"`).test(text)) used.push(name)
   }
   // It shares its schema with delete.
   const others = route.name.endsWith('.getdel') ? ['value', 'revision', 'encoding'] : []
