@@ -254,7 +254,7 @@ describe.each(
 )('%s', (_name, route, field) => {
   test('is refused if it has the wrong type', async () => {
     // Null counts as absent, so it is only wrong for a field that a request needs.
-    const takesNull = !(field.name in goodBody(route)) && field.type !== 'permissions'
+    const takesNull = !field.required && field.type !== 'permissions'
     for (const wrong of WRONG_TYPES[field.type].filter((one) => one !== null || !takesNull)) {
       const answer = await send(route, { method: 'POST', body: { ...goodBody(route), [field.name]: wrong } })
       expectRefusal(answer, 'INVALID_FIELD', 'INVALID_LIMITS', 'MISSING_FIELD')
