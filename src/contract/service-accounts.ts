@@ -31,7 +31,8 @@ const accountSchema = z.strictObject({
 
 export const serviceAccountsSchema = z
   .strictObject({
-    issuer: z.string().min(1),
+    /** Only nodes of 0.8.0 use it. */
+    issuer: z.string().min(1).default('unknown'),
     audience: z.string().min(1),
     keys: z.array(keySchema).max(KEYS_MAX),
     /** By the names of declared tenants. */

@@ -10,8 +10,9 @@ import {
   ownerEntryOf,
   serviceAccountsSchema,
 } from '../contract/service-accounts.ts'
-import type { ServiceAccountsFile } from '../contract/service-accounts.ts'
+import type { ServiceAccountsConfig, ServiceAccountsFile } from '../contract/service-accounts.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
+import { KubeFailure } from './kube.ts'
 import type { Observation } from './observe.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { SideLoop } from './side-loop.ts'
@@ -22,8 +23,10 @@ const IDLE_MS = 30_000
 const RETRY_MIN_MS = 500
 const STATUS_KEY = 'serviceAccounts'
 const READY = 'Ready'
+const NO_DISCOVERY =
+  'Kubernetes publishes no signing keys (404). Set the first --service-account-issuer of its API server to an https URL'
 
-type Signer = Pick<ServiceAccountsFile, 'issuer' | 'keys'>
+type Signer = Pick<ServiceAccountsConfig, 'issuer' | 'keys'>
 
 /** No token is valid with it. It replaces a damaged file, because the nodes keep the accounts of the last valid one. */
 const NO_SIGNER: Signer = { issuer: 'unknown', keys: [] }
@@ -84,7 +87,9 @@ export class ServiceAccounts extends SideLoop<Observation> {
   }
 
   async #readSigner(): Promise<Signer> {
-    const answer = await this.deps.kube.readSigner()
+    const answer = await this.deps.kube.readSigner().catch((error: unknown) => {
+      throw error instanceof KubeFailure && error.status === 404 ? new Error(NO_DISCOVERY, { cause: error }) : error
+    })
     const { data, error } = serviceAccountsSchema.safeParse({ ...answer, audience: this.#audience, tenants: {} })
     if (data === undefined)
       throw new Error(`Kubernetes has not sent a valid issuer and signing keys: ${faultOf(error)}`)
@@ -152,7 +157,7 @@ function tenantsIn(files: Files): Tenant[] {
 }
 
 /** Undefined if it is missing or invalid. */
-function fileIn(files: Files): ServiceAccountsFile | undefined {
+function fileIn(files: Files): ServiceAccountsConfig | undefined {
   try {
     return serviceAccountsSchema.parse(JSON.parse(files[SERVICE_ACCOUNTS_FILE] ?? ''))
   } catch {

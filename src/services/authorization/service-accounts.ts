@@ -45,7 +45,7 @@ export class ServiceAccounts {
 
   /** With null, no account can sign in. Connections only end if their account is removed or loses rights, not if a signing key is removed. */
   trust(config: ServiceAccountsConfig | null): void {
-    const isSameIssuer = config?.issuer === this.#config?.issuer && config?.audience === this.#config?.audience
+    const isSameAudience = config?.audience === this.#config?.audience
     const accounts = new Map<string, OwnAccount>()
     for (const [tenant, listed] of Object.entries(config?.tenants ?? {})) {
       const tenantIds = idsIn(config?.owners[tenant] ?? '')
@@ -58,7 +58,7 @@ export class ServiceAccounts {
           hasEnded: false,
         }
         const earlier = this.#accounts.get(account.name)
-        const continues = isSameIssuer && earlier?.tenant === tenant && isCovered(earlier, permissions)
+        const continues = isSameAudience && earlier?.tenant === tenant && isCovered(earlier, permissions)
         accounts.set(account.name, continues ? Object.assign(earlier, account) : account)
       }
     }
@@ -89,7 +89,7 @@ export class ServiceAccounts {
     })
     if (config !== this.#config) return this.#verify(token, nowMs)
     const claims = partOf(token, 'claims') ?? {}
-    if (claims['iss'] !== config.issuer) throw refusal('The token has the wrong issuer', config.issuer)
+    // The issuer is not checked. The keys already prove which cluster has signed, and a cluster can have several issuers.
     if (![claims['aud']].flat().includes(config.audience))
       throw refusal('The token has the wrong audience', config.audience)
     const expiresAtMs = expiryIn((name) => claims[name], nowMs)

@@ -106,6 +106,14 @@ test.each(['ES256', 'RS256'])('a token with %s works wherever an API key does', 
   expect(await socket.next()).toMatchObject({ data: 'hello' })
 })
 
+test('tokens and connections keep working through a change of the issuer', async () => {
+  const redis = await node.connect(token)
+  const renewed = await sign({ claims: { iss: 'https://new.invalid' } })
+  expect((await call('/ping', renewed)).status).toBe(200)
+  trust({ issuer: 'https://new.invalid' })
+  expect([(await call('/ping', token)).status, await redis.line('INCR a')]).toEqual([200, 1])
+})
+
 test('a key can be listed twice', async () => {
   trust({ keys: [issuer.key, rsa.key, issuer.key] })
   expect((await call('/ping', token)).status).toBe(200)
@@ -116,7 +124,6 @@ test.each<[string, () => Promise<string>, string]>([
   ["a pod's default audience", claiming({ aud: [ISSUER] }), `wrong audience. It must be "${AUDIENCE}"`],
   ['a longer audience', claiming({ aud: `${AUDIENCE}-staging` }), 'wrong audience'],
   ['no audience', claiming({ aud: undefined }), 'wrong audience'],
-  ['another issuer', claiming({ iss: `${ISSUER}/` }), 'wrong issuer'],
   ['no expiration', claiming({ exp: undefined }), '"exp" is missing'],
   ['an expiration in the past', () => sign({ nowMs: clock.nowMs() - LIFETIME_MS }), 'expired at'],
   ['a start in the future', () => sign({ nowMs: clock.nowMs() + 120_000 }), 'not valid until'],

@@ -36,7 +36,7 @@ test.each<[string, object, RegExp]>([
   ['a name instead of the IDs', { owners: { shop: 'shop' } }, /^owners\.shop: /],
   ['an unknown field', { jwksUri: 'keys.json' }, /"jwksUri"/],
   ['an empty audience', { audience: '' }, /audience: /],
-  ['no issuer', { issuer: undefined }, /issuer: /],
+  ['no audience', { audience: undefined }, /audience: /],
   ['no keys', { keys: undefined }, /keys: /],
   ['a shared secret', { keys: [{ kty: 'oct', k: 'c2VjcmV0' }] }, /keys\.0\.kty/],
 ])('%s is refused', (_, changes, message) => {

@@ -80,11 +80,10 @@ test('the accounts and the keys are written once, and again when the keys change
 
 test.each<[string, () => unknown, string]>([
   ['are denied', () => release.kube.denied.add(`get ${JWKS}`), '403'],
-  ['are not served', () => release.kube.documents.clear(), '404'],
+  ['are not served', () => release.kube.documents.clear(), 'https URL'],
   ['are empty', () => release.kube.documents.set(JWKS, { keys: [] }), 'keys'],
   ['are null', () => release.kube.documents.set(JWKS, null), 'keys'],
   ['are incomplete', () => release.kube.documents.set(JWKS, { keys: [{ kty: 'RSA' }] }), 'keys.0.n'],
-  ['have no issuer', () => release.kube.documents.set(DISCOVERY, {}), 'issuer'],
 ])('if the keys %s, the last ones stay, the status says so, and accounts still change', async (_, fail, cause) => {
   list(shop(API))
   await pass()
