@@ -61,6 +61,9 @@ jobs:
       - uses: helm/kind-action@v1
         if: startsWith(matrix.step, 'kube')
         with:
+          version: v0.33.0
+          node_image: kindest/node:${{ matrix.step == 'kube_older' && 'v1.34.11' || 'v1.37.0' }}
+          kubectl_version: ${{ matrix.step == 'kube_older' && 'v1.34.11' || 'v1.37.0' }}
           cluster_name: insi
           wait: 180s
       - name: Allow the user namespaces that some tests need

@@ -120,13 +120,19 @@ test('--all names missing prerequisites first, and fails if anything was left ou
   expect(await run('--all install lint', { ON_ci: 'false' })).toMatchObject({ code: 1, visited: 'ci' })
 })
 
-test('Kubernetes does not start unasked, and the files that cannot run on kind count as left out', async () => {
+/** Adds stand-ins for a cluster of kind with this version of Kubernetes, and returns the variables that choose it. */
+function kindWith(version: string): Record<string, string> {
+  const script = `case "$*" in *" -") cat >/dev/null;; */version) echo '  "gitVersion": "v${version}",'; esac`
   for (const name of ['docker', 'kind', 'kubectl', 'helm', 'minio', 'promtool'])
-    writeFileSync(path.join(home, name), '#!/bin/sh\ncase "$*" in *" -") cat >/dev/null; esac', { mode: 0o755 })
-  symlinkSync(path.join(ROOT, 'test/container'), inCheckout('test/container'))
+    writeFileSync(path.join(home, name), `#!/bin/sh\n${script}`, { mode: 0o755 })
+  cpSync(path.join(ROOT, 'test/container/prometheus.Dockerfile'), inCheckout('test/container/prometheus.Dockerfile'))
   writeFileSync(inCheckout('.ci/latest-release'), 'HEAD')
+  return { KIND_CLUSTER_NAME: 'insi', INSI_HELM_4: path.join(home, 'helm') }
+}
+
+test('Kubernetes does not start unasked, and the files that cannot run on kind count as left out', async () => {
   const unasked = expect.stringMatching(/^Left out: .*INSI_KUBE_PROGRAMS/)
-  const onKind = { KIND_CLUSTER_NAME: 'insi', INSI_HELM_4: path.join(home, 'helm') }
+  const onKind = kindWith('1.37.0')
   expect(await run('--release kube', onKind)).toMatchObject({
     code: 1,
     visited: 'test:kube',
@@ -134,6 +140,23 @@ test('Kubernetes does not start unasked, and the files that cannot run on kind c
   })
   expect(await run('kube', onKind)).toMatchObject({ code: 0, results: ['ok'] })
   expect(await run('kube machines')).toMatchObject({ visited: '', results: [unasked, unasked] })
+})
+
+test('`kube_older` runs the rollouts at night, and only on Kubernetes 1.34', async () => {
+  expect((await run('--list --all')).output).toContain('kube_older')
+  expect((await run('--list --release')).output).not.toContain('kube_older')
+  expect(await run('kube_older', kindWith('1.37.0'))).toMatchObject({
+    visited: '',
+    results: ['Left out: Kubernetes 1.34, because the cluster has 1.37.0.'],
+  })
+  expect(await run('kube_older', { INSI_KUBE_PROGRAMS: home })).toMatchObject({
+    results: [expect.stringMatching(/^Left out: .*INSI_KUBE_OLDER_PROGRAMS/)],
+  })
+  writeFileSync(path.join(home, 'npm'), '#!/bin/sh\necho "$CI_TIER $INSI_KUBE_SUITE $4"')
+  expect(await run('kube_older', kindWith('1.34.11'))).toMatchObject({
+    output: expect.stringContaining('Kubernetes 1.34.11\nall whole kube/(bad-rollouts|install|upgrade)'),
+    results: ['ok'],
+  })
 })
 
 test('the first tier stops at the first failure, remembers nothing, and keeps the times of files', async () => {
