@@ -310,6 +310,11 @@ rules:
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, list, watch]
+  # An annotation makes the kubelet deliver a change of the ServiceAccounts at once.
+  - apiGroups: ['']
+    resources: [pods]
+    resourceNames: [insi-0, insi-1, insi-2, insi-3, insi-4, insi-5, insi-6, insi-7, insi-8]
+    verbs: [patch]
   # Lets a change reach a node that is down before the others. The PodDisruptionBudget protects the pods that are ready.
   - apiGroups: ['']
     resources: [pods/eviction]

@@ -1,6 +1,6 @@
 // The routes that show administrators the entities, the load and the audit log, and tenants their own activity. Included in routes.ts.
 import { QUEUE_TYPES } from './collection-types.ts'
-import { STORAGE_LIMITS, TENANT_REFERENCE, USAGE, VIEWER } from './entity-routes.ts'
+import { ROOT, STORAGE_LIMITS, TENANT_REFERENCE, USAGE, VIEWER } from './entity-routes.ts'
 import { ROLES } from './grant.ts'
 import {
   ACTIVITY_COLLECTIONS_MAX,
@@ -104,6 +104,13 @@ export const INSIGHT = {
     meaning: 'Operations per second across the whole cluster, measured over the last second.',
   }),
 } as const
+
+export const LOADED_ACCOUNTS = route('node', ROOT, {
+  name: 'admin.serviceAccounts',
+  path: '/admin/service-accounts',
+  output: object({ nodeId: string('node0'), sha256: nullable(string('9f86d081…')) }),
+  meaning: 'The digest of the `service-accounts.json` that this node uses, or null if it uses none.',
+})
 
 /** An administrative change, and who made it. */
 const AUDIT_RECORD = object({

@@ -4,7 +4,7 @@ import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'
 import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES } from './entity-routes.ts'
 import { EVENTS } from './event-routes.ts'
-import { INSIGHT, AUDIT, COLLECTIONS, MONITOR, TRAFFIC } from './insight-routes.ts'
+import { INSIGHT, AUDIT, COLLECTIONS, LOADED_ACCOUNTS, MONITOR, TRAFFIC } from './insight-routes.ts'
 import { ENTITY_KEYS, ENTITY_ROTATE, KEY_SECRET_RENEW, OPERATOR_KEYS } from './key-routes.ts'
 import { CACHE, VALUES } from './key-value-routes.ts'
 import { NODE_ROUTES } from './node-routes.ts'
@@ -27,6 +27,7 @@ const ENTITY_ROUTES: readonly Route[] = [
   LIMIT_ROUTES.set,
   ...Object.values(INSIGHT),
   AUDIT,
+  LOADED_ACCOUNTS,
 ]
 
 export const ROUTES: readonly Route[] = [

@@ -61,6 +61,22 @@ export const serviceAccountsSchema = z
 export type ServiceAccountsFile = z.input<typeof serviceAccountsSchema>
 export type ServiceAccountsConfig = z.output<typeof serviceAccountsSchema>
 
+export type ListedAccount = ServiceAccountsFile['tenants'][string][number]
+
+export const permissionsIn = ({ permissions }: ListedAccount) =>
+  ACCOUNT_PERMISSIONS.filter((one) => permissions?.includes(one) ?? true)
+
+/** What `wanted` leaves of the access in `earlier`. */
+export function keptAccounts(earlier: readonly ListedAccount[], wanted: readonly ListedAccount[]): ListedAccount[] {
+  const had = new Map(earlier.map((one) => [accountNameOf(one), permissionsIn(one)]))
+  return wanted.flatMap((account) => {
+    const asked = permissionsIn(account)
+    const permissions = asked.filter((one) => had.get(accountNameOf(account))?.includes(one))
+    if (permissions.length === 0) return []
+    return permissions.length === asked.length ? account : { ...account, permissions }
+  })
+}
+
 interface TenantIds {
   readonly keyUuid: string
   readonly scopeUuid: string

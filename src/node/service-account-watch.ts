@@ -1,4 +1,5 @@
 // Keeps a node's ServiceAccounts in line with their file. It is polled, because Kubernetes swaps a symbolic link above it.
+import { hash } from 'node:crypto'
 import type { Clock } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
@@ -33,6 +34,7 @@ export async function watchServiceAccounts(
     if (mayReturn || text === loadedText) return
     const config = text === null ? null : parseServiceAccounts(text)
     accounts.trust(config)
+    accounts.fileSha256 = text === null ? null : hash('sha256', text)
     loadedText = text
     log.info({ count: Object.values(config?.tenants ?? {}).flat().length }, 'loaded the ServiceAccounts')
   }

@@ -184,6 +184,16 @@ export class Kube {
     this.#hooks.onWrite('pod')
   }
 
+  /** Fails if the pod is gone, or if another one has taken its place. */
+  async annotatePod({ name, uid = '' }: PodView, annotations: Readonly<Record<string, string>>): Promise<void> {
+    const { namespace } = this
+    const body = { apiVersion: 'v1', kind: 'Pod', metadata: { name, namespace, uid, annotations } }
+    await this.#call(`patch pods/${name}`, () =>
+      this.#core.patchNamespacedPod({ name, namespace, body, fieldManager: FIELD_MANAGER, force: true }),
+    )
+    this.#hooks.onWrite('pod')
+  }
+
   /** Null if it does not exist. */
   async readConfigMap(name: string): Promise<ConfigMapData | null> {
     const map = await this.#found(`get configmaps/${name}`, () =>

@@ -1,16 +1,19 @@
 // Tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens. This is a separate file next to cluster.yaml, because
 // a sync overwrites that one, and nodes of earlier releases reject options that they do not know.
+import { hash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../base/errors.ts'
 import type { EntityInsight } from '../contract/insight-routes.ts'
 import {
   SERVICE_ACCOUNTS_FILE,
-  accountNameOf,
   hasId,
   idsIn,
+  keptAccounts,
   ownerEntryOf,
   serviceAccountsSchema,
 } from '../contract/service-accounts.ts'
 import type { ServiceAccountsConfig, ServiceAccountsFile } from '../contract/service-accounts.ts'
+import { AccountDelivery } from './account-delivery.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
 import { KubeFailure } from './kube.ts'
 import type { Observation } from './observe.ts'
@@ -19,9 +22,13 @@ import { SideLoop } from './side-loop.ts'
 import { TENANT_LIST_KEY } from './tenant-list.ts'
 import type { Tenant, TenantList } from './tenant-list.ts'
 
-const IDLE_MS = 30_000
-const RETRY_MIN_MS = 500
+/** Tokens with a new signing key are refused until it has been read. */
+const IDLE_MS = 5_000
+const RETRY_MS = 500
+const QUICK_RETRIES_MAX = 20
 const STATUS_KEY = 'serviceAccounts'
+/** The digest of the list of tenants that `Ready` is about. A pipeline waits for it, because `Ready` may be from before its change. */
+const CONFIRMED_KEY = 'serviceAccountsConfirmed'
 const READY = 'Ready'
 const NO_DISCOVERY =
   'Kubernetes publishes no signing keys (404). Set the first --service-account-issuer of its API server to an https URL'
@@ -43,6 +50,7 @@ export class ServiceAccounts extends SideLoop<Observation> {
   readonly #failing = new RepeatedFailure(this.deps, 'cannot update the ServiceAccounts')
   /** The name of the release's Service, as in the chart's notes. */
   readonly #audience = `${this.deps.names.set}.${this.deps.kube.namespace}.svc`
+  readonly #delivery = new AccountDelivery(this.deps)
   #retryCount = 0
 
   constructor(deps: ReconcilerDeps, hooks: Hooks) {
@@ -58,30 +66,35 @@ export class ServiceAccounts extends SideLoop<Observation> {
     const isDone = await this.#failing.note(this.pass())
     this.deps.metrics.set('insi_reconciler_service_accounts_stale', isDone ? 0 : 1)
     if (isDone || wasWoken) this.#retryCount = 0
-    return isDone ? IDLE_MS : Math.min(IDLE_MS, RETRY_MIN_MS * 2 ** this.#retryCount++)
+    return isDone || this.#retryCount++ >= QUICK_RETRIES_MAX ? IDLE_MS : RETRY_MS
   }
 
-  /** Resolves with false while accounts wait for their tenant. Rejects if the keys cannot be read, or the file cannot be written. */
+  /** Resolves with whether all running nodes agree with the values. Rejects if the keys cannot be read, or the file cannot be written. */
   async pass(): Promise<boolean> {
-    const { nodes, status } = this.seen ?? {}
-    if (!nodes || (isOff(nodes) && status?.[STATUS_KEY] === undefined)) return true
+    const { nodes, snapshot, status } = this.seen ?? {}
+    if (!nodes || !snapshot || (isOff(nodes) && status?.[STATUS_KEY] === undefined)) return true
     try {
       const files = (await this.deps.kube.readConfigMap(this.deps.names.nodes)) ?? {}
-      const isOn = tenantsIn(files).length > 0
-      const readSigner = () =>
-        this.#readSigner().catch(async (error: unknown) => {
-          // A removal must not wait for the keys.
-          await this.#write(files)
-          throw error
-        })
-      const waiting = await this.#write(files, isOn ? await readSigner() : undefined)
-      const text = waiting.length === 0 ? READY : `waiting until these tenants are ready: ${waiting.join(', ')}`
-      await this.#report(isOn ? text : undefined)
-      return waiting.length === 0
+      if (isOff(files)) {
+        await this.#report({})
+        return true
+      }
+      const reading = tenantsIn(files).length > 0 ? this.#readSigner() : undefined
+      // A removal must not wait for the keys.
+      const { text, waiting } = await this.#write(files, await reading?.catch(() => undefined))
+      const lagging = text === undefined ? [] : await this.#delivery.deliver(text, snapshot.pods)
+      await reading
+      const problems = [
+        ...(waiting.length > 0 ? [`waiting until these tenants are ready: ${waiting.join(', ')}`] : []),
+        ...lagging,
+      ]
+      const confirmed = { [STATUS_KEY]: READY, [CONFIRMED_KEY]: hash('sha256', files[TENANT_LIST_KEY] ?? '') }
+      await this.#report(problems.length === 0 ? confirmed : unconfirmed(problems.join('; ')))
+      return problems.length === 0
     } catch (error) {
       const note = `${messageOf(error)}. The nodes keep the signing keys that they have`
       await this.#hooks.tell({ reason: 'ServiceAccountsFailed', note, isWarning: true })
-      await this.#report(note)
+      await this.#report(unconfirmed(note))
       throw error
     }
   }
@@ -97,8 +110,8 @@ export class ServiceAccounts extends SideLoop<Observation> {
     return data
   }
 
-  /** Without `signer`, keeps the one in the file. Resolves with the tenants whose accounts were left out. */
-  async #write(files: Files, signer?: Signer): Promise<string[]> {
+  /** Without `signer`, keeps the one in the file. Resolves with its text, and the tenants whose accounts may still change. */
+  async #write(files: Files, signer?: Signer): Promise<{ text: string | undefined; waiting: string[] }> {
     const { kube, log, names } = this.deps
     const before = fileIn(files)
     const tenants: ServiceAccountsFile['tenants'] = {}
@@ -107,7 +120,7 @@ export class ServiceAccounts extends SideLoop<Observation> {
     for (const tenant of tenantsIn(files)) {
       const { name, serviceAccounts: named = [] } = tenant
       const { accounts, owner } = this.#admitted(tenant, before)
-      if (accounts.length < named.length) waiting.push(name)
+      if (!isDeepStrictEqual(accounts, named) || this.#hooks.entityOf(tenant) === undefined) waiting.push(name)
       if (accounts.length === 0) continue
       tenants[name] = accounts
       owners[name] = owner
@@ -115,17 +128,19 @@ export class ServiceAccounts extends SideLoop<Observation> {
     const { issuer, keys } = signer ?? before ?? NO_SIGNER
     const file = { issuer, audience: this.#audience, keys, tenants, owners }
     const [text, found] = [JSON.stringify(file), files[SERVICE_ACCOUNTS_FILE]]
-    if ((signer ?? found) !== undefined && text !== found && this.seen !== null) {
+    if ((signer ?? found) === undefined) return { text: undefined, waiting }
+    if (text !== found && this.seen !== null) {
       const { error } = serviceAccountsSchema.safeParse(file)
       if (error !== undefined) throw new Error(`the accounts are invalid: ${faultOf(error)}`)
+      await this.#report(unconfirmed('updating the nodes'))
       await kube.applyServiceAccounts(names.nodes, { [SERVICE_ACCOUNTS_FILE]: text })
       log.info({ tenants: Object.keys(tenants), keyCount: keys.length }, `wrote ${SERVICE_ACCOUNTS_FILE}`)
     }
-    return waiting
+    return { text, waiting }
   }
 
   /**
-   * The data with the tenant's name may belong to another team, so a tenant that is not ready gets no new accounts. It keeps the others
+   * The data with the tenant's name may belong to another team, so a tenant that is not ready gets no new access. It keeps the rest
    * if only its values are wrong, but not if it has been replaced.
    */
   #admitted(tenant: Tenant, before: ServiceAccountsFile | undefined) {
@@ -136,17 +151,18 @@ export class ServiceAccounts extends SideLoop<Observation> {
     const ids = idsIn(entry)
     const isSameData = entity === undefined || (ids === null ? entity.owner === entry : hasId(entity, ids))
     const owner = entity === undefined ? entry : ownerEntryOf(entity)
-    const earlier = new Set(entryOf(before?.tenants, name)?.map(accountNameOf))
-    return { accounts: named.filter((one) => isSameData && earlier.has(accountNameOf(one))), owner }
+    return { accounts: isSameData ? keptAccounts(entryOf(before?.tenants, name) ?? [], named) : [], owner }
   }
 
-  async #report(status: string | undefined): Promise<void> {
+  async #report(status: Files): Promise<void> {
     const { kube, names } = this.deps
     const found = await kube.readConfigMap(names.status)
-    if (found === null || found[STATUS_KEY] === status) return
-    await kube.applyServiceAccounts(names.status, status === undefined ? {} : { [STATUS_KEY]: status })
+    const isSame = [STATUS_KEY, CONFIRMED_KEY].every((key) => found?.[key] === status[key])
+    if (found !== null && !isSame && this.seen !== null) await kube.applyServiceAccounts(names.status, status)
   }
 }
+
+const unconfirmed = (why: string): Files => ({ [STATUS_KEY]: why, [CONFIRMED_KEY]: '' })
 
 type Files = NonNullable<Observation['nodes']>
 
@@ -165,14 +181,14 @@ function fileIn(files: Files): ServiceAccountsConfig | undefined {
   }
 }
 
-/** No account is named, and the nodes trust none. If the file is damaged, they may still trust those that it had before. */
-function isOff(files: Files): boolean {
-  const trusted = files[SERVICE_ACCOUNTS_FILE] === undefined ? {} : fileIn(files)?.tenants
-  return tenantsIn(files).length === 0 && trusted !== undefined && Object.keys(trusted).length === 0
+/** No account has ever been named. */
+const isOff = (files: Files): boolean => tenantsIn(files).length === 0 && files[SERVICE_ACCOUNTS_FILE] === undefined
+
+function inputOf(seen: Observation | null): string {
+  const pods = seen?.snapshot.pods.map(({ hasStarted, isRunning, uid }) => [uid, isRunning, hasStarted])
+  return JSON.stringify([seen?.nodes?.[TENANT_LIST_KEY], seen?.nodes?.[SERVICE_ACCOUNTS_FILE], pods])
 }
 
-const inputOf = (seen: Observation | null): string =>
-  `${seen?.nodes?.[TENANT_LIST_KEY]} ${seen?.nodes?.[SERVICE_ACCOUNTS_FILE]}`
 const entryOf = <Value>(record: Readonly<Record<string, Value>> | undefined, name: string): Value | undefined =>
   record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined
 const faultOf = ({ issues: [first] }: { issues: readonly { path: PropertyKey[]; message: string }[] }): string =>

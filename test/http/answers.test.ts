@@ -97,6 +97,7 @@ test('every route that returns JSON declares its schema and responds accordingly
   await call('admin.audit', {})
   await call('admin.log.set', { level: 'info' })
   await call('admin.log.get', {})
+  await call('admin.serviceAccounts', {})
   await call('admin.requests', {})
   await call('admin.api.ensure', { key_name: 'declared' })
   await call('admin.api.renewSecret', {})

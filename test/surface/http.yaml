@@ -2435,6 +2435,19 @@ routes:
           request_id: string or null
           node_id: string
       next: integer or null
+  admin.serviceAccounts:
+    path: /db/api/v1/admin/service-accounts
+    methods:
+      - GET
+      - POST
+    listener: private
+    API key: root
+    permissions: unrestricted keys only
+    required fields: nothing
+    status: '200'
+    response:
+      node_id: string
+      sha256: string or null
   key.create:
     path: /db/api/v1/keys/create
     methods:

@@ -30,6 +30,11 @@ rules:
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, list, watch]
+  # An annotation makes the kubelet deliver a change of the ServiceAccounts at once.
+  - apiGroups: ['']
+    resources: [pods]
+    resourceNames: [{{ join ", " $pods }}]
+    verbs: [patch]
   # Lets a change reach a node that is down before the others. The PodDisruptionBudget protects the pods that are ready.
   - apiGroups: ['']
     resources: [pods/eviction]

@@ -1,5 +1,6 @@
 // The routes about the node itself: health checks, metrics, its version and log level, an overview, and the OpenAPI documents.
 import { insiError } from '../../contract/errors.ts'
+import { LOADED_ACCOUNTS } from '../../contract/insight-routes.ts'
 import { LOGGING, OVERVIEW, REQUESTS, VERSION } from '../../contract/node-routes.ts'
 import type { NodeRequests } from '../../contract/node-routes.ts'
 import { ROUTES } from '../../contract/routes.ts'
@@ -62,6 +63,7 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
       log.warn({ requestId, from: before, to: level }, 'log level changed')
       return { nodeId, level: logLevel.level }
     }),
+    ...routeHandler(LOADED_ACCOUNTS, (_input, { nodeId }) => ({ nodeId, sha256: services.serviceAccounts.fileSha256 })),
     ...routeHandler(OVERVIEW, async (_input, { caller, nodeId }) => {
       const overview = { nodeId, version, ...(await services.overview()) }
       return caller.isUnconfirmed ? publicOverviewOf(overview) : overview

@@ -37,6 +37,8 @@ export function isAccountToken(token: string): boolean {
 }
 
 export class ServiceAccounts {
+  /** Of the file that is in use. */
+  fileSha256: string | null = null
   readonly #checks = new Turns<null>(CHECKS)
   #config: ServiceAccountsConfig | null = null
   #keys: CompactVerifyGetKey | undefined

@@ -28,7 +28,7 @@ async function one(kind: string, name: string, ...values: string[]): Promise<Man
   return found
 }
 
-test('its own Role names its objects where possible, and never allows reading Secrets, changing pods or deleting anything', async () => {
+test('its own Role names its objects where possible, and never allows reading Secrets or deleting anything', async () => {
   const { rules } = await one('Role', 'insi-reconciler')
   const unnamed = rules.filter(({ resourceNames }) => resourceNames === undefined)
   expect(unnamed.map(({ resources, verbs }) => [resources, verbs])).toEqual([

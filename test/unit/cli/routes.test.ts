@@ -45,7 +45,8 @@ const COMMAND_NAMES: Readonly<Record<string, string>> = {
   limits: 'api limits',
 }
 /** For people, the console, monitoring, the reconciler, libraries and code generators. */
-const WITHOUT_COMMAND = /^(console|ops|openapi)\.|^(key\.own|key\.signing|welcome|cluster\.(testify|makeWay|replace))$/
+const WITHOUT_COMMAND =
+  /^(console|ops|openapi)\.|^(key\.own|key\.signing|welcome|admin\.serviceAccounts|cluster\.(testify|makeWay|replace))$/
 
 test('every operation of the API has a command', () => {
   const commands = new Set(ALL_COMMANDS.map(nameOf))

@@ -39,6 +39,8 @@ test('every route of the API that needs a key has a method that is tested here',
     .map((path) => API + path)
   // Tested in test/unit/cli/observing.test.ts.
   elsewhere.push(`${API}/admin/log/get`, `${API}/admin/log/set`, `${API}/admin/overview`, `${API}/admin/requests`)
+  // Tested in test/unit/reconciler/service-accounts.test.ts.
+  elsewhere.push(`${API}/admin/service-accounts`)
   // Tested in test/http/blobs/resumable-uploads.test.ts.
   elsewhere.push(...['append', 'commit', 'received'].map((name) => `${API}/blob/${name}`))
   // Only insic sends these. See test/http/clients/client-cli.test.ts.

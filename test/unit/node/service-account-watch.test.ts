@@ -1,4 +1,5 @@
 // A node follows service-accounts.json, also while the file is replaced or damaged.
+import { hash } from 'node:crypto'
 import { chown, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -16,10 +17,12 @@ let clock: VirtualClock
 let errors: unknown[]
 let reports: boolean[]
 let account: Account
+let accounts: ServiceAccounts
 let stop: () => Promise<void>
 
 beforeEach(async () => {
-  const [issuer, accounts] = [await testIssuer(), new ServiceAccounts()]
+  const issuer = await testIssuer()
+  accounts = new ServiceAccounts()
   directory = await mkdtemp(path.join(tmpdir(), 'insi-accounts-'))
   configPath = path.join(directory, 'cluster.yaml')
   filePath = path.join(directory, SERVICE_ACCOUNTS_FILE)
@@ -56,11 +59,13 @@ test('a file that is only missing while it is replaced ends no account', async (
   expect(account.hasEnded).toBe(false)
   await rm(filePath)
   expect([await look(), await look(), account.hasEnded]).toEqual([false, false, true])
+  expect(accounts.fileSha256).toBeNull()
 })
 
 test('a half-written file ends no account, and is reported until it is complete', async () => {
   await writeFile(filePath, text.slice(0, 50))
   expect([await look(), await look()]).toEqual([true, true])
+  expect(accounts.fileSha256).toBe(hash('sha256', text))
   await writeFile(filePath, text)
   expect([await look(), account.hasEnded, errors]).toEqual([false, false, ['it is not valid JSON']])
 })

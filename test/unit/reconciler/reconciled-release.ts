@@ -2,6 +2,9 @@
 // test can kill it after any of its actions.
 import { CLUSTER_STATUS } from '../../../src/contract/cluster-view.ts'
 import type { ClusterStatus } from '../../../src/contract/cluster-view.ts'
+import { LOADED_ACCOUNTS } from '../../../src/contract/insight-routes.ts'
+import { SERVICE_ACCOUNTS_FILE } from '../../../src/contract/service-accounts.ts'
+import { hash } from 'node:crypto'
 import { createServer } from 'node:http'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -61,6 +64,8 @@ export class ReconciledRelease {
   /** Answers the requests that are not about the members. */
   admin: (url: string, text: string) => Promise<{ status: number; body: unknown }> = () =>
     Promise.resolve({ status: 404, body: {} })
+  /** The ServiceAccounts that a node has loaded. Undefined for a node of 0.8.0. */
+  loadedBy = (_nodeId: string): string | undefined => this.kube.data('insi')[SERVICE_ACCOUNTS_FILE]
   /** All actions in order: writes to Kubernetes and membership changes. */
   readonly effects: string[] = []
   /** The number of actions left until the reconciler is cut off. It does not learn the result of the last one. */
@@ -197,6 +202,12 @@ export class ReconciledRelease {
     if (request.headers.authorization !== this.keyOf(nodeId)) {
       const refusal = { error_type: 'AUTHENTICATION_FAILED', message: 'unknown key', hint: '', request_id: '1' }
       response.writeHead(401, { 'content-type': 'application/json' }).end(JSON.stringify(refusal))
+      return
+    }
+    const loaded = request.url === LOADED_ACCOUNTS.path ? this.loadedBy(nodeId) : undefined
+    if (loaded !== undefined) {
+      const body = { node_id: nodeId, sha256: hash('sha256', loaded) }
+      response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(body))
       return
     }
     if (request.url?.startsWith(PREFIX) === false || path === 'testify') {

@@ -1,4 +1,5 @@
 // The reconciler tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens.
+import { hash } from 'node:crypto'
 import { systemClock } from '../../../src/base/clock.ts'
 import { parseServiceAccounts } from '../../../src/config/service-accounts.ts'
 import type { EntityInsight } from '../../../src/contract/insight-routes.ts'
@@ -48,16 +49,26 @@ function put(name: string, text: string): void {
 const list = (...tenants: Tenant[]): void => put('tenants.json', JSON.stringify({ address: {}, tenants }))
 
 /** Each pass is that of a new process. */
-async function pass(isReady = true, entity = entityOf(1, 2)): Promise<boolean> {
+const pass = async (isReady = true, entity = entityOf(1, 2)): Promise<boolean> => (await begin(isReady, entity)).pass()
+
+async function begin(isReady = true, entity: EntityInsight | null = entityOf(1, 2), hasStarted = true) {
   const tell = ({ reason }: { reason: string }) => Promise.resolve(void told.push(reason))
   const accounts = new ServiceAccounts(instance.deps, {
     tell,
     isReady: () => isReady,
-    entityOf: () => entity,
+    entityOf: () => entity ?? undefined,
   })
-  accounts.follow((await instance.reconciler.look()).observed)
-  return accounts.pass()
+  const { observed } = await instance.reconciler.look()
+  const pods = observed.snapshot.pods.map((pod) => ({ ...pod, hasStarted }))
+  for (const { name } of pods) release.kube.put('pods', 'v1', 'Pod', name)
+  accounts.follow({ ...observed, snapshot: { ...observed.snapshot, pods } })
+  return accounts
 }
+
+const annotated = (): string[] =>
+  release.kube.writes.splice(0).flatMap((one) => /^patch pods\/(.+)/.exec(one)?.[1] ?? [])
+const isConfirmed = (): boolean =>
+  status('serviceAccountsConfirmed') === hash('sha256', release.kube.data('insi')['tenants.json'] ?? '')
 
 test('without accounts, nothing is asked or written', async () => {
   list({ name: 'blog' }, shop())
@@ -72,10 +83,87 @@ test('the accounts and the keys are written once, and again when the keys change
   const tenants = { shop: [API, JOBS] }
   const owners = { shop: `${uuid(1)} ${uuid(2)}` }
   expect(file()).toEqual({ issuer: ISSUER, audience: 'insi.shop.svc', keys: [keyOf('first')], tenants, owners })
-  expect([status(), release.kube.writes]).toEqual(['Ready', ['patch configmaps/insi', 'patch configmaps/insi-status']])
+  const writes = ['insi-status', 'insi', 'insi-status'].map((name) => `patch configmaps/${name}`)
+  expect([status(), release.kube.writes]).toEqual(['Ready', writes])
   release.kube.documents.set(JWKS, { keys: [keyOf('second')] })
   await pass()
   expect(file()).toMatchObject({ keys: [keyOf('second')], tenants })
+})
+
+test.each<[string, () => unknown]>([
+  ['a grant', () => list(shop(API, JOBS))],
+  ['the removal of the last account', () => list()],
+  ['a new signing key', () => release.kube.documents.set(JWKS, { keys: [keyOf('first'), keyOf('second')] })],
+])('%s is only confirmed when every node has loaded it, and a pod that lags is annotated', async (_, change) => {
+  list(shop(API))
+  await pass()
+  const [before, current] = [release.loadedBy('insi-1'), release.loadedBy]
+  release.loadedBy = (nodeId) => (nodeId === 'insi-1' ? before : current(nodeId))
+  change()
+  const accounts = await begin()
+  expect([await accounts.pass(), await accounts.pass()]).toEqual([false, false])
+  expect([status(), isConfirmed()]).toEqual(['insi-1 has not loaded the change', false])
+  expect(annotated()).toEqual(['insi-1', 'insi-1'])
+  release.loadedBy = current
+  expect([await accounts.pass(), status(), isConfirmed(), annotated()]).toEqual([true, 'Ready', true, []])
+})
+
+test('the confirmation is not that of new values, and ends before the file changes', async () => {
+  list(shop(API))
+  await pass()
+  list(shop(JOBS))
+  expect(isConfirmed()).toBe(false)
+  const seen: unknown[] = []
+  release.kube.gate = (request, isDone) => {
+    if (isDone && request === 'patch configmaps/insi') seen.push(status(), status('serviceAccountsConfirmed'))
+    return true
+  }
+  await pass()
+  expect([seen, isConfirmed()]).toEqual([['updating the nodes', ''], true])
+})
+
+test('nodes that cannot confirm are named and annotated once, and a node that has not started is not awaited', async () => {
+  list(shop(API))
+  const current = release.loadedBy
+  release.keyOf = (nodeId) => (nodeId === 'insi-2' ? 'other' : 'root')
+  release.loadedBy = (nodeId) => (nodeId === 'insi-1' ? undefined : current(nodeId))
+  const accounts = await begin()
+  expect([await accounts.pass(), await accounts.pass()]).toEqual([false, false])
+  expect(status()).toBe('insi-1 runs an earlier version, which cannot confirm; insi-2 does not answer')
+  expect(annotated().toSorted()).toEqual(['insi-1', 'insi-2'])
+  release.loadedBy = current
+  expect(await (await begin(true, entityOf(1, 2), false)).pass()).toBe(true)
+})
+
+test('without the right to annotate, the status still says who lags', async () => {
+  list(shop(API))
+  release.loadedBy = () => ''
+  release.kube.denied.add('patch pods/insi-0')
+  expect([await pass(), instance.denials.requests]).toEqual([false, ['patch pods/insi-0']])
+  expect(status()).toContain('insi-0 has not loaded')
+})
+
+test('a removal is delivered even if the keys cannot be read', async () => {
+  list(shop(API, JOBS))
+  await pass()
+  release.kube.documents.clear()
+  release.loadedBy = () => ''
+  list(shop(API))
+  await expect(pass()).rejects.toThrow('404')
+  expect(annotated()).toHaveLength(3)
+})
+
+test('nothing is confirmed while the tenant is unknown, as during a restore', async () => {
+  list(shop(API))
+  await pass()
+  expect([await (await begin(false, null)).pass(), file()?.tenants]).toEqual([false, { shop: [API] }])
+})
+
+test('while a tenant is not ready, its accounts gain no permission', async () => {
+  list(shop(JOBS))
+  await pass()
+  list(shop({ namespace: 'reports', name: 'jobs' }))
+  expect([await pass(false), file()?.tenants]).toEqual([false, { shop: [JOBS] }])
 })
 
 test.each<[string, () => unknown, string]>([
