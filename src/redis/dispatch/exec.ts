@@ -1,8 +1,8 @@
 // Runs a transaction in one of the three ways. The commands that only concern the connection run afterward.
-import { isDeepStrictEqual } from 'node:util'
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../../contract/limits.ts'
+import { isRenewal } from '../../services/core/caller.ts'
 import { authorize } from '../commands/access.ts'
 import { keyNamesOf } from '../commands/command.ts'
 import { compareOf, isRead } from '../commands/plan.ts'
@@ -260,9 +260,8 @@ async function changesKey({ caller, deps, pace }: RedisConnection, args: readonl
     pace.spend(LOGIN_BYTES + token.length)
     await pace.pause()
     try {
-      const { account, grants, presentedKeyUuid } = await deps.services.authenticator.authenticate(String(token))
-      if (account !== caller.account) return true
-      if (presentedKeyUuid !== caller.presentedKeyUuid || !isDeepStrictEqual(grants, caller.grants)) return true
+      const next = await deps.services.authenticator.authenticate(String(token))
+      if (next.presentedKeyUuid !== caller.presentedKeyUuid || !isRenewal(next, caller)) return true
     } catch (error) {
       if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error
     }

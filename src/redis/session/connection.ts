@@ -7,6 +7,7 @@ import { InsiError } from '../../base/errors.ts'
 import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { Ticket } from '../../services/admission/ticket.ts'
+import { isRenewal } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { Waiter } from '../../services/changes/key-waiters.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
@@ -345,7 +346,7 @@ export class RedisConnection {
       const { reason } = error.details
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
-    const isSame = caller.account === undefined ? token === this.#token : caller.account === this.#caller?.account
+    const isSame = this.#caller !== null && isRenewal(caller, this.#caller)
     // They would continue to receive the events of the old key's entity, with the permissions of the new key.
     if (this.subscriptions.count > 0 && !isSame)
       throw new RedisError('ERR unsubscribe before you log in with another key')

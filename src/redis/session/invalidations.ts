@@ -1,4 +1,5 @@
 // Writes invalidations to a connection. If a tracker on another node falls silent, its client has to forget everything.
+import { RecentMap } from '../../base/recent-map.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
@@ -6,8 +7,11 @@ import { INVALIDATIONS_CHANNEL } from '../protocol/server-channels.ts'
 import type { Invalidation } from './tracker.ts'
 
 const SILENCE_MS_MAX = 3 * SESSION_CHECK_INTERVAL_MS
+/** The tokens with which trackers have begun to redirect to one connection. A tracker whose token is forgotten is told so. */
+const SENDERS_MAX = 64
 
 interface Receiver {
+  readonly restrictedId: string | null
   readonly deps: Pick<RedisDeps, 'clock'>
   readonly isSubscriber: boolean
   sendMessage(write: (out: ReplyWriter) => boolean): void
@@ -19,9 +23,18 @@ export class Invalidations {
   readonly #connection: Receiver
   /** By the ID of each tracker on another node. */
   #heardMs: Map<number, number> | undefined
+  #senders: RecentMap<string, true> | undefined
 
   constructor(connection: Receiver) {
     this.#connection = connection
+  }
+
+  /** Whether a tracker with this `restrictedId` may write here. One that has begun to may continue after the token has been renewed. */
+  admits(restrictedId: string): boolean {
+    if (restrictedId !== this.#connection.restrictedId) return this.#senders?.get(restrictedId) === true
+    this.#senders ??= new RecentMap(SENDERS_MAX)
+    this.#senders.set(restrictedId, true)
+    return true
   }
 
   write(names: Invalidation, remoteId?: number): void {

@@ -1,4 +1,5 @@
 // The authenticated caller of a request.
+import { isDeepStrictEqual } from 'node:util'
 import type { Grant, Role } from '../../contract/grant.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
@@ -52,6 +53,12 @@ export interface Caller extends Requester {
   /** Only for writes. They give up their place while they wait for a lock or a claim. */
   readonly ticket?: Yielding
 }
+
+/** Whether a login changes nothing but when access ends, like that with a renewed token. An account may have gained permissions. */
+export const isRenewal = (next: Caller, earlier: Caller): boolean =>
+  next.account === earlier.account &&
+  (next.account !== undefined ||
+    (next.presentedKeyUuid === earlier.presentedKeyUuid && isDeepStrictEqual(next.grants, earlier.grants)))
 
 /** Any user of an application may have a signed token, so their jobs get only a share of the time. An account is the application itself. */
 export const isPaced = ({ account, tokenId }: Pick<Caller, 'account' | 'tokenId'>): boolean =>
