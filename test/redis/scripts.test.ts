@@ -269,7 +269,7 @@ test('a key can do with scripts only what it can do without them', async () => {
   const limited = await node.connect((created.json() as { readonly key: string }).key)
   expect(await limited.send('EVAL', 'return redis.call("SET", "own:a", 1)', 0)).toBe('OK')
   expect(await limited.send('EVAL', 'return redis.call("GET", "a")', 0)).toEqual(
-    new Error('NOPERM This API key can only use keys that start with "own:" (user_script:1)'),
+    new Error('NOPERM This client can only use keys that start with "own:" (user_script:1)'),
   )
 })
 

@@ -2,11 +2,12 @@
 // can also be in the query or a subprotocol. For blob links and Redis commands, it can be in the query.
 import { isUtf8 } from 'node:buffer'
 import { HintedError, InsiError, LimitError } from '../../base/errors.ts'
-import { insiError } from '../../contract/errors.ts'
+import { ERRORS, insiError } from '../../contract/errors.ts'
 import type { Role } from '../../contract/grant.ts'
 import { isOpenTo } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
 import type { Authenticator } from '../../services/authorization/authenticator.ts'
+import { isSignedToken } from '../../services/authorization/signed-tokens.ts'
 import { LINK_REFUSED } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
@@ -143,10 +144,12 @@ function refuse(ctx: RequestContext, error: unknown): never {
   if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error
   const { reason } = error.details
   const more = reason === undefined ? '' : ` ${reason}`
-  if (ctx.state.endpoint?.route.name === PING) throw insiError('AUTHENTICATION_FAILED', `${error.message}${more}`)
+  const refusal = (message: string): Error => insiError('AUTHENTICATION_FAILED', message, error.details)
+  if (ctx.state.endpoint?.route.name === PING) throw refusal(`${ERRORS.AUTHENTICATION_FAILED.meaning}${more}`)
   if (ctx.state.endpoint?.route.stream === true) {
     const invalid = reason === undefined ? STREAM_TOKEN_INVALID : `${STREAM_TOKEN_INVALID}.${more}`
-    throw insiError('AUTHENTICATION_FAILED', presentedTextOf(ctx) === '' ? STREAM_TOKEN_MISSING : invalid)
+    throw refusal(presentedTextOf(ctx) === '' ? STREAM_TOKEN_MISSING : invalid)
   }
-  throw insiError('AUTHENTICATION_FAILED', `Unauthorized: invalid or missing API key.${more}`)
+  const isToken = reason !== undefined && isSignedToken(presentedTextOf(ctx))
+  throw refusal(`${isToken ? 'Unauthorized.' : 'Unauthorized: invalid or missing API key.'}${more}`)
 }

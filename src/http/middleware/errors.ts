@@ -5,6 +5,7 @@ import { LineBudget } from '../../base/log.ts'
 import { DETAIL_HEADERS, ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { FAILURE_LINES_PER_SECOND_MAX } from '../../contract/limits.ts'
+import { withEndOfToken } from '../../services/authorization/ended-tokens.ts'
 import { faultOf } from '../../services/observe/limit-list.ts'
 import { sendError } from '../answers.ts'
 import { isBeforeSignIn } from '../console-session.ts'
@@ -27,7 +28,8 @@ const NO_PATH_COMMANDS = 'Send commands to /, /pipeline or /multi-exec'
 
 export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps) {
   const lines = new LineBudget(FAILURE_LINES_PER_SECOND_MAX)
-  return (ctx: RequestContext, error: unknown): void => {
+  return (ctx: RequestContext, thrown: unknown): void => {
+    const error = withEndOfToken(thrown, ctx.state.caller)
     if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
     const limit = limitNameOf(error)
     const isDropped = ctx.req.socket.destroyed && (limit === 'waitingRequests' || limit === 'abandonedWrites')
@@ -45,7 +47,12 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
     ctx.state.fault = faultOf(failure, services.memory)
     if (endpoint !== null) services.refusals.note(caller, failure, endpoint.route.name, requestId)
     if (status === UNAUTHORIZED && endpoint !== null && !isBeforeSignIn(ctx))
-      services.logFailedLogin(presentedTextOf(ctx), clientAddressOf(ctx, node.trustedProxies), endpoint.route.name)
+      services.logFailedLogin(
+        presentedTextOf(ctx),
+        clientAddressOf(ctx, node.trustedProxies),
+        details,
+        endpoint.route.name,
+      )
     // Programs search the message, so it never contains the name of a tenant.
     const explained = (text: string): string => services.refusals.explained(text, caller, failure)
     const skipped = status === INTERNAL_ERROR ? lines.take(clock.monotonicMs()) : null

@@ -5,6 +5,8 @@ import { ERRORS } from '../../contract/errors.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { OPERATOR_KEY } from '../../contract/key-shapes.ts'
 import { ROUTES } from '../../contract/routes.ts'
+import { isAccountToken } from '../../services/authorization/service-accounts.ts'
+import type { Caller } from '../../services/core/caller.ts'
 import type { RequestContext } from '../context.ts'
 import { pathOf } from '../query.ts'
 import { presentedTextOf } from './authenticate.ts'
@@ -22,7 +24,7 @@ export function hintOf(
     return 'List unfinished uploads with `insic file uploads` or blob/uploads. Cancel those that were abandoned, or wait 15 minutes until they expire. Otherwise, ask for a higher limit.'
   if (code === 'DISK_LIMIT_EXCEEDED' && details['current'] === 0) return 'Store less data, or ask for a higher limit.'
   if (code === 'AUTHENTICATION_FAILED') return keyHint(presentedTextOf(ctx))
-  if (code === 'PERMISSION_DENIED' && ctx.state.caller?.role !== undefined) return 'Ask someone who has the root key.'
+  if (code === 'PERMISSION_DENIED') return permissionHint(ctx.state.caller)
   if (code === 'NO_LEADER' && OPERATOR_KEY.test(presentedTextOf(ctx)))
     return `${ERRORS[code].hint} ${ctx.state.endpoint?.route.onCall ? 'This node cannot check your operator key. The root key still works.' : 'Meanwhile, a valid operator key works for: insic cluster status.'}`
   // With the console, the private listener also finds public routes. Any other route that was found is turned off.
@@ -39,10 +41,20 @@ export function hintOf(
   return `This route is on the ${name} listener${port === 0 ? '' : `, which has port ${port} on this node`}.`
 }
 
+function permissionHint(caller: Caller | null): string {
+  if (caller?.role !== undefined) return 'Ask someone who has the root key.'
+  if (caller?.account !== undefined)
+    return `The account's permissions are in the chart value tenants.${caller.account.tenant}.serviceAccounts. For what needs an API key, see docs/SERVICE-ACCOUNTS.md.`
+  if (caller?.tokenId === undefined) return ERRORS.PERMISSION_DENIED.hint
+  return 'Get a token that allows this. A token cannot do more than the API key that signed it.'
+}
+
 /** Depends only on the text that was sent, so it reveals nothing about the keys that exist. */
 function keyHint(text: string): string {
   if (text === '') return ERRORS.AUTHENTICATION_FAILED.hint
   if (text.toLowerCase() === 'bearer' || PLACEHOLDER.test(text))
     return 'The request has a placeholder instead of an API key. Check that the variable with your key is set.'
+  if (isAccountToken(text))
+    return "Check the pod's serviceAccountName, the audience of its token, and serviceAccounts in the chart's values. Read the token file again for each request."
   return 'The API key or token is not valid. Check that it is complete, belongs to this cluster, and has not expired or been deleted.'
 }

@@ -111,8 +111,7 @@ export class SessionAdmission implements WriteProgress {
 
   readonly #pause = async (denial: RateDenial): Promise<void> => {
     const connection = this.#connection
-    if (denial.limit === 0)
-      throw new RedisError('ERR the rate limit of this API key allows no requests', { limit: 'zeroRate' })
+    if (denial.limit === 0) throw new RedisError('ERR the rate limit allows no requests', { limit: 'zeroRate' })
     connection.hasWaited = true
     if (!connection.isClosed) await connection.flush()
     await connection.ticket.backOff(denial)

@@ -3,6 +3,7 @@ import { must } from '../../base/assert.ts'
 import { InsiError, asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import { mayBeLoad, waitedForLog } from '../../services/core/busy-log.ts'
+import { withEndOfToken } from '../../services/authorization/ended-tokens.ts'
 import type { Later } from '../commands/call.ts'
 import { hasFlag, isForWorkers, waitOf } from '../commands/command.ts'
 import { COMMANDS, lookUp } from '../commands/table.ts'
@@ -410,7 +411,7 @@ export class Dispatcher implements Dispatching {
       connection.selectError = connection.isLoggedIn ? NO_DATABASE : EARLY_SELECT
     connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${connection.errorText(error)}`)
     if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') {
-      connection.logFailedLogin()
+      connection.logFailedLogin(undefined, withEndOfToken(error, connection.owner).details)
       connection.client.endSoon()
     }
   }

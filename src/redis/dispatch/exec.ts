@@ -76,7 +76,7 @@ export async function prepareTransaction(connection: RedisConnection, admission:
     // A commit belongs to one API key, so the commands after it would use the data of the previous one.
     const mayLogIn = error === null && command.serve !== undefined
     if (mayLogIn && requests.length < commands.length - 1 && (await changesKey(connection, args)))
-      throw new RedisError('EXECABORT Transaction discarded because only its last command can change the API key.')
+      throw new RedisError('EXECABORT Transaction discarded because only its last command can change the login.')
     if (isLong(command, args)) await authorizeLong(connection, request)
     const isPlain = error === null && usesData(request) && command.access !== 'publish'
     requests.push(isLean && isPlain ? new LeanRequest(queued, request) : request)

@@ -4,9 +4,11 @@ import type { Writable } from 'node:stream'
 import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
+import type { ErrorDetails } from '../../base/errors.ts'
 import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { Ticket } from '../../services/admission/ticket.ts'
+import { withEndOfToken } from '../../services/authorization/ended-tokens.ts'
 import { isRenewal } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { Waiter } from '../../services/changes/key-waiters.ts'
@@ -208,7 +210,7 @@ export class RedisConnection {
   /** The reply to an error. It names the limit that has caused it, if any. */
   errorText(error: unknown): string {
     this.onError?.(error)
-    const failure = failureOf(error)
+    const failure = failureOf(withEndOfToken(error, this.#caller))
     return this.deps.services.refusals.explained(failure.text, this.owner, failure)
   }
 
@@ -342,7 +344,7 @@ export class RedisConnection {
       caller = await this.deps.services.authenticator.authenticate(token)
     } catch (error) {
       if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error
-      this.logFailedLogin(token)
+      this.logFailedLogin(token, error.details)
       const { reason } = error.details
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
@@ -358,8 +360,8 @@ export class RedisConnection {
   }
 
   /** Also for a command without a login, or with a key that has become invalid. */
-  logFailedLogin(token = this.#token ?? ''): void {
-    this.client.logFailedLogin(token)
+  logFailedLogin(token = this.#token ?? '', refusal?: ErrorDetails): void {
+    this.client.logFailedLogin(token, refusal)
   }
 
   /** For a client in this process, whose caller needs no login. */

@@ -1,5 +1,6 @@
 // What a session needs from its client, which is a socket or an HTTP request: commands, a way for replies, and what it can put up with.
 import type { Address } from '../../base/address.ts'
+import type { ErrorDetails } from '../../base/errors.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { TicketedRequest } from '../../services/admission/ticket.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
@@ -29,7 +30,7 @@ interface Identity {
   readonly request: Pick<TicketedRequest, 'ticket' | 'isRootActing'> | null
   /** Takes the room for one more client of the caller's tenant. Returns the error if there is none. */
   enter(caller: Caller): Error | null
-  logFailedLogin(token: string): void
+  logFailedLogin(token: string, refusal?: ErrorDetails): void
   /** Adds the bytes that have been transferred since the last call. */
   countTraffic(tenant: { inputBytes: number; outputBytes: number }): void
 }

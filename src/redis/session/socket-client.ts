@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import type { Address } from '../../base/address.ts'
 import type { Timer } from '../../base/clock.ts'
 import { limitNameOf } from '../../base/errors.ts'
+import type { ErrorDetails } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
 import { REDIS_LOGIN_BYTES_MAX, SMALL_RESPONSE_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Caller } from '../../services/core/caller.ts'
@@ -106,8 +107,8 @@ export class SocketClient implements SessionClient {
     return new RedisError(TOO_MANY_CLIENTS)
   }
 
-  logFailedLogin(token: string): void {
-    this.session.deps.services.logFailedLogin(token, this.#host)
+  logFailedLogin(token: string, refusal?: ErrorDetails): void {
+    this.session.deps.services.logFailedLogin(token, this.#host, refusal)
   }
 
   /** The socket counts anyway, so commands need not. */

@@ -15,11 +15,11 @@ import { hasId } from '../../contract/service-accounts.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
 import { DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
-import { ACCOUNT_ENDED, LINK_REFUSED } from '../core/caller.ts'
+import { LINK_REFUSED, accountText, endOfAccount } from '../core/caller.ts'
 import type { Account, Caller } from '../core/caller.ts'
 import type { Parts } from '../core/parts.ts'
 import type { AuthorizationLease } from './revocations.ts'
-import { isAccountToken } from './service-accounts.ts'
+import { isAccountToken, refusedAccount, refusedClaims } from './service-accounts.ts'
 import type { ServiceAccounts, VerifiedToken } from './service-accounts.ts'
 import { expiredToken, isSignedToken, refusedToken, verifySignedToken } from './signed-tokens.ts'
 import type { SignedToken } from './signed-tokens.ts'
@@ -152,7 +152,10 @@ export class Authenticator {
     const find = (): Caller => {
       const caller = this.#accountCallerOf(account)
       if (caller !== undefined) return caller
-      throw refusedToken('The tenant of the ServiceAccount has not been declared, or has been deleted or revoked')
+      throw refusedAccount(
+        account.name,
+        `The tenant of the ${accountText(account.name)} has not been declared, or has been deleted or revoked`,
+      )
     }
     return (lease.isHeld() ? this.#accountCallerOf(account) : undefined) ?? lease.take().then(find)
   }
@@ -293,7 +296,7 @@ export class Authenticator {
   }
 
   #authenticateVerified({ account, expiresAtMs }: VerifiedToken): Caller | Promise<Caller> {
-    if (expiresAtMs <= this.#signersTimeMs()) throw expiredToken(expiresAtMs)
+    if (expiresAtMs <= this.#signersTimeMs()) throw refusedClaims(account.name, expiredToken(expiresAtMs))
     return this.authenticateAccount(account)
   }
 
@@ -301,7 +304,7 @@ export class Authenticator {
   #accountCallerOf(account: Account): Caller | undefined {
     const { reader } = this.#deps
     const { grants, hasEnded, name, tenant, tenantIds } = account
-    if (hasEnded) throw refusedToken(ACCOUNT_ENDED)
+    if (hasEnded) throw refusedAccount(name, endOfAccount(account))
     // Names are not unique, but only one entity with a name can be declared.
     const entity = reader.entitiesNamed(tenant).find((one) => reader.usableKey(one.keyUuid)?.name === DECLARED_KEY_NAME)
     if (entity === undefined || (tenantIds !== null && !hasId(entity, tenantIds))) return undefined

@@ -5,11 +5,12 @@ import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.t
 import type { Input } from '../../contract/route.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
-import type { Caller } from '../core/caller.ts'
+import { subjectOf } from '../core/caller.ts'
+import type { Caller, Holder } from '../core/caller.ts'
 import { latin1OfTopic, unsharded } from '../events/binary-topics.ts'
 import { coversTopics, parsePattern } from '../events/topics.ts'
 
-type Granted = Pick<Caller, 'grants'>
+type Granted = Holder & Pick<Caller, 'grants'>
 
 /** Whether a pattern allows everything that another one does. */
 const COVERS = {
@@ -22,7 +23,7 @@ type PatternName = keyof typeof COVERS
 declare const narrowed: unique symbol
 
 /** The rules that apply to one kind of request. A key or topic needs a rule in each of the grants. */
-export interface Access {
+export interface Access extends Holder {
   readonly grants: readonly NarrowedGrant[]
   readonly [narrowed]: true
   readonly isPublishing?: boolean
@@ -49,9 +50,9 @@ export function requireAccess(
   for (const { rules } of caller.grants) {
     // Each permission can come from a different rule.
     for (const permission of needs.length === 0 ? [undefined] : needs) {
-      const permitted = permission === undefined ? rules : withPermission(rules, permission)
+      const permitted = permission === undefined ? rules : withPermission(caller, rules, permission)
       const named = permitted.length < rules.length ? permission : undefined
-      const found = space === undefined ? permitted : withSpace(permitted, space, named)
+      const found = space === undefined ? permitted : withSpace(caller, permitted, space, named)
       grants.push({
         rules: found,
         requestsPerSecond: null,
@@ -60,7 +61,8 @@ export function requireAccess(
       })
     }
   }
-  return { ...accessOf({ grants }), isPublishing: needs.includes('publish') }
+  const { account, kind, tokenId } = caller
+  return { ...accessOf({ grants, account, kind, tokenId }), isPublishing: needs.includes('publish') }
 }
 
 export function mayUse(caller: Granted, route: Parameters<typeof requireAccess>[1]): boolean {
@@ -72,29 +74,35 @@ export function mayUse(caller: Granted, route: Parameters<typeof requireAccess>[
   }
 }
 
-function withPermission(rules: readonly Rule[], permission: Permission): readonly Rule[] {
+function withPermission(holder: Holder, rules: readonly Rule[], permission: Permission): readonly Rule[] {
   const found = rules.filter(({ permissions }) => permissions.includes(permission))
   if (found.length > 0) return found
-  throw insiError('PERMISSION_DENIED', `This API key does not have the permission "${permission}"`)
+  const advice = holder.account ? ". Add it to the account's permissions in the chart's values" : ''
+  throw insiError('PERMISSION_DENIED', `${subjectOf(holder)} does not have the permission "${permission}"${advice}`)
 }
 
-function withSpace(rules: readonly Rule[], space: GrantSpace, permission: Permission | undefined): readonly Rule[] {
+function withSpace(
+  holder: Holder,
+  rules: readonly Rule[],
+  space: GrantSpace,
+  permission: Permission | undefined,
+): readonly Rule[] {
   const found = rules.filter(({ spaces }) => spaces.includes(space))
   // The database of a stored key depends on its space.
   if (found.length > 0) return found.map((rule) => (rule.db === undefined ? rule : { ...rule, spaces: [space] }))
-  throw refusal('use the spaces', rules, 'spaces', scopeOf({ permission }))
+  throw refusal(holder, 'use the spaces', rules, 'spaces', scopeOf({ permission }))
 }
 
 /** For one stored key. Throws PERMISSION_DENIED. */
-export function requireKeys({ grants }: Access, key: Uint8Array): void {
-  for (const grant of grants) if (!grant.rules.some((rule) => hasKey(rule, key))) throw keyRefusal(grant)
+export function requireKeys(access: Access, key: Uint8Array): void {
+  for (const grant of access.grants) if (!grant.rules.some((rule) => hasKey(rule, key))) throw keyRefusal(access, grant)
 }
 
 /** For all keys that start with a stored prefix. Throws PERMISSION_DENIED. */
-export function requirePrefix({ grants }: Access, prefix: Uint8Array): void {
-  for (const grant of grants) {
+export function requirePrefix(access: Access, prefix: Uint8Array): void {
+  for (const grant of access.grants) {
     if (!grant.rules.some((rule) => isInDatabase(rule, prefix) && hasPrefix(rule, nameOf(prefix))))
-      throw keyRefusal(grant)
+      throw keyRefusal(access, grant)
   }
 }
 
@@ -102,7 +110,7 @@ export function requirePrefix({ grants }: Access, prefix: Uint8Array): void {
 export function requireLists(access: Access, { number }: Database): Access {
   for (const grant of access.grants) {
     const hasList = (rule: Rule): boolean => hasNumber(rule, number) && (!rule.keys || rule.keyPrefixes?.length !== 0)
-    if (!grant.rules.some(hasList)) throw keyRefusal(grant)
+    if (!grant.rules.some(hasList)) throw keyRefusal(access, grant)
   }
   return access
 }
@@ -212,12 +220,13 @@ export function mayPublish({ grants }: Granted, topic: string): boolean {
 }
 
 /** `topic` can be a pattern. Throws PERMISSION_DENIED. */
-export function requireTopic({ grants, isPublishing }: Access, topic: string): void {
+export function requireTopic(access: Access, topic: string): void {
+  const { grants, isPublishing } = access
   // Subscribers would believe that a key has changed. The number of receivers would also reveal which keys are watched.
   if (isPublishing === true && /^__key(space|event)@/.test(latin1OfTopic(topic)))
-    throw insiError('PERMISSION_DENIED', 'A restricted API key cannot publish keyspace notifications')
+    throw insiError('PERMISSION_DENIED', 'Only an API key without restrictions can publish keyspace notifications')
   for (const grant of grants) {
-    if (!grant.rules.some((rule) => hasTopic(rule, topic))) throw topicRefusal(grant)
+    if (!grant.rules.some((rule) => hasTopic(rule, topic))) throw topicRefusal(access, grant)
   }
 }
 
@@ -237,13 +246,13 @@ export function requireUpload(caller: Granted, { contentType, key, sizeBytes = 0
   for (const { rules } of access.grants) {
     const withKey = rules.filter((rule) => key === undefined || hasKey(rule, key))
     const withType = withKey.filter(({ uploadTypes }) => contentType === undefined || hasType(uploadTypes, contentType))
-    if (withType.length === 0) throw refusal('upload files of the type', withKey, 'uploadTypes')
+    if (withType.length === 0) throw refusal(caller, 'upload files of the type', withKey, 'uploadTypes')
     bytesMax = Math.min(bytesMax, Math.max(...withType.map(({ maxUploadBytes }) => maxUploadBytes ?? Infinity)))
   }
   if (sizeBytes <= bytesMax) return bytesMax
   // No message can contain 404, see docs/ARCHITECTURE.md.
   const limit = String(bytesMax).includes('404') ? 'a smaller size' : `up to ${bytesMax} bytes`
-  throw insiError('PERMISSION_DENIED', `The file is too large. This API key can only upload files of ${limit}`)
+  throw insiError('PERMISSION_DENIED', `The file is too large. ${subjectOf(caller)} can only upload files of ${limit}`)
 }
 
 /** Whether the caller may do everything that `grant` allows. */
@@ -354,8 +363,8 @@ function scopeOf({ permission, space }: Pick<NarrowedGrant, 'permission' | 'spac
   return permission === undefined ? place : `${place} for requests that need the permission "${permission}"`
 }
 
-function keyRefusal({ rules, ...scope }: NarrowedGrant): Error {
-  if (!rules.some(isNarrow)) return refusal('use keys that start with', rules, 'keyPrefixes', scopeOf(scope))
+function keyRefusal(holder: Holder, { rules, ...scope }: NarrowedGrant): Error {
+  if (!rules.some(isNarrow)) return refusal(holder, 'use keys that start with', rules, 'keyPrefixes', scopeOf(scope))
   const allowed = rules.map(({ db, keyPrefixes, keys = [] }) => {
     const named = keys.map((key) => `the key ${JSON.stringify(key)}`)
     const others = keyPrefixes?.map((prefix) => `keys that start with ${JSON.stringify(prefix)}`) ?? ['keys']
@@ -364,9 +373,9 @@ function keyRefusal({ rules, ...scope }: NarrowedGrant): Error {
   return insiError('PERMISSION_DENIED', `This token can only use ${allowed.join(', or ')}${scopeOf(scope)}`)
 }
 
-function topicRefusal({ rules, ...scope }: NarrowedGrant): Error {
+function topicRefusal(holder: Holder, { rules, ...scope }: NarrowedGrant): Error {
   const names = rules.flatMap(({ topicNames = [] }) => topicNames)
-  if (names.length === 0) return refusal('use the topics', rules, 'topics', scopeOf(scope))
+  if (names.length === 0) return refusal(holder, 'use the topics', rules, 'topics', scopeOf(scope))
   const allowed = [
     ...names.filter((name) => !isPattern(name)).map((name) => `the exact topic ${JSON.stringify(name)}`),
     ...rules.flatMap(({ topics }) => topics ?? []).map((pattern) => `the topics ${JSON.stringify(pattern)}`),
@@ -378,9 +387,18 @@ function topicRefusal({ rules, ...scope }: NarrowedGrant): Error {
   return insiError('PERMISSION_DENIED', sentences.join('. '))
 }
 
-function refusal(action: string, rules: readonly Rule[], name: PatternName | 'spaces', scope = ''): Error {
+function refusal(
+  holder: Holder,
+  action: string,
+  rules: readonly Rule[],
+  name: PatternName | 'spaces',
+  scope = '',
+): Error {
   const texts = [...new Set(rules.flatMap((rule) => rule[name] ?? []))].map((text) => JSON.stringify(text))
-  return insiError('PERMISSION_DENIED', `This API key can only ${action} ${texts.join(' or ') || '(none)'}${scope}`)
+  return insiError(
+    'PERMISSION_DENIED',
+    `${subjectOf(holder)} can only ${action} ${texts.join(' or ') || '(none)'}${scope}`,
+  )
 }
 
 /** Throws FLUSH_PROTECTED. A cache can always be flushed. */

@@ -1,10 +1,13 @@
 // Verifies the tokens that Kubernetes issues for ServiceAccounts. All trust comes from this node's file, and none from the state or the token.
 import type { CompactVerifyGetKey } from 'jose'
+import { InsiError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { ANY_UPLOAD, SPACES } from '../../contract/grant.ts'
 import type { Grant, Permission } from '../../contract/grant.ts'
+import { SIGNED_TOKEN_CHARS_MAX } from '../../contract/limits.ts'
 import { ACCOUNT_PREFIX, accountNameOf, idsIn } from '../../contract/service-accounts.ts'
 import type { ServiceAccountsConfig } from '../../contract/service-accounts.ts'
+import { accountText, shortNameOf } from '../core/caller.ts'
 import type { Account } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import { permissionsOf } from './grants.ts'
@@ -32,9 +35,17 @@ export interface VerifiedToken {
 
 /** Whether a token claims to be that of a ServiceAccount. Applications can sign tokens with any subject, but only with HS256. */
 export function isAccountToken(token: string): boolean {
-  const header = partOf(token, 'header')
+  const header = token.length <= SIGNED_TOKEN_CHARS_MAX ? partOf(token, 'header') : undefined
   return header !== undefined && header['alg'] !== 'HS256' && subjectOf(token).startsWith(ACCOUNT_PREFIX)
 }
+
+/** Only for a token whose signature is valid, because the name reaches the log. */
+export const refusedAccount = (name: string, reason: string): InsiError =>
+  refusedToken(reason, { account: shortNameOf(name) })
+
+/** The same for a refusal that any kind of token can get. */
+export const refusedClaims = (name: string, { details }: InsiError): Error =>
+  refusedAccount(name, `The ${accountText(name)} was refused. ${details['reason']}`)
 
 export class ServiceAccounts {
   /** Of the file that is in use. */
@@ -92,11 +103,17 @@ export class ServiceAccounts {
     if (config !== this.#config) return this.#verify(token, nowMs)
     const claims = partOf(token, 'claims') ?? {}
     // The issuer is not checked. The keys already prove which cluster has signed, and a cluster can have several issuers.
-    if (![claims['aud']].flat().includes(config.audience))
-      throw refusal('The token has the wrong audience', config.audience)
-    const expiresAtMs = expiryIn((name) => claims[name], nowMs)
-    const account = this.#accounts.get(subjectOf(token))
-    if (account === undefined) throw refusedToken('No tenant lists the ServiceAccount of the token')
+    const subject = subjectOf(token)
+    let expiresAtMs: number
+    try {
+      if (![claims['aud']].flat().includes(config.audience))
+        throw refusal('The token has the wrong audience', config.audience)
+      expiresAtMs = expiryIn((name) => claims[name], nowMs)
+    } catch (error) {
+      throw error instanceof InsiError ? refusedClaims(subject, error) : error
+    }
+    const account = this.#accounts.get(subject)
+    if (account === undefined) throw refusedAccount(subject, `No tenant lists the ${accountText(subject)}`)
     const verified = { account, expiresAtMs }
     this.#verified.set(token, verified)
     return verified

@@ -10,6 +10,7 @@
 //
 // A token never allows more than its key does, and never allows managing keys. It becomes invalid when its key does.
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import type { ErrorDetails, InsiError } from '../../base/errors.ts'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
 import { insiError } from '../../contract/errors.ts'
 import { ANY_UPLOAD } from '../../contract/grant.ts'
@@ -113,11 +114,11 @@ function linkGrant(keys: readonly string[]): Grant {
 }
 
 /** Unless the signature is valid, the reason must not depend on which keys exist. */
-export function refusedToken(reason: string): Error {
-  return insiError('AUTHENTICATION_FAILED', undefined, { reason })
+export function refusedToken(reason: string, details?: ErrorDetails): InsiError {
+  return insiError('AUTHENTICATION_FAILED', `Unauthorized. ${reason}`, { ...details, reason })
 }
 
-export function expiredToken(expiresAtMs: number): Error {
+export function expiredToken(expiresAtMs: number): InsiError {
   return refusedToken(`The token expired at ${timeText(expiresAtMs)}`)
 }
 

@@ -1,6 +1,7 @@
 // The authenticated caller of a request.
 import { isDeepStrictEqual } from 'node:util'
 import type { Grant, Role } from '../../contract/grant.ts'
+import { ACCOUNT_PREFIX } from '../../contract/service-accounts.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
 import type { Requester } from './idempotency.ts'
@@ -24,7 +25,6 @@ export interface Account {
   readonly hasEnded: boolean
 }
 
-export const ACCOUNT_ENDED = 'The ServiceAccount has been removed from its tenant, or has lost a permission'
 export const LINK_REFUSED = 'A link only opens its file. Use an API key or a token'
 
 export interface Caller extends Requester {
@@ -53,6 +53,28 @@ export interface Caller extends Requester {
   /** Only for writes. They give up their place while they wait for a lock or a claim. */
   readonly ticket?: Yielding
 }
+
+/** Says what a caller has signed in with. A script or transaction in the executor only has the grants. */
+export type Holder = { readonly [Name in 'account' | 'kind' | 'tokenId']?: Caller[Name] | undefined }
+
+/** `NAMESPACE/NAME`, from the claim `sub`. */
+export const shortNameOf = (account: string): string => account.slice(ACCOUNT_PREFIX.length).replace(':', '/')
+
+/** No message can contain 404, see docs/ARCHITECTURE.md. */
+export const accountText = (account: string): string =>
+  account.includes('404') ? 'ServiceAccount of the token' : `ServiceAccount ${shortNameOf(account)}`
+
+/** How a sentence about the caller begins. */
+export function subjectOf({ account, kind, tokenId }: Holder): string {
+  if (account !== undefined) return `The ${accountText(account.name)}`
+  if (tokenId !== undefined) return 'This token'
+  return kind === undefined ? 'This client' : 'This API key'
+}
+
+export const endOfAccount = ({ hasEnded, name }: Account): string =>
+  hasEnded
+    ? `The ${accountText(name)} has been removed from its tenant, or has lost a permission`
+    : `The tenant of the ${accountText(name)} has been deleted or revoked, or its API key was replaced`
 
 /** Whether a login changes nothing but when access ends, like that with a renewed token. An account may have gained permissions. */
 export const isRenewal = (next: Caller, earlier: Caller): boolean =>

@@ -19,7 +19,6 @@ import type {
 import type { StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import { waitedForLog } from './busy-log.ts'
-import { ACCOUNT_ENDED } from './caller.ts'
 import type { Caller, Yielding } from './caller.ts'
 import { once } from './idempotency.ts'
 import type { LockWaits } from './lock-waits.ts'
@@ -143,10 +142,8 @@ export class Proposer {
    */
   async submitFor(caller: Caller, command: DirectCommand, isWanted?: () => boolean): Promise<CommandResult> {
     if (caller.kind === 'root') return await this.submit(once(caller, command), isWanted, caller.ticket)
-    if (caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()) {
-      throw insiError('AUTHENTICATION_FAILED', 'Unauthorized: the token expired before the request was complete.')
-    }
-    if (caller.account?.hasEnded === true) throw insiError('AUTHENTICATION_FAILED', `Unauthorized. ${ACCOUNT_ENDED}`)
+    const isExpired = caller.endsAtMs !== null && caller.endsAtMs <= this.#deps.clock.monotonicMs()
+    if (isExpired || caller.account?.hasEnded === true) throw insiError('AUTHENTICATION_FAILED')
     const { presentedKeyUuid: keyUuid } = caller
     return await this.submit(
       { type: 'key.act', timeMs: command.timeMs, keyUuid, command: once(caller, command) },

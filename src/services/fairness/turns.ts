@@ -18,11 +18,7 @@ interface TurnLimits<Key> {
 }
 
 const tooManyWaiting = (): Error =>
-  new LimitError(
-    'waitingRequests',
-    'OVERLOADED',
-    'This API key has too many large requests in progress. Nothing was changed',
-  )
+  new LimitError('waitingRequests', 'OVERLOADED', 'Too many large requests are in progress. Nothing was changed')
 
 export class Turns<Key = EntityId> {
   readonly #limits: TurnLimits<Key>

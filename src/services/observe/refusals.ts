@@ -24,7 +24,7 @@ const REASONS = {
   size: { text: 'they are too large', isProblem: true },
   time: { text: 'they take too long', isProblem: true },
   flush: { text: 'it is protected against flushing', isProblem: true },
-  permission: { text: 'the API key lacks a permission' },
+  permission: { text: 'the client lacks a permission' },
   rate: { text: 'they exceed a rate limit' },
   protocol: { isProblem: false },
   capacity: { text: 'the node is full or overloaded' },
