@@ -22,6 +22,8 @@ export default {
   testMatch: ['<rootDir>/test/{chart,conformance,http,raft,redis,sim,surface,tidy,unit}/**/*.test.ts'],
   // These belong to `npm run test:long`.
   testPathIgnorePatterns: ['<rootDir>/test/sim/', '\\.long\\.test\\.ts$'],
+  // Jest would take the manifests for packages.
+  modulePathIgnorePatterns: ['/dist/bundled/'],
   runtime: '<rootDir>/test/support/plain-modules.js',
   testEnvironment: '<rootDir>/test/support/plain-modules.js',
   setupFilesAfterEnv: ['<rootDir>/test/support/before-tests.js'],

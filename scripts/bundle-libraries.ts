@@ -3,6 +3,7 @@
 import { build } from 'esbuild'
 import path from 'node:path'
 import { LICENSES_FILE, noteBundled, writeLicenses } from './bundling/licenses.ts'
+import { writeManifests } from './bundling/manifests.ts'
 
 const DIST = path.resolve(import.meta.dirname, '../dist')
 
@@ -25,3 +26,4 @@ for (const file of ['reconciler/kubernetes.js', 'archive/s3/s3-sdk.js', 'archive
 }
 const licenses = path.join(DIST, LICENSES_FILE)
 writeLicenses(licenses, licenses)
+writeManifests(path.join(DIST, 'bundled'), licenses)

@@ -1,4 +1,4 @@
-// The build ships the licenses of the code that it bundles.
+// The build ships the licenses and manifests of the code that it bundles.
 import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { ROOT } from '../../support/programs.ts'
@@ -16,6 +16,16 @@ test('dist names every package in its programs, and no tool of the build', () =>
   expect(bundled).toContain('koa')
   expect(bundled.filter((name) => !names.includes(name))).toEqual([])
   expect(names).not.toContain('esbuild')
+})
+
+test('scanners find a manifest for every bundled library, in a folder without code', () => {
+  const files = globSync('dist/bundled/**/*.*', { cwd: ROOT }).filter((file) => !/@\d[^/]*$/.test(file))
+  expect(files.filter((file) => path.basename(file) !== 'package.json')).toEqual([])
+  const manifests = files.map((file) => JSON.parse(read(file)) as Record<string, string>)
+  const libraries = [...licenses.matchAll(/Included software =+\n(\S+ \d\S*)\n/g)].map(([, title]) => title)
+  expect(new Set(manifests.map(({ name, version }) => `${name} ${version}`))).toEqual(new Set(libraries))
+  expect(manifests.filter(({ license }) => !license)).toEqual([])
+  expect(manifests.map(({ name }) => name)).toEqual(expect.arrayContaining(['undici', 'wasmoon-lua5.1', 'preact']))
 })
 
 test('dist has the licenses of Lua, of the Kubernetes and S3 clients, and of the libraries in the console', () => {
