@@ -103,6 +103,13 @@ export type ClusterStatus = ValueOf<typeof CLUSTER_STATUS>
 /** The leader's view. */
 export type ClusterView = Omit<ClusterStatus, 'state' | 'data' | 'rollback'>
 
+/** Says whether the newest backups are encrypted. Empty if nothing is known. */
+export function encryptionText(known?: { encrypted?: boolean | undefined; hasKey?: boolean | undefined }): string {
+  if (known?.encrypted !== undefined) return known.encrypted ? 'encrypted' : 'not encrypted'
+  if (known?.hasKey === undefined) return ''
+  return `the nodes have ${known.hasKey ? 'an' : 'no'} encryption key, and cannot check the files`
+}
+
 /** Says whether an upgrade can be rolled back, and until when. */
 export function rollbackText({ release, state, until }: NonNullable<ClusterStatus['rollback']>): string {
   const rollback = `a rollback to ${release} is`

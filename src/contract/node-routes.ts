@@ -59,12 +59,16 @@ const PROBLEM = {
 const REFUSED = optional(listOf(object({ entity: string('myapp'), reason: string('disk') })))
 /** What a restore would get if the cluster were lost now. */
 export const PROTECTION = object({
-  /** The latest time that can be restored. Null if there is none. */
+  /** The latest time that can be restored. Null if none is known. */
   restorableUntil: nullable(time),
   /** Why a restore would not get further, and what to do. Null if the cluster is protected. */
   problem: nullable(string('the archiver cannot store the log')),
   /** Something to correct that does not affect the protection. */
   warning: nullable(string('backup.restore is a time that was not used')),
+  /** Whether the newest backup and the end of the archived log are encrypted. Absent until a node has read their headers. */
+  encrypted: optional(boolean()),
+  /** Whether the nodes have a key for backups. Only if they cannot read the location. */
+  hasKey: optional(boolean()),
 })
 export type Protection = ValueOf<typeof PROTECTION>
 /** The problems that a node has detected in itself. */
@@ -96,7 +100,7 @@ export const OVERVIEW = route('node', VIEWER, {
     archivedUntil: optional(time),
     /** Absent if the nodes know of no backup location and no archiver. */
     protection: optional(PROTECTION),
-    /** Absent if the node cannot know, and in earlier releases. */
+    /** Absent in earlier releases. */
     hasBackupLocation: optional(boolean()),
     operations: OPERATION_RATES,
     entities: object({

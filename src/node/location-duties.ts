@@ -123,6 +123,7 @@ export class LocationDuties {
         mustWrite: archiveLog,
         expectsLog: () => archiveLog && services.protection.isArchiverStoring,
         report: (fault) => services.protection.noteAccess(fault, restores),
+        reportEncryption: (encrypted) => (services.protection.encryption = { encrypted }),
       },
       signal,
     )

@@ -219,7 +219,9 @@ function storeReadings({ services, state }: NodeParts): Readings {
     insi_declarations_refused: services.declared.refusedCount,
     insi_backup_protected: protection === undefined ? null : protection.problem === null,
     insi_backup_restorable_timestamp_seconds:
-      protection === undefined ? null : new Date(protection.restorableUntil ?? 0).getTime() / MS_PER_SECOND,
+      protection === undefined || services.protection.isUnchecked
+        ? null
+        : new Date(protection.restorableUntil ?? 0).getTime() / MS_PER_SECOND,
     insi_log_archived_timestamp_seconds: services.logFeed.archivedMs / MS_PER_SECOND,
     insi_log_archive_gap_timestamp_seconds: services.logFeed.gapMs / MS_PER_SECOND,
     insi_blobs_missing: services.blobs.missingCount,

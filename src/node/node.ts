@@ -16,6 +16,7 @@ import { InsiError, asError, messageOf } from '../base/errors.ts'
 import type { Log, LogLevelControl } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { openCacheState } from '../cache/cache-state.ts'
+import { backupKeys } from '../config/backup-keys.ts'
 import type { Config, NodeConfig } from '../config/config.ts'
 import { unlistedDirectories } from '../config/existing-data.ts'
 import { isInKubernetes } from '../config/environment.ts'
@@ -329,6 +330,13 @@ async function start(context: StartContext): Promise<RunningNode> {
   if (location !== null)
     duties = new LocationDuties({ ...context, hosts, directory, replica, state, services }, location)
   duties?.start()
+  if (location === null && config.backup.checkedBy !== null) {
+    // The backup job reports a key that is unusable.
+    backupKeys().then(
+      (keys) => (services.protection.encryption = { hasKey: keys.length > 0 }),
+      () => {},
+    )
+  }
   parts.add('services', () => {
     duties?.stopWatching()
     return drain(services, [http.public, redis])

@@ -1,6 +1,6 @@
 // Reports what no decision depends on: the version, the formats, backups, the last restore, and whose requests are refused.
 import { Insight } from '../client/insight.ts'
-import { rollbackText } from '../contract/cluster-view.ts'
+import { encryptionText, rollbackText } from '../contract/cluster-view.ts'
 import { OVERVIEW } from '../contract/node-routes.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
 import type { ConfigMapData, EventNote } from './kube.ts'
@@ -85,13 +85,14 @@ export class Facts extends SideLoop<Observation> {
         text: event?.note ?? kept['restore'] ?? '',
       }
     }
-    const { archivedUntil, cluster, refused = [], version } = overview
+    const { archivedUntil, cluster, protection, refused = [], version } = overview
     const earlier = this.#archived.clusterId === clusterId ? this.#archived.until : ''
     this.#archived = { clusterId, until: archivedUntil ?? earlier }
     const data: ConfigMapData = {
       version,
       formats: cluster?.rollback === undefined || cluster.rollback.neverUpgraded ? '' : rollbackText(cluster.rollback),
       lastBackup: this.#lastBackup,
+      backupEncryption: encryptionText(protection),
       archivedUntil: this.#archived.until,
       restore: this.#restore.text,
       restoredTo: this.#restore.time,

@@ -14,7 +14,7 @@ const DISABLED: Finding = { status: 'False', reason: 'NoBackups', message: 'back
 
 function findingOf({ problem, restorableUntil, warning }: Protection): Finding {
   const reach =
-    restorableUntil === null ? 'nothing can be restored' : `the data can be restored up to ${restorableUntil}`
+    restorableUntil === null ? 'no time is known to be restorable' : `the data can be restored up to ${restorableUntil}`
   const message = [problem, reach, warning].filter((part) => part !== null).join('; ')
   return problem === null
     ? { status: 'True', reason: 'Restorable', message }

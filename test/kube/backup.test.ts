@@ -86,6 +86,10 @@ step('a cluster that has lost all disks is restored from its backup with the doc
   // The chart's default tenant, and that of the writer.
   expect(await backUp()).toContain(`Restored:  2 tenants, ${acknowledged} values,`)
   await seenByReconciler(await successAfter(0))
+  expect(await release.status()).toMatchObject({
+    Protected: 'False',
+    'conditions.json': expect.stringContaining('Set backup.restore to latest'),
+  })
 
   const [giveUp = ''] = documented('Restore everything').filter((block) => block.includes('replaceCluster'))
   await release.loseAllDisks()

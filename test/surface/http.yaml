@@ -3299,6 +3299,8 @@ routes:
         restorable_until: string or null
         problem: string or null
         warning: string or null
+        encrypted?: boolean
+        has_key?: boolean
       has_backup_location?: boolean
       operations:
         op_vs: number

@@ -57,6 +57,9 @@
 {{- if include "insi.restore.usesCheck" . }}
 - name: INSI_BACKUP_CHECKED_BY
   value: {{ printf "the Job %s-backup-check" (include "insi.fullname" .) | quote }}
+{{- else if and .Values.backup.enabled (eq .Values.backup.restore "never") }}
+- name: INSI_BACKUP_CHECKED_BY
+  value: {{ printf "the CronJob %s-backup" (include "insi.fullname" .) | quote }}
 {{- end }}
 {{- if $usesS3 }}
 {{- $own := list "NODE_OPTIONS" -}}

@@ -64,13 +64,21 @@ export async function isEncrypted(source: AsyncIterable<Buffer>): Promise<boolea
   return startsWithMagic(first)
 }
 
+/** Like isEncrypted(), but `all` still has the whole of `source`. */
+export async function peekHeader(
+  source: AsyncIterable<Buffer>,
+): Promise<{ readonly isEncrypted: boolean; readonly all: AsyncGenerator<Buffer> }> {
+  const { all, first } = await peek(source, coversMagic)
+  return { isEncrypted: startsWithMagic(first), all }
+}
+
 const coversMagic = (chunks: readonly Buffer[]): boolean => Buffer.concat(chunks).length >= MAGIC.length
 const startsWithMagic = (chunks: readonly Buffer[]): boolean => Buffer.concat(chunks, MAGIC.length).equals(MAGIC)
 
 /** `source` does not have to be encrypted. Throws InsiError SNAPSHOT_CORRUPT, or UnusableKey without the right key. */
 export async function* decrypted(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const { all, first } = await peek(source, coversMagic)
-  if (!startsWithMagic(first)) return yield* all
+  const { all, isEncrypted: hasHeader } = await peekHeader(source)
+  if (!hasHeader) return yield* all
   let sourceFailure: { readonly error: unknown } | undefined
   let headerBytes: number | null = 0
   const watched = async function* (): AsyncGenerator<Buffer> {

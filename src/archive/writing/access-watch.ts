@@ -1,4 +1,5 @@
 // Finds out whether a node can use its backup location. The archiver's success does not show that, because it has its own user and keys.
+// The headers that it reads also show whether the newest data is encrypted.
 import { pipeline } from 'node:stream/promises'
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -10,11 +11,11 @@ import type { Archive } from '../archive.ts'
 import { HISTORY_FOLDER, checkpointOf, readHistory } from '../catalog/history.ts'
 import { LOG_FOLDER, objectName } from '../catalog/log-catalog.ts'
 import { sampleLog, tailOfLog } from '../catalog/long-log.ts'
-import { decrypted, isEncrypted } from '../formats/encryption.ts'
+import { decrypted, isEncrypted, peekHeader } from '../formats/encryption.ts'
 import type { AccessFault } from './location-watch.ts'
 
 /** The pause doubles, because most mistakes are made during the setup, and requests to S3 cost money. */
-const PAUSE_MS = { first: 5_000, afterFault: 30_000, max: 600_000 }
+const PAUSE_MS = { first: 5_000, retry: 30_000, max: 600_000 }
 const ANSWER_MS_MAX = 60_000
 
 export interface AccessDeps {
@@ -30,23 +31,30 @@ export interface AccessDeps {
   /** Whether an archiver has reported data that must be in this location. */
   readonly expectsLog: () => boolean
   readonly report: (fault: AccessFault | null) => void
+  readonly reportEncryption: (isEncrypted: boolean) => void
 }
 
 /** Runs until `signal` makes it reject. There is only one check at a time, so a share that hangs does not use up the threads. */
 export async function watchAccess(deps: AccessDeps, signal: AbortSignal): Promise<never> {
   const { clock, report } = deps
   let hasFailed = false
+  // The first backup must not go unnoticed for long.
+  let awaitsData = deps.data !== 'nothing'
+  const reportEncryption = (isAllEncrypted: boolean): void => {
+    awaitsData = false
+    deps.reportEncryption(isAllEncrypted)
+  }
   for (let pauseMs = PAUSE_MS.first; ;) {
     const answered = new AbortController()
     delay(clock, ANSWER_MS_MAX, AbortSignal.any([signal, answered.signal])).then(
       () => report({ cannot: 'read', reason: `it has not answered for ${durationText(ANSWER_MS_MAX)}` }),
       () => {},
     )
-    const fault = await checkAccess(deps)
+    const fault = await checkAccess({ ...deps, reportEncryption })
     answered.abort()
     if (fault === null || fault.isCertain || hasFailed) report(fault)
     hasFailed = fault !== null
-    pauseMs = Math.min(pauseMs, hasFailed ? PAUSE_MS.afterFault : PAUSE_MS.max)
+    pauseMs = Math.min(pauseMs, hasFailed || awaitsData ? PAUSE_MS.retry : PAUSE_MS.max)
     await delay(clock, pauseMs, signal)
     pauseMs *= 2
   }
@@ -70,8 +78,11 @@ async function checkAccess(deps: AccessDeps): Promise<(AccessFault & { readonly 
       const end = (isAll ? objects : await tailOfLog(log, cluster, checkpoint)).at(-1)
       // Older data may have a key that is no longer needed.
       const isLogNewer = end !== undefined && (backup === undefined || end.timeMs >= Date.parse(backup.createdAt))
-      if (backup) await readStart(archive, backup.name, data === 'decrypt' && !isLogNewer)
-      if (end) await readStart(log, objectName(end), data === 'decrypt' && isLogNewer)
+      const found = [
+        backup && (await readStart(archive, backup.name, data === 'decrypt' && !isLogNewer)),
+        end && (await readStart(log, objectName(end), data === 'decrypt' && isLogNewer)),
+      ].filter((one) => one !== undefined)
+      if (found.length > 0) deps.reportEncryption(!found.includes(false))
     }
     cannot = 'write to'
     // A cluster leaves no files in a location that has not admitted it.
@@ -85,12 +96,20 @@ async function checkAccess(deps: AccessDeps): Promise<(AccessFault & { readonly 
   }
 }
 
-async function readStart(folder: Archive, name: string, mustDecrypt: boolean): Promise<void> {
+/** Resolves with whether the object is encrypted, or with undefined if it is gone. */
+async function readStart(folder: Archive, name: string, mustDecrypt: boolean): Promise<boolean | undefined> {
   // An idle archiver keeps replacing its last segment.
   const file = await folder
     .read(name)
     .catch((error: unknown) => (isMissingObject(error) ? null : Promise.reject(error)))
-  if (file !== null) await isEncrypted(mustDecrypt ? decrypted(file) : file).finally(() => file.destroy())
+  if (file === null) return undefined
+  try {
+    const header = await peekHeader(file)
+    if (mustDecrypt) await isEncrypted(decrypted(header.all))
+    return header.isEncrypted
+  } finally {
+    file.destroy()
+  }
 }
 
 async function probe(folder: Archive, name: string): Promise<void> {

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises'
 import { ArchiveError } from '../../archive/archive.ts'
 import type { Intent } from '../../archive/catalog/origins.ts'
 import { compressor, decompressed } from '../../archive/formats/compression.ts'
-import { encrypted } from '../../archive/formats/encryption.ts'
+import { encrypted, peekHeader } from '../../archive/formats/encryption.ts'
 import { IncomingBackup } from '../../archive/formats/incoming-backup.ts'
 import { laterWrites, openLocation, openSource } from '../../archive/location.ts'
 import { must } from '../../base/assert.ts'
@@ -132,7 +132,8 @@ export async function verifyBackup(source: string, flags: VerifyFlags): Promise<
   const { directory, onProgress, signal } = scratch
   try {
     const found = await openSource(source, flags.cluster ?? null)
-    const backup = await IncomingBackup.begin(decompressed(addAbortSignal(signal, await found.open())))
+    const { all, isEncrypted } = await peekHeader(addAbortSignal(signal, await found.open()))
+    const backup = await IncomingBackup.begin(decompressed(all))
     const { manifest } = backup
     assertYoung(Date.parse(manifest.createdAt), flags.maxAge ?? null)
     const content = await drillRestore(backup, directory, signal, onProgress)
@@ -143,6 +144,7 @@ export async function verifyBackup(source: string, flags: VerifyFlags): Promise<
     const records = backup.recordCount
     const text = `Backup:    ${found.name}, complete
 Cluster:   ${clusterId}, created ${createdAt} by release ${insiVersion}
+Encrypted: ${isEncrypted ? 'yes' : 'no'}
 Restored:  ${content.entities} tenants, ${content.values} values, ${content.cacheEntries} cache entries, ${content.events} events, ${content.fileCount} files
 Records:   ${records}, up to entry ${index}, all read back from the disk
 ${restorableUntil === null ? '' : `Latest:    restored up to ${restorableUntil}\n`}Duration:  ${durationMs} ms
@@ -154,6 +156,7 @@ ${restorableUntil === null ? '' : `Latest:    restored up to ${restorableUntil}\
       insi_version: insiVersion,
       index,
       records,
+      encrypted: isEncrypted,
       entities: content.entities,
       values: content.values,
       cache_entries: content.cacheEntries,

@@ -9,6 +9,7 @@ import {
   LIMITED_TEXT,
   STEP_OUTCOME,
   noLeaderText,
+  encryptionText,
   rollbackText,
   slowText,
 } from '../../contract/cluster-view.ts'
@@ -79,10 +80,13 @@ export async function status(context: CommandContext): Promise<void> {
   context.exitWith(STATE_EXITS[state])
 }
 
-function protectionLines({ problem, restorableUntil, warning }: Protection): Line[] {
+function protectionLines(protection: Protection): Line[] {
+  const { problem, restorableUntil, warning } = protection
+  const encryption = encryptionText(protection)
   const lines: Line[] = []
   if (restorableUntil !== null) lines.push(`Backup:  can be restored up to ${restorableUntil}`)
   if (problem !== null) lines.push({ text: `Backup:  not protected: ${problem}`, color: 'red' })
+  if (encryption !== '') lines.push(`Backup:  ${encryption}`)
   if (warning !== null) lines.push({ text: `Warning: ${warning}`, color: 'yellow' })
   return lines
 }

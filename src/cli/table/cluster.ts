@@ -152,7 +152,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
     args: [LOCATION],
     access: 'nothing',
     failure: 'The backups could not be listed',
-    examples: { 'insic cluster backups /backups/': 'shows their name, size and age' },
+    examples: { 'insic cluster backups /backups/': 'shows their name, size, age and encryption' },
     load: async () => (await import('../actions/backup.ts')).backups,
   },
   'cluster prune-backups': {

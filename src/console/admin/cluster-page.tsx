@@ -1,7 +1,7 @@
 // Shows the cluster as a whole: its nodes, its load, and what has changed recently. Operators also change it here.
 import { useState } from 'preact/hooks'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
-import { AWAY, LIMITED_TEXT, noLeaderText } from '../../contract/cluster-view.ts'
+import { AWAY, LIMITED_TEXT, encryptionText, noLeaderText } from '../../contract/cluster-view.ts'
 import type { ClusterStatus, ClusterMember } from '../../contract/cluster-view.ts'
 import { LOAD_STEP_MS } from '../../contract/limits.ts'
 import { OVERVIEW, REQUESTS } from '../../contract/node-routes.ts'
@@ -143,11 +143,13 @@ function factsOf({ cluster, entities, hasBackupLocation, nodeId, protection, ver
   const until = protection?.restorableUntil
   // The reason is among the problems.
   const backup: Facts =
-    until === undefined ? [] : [until === null ? ['Can be restored', 'no'] : ['Can be restored up to', time(until)]]
+    until === undefined ? [] : [['Can be restored up to', until === null ? 'no known time' : time(until)]]
+  const encryption = encryptionText(protection)
   return [
     ['Leader', cluster?.leader ?? 'unknown'],
     ['Failures tolerated', number(cluster?.quorum.margin)],
     ...backup,
+    ...(encryption === '' ? [] : [['Backups', encryption] as const]),
     ...(hasBackupLocation === false ? [['Backups', 'no location is configured'] as const] : []),
     ['Tenants', number(entities.active)],
     ['Disk', sizeText(entities.diskBytes)],

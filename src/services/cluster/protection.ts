@@ -17,6 +17,9 @@ const STORING_MS = { silence: 5_000, lag: 15_000 }
 const LAG_MS_MAX = 60_000
 /** A new cluster needs a moment for its first base backup. Only the status shows that. */
 const NEW_CLUSTER_MS = 60_000
+const NEVER = 'backup.restore is never, so the cluster would start empty after a loss'
+const UNCHECKED =
+  'the nodes cannot read the backups, so nothing checks that they could be restored now. Set backup.restore to latest, or set backup.archiveLog'
 const ACCESS_CURE = 'Give it access, so that it can store its last writes when it stops.'
 
 export interface ProtectionDeps extends Parts<'clock' | 'log' | 'replicator'> {
@@ -29,6 +32,8 @@ export class ProtectionService {
   readonly upkeep: RegularWork
   /** The node's last look at the location. */
   finding: Finding | undefined
+  /** What the node knows about the encryption of the stored data. */
+  encryption: Pick<Protection, 'encrypted' | 'hasKey'> = {}
   readonly #deps: ProtectionDeps
   /** When the node was last without a cluster, so that no archiver could reach it. */
   #joinedAtMs: number
@@ -45,6 +50,12 @@ export class ProtectionService {
   get isArchiverStoring(): boolean {
     const { archiver } = this.#deps.logFeed
     return archiver?.problem === null && this.#silenceMs < STORING_MS.silence && this.#lagMs < STORING_MS.lag
+  }
+
+  /** Whether there are backups that neither the node nor an archiver looks at. */
+  get isUnchecked(): boolean {
+    const { backup, logFeed } = this.#deps
+    return backup.location === null && backup.checkedBy !== null && !backup.archiveLog && logFeed.archiver === null
   }
 
   /** Whether this node could store its last writes itself. */
@@ -83,18 +94,19 @@ export class ProtectionService {
     const restorableMs = Math.max(logFeed.archivedMs, this.finding?.restorableMs ?? 0)
     const unused = typeof backup.restore === 'number' ? 'backup.restore' : 'backup.restoreCluster'
     const warning = `${unused} was set while the cluster was running, so it will not take effect by itself after a loss`
-    const isNever = backup.restore === 'never'
     return {
       // An archiver that has stored nothing yet reports 1.
       restorableUntil: restorableMs > 1 ? timeText(restorableMs) : null,
-      problem: problem ?? (isNever ? 'backup.restore is never, so the cluster would start empty after a loss' : null),
+      problem: problem ?? (backup.restore === 'never' ? NEVER : null),
       warning: this.finding?.hasUnusedValue === true ? warning : null,
+      ...this.encryption,
     }
   }
 
   #problem(): string | null | undefined {
     const { backup, logFeed } = this.#deps
     const { archiver } = logFeed
+    if (this.isUnchecked) return backup.restore === 'never' ? NEVER : UNCHECKED
     if (archiver !== null && this.#silenceMs < ABSENT_MS) {
       if (archiver.problem !== null) return archiver.problem
       if (logFeed.archivedMs <= 1) return NO_BASE_YET

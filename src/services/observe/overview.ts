@@ -56,6 +56,8 @@ export async function overviewOf({
   const { activeCount, deletingCount, sums, top } = totals
   const refused = reports.flatMap((report) => report.refused ?? [])
   const knowing = reports.filter(({ protection }) => protection).sort((a, b) => urgencyOf(b) - urgencyOf(a))[0]
+  // Only one node reads the headers.
+  const encrypted = reports.find(({ protection }) => protection?.encrypted !== undefined)?.protection?.encrypted
   const observer = {
     nodeId: replicator.status().nodeId,
     responding: reports.map(({ nodeId }) => nodeId),
@@ -65,9 +67,8 @@ export async function overviewOf({
   const hasBackupLocation = knowing !== undefined || backup.archiveLog || (backup.location ?? backup.checkedBy) !== null
   return {
     cluster: view,
-    ...(knowing?.protection && { protection: knowing.protection }),
-    // With `never`, the chart does not tell the nodes about the location.
-    ...((hasBackupLocation || backup.restore !== 'never') && { hasBackupLocation }),
+    ...(knowing?.protection && { protection: { ...knowing.protection, encrypted } }),
+    hasBackupLocation,
     problems: [
       ...reports,
       ...(view === null ? [] : silentNodes(view, observer)),

@@ -162,7 +162,12 @@ step('a backup contains everything acknowledged before it, and three nodes can s
 
   const drill = await cluster.insid('verify-backup', backups, '--max-age', '1h', '--json')
   expect(drill).toMatchObject({ code: 0, stderr: '' })
-  expect(JSON.parse(drill.stdout)).toMatchObject({ name: summary.name, cluster_id: summary.cluster_id, entities: 1 })
+  expect(JSON.parse(drill.stdout)).toMatchObject({
+    name: summary.name,
+    cluster_id: summary.cluster_id,
+    entities: 1,
+    encrypted: false,
+  })
   // Everything that was acknowledged, and the canary; writes continued meanwhile.
   expect((JSON.parse(drill.stdout) as { values: number }).values).toBeGreaterThan(before)
   expect(await cluster.insid('verify-backup', file, '--max-age', '1ms')).toMatchObject({

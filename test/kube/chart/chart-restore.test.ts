@@ -53,6 +53,17 @@ test.each([
   expect(['ARCHIVE_LOG', 'WITNESS', 'RESTORE'].map((name) => variables[`INSI_BACKUP_${name}`])).toEqual(expected)
 })
 
+test.each([
+  [CLAIM, true],
+  [[...CLAIM, 'backup.restore=never'], true],
+  [[...S3, 'backup.restore=never'], true],
+  [[...CLAIM, 'backup.restore=latest'], false],
+  [S3, false],
+  [['backup.restore=never'], false],
+])('with %j, the nodes are told of backups that they cannot read: %s', async (values, isTold) => {
+  expect('INSI_BACKUP_CHECKED_BY' in (await podsOf(...values)).node.variables).toBe(isTold)
+})
+
 test('the nodes can write to the claim', async () => {
   const { node } = await podsOf(...CLAIM, 'backup.restore=latest')
   expect(node.mounts).toContainEqual({ name: 'backup-location', mountPath: '/run/insi/backups' })

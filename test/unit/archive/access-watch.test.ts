@@ -80,6 +80,7 @@ function nodeWith(changes: Partial<AccessDeps> = {}) {
     mustWrite: true,
     expectsLog: () => true,
     report: (fault) => protection.noteAccess(fault, deps.data !== 'nothing'),
+    reportEncryption: (isEncrypted) => (protection.encryption = { encrypted: isEncrypted }),
     ...changes,
   }
   const said = () => [protection.current?.problem, ...protection.problems().map(({ text }) => text)]
@@ -92,7 +93,7 @@ function nodeWith(changes: Partial<AccessDeps> = {}) {
     await paused.promise
     return said()
   }
-  return { check, clock, log, said }
+  return { check, clock, log, protection, said }
 }
 
 test.each([
@@ -144,6 +145,29 @@ test('a node that restores by itself needs the key of the newest data', async ()
   delete process.env['INSI_BACKUP_KEY']
   expect(await check()).toEqual([expect.stringContaining('The backup is encrypted')])
   expect(await nodeWith({ data: 'open' }).check()).toEqual([null])
+})
+
+test.each(['open', 'decrypt'] as const)(
+  'a node that must %s the data judges the encryption by the files',
+  async (data) => {
+    const { check, protection } = nodeWith({ data })
+    const found = () => check().then(() => protection.current?.encrypted)
+    process.env['INSI_BACKUP_KEY'] = await generateIdentity()
+    expect(await found()).toBe(false)
+    await store('log', BASE)
+    expect(await found()).toBe(false)
+    await store('', BACKUP)
+    expect(await found()).toBe(true)
+  },
+)
+
+test('a location without data is checked every 30 seconds', async () => {
+  await Promise.all([BACKUP, 'log'].map((name) => rm(path.join(directory, name), { recursive: true })))
+  const { check, clock, protection } = nodeWith({ expectsLog: () => false })
+  for (let count = 0; count < 9; count++) await check()
+  const fromMs = clock.monotonicMs()
+  await check()
+  expect([protection.current?.encrypted, clock.monotonicMs() - fromMs]).toEqual([undefined, 30_000])
 })
 
 test('a share that hangs is reported, and gets no further requests', async () => {

@@ -170,6 +170,15 @@ describe('the protection', () => {
     }
   }
 
+  test.each([
+    [{ encrypted: true }, 'encrypted'],
+    [{ encrypted: false }, 'not encrypted'],
+    [{ has_key: true }, 'the nodes have an encryption key, and cannot check the files'],
+  ])('says whether backups are encrypted: %j', async (known, text) => {
+    answerWith({ restorable_until: LATER, problem: null, warning: null, ...known })
+    expect((await insic('--root cluster status')).stdout).toContain(`Backup:  ${text}\n`)
+  })
+
   test('is part of cluster status, and does not change its exit code', async () => {
     const protection = { restorable_until: LATER, problem: 'the archiver is not running', warning: 'a time is unused' }
     answerWith(protection)

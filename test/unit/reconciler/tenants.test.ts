@@ -462,6 +462,8 @@ test('the status has the version, the backups, the restore and the tenants that 
   node.services.logFeed.archivedMs = Date.parse(archivedAt ?? '')
   const restore = { action: 'cluster.restore', entity: null, target: null, details: { created_at: restoredTo ?? '' } }
   await node.services.audit.ownTrail(null).note(restore)
+  node.services.protection.finding = { restorableMs: 9, problem: null, isRefused: false, hasUnusedValue: false }
+  node.services.protection.encryption = { encrypted: true }
   const report = async (): Promise<unknown> => {
     const facts = new Facts({ ...instance.deps, backupCronJob: 'backup' }, async () => {})
     facts.follow((await instance.reconciler.look()).observed)
@@ -473,6 +475,7 @@ test('the status has the version, the backups, the restore and the tenants that 
     version: '1.2.3',
     formats: expect.stringContaining('a rollback to'),
     lastBackup: backedUpAt,
+    backupEncryption: 'encrypted',
     archivedUntil: archivedAt,
     restoredTo,
     refusedTenants: 'shop (disk), shop (rate)',
@@ -481,6 +484,28 @@ test('the status has the version, the backups, the restore and the tenants that 
   const dropped = { status: 200, body: { records: [], next: null } }
   release.admin = (url, text) => (url.includes('/audit') ? Promise.resolve(dropped) : admin(url, text))
   expect(await report()).toMatchObject({ restoredTo })
+})
+
+test('the status names the tenants that the values do not list', async () => {
+  const undeclared = () => pass().then(() => release.kube.data('insi-status')['undeclaredTenants'])
+  list(tenant('shop'), tenant('blog'))
+  expect(await undeclared()).toBe('')
+  const copy = await root.entities.create('shop-earlier')
+  list(tenant('shop'))
+  expect(await undeclared()).toBe('blog, shop-earlier')
+  list('shop', 'blog')
+  expect(await undeclared()).toBe('shop-earlier')
+  await root.entities.delete(copy.key)
+  expect(await undeclared()).toBe('')
+  expect(told).not.toContain('TenantFailed')
+})
+
+test('the status stays small with many tenants that the values do not list', async () => {
+  await Promise.all(Array.from({ length: 53 }, (_, at) => root.entities.ensure(`t${100 + at}`, { owner: 'other' })))
+  await pass()
+  const data = release.kube.data('insi-status')
+  expect(data['undeclaredTenants']).toMatch(/^t100, .*, t149 and 3 more$/)
+  expect(Object.keys(data).filter((key) => key.startsWith('tenant-'))).toHaveLength(50)
 })
 
 test('without a cluster, the status says what the first node waits for', async () => {
