@@ -9,6 +9,7 @@ import {
   votersOf,
 } from '../../src/raft/membership.ts'
 import { Cluster } from './cluster-fixture.ts'
+import { TEST_RAFT_OPTIONS } from './cluster-node.ts'
 import {
   addLearner as learner,
   entriesOf,
@@ -180,6 +181,32 @@ describe('§4.1 on a leader', () => {
     expect(node.raft.proposeMembership({ type: 'demote', id: '2' })).toEqual({ ok: false, reason: 'quorum_unproved' })
     node.answer({ from: '3', matchIndex: 1 })
     expect(node.raft.proposeMembership({ type: 'demote', id: '2' }).ok).toBe(true)
+  })
+
+  test.each([
+    [1, false],
+    [2, true],
+  ])('whether a leader counts itself with two entries that are not durable, if %i may be missing', (lagMax, isOk) => {
+    const node = new TestNode({ options: { promotionLagEntriesMax: lagMax } })
+    node.lead(['2', '3'])
+    node.propose('a', 'b')
+    node.take()
+    for (const from of ['2', '3']) node.answer({ from, matchIndex: 3 })
+    expect(node.raft.proposeMembership({ type: 'remove', id: '3' }).ok).toBe(isOk)
+  })
+
+  test('a learner can be removed although the quorum is not proved', () => {
+    const node = new TestNode({ learners: ['4'] })
+    node.lead(['2'])
+    node.propose('a')
+    node.sent()
+    // Node 2 responds, but no longer stores entries.
+    for (let tick = 0; tick < 11 * TEST_RAFT_OPTIONS.electionTicks; tick++) {
+      node.tick()
+      node.answer({ from: '2', matchIndex: 1 })
+    }
+    expect(node.raft.proposeMembership({ type: 'remove', id: '3' })).toEqual({ ok: false, reason: 'quorum_unproved' })
+    expect(node.raft.proposeMembership({ type: 'remove', id: '4' }).ok).toBe(true)
   })
 })
 

@@ -227,7 +227,7 @@ function atRisk({ active, size, voters }: Quorum): Ruling {
 }
 
 function evenWarning({ voters }: Quorum): string[] {
-  return voters > 0 && voters % 2 === 0
+  return voters % 2 === 0
     ? [`A cluster with ${voters} voters tolerates no more failures than one with ${voters - 1}. Use an odd number`]
     : []
 }

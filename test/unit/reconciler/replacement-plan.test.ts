@@ -2,6 +2,7 @@
 import type { ReplacementOrder } from '../../../src/contract/cluster-routes.ts'
 import type { ReplacementReport } from '../../../src/contract/cluster-view.ts'
 import { NO_REQUESTS, canceledText, planReplacement, requestsAfter } from '../../../src/reconciler/replacement-plan.ts'
+import type { Reporter } from '../../../src/reconciler/replacement-plan.ts'
 import { runCount } from '../../support/run-count.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 
@@ -146,6 +147,26 @@ test('without the first node, the others only resume while one of them still has
   const silent = { name: 'insi-0', report: null }
   expect(planReplacement('', OLD, [silent, ...others('leaderless')]).to).toEqual(['insi-2'])
   expect(planReplacement('', OLD, [silent, ...others('retired')]).order).toBeUndefined()
+})
+
+test('the cluster is only reported as lost if every node says that it has no data', () => {
+  const empty = { name: 'insi-0', report: { ...reporter('insi-0', 'empty').report, through: 0 } }
+  const textWith = (other: Reporter) => planReplacement('', OLD, [empty, other]).text
+  expect(textWith({ ...empty, name: 'insi-1' })).toContain('no node has data')
+  expect(textWith({ name: 'insi-1', report: null })).toBeUndefined()
+  expect(textWith(reporter('insi-1', 'empty'))).toBeUndefined()
+})
+
+test.each<[string | undefined, ReplacementReport['state'][]]>([
+  ['retire', ['leader', 'follower', 'follower']],
+  ['retire', ['leader', 'follower', 'retired']],
+  ['resume', ['unsure', 'unsure', 'retired']],
+  ['retire', ['leaderless', 'retired', 'retired']],
+  ['restore', ['retired', 'retired', 'retired']],
+  [undefined, ['leader', 'follower', 'restarting']],
+])('the next step is %s if the nodes are %j', (step, states) => {
+  const reporters = states.map((state, at) => reporter(`insi-${at}`, state))
+  expect(planReplacement(VALUE, OLD, reporters).order?.step).toBe(step)
 })
 
 test('a cluster with data but without a leader is not replaced', () => {
