@@ -60,11 +60,12 @@ const amount = (text: string): JsonSchema => ({
 const SIZE = amount(String.raw`[0-9]+(\.[0-9]+)?([kMGTP]|[KMGTP]i)?`)
 const COUNT = amount('[0-9]+')
 const OBJECT_NAME = { type: 'string', pattern: '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$' }
+const NAMESPACE = { type: 'string', pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$', maxLength: 63 }
 const SECRET_NAME = { namespace: OBJECT_NAME, name: OBJECT_NAME }
 
 const SERVICE_ACCOUNT = {
   ...only({
-    namespace: { type: 'string', pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$', maxLength: 63 },
+    namespace: NAMESPACE,
     name: { ...OBJECT_NAME, maxLength: 253 },
     permissions: { type: 'array', items: { enum: ACCOUNT_PERMISSIONS }, minItems: 1 },
   }),
@@ -138,6 +139,7 @@ export const PATCHED_OBJECTS = [
   'ConfigMap-dashboards',
   'ConfigMap-identity',
   'ConfigMap-status',
+  'ConfigMap-tenants',
   'CronJob-backup',
   'Deployment-archive',
   'Deployment-reconciler',
@@ -235,6 +237,11 @@ export const CHART_VALUES: ValueTree = {
   tls: group('TLS for the two HTTP listeners and for Redis clients.', {
     enabled: boolean(false, 'Enable TLS. Set existingSecret or certManager as well.'),
     existingSecret: string('', 'Secret of type kubernetes.io/tls with tls.crt and tls.key.'),
+    caNamespaces: field(
+      { type: 'array', items: NAMESPACE },
+      [],
+      'Namespaces that get the CA as ca.crt in the ConfigMap SERVICE-ca.NAMESPACE, such as insi-ca.insi. For pods that have no Secret of a tenant.',
+    ),
     certManager: group('A Certificate from cert-manager, instead of existingSecret.', {
       issuerRef: group('The issuer. It must be able to issue certificates for cluster-internal names.', {
         name: string('', 'Name. Empty: no Certificate.'),

@@ -55,6 +55,9 @@ tls:
   enabled: false
   # Secret of type kubernetes.io/tls with tls.crt and tls.key.
   existingSecret: ''
+  # Namespaces that get the CA as ca.crt in the ConfigMap SERVICE-ca.NAMESPACE, such as insi-ca.insi. For pods that
+  # have no Secret of a tenant.
+  caNamespaces: []
   # A Certificate from cert-manager, instead of existingSecret.
   certManager:
     # The issuer. It must be able to issue certificates for cluster-internal names.

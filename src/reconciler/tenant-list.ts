@@ -31,6 +31,8 @@ export interface TenantList {
   readonly tenants: readonly Tenant[]
   /** Names. They are not in `tenants`, because earlier releases would create them. */
   readonly deleted?: readonly string[]
+  /** The ConfigMaps to fill with the CA. */
+  readonly caConfigMaps?: readonly SecretName[]
 }
 
 /** What a restore must know about the list. */

@@ -1,13 +1,15 @@
 // Tests a release whose instance secret is created by a Job, and whose certificate is renewed while it is running, on a real Kubernetes
 // cluster.
 import { connect } from 'node:tls'
+import { parse } from 'yaml'
 import { makeCertificate } from '../support/certificates.ts'
 import type { TestCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
+import { examplesOf } from '../support/examples/http-guides.ts'
 import { CHART, IMAGE, helm, requireCluster, run } from './support/cluster-tools.ts'
 import { record } from './support/measurements.ts'
 import { sumOf } from './support/metrics-text.ts'
-import { Release, imageValues, pods } from './support/release.ts'
+import { DEADLINE, Release, imageValues, pods } from './support/release.ts'
 import { story } from '../support/story.ts'
 
 const step = story()
@@ -20,20 +22,22 @@ const WITH_TLS = ['tls.enabled=true', 'tls.existingSecret=insi-tls']
 
 const release = new Release()
 const authority = makeCertificate()
+const HOST = `insi.${release.namespace}.svc.cluster.local`
+const APP_NAMESPACE = `${release.namespace}-app`
 
 function makeFor(commonName: string): TestCertificate {
-  const hosts = [`*.insi-headless.${release.namespace}.svc.cluster.local`, 'localhost']
+  const hosts = [`*.insi-headless.${release.namespace}.svc.cluster.local`, HOST, 'localhost']
   const { cert, key } = makeCertificate({ issuer: authority, hosts, commonName })
   return { cert: cert + authority.cert, key }
 }
 
-async function putCertificate({ cert, key }: TestCertificate): Promise<void> {
+async function putCertificate({ cert, key }: TestCertificate, ca?: string): Promise<void> {
   const secret = {
     apiVersion: 'v1',
     kind: 'Secret',
     metadata: { name: 'insi-tls', namespace: release.namespace },
     type: 'kubernetes.io/tls',
-    stringData: { 'tls.crt': cert, 'tls.key': key },
+    stringData: { 'tls.crt': cert, 'tls.key': key, 'ca.crt': ca },
   }
   await run('kubectl', ['apply', '-f', '-'], JSON.stringify(secret))
 }
@@ -75,7 +79,12 @@ async function shownByEach(name: string): Promise<void> {
 const restarts = (): Promise<string> =>
   release.kubectl('get', 'pods', '-o', 'jsonpath={.items[*].status.containerStatuses[*].restartCount}')
 
-afterAll(() => release.remove())
+const inApp = (...words: string[]): Promise<string> => run('kubectl', ['--namespace', APP_NAMESPACE, ...words])
+
+afterAll(async () => {
+  await release.remove()
+  await run('kubectl', ['delete', 'namespace', APP_NAMESPACE, '--ignore-not-found', '--wait=false'])
+})
 
 step(
   'the pods wait for the Secret created by a Job, and form a cluster with it; an upgrade does not change it',
@@ -152,4 +161,38 @@ step('every node presents a renewed certificate without a restart, and the recon
   expect(await helm('test', 'insi', '--namespace', release.namespace)).toMatch(/Phase:\s+Succeeded/)
   await release.scale(1)
   await release.settled(1)
+})
+
+step('a pod in another namespace signs in over TLS without a Secret, and its ConfigMap follows the CA', async () => {
+  await run('kubectl', ['create', 'namespace', APP_NAMESPACE])
+  await inApp('create', 'serviceaccount', 'api')
+  const account = [`namespace=${APP_NAMESPACE}`, 'name=api'].map((field) => `tenants.shop.serviceAccounts[0].${field}`)
+  await release.upgrade(...WITH_TLS, 'replicaCount=1', `tls.caNamespaces={${APP_NAMESPACE}}`, ...account)
+  await release.kubectl('wait', 'configmap/insi-status', '--for=jsonpath={.data.serviceAccounts}=Ready', DEADLINE)
+  const guide = (text: string): unknown =>
+    parse(
+      examplesOf('SERVICE-ACCOUNTS.md', 'yaml', '')
+        .find((one) => one.includes(text))
+        ?.replaceAll(/\.insi\b/g, `.${release.namespace}`) ?? '',
+    )
+  const spec = guide('volumes:') as { containers: object[]; volumes: { projected: { sources: unknown[] } }[] }
+  spec.volumes[0]?.projected.sources.push(...(guide('configMap:') as unknown[]))
+  const env = Object.entries({
+    INSI_URL: `https://${HOST}:8080`,
+    INSI_TOKEN_FILE: '/var/run/secrets/insi/token',
+    NODE_EXTRA_CA_CERTS: '/var/run/secrets/insi/ca.crt',
+  }).map(([name, value]) => ({ name, value }))
+  const containers = [{ ...spec.containers[0], image: IMAGE, command: ['insic', 'bump', 'visits', '1'], env }]
+  const metadata = { name: 'app', namespace: APP_NAMESPACE }
+  const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec: { ...spec, containers, restartPolicy: 'OnFailure' } }
+  await run('kubectl', ['apply', '-f', '-'], JSON.stringify(pod))
+  await inApp('wait', 'pod/app', '--for=jsonpath={.status.phase}=Succeeded', DEADLINE)
+
+  const both = authority.cert + makeCertificate().cert
+  await putCertificate(makeFor('third'), both)
+  await release.kubectl('annotate', 'pods', '-l', 'app.kubernetes.io/component=reconciler', 'test/changed=ca')
+  await eventually('the ConfigMap has both CAs', async () => {
+    const found = await inApp('get', `configmap/insi-ca.${release.namespace}`, '-o', 'jsonpath={.data.ca\\.crt}')
+    return found.trim() === both.trim() || undefined
+  })
 })

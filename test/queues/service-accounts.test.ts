@@ -7,6 +7,7 @@ import { SERVICE_ACCOUNTS_FILE } from '../../src/contract/service-accounts.ts'
 import { eventually } from '../support/eventually.ts'
 import { ExampleProgram } from '../support/examples/example-program.ts'
 import { examplesOf } from '../support/examples/http-guides.ts'
+import { guideTokenSeconds } from '../support/examples/token-volume.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'
 import { INSIC, PROGRAM_ENVIRONMENT, ROOT } from '../support/programs.ts'
 import { ProjectedToken } from '../support/projected-token.ts'
@@ -17,7 +18,7 @@ import { fileOf, packagesOf, starterFor } from './programs.ts'
 
 const NODE = 'node0'
 const SERVICE = 'insi.insi.svc.cluster.local'
-const LIFETIME_MS = 600_000
+const LIFETIME_MS = guideTokenSeconds() * 1000
 const LATER_MS = 2 * LIFETIME_MS
 const CLOCK = 'data:text/javascript,const { now } = Date; Date.now = () => now() + Number(process.env.AHEAD_MS)'
 
@@ -109,7 +110,7 @@ test.each([
   ['insic', () => repeatShell(example('sh', 'insic '))],
   ['the JavaScript client', () => repeatJavaScript(example('js', 'insi-client'))],
   ['redis-py', () => repeatPython(example('python', 'redis'))],
-  ['node-redis', () => repeatJavaScript(example('js', 'createClient'))],
+  ['node-redis', () => repeatJavaScript(example('js', 'redis.incr'))],
   ['go-redis', () => repeatGo(example('go', 'go-redis'))],
 ])('the example for %s writes with the first token, and with the next one', async (_name, start) => {
   await using program = start()
@@ -118,6 +119,22 @@ test.each([
   await countsOn(program, await renewAndRestart())
 
   expect(program.output).not.toContain(firstToken)
+})
+
+test('the example for BullMQ adds and runs jobs with the first token, and with the next one', async () => {
+  const repeated = example('js', 'bullmq').replace(
+    /^await queue\.add.*/m,
+    (line) =>
+      `for (;;) try { await new Promise((next) => setTimeout(next, 50)); ${line.replace(/'ann.*'/, 'Date.now()')} } catch {}`,
+  )
+  await using program = repeatJavaScript(repeated)
+  await seen(program, 'a job runs', () => program.output.includes('sent to'))
+
+  await renewAndRestart()
+  const restartedMs = Date.now()
+
+  const addedMs = () => [...program.output.matchAll(/sent to \S*?(\d{13})/g)].map(([, time]) => Number(time))
+  await seen(program, 'a new job runs', () => addedMs().some((one) => one > restartedMs))
 })
 
 test('insic watch continues with the next token', async () => {
@@ -132,7 +149,7 @@ test('insic watch continues with the next token', async () => {
 })
 
 test('insic names the account of a client', async () => {
-  await using program = repeatJavaScript(example('js', 'createClient'))
+  await using program = repeatJavaScript(example('js', 'redis.incr'))
   await countsOn(program, firstToken)
   const INSI_API_KEY = (await cluster.insic('tenant', 'ensure', 'shop', '--key-only')).stdout.trim()
 

@@ -187,6 +187,9 @@ tls:
   existingSecret:
     type: string
     default: ''
+  caNamespaces:
+    type: array of string
+    default: '[]'
   certManager:
     issuerRef:
       name:
@@ -550,6 +553,7 @@ objectPatches:
     ConfigMap-dashboards?: object
     ConfigMap-identity?: object
     ConfigMap-status?: object
+    ConfigMap-tenants?: object
     CronJob-backup?: object
     Deployment-archive?: object
     Deployment-reconciler?: object

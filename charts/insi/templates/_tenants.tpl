@@ -71,6 +71,15 @@
 {{- end -}}
 {{- end -}}
 
+{{- /* As a JSON list. Their name has the release's namespace, because a copy of the release can name the same namespaces. */ -}}
+{{- define "insi.caConfigMaps" -}}
+{{- $all := list -}}
+{{- range uniq (.Values.tls.caNamespaces | default list) -}}
+{{- $all = append $all (dict "namespace" . "name" (printf "%s-ca.%s" (include "insi.fullname" $) $.Release.Namespace)) -}}
+{{- end -}}
+{{- toJson $all -}}
+{{- end -}}
+
 {{- /* The tenants, and the addresses for their Secrets. */ -}}
 {{- define "insi.tenantList" -}}
 {{- $s := ternary "s" "" (eq (include "insi.usesTls" .) "true") -}}
@@ -80,6 +89,7 @@
 {{- if .Values.redis.enabled }}{{ $address = dict "host" $host "port" 6379 "url" $url "redisScheme" (printf "redis%s" $s) }}{{ end -}}
 {{- $list := dict "address" $address "tenants" (include "insi.tenants" . | fromJsonArray) -}}
 {{- with include "insi.deletedTenants" . | fromJsonArray }}{{ $_ := set $list "deleted" . }}{{ end -}}
+{{- with include "insi.caConfigMaps" . | fromJsonArray }}{{ $_ := set $list "caConfigMaps" . }}{{ end -}}
 {{- toPrettyJson $list -}}
 {{- end -}}
 
@@ -92,6 +102,9 @@
 {{- $tenants := include "insi.tenants" . | fromJsonArray -}}
 {{- if and (or $tenants (include "insi.deletedTenants" . | fromJsonArray)) (not .Values.reconciler.enabled) -}}
 {{- fail "tenants are created by the reconciler: set reconciler.enabled=true, or remove them from the values." -}}
+{{- end -}}
+{{- if and .Values.tls.caNamespaces (not (and .Values.tls.enabled .Values.reconciler.enabled)) -}}
+{{- fail "tls.caNamespaces needs a CA that all nodes share, and the reconciler to write it: set tls.enabled and reconciler.enabled, or remove the namespaces." -}}
 {{- end -}}
 {{- $names := dict -}}
 {{- range $tenant := $tenants -}}

@@ -50,7 +50,7 @@ data:
         raftBinding: :{{ $ports.raft }}
       {{- end }}
   {{- end }}
-  {{- if or (include "insi.tenants" . | fromJsonArray) (include "insi.deletedTenants" . | fromJsonArray) }}
+  {{- if or (include "insi.tenants" . | fromJsonArray) (include "insi.deletedTenants" . | fromJsonArray) .Values.tls.caNamespaces }}
   # Only the reconciler and `insid restore` read this.
   tenants.json: |
     {{- include "insi.tenantList" . | nindent 4 }}

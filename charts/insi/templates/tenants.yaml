@@ -3,12 +3,12 @@
 {{- range include "insi.tenants" . | fromJsonArray }}
 {{- with .keyFrom }}
 {{- if not (include "insi.lacksNamespace" (list $ .namespace)) }}
-{{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get")) }}
+{{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list "secrets" .name "get")) }}
 {{- end }}
 {{- end }}
 {{- with .secret }}
 {{- if not (include "insi.lacksNamespace" (list $ .namespace)) }}
-{{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list .name "get" "patch")) }}
+{{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list "secrets" .name "get" "patch")) }}
 ---
 # The address and the API key for an application. The reconciler writes its content.
 apiVersion: v1
@@ -28,9 +28,23 @@ type: Opaque
 {{- end }}
 {{- end }}
 {{- end }}
+{{- range include "insi.caConfigMaps" . | fromJsonArray }}
+{{- if not (include "insi.lacksNamespace" (list $ .namespace)) }}
+{{- $_ := set $rules .namespace (append (get $rules .namespace | default list) (list "configmaps" .name "get" "patch")) }}
+---
+# The CA for applications without a Secret. The reconciler writes its content.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .name | toYaml }}
+  namespace: {{ .namespace | toYaml }}
+  labels:
+    {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
+{{- end }}
+{{- end }}
 {{- /* Releases with the same name in different namespaces can have tenants in the same one. */}}
 {{- $name := printf "%s-tenants.%s" (include "insi.fullname" .) .Release.Namespace }}
-{{- range $namespace, $secrets := $rules }}
+{{- range $namespace, $objects := $rules }}
 ---
 # The reconciler cannot create Secrets, because it could then get a token for any service account in the namespace.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -41,11 +55,11 @@ metadata:
   labels:
     {{- include "insi.labels" (list $ "tenant") | nindent 4 }}
 rules:
-  {{- range uniq $secrets }}
+  {{- range uniq $objects }}
   - apiGroups: ['']
-    resources: [secrets]
-    resourceNames: [{{ first . | toYaml }}]
-    verbs: [{{ rest . | join ", " }}]
+    resources: [{{ first . }}]
+    resourceNames: [{{ index . 1 | toYaml }}]
+    verbs: [{{ slice . 2 | join ", " }}]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -14,6 +14,7 @@ interface Manifest {
 const OPERATOR = ['--api-versions', 'monitoring.coreos.com/v1']
 /** With these values, the chart creates every object that it can create, except those for a claim. */
 const EVERYTHING = [
+  'tls.caNamespaces={insi}',
   'httpRoute.enabled=true',
   'httpRoute.parentRefs[0].name=public',
   'ingress.enabled=true',
@@ -53,7 +54,7 @@ const nameOf = ({ kind, metadata }: Manifest): string =>
   metadata.name
     .replace(/^insi/, '')
     .replace(/^-tls$/, '')
-    .replace(/^-(default|tenants\.insi)$/, '-tenants')
+    .replace(/^-(default|(ca|tenants)\.insi)$/, '-tenants')
     .replace(/(-secret|-check)-[0-9a-f]{8}$/, '$1')
 const mark = { metadata: { annotations: { patched: 'yes' } } }
 const marks = Object.fromEntries(PATCHED_OBJECTS.map((name) => [name, mark]))

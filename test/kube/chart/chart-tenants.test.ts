@@ -166,3 +166,17 @@ test.each([
 ])('%j fails with an explanation', async (values, sentence) => {
   await expect(render(values)).rejects.toThrow(sentence)
 })
+
+test('a namespace in tls.caNamespaces gets an empty ConfigMap, and the reconciler may only fill that', async () => {
+  const values = ['tls.enabled=true', 'tls.existingSecret=tls', 'tls.caNamespaces={shop,shop}', 'defaultTenant=false']
+  const inShop = async (kind: string) =>
+    (await objects(kind, ...values)).filter(({ metadata }) => metadata.namespace === 'shop')
+  const name = 'insi-ca.insi'
+  expect((await inShop('ConfigMap')).map(({ data, metadata }) => [metadata.name, data])).toEqual([[name, undefined]])
+  expect((await inShop('Role')).map(({ rules }) => rules)).toEqual([
+    [{ apiGroups: [''], resources: ['configmaps'], resourceNames: [name], verbs: ['get', 'patch'] }],
+  ])
+  expect(await listOf(...values)).toMatchObject({ caConfigMaps: [{ namespace: 'shop', name }] })
+  for (const lacking of [['config.serverMustUseTLS=true'], [...values, 'reconciler.enabled=false']])
+    await expect(render(['tls.caNamespaces={shop}', ...lacking])).rejects.toThrow('tls.caNamespaces needs')
+})

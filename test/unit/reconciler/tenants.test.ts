@@ -151,6 +151,19 @@ test('a ca.crt that clients cannot use as their CA is reported', async () => {
   expect([reported, status('shop')]).toEqual([[false, true, false, true], 'Ready'])
 })
 
+test('the listed ConfigMaps follow the CA, and one that is missing holds up nothing else', async () => {
+  const caConfigMaps = ['missing', 'ca'].map((name) => ({ namespace: 'app', name }))
+  const data = { 'tenants.json': JSON.stringify({ address: ADDRESS, tenants: [tenant('shop')], caConfigMaps }) }
+  release.kube.put('configmaps', 'v1', 'ConfigMap', 'insi', { data })
+  release.kube.put('configmaps', 'v1', 'ConfigMap', 'ca')
+  for (const ca of ['first', 'first', 'second']) {
+    instance = { ...instance, deps: { ...instance.deps, readCa: () => Promise.resolve(ca) } }
+    await expect(pass()).rejects.toThrow(/^cannot write the ConfigMap app\/missing: .* run helm upgrade/)
+    expect([release.kube.data('ca'), status('shop')]).toEqual([{ 'ca.crt': ca }, 'Ready'])
+  }
+  expect(release.kube.writes.filter((one) => one === 'patch configmaps/ca')).toHaveLength(2)
+})
+
 test('a chosen key loses its final line break, and is encoded in URIs', async () => {
   putSecret('given', { key: 'p@ss/wörd %:\n' })
   list({ ...tenant('shop'), keyFrom: KEY_FROM })
