@@ -1,4 +1,5 @@
 // The routes for entities: their keys and aliases, usage and limits. Included in the table in routes.ts.
+import { TENANT_ACCOUNTS_MAX } from './limits.ts'
 import { optionalField, requiredField, route } from './route.ts'
 import {
   absentOrNull,
@@ -233,6 +234,13 @@ export const KEYS = {
 } as const
 
 /** Separate from the others, like ENTITY_RESTORE. */
+export const RECORDED_ACCOUNT = object({
+  namespace: string('shop'),
+  name: string('api'),
+  permissions: listOf(choice('read', 'write', 'publish', 'subscribe')),
+})
+export type RecordedAccount = ValueOf<typeof RECORDED_ACCOUNT>
+
 export const ENTITY_ENSURE = route('write', ADMIN, {
   name: 'admin.api.ensure',
   path: '/admin/api/ensure',
@@ -283,6 +291,23 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
       'owner',
       'member',
       'Up to 512 characters without spaces, which `admin/insight/entities` shows. If absent, it stays as it is.',
+    ),
+    {
+      name: 'service_accounts',
+      type: 'accounts',
+      shape: listOf(RECORDED_ACCOUNT),
+      required: false,
+      meaning: `Up to ${TENANT_ACCOUNTS_MAX} objects with \`namespace\`, \`name\` and \`permissions\`, for \`admin/insight/entities\` and the audit log. They give no access. If absent, they stay as they are.`,
+    },
+    optionalField(
+      'account_namespaces',
+      'names',
+      'The reconciler notes here which namespaces have had ServiceAccounts last. If absent, they stay as they are.',
+    ),
+    optionalField(
+      'unlisted',
+      'switch',
+      'The reconciler notes here that the tenant has left the values of the chart. If absent, it stays as it is.',
     ),
   ],
   output: object({

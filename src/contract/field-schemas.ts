@@ -9,6 +9,7 @@ import {
   KEY_OVERLAP_MS_MAX,
   KEY_RATE_MAX,
   NAME_CHARS_MAX,
+  TENANT_ACCOUNTS_MAX,
   TTL_MS_MAX,
 } from './limits.ts'
 import type { JsonObject } from './shape.ts'
@@ -63,6 +64,7 @@ export const FIELD_SCHEMAS = {
   database: DATABASE,
   databases: { type: 'array', items: DATABASE },
   names: { type: 'array', items: TEXT },
+  accounts: { type: 'array', maxItems: TENANT_ACCOUNTS_MAX },
   variants: { type: 'array' },
 } as const satisfies JsonObject
 

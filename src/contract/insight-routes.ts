@@ -1,6 +1,6 @@
 // The routes that show administrators the entities, the load and the audit log, and tenants their own activity. Included in routes.ts.
 import { QUEUE_TYPES } from './collection-types.ts'
-import { ROOT, STORAGE_LIMITS, TENANT_REFERENCE, USAGE, VIEWER } from './entity-routes.ts'
+import { RECORDED_ACCOUNT, ROOT, STORAGE_LIMITS, TENANT_REFERENCE, USAGE, VIEWER } from './entity-routes.ts'
 import { ROLES } from './grant.ts'
 import {
   ACTIVITY_COLLECTIONS_MAX,
@@ -46,6 +46,10 @@ export const ENTITY = object({
   declared: optional(boolean()),
   /** What admin/api/ensure has stored, or else empty. Only for declared entities. */
   owner: optional(string('')),
+  /** What admin/api/ensure has stored, if anything. */
+  serviceAccounts: optional(listOf(RECORDED_ACCOUNT)),
+  accountNamespaces: optional(listOf(string('shop'))),
+  unlisted: optional(boolean()),
   /** Whether the configuration of this node sets any of its limits. Only for declared entities. */
   hasConfiguredLimits: optional(boolean()),
   /** The databases that are caches for Redis clients. Only for declared entities. */

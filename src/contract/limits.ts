@@ -195,6 +195,9 @@ export function bodyBytesMax(valueCount: number, valueBytesMax: number): number 
   return (KEY_BYTES_MAX + valueCount * valueBytesMax) * JSON_ESCAPE_FACTOR + BODY_OVERHEAD_BYTES
 }
 
+/** The ServiceAccounts of one tenant. */
+export const TENANT_ACCOUNTS_MAX = 1_000
+
 /** How long `join` waits for a node to become a voter. */
 export const JOIN_TIMEOUT_MS = 8_000
 

@@ -20,7 +20,7 @@ const keySchema = z.discriminatedUnion('kty', [
   z.object({ kty: z.literal('EC'), ...PUBLIC, crv: z.string(), x: base64url, y: base64url }),
 ])
 
-const accountSchema = z.strictObject({
+export const accountSchema = z.strictObject({
   namespace: kubernetesName,
   name: kubernetesName,
   permissions: z
@@ -61,7 +61,11 @@ export const serviceAccountsSchema = z
 export type ServiceAccountsFile = z.input<typeof serviceAccountsSchema>
 export type ServiceAccountsConfig = z.output<typeof serviceAccountsSchema>
 
-export type ListedAccount = ServiceAccountsFile['tenants'][string][number]
+export interface ListedAccount {
+  readonly namespace: string
+  readonly name: string
+  readonly permissions?: readonly (typeof ACCOUNT_PERMISSIONS)[number][] | undefined
+}
 
 export const permissionsIn = ({ permissions }: ListedAccount) =>
   ACCOUNT_PERMISSIONS.filter((one) => permissions?.includes(one) ?? true)

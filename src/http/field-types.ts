@@ -21,12 +21,14 @@ import {
   KEY_RATE_MAX,
   NAME_CHARS_MAX,
   REVISION_MAX,
+  TENANT_ACCOUNTS_MAX,
   TTL_MS_MAX,
 } from '../contract/limits.ts'
 import type { ModifierType } from '../contract/parsed-input.ts'
 import type { Consistency, RequestField } from '../contract/route.ts'
 import type { Shape } from '../contract/shape.ts'
 import { parsePattern } from '../services/events/topics.ts'
+import { accountSchema, permissionsIn } from '../contract/service-accounts.ts'
 import { checkedKey, checkedTopic, checkedTopicBytes, checkedValue, valueTooLarge } from '../services/keys/names.ts'
 import type { RequestContext } from './context.ts'
 import { isLabel } from './honored-fields.ts'
@@ -182,6 +184,17 @@ function namesField(fields: Fields, name: string): readonly string[] {
   const list = fields.get(name)
   if (Array.isArray(list) && list.every((one) => typeof one === 'string')) return list
   throw invalidField(fields, name, 'must be an array of strings')
+}
+
+function accountsField(fields: Fields, name: string) {
+  const list = fields.get(name)
+  if (!Array.isArray(list) || list.length > TENANT_ACCOUNTS_MAX)
+    throw invalidField(fields, name, `must be an array of at most ${TENANT_ACCOUNTS_MAX} accounts`)
+  return list.map((one: unknown) => {
+    const { data } = accountSchema.safeParse(one)
+    if (data !== undefined) return { ...data, permissions: permissionsIn(data) }
+    throw invalidField(fields, name, 'must have objects with a valid `namespace`, `name` and `permissions`')
+  })
 }
 
 /** Every node holds the names of all keys in memory. */
@@ -407,6 +420,7 @@ export const PLAIN_TYPES: Readonly<Record<Exclude<FieldType, ModifierType | 'var
   topic: { parse: topicField, absent: '' },
   json: { parse: jsonField, absent: Buffer.from('null'), mayBeEmpty: true },
   databases: { parse: databasesField, mayBeEmpty: true },
+  accounts: { parse: accountsField, mayBeEmpty: true },
   names: { parse: namesField, mayBeEmpty: true },
   space: { parse: spaceField, absent: SPACE_DEFAULT, mayBeEmpty: true },
 }

@@ -12,7 +12,7 @@ import {
   ownerEntryOf,
   serviceAccountsSchema,
 } from '../contract/service-accounts.ts'
-import type { ServiceAccountsConfig, ServiceAccountsFile } from '../contract/service-accounts.ts'
+import type { ListedAccount, ServiceAccountsConfig } from '../contract/service-accounts.ts'
 import { AccountDelivery } from './account-delivery.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
 import { KubeFailure } from './kube.ts'
@@ -114,7 +114,7 @@ export class ServiceAccounts extends SideLoop<Observation> {
   async #write(files: Files, signer?: Signer): Promise<{ text: string | undefined; waiting: string[] }> {
     const { kube, log, names } = this.deps
     const before = fileIn(files)
-    const tenants: ServiceAccountsFile['tenants'] = {}
+    const tenants: Record<string, readonly ListedAccount[]> = {}
     const owners: Record<string, string> = {}
     const waiting: string[] = []
     for (const tenant of tenantsIn(files)) {
@@ -143,7 +143,7 @@ export class ServiceAccounts extends SideLoop<Observation> {
    * The data with the tenant's name may belong to another team, so a tenant that is not ready gets no new access. It keeps the rest
    * if only its values are wrong, but not if it has been replaced.
    */
-  #admitted(tenant: Tenant, before: ServiceAccountsFile | undefined) {
+  #admitted(tenant: Tenant, before: ServiceAccountsConfig | undefined) {
     const { name, serviceAccounts: named = [] } = tenant
     const entity = this.#hooks.entityOf(tenant)
     if (entity && this.#hooks.isReady(tenant)) return { accounts: named, owner: ownerEntryOf(entity) }

@@ -7,7 +7,10 @@ import type { SecretName } from './kube.ts'
 /** The key of the list in the ConfigMap that has cluster.yaml. Only a restore reads it too. */
 export const TENANT_LIST_KEY = 'tenants.json'
 
-export interface Tenant extends Omit<EntityDeclaration, 'apiKey' | 'knownKey' | 'owner'> {
+export interface Tenant extends Omit<
+  EntityDeclaration,
+  'accountNamespaces' | 'apiKey' | 'knownKey' | 'owner' | 'serviceAccounts' | 'unlisted'
+> {
   readonly name: string
   /** Where the chosen key is. Null revokes a chosen key. If it is absent, the entity's keys are left alone. */
   readonly keyFrom?: (SecretName & { readonly key: string }) | null

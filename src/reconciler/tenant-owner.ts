@@ -2,7 +2,16 @@
 // backups. Has no side effects.
 //
 //   owner:  release,namespace[,namespace]          release:  <StatefulSet>.<its namespace>
+import type { EntityInsight } from '../contract/insight-routes.ts'
 import type { Tenant } from './tenant-list.ts'
+
+type Ownership = Pick<EntityInsight, 'accountNamespaces' | 'owner' | 'unlisted'>
+
+/** Both are namespaces. */
+interface Stranger {
+  readonly owner: string
+  readonly stranger: string
+}
 
 /** A team can write anything into its Secret, and the status shows this part. */
 const RELEASE_IN_URL = /^https?:\/\/([a-z\d-]{1,63}\.[a-z\d-]{1,63})\.svc\./
@@ -43,7 +52,46 @@ export function foreignSecret(release: string, { name, secret }: Tenant, owner: 
 }
 
 /** Why the tenant's data must not go to the namespaces in the values, or null. */
-export function foreignData(release: string, tenant: Tenant, owner: string): string | null {
+export function foreignData(release: string, tenant: Tenant, entity: Ownership = {}): string | null {
+  const found = strangerBySecrets(release, tenant, entity.owner ?? '') ?? strangerByAccounts(release, tenant, entity)
+  if (found === null) return null
+  return (
+    `its data belongs to the namespace ${found.owner}. ` +
+    `To give it to ${found.stranger}, set tenants.${tenant.name}.movedFrom=${found.owner}. Otherwise, choose another name`
+  )
+}
+
+/** What to store once the tenant may have the data. Removing all accounts does not free the data for another team. */
+export function accountNamespacesOf(
+  tenant: Tenant,
+  { accountNamespaces = [], unlisted }: Ownership,
+): readonly string[] {
+  const named = namespacesOfAccounts(tenant)
+  return named.length > 0 || unlisted === true ? named : accountNamespaces
+}
+
+const namespacesOfAccounts = ({ serviceAccounts = [] }: Tenant): string[] => [
+  ...new Set(serviceAccounts.map(({ namespace }) => namespace)),
+]
+
+/**
+ * A Secret in the release's namespace does not say whose data it is, so the accounts do. A listed tenant can gain or lose namespaces, but
+ * not both at once. One that was removed from the values can gain none.
+ */
+function strangerByAccounts(release: string, tenant: Tenant, entity: Ownership): Stranger | null {
+  const { accountNamespaces = [], owner = '', unlisted = false } = entity
+  const [own, [earlier = '', first]] = [namespaceOf(release), owner.split(',')]
+  if (first !== namespaceOf(earlier) || ownerOf(release, tenant).split(',')[1] !== own) return null
+  const orElse = (all: readonly string[], other: string) => (all.length === 0 && unlisted ? [other] : all)
+  const [had, wanted] = [orElse(accountNamespaces, first), orElse(namespacesOfAccounts(tenant), own)]
+  if (had.includes(tenant.movedFrom ?? '')) return null
+  const isSame = (old: string, next: string): boolean => old === next || (old === first && next === own)
+  const stranger = wanted.find((next) => !had.some((old) => isSame(old, next)))
+  const lost = had.find((old) => !wanted.some((next) => isSame(old, next))) ?? (unlisted ? had[0] : undefined)
+  return stranger === undefined || lost === undefined ? null : { owner: lost, stranger }
+}
+
+function strangerBySecrets(release: string, tenant: Tenant, owner: string): Stranger | null {
   const [earlier = '', first, ...others] = owner.split(',')
   if (first === undefined) return null
   const allowed = [first, ...others]
@@ -52,9 +100,5 @@ export function foreignData(release: string, tenant: Tenant, owner: string): str
   if (first === namespaceOf(earlier)) allowed.push(namespaceOf(release))
   const wanted = ownerOf(release, tenant).split(',').slice(1)
   const stranger = wanted.find((one) => !allowed.includes(one))
-  if (stranger === undefined) return null
-  return (
-    `its data belongs to the namespace ${first}. ` +
-    `To give it to ${stranger}, set tenants.${tenant.name}.movedFrom=${first}. Otherwise, choose another name`
-  )
+  return stranger === undefined ? null : { owner: first, stranger }
 }

@@ -126,6 +126,7 @@ const WRONG_TYPES: Readonly<Record<FieldType, readonly unknown[]>> = {
   database: ['1', 16, -1, 1.5, true, {}],
   switch: [1, 'yes', {}],
   databases: [1, '1', '', {}, [16], [-1], ['1'], [1.5], [null]],
+  accounts: [1, 'shop', '', {}, [1], [null], [{ name: 'api' }]],
   names: [1, 'shop', '', {}, [1], [null]],
   variants: WRONG_LISTS,
 }

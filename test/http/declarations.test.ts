@@ -300,6 +300,16 @@ test('while an entity is revoked, none of its keys, tokens and connections work'
   expect(records.map(({ action }) => action)).toEqual(['entity.reinstate', 'entity.revoke'])
 })
 
+test('ServiceAccounts must be valid and few enough, and they follow a new name', async () => {
+  const api = { namespace: 'shop', name: 'api', permissions: ['read' as const] }
+  const tooMany = Array.from({ length: 1_001 }, (_, at) => ({ ...api, name: `api-${at}` }))
+  for (const serviceAccounts of [[{ ...api, name: 'a/b' }], [{ ...api, permissions: [] }], tooMany])
+    await expect(root.entities.ensure('shop', { serviceAccounts })).rejects.toMatchObject(refusal('INVALID_FIELD'))
+  const { id } = await root.entities.ensure('shop', { serviceAccounts: [api] })
+  await root.entities.ensure('store', { id })
+  expect((await root.insight.entity(id)).serviceAccounts).toEqual([api])
+})
+
 test('a new name ends no revocation, and keeps the owner', async () => {
   const { id, key } = await root.entities.ensure('shop', { owner: 'team', revoked: true })
   await expect(root.entities.ensure('store', { id })).rejects.toMatchObject(refusal('PERMISSION_DENIED', 'revoked'))

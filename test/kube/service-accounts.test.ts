@@ -1,5 +1,6 @@
 // An application without any Secret signs in with its ServiceAccount, and writes through both doors while everything around it changes.
-// Usually, the test makes the kubelet renew the token and update the nodes' files early. With all cases, it waits until the kubelet does that.
+// Usually, the test makes the kubelet renew the token early. With all cases, it waits until the kubelet does that.
+import { hash } from 'node:crypto'
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
 import { HAS_ALL_CASES } from '../support/run-count.ts'
@@ -16,7 +17,7 @@ requireCluster()
 
 const KUBELET_RESTART = given('INSI_KUBE_KUBELET_RESTART', 'a shell command that restarts the kubelet')
 /** Longer than the reconciler's pause between two requests for the signing keys. */
-const OUTAGE_MS = 35_000
+const OUTAGE_MS = 15_000
 const PAST_EXPIRY_MS = 10_000
 const WRITES_MIN = 10
 const CHANGED_OPTION = 'config.logging.level=warn'
@@ -53,15 +54,14 @@ async function answersTo(token: string, ...command: string[]): Promise<string[]>
 
 const fromAll = (pattern: RegExp): unknown[] => pods(3).map(() => expect.stringMatching(pattern))
 
+/** Waits as the manual tells a pipeline to. All nodes must agree at once after that. */
 async function nodesAnswer(token: string, pattern: RegExp): Promise<void> {
   const startMs = performance.now()
-  await eventually(`all nodes answer ${pattern}`, async () => {
-    // The kubelet updates the files of a pod that has changed.
-    if (!HAS_ALL_CASES) await release.kubectl('annotate', 'pod', ...pods(3), '--overwrite', `checked=${Date.now()}`)
-    expect(await answersTo(token, 'GET', 'http-0')).toEqual(fromAll(pattern))
-    return true
-  })
-  report(`all nodes answered ${pattern} after ${Math.round(performance.now() - startMs)} ms`)
+  const digest = hash('sha256', await release.field('configmap/insi', String.raw`.data.tenants\.json`))
+  const confirmed = `--for=jsonpath={.data.serviceAccountsConfirmed}=${digest}`
+  await release.kubectl('wait', 'configmap/insi-status', confirmed, DEADLINE)
+  report(`the nodes were confirmed to answer ${pattern} after ${Math.round(performance.now() - startMs)} ms`)
+  expect(await answersTo(token, 'GET', 'http-0')).toEqual(fromAll(pattern))
 }
 
 async function writesContinue(): Promise<AppReport> {
@@ -122,7 +122,6 @@ step('an account that is named in the upgrade from the previous release writes t
   for (const name of ['api', 'nightly']) await release.kubectl('create', 'serviceaccount', name)
   expect(await release.upgrade(...accounts('api'))).toContain(`for the audience ${AUDIENCE} `)
   await release.rolledOut()
-  await release.kubectl('wait', 'configmap/insi-status', '--for=jsonpath={.data.serviceAccounts}=Ready', DEADLINE)
   await nodesAnswer(await tokenOf('api'), /^200 /)
   await startApp()
   await writesContinue()
@@ -173,6 +172,9 @@ step('a new account needs no restart, and has only its permissions', async () =>
   })
   expect(await answersTo(token, 'SET', 'http-0', 'changed')).toEqual(fromAll(/NOPERM/))
   expect([disconnects, await release.restarts()]).toEqual([0, before])
+  // Without the annotation, the kubelet would take a minute or two.
+  for (const pod of pods(3))
+    expect(await release.field(`pod/${pod}`, '.metadata.annotations')).toContain('insi.io/service-accounts')
 })
 
 step('removing an account ends its connection, and leaves the others alone', async () => {
@@ -193,6 +195,20 @@ step('the reconciler cannot be turned off while the nodes trust an account', asy
   await expect(release.beginUpgrade('reconciler.enabled=false')).rejects.toThrow(
     'remove serviceAccounts from all tenants',
   )
+})
+
+step('the removal of the last account is confirmed too, and the audit log has all changes', async () => {
+  const insic = (...words: string[]) => release.kubectl('exec', 'insi-0', '--', 'insic', '--root', ...words)
+  expect(await insic('tenant', 'show', 'shop', '--no-keys')).toContain(`- ${namespace}/nightly (read)`)
+  await release.upgrade('tenants.shop.limits.disk=1Gi', 'tenants.shop.serviceAccounts=null', CHANGED_OPTION)
+  await nodesAnswer(await tokenOf('nightly'), /^401 /)
+  await eventually('both removals are recorded', async () => {
+    const records = await insic('audit', '--tenant', 'shop', '--action', 'account')
+    expect(records.match(/account\.\w+/g)).toEqual(
+      ['remove', 'remove', 'grant', 'grant'].map((one) => `account.${one}`),
+    )
+    return true
+  })
 })
 
 step('the previous release starts again after a rollback', async () => {

@@ -43,6 +43,7 @@ export const GOOD: Readonly<Record<FieldType, unknown>> = {
   keyEncoding: null,
   database: null,
   databases: [1],
+  accounts: [],
   names: ['shop'],
   variants: [],
 }

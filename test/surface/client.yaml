@@ -793,6 +793,7 @@ insi-client:
       - updated
     warning?: string
   EntityDeclaration:
+    accountNamespaces?: readonly string[] | null
     apiKey?: string | null
     cacheDatabases?: readonly number[] | null
     flushProtection?: boolean | null
@@ -810,7 +811,20 @@ insi-client:
         eventRequestsPerSecond?: number | null
     owner?: string | null
     revoked?: boolean | null
+    serviceAccounts?:
+      'null': 'null'
+      ReadonlyArray of:
+        ReadonlyArray of:
+          namespace: string
+          name: string
+          permissions:
+            ReadonlyArray of:
+              - publish
+              - read
+              - subscribe
+              - write
     strictTokens?: boolean | null
+    unlisted?: boolean | null
   KeyInfo:
     permissions: readonly string[] | null
     spaces: readonly string[] | null
@@ -2505,6 +2519,18 @@ insi/client:
     createdBy?: string
     declared?: boolean
     owner?: string
+    serviceAccounts?:
+      ReadonlyArray of:
+        namespace: string
+        name: string
+        permissions:
+          ReadonlyArray of:
+            - publish
+            - read
+            - subscribe
+            - write
+    accountNamespaces?: readonly string[]
+    unlisted?: boolean
     hasConfiguredLimits?: boolean
     cacheDatabases?: readonly number[]
     revoked?: boolean

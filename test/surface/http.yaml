@@ -2021,6 +2021,18 @@ routes:
       revoked: boolean
       known_key: string or null
       owner: string
+      service_accounts:
+        array of:
+          namespace: string
+          name: string
+          permissions:
+            array of:
+              - read
+              - write
+              - publish
+              - subscribe
+      account_namespaces: array of string
+      unlisted: boolean
     Idempotency-Key: accepted
     status: '200'
     response:
@@ -2264,6 +2276,18 @@ routes:
         created_by?: string
         declared?: boolean
         owner?: string
+        service_accounts?:
+          array of:
+            namespace: string
+            name: string
+            permissions:
+              array of:
+                - read
+                - write
+                - publish
+                - subscribe
+        account_namespaces?: array of string
+        unlisted?: boolean
         has_configured_limits?: boolean
         cache_databases?: array of integer
         revoked?: boolean
@@ -2313,6 +2337,18 @@ routes:
             created_by?: string
             declared?: boolean
             owner?: string
+            service_accounts?:
+              array of:
+                namespace: string
+                name: string
+                permissions:
+                  array of:
+                    - read
+                    - write
+                    - publish
+                    - subscribe
+            account_namespaces?: array of string
+            unlisted?: boolean
             has_configured_limits?: boolean
             cache_databases?: array of integer
             revoked?: boolean
@@ -2354,6 +2390,18 @@ routes:
         created_by?: string
         declared?: boolean
         owner?: string
+        service_accounts?:
+          array of:
+            namespace: string
+            name: string
+            permissions:
+              array of:
+                - read
+                - write
+                - publish
+                - subscribe
+        account_namespaces?: array of string
+        unlisted?: boolean
         has_configured_limits?: boolean
         cache_databases?: array of integer
         revoked?: boolean

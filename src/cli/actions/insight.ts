@@ -154,6 +154,10 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
     `  Data Scope UUID: ${found.scopeUuid}`,
     ...((found.createdBy ?? 'root') === 'root' ? [] : [`  Created By:      ${singleLine(found.createdBy ?? '')}`]),
     ...aliases,
+    ...(found.serviceAccounts === undefined ? [] : ['  ServiceAccounts:']),
+    ...(found.serviceAccounts ?? []).map(
+      ({ name, namespace, permissions }) => `    - ${singleLine(`${namespace}/${name} (${permissions.join(', ')})`)}`,
+    ),
     '',
     output.isTerminal ? '  Quotas:' : '  Maximum Limits:',
     ...counterLines(sizeOf, usage.max_limits, labels, '    ', COUNTER_COLUMN),

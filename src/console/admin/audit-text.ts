@@ -6,6 +6,7 @@ import { duration } from '../format.ts'
 type Names = Readonly<Record<string, string>>
 
 const ACTION_WORDS: Names = {
+  account: 'ServiceAccount',
   entity: 'tenant',
   key: 'API key',
   declare: 'create or update',

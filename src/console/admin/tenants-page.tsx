@@ -146,6 +146,11 @@ function EntityRow({
         )}
         {createdBy !== 'root' && <small class="dim"> created by {nameText(createdBy)}</small>}
         {sharesName && <small class="note dim">Key ID {token.slice(0, KEY_ID_CHARS)}</small>}
+        {entity.serviceAccounts?.map((account) => (
+          <small key={`${account.namespace}/${account.name}`} class="note dim">
+            ServiceAccount {account.namespace}/{account.name}: {account.permissions.join(', ')}
+          </small>
+        ))}
         {limitWarnings(usage.limits, usage.usage).map((warning) => (
           <p key={warning} class="problem">
             {warning}

@@ -65,6 +65,9 @@ export function entityHandlers(deps: HttpDeps): Handlers {
           keyOverlapMs: more.keyOverlapMs ?? undefined,
           revoked: more.revoked ?? undefined,
           owner: more.owner ?? undefined,
+          serviceAccounts: more.serviceAccounts ?? undefined,
+          accountNamespaces: more.accountNamespaces ?? undefined,
+          unlisted: more.unlisted ?? undefined,
           knownKey: more.knownKey || undefined,
         }
         const { warning, ...ensured } = await (caller.role ? adminTenants : declarations).ensure(

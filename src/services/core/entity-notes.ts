@@ -1,6 +1,7 @@
 // What the cluster remembers about a declared entity beyond its record. A note is a value of root, which earlier releases store and
 // back up like any other.
 import { InsiError } from '../../base/errors.ts'
+import type { RecordedAccount } from '../../contract/entity-routes.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { CommandOf } from '../../state/commands/commands.ts'
 import type { EntityRecord } from '../../state/state-reader.ts'
@@ -20,6 +21,11 @@ export interface NotedKey {
 export interface EntityNote {
   readonly owner: string
   readonly keys: readonly NotedKey[]
+  /** See entities/recorded-accounts.ts. */
+  readonly accounts?: readonly RecordedAccount[]
+  /** Like `owner`, these only mean something to the reconciler. */
+  readonly accountNamespaces?: readonly string[]
+  readonly unlisted?: boolean
 }
 
 const NO_NOTE: EntityNote = { owner: '', keys: [] }

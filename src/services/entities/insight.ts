@@ -10,9 +10,17 @@ import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
 import type { TokenCodec } from '../authorization/tokens.ts'
 import type { Caller } from '../core/caller.ts'
 import { noteOf } from '../core/entity-notes.ts'
+import type { EntityNote } from '../core/entity-notes.ts'
 import { aliasTokens } from './api-keys.ts'
 import type { Creators } from './creators.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
+
+const shownNote = ({ accountNamespaces = [], accounts = [], owner, unlisted }: EntityNote) => ({
+  owner,
+  ...(accounts.length > 0 && { serviceAccounts: accounts }),
+  ...(accountNamespaces.length > 0 && { accountNamespaces }),
+  ...(unlisted === true && { unlisted }),
+})
 
 export function createInsight(
   { clock, authenticator, reader, readGate, secret }: ApiKeyParts,
@@ -39,7 +47,7 @@ export function createInsight(
       createdBy: creators.adminOf(entity) ?? 'root',
       ...(reader.key(keyUuid)?.name === DECLARED_KEY_NAME && {
         declared: true,
-        owner: noteOf({ clock, reader }, entity).owner,
+        ...shownNote(noteOf({ clock, reader }, entity)),
         hasConfiguredLimits: withLimits.some((one) => one.name === name),
         cacheDatabases: databasesInBits(entity.cacheBits),
       }),

@@ -4,6 +4,10 @@ import { TENANT, ROOT_KEY, LIMITS, ENTITY, PING, PING_TEXT, ENTITY_TEXT, LIMITS_
 import type { CommandExample } from './command-example.ts'
 import { TIME } from './run.ts'
 
+const WITH_ACCOUNTS = {
+  ...ENTITY,
+  service_accounts: [{ namespace: 'shop', name: 'api', permissions: ['read', 'write'] }],
+}
 const LISTED_KEYS = [
   {
     id: 'insi_AaAaAaAaAaAaAaAaAaAaAaAa',
@@ -235,6 +239,13 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
     sent: ['admin/insight/entity', { root_api_key: TENANT }],
     stdout: ENTITY_TEXT,
     json: { entity: ENTITY },
+  },
+  {
+    words: ['--root', 'tenant', 'show', TENANT],
+    answer: json({ entity: WITH_ACCOUNTS }),
+    sent: ['admin/insight/entity', { root_api_key: TENANT }],
+    stdout: ENTITY_TEXT.replace('alias2\n', 'alias2\n  ServiceAccounts:\n    - shop/api (read, write)\n'),
+    json: { entity: WITH_ACCOUNTS },
   },
   {
     words: ['--root', 'admin', 'insight', 'entities'],
