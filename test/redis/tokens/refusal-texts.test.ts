@@ -1,5 +1,6 @@
 // What a ServiceAccount and a signed token are told when they are refused, and what the log says about it.
 import { SignJWT } from 'jose'
+import { messageOf } from '../../../src/base/errors.ts'
 import { parseServiceAccounts } from '../../../src/config/service-accounts.ts'
 import { FAILURE_LINES_PER_SECOND_MAX, KEY_ID_CHARS } from '../../../src/contract/limits.ts'
 import { createLog } from '../../../src/logging/pino-log.ts'
@@ -47,7 +48,7 @@ const failedLogins = () =>
 async function refusalsOf(token: string): Promise<string[]> {
   const answers = [await call('get?key=a', token), await call('events/subscribe?topic=a', token)]
   const reply = await (await node.connect(null)).send('AUTH', token)
-  return [...answers.map(({ hint, message }) => `${message} ${hint}`), String(reply)]
+  return [...answers.map(({ hint, message }) => `${message} ${hint}`), messageOf(reply)]
 }
 
 test.each<[string, () => TokenOptions, string]>([
@@ -87,7 +88,7 @@ test('each account and reason gets a line, up to the limit of the log', async ()
 test('a connection whose account has been removed is told so', async () => {
   const redis = await node.connect(await tokenOf('api'))
   trust('other')
-  expect(String(await redis.line('GET a'))).toContain('NOAUTH The ServiceAccount shop/api has been removed')
+  expect(messageOf(await redis.line('GET a'))).toContain('NOAUTH The ServiceAccount shop/api has been removed')
   expect(failedLogins()).toMatchObject([{ account: 'shop/api', reason: expect.stringContaining('removed') }])
 })
 
@@ -95,12 +96,12 @@ test('an account that lacks a permission is told about the values', async () => 
   const token = await tokenOf('api')
   const [answer, redis] = [await call('set', token, WRITE), await node.connect(token)]
   const replies = [await redis.line('SET a 1'), await redis.line('LPUSH b 1')]
-  for (const text of [answer.message, ...replies.map(String)])
+  for (const text of [answer.message, ...replies.map(messageOf)])
     expect(text).toMatch(/The ServiceAccount shop\/api does not have the permission "write".*values/)
   expect(answer.hint).toContain('tenants.shop.serviceAccounts')
   expect((await call('keys/list', token)).hint).not.toContain('key add')
   const script = await redis.send('EVAL', "return redis.call('SET', KEYS[1], 1)", 1, 'a')
-  expect(String(script)).toContain('This client does not have the permission "write"')
+  expect(messageOf(script)).toContain('This client does not have the permission "write"')
 })
 
 test('a signed token is told about the token', async () => {
@@ -114,6 +115,6 @@ test('a signed token is told about the token', async () => {
     { message: expect.stringMatching(/^NOPERM This token can only use keys/) },
   ])
   clock.advance(600)
-  expect(String(await redis.line('GET own:a'))).toContain('NOAUTH The token expired at')
+  expect(messageOf(await redis.line('GET own:a'))).toContain('NOAUTH The token expired at')
   expect((await call('get?key=a', token)).message).toMatch(/^Unauthorized. The token expired at/)
 })

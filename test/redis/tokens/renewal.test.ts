@@ -96,7 +96,10 @@ test('a renewal can be part of a transaction, and a command can then block beyon
   const replies = await client.sendAll([['MULTI'], ['AUTH', await sign(LONG_MS)], ['INCR', 'own:a'], ['EXEC']])
   expect(replies.at(-1)).toEqual(['OK', 1])
   const popped = client.line('BLPOP own:jobs 0')
-  await eventually('it waits', async () => String(await owner.line('CLIENT LIST')).includes('flags=b') || undefined)
+  await eventually(
+    'it waits',
+    async () => JSON.stringify(await owner.line('CLIENT LIST')).includes('flags=b') || undefined,
+  )
   passShortTime()
   await owner.line('RPUSH own:jobs first')
   expect(await popped).toEqual(['own:jobs', 'first'])
