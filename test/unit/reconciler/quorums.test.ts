@@ -76,6 +76,7 @@ describe.each(QUORUMS)('$voters voters with a quorum of $quorum', ({ quorum, vot
     expect(where((working) => statusWith(working)['QuorumAtRisk'] === 'True')).toEqual(atRisk)
     const spare = ['0 more voters', '1 more voter', '2 more voters', '3 more voters'][voters - quorum]
     expect(statusWith(voters)['conditions.json']).toContain(voters === 2 ? 'NoSpareVoter' : `"${spare} can fail`)
+    expect(statusWith(0)['conditions.json']).not.toContain('-1 more')
   })
 
   test('scaling has finished only with exactly that many pods and members', () => {
@@ -144,19 +145,20 @@ describe.each(QUORUMS)('$voters voters with a quorum of $quorum', ({ quorum, vot
   })
 
   test('the cluster may work unseen if a quorum of ready pods cannot be asked', async () => {
-    const unseenWith = async (silent: number) => {
+    const unseenWith = async (silent: number, pods = podsOf(voters)) => {
       const errors = new Map(podsOf(silent).map(({ name }) => [name, 'timeout']))
       const kube = {
         readSet: async () => set(voters),
         readConfigMap: async () => null,
-        listPods: async () => podsOf(voters),
+        listPods: async () => pods,
       }
       const raft = { view: async () => ({ errors, raft: null }), delayOf: async () => null }
       const deps = { clock: systemClock, kube, names: namesOf('insi'), raft } as unknown as ReconcilerDeps
       return (await observe(deps)).snapshot.unseen
     }
-    const texts = await Promise.all(range(0, voters).map(unseenWith))
+    const texts = await Promise.all(range(0, voters).map((silent) => unseenWith(silent)))
     expect(where((silent) => texts[silent])).toEqual(withQuorum)
+    expect(await unseenWith(0, [])).toBeNull()
   })
 })
 
@@ -176,6 +178,10 @@ test.each([
     planOf(snapshotOf(replicas, podsOf(2), members)).action?.type
   expect(actionWith(2, [member(0), member(1, { role: 'learner', lagEntries })])).toBe(promotion)
   expect(actionWith(1, [member(0, { isLeader: false, lagEntries }), member(1, { isLeader: true })])).toBe(transfer)
+})
+
+test('nothing is missing while the cluster hibernates', () => {
+  expect(causesOf(snapshotOf(0, [], null), ['insi-0'])).toEqual([])
 })
 
 test('the wanted pods begin at the first ordinal', () => {

@@ -163,6 +163,7 @@ test.each<[string | undefined, ReplacementReport['state'][]]>([
   ['resume', ['unsure', 'unsure', 'retired']],
   ['retire', ['leaderless', 'retired', 'retired']],
   ['restore', ['retired', 'retired', 'retired']],
+  [undefined, ['unsure', 'unsure', 'unsure']],
   [undefined, ['leader', 'follower', 'restarting']],
 ])('the next step is %s if the nodes are %j', (step, states) => {
   const reporters = states.map((state, at) => reporter(`insi-${at}`, state))

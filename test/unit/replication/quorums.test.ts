@@ -82,6 +82,10 @@ describe.each(QUORUMS)('$voters voters with a quorum of $quorum', ({ quorum, vot
   })
 })
 
+test('without voters, the margin is unknown', () => {
+  expect(quorumOf([]).margin).toBeNull()
+})
+
 test.each([
   [3, 3, true],
   [4, 3, true],
