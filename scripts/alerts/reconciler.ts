@@ -177,6 +177,44 @@ export const RECONCILER_ALERTS: readonly AlertRule[] = [
     ],
   },
   {
+    name: 'InsiRolloutStopped',
+    severity: 'warning',
+    for: '5m',
+    expression: `max by (failure) (${reconcilers('insi_reconciler_rollout_stopped')} * ignoring (failure) group_left ${reconcilers('insi_reconciler_is_lease_holder')}) == 1`,
+    expressionOnMachines: null,
+    summary: 'The rollout has stopped, because a pod has failed with the new values ({{ $labels.failure }}).',
+    advice:
+      'Correct the values, or run `helm rollback`. `kubectl -n NAMESPACE describe configmap RELEASE-status` names the pod and the cause.',
+    companions: ['InsiQuorumMarginZero', 'InsiNodeDown', 'InsiVersionSkew'],
+    cases: [
+      {
+        when: 'the new image cannot be pulled',
+        series: [
+          ofReconciler('insi_reconciler_rollout_stopped', '0 1x20', 'failure="image"'),
+          ofReconciler('insi_reconciler_rollout_stopped', '0x21', 'failure="crash"'),
+          ofReconciler('insi_reconciler_is_lease_holder', ALWAYS_1),
+        ],
+        pendingAtMinute: 4,
+        atMinute: 7,
+        fires: [
+          {
+            labels: { failure: 'image' },
+            summary: 'The rollout has stopped, because a pod has failed with the new values (image).',
+          },
+        ],
+      },
+      {
+        when: 'the second attempt to pull it succeeds',
+        series: [
+          ofReconciler('insi_reconciler_rollout_stopped', '0 1 1 0x10', 'failure="image"'),
+          ofReconciler('insi_reconciler_is_lease_holder', ALWAYS_1),
+        ],
+        atMinute: 7,
+        fires: [],
+      },
+    ],
+  },
+  {
     name: 'InsiSharedMachine',
     severity: 'warning',
     for: '15m',

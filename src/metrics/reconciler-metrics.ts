@@ -11,7 +11,7 @@ const RECONCILER_LABELS = {
     result: ['done', 'nothing', 'failed'],
   },
   insi_reconciler_refusals_total: { guard: ['quorum', 'no_target', 'first_sight', 'files'] },
-  insi_reconciler_writes_total: { object: ['configmap', 'event', 'secret', 'pod', 'claim'] },
+  insi_reconciler_writes_total: { object: ['configmap', 'event', 'secret', 'pod', 'claim', 'statefulset'] },
 } as const
 
 export const RECONCILER_SERIES = seriesTable({
@@ -66,6 +66,11 @@ export const RECONCILER_SERIES = seriesTable({
   insi_reconciler_shared_machine: {
     unit: 'none',
     help: '1 if one machine runs so many voters that its loss would cost the quorum.',
+  },
+  insi_reconciler_rollout_stopped: {
+    unit: 'none',
+    labels: ['failure'],
+    help: '1 while the reconciler holds back a rollout, by how a pod has failed with the new values.',
   },
   insi_reconciler_waiting_nodes: {
     unit: 'count',

@@ -1,6 +1,8 @@
-// Carries out a plan: writes cluster.yaml, the identity marker, the status and Events, makes one membership change, and repairs one pod.
-// Writes only what has changed.
+// Carries out a plan: writes the brake, cluster.yaml, the identity marker, the status and Events, makes one membership change, and repairs
+// one pod. Writes only what has changed.
+import { isDeepStrictEqual } from 'node:util'
 import { InsiError, messageOf } from '../base/errors.ts'
+import { brakeTextOf } from './brake.ts'
 import type { ReconcilerDeps } from './deps.ts'
 import { writeIdentity } from './identity-marker.ts'
 import type { EventNote } from './kube.ts'
@@ -12,7 +14,7 @@ import { nodesIn, nodesOf, render } from './render.ts'
 import type { Addressing } from './render.ts'
 import { isReplacing } from './replacement.ts'
 import { START_STEP_MS, freezeOf } from './snapshot.ts'
-import type { SetView } from './snapshot.ts'
+import type { Brake, SetView } from './snapshot.ts'
 import { statusData, uncheckedStatusData } from './status.ts'
 import type { Reports } from './status.ts'
 
@@ -43,11 +45,13 @@ export class Applier {
   #set: SetView | null = null
   readonly #untold: RepeatedFailure
   readonly #unrepaired: RepeatedFailure
+  readonly #unbraked: RepeatedFailure
 
   constructor(deps: ReconcilerDeps) {
     this.#deps = deps
     this.#untold = new RepeatedFailure(deps, 'an Event could not be written')
     this.#unrepaired = new RepeatedFailure(deps, 'a pod could not be repaired')
+    this.#unbraked = new RepeatedFailure(deps, 'the brake of the rollout could not be changed')
   }
 
   /**
@@ -59,9 +63,10 @@ export class Applier {
     this.#set = observed.snapshot.set
     let plan = planned
     const parts = [
+      async () => void (plan = { ...plan, brake: await this.#applyBrake(observed, planned) }),
       () => this.#applyIdentity(observed),
       () => this.#applyNodes(observed),
-      async () => void (plan = await this.#perform(observed, planned)),
+      async () => void (plan = await this.#perform(observed, plan)),
       () => this.#repair(planned),
       () => this.#tellRefusals(observed, plan),
       () => this.#tellDenials(),
@@ -114,6 +119,25 @@ export class Applier {
     if (plan.state === 'foreign' && !isReplacing(observed)) {
       await this.#tell(set, { reason: 'ForeignCluster', note: plan.reason, isWarning: true })
     }
+  }
+
+  /** Resolves with the brake that the StatefulSet has afterward. A failure is only logged, so that the next attempt comes soon. */
+  async #applyBrake({ snapshot }: Observation, { brake }: MembershipPlan): Promise<Brake | undefined> {
+    const { kube, log } = this.#deps
+    const { set } = snapshot
+    if (set === null) return undefined
+    const failed = (error: unknown): void => this.#unbraked.failed(messageOf(error))
+    const isChange = !isDeepStrictEqual(brake, set.brake)
+    if (isChange && (await kube.setBrake(set, brake).catch(failed)) !== true) return set.brake
+    if (isChange || set.isManaged) await kube.leaveSet(set.name).then(() => this.#unbraked.succeeded(), failed)
+    if (!isChange) return brake
+    log.info({ brake: brake ?? null }, 'changed the brake of the rollout')
+    await this.tell(
+      brake === undefined
+        ? { reason: 'RolloutContinued', note: 'the outdated pods are no longer held back', isWarning: false }
+        : { reason: 'RolloutStopped', note: brakeTextOf(snapshot, set, brake), isWarning: true },
+    )
+    return brake
   }
 
   /** Written only once, except by a replacement. */

@@ -12,6 +12,7 @@ type EvidenceKind =
   | 'stuck'
   | 'dead'
   | 'uncreated'
+  | 'failing'
 
 interface Sighting {
   readonly kind: EvidenceKind

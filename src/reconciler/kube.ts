@@ -21,14 +21,14 @@ import type { RequestContext, V1Lease } from './kubernetes.ts'
 import { must } from '../base/assert.ts'
 import { messageOf } from '../base/errors.ts'
 import { FORBIDDEN } from './denials.ts'
-import { homeOf, podView, setView } from './machines/kube-views.ts'
-import type { LostDisk, PodView, SetView } from './snapshot.ts'
+import { BRAKE_ANNOTATION, FIELD_MANAGER, homeOf, podView, setView } from './machines/kube-views.ts'
+import type { Brake, LostDisk, PodView, SetView } from './snapshot.ts'
 
 const NAMESPACE_FILE = '/var/run/secrets/kubernetes.io/serviceaccount/namespace'
 const NAMESPACE_DEFAULT = 'default'
 const REQUEST_TIMEOUT_MS = 10_000
 const OK = 200
-const FIELD_MANAGER = 'insi-reconciler'
+const CONFLICT = 409
 /** The API server rejects longer notes. */
 const NOTE_CHARS_MAX = 1_000
 
@@ -93,14 +93,16 @@ export class Kube {
     this.namespace = namespace
     this.#hooks = hooks
     const cluster = must(config.getCurrentCluster(), 'the Kubernetes configuration has a cluster')
-    const configuration = createConfiguration({
-      baseServer: new ServerConfiguration(cluster.server, {}),
-      authMethods: { default: config },
-      promiseMiddleware: [
-        { pre: (context) => Promise.resolve(bounded(context)), post: (answer) => Promise.resolve(answer) },
-      ],
-    })
-    this.#apps = new AppsV1Api(configuration)
+    const patchingBy = (strategy: PatchStrategy) =>
+      createConfiguration({
+        baseServer: new ServerConfiguration(cluster.server, {}),
+        authMethods: { default: config },
+        promiseMiddleware: [
+          { pre: (context) => Promise.resolve(bounded(context, strategy)), post: (answer) => Promise.resolve(answer) },
+        ],
+      })
+    const configuration = patchingBy(PatchStrategy.ServerSideApply)
+    this.#apps = new AppsV1Api(patchingBy(PatchStrategy.MergePatch))
     this.#batch = new BatchV1Api(configuration)
     this.#core = new CoreV1Api(configuration)
     this.#coordination = new CoordinationV1Api(configuration)
@@ -127,6 +129,35 @@ export class Kube {
       this.#apps.readNamespacedStatefulSet({ name, namespace: this.namespace }),
     )
     return set === null ? null : setView(name, set)
+  }
+
+  /** Leaves a partition alone that is not that of the old brake. Returns false if the StatefulSet has changed since it was read. */
+  setBrake({ brake: old, name, partition, resourceVersion }: SetView, brake: Brake | undefined): Promise<boolean> {
+    const annotations = { [BRAKE_ANNOTATION]: brake === undefined ? null : JSON.stringify(brake) }
+    const spec = { updateStrategy: { rollingUpdate: { partition: brake?.partition ?? 0 } } }
+    const isOurs = brake !== undefined || partition === old?.partition
+    return this.#patchSet(name, { metadata: { resourceVersion, annotations }, ...(isOurs && { spec }) })
+  }
+
+  /**
+   * Gives up the fields that setBrake() has written. Otherwise, server-side apply would refuse to change them, for example in a rollback.
+   * Does nothing if the StatefulSet changes meanwhile.
+   */
+  async leaveSet(name: string): Promise<void> {
+    const { metadata: { managedFields: all = [], resourceVersion } = {} } = await this.#call(
+      `get statefulsets/${name}`,
+      () => this.#apps.readNamespacedStatefulSet({ name, namespace: this.namespace }),
+    )
+    const managedFields = all.filter(({ manager }) => manager !== FIELD_MANAGER)
+    if (managedFields.length < all.length) await this.#patchSet(name, { metadata: { resourceVersion, managedFields } })
+  }
+
+  async #patchSet(name: string, body: object): Promise<boolean> {
+    const isDone = await this.#unlessChanged(`patch statefulsets/${name}`, () =>
+      this.#apps.patchNamespacedStatefulSet({ name, namespace: this.namespace, body, fieldManager: FIELD_MANAGER }),
+    )
+    if (isDone) this.#hooks.onWrite('statefulset')
+    return isDone
   }
 
   async listPods(setName: string, labelSelector: string): Promise<PodView[]> {
@@ -304,7 +335,7 @@ export class Kube {
   }
 
   /** Returns false if the Lease has been changed since `lease.version`. */
-  async applyLease(name: string, lease: LeaseView, renewedAt: Date): Promise<boolean> {
+  applyLease(name: string, lease: LeaseView, renewedAt: Date): Promise<boolean> {
     const { namespace } = this
     const { acquiredAt, durationSeconds, holder, transitions, version } = lease
     const body = {
@@ -319,15 +350,9 @@ export class Kube {
         ...(acquiredAt === null ? {} : { acquireTime: new V1MicroTime(acquiredAt) }),
       },
     }
-    try {
-      await this.#call(`patch leases/${name}`, () =>
-        this.#coordination.patchNamespacedLease({ name, namespace, body, fieldManager: FIELD_MANAGER, force: true }),
-      )
-      return true
-    } catch (error) {
-      if (error instanceof KubeFailure && error.status === 409) return false
-      throw error
-    }
+    return this.#unlessChanged(`patch leases/${name}`, () =>
+      this.#coordination.patchNamespacedLease({ name, namespace, body, fieldManager: FIELD_MANAGER, force: true }),
+    )
   }
 
   /** Creates an Event for the StatefulSet. `name` must be unique. */
@@ -367,6 +392,17 @@ export class Kube {
     return this.#events.createNamespacedEvent({ namespace, body, dryRun: 'All' }).then(() => false, isTerminating)
   }
 
+  /** False if the object no longer has the version in the request. */
+  async #unlessChanged(asked: string, request: () => Promise<unknown>): Promise<boolean> {
+    try {
+      await this.#call(asked, request)
+      return true
+    } catch (error) {
+      if (error instanceof KubeFailure && error.status === CONFLICT) return false
+      throw error
+    }
+  }
+
   async #found<T>(asked: string, request: () => Promise<T>): Promise<T | null> {
     try {
       return await this.#call(asked, request)
@@ -390,11 +426,10 @@ export class Kube {
   }
 }
 
-/** The API client has no timeout of its own and does not support server-side apply. */
-function bounded(context: RequestContext): RequestContext {
+/** The API client has no timeout of its own, and takes every patch for a JSON Patch. */
+function bounded(context: RequestContext, strategy: PatchStrategy): RequestContext {
   context.setSignal(AbortSignal.timeout(REQUEST_TIMEOUT_MS))
-  if (context.getHttpMethod() === HttpMethod.PATCH)
-    context.setHeaderParam('Content-Type', PatchStrategy.ServerSideApply)
+  if (context.getHttpMethod() === HttpMethod.PATCH) context.setHeaderParam('Content-Type', strategy)
   return context
 }
 

@@ -1,10 +1,12 @@
-// The planner. Determines at most one membership change and one repair of a pod, based on a snapshot. Has no side effects. The rules
-// are ordered by urgency: a pod that is shutting down waits for its removal, but a new pod can wait.
+// The planner. Determines at most one membership change, one repair of a pod, and the brake of the rollout, based on a snapshot. Has no
+// side effects. The rules are ordered by urgency: a pod that is shutting down waits for its removal, but a new pod can wait.
+import { planBrake } from './brake.ts'
 import type { Evidence } from './evidence.ts'
+import type { CacheProblem } from './machines/pod-cases.ts'
 import { planLostDisk, podToRecreate, podToShorten } from './machines/repairs.ts'
 import type { PodRepair } from './machines/repairs.ts'
 import { freezeOf, isWanted, majorityOf, ordinalOf, votersOf, wantedNames } from './snapshot.ts'
-import type { PodView, RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
+import type { Brake, PodView, RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
 
 /** How many entries a learner or a transfer target can be behind. */
 const LAG_ENTRIES_MAX = 1_000
@@ -42,6 +44,8 @@ export interface MembershipPlan {
   /** Null unless `state` is `acting`. */
   readonly action: Action | null
   readonly repair?: PodRepair | undefined
+  /** The one that the StatefulSet should have. */
+  readonly brake?: Brake | undefined
   readonly refusals: readonly Refusal[]
   /** Observations that the next pass needs. */
   readonly evidence: Evidence
@@ -78,21 +82,28 @@ interface Context {
 type Ruling = { readonly action: Action; readonly reason: string } | { readonly wait: string } | null
 
 /** Decides what to do about `snapshot`, based on what earlier passes have seen. */
-export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions): MembershipPlan {
+export function plan(
+  snapshot: Snapshot,
+  earlier: Evidence,
+  options: PlanOptions,
+  cacheProblems: readonly CacheProblem[] = [],
+): MembershipPlan {
   const { raft, set } = snapshot
   const evidence = earlier.next(snapshot.takenAtMs)
   const dead = podToShorten(snapshot, evidence)
+  const frozen = freezeOf(set)
+  const brake = set === null || frozen !== null ? set?.brake : planBrake({ ...snapshot, set }, evidence, cacheProblems)
   // Without reliable information, no other rule runs, so their earlier observations no longer count.
   const still = (state: PlanState, reason: string): MembershipPlan => ({
     state,
     reason,
     action: null,
     repair: dead,
+    brake,
     refusals: [],
     evidence,
     stuckLearners: [],
   })
-  const frozen = freezeOf(set)
   if (set === null || frozen !== null) return still('frozen', frozen ?? '')
   // Only the status uses this.
   for (const name of wantedNames(set))
@@ -117,9 +128,9 @@ export function plan(snapshot: Snapshot, earlier: Evidence, options: PlanOptions
   // Evaluate all rules in every pass, so that conditions which need two observations are recorded.
   const rules = [learnersToGo, leadershipToGo, votersToGo, lostToGo, learnersToStay, podsToAdd, podsToCome]
   const rulings = rules.map((rule) => rule(context))
-  const stuck = podToRecreate({ ...snapshot, set, raft }, evidence, options.settleMs)
+  const stuck = podToRecreate({ ...snapshot, set, raft }, brake, evidence, options.settleMs)
   const stuckLearners = evidence.olderThan('stalled', LEARNER_STUCK_MS)
-  const common = { refusals, evidence, repair: lost.repair ?? dead ?? stuck, stuckLearners }
+  const common = { refusals, evidence, repair: lost.repair ?? dead ?? stuck, brake, stuckLearners }
   if (!raft.isSettled) {
     return { ...common, state: 'waiting', reason: 'a membership change is in progress', action: null }
   }

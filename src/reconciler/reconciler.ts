@@ -22,6 +22,7 @@ import { ProtectionWatch } from './protection.ts'
 import { RepeatedFailure } from './repeated-failure.ts'
 import { Replacement } from './replacement.ts'
 import { ServiceAccounts } from './service-accounts.ts'
+import { ROLLOUT_FAILURES } from './snapshot.ts'
 import { StalledRollout } from './stalled-rollout.ts'
 import type { Reports } from './status.ts'
 import { Tenants } from './tenants.ts'
@@ -111,7 +112,7 @@ export class Reconciler {
   /** Observes and plans without making any changes. Rejects with KubeFailure. */
   async look(): Promise<Pass> {
     const observed = await observe(this.#deps)
-    const planned = plan(observed.snapshot, this.#evidence, this.#options)
+    const planned = plan(observed.snapshot, this.#evidence, this.#options, this.#cache.problems)
     this.#evidence = planned.evidence
     return { observed, plan: planned }
   }
@@ -279,7 +280,7 @@ export class Reconciler {
     }
   }
 
-  #report({ snapshot }: Observation, { reason, state }: MembershipPlan): void {
+  #report({ snapshot }: Observation, { brake, reason, state }: MembershipPlan): void {
     const { log, metrics } = this.#deps
     if (state === 'blind') this.#leaderless.failed(snapshot.unseen ?? 'no leader responds')
     else this.#leaderless.succeeded()
@@ -288,6 +289,8 @@ export class Reconciler {
     if (voters !== undefined) metrics.set('insi_reconciler_voters', voters)
     metrics.set('insi_reconciler_shared_machine', Number(sharedMachineOf(snapshot) !== null))
     metrics.set('insi_reconciler_waiting_nodes', waitingCountOf(snapshot))
+    for (const failure of ROLLOUT_FAILURES)
+      metrics.set('insi_reconciler_rollout_stopped', Number(brake?.failure === failure), { failure })
     metrics.set('insi_reconciler_voters_wanted', snapshot.set?.replicas ?? 0)
     const told = `${state}: ${reason}`
     if (told === this.#lastState) return

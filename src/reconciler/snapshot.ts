@@ -2,6 +2,17 @@
 // The planner and the renderer only use these values.
 import type { ClusterMember } from '../contract/cluster-view.ts'
 
+export const ROLLOUT_FAILURES = ['missing', 'machine', 'image', 'start', 'crash', 'memory', 'cache', 'unready'] as const
+export type RolloutFailure = (typeof ROLLOUT_FAILURES)[number]
+
+/** The reconciler's record of a partition that it has set, because `pod` has failed with `revision`. */
+export interface Brake {
+  readonly revision: string
+  readonly partition: number
+  readonly pod: string
+  readonly failure: RolloutFailure
+}
+
 /** The StatefulSet. */
 export interface SetView {
   readonly name: string
@@ -22,8 +33,15 @@ export interface SetView {
   readonly isRolling: boolean
   /** The revision that all pods should have. */
   readonly revision?: string | undefined
-  /** A pod that is deleted comes back with that revision, whatever its number is. */
-  readonly updatesAnyPod?: boolean
+  /** How many of the first pods do not get that revision, even if they are deleted. Undefined without rolling updates. */
+  readonly partition?: number | undefined
+  readonly brake?: Brake | undefined
+  /** Kubernetes has not yet worked out the revisions for the last change. */
+  readonly isStatusBehind?: boolean
+  /** Changes with every write. */
+  readonly resourceVersion?: string | undefined
+  /** Kubernetes lists the reconciler as a manager of its fields. */
+  readonly isManaged?: boolean
   readonly memoryLimit?: string | undefined
   /** Undefined for the default class, and empty for none. */
   readonly storageClass?: string | undefined

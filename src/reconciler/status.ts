@@ -1,6 +1,7 @@
 // Creates the status ConfigMap. It has a flat key for each condition, for `kubectl wait --for=jsonpath`, and a list with all conditions.
 // Has no side effects.
 import { slowText } from '../contract/cluster-view.ts'
+import { brakeTextOf } from './brake.ts'
 import { causesOf, sharedMachineOf } from './machines/diagnosis.ts'
 import type { CacheProblem } from './machines/pod-cases.ts'
 import { START_STEP_MS, isWanted, marginOf, ordinalOf, votersOf, wantedNames } from './snapshot.ts'
@@ -15,6 +16,7 @@ const CONDITION_TYPES = [
   'RBACDenied',
   'Protected',
   'SharedMachine',
+  'RolloutStopped',
 ] as const
 type ConditionType = (typeof CONDITION_TYPES)[number]
 type Truth = 'True' | 'False' | 'Unknown'
@@ -65,6 +67,8 @@ export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: St
   const { raft, set } = snapshot
   const replacing: Finding = { status: 'True', reason: 'Replacing', message: context.replacement ?? '' }
   const causes = causesOf(snapshot, plan.evidence.olderThan('uncreated', START_STEP_MS), context.cacheProblems)
+  const stop = set && plan.brake && brakeTextOf(snapshot, set, plan.brake)
+  if (stop) causes.unshift({ text: stop, isFault: true })
   if (context.dnsProblem !== undefined) causes.unshift({ text: context.dnsProblem, isFault: true })
   const isCalm = plan.state === 'idle' && causes.length === 0 && set?.isRolling !== true
   const shared = sharedMachineOf(snapshot, isCalm)
@@ -78,6 +82,7 @@ export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: St
     RBACDenied: denialOf(context.denied),
     Protected: context.protection ?? UNREPORTED,
     SharedMachine: sharingOf(raft, shared),
+    RolloutStopped: stopOf(stop),
   }
   const earlier = conditionsIn(context.previous['conditions.json'] ?? '')
   const conditions = CONDITION_TYPES.map((type) => conditionOf(type, findings[type], earlier, context.now))
@@ -172,7 +177,13 @@ function sharingOf(raft: RaftView | null, shared: string | null): Finding {
     : { status: 'True', reason: 'MajorityOnOneMachine', message: shared }
 }
 
-type MembershipFindings = Record<Exclude<ConditionType, 'RBACDenied' | 'Protected' | 'SharedMachine'>, Finding>
+function stopOf(stop: string | null | undefined): Finding {
+  return stop
+    ? { status: 'True', reason: 'NewValuesFail', message: stop }
+    : { status: 'False', reason: 'NoBrake', message: 'the reconciler holds back no pod' }
+}
+
+type MembershipFindings = Record<'Available' | 'Progressing' | 'Degraded' | 'QuorumAtRisk', Finding>
 
 function findingsOf(snapshot: Snapshot, plan: MembershipPlan, causes: readonly string[]): MembershipFindings {
   const { raft, set } = snapshot

@@ -1,15 +1,10 @@
 // The status names nodes that are killed for their memory, and a higher limit cures them.
 import { requireCluster } from './support/cluster-tools.ts'
 import { reported } from './support/git-release.ts'
-import { Release } from './support/release.ts'
+import { BALLAST, Release } from './support/release.ts'
 
 requireCluster()
 
-/** The chart rejects a limit that is too low for an empty node, so each node takes another 250 MB. */
-const BALLAST = [
-  'pod.env[0].name=NODE_OPTIONS',
-  'pod.env[0].value=--import=data:text/javascript\\,globalThis.ballast=Buffer.alloc(25e7).fill(1)',
-]
 const release = new Release()
 
 beforeAll(() => release.createNamespace())

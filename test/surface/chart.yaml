@@ -500,6 +500,7 @@ monitoring:
           - InsiSharedMachine
           - InsiVoterCountMismatch
           - InsiBackupTooOld
+          - InsiRolloutStopped
       default: '[]'
     runbookBaseUrl:
       type: string

@@ -528,6 +528,7 @@ metrics:
         - secret
         - pod
         - claim
+        - statefulset
   insi_reconciler_api_requests_total:
     type: counter
     unit: count
@@ -560,6 +561,11 @@ metrics:
   insi_reconciler_shared_machine:
     type: gauge
     unit: none
+  insi_reconciler_rollout_stopped:
+    type: gauge
+    unit: none
+    labels:
+      failure: any
   insi_reconciler_waiting_nodes:
     type: gauge
     unit: count
@@ -724,6 +730,7 @@ alerts:
   InsiReconcilerApiErrors: warning
   InsiReconcilerRunaway: warning
   InsiStopBlocked: critical
+  InsiRolloutStopped: warning
   InsiSharedMachine: warning
   InsiVoterCountMismatch: warning
   InsiBackupTooOld: warning

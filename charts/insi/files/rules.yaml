@@ -620,6 +620,17 @@ groups:
           summary: The reconciler has changed the membership {{ $value | humanize }} times within half an hour.
           description: Something keeps adding and removing members. Pause the reconciler (`kubectl -n NAMESPACE annotate statefulset RELEASE insi.io/paused=true`) and check the Events of the StatefulSet.
           runbook: docs/runbooks/InsiReconcilerRunaway.md
+      - alert: InsiRolloutStopped
+        expr: max by (cluster, failure) (insi_reconciler_rollout_stopped{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"} * ignoring (failure) group_left insi_reconciler_is_lease_holder{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+          namespace: NAMESPACE
+          release: RELEASE
+        annotations:
+          summary: The rollout has stopped, because a pod has failed with the new values ({{ $labels.failure }}).
+          description: Correct the values, or run `helm rollback`. `kubectl -n NAMESPACE describe configmap RELEASE-status` names the pod and the cause.
+          runbook: docs/runbooks/InsiRolloutStopped.md
       - alert: InsiSharedMachine
         expr: max by (cluster) (insi_reconciler_shared_machine{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"} * insi_reconciler_is_lease_holder{namespace="NAMESPACE",pod=~"RELEASE-reconciler-.*"}) == 1
         for: 15m

@@ -23,10 +23,11 @@ metadata:
   labels:
     {{- include "insi.labels" (list . "reconciler") | nindent 4 }}
 rules:
+  # `patch` stops a rollout whose values fail.
   - apiGroups: [apps]
     resources: [statefulsets]
     resourceNames: [{{ $set }}]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, list, watch]

@@ -18,10 +18,13 @@ spec:
   # If pods started one after the other, the first would wait for a quorum that needs the others.
   podManagementPolicy: Parallel
   updateStrategy:
-    type: RollingUpdate
-    # Without this, a pod with a low number comes back with its old values, so a change could not cure it first.
+    {{- if .Values.reconciler.enabled }}
+    # The partition is 0 unless the reconciler raises it to stop a rollout. With a number or a type here, a sync would undo that.
+    rollingUpdate: {}
+    {{- else }}
     rollingUpdate:
       partition: 0
+    {{- end }}
   minReadySeconds: 5
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain

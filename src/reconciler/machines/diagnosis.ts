@@ -2,7 +2,7 @@
 import { TOLERANT_VOTERS_MIN, isWanted, majorityOf, marginOf, votersOf } from '../snapshot.ts'
 import type { PodView, SetView, Snapshot } from '../snapshot.ts'
 import { cutOffOf } from './cut-off.ts'
-import { kubectl, podCauseOf, replaceDisk } from './pod-cases.ts'
+import { kubectl, podCauseOf, podFactsOf, replaceDisk } from './pod-cases.ts'
 import type { CacheProblem, Cause } from './pod-cases.ts'
 import { verdictOf } from './verdict.ts'
 
@@ -17,7 +17,7 @@ export function causesOf(
   const waits = new Map(pods.map((pod) => [pod.name, waitOf(snapshot, set, pod)]))
   const found = [...waits.keys(), ...uncreated].flatMap((name) => {
     const [wait, cache] = [waits.get(name), cacheProblems.find(({ nodeId }) => nodeId === name)]
-    const cause = wait ? { text: wait, isFault: true } : podCauseOf(snapshot, set, name, cache)
+    const cause = wait ? { text: wait, isFault: true } : podCauseOf(podFactsOf(snapshot, set, name, cache))
     return cause === null ? [] : { ...cause, name }
   })
   const causes = withoutRepeats(found)

@@ -1,16 +1,26 @@
 // Turns the objects of Kubernetes into what the planner needs to know about pods, their machines and their disks. Has no side effects.
+import { z } from 'zod'
 import type { V1PersistentVolume, V1Pod, V1StatefulSet } from '../kubernetes.ts'
-import { ordinalOf } from '../snapshot.ts'
-import type { PodView, SetView } from '../snapshot.ts'
+import { ROLLOUT_FAILURES, ordinalOf } from '../snapshot.ts'
+import type { Brake, PodView, SetView } from '../snapshot.ts'
 
 /** Set by an operator to prevent all changes. */
 const PAUSED_ANNOTATION = 'insi.io/paused'
+export const BRAKE_ANNOTATION = 'insi.io/brake'
+export const FIELD_MANAGER = 'insi-reconciler'
 const MS_PER_SECOND = 1_000
 const NODE_CONTAINER = 'insi'
 /** Autoscalers also shorten the grace period, but leave more time. */
 const HURRIED_SECONDS_MAX = 60
 /** Labels that name one machine, such as kubernetes.io/hostname, topology.topolvm.io/node and openebs.io/nodename. */
 const MACHINE_LABEL = /\/(hostname|node|nodename|nodeid)$/
+
+const brakeSchema = z.object({
+  revision: z.string(),
+  partition: z.int().positive(),
+  pod: z.string(),
+  failure: z.enum(ROLLOUT_FAILURES),
+})
 
 export function setView(name: string, set: V1StatefulSet): SetView {
   const labels = Object.entries(set.spec?.selector.matchLabels ?? {})
@@ -24,11 +34,30 @@ export function setView(name: string, set: V1StatefulSet): SetView {
     firstOrdinal: set.spec?.ordinals?.start ?? 0,
     isDeleting: set.metadata?.deletionTimestamp !== undefined,
     isPaused: set.metadata?.annotations?.[PAUSED_ANNOTATION] === 'true',
-    isRolling: set.status?.currentRevision !== set.status?.updateRevision,
-    revision: set.status?.updateRevision,
-    updatesAnyPod: set.spec?.updateStrategy?.rollingUpdate?.partition === 0,
+    ...rolloutOf(set),
     memoryLimit: settingsOf(set.spec?.template?.spec).memoryLimit,
     storageClass: set.spec?.volumeClaimTemplates?.[0]?.spec?.storageClassName,
+  }
+}
+
+function rolloutOf({ metadata, spec, status }: V1StatefulSet) {
+  return {
+    isRolling: status?.currentRevision !== status?.updateRevision,
+    revision: status?.updateRevision,
+    partition: spec?.updateStrategy?.rollingUpdate?.partition,
+    brake: brakeIn(metadata?.annotations?.[BRAKE_ANNOTATION]),
+    isStatusBehind: status?.observedGeneration !== metadata?.generation,
+    resourceVersion: metadata?.resourceVersion,
+    isManaged: (metadata?.managedFields ?? []).some(({ manager }) => manager === FIELD_MANAGER),
+  }
+}
+
+/** Undefined if the annotation is missing or invalid. */
+function brakeIn(annotation = ''): Brake | undefined {
+  try {
+    return brakeSchema.parse(JSON.parse(annotation))
+  } catch {
+    return undefined
   }
 }
 

@@ -6,7 +6,7 @@ import type { PodView, SetView, Snapshot } from '../snapshot.ts'
 /** Kubernetes also considers a crash loop over after this time. */
 const CRASH_MS = 600_000
 /** How long a running node may take to become ready before that is a problem. */
-const READY_MS = 120_000
+export const READY_MS = 120_000
 
 export const kubectl = ({ namespace }: SetView, words: string): string => `\`kubectl -n ${namespace} ${words}\``
 export const replaceDisk = ({ namespace, release }: SetView, name: string): string =>
@@ -18,7 +18,7 @@ export interface CacheProblem {
   readonly cure: string
 }
 
-interface Facts extends Partial<PodView> {
+export interface PodFacts extends Partial<PodView> {
   readonly name: string
   readonly set: SetView
   readonly exists: boolean
@@ -38,18 +38,19 @@ interface Facts extends Partial<PodView> {
 }
 
 /** A `fault` makes the status Degraded. A `note` has no advice. */
-type Case = readonly ['fault' | 'note', Partial<Facts>, (facts: Facts) => string] | readonly ['silent', Partial<Facts>]
+type Case =
+  readonly ['fault' | 'note', Partial<PodFacts>, (facts: PodFacts) => string] | readonly ['silent', Partial<PodFacts>]
 
-const describe = ({ name, set }: Facts): string => kubectl(set, `describe pod ${name}`)
-const newDisk = ({ hasLeader, name, set }: Facts): string =>
+const describe = ({ name, set }: PodFacts): string => kubectl(set, `describe pod ${name}`)
+const newDisk = ({ hasLeader, name, set }: PodFacts): string =>
   hasLeader ? `run ${replaceDisk(set, name)}` : 'first get the quorum back (see docs/FAILURES.md)'
-const cacheAdvice = ({ cache, name }: Facts): string => `${name}: ${cache?.text}. ${cache?.cure.replace(/\.$/, '')}`
-const applying = ({ hasLeader, isFirstInstall, isReady, name, set }: Facts): string =>
+const cacheAdvice = ({ cache, name }: PodFacts): string => `${name}: ${cache?.text}. ${cache?.cure.replace(/\.$/, '')}`
+const applying = ({ hasLeader, isFirstInstall, isReady, name, set }: PodFacts): string =>
   hasLeader || isFirstInstall || isReady
     ? ''
     : `. A rollout needs a quorum, so after changing values, run ${kubectl(set, `delete pod ${name} --now`)}`
 
-function storageAdvice({ isFirstInstall, set }: Facts): string {
+function storageAdvice({ isFirstInstall, set }: PodFacts): string {
   const wanted = set.storageClass === undefined ? 'a default storage class' : `the storage class "${set.storageClass}"`
   const check = `See ${kubectl(set, 'describe pvc')}`
   if (set.storageClass === '') return `${check}. Without a storage class, you have to create the volumes`
@@ -113,8 +114,7 @@ const CASES: readonly Case[] = [
   [
     'fault',
     { cacheState: 'blocked' },
-    (pod) =>
-      `${cacheAdvice(pod)}. Its resources.limits.memory is ${pod.memoryLimit ?? 'not set'}${pod.set.isRolling && !pod.isReady ? '. The rollout waits for this pod' : ''}`,
+    (pod) => `${cacheAdvice(pod)}. Its resources.limits.memory is ${pod.memoryLimit ?? 'not set'}`,
   ],
   ['silent', { isReady: true }],
   ['note', { cacheState: 'copying', isLate: false }, ({ name }) => `${name}: ${COPYING_CACHE}`],
@@ -166,19 +166,13 @@ export interface Cause {
   readonly isFault: boolean
 }
 
-/** Null if there is nothing to say. */
-export function podCauseOf(
-  snapshot: Snapshot,
-  set: SetView,
-  name: string,
-  cache: CacheProblem | undefined,
-): Cause | null {
+export function podFactsOf(snapshot: Snapshot, set: SetView, name: string, cache: CacheProblem | undefined): PodFacts {
   const { markedClusterId, pods, raft, wallTimeMs = 0 } = snapshot
   const pod = pods.find((one) => one.name === name)
   const member = raft?.members.find(({ nodeId }) => nodeId === name)
   const { changedAtMs = -Infinity, crash, deletion } = pod ?? {}
   const cacheState = cache && (cache.text === COPYING_CACHE ? 'copying' : 'blocked')
-  const facts: Facts = {
+  return {
     ...pod,
     name,
     set,
@@ -195,8 +189,12 @@ export function podCauseOf(
     // Until its node has started, the problem is that of an earlier pod.
     cacheState: pod?.isRunning && !pod.isStarting ? cacheState : undefined,
   }
-  const applies = (when: Partial<Facts>): boolean =>
-    Object.entries(when).every(([fact, value]) => facts[fact as keyof Facts] === value)
+}
+
+/** Null if there is nothing to say. */
+export function podCauseOf(facts: PodFacts): Cause | null {
+  const applies = (when: Partial<PodFacts>): boolean =>
+    Object.entries(when).every(([fact, value]) => facts[fact as keyof PodFacts] === value)
   const [kind, , explain] = CASES.find(([, when]) => applies(when)) ?? []
   return explain === undefined ? null : { text: explain(facts), isFault: kind === 'fault' }
 }

@@ -1,7 +1,7 @@
 // The planner's rules for pods that cannot come back or stop by themselves. Has no side effects.
 import type { Evidence } from '../evidence.ts'
 import { isWanted, majorityOf, marginOf, votersOf, wantedNames } from '../snapshot.ts'
-import type { PodView, RaftMember, RaftView, SetView, Snapshot } from '../snapshot.ts'
+import type { Brake, PodView, RaftMember, RaftView, SetView, Snapshot } from '../snapshot.ts'
 
 /** How long a deleted Node may take to register again with its disk. */
 const RETURN_MS = 300_000
@@ -79,6 +79,7 @@ export function planLostDisk(
  */
 export function podToRecreate(
   { pods, raft, set }: SnapshotWithLeader,
+  brake: Brake | undefined,
   evidence: Evidence,
   settleMs: number,
 ): PodRepair | undefined {
@@ -94,7 +95,8 @@ export function podToRecreate(
   )
   // A change that has stopped one node must not reach another.
   const mayUpdate =
-    set.updatesAnyPod === true &&
+    set.partition === 0 &&
+    brake === undefined &&
     !down.some(({ machine, revision }) => machine !== undefined && revision === set.revision)
   const stuck = down.filter(
     ({ name, revision, trouble, uid }) =>

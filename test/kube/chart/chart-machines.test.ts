@@ -24,6 +24,8 @@ test.each<[string[], string, string, unknown]>([
   ],
   [[], 'StatefulSet', `${POD}.terminationGracePeriodSeconds`, 1_800],
   [['reconciler.enabled=false'], 'StatefulSet', `${POD}.terminationGracePeriodSeconds`, 90],
+  [[], 'StatefulSet', 'spec.updateStrategy', { rollingUpdate: {} }],
+  [['reconciler.enabled=false'], 'StatefulSet', 'spec.updateStrategy', { rollingUpdate: { partition: 0 } }],
   [
     ['objectPatches.StatefulSet.spec.updateStrategy.type=OnDelete'],
     'StatefulSet',

@@ -347,10 +347,11 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: insi
 rules:
+  # `patch` stops a rollout whose values fail.
   - apiGroups: [apps]
     resources: [statefulsets]
     resourceNames: [insi]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, list, watch]
@@ -902,10 +903,8 @@ spec:
   # If pods started one after the other, the first would wait for a quorum that needs the others.
   podManagementPolicy: Parallel
   updateStrategy:
-    type: RollingUpdate
-    # Without this, a pod with a low number comes back with its old values, so a change could not cure it first.
-    rollingUpdate:
-      partition: 0
+    # The partition is 0 unless the reconciler raises it to stop a rollout. With a number or a type here, a sync would undo that.
+    rollingUpdate: {}
   minReadySeconds: 5
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain

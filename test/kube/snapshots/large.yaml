@@ -402,10 +402,11 @@ metadata:
     app.kubernetes.io/part-of: insi
     team: blue
 rules:
+  # `patch` stops a rollout whose values fail.
   - apiGroups: [apps]
     resources: [statefulsets]
     resourceNames: [insi]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, list, watch]
@@ -1261,10 +1262,7 @@ spec:
       }
     },
     "updateStrategy": {
-      "rollingUpdate": {
-        "partition": 0
-      },
-      "type": "RollingUpdate"
+      "rollingUpdate": {}
     },
     "volumeClaimTemplates": [
       {

@@ -266,8 +266,6 @@ spec:
   # If pods started one after the other, the first would wait for a quorum that needs the others.
   podManagementPolicy: Parallel
   updateStrategy:
-    type: RollingUpdate
-    # Without this, a pod with a low number comes back with its old values, so a change could not cure it first.
     rollingUpdate:
       partition: 0
   minReadySeconds: 5

@@ -48,6 +48,12 @@ export function imageValues(image: string): string[] {
 /** The values of every release in these tests. */
 export const COMMON_VALUES = [...imageValues(IMAGE), 'persistence.size=1Gi', 'resources.limits.memory=512Mi']
 
+/** The chart rejects a limit that is too low for an empty node, so each node takes another 250 MB. */
+export const BALLAST = [
+  'pod.env[0].name=NODE_OPTIONS',
+  'pod.env[0].value=--import=data:text/javascript\\,globalThis.ballast=Buffer.alloc(25e7).fill(1)',
+]
+
 const flags = (values: readonly string[]): string[] => values.flatMap((value) => ['--set', value])
 
 export class Release {

@@ -17,6 +17,20 @@ interface KubeObject {
 
 const VERBS: Readonly<Record<string, string>> = { POST: 'create', PATCH: 'patch', DELETE: 'delete' }
 
+/** As in RFC 7386. */
+function merged(target: unknown, patch: unknown): unknown {
+  if (typeof patch !== 'object' || patch === null || Array.isArray(patch)) return patch
+  const changes = Object.entries(patch).map(([name, value]) => [
+    name,
+    merged((target as Members | undefined)?.[name], value),
+  ])
+  return Object.fromEntries(
+    [...new Map([...Object.entries(target ?? {}), ...changes] as [string, unknown][])].filter(
+      ([, value]) => value !== null,
+    ),
+  )
+}
+
 export class KubeServer {
   /** The options of each eviction. */
   readonly evictions: unknown[] = []
@@ -108,7 +122,10 @@ export class KubeServer {
       send(found === undefined ? 404 : 200, found ?? { message: 'not found' })
     } else if (!this.gate(asked, false)) request.socket.destroy()
     else {
-      const written = this.#write(verb, object, JSON.parse(body) as Members)
+      const written =
+        request.headers['content-type'] === 'application/merge-patch+json'
+          ? this.#merge(object, JSON.parse(body) as KubeObject, url.searchParams.get('fieldManager'))
+          : this.#write(verb, object, JSON.parse(body) as Members)
       if (this.gate(asked, true)) send(written === null ? 409 : 200, written ?? { message: 'conflict' })
       else request.socket.destroy()
     }
@@ -129,6 +146,21 @@ export class KubeServer {
       ({ kind, metadata }) =>
         kind === 'Node' && (name ?? metadata.name) === metadata.name && hasLabel(metadata['labels']),
     )
+  }
+
+  /** Null if there is a conflict. */
+  #merge(object: string, patch: KubeObject, manager: string | null): unknown {
+    const found = this.objects.get(object)
+    if (found === undefined || patch.metadata['resourceVersion'] !== found.metadata['resourceVersion']) return null
+    const managedFields = patch.metadata['managedFields'] ?? [
+      ...(found.metadata['managedFields'] as object[]),
+      { manager },
+    ]
+    const metadata = { managedFields, resourceVersion: String(++this.#version) }
+    const written = merged(merged(found, patch), { metadata }) as KubeObject
+    this.objects.set(object, written)
+    this.writes.push(`patch ${object}`)
+    return written
   }
 
   /** Null if there is a conflict. */

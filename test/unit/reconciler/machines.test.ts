@@ -4,6 +4,7 @@ import { Evidence } from '../../../src/reconciler/evidence.ts'
 import { plan } from '../../../src/reconciler/plan.ts'
 import { statusData } from '../../../src/reconciler/status.ts'
 import { runCount } from '../../support/run-count.ts'
+import { CONTROLLERS } from './simulated-rollout.ts'
 import { SimulatedSet } from './simulated-set.ts'
 
 class World extends SimulatedSet {
@@ -35,6 +36,7 @@ class World extends SimulatedSet {
     for (const { name, trouble } of snapshot.pods)
       if (trouble && !new RegExp(`(of|for) ${name} .*(kubectl|k8s/|docs/)`).test(this.status['reason'] ?? ''))
         this.violations.push(`the status has no advice for ${name}`)
+    this.brake = planned.brake
     if (planned.action !== null) this.perform(planned.action)
     if (planned.repair !== undefined && (this.repairs || planned.repair.claimUid === undefined))
       this.repair(planned.repair)
@@ -65,9 +67,10 @@ const incident = fc.record({
 function simulate(settings: Partial<World>, numRuns: number) {
   const property = fc.property(
     fc.constantFrom('local', 'network'),
+    fc.constantFrom(...CONTROLLERS),
     fc.array(incident, { maxLength: 3 }),
-    (volumes, incidents) => {
-      const world = Object.assign(new World(volumes), settings)
+    (volumes, controller, incidents) => {
+      const world = Object.assign(new World(volumes), { controller }, settings)
       for (const { after, before, during, fault, ordinal, returns } of incidents) {
         const make = (list: typeof before): void => {
           for (const [change, stepCount] of list) {

@@ -8,8 +8,10 @@ import type { PodRepair } from '../../../src/reconciler/machines/repairs.ts'
 import { verdictOf } from '../../../src/reconciler/machines/verdict.ts'
 import { LeavePermits } from '../../../src/replication/membership/leaving.ts'
 import type { Action } from '../../../src/reconciler/plan.ts'
-import type { PodView, RaftView, Snapshot } from '../../../src/reconciler/snapshot.ts'
+import type { Brake, PodView, RaftView, SetView, Snapshot } from '../../../src/reconciler/snapshot.ts'
 import { set } from './samples.ts'
+import { SYMPTOMS, ordinalsToReplace } from './simulated-rollout.ts'
+import type { Controller, Symptom } from './simulated-rollout.ts'
 
 const STEP_MS = 5_000
 const CHART = JSON.parse(readFileSync('charts/insi/files/defaults.json', 'utf8')) as Record<string, unknown>
@@ -40,6 +42,8 @@ interface Pod {
   hook?: { readonly decision: StopDecision; readonly startedAtMs: number }
   readonly uid: string
   readonly revision: number
+  readonly readyAtMs: number
+  frozenUntilMs?: number
   machine?: string | undefined
   deletion?: PodView['deletion']
   /** How long a reconciler has let it delay the drain of a dead machine. */
@@ -62,6 +66,14 @@ export class SimulatedSet {
   revision = 0
   /** Whether a node keeps crashing with a revision. */
   crashes: (ordinal: number, revision: number) => boolean = () => false
+  /** How Kubernetes shows such a node. By default, it gives no reason. */
+  symptom: Symptom | undefined
+  /** How long a new pod takes until it is ready. It passes its startup probe one step earlier. */
+  startMs = 0
+  controller: Controller = '1.37'
+  brake: Brake | undefined
+  /** The last one that all pods had. */
+  #oldRevision = 0
   hasReconciler = true
   /** False for pod.quorumWaitSeconds=0. */
   waitsForQuorum = true
@@ -75,7 +87,7 @@ export class SimulatedSet {
   readonly #disks = new Map<number, Disk>()
   readonly #pods = new Map<number, Pod>()
   readonly #members = new Map<string, 'voter' | 'learner'>()
-  readonly #history: { replicas: number; revision: number; pods: PodView[] }[] = []
+  readonly #history: { set: SetView; pods: PodView[] }[] = []
   #leader: string | null = null
   #incarnations = 0
 
@@ -101,7 +113,7 @@ export class SimulatedSet {
     this.#promote()
     this.#copyFiles()
     this.#watchMachines()
-    this.#history.push({ replicas: this.replicas, revision: this.revision, pods: this.#podViews() })
+    this.#history.push({ set: this.#setView(), pods: this.#podViews() })
   }
 
   addMachine(name = `m${this.#nameCount++}`): void {
@@ -194,6 +206,17 @@ export class SimulatedSet {
     if (pod !== undefined) pod.isUp = false
   }
 
+  freeze(ordinal: number, durationMs: number): void {
+    this.crash(ordinal)
+    Object.assign(this.#pods.get(ordinal) ?? {}, { frozenUntilMs: this.nowMs + durationMs })
+  }
+
+  /** What Helm, kubectl, Flux and Argo CD take for the end of a rollout. */
+  looksRolledOut(): boolean {
+    const updated = [...this.#pods.values()].filter((pod) => pod.revision === this.revision && !pod.isTerminating)
+    return this.isComplete() && updated.length >= this.replicas - (this.brake?.partition ?? 0)
+  }
+
   /** Does nothing if the remaining disks are not a majority, because no planner could recover from that. */
   loseDisk(ordinal: number): void {
     const disk = this.#disks.get(ordinal)
@@ -205,12 +228,11 @@ export class SimulatedSet {
 
   /** What a pass sees: the current state of Raft, and the state of Kubernetes from `lagSteps` ago. */
   snapshot(lagSteps: number): Snapshot {
-    const seen = this.#history.at(-1 - lagSteps) ??
-      this.#history[0] ?? { replicas: this.replicas, revision: 0, pods: [] }
+    const seen = this.#history.at(-1 - lagSteps) ?? this.#history[0] ?? { set: this.#setView(), pods: [] }
     return {
       takenAtMs: this.nowMs,
       wallTimeMs: this.nowMs,
-      set: set(seen.replicas, { revision: String(seen.revision), updatesAnyPod: true }),
+      set: { ...seen.set, brake: this.brake, partition: this.brake?.partition ?? 0 },
       hasAllFiles: this.#alive().every((id) => this.#diskOf(id)?.fileCount === this.#fileCount),
       pods: seen.pods,
       raft: this.#raftView(),
@@ -268,23 +290,32 @@ export class SimulatedSet {
     return `replicas ${this.replicas}, leader ${this.#leader}, members ${JSON.stringify([...this.#members])}, pods ${pods.join(' ')}`
   }
 
+  #setView(): SetView {
+    return set(this.replicas, { revision: String(this.revision), isRolling: this.revision !== this.#oldRevision })
+  }
+
   #runSet(): void {
+    const partition = this.brake?.partition ?? 0
     for (let ordinal = 0; ordinal < this.replicas; ordinal++) {
       if (this.#pods.has(ordinal)) continue
       this.#pods.set(ordinal, {
         isTerminating: false,
         isUp: false,
         uid: `p${this.#nameCount++}`,
-        revision: this.revision,
+        revision: ordinal < partition ? this.#oldRevision : this.revision,
+        readyAtMs: this.nowMs + this.startMs,
       })
       if (!this.#disks.has(ordinal)) this.#disks.set(ordinal, this.#emptyDisk())
     }
     for (const ordinal of this.#pods.keys()) if (ordinal >= this.replicas) this.evict(ordinal)
-    // A rollout ignores pods with lower numbers.
-    for (const [ordinal, pod] of [...this.#pods].filter(([at]) => at < this.replicas).sort(([a], [b]) => b - a)) {
-      if (pod.revision !== this.revision) this.evict(ordinal)
-      if (pod.isTerminating || !pod.isUp) break
-    }
+    const wanted = [...this.#pods].filter(([ordinal]) => ordinal < this.replicas).sort(([a], [b]) => a - b)
+    const rolled = wanted.map(([, { isTerminating, isUp, revision }]) => ({
+      isOutdated: revision !== this.revision,
+      isTerminating,
+      isAvailable: isUp && !isTerminating && this.#hasQuorum(),
+    }))
+    for (const ordinal of ordinalsToReplace(this.controller, rolled, partition)) this.evict(ordinal)
+    if (rolled.every(({ isAvailable, isOutdated }) => isAvailable && !isOutdated)) this.#oldRevision = this.revision
   }
 
   #schedule(disk: Disk | undefined): string | undefined {
@@ -344,8 +375,12 @@ export class SimulatedSet {
       if (this.#isUnreachable(pod)) continue
       if (!pod.isTerminating) {
         pod.machine ??= this.#schedule(this.#disks.get(ordinal))
+        const isDue = this.nowMs >= Math.max(pod.readyAtMs, pod.frozenUntilMs ?? 0)
         pod.isUp =
-          pod.machine !== undefined && !this.crashes(ordinal, pod.revision) && !this.#disks.get(ordinal)?.isErased
+          isDue &&
+          pod.machine !== undefined &&
+          !this.crashes(ordinal, pod.revision) &&
+          !this.#disks.get(ordinal)?.isErased
         continue
       }
       if (pod.isUp && !this.#mayLeave(ordinal, pod)) continue
@@ -371,7 +406,7 @@ export class SimulatedSet {
     const atMs = this.nowMs - startedAtMs
     const seen = {
       pods: this.#podViews(),
-      set: set(this.replicas, { revision: String(this.revision) }),
+      set: this.#setView(),
       wallTimeMs: this.nowMs,
     }
     decision.nodeCount = Math.max(this.replicas, this.#members.size)
@@ -480,7 +515,15 @@ export class SimulatedSet {
       hasClaim: true,
       isEvicted: pod.isTerminating && this.#isCordoned(pod),
       ...this.#troubleOf(pod, this.#disks.get(ordinal)),
+      ...this.#startOf(ordinal, pod),
     }))
+  }
+
+  #startOf(ordinal: number, pod: Pod): Partial<PodView> {
+    const leftMs = pod.readyAtMs - this.nowMs
+    if (leftMs > STEP_MS) return { isRunning: true, isStarting: true }
+    if (!this.crashes(ordinal, pod.revision)) return { hasStarted: pod.isUp || leftMs > 0 }
+    return this.symptom === undefined ? {} : SYMPTOMS[this.symptom](this.nowMs)
   }
 
   #troubleOf(pod: Pod, disk: Disk | undefined): Partial<PodView> {

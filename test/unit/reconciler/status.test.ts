@@ -114,6 +114,7 @@ test('the data does not change while the situation remains the same, and only ch
   expect(Object.fromEntries(times)).toEqual({
     Available: MORNING,
     SharedMachine: MORNING,
+    RolloutStopped: MORNING,
     Progressing: MORNING,
     Degraded: NOON,
     QuorumAtRisk: NOON,
