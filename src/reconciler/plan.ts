@@ -5,7 +5,7 @@ import type { Evidence } from './evidence.ts'
 import type { CacheProblem } from './machines/pod-cases.ts'
 import { planLostDisk, podToRecreate, podToShorten } from './machines/repairs.ts'
 import type { PodRepair } from './machines/repairs.ts'
-import { freezeOf, isWanted, majorityOf, ordinalOf, votersOf, wantedNames } from './snapshot.ts'
+import { freezeOf, isWanted, majorityOf, marginOf, ordinalOf, votersOf, wantedNames } from './snapshot.ts'
 import type { Brake, PodView, RaftMember, RaftView, SetView, Snapshot } from './snapshot.ts'
 
 /** How many entries a learner or a transfer target can be behind. */
@@ -286,8 +286,8 @@ function podsToAdd({ set, raft, options, pods, evidence, voters }: Context): Rul
     if (known.has(pod.name) || !isWanted(set, pod.ordinal) || !pod.isRunning || pod.isTerminating) continue
     if (pod.trouble !== undefined) continue
     const isLong = evidence.see('absent', pod.name, options.inviteMs)
-    const hasQuorumAfter = 1 + voters.filter((voter) => voter.active).length >= majorityOf(voters.length + 1)
-    if (isLong && hasQuorumAfter) {
+    // The node joins as a learner, so the others have to commit the change without it.
+    if (isLong && marginOf(voters) >= 0) {
       ruling = { action: { type: 'add', nodeId: pod.name }, reason: `${pod.name} is running but is not a member` }
     } else ruling ??= { wait: `${pod.name} is about to join` }
   }
@@ -305,6 +305,6 @@ function podsToCome({ set, raft }: Context): Ruling {
 function quorumLack(voters: readonly RaftMember[], target: RaftMember): string | null {
   const healthy = voters.filter((voter) => voter.active && voter !== target).length
   const needed = majorityOf(voters.length - 1)
-  if (voters.length > 1 && healthy >= needed) return null
+  if (healthy >= needed) return null
   return `without ${target.nodeId}, only ${healthy} of ${voters.length - 1} voters could store entries, but ${needed} are needed`
 }

@@ -54,6 +54,11 @@ describe.each(QUORUMS)('$voters voters with a quorum of $quorum', ({ quorum, vot
     )
   })
 
+  test('a node is added only if they can commit that', () => {
+    const planWith = (working: number) => planOf(snapshotOf(voters + 1, podsOf(voters + 1), votersOf(voters, working)))
+    expect(where((working) => planWith(working).action?.type === 'add')).toEqual(withQuorum)
+  })
+
   test('a learner is promoted only if all work', () => {
     const learner = member(voters, { role: 'learner' })
     const planWith = (working: number) =>
