@@ -111,6 +111,7 @@ export const INSIGHT = {
 
 export const LOADED_ACCOUNTS = route('node', ROOT, {
   name: 'admin.serviceAccounts',
+  countedAs: 'admin.overview',
   path: '/admin/service-accounts',
   output: object({ nodeId: string('node0'), sha256: nullable(string('9f86d081…')) }),
   meaning: 'The digest of the `service-accounts.json` that this node uses, or null if it uses none.',

@@ -89,7 +89,10 @@ step('a healthy rollout with a full cache shows no advice', async () => {
 step('a lower memory limit stops the rollout at one pod, and the cache survives', async () => {
   const others = await release.uidsOf(['insi-0', 'insi-1'])
   await release.beginUpgrade(...ENOUGH, 'resources.limits.memory=512Mi')
-  await explained(/insi-2: the cache .* does not fit.*resources.limits.memory is 512Mi. The rollout waits/, 'True')
+  await explained(
+    /The rollout has stopped.*insi-2: the cache .* does not fit.*resources.limits.memory is 512Mi/,
+    'True',
+  )
   await release.upgrade(...ENOUGH)
   await expectHealthy()
   expect(await release.uidsOf(['insi-0', 'insi-1'])).toEqual(others)

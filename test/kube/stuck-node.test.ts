@@ -16,15 +16,15 @@ afterAll(() => release.remove())
 step('a change reaches the node that is down first, while the others keep their quorum', async () => {
   await release.kubectl('set', 'image', 'pod/insi-0', 'insi=Invalid')
   await reported(release, 'reason', /unavailable: insi-0. insi-0 has not started/)
-  const waiting = await release.uidsOf(['insi-2'])
   await release.beginUpgrade('config.logging.level=debug', 'defaultTenant=false')
-  await reported(release, 'reason', /The rollout waits/)
-  expect(await release.uidsOf(['insi-2'])).toEqual(waiting)
   await release.rolledOut()
   await release.settled(3)
-  expect(await release.kubectl('events', '--for=statefulset/insi')).toContain(
-    'insi-0 is down, so it gets the new values first',
-  )
+  // Kubernetes 1.37 does this by itself. With 1.34, the reconciler does.
+  const startedAt = await release.field('pod/insi-0', '.status.containerStatuses[0].state.running.startedAt')
+  for (const pod of ['insi-1', 'insi-2'])
+    expect(Date.parse(await release.field(`pod/${pod}`, '.metadata.creationTimestamp'))).toBeGreaterThan(
+      Date.parse(startedAt),
+    )
 })
 
 step('the status names a claim that is left from an earlier cluster, and its command works', async () => {

@@ -64,9 +64,12 @@ step(
     try {
       await reported(release, 'QuorumAtRisk', /True/)
       await release.beginUpgrade(...changed)
+      // Kubernetes 1.34 deletes both pods by itself. 1.37 only does that until it notices the dead machine.
+      await release.kubectl('delete', 'pod', 'insi-1', '--wait=false')
       await deadlineOf('insi-1')
       await using gateway = await Gateway.start(release)
       await helm('rollback', 'insi', '1', '--namespace', release.namespace)
+      await release.kubectl('delete', 'pod', 'insi-2', '--wait=false')
       const deadline = new Date(await deadlineOf('insi-2')).toISOString()
       await gateway.cutOff()
       const direct = await release.startLoad(['insi-2'])

@@ -154,7 +154,7 @@ test('`kube_older` runs the rollouts at night, and only on Kubernetes 1.34', asy
   })
   writeFileSync(path.join(home, 'npm'), '#!/bin/sh\necho "$CI_TIER $INSI_KUBE_SUITE $4"')
   expect(await run('kube_older', kindWith('1.34.11'))).toMatchObject({
-    output: expect.stringContaining('Kubernetes 1.34.11\nall whole kube/(bad-rollouts|install|upgrade)'),
+    output: expect.stringContaining('Kubernetes 1.34.11\nall whole kube/(bad-rollouts|install|stuck-node|upgrade)'),
     results: ['ok'],
   })
 })

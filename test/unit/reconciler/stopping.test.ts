@@ -27,7 +27,9 @@ describe.each([true, false])('if the reconciler keeps running: %s', (hasReconcil
     ['a rollback', 0],
     ['a second change', 2],
   ])('after %s of a waiting rollout, one pod restarts only if it is known to come back', (_, revision) => {
+    // The later controller deletes no pod that is ready while another is down.
     const world = new World()
+    world.controller = '1.34'
     const machine = world.machineOf(0) ?? ''
     world.revision = 1
     world.waitingAfter(10)
