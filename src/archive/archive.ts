@@ -35,7 +35,8 @@ export interface Archive {
   ): Promise<Result>
   /** Stores a small object only if the name is free. Also resolves if it was taken, so read the object to learn who was first. */
   create(name: string, text: string): Promise<void>
-  read(name: string): Promise<Readable>
+  /** `signal` ends a download that hangs. */
+  read(name: string, signal?: AbortSignal): Promise<Readable>
   /** All clusters' complete backups with a name from backupName(), oldest first. */
   list(): Promise<readonly StoredBackup[]>
   /** The names of all objects, whatever they contain, or of those that begin with `start`. */

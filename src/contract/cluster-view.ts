@@ -103,11 +103,12 @@ export type ClusterStatus = ValueOf<typeof CLUSTER_STATUS>
 /** The leader's view. */
 export type ClusterView = Omit<ClusterStatus, 'state' | 'data' | 'rollback'>
 
-/** Says whether the newest backups are encrypted. Empty if nothing is known. */
-export function encryptionText(known?: { encrypted?: boolean | undefined; hasKey?: boolean | undefined }): string {
-  if (known?.encrypted !== undefined) return known.encrypted ? 'encrypted' : 'not encrypted'
-  if (known?.hasKey === undefined) return ''
-  return `the nodes have ${known.hasKey ? 'an' : 'no'} encryption key, and cannot check the files`
+/** Says whether the newest backups are encrypted. Empty until a node has looked. */
+export function encryptionText({ encrypted }: { readonly encrypted?: boolean | null | undefined } = {}): string {
+  if (encrypted === undefined) return ''
+  if (encrypted === null)
+    return 'encryption unknown (the nodes cannot read the backups). Run `insic cluster backups` where they are stored'
+  return encrypted ? 'encrypted' : 'not encrypted'
 }
 
 /** Says whether an upgrade can be rolled back, and until when. */

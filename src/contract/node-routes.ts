@@ -65,10 +65,8 @@ export const PROTECTION = object({
   problem: nullable(string('the archiver cannot store the log')),
   /** Something to correct that does not affect the protection. */
   warning: nullable(string('backup.restore is a time that was not used')),
-  /** Whether the newest backup and the end of the archived log are encrypted. Absent until a node has read their headers. */
-  encrypted: optional(boolean()),
-  /** Whether the nodes have a key for backups. Only if they cannot read the location. */
-  hasKey: optional(boolean()),
+  /** Whether the newest backup and the end of the archived log are encrypted. Null if the nodes cannot read them, and absent until one has. */
+  encrypted: optional(nullable(boolean())),
 })
 export type Protection = ValueOf<typeof PROTECTION>
 /** The problems that a node has detected in itself. */

@@ -123,7 +123,7 @@ export class LocationDuties {
         mustWrite: archiveLog,
         expectsLog: () => archiveLog && services.protection.isArchiverStoring,
         report: (fault) => services.protection.noteAccess(fault, restores),
-        reportEncryption: (encrypted) => (services.protection.encryption = { encrypted }),
+        reportEncryption: (isEncrypted) => (services.protection.isEncrypted = isEncrypted),
       },
       signal,
     )

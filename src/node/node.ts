@@ -16,7 +16,6 @@ import { InsiError, asError, messageOf } from '../base/errors.ts'
 import type { Log, LogLevelControl } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import { openCacheState } from '../cache/cache-state.ts'
-import { backupKeys } from '../config/backup-keys.ts'
 import type { Config, NodeConfig } from '../config/config.ts'
 import { unlistedDirectories } from '../config/existing-data.ts'
 import { isInKubernetes } from '../config/environment.ts'
@@ -330,13 +329,6 @@ async function start(context: StartContext): Promise<RunningNode> {
   if (location !== null)
     duties = new LocationDuties({ ...context, hosts, directory, replica, state, services }, location)
   duties?.start()
-  if (location === null && config.backup.checkedBy !== null) {
-    // The backup job reports a key that is unusable.
-    backupKeys().then(
-      (keys) => (services.protection.encryption = { hasKey: keys.length > 0 }),
-      () => {},
-    )
-  }
   parts.add('services', () => {
     duties?.stopWatching()
     return drain(services, [http.public, redis])

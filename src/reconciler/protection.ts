@@ -14,7 +14,9 @@ const DISABLED: Finding = { status: 'False', reason: 'NoBackups', message: 'back
 
 function findingOf({ problem, restorableUntil, warning }: Protection): Finding {
   const reach =
-    restorableUntil === null ? 'no time is known to be restorable' : `the data can be restored up to ${restorableUntil}`
+    restorableUntil === null
+      ? 'the latest restorable time is unknown'
+      : `the data can be restored up to ${restorableUntil}`
   const message = [problem, reach, warning].filter((part) => part !== null).join('; ')
   return problem === null
     ? { status: 'True', reason: 'Restorable', message }

@@ -27,6 +27,10 @@ export class S3Server {
   needsVirtualHost = false
   /** Break the connection of this many downloads in the middle. */
   brokenDownloads = 0
+  /** The keys of all downloads that were requested. */
+  readonly downloads: string[] = []
+  /** Never answer a download. */
+  stallsDownloads = false
   /** What to do with `If-None-Match`. Older storage rejects or ignores it. */
   conditions: 'obey' | 'reject' | 'ignore' = 'obey'
   /** Like some older storage: say that a listing has more pages, but not where they begin. */
@@ -87,6 +91,10 @@ export class S3Server {
     if (request.headers['if-none-match'] === '*') {
       if (this.conditions === 'reject') return refuse(501, 'NotImplemented')
       if (this.conditions === 'obey' && this.objects.has(key)) return refuse(412, 'PreconditionFailed')
+    }
+    if (request.method === 'GET' && key !== '') {
+      this.downloads.push(key)
+      if (this.stallsDownloads) return
     }
     const words = { method: request.method ?? '', key, query: url.searchParams, body }
     const { status, body: content, code } = key === '' ? this.#list(url.searchParams) : this.#object(words)

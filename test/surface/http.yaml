@@ -745,13 +745,13 @@ routes:
     response: empty
     errors:
       - INVALID_UPLOAD
+      - INVALID_CHECKSUM
       - BLOB_EXISTS
       - BLOB_CHANGED
       - BLOB_JUST_DELETED
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
       - UPLOAD_EXPIRED
-      - INVALID_CHECKSUM
   blob.get:
     path: /db/api/v1/blob/get
     methods:
@@ -794,14 +794,14 @@ routes:
       received_bytes: integer
     errors:
       - INVALID_UPLOAD
+      - INVALID_CHECKSUM
+      - UPLOAD_CONFLICT
       - BLOB_EXISTS
       - BLOB_CHANGED
       - BLOB_JUST_DELETED
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
       - UPLOAD_EXPIRED
-      - INVALID_CHECKSUM
-      - UPLOAD_CONFLICT
   blob.received:
     path: /db/api/v1/blob/received
     methods:
@@ -842,14 +842,14 @@ routes:
     response: empty
     errors:
       - UPLOAD_INCOMPLETE
+      - INVALID_CHECKSUM
+      - UPLOAD_CONFLICT
       - BLOB_EXISTS
       - BLOB_CHANGED
       - BLOB_JUST_DELETED
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
       - UPLOAD_EXPIRED
-      - INVALID_CHECKSUM
-      - UPLOAD_CONFLICT
   blob.uploads:
     path: /db/api/v1/blob/uploads
     methods:
@@ -3347,8 +3347,7 @@ routes:
         restorable_until: string or null
         problem: string or null
         warning: string or null
-        encrypted?: boolean
-        has_key?: boolean
+        encrypted?: boolean or null
       has_backup_location?: boolean
       operations:
         op_vs: number

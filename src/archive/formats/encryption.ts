@@ -55,7 +55,7 @@ export async function keyWarning(): Promise<string | null> {
 }
 
 /** Reads only the first bytes, and closes `source`. */
-export async function isEncrypted(source: AsyncIterable<Buffer>): Promise<boolean> {
+export async function hasAgeHeader(source: AsyncIterable<Buffer>): Promise<boolean> {
   const first: Buffer[] = []
   for await (const chunk of source) {
     first.push(chunk)
@@ -64,7 +64,7 @@ export async function isEncrypted(source: AsyncIterable<Buffer>): Promise<boolea
   return startsWithMagic(first)
 }
 
-/** Like isEncrypted(), but `all` still has the whole of `source`. */
+/** Like hasAgeHeader(), but `all` still has the whole of `source`. */
 export async function peekHeader(
   source: AsyncIterable<Buffer>,
 ): Promise<{ readonly isEncrypted: boolean; readonly all: AsyncGenerator<Buffer> }> {
@@ -77,8 +77,8 @@ const startsWithMagic = (chunks: readonly Buffer[]): boolean => Buffer.concat(ch
 
 /** `source` does not have to be encrypted. Throws InsiError SNAPSHOT_CORRUPT, or UnusableKey without the right key. */
 export async function* decrypted(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const { all, isEncrypted: hasHeader } = await peekHeader(source)
-  if (!hasHeader) return yield* all
+  const { all, isEncrypted } = await peekHeader(source)
+  if (!isEncrypted) return yield* all
   let sourceFailure: { readonly error: unknown } | undefined
   let headerBytes: number | null = 0
   const watched = async function* (): AsyncGenerator<Buffer> {

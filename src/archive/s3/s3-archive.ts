@@ -105,36 +105,50 @@ export class S3Archive implements Archive {
     })
   }
 
-  async read(name: string): Promise<Readable> {
-    const { body, etag } = await this.#get(name)
-    return Readable.from(this.#bytesOf(name, body, etag), { objectMode: false })
+  async read(name: string, signal?: AbortSignal): Promise<Readable> {
+    const { body, etag } = await this.#get(name, signal)
+    return Readable.from(this.#bytesOf(name, body, etag, signal), { objectMode: false })
   }
 
   /** Continues after a lost connection, because reading a large backup can take hours. Gives up if that does not help. */
-  async *#bytesOf(name: string, first: Readable, etag: string | undefined): AsyncGenerator<Buffer> {
+  async *#bytesOf(
+    name: string,
+    first: Readable,
+    etag: string | undefined,
+    signal?: AbortSignal,
+  ): AsyncGenerator<Buffer> {
     let body = first
     let readBytes = 0
     for (let lostAtBytes = -1; ;) {
+      // A reader that stops early throws its error at the yield.
+      let isAtReader = false
       try {
         for await (const chunk of body as AsyncIterable<Buffer>) {
           readBytes += chunk.length
+          isAtReader = true
           yield chunk
+          isAtReader = false
         }
         return
       } catch (error) {
+        if (isAtReader) throw error
         if (readBytes === lostAtBytes) throw this.#failure('cannot be read', error)
         lostAtBytes = readBytes
       }
-      const rest = await this.#get(name, { Range: `bytes=${readBytes}-`, IfMatch: etag })
+      const rest = await this.#get(name, signal, { Range: `bytes=${readBytes}-`, IfMatch: etag })
       body = rest.body
     }
   }
 
-  #get(name: string, rest: { readonly Range?: string; readonly IfMatch?: string | undefined } = {}) {
+  #get(
+    name: string,
+    abortSignal?: AbortSignal,
+    rest: { readonly Range?: string; readonly IfMatch?: string | undefined } = {},
+  ) {
     return this.#wrapErrors('cannot be read', async () => {
       const command = new this.#sdk.GetObjectCommand({ ...this.#object(name), ...rest })
       const client = await this.#client()
-      const { Body, ETag } = await client.send(command)
+      const { Body, ETag } = await client.send(command, abortSignal && { abortSignal })
       if (!(Body instanceof Readable)) throw new ArchiveError('the response has no content')
       return { body: Body, etag: ETag }
     })

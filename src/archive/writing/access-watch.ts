@@ -11,7 +11,7 @@ import type { Archive } from '../archive.ts'
 import { HISTORY_FOLDER, checkpointOf, readHistory } from '../catalog/history.ts'
 import { LOG_FOLDER, objectName } from '../catalog/log-catalog.ts'
 import { sampleLog, tailOfLog } from '../catalog/long-log.ts'
-import { decrypted, isEncrypted, peekHeader } from '../formats/encryption.ts'
+import { decrypted, hasAgeHeader, peekHeader } from '../formats/encryption.ts'
 import type { AccessFault } from './location-watch.ts'
 
 /** The pause doubles, because most mistakes are made during the setup, and requests to S3 cost money. */
@@ -105,7 +105,7 @@ async function readStart(folder: Archive, name: string, mustDecrypt: boolean): P
   if (file === null) return undefined
   try {
     const header = await peekHeader(file)
-    if (mustDecrypt) await isEncrypted(decrypted(header.all))
+    if (mustDecrypt) await hasAgeHeader(decrypted(header.all))
     return header.isEncrypted
   } finally {
     file.destroy()

@@ -25,7 +25,7 @@ import { survey } from '../catalog/survey.ts'
 import type { SurveyOptions, View } from '../catalog/survey.ts'
 import { SILENCE_MS, WENT_BACK, ancestryOf, describe, hasData, lastSignMs } from '../catalog/timelines.ts'
 import type { StoredCluster } from '../catalog/timelines.ts'
-import { isEncrypted } from '../formats/encryption.ts'
+import { hasAgeHeader } from '../formats/encryption.ts'
 import { attemptsAt } from '../restoring/replacement.ts'
 import { unusedCluster, unusedTime } from '../restoring/start-decision.ts'
 import type { RestoreSettings } from '../restoring/start-decision.ts'
@@ -272,7 +272,7 @@ export async function requireKey(archive: Archive, { clusters, sampled }: View, 
       object ? { name: objectName(object), timeMs: object.timeMs, folder } : [],
     ),
   ].sort((a, b) => b.timeMs - a.timeMs)
-  if (newest === undefined || !(await isEncrypted(await newest.folder.read(newest.name)))) return
+  if (newest === undefined || !(await hasAgeHeader(await newest.folder.read(newest.name)))) return
   throw new Refused(
     `${newest.name} is encrypted, but this program has no key, so nothing is stored there. Set ${BACKUP_KEY}_FILE, or choose another location for plain data`,
   )

@@ -16,7 +16,7 @@ import type { LogObject } from '../catalog/log-catalog.ts'
 import { sampleLog, tailOfLog } from '../catalog/long-log.ts'
 import { manifestOf } from '../catalog/survey.ts'
 import { IDLE_MS_MAX } from '../catalog/timelines.ts'
-import { isEncrypted } from '../formats/encryption.ts'
+import { hasAgeHeader } from '../formats/encryption.ts'
 import { IncomingBackup } from '../formats/incoming-backup.ts'
 import { isQuiet, readPages } from '../formats/log-page.ts'
 import type { LogPage } from '../formats/log-page.ts'
@@ -508,7 +508,7 @@ export class LogArchiver {
     if (keys.length === 0) return true
     const read = () => this.#folder.read(objectName(base))
     try {
-      if (!(await isEncrypted(await read()))) return false
+      if (!(await hasAgeHeader(await read()))) return false
       // Public keys cannot be tried.
       if (keys.some((key) => !key.startsWith('age1'))) await manifestOf(await read())
       return true

@@ -144,7 +144,7 @@ export async function verifyBackup(source: string, flags: VerifyFlags): Promise<
     const records = backup.recordCount
     const text = `Backup:    ${found.name}, complete
 Cluster:   ${clusterId}, created ${createdAt} by release ${insiVersion}
-Encrypted: ${isEncrypted ? 'yes' : 'no'}
+File:      this backup is ${isEncrypted ? 'encrypted' : 'not encrypted'}
 Restored:  ${content.entities} tenants, ${content.values} values, ${content.cacheEntries} cache entries, ${content.events} events, ${content.fileCount} files
 Records:   ${records}, up to entry ${index}, all read back from the disk
 ${restorableUntil === null ? '' : `Latest:    restored up to ${restorableUntil}\n`}Duration:  ${durationMs} ms

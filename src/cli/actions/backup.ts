@@ -10,13 +10,7 @@ import { ORIGIN_ACTIONS, originsOf } from '../../archive/catalog/origins.ts'
 import { manifestOf, survey } from '../../archive/catalog/survey.ts'
 import { hasWritten, headsOf } from '../../archive/catalog/timelines.ts'
 import { compressor } from '../../archive/formats/compression.ts'
-import {
-  ciphers,
-  decrypted,
-  encrypted,
-  isEncrypted as hasHeader,
-  keyWarning,
-} from '../../archive/formats/encryption.ts'
+import { ciphers, decrypted, encrypted, hasAgeHeader, keyWarning } from '../../archive/formats/encryption.ts'
 import { IncomingBackup } from '../../archive/formats/incoming-backup.ts'
 import { readPages } from '../../archive/formats/log-page.ts'
 import { laterWrites, newestBackup, openLocation, openSource } from '../../archive/location.ts'
@@ -49,7 +43,7 @@ import type { Line, Output } from '../output.ts'
 const BYTES_PER_MIB = 2 ** 20
 const MS_PER_SECOND = 1_000
 const DISCARD_MS_MAX = 5_000
-const HEADERS_AT_ONCE = 8
+const HEADER_MS_MAX = 3_000
 
 interface Running {
   readonly signal: AbortSignal
@@ -282,51 +276,37 @@ export async function backups(context: CommandContext): Promise<void> {
   const archive = await archiveAt(place, NOT_LISTED)
   const found = await tellBackupFailure(() => archive.list(), NOT_LISTED)
   const nowMs = systemClock.nowMs()
-  const encryption = await encryptionOf(
-    archive,
-    found.map(({ name }) => name),
-  )
-  const json = found.map(({ name, cluster, createdAt, sizeBytes }, at) => ({
+  const json = found.map(({ name, cluster, createdAt, sizeBytes }) => ({
     name,
     cluster,
     created_at: createdAt,
     age_seconds: ageSeconds(createdAt, nowMs),
     size_bytes: sizeBytes,
-    encrypted: encryption[at],
   }))
-  const lines = linesOfAll(found, nowMs).map((line, at) => `${line}, ${encryptionWords(encryption.slice(at, at + 1))}`)
-  context.result(orRemark(lines, `${place} has no backups.`), json)
+  context.result(orRemark(linesOfAll(found, nowMs), `${place} has no backups.`), json)
   if (context.format === 'json') return
   const { clusters } = await tellBackupFailure(() => survey(archive), 'the log was not listed')
   for (const { cluster, periods } of clusters.toReversed()) {
-    for (const { bases, end } of periods) {
-      const words = encryptionWords(await encryptionOf(archive.folder(LOG_FOLDER), [...bases, end].map(objectName)))
-      context.output.print(
-        `The log of ${cluster} can restore ${timeText(bases[0].timeMs)} to ${timeText(end.timeMs)}, ${words}`,
-      )
-    }
+    for (const { bases, end } of periods)
+      context.output.print(`The log of ${cluster} can restore ${timeText(bases[0].timeMs)} to ${timeText(end.timeMs)}`)
   }
+  const [newest, end] = [found.at(-1), clusters[0]?.periods.at(-1)?.end]
+  const signal = AbortSignal.timeout(HEADER_MS_MAX)
+  const parts = [
+    newest && `Newest backup: ${await encryptionOf(archive, newest.name, signal)}`,
+    end && `End of the log: ${await encryptionOf(archive.folder(LOG_FOLDER), objectName(end), signal)}`,
+  ].filter((part) => part !== undefined)
+  if (parts.length > 0) context.output.print(parts.join('. '))
   for (const head of headsOf(clusters).filter(hasWritten)) warn(context, recoverableOf(clusters, head).loss)
 }
 
-/** Whether each object is encrypted. Null if it cannot be read, because the user may only have permission to list. */
-function encryptionOf(folder: Archive, names: readonly string[]): Promise<(boolean | null)[]> {
-  const read = async (name: string) => ({
-    found: await folder
-      .read(name)
-      .then(hasHeader)
-      .catch(() => null),
-  })
-  // A stream cannot contain null.
-  const results: Promise<Awaited<ReturnType<typeof read>>[]> = Readable.from(names)
-    .map(read, { concurrency: HEADERS_AT_ONCE })
-    .toArray()
-  return results.then((all) => all.map(({ found }) => found))
-}
-
-function encryptionWords(found: readonly (boolean | null)[]): string {
-  if (found.includes(true)) return found.includes(false) ? 'partly encrypted' : 'encrypted'
-  return found.includes(false) ? 'not encrypted' : 'encryption unknown'
+/** Never fails, because the user may only have permission to list. */
+async function encryptionOf(folder: Archive, name: string, signal: AbortSignal): Promise<string> {
+  try {
+    return (await hasAgeHeader(await folder.read(name, signal))) ? 'encrypted' : 'not encrypted'
+  } catch {
+    return 'encryption unknown'
+  }
 }
 
 export async function pruneBackups(context: CommandContext): Promise<void> {

@@ -142,8 +142,7 @@ function BusyTenants({ entities }: Pick<Overview, 'entities'>) {
 function factsOf({ cluster, entities, hasBackupLocation, nodeId, protection, version }: Overview): Facts {
   const until = protection?.restorableUntil
   // The reason is among the problems.
-  const backup: Facts =
-    until === undefined ? [] : [['Can be restored up to', until === null ? 'no known time' : time(until)]]
+  const backup: Facts = until === undefined ? [] : [['Can be restored up to', until === null ? 'unknown' : time(until)]]
   const encryption = encryptionText(protection)
   return [
     ['Leader', cluster?.leader ?? 'unknown'],

@@ -32,8 +32,8 @@ export class ProtectionService {
   readonly upkeep: RegularWork
   /** The node's last look at the location. */
   finding: Finding | undefined
-  /** What the node knows about the encryption of the stored data. */
-  encryption: Pick<Protection, 'encrypted' | 'hasKey'> = {}
+  /** What the headers of the newest stored data say. */
+  isEncrypted: boolean | undefined
   readonly #deps: ProtectionDeps
   /** When the node was last without a cluster, so that no archiver could reach it. */
   #joinedAtMs: number
@@ -99,7 +99,7 @@ export class ProtectionService {
       restorableUntil: restorableMs > 1 ? timeText(restorableMs) : null,
       problem: problem ?? (backup.restore === 'never' ? NEVER : null),
       warning: this.finding?.hasUnusedValue === true ? warning : null,
-      ...this.encryption,
+      encrypted: backup.location === null && backup.checkedBy !== null ? null : this.isEncrypted,
     }
   }
 

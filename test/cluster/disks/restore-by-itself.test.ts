@@ -137,9 +137,7 @@ step('a node that cannot read the location waits until it is told that the locat
   expect(await second.ended).toMatchObject({ code: 0 })
   await cluster.ready()
   const { stdout } = await cluster.insic('--root', 'cluster', 'status')
-  expect(stdout).toMatch(
-    /Backup: {2}not protected: .* backup.restore to latest.*\nBackup: {2}the nodes have no encryption key/,
-  )
+  expect(stdout).toMatch(/Backup: {2}not protected: .* backup.restore to latest.*\nBackup: {2}encryption unknown/)
   await cluster.kill('node0')
 })
 

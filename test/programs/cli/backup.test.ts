@@ -166,10 +166,9 @@ test.each([
   },
 )
 
-test('the list says which backups are encrypted, by their headers', async () => {
+test('the list says whether the newest backup is encrypted, in a separate line', async () => {
   await writeFile(path.join(directory, `insi-${CLUSTER}-20261122T091500Z.insi`), WHOLE)
   await writeFile(path.join(directory, `insi-${CLUSTER}-20261123T091500Z.insi`), 'age-encryption.org/v1\n')
-  const list = async (...flags: string[]) => (await run([...flags, 'cluster', 'backups', directory], {})).stdout
-  expect(await list()).toMatch(/ago, not encrypted\n.* ago, encrypted\n/)
-  expect(JSON.parse(await list('-o', 'json'))).toMatchObject([{ encrypted: false }, { encrypted: true }])
+  const { stdout } = await run(['cluster', 'backups', directory], {})
+  expect(stdout).toMatch(/ago\n.* ago\nNewest backup: encrypted\n$/)
 })

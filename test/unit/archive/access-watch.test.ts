@@ -80,7 +80,7 @@ function nodeWith(changes: Partial<AccessDeps> = {}) {
     mustWrite: true,
     expectsLog: () => true,
     report: (fault) => protection.noteAccess(fault, deps.data !== 'nothing'),
-    reportEncryption: (isEncrypted) => (protection.encryption = { encrypted: isEncrypted }),
+    reportEncryption: (isEncrypted) => (protection.isEncrypted = isEncrypted),
     ...changes,
   }
   const said = () => [protection.current?.problem, ...protection.problems().map(({ text }) => text)]

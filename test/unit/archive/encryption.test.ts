@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { decrypted, encrypted, isEncrypted, keyWarning } from '../../../src/archive/formats/encryption.ts'
+import { decrypted, encrypted, hasAgeHeader, keyWarning } from '../../../src/archive/formats/encryption.ts'
 
 const CONTENT = randomBytes(200_000)
 const [KEY, OTHER] = await Promise.all([generateIdentity(), generateIdentity()])
@@ -80,9 +80,9 @@ test('a location that fails while it is read is not called damage', async () => 
 test('the first bytes show whether an object is encrypted, and its source is closed', async () => {
   const stored = await through(encrypted, KEY, CONTENT)
   const source = Readable.from([stored.subarray(0, 5), stored.subarray(5, 50), stored.subarray(50)])
-  expect(await isEncrypted(source)).toBe(true)
+  expect(await hasAgeHeader(source)).toBe(true)
   expect([source.destroyed, source.readableEnded]).toEqual([true, false])
-  for (const chunks of [[CONTENT], []]) expect(await isEncrypted(Readable.from(chunks))).toBe(false)
+  for (const chunks of [[CONTENT], []]) expect(await hasAgeHeader(Readable.from(chunks))).toBe(false)
 })
 
 test('a classic key beside a post-quantum one gets a warning', async () => {

@@ -11,6 +11,7 @@ import type { Archive } from '../../../src/archive/archive.ts'
 import { outlineLog } from '../../../src/archive/catalog/long-log.ts'
 import { eventually } from '../../support/eventually.ts'
 import { S3Server } from '../../support/s3-server.ts'
+import { run } from '../cli/run.ts'
 
 const KEY_ID = 'AKIDTEST'
 const SECRET = 'never-to-be-told'
@@ -96,6 +97,25 @@ test('a download continues after a lost connection, as long as it makes progress
   server.objects.set('backup.insi', Buffer.of(1))
   server.brokenDownloads = 100
   await expect(archive.read('backup.insi').then(buffer)).rejects.toThrow('s3://kept/ cannot be read')
+})
+
+test('a download that its reader ends is not continued', async () => {
+  server.objects.set('backup.insi', randomBytes(2 ** 20))
+  const file = await (await archiveOf('s3://kept/')).read('backup.insi')
+  const closed = new Promise((resolve) => file.once('close', resolve))
+  const chunks = file[Symbol.asyncIterator]()
+  await chunks.next()
+  await chunks.return?.()
+  await closed
+  expect(server.downloads).toEqual(['backup.insi'])
+})
+
+test('the list of backups only reads the newest one, and gives up if that gets no answer', async () => {
+  for (const name of NAMES) server.objects.set(name, Buffer.from('age-encryption.org/v1\n'))
+  const list = async () => (await run(['cluster', 'backups', 's3://kept/'])).stdout
+  server.stallsDownloads = true
+  expect(await list()).toMatch(/ago\nNewest backup: encryption unknown/)
+  expect(server.downloads.filter((key) => key !== NAMES[2])).toEqual([])
 })
 
 test('the writer learns about a failure in the middle of an upload, and nothing is left behind', async () => {

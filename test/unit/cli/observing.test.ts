@@ -173,7 +173,10 @@ describe('the protection', () => {
   test.each([
     [{ encrypted: true }, 'encrypted'],
     [{ encrypted: false }, 'not encrypted'],
-    [{ has_key: true }, 'the nodes have an encryption key, and cannot check the files'],
+    [
+      { encrypted: null },
+      'encryption unknown (the nodes cannot read the backups). Run `insic cluster backups` where they are stored',
+    ],
   ])('says whether backups are encrypted: %j', async (known, text) => {
     answerWith({ restorable_until: LATER, problem: null, warning: null, ...known })
     expect((await insic('--root cluster status')).stdout).toContain(`Backup:  ${text}\n`)

@@ -476,7 +476,7 @@ test('the status has the version, the backups, the restore and the tenants that 
   const restore = { action: 'cluster.restore', entity: null, target: null, details: { created_at: restoredTo ?? '' } }
   await node.services.audit.ownTrail(null).note(restore)
   node.services.protection.finding = { restorableMs: 9, problem: null, isRefused: false, hasUnusedValue: false }
-  node.services.protection.encryption = { encrypted: true }
+  node.services.protection.isEncrypted = true
   const report = async (): Promise<unknown> => {
     const facts = new Facts({ ...instance.deps, backupCronJob: 'backup' }, async () => {})
     facts.follow((await instance.reconciler.look()).observed)
