@@ -5,9 +5,9 @@ import { Kube, KubeFailure } from './kube.ts'
 import type { EventNote, SecretName } from './kube.ts'
 import { hasRoot } from './trusted-root.ts'
 
+export const APPLY_AGAIN = 'Once the namespace exists, run helm upgrade or apply the manifests again'
 const KEY = 'ca.crt'
-const MISSING =
-  'it or its Role does not exist. Once the namespace exists, run helm upgrade or apply the manifests again'
+const MISSING = `it or its Role does not exist. ${APPLY_AGAIN}`
 
 /** Resolves with what has failed. One namespace does not hold up the others. */
 export async function publishCa(

@@ -142,7 +142,9 @@ test('another key does not give access to the events of an existing subscription
   await client.line('HELLO 3')
   client.socket.write('SUBSCRIBE public.a\r\n')
   const other = await node.http.createKey()
-  expect(await client.send('AUTH', other)).toEqual(new Error('ERR unsubscribe before you log in with another key'))
+  expect(await client.send('AUTH', other)).toEqual(
+    new Error('ERR unsubscribe before you log in with another key or other permissions'),
+  )
   client.socket.write('PSUBSCRIBE *\r\n')
   await client.line('PING')
   await owner.line('PUBLISH private.a 1')

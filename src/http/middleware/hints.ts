@@ -41,12 +41,12 @@ export function hintOf(
   return `This route is on the ${name} listener${port === 0 ? '' : `, which has port ${port} on this node`}.`
 }
 
+/** The message says what is missing, and whether it can be granted. */
 function permissionHint(caller: Caller | null): string {
   if (caller?.role !== undefined) return 'Ask someone who has the root key.'
-  if (caller?.account !== undefined)
-    return `The account's permissions are in the chart value tenants.${caller.account.tenant}.serviceAccounts. For what needs an API key, see docs/SERVICE-ACCOUNTS.md.`
+  if (caller?.account !== undefined) return 'See docs/SERVICE-ACCOUNTS.md for what an account can do.'
   if (caller?.tokenId === undefined) return ERRORS.PERMISSION_DENIED.hint
-  return 'Get a token that allows this. A token cannot do more than the API key that signed it.'
+  return 'See docs/TOKENS.md for what a token can allow.'
 }
 
 /** Depends only on the text that was sent, so it reveals nothing about the keys that exist. */

@@ -351,7 +351,7 @@ export class RedisConnection {
     const isSame = this.#caller !== null && isRenewal(caller, this.#caller)
     // They would continue to receive the events of the old key's entity, with the permissions of the new key.
     if (this.subscriptions.count > 0 && !isSame)
-      throw new RedisError('ERR unsubscribe before you log in with another key')
+      throw new RedisError('ERR unsubscribe before you log in with another key or other permissions')
     if (caller.entityId !== this.#caller?.entityId) this.#enter(caller)
     // What it tracks depends on the permissions of the previous key.
     if ((this.tracker !== null || this.invalidations.isUsed) && !isSame) this.finish()

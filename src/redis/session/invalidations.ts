@@ -29,7 +29,7 @@ export class Invalidations {
     this.#connection = connection
   }
 
-  /** Whether a tracker with this `restrictedId` may write here. One that has begun to may continue after the token has been renewed. */
+  /** Whether a tracker may send invalidations here. Renewing a token changes this connection's `restrictedId`, so earlier ones stay valid. */
   admits(restrictedId: string): boolean {
     if (restrictedId !== this.#connection.restrictedId) return this.#senders?.get(restrictedId) === true
     this.#senders ??= new RecentMap(SENDERS_MAX)

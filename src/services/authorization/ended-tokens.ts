@@ -1,11 +1,11 @@
-// Words the refusal of a caller whose token was valid when its request began. The services only notice that its access has ended.
+// Explains why a token stopped working during a request. The services throw a general 401, and this adds the reason.
 import { InsiError } from '../../base/errors.ts'
 import { endOfAccount } from '../core/caller.ts'
 import type { Caller } from '../core/caller.ts'
 import { refusedAccount } from './service-accounts.ts'
 import { refusedToken } from './signed-tokens.ts'
 
-/** Returns other errors, those with a reason and those for API keys as they are. */
+/** Only changes a 401 that has no reason yet, and only for a token. */
 export function withEndOfToken<Thrown>(error: Thrown, caller: Caller | null): Thrown | InsiError {
   const isBare = error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED' && !('reason' in error.details)
   if (!isBare || caller?.tokenId === undefined) return error

@@ -5,7 +5,7 @@ import type { Grant, GrantSpace, Permission, Rule } from '../../contract/grant.t
 import type { Input } from '../../contract/route.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
-import { subjectOf } from '../core/caller.ts'
+import { mayQuote, subjectOf } from '../core/caller.ts'
 import type { Caller, Holder } from '../core/caller.ts'
 import { latin1OfTopic, unsharded } from '../events/binary-topics.ts'
 import { coversTopics, parsePattern } from '../events/topics.ts'
@@ -77,8 +77,13 @@ export function mayUse(caller: Granted, route: Parameters<typeof requireAccess>[
 function withPermission(holder: Holder, rules: readonly Rule[], permission: Permission): readonly Rule[] {
   const found = rules.filter(({ permissions }) => permissions.includes(permission))
   if (found.length > 0) return found
-  const advice = holder.account ? ". Add it to the account's permissions in the chart's values" : ''
-  throw insiError('PERMISSION_DENIED', `${subjectOf(holder)} does not have the permission "${permission}"${advice}`)
+  const lack = `${subjectOf(holder)} does not have the permission "${permission}"`
+  throw insiError('PERMISSION_DENIED', lack + adviceFor(holder, permission))
+}
+
+function adviceFor({ account, tokenId }: Holder, permission: Permission): string {
+  if (tokenId !== undefined && permission === 'manage') return '. This needs an API key'
+  return account === undefined ? '' : ". Add it to the account's permissions in the chart's values"
 }
 
 function withSpace(
@@ -250,8 +255,7 @@ export function requireUpload(caller: Granted, { contentType, key, sizeBytes = 0
     bytesMax = Math.min(bytesMax, Math.max(...withType.map(({ maxUploadBytes }) => maxUploadBytes ?? Infinity)))
   }
   if (sizeBytes <= bytesMax) return bytesMax
-  // No message can contain 404, see docs/ARCHITECTURE.md.
-  const limit = String(bytesMax).includes('404') ? 'a smaller size' : `up to ${bytesMax} bytes`
+  const limit = mayQuote(String(bytesMax)) ? `up to ${bytesMax} bytes` : 'a smaller size'
   throw insiError('PERMISSION_DENIED', `The file is too large. ${subjectOf(caller)} can only upload files of ${limit}`)
 }
 

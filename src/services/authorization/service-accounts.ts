@@ -7,7 +7,7 @@ import type { Grant, Permission } from '../../contract/grant.ts'
 import { SIGNED_TOKEN_CHARS_MAX } from '../../contract/limits.ts'
 import { ACCOUNT_PREFIX, accountNameOf, idsIn } from '../../contract/service-accounts.ts'
 import type { ServiceAccountsConfig } from '../../contract/service-accounts.ts'
-import { accountText, shortNameOf } from '../core/caller.ts'
+import { accountText, mayQuote, shortNameOf } from '../core/caller.ts'
 import type { Account } from '../core/caller.ts'
 import { Turns } from '../fairness/turns.ts'
 import { permissionsOf } from './grants.ts'
@@ -45,7 +45,7 @@ export const refusedAccount = (name: string, reason: string): InsiError =>
 
 /** The same for a refusal that any kind of token can get. */
 export const refusedClaims = (name: string, { details }: InsiError): Error =>
-  refusedAccount(name, `The ${accountText(name)} was refused. ${details['reason']}`)
+  refusedAccount(name, `${accountText(name)}: ${details['reason']}`)
 
 export class ServiceAccounts {
   /** Of the file that is in use. */
@@ -130,9 +130,8 @@ const withoutRepeats = <Key>(keys: readonly Key[]): Key[] => [
   ...new Map(keys.map((key) => [JSON.stringify(key), key])).values(),
 ]
 
-/** No message can contain 404, see docs/ARCHITECTURE.md. */
 const refusal = (reason: string, expected: string): Error =>
-  refusedToken(expected.includes('404') ? reason : `${reason}. It must be ${JSON.stringify(expected)}`)
+  refusedToken(mayQuote(expected) ? `${reason}. It must be ${JSON.stringify(expected)}` : reason)
 
 const grantsOf = (permissions: readonly Permission[]): Grant[] => [
   { rules: [{ permissions, spaces: SPACES, keyPrefixes: null, topics: null, ...ANY_UPLOAD }], requestsPerSecond: null },

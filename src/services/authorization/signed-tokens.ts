@@ -147,7 +147,7 @@ export function expiryIn(claim: (name: string) => unknown, nowMs: number): numbe
   return expiresAtMs
 }
 
-/** Without milliseconds. No message can contain 404, see docs/ARCHITECTURE.md. */
+/** Without milliseconds, which could fail mayQuote(). */
 function timeText(timeMs: number): string {
   return `${new Date(timeMs).toISOString().slice(0, -5)}Z`
 }

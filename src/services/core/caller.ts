@@ -61,8 +61,10 @@ export type Holder = { readonly [Name in 'account' | 'kind' | 'tokenId']?: Calle
 export const shortNameOf = (account: string): string => account.slice(ACCOUNT_PREFIX.length).replace(':', '/')
 
 /** No message can contain 404, see docs/ARCHITECTURE.md. */
+export const mayQuote = (text: string): boolean => !text.includes('404')
+
 export const accountText = (account: string): string =>
-  account.includes('404') ? 'ServiceAccount of the token' : `ServiceAccount ${shortNameOf(account)}`
+  mayQuote(account) ? `ServiceAccount ${shortNameOf(account)}` : 'ServiceAccount of the token'
 
 /** How a sentence about the caller begins. */
 export function subjectOf({ account, kind, tokenId }: Holder): string {

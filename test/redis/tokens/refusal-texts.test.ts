@@ -98,10 +98,24 @@ test('an account that lacks a permission is told about the values', async () => 
   const replies = [await redis.line('SET a 1'), await redis.line('LPUSH b 1')]
   for (const text of [answer.message, ...replies.map(messageOf)])
     expect(text).toMatch(/The ServiceAccount shop\/api does not have the permission "write".*values/)
-  expect(answer.hint).toContain('tenants.shop.serviceAccounts')
+  expect(answer.hint).toBe('See docs/SERVICE-ACCOUNTS.md for what an account can do.')
   expect((await call('keys/list', token)).hint).not.toContain('key add')
   const script = await redis.send('EVAL', "return redis.call('SET', KEYS[1], 1)", 1, 'a')
   expect(messageOf(script)).toContain('This client does not have the permission "write"')
+})
+
+test('what no account or token can be granted needs an API key', async () => {
+  const signed = await new SignJWT({ permissions: ['read'], all_keys: true, exp: clock.nowMs() / 1000 + 60 })
+    .setProtectedHeader({ alg: 'HS256', kid: key.slice(0, KEY_ID_CHARS) })
+    .sign(Buffer.from(key))
+  for (const token of [await tokenOf('api'), signed]) {
+    const answers = await Promise.all(['limits', 'alias/list', 'activity/clients'].map((path) => call(path, token)))
+    const reply = await (await node.connect(token)).line('SLOWLOG GET')
+    for (const text of [...answers.map(({ hint, message }) => `${message} ${hint}`), messageOf(reply)]) {
+      expect(text).toMatch(/This needs .*API key/)
+      expect(text).not.toMatch(/values|Get a token/)
+    }
+  }
 })
 
 test('a signed token is told about the token', async () => {
@@ -110,7 +124,7 @@ test('a signed token is told about the token', async () => {
     .sign(Buffer.from(key))
   const redis = await node.connect(token)
   expect([await call('set', token, WRITE), await call('get?key=a', token), await redis.line('GET a')]).toMatchObject([
-    { message: 'This token does not have the permission "write"', hint: expect.stringContaining('Get a token') },
+    { message: 'This token does not have the permission "write"', hint: expect.stringContaining('docs/TOKENS.md') },
     { message: expect.stringMatching(/^This token can only use keys/) },
     { message: expect.stringMatching(/^NOPERM This token can only use keys/) },
   ])

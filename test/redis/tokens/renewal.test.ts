@@ -9,7 +9,7 @@ import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const RIGHTS = { permissions: ['read', 'write', 'subscribe'], key_prefixes: ['own:'], topics: ['>'] }
 const [SHORT_MS, LONG_MS] = [3_000, 3_600_000]
-const REFUSED = new Error('ERR unsubscribe before you log in with another key')
+const REFUSED = new Error('ERR unsubscribe before you log in with another key or other permissions')
 
 let node: RedisNode
 let clock: VirtualClock
