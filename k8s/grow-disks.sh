@@ -95,6 +95,12 @@ for claim in $claims; do
 done
 
 echo "3/3 recreate the StatefulSet; its pods keep running"
+# A new StatefulSet forgets the old values, which the outdated pods need if the new ones fail.
+revisions=$(kube get statefulset --selector "$ours" --output 'jsonpath={.items[0].status.currentRevision} {.items[0].status.updateRevision}')
+if [ "${revisions% *}" != "${revisions#* }" ]; then
+  echo "the disks have grown, but a rollout has not finished. Wait for it, or roll back. Then run this script again." >&2
+  exit 1
+fi
 file=$(mktemp)
 kube get statefulset --selector "$ours" --output json | kubectl patch --local --filename - --type json --output json --patch "[
   {\"op\": \"replace\", \"path\": \"/spec/volumeClaimTemplates/0/spec/resources/requests/storage\", \"value\": \"$size\"},

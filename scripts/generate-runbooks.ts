@@ -12,6 +12,7 @@ export const plainSummary = ({ summary }: AlertRule): string =>
   summary
     .replace(/\{\{ if \$value \}\}.*\{\{ else \}\}(.*)\{\{ end \}\}/, '$1')
     .replace(/\{\{ if .*?\}\}(.*)\.\{\{ else \}\}The (.*)\{\{ end \}\}/, '$1, or the $2')
+    .replace('{{ $labels.failure }}', 'image, crash, memory or another cause')
     .replace('{{ $labels.cause }}', 'disk, network or processor')
     .replaceAll(/(\w+) \{\{ \$labels\.\1 \}\}/g, 'one $1')
     .replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, 'the $1')

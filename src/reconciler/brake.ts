@@ -55,7 +55,7 @@ export function planBrake(
     return worst !== undefined && above > 0 ? { revision, partition: above, ...worst } : undefined
   }
   if (worst !== undefined) return proofOf(worst) > proofOf(brake) ? { ...brake, ...worst } : brake
-  // That no pod fails proves nothing yet: it may have been deleted, or the time of its failure may have started over.
+  // A pod that was just deleted does not fail yet, and neither does one whose timer has started over. So the release needs progress.
   const progressOf = (name: string): number => {
     const pod = podOf(name)
     if (pod?.revision !== revision || pod.isTerminating || !pod.hasStarted) return PROOFS.none
@@ -90,11 +90,21 @@ function failureOf(pod: PodFacts, evidence: Evidence): RolloutFailure | undefine
 }
 
 /** Why the rollout has stopped, and what continues it. */
-export function brakeTextOf({ pods }: Snapshot, set: SetView, { failure, pod, revision }: Brake): string {
-  const isReverted = pods.some((one) => one.name === pod && one.revision !== revision)
-  const otherwise =
-    isReverted || !wantedNames(set).includes(pod)
-      ? `To try the same values again, run ${kubectl(set, `rollout restart statefulset/${set.name}`)}`
-      : `It also continues by itself when ${pod} works`
+export function brakeTextOf({ pods }: Snapshot, set: SetView, { failure, partition, pod, revision }: Brake): string {
+  // A new pod below the partition gets the old values.
+  const mayRecover =
+    wantedNames(set).slice(partition).includes(pod) || pods.some((one) => one.name === pod && one.revision === revision)
+  const recovery = failure === 'crash' || failure === 'memory' ? 'has run for ten minutes' : 'works'
+  const otherwise = mayRecover
+    ? `It also continues by itself when ${pod} ${recovery}`
+    : `To try the same values again, run ${kubectl(set, `rollout restart statefulset/${set.name}`)}`
   return `The rollout has stopped, because ${pod} ${FAILURES[failure].text}. Outdated pods keep their old values until you correct the new ones, or roll back. ${otherwise}`
+}
+
+/** Null unless a partition without a brake holds pods back. A user may have set it, or removed the annotation. */
+export function otherPartitionOf(set: SetView): string | null {
+  const { brake, isRolling, name, partition = 0 } = set
+  if (!isRolling || partition === 0 || partition === brake?.partition) return null
+  const patch = '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}'
+  return `The partition ${partition} of the StatefulSet keeps pods from getting the new values. If it is not yours, run ${kubectl(set, `patch statefulset ${name} --patch '${patch}'`)}`
 }

@@ -131,7 +131,7 @@ export class Kube {
     return set === null ? null : setView(name, set)
   }
 
-  /** Leaves a partition alone that is not that of the old brake. Returns false if the StatefulSet has changed since it was read. */
+  /** A release keeps a partition that someone else has set. Returns false if the StatefulSet has changed since it was read. */
   setBrake({ brake: old, name, partition, resourceVersion }: SetView, brake: Brake | undefined): Promise<boolean> {
     const annotations = { [BRAKE_ANNOTATION]: brake === undefined ? null : JSON.stringify(brake) }
     const spec = { updateStrategy: { rollingUpdate: { partition: brake?.partition ?? 0 } } }

@@ -1,7 +1,7 @@
 // Creates the status ConfigMap. It has a flat key for each condition, for `kubectl wait --for=jsonpath`, and a list with all conditions.
 // Has no side effects.
 import { slowText } from '../contract/cluster-view.ts'
-import { brakeTextOf } from './brake.ts'
+import { brakeTextOf, otherPartitionOf } from './brake.ts'
 import { causesOf, sharedMachineOf } from './machines/diagnosis.ts'
 import type { CacheProblem } from './machines/pod-cases.ts'
 import { START_STEP_MS, isWanted, marginOf, ordinalOf, votersOf, wantedNames } from './snapshot.ts'
@@ -69,6 +69,8 @@ export function statusData(snapshot: Snapshot, plan: MembershipPlan, context: St
   const causes = causesOf(snapshot, plan.evidence.olderThan('uncreated', START_STEP_MS), context.cacheProblems)
   const stop = set && plan.brake && brakeTextOf(snapshot, set, plan.brake)
   if (stop) causes.unshift({ text: stop, isFault: true })
+  const otherPartition = set && otherPartitionOf(set)
+  if (otherPartition) causes.push({ text: otherPartition, isFault: false })
   if (context.dnsProblem !== undefined) causes.unshift({ text: context.dnsProblem, isFault: true })
   const isCalm = plan.state === 'idle' && causes.length === 0 && set?.isRolling !== true
   const shared = sharedMachineOf(snapshot, isCalm)

@@ -96,6 +96,13 @@ test("a user's own partition replaces the brake, and is kept", async () => {
   expect(written()).toEqual({ ...RELEASED, partition: 1 })
 })
 
+test('the status names a partition whose annotation was removed', async () => {
+  await instance.reconciler.pass()
+  stored().metadata.annotations = {}
+  await instance.reconciler.pass()
+  expect(release.kube.data('insi-status')['reason']).toMatch(/The partition 2 .*patch statefulset insi.*"partition":0/)
+})
+
 test('the revisions do not count until Kubernetes has seen the last change', async () => {
   stored().metadata.generation = 2
   stored().status.observedGeneration = 1

@@ -1,5 +1,6 @@
 // The edges of the rules that set and release the brake of a rollout.
 import { COPYING_CACHE } from '../../../src/contract/cluster-view.ts'
+import { brakeTextOf } from '../../../src/reconciler/brake.ts'
 import { Evidence } from '../../../src/reconciler/evidence.ts'
 import { plan } from '../../../src/reconciler/plan.ts'
 import type { Brake, PodView, RaftMember, RolloutFailure, SetView } from '../../../src/reconciler/snapshot.ts'
@@ -142,6 +143,17 @@ test.each<[string, RolloutFailure, Pod[], Scene?]>([
   ]),
 ])('the brake stays as it is if %s', (_, failure, pods, scene = {}) => {
   expect(brakeAfter(failure, pods, scene)).toEqual({ revision: 'new', partition: 1, pod: 'insi-1', failure })
+})
+
+test.each<[RolloutFailure, number, Pod, string]>([
+  ['missing', 1, null, 'by itself when insi-1 works'],
+  ['missing', 2, null, 'rollout restart'],
+  ['image', 2, NO_IMAGE, 'by itself when insi-1 works'],
+  ['image', 2, OLD, 'rollout restart'],
+  ['crash', 1, NEW, 'by itself when insi-1 has run for ten minutes'],
+])('after "%s" with the partition %i, the status says what continues the rollout', (failure, partition, one, text) => {
+  const snapshot = { takenAtMs: 0, set: set(3), pods: one ? [pod(1, one)] : [], raft: null, markedClusterId: 'c' }
+  expect(brakeTextOf(snapshot, set(3), { revision: 'new', partition, pod: 'insi-1', failure })).toContain(text)
 })
 
 test('the brake records a failure that needs more proof, and keeps its partition', () => {
