@@ -1,6 +1,6 @@
 // The values of charts/insi: their defaults, types and descriptions. `npm run generate` creates values.yaml, values.schema.json and
 // README.md from them.
-import { DATABASE_COUNT } from '../src/contract/limits.ts'
+import { DATABASE_COUNT, TENANT_ACCOUNTS_MAX } from '../src/contract/limits.ts'
 import { ACCOUNT_PERMISSIONS } from '../src/contract/service-accounts.ts'
 import { ALERT_GROUPS } from './chart-alerts.ts'
 import { jsonSchema } from './generate-config-docs.ts'
@@ -93,7 +93,7 @@ const TENANT = {
       type: ['string', 'object', 'null'],
       required: ['name'],
     },
-    serviceAccounts: { type: ['array', 'null'], items: SERVICE_ACCOUNT },
+    serviceAccounts: { type: ['array', 'null'], items: SERVICE_ACCOUNT, maxItems: TENANT_ACCOUNTS_MAX },
     id: { type: ['string', 'null'] },
     revoked: { type: ['boolean', 'null'] },
     deleted: { type: ['boolean', 'null'] },

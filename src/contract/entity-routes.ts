@@ -233,7 +233,6 @@ export const KEYS = {
   }),
 } as const
 
-/** Separate from the others, like ENTITY_RESTORE. */
 export const RECORDED_ACCOUNT = object({
   namespace: string('shop'),
   name: string('api'),
@@ -241,6 +240,7 @@ export const RECORDED_ACCOUNT = object({
 })
 export type RecordedAccount = ValueOf<typeof RECORDED_ACCOUNT>
 
+/** Separate from the others, like ENTITY_RESTORE. */
 export const ENTITY_ENSURE = route('write', ADMIN, {
   name: 'admin.api.ensure',
   path: '/admin/api/ensure',
@@ -302,7 +302,12 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
     optionalField(
       'account_namespaces',
       'names',
-      'The reconciler notes here which namespaces have had ServiceAccounts last. If absent, they stay as they are.',
+      "The reconciler notes here the namespaces of the tenant's most recent accounts. If absent, they stay as they are.",
+    ),
+    optionalField(
+      'moved_from',
+      'member',
+      'The reconciler notes here the `movedFrom` that it has already applied, or `-` for none. If absent, it stays as it is.',
     ),
     optionalField(
       'unlisted',

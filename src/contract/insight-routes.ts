@@ -49,6 +49,8 @@ export const ENTITY = object({
   /** What admin/api/ensure has stored, if anything. */
   serviceAccounts: optional(listOf(RECORDED_ACCOUNT)),
   accountNamespaces: optional(listOf(string('shop'))),
+  movedFrom: optional(string('shop')),
+  /** Only for declared entities. Nodes of 0.8.0 leave it out, like the three fields above. */
   unlisted: optional(boolean()),
   /** Whether the configuration of this node sets any of its limits. Only for declared entities. */
   hasConfiguredLimits: optional(boolean()),

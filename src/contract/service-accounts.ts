@@ -70,7 +70,7 @@ export interface ListedAccount {
 export const permissionsIn = ({ permissions }: ListedAccount) =>
   ACCOUNT_PERMISSIONS.filter((one) => permissions?.includes(one) ?? true)
 
-/** What `wanted` leaves of the access in `earlier`. */
+/** The accounts that are in both lists, each with only the permissions that it has in both. */
 export function keptAccounts(earlier: readonly ListedAccount[], wanted: readonly ListedAccount[]): ListedAccount[] {
   const had = new Map(earlier.map((one) => [accountNameOf(one), permissionsIn(one)]))
   return wanted.flatMap((account) => {

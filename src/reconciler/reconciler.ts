@@ -77,11 +77,7 @@ export class Reconciler {
     this.#tenants = new Tenants(deps, (note) => this.#applier.tell(note))
     this.#facts = new Facts(deps, (note) => this.#applier.tell(note))
     const listener: Listener = { tell: (note) => this.#applier.tell(note), onChange: () => this.poke() }
-    this.#accounts = new ServiceAccounts(deps, {
-      ...listener,
-      isReady: (tenant) => this.#tenants.isReady(tenant),
-      entityOf: (tenant) => this.#tenants.entityOf(tenant),
-    })
+    this.#accounts = new ServiceAccounts(deps, { ...listener, tenants: this.#tenants })
     this.#cache = new CacheWatch(deps, listener)
     this.#dns = new DnsWatch(deps, listener)
     this.#protection = new ProtectionWatch(deps, listener)

@@ -1,9 +1,7 @@
 // Tells the nodes which ServiceAccounts may sign in, and which keys sign their tokens. This is a separate file next to cluster.yaml, because
 // a sync overwrites that one, and nodes of earlier releases reject options that they do not know.
 import { hash } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../base/errors.ts'
-import type { EntityInsight } from '../contract/insight-routes.ts'
 import {
   SERVICE_ACCOUNTS_FILE,
   hasId,
@@ -14,6 +12,8 @@ import {
 } from '../contract/service-accounts.ts'
 import type { ListedAccount, ServiceAccountsConfig } from '../contract/service-accounts.ts'
 import { AccountDelivery } from './account-delivery.ts'
+import { UNRECORDED_KEY, covers, entryOf, fileIn, unrecordedIn } from './account-files.ts'
+import type { Files } from './account-files.ts'
 import type { Listener, ReconcilerDeps } from './deps.ts'
 import { KubeFailure } from './kube.ts'
 import type { Observation } from './observe.ts'
@@ -21,6 +21,7 @@ import { RepeatedFailure } from './repeated-failure.ts'
 import { SideLoop } from './side-loop.ts'
 import { TENANT_LIST_KEY } from './tenant-list.ts'
 import type { Tenant, TenantList } from './tenant-list.ts'
+import type { Tenants } from './tenants.ts'
 
 /** Tokens with a new signing key are refused until it has been read. */
 const IDLE_MS = 5_000
@@ -39,10 +40,7 @@ type Signer = Pick<ServiceAccountsConfig, 'issuer' | 'keys'>
 const NO_SIGNER: Signer = { issuer: 'unknown', keys: [] }
 
 interface Hooks extends Pick<Listener, 'tell'> {
-  /** Whether the tenant is ready with exactly these values. */
-  readonly isReady: (tenant: Tenant) => boolean
-  /** The entity that had its name when it was last checked. */
-  readonly entityOf: (tenant: Tenant) => EntityInsight | undefined
+  readonly tenants: Pick<Tenants, 'entityOf' | 'isRefused' | 'mayLackRecord'>
 }
 
 export class ServiceAccounts extends SideLoop<Observation> {
@@ -113,14 +111,15 @@ export class ServiceAccounts extends SideLoop<Observation> {
   /** Without `signer`, keeps the one in the file. Resolves with its text, and the tenants whose accounts may still change. */
   async #write(files: Files, signer?: Signer): Promise<{ text: string | undefined; waiting: string[] }> {
     const { kube, log, names } = this.deps
-    const before = fileIn(files)
+    const [before, known] = [fileIn(files), this.#hooks.tenants]
     const tenants: Record<string, readonly ListedAccount[]> = {}
     const owners: Record<string, string> = {}
     const waiting: string[] = []
     for (const tenant of tenantsIn(files)) {
       const { name, serviceAccounts: named = [] } = tenant
       const { accounts, owner } = this.#admitted(tenant, before)
-      if (!isDeepStrictEqual(accounts, named) || this.#hooks.entityOf(tenant) === undefined) waiting.push(name)
+      const isAdmitted = covers(accounts, named) && known.entityOf(tenant) !== undefined
+      if (!isAdmitted && !known.isRefused(tenant)) waiting.push(name)
       if (accounts.length === 0) continue
       tenants[name] = accounts
       owners[name] = owner
@@ -129,24 +128,30 @@ export class ServiceAccounts extends SideLoop<Observation> {
     const file = { issuer, audience: this.#audience, keys, tenants, owners }
     const [text, found] = [JSON.stringify(file), files[SERVICE_ACCOUNTS_FILE]]
     if ((signer ?? found) === undefined) return { text: undefined, waiting }
-    if (text !== found && this.seen !== null) {
+    const unrecorded = unrecordedIn(files, (name) => known.mayLackRecord(name))
+    const [copy, foundCopy] = [unrecorded ? JSON.stringify(unrecorded) : '', files[UNRECORDED_KEY] ?? '']
+    if ((text !== found || copy !== foundCopy) && this.seen !== null) {
       const { error } = serviceAccountsSchema.safeParse(file)
       if (error !== undefined) throw new Error(`the accounts are invalid: ${faultOf(error)}`)
       await this.#report(unconfirmed('updating the nodes'))
-      await kube.applyServiceAccounts(names.nodes, { [SERVICE_ACCOUNTS_FILE]: text })
+      await kube.applyServiceAccounts(names.nodes, {
+        [SERVICE_ACCOUNTS_FILE]: text,
+        ...((copy || foundCopy) && { [UNRECORDED_KEY]: copy }),
+      })
       log.info({ tenants: Object.keys(tenants), keyCount: keys.length }, `wrote ${SERVICE_ACCOUNTS_FILE}`)
     }
     return { text, waiting }
   }
 
   /**
-   * The data with the tenant's name may belong to another team, so a tenant that is not ready gets no new access. It keeps the rest
-   * if only its values are wrong, but not if it has been replaced.
+   * An account is only admitted if it is in the tenant's stored record, which the guard protects and the audit log follows. While that
+   * record is unknown, the tenant keeps what the file has, unless it has been replaced.
    */
   #admitted(tenant: Tenant, before: ServiceAccountsConfig | undefined) {
     const { name, serviceAccounts: named = [] } = tenant
-    const entity = this.#hooks.entityOf(tenant)
-    if (entity && this.#hooks.isReady(tenant)) return { accounts: named, owner: ownerEntryOf(entity) }
+    const entity = this.#hooks.tenants.entityOf(tenant)
+    if (entity?.serviceAccounts)
+      return { accounts: keptAccounts(entity.serviceAccounts, named), owner: ownerEntryOf(entity) }
     const entry = entryOf(before?.owners, name) ?? ''
     const ids = idsIn(entry)
     const isSameData = entity === undefined || (ids === null ? entity.owner === entry : hasId(entity, ids))
@@ -164,21 +169,10 @@ export class ServiceAccounts extends SideLoop<Observation> {
 
 const unconfirmed = (why: string): Files => ({ [STATUS_KEY]: why, [CONFIRMED_KEY]: '' })
 
-type Files = NonNullable<Observation['nodes']>
-
 /** Those whose accounts may sign in. */
 function tenantsIn(files: Files): Tenant[] {
   const { tenants } = JSON.parse(files[TENANT_LIST_KEY] ?? '{"tenants": []}') as TenantList
   return tenants.filter(({ revoked, serviceAccounts = [] }) => revoked !== true && serviceAccounts.length > 0)
-}
-
-/** Undefined if it is missing or invalid. */
-function fileIn(files: Files): ServiceAccountsConfig | undefined {
-  try {
-    return serviceAccountsSchema.parse(JSON.parse(files[SERVICE_ACCOUNTS_FILE] ?? ''))
-  } catch {
-    return undefined
-  }
 }
 
 /** No account has ever been named. */
@@ -189,7 +183,5 @@ function inputOf(seen: Observation | null): string {
   return JSON.stringify([seen?.nodes?.[TENANT_LIST_KEY], seen?.nodes?.[SERVICE_ACCOUNTS_FILE], pods])
 }
 
-const entryOf = <Value>(record: Readonly<Record<string, Value>> | undefined, name: string): Value | undefined =>
-  record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined
 const faultOf = ({ issues: [first] }: { issues: readonly { path: PropertyKey[]; message: string }[] }): string =>
   `${first?.path.join('.')}: ${first?.message}`

@@ -9,7 +9,7 @@ export const TENANT_LIST_KEY = 'tenants.json'
 
 export interface Tenant extends Omit<
   EntityDeclaration,
-  'accountNamespaces' | 'apiKey' | 'knownKey' | 'owner' | 'serviceAccounts' | 'unlisted'
+  'accountNamespaces' | 'apiKey' | 'knownKey' | 'movedFrom' | 'owner' | 'serviceAccounts' | 'unlisted'
 > {
   readonly name: string
   /** Where the chosen key is. Null revokes a chosen key. If it is absent, the entity's keys are left alone. */

@@ -3,13 +3,15 @@
 //
 //   owner:  release,namespace[,namespace]          release:  <StatefulSet>.<its namespace>
 import type { EntityInsight } from '../contract/insight-routes.ts'
+import type { ListedAccount } from '../contract/service-accounts.ts'
 import type { Tenant } from './tenant-list.ts'
 
-type Ownership = Pick<EntityInsight, 'accountNamespaces' | 'owner' | 'unlisted'>
+type Ownership = Pick<EntityInsight, 'accountNamespaces' | 'movedFrom' | 'owner' | 'unlisted'>
+type Accounts = { readonly serviceAccounts?: readonly ListedAccount[] }
 
-/** Both are namespaces. */
+/** All are namespaces. `movedFrom` can name any of the owners, and the status suggests the first. */
 interface Stranger {
-  readonly owner: string
+  readonly owners: readonly string[]
   readonly stranger: string
 }
 
@@ -53,52 +55,71 @@ export function foreignSecret(release: string, { name, secret }: Tenant, owner: 
 
 /** Why the tenant's data must not go to the namespaces in the values, or null. */
 export function foreignData(release: string, tenant: Tenant, entity: Ownership = {}): string | null {
-  const found = strangerBySecrets(release, tenant, entity.owner ?? '') ?? strangerByAccounts(release, tenant, entity)
-  if (found === null) return null
+  const { movedFrom = '', name } = tenant
+  // A namespace can remain one of the accounts' after a move, so the same value must not allow a second one.
+  const isUsedUp = movedFrom === entity.movedFrom && teamsOf(entity).length > 0
+  const found = [strangerBySecrets(release, tenant, entity), strangerByAccounts(release, tenant, entity)].find(
+    (one) => one !== null && (isUsedUp || !one.owners.includes(movedFrom)),
+  )
+  if (!found) return null
+  const [owner] = found.owners
+  const first = isUsedUp && owner === movedFrom ? 'apply the values without the earlier movedFrom, and then ' : ''
   return (
-    `its data belongs to the namespace ${found.owner}. ` +
-    `To give it to ${found.stranger}, set tenants.${tenant.name}.movedFrom=${found.owner}. Otherwise, choose another name`
+    `its data belongs to the namespace ${owner}. ` +
+    `To give it to ${found.stranger}, ${first}set tenants.${name}.movedFrom=${owner}. Otherwise, choose another name`
   )
 }
 
 /** What to store once the tenant may have the data. Removing all accounts does not free the data for another team. */
 export function accountNamespacesOf(
-  tenant: Tenant,
+  tenant: Accounts,
   { accountNamespaces = [], unlisted }: Ownership,
 ): readonly string[] {
   const named = namespacesOfAccounts(tenant)
   return named.length > 0 || unlisted === true ? named : accountNamespaces
 }
 
-const namespacesOfAccounts = ({ serviceAccounts = [] }: Tenant): string[] => [
+const namespacesOfAccounts = ({ serviceAccounts = [] }: Accounts): string[] => [
   ...new Set(serviceAccounts.map(({ namespace }) => namespace)),
 ]
 
-/**
- * A Secret in the release's namespace does not say whose data it is, so the accounts do. A listed tenant can gain or lose namespaces, but
- * not both at once. One that was removed from the values can gain none.
- */
-function strangerByAccounts(release: string, tenant: Tenant, entity: Ownership): Stranger | null {
-  const { accountNamespaces = [], owner = '', unlisted = false } = entity
-  const [own, [earlier = '', first]] = [namespaceOf(release), owner.split(',')]
-  if (first !== namespaceOf(earlier) || ownerOf(release, tenant).split(',')[1] !== own) return null
-  const orElse = (all: readonly string[], other: string) => (all.length === 0 && unlisted ? [other] : all)
-  const [had, wanted] = [orElse(accountNamespaces, first), orElse(namespacesOfAccounts(tenant), own)]
-  if (had.includes(tenant.movedFrom ?? '')) return null
-  const isSame = (old: string, next: string): boolean => old === next || (old === first && next === own)
-  const stranger = wanted.find((next) => !had.some((old) => isSame(old, next)))
-  const lost = had.find((old) => !wanted.some((next) => isSame(old, next))) ?? (unlisted ? had[0] : undefined)
-  return stranger === undefined || lost === undefined ? null : { owner: lost, stranger }
+/** The namespace of the release that stored `owner`, if the tenant's Secret was there too. Such a Secret does not say whose data it is. */
+function homeOf({ owner = '' }: Ownership): string | undefined {
+  const [release = '', first] = owner.split(',')
+  return first === namespaceOf(release) ? first : undefined
 }
 
-function strangerBySecrets(release: string, tenant: Tenant, owner: string): Stranger | null {
-  const [earlier = '', first, ...others] = owner.split(',')
-  if (first === undefined) return null
-  const allowed = [first, ...others]
-  if (tenant.movedFrom === first) return null
+/** The namespaces that own the data through their accounts. */
+const teamsOf = (entity: Ownership): readonly string[] =>
+  homeOf(entity) === undefined ? [] : (entity.accountNamespaces ?? [])
+
+/** A listed tenant can change its accounts as long as one of its namespaces stays. One that was removed from the values can gain none. */
+function strangerByAccounts(release: string, tenant: Tenant, entity: Ownership): Stranger | null {
+  const [home, own] = [homeOf(entity), namespaceOf(release)]
+  if (home === undefined || ownerOf(release, tenant).split(',')[1] !== own) return null
+  const [had, wanted] = [teamsOf(entity), namespacesOfAccounts(tenant)]
   // What belonged to the namespace of a release follows it into another one.
-  if (first === namespaceOf(earlier)) allowed.push(namespaceOf(release))
+  const isAmong = (owners: readonly string[], one: string) =>
+    owners.includes(one) || (one === own && owners.includes(home))
+  if (entity.unlisted === true) {
+    // Without accounts, the data belongs to the namespace of the Secret.
+    const owners = had.length > 0 ? had : [home]
+    const stranger = (wanted.length > 0 ? wanted : [own]).find((one) => !isAmong(owners, one))
+    return stranger === undefined ? null : { owners, stranger }
+  }
+  const [stranger] = wanted
+  if (stranger === undefined || had.length === 0 || wanted.some((one) => isAmong(had, one))) return null
+  return { owners: had, stranger }
+}
+
+function strangerBySecrets(release: string, tenant: Tenant, entity: Ownership): Stranger | null {
+  const [, first, ...others] = (entity.owner ?? '').split(',')
+  if (first === undefined) return null
+  // What belonged to the namespace of a release follows it into another one.
+  const allowed = [first, ...others, ...(homeOf(entity) === undefined ? [] : [namespaceOf(release)])]
   const wanted = ownerOf(release, tenant).split(',').slice(1)
   const stranger = wanted.find((one) => !allowed.includes(one))
-  return stranger === undefined ? null : { owner: first, stranger }
+  if (stranger === undefined) return null
+  const teams = teamsOf(entity)
+  return { owners: teams.includes(stranger) ? [first, ...teams] : [...teams, first], stranger }
 }

@@ -60,6 +60,7 @@ async function nodesAnswer(token: string, pattern: RegExp): Promise<void> {
   const digest = hash('sha256', await release.field('configmap/insi', String.raw`.data.tenants\.json`))
   const confirmed = `--for=jsonpath={.data.serviceAccountsConfirmed}=${digest}`
   await release.kubectl('wait', 'configmap/insi-status', confirmed, DEADLINE)
+  await release.kubectl('wait', 'configmap/insi-status', '--for=jsonpath={.data.tenant-shop}=Ready', DEADLINE)
   report(`the nodes were confirmed to answer ${pattern} after ${Math.round(performance.now() - startMs)} ms`)
   expect(await answersTo(token, 'GET', 'http-0')).toEqual(fromAll(pattern))
 }

@@ -809,6 +809,7 @@ insi-client:
         subscribers?: number | null
         dataRequestsPerSecond?: number | null
         eventRequestsPerSecond?: number | null
+    movedFrom?: string | null
     owner?: string | null
     revoked?: boolean | null
     serviceAccounts?:
@@ -2530,6 +2531,7 @@ insi/client:
             - subscribe
             - write
     accountNamespaces?: readonly string[]
+    movedFrom?: string
     unlisted?: boolean
     hasConfiguredLimits?: boolean
     cacheDatabases?: readonly number[]

@@ -2032,6 +2032,7 @@ routes:
               - publish
               - subscribe
       account_namespaces: array of string
+      moved_from: string
       unlisted: boolean
     Idempotency-Key: accepted
     status: '200'
@@ -2287,6 +2288,7 @@ routes:
                 - publish
                 - subscribe
         account_namespaces?: array of string
+        moved_from?: string
         unlisted?: boolean
         has_configured_limits?: boolean
         cache_databases?: array of integer
@@ -2348,6 +2350,7 @@ routes:
                     - publish
                     - subscribe
             account_namespaces?: array of string
+            moved_from?: string
             unlisted?: boolean
             has_configured_limits?: boolean
             cache_databases?: array of integer
@@ -2401,6 +2404,7 @@ routes:
                 - publish
                 - subscribe
         account_namespaces?: array of string
+        moved_from?: string
         unlisted?: boolean
         has_configured_limits?: boolean
         cache_databases?: array of integer

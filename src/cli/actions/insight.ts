@@ -154,7 +154,7 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
     `  Data Scope UUID: ${found.scopeUuid}`,
     ...((found.createdBy ?? 'root') === 'root' ? [] : [`  Created By:      ${singleLine(found.createdBy ?? '')}`]),
     ...aliases,
-    ...(found.serviceAccounts === undefined ? [] : ['  ServiceAccounts:']),
+    ...(found.serviceAccounts?.length ? ['  ServiceAccounts:'] : []),
     ...(found.serviceAccounts ?? []).map(
       ({ name, namespace, permissions }) => `    - ${singleLine(`${namespace}/${name} (${permissions.join(', ')})`)}`,
     ),

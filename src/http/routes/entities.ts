@@ -68,6 +68,7 @@ export function entityHandlers(deps: HttpDeps): Handlers {
           serviceAccounts: more.serviceAccounts ?? undefined,
           accountNamespaces: more.accountNamespaces ?? undefined,
           unlisted: more.unlisted ?? undefined,
+          movedFrom: more.movedFrom ?? undefined,
           knownKey: more.knownKey || undefined,
         }
         const { warning, ...ensured } = await (caller.role ? adminTenants : declarations).ensure(

@@ -15,11 +15,12 @@ import { aliasTokens } from './api-keys.ts'
 import type { Creators } from './creators.ts'
 import type { ApiKeyParts } from '../authorization/api-key-parts.ts'
 
-const shownNote = ({ accountNamespaces = [], accounts = [], owner, unlisted }: EntityNote) => ({
+const shownNote = ({ accountNamespaces = [], accounts, movedFrom = '', owner, unlisted = false }: EntityNote) => ({
   owner,
-  ...(accounts.length > 0 && { serviceAccounts: accounts }),
+  ...(accounts && { serviceAccounts: accounts }),
   ...(accountNamespaces.length > 0 && { accountNamespaces }),
-  ...(unlisted === true && { unlisted }),
+  unlisted,
+  ...(movedFrom !== '' && { movedFrom }),
 })
 
 export function createInsight(

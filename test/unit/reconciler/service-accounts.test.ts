@@ -53,11 +53,14 @@ const pass = async (isReady = true, entity = entityOf(1, 2)): Promise<boolean> =
 
 async function begin(isReady = true, entity: EntityInsight | null = entityOf(1, 2), hasStarted = true) {
   const tell = ({ reason }: { reason: string }) => Promise.resolve(void told.push(reason))
-  const accounts = new ServiceAccounts(instance.deps, {
-    tell,
-    isReady: () => isReady,
-    entityOf: () => entity ?? undefined,
-  })
+  // The record of a tenant that is not ready is unknown, as with nodes of 0.8.0.
+  const recordOf = ({ serviceAccounts }: Tenant) => (isReady ? { serviceAccounts } : {}) as Partial<EntityInsight>
+  const tenants = {
+    entityOf: (tenant: Tenant) => (entity ? { ...recordOf(tenant), ...entity } : undefined),
+    isRefused: () => false,
+    mayLackRecord: () => !isReady,
+  }
+  const accounts = new ServiceAccounts(instance.deps, { tell, tenants })
   const { observed } = await instance.reconciler.look()
   const pods = observed.snapshot.pods.map((pod) => ({ ...pod, hasStarted }))
   for (const { name } of pods) release.kube.put('pods', 'v1', 'Pod', name)
@@ -286,7 +289,7 @@ test("the running reconciler works on without keys, and gives no account to a te
     expect(file()?.tenants).toEqual({ shop: [API] })
     await untilStale(0)
     list({ ...shop(API, JOBS), secret: { namespace: 'reports', name: 'shop' } })
-    await until('it is refused', () => status('tenant-shop')?.includes('movedFrom') && status()?.startsWith('waiting'))
+    await until('it is refused', () => status('tenant-shop')?.includes('movedFrom') && isConfirmed())
     expect(file()?.tenants).toEqual({ shop: [API] })
     // As if a backup had been restored.
     const admin = (path: string, body: object) =>

@@ -231,7 +231,7 @@ describe('the URIs in a Secret', () => {
     await expect(pass()).rejects.toThrow('cacheDatabases')
     expect(status('shop')).toMatch(/^cannot apply tenants.shop.cacheDatabases: .*database 0/i)
     expect([await password('shop'), await read('chosen'), await databases()]).toEqual(['chosen', 'v', ['0', '1']])
-    expect([status('blog'), tenantLoop.isReady(shop)]).toEqual(['Ready', true])
+    expect([status('blog'), tenantLoop.entityOf(shop)?.serviceAccounts]).toEqual(['Ready', []])
   })
 
   test('are right while nodes of 0.8.0 run, which get no change of the setting', async () => {
