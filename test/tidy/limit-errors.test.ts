@@ -17,7 +17,7 @@ const NO_LIMITS = [
   /^(PERMISSION_DENIED|PEER_PROTOCOL) /,
   /^REQUEST_TIMEOUT The restore/,
   /calls too many functions/,
-  /^OVERLOADED (This node is not ready|The disks are full|The script has already ended|The keys have changed)/,
+  /^OVERLOADED (This node is not ready|The disks are full|The script has already ended|The keys have changed|The tenant keeps changing)/,
   /^OVERLOADED (The data of this node|The secret for new keys|Old data is still|A large command|Could not read the keys)/,
 ]
 

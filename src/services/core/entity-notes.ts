@@ -88,7 +88,7 @@ export async function updateNote<Update extends NoteUpdate>(
     if (result.code !== 'REVISION_MISMATCH') throw insiError(result.code, undefined, result.details)
     await deps.replicator.readBarrier()
   }
-  throw insiError('OVERLOADED', 'Too many requests are changing this tenant. Try again')
+  throw insiError('OVERLOADED', 'The tenant keeps changing. Try again')
 }
 
 export function notingCommand(entity: EntityRecord, note: EntityNote, timeMs: number): CommandOf<'kv.set'> {
