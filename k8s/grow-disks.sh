@@ -96,8 +96,9 @@ done
 
 echo "3/3 recreate the StatefulSet; its pods keep running"
 # A new StatefulSet forgets the old values, which the outdated pods need if the new ones fail.
-revisions=$(kube get statefulset --selector "$ours" --output 'jsonpath={.items[0].status.currentRevision} {.items[0].status.updateRevision}')
-if [ "${revisions% *}" != "${revisions#* }" ]; then
+rollout=$(kube get statefulset --selector "$ours" --output 'jsonpath={.items[0].spec.updateStrategy.type} {.items[0].status.currentRevision} {.items[0].status.updateRevision}')
+read -r strategy old new <<<"$rollout"
+if [[ $strategy = RollingUpdate && $old != "$new" ]]; then
   echo "the disks have grown, but a rollout has not finished. Wait for it, or roll back. Then run this script again." >&2
   exit 1
 fi

@@ -15,7 +15,7 @@ class GrowingRelease implements World {
   hasSet = true
   owners: unknown = OWNERS
   helmVersion = 'v3.19.0'
-  revisions = 'old old'
+  rollout = 'RollingUpdate old old'
 
   timePasses(): void {
     // Nothing happens by itself.
@@ -26,7 +26,7 @@ class GrowingRelease implements World {
     if (verb === 'get' && object === 'pvc') return `${CLAIMS.join('\n')}\n`
     if (verb === 'helm' && object === 'version') return this.helmVersion
     if (line.includes('managedFields')) return JSON.stringify(this.owners)
-    if (line.includes('updateRevision')) return this.revisions
+    if (line.includes('updateRevision')) return this.rollout
     if (verb === 'get' && object === 'statefulset') return SET
     if (line.includes('capacity')) return this.grown.has(object) ? '2Gi' : '1Gi'
     if (line.includes('--dry-run=none')) this.grown.add(object)
@@ -55,10 +55,15 @@ test('the StatefulSet is deleted only after all claims have grown, and can alway
 })
 
 test('during a rollout, the disks grow, but the StatefulSet is kept, because only it knows the old values', async () => {
-  const release = Object.assign(new GrowingRelease(), { revisions: 'old new' })
+  const release = Object.assign(new GrowingRelease(), { rollout: 'RollingUpdate old new' })
   const { calls, code, output } = await runScript(release, 'grow-disks.sh 2Gi')
   expect([code, release.grown.size, calls.filter((call) => call.startsWith('delete'))]).toEqual([1, 2, []])
   expect(output).toContain('a rollout has not finished')
+})
+
+test('with OnDelete, whose revisions can differ forever, it finishes', async () => {
+  const release = Object.assign(new GrowingRelease(), { rollout: 'OnDelete old new' })
+  expect((await runScript(release, 'grow-disks.sh 2Gi')).code).toBe(0)
 })
 
 test('with --dependency, it selects only the claims of that chart, and sets its value in the parent chart', async () => {
