@@ -1,4 +1,4 @@
-// `npm test`: the quick tests that run inside one process. CONTRIBUTING.md lists the others, which have their own configuration.
+// `npm test`: the quick tests that run inside one process. test/README.md lists the others, which have their own configuration.
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import path from 'node:path'

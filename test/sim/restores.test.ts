@@ -1,4 +1,4 @@
-// Runs the code that decides about backup locations through random disasters. See "Test restores" in CONTRIBUTING.md.
+// Runs the code that decides about backup locations through random disasters. See "Test restores" in test/README.md.
 import { HAS_ALL_CASES, runCount } from '../support/run-count.ts'
 import { runScenario } from './restores/disasters.ts'
 import type { Fault, Scenario } from './restores/disasters.ts'

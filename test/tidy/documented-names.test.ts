@@ -16,11 +16,17 @@ const EXEMPT = new Set([
   'enabled',
   '--insecure-ignore-tlog',
   '--listTests',
+  '--testTimeout',
   '--force-conflicts',
   '--bigkeys',
   '--memkeys',
   'sentinelCommandTimeout',
   'sentinelReconnectStrategy',
+  // These are functions of the tests.
+  'setOnce',
+  'redisConnection',
+  'replaceMethod',
+  'useSteadyTime',
   // These only look like options.
   'camelCase',
   'limits.set',

@@ -29,7 +29,7 @@ function fileAt(absolute: string): SourceFile {
 /** The Markdown pages for users and contributors. */
 export const documents: readonly SourceFile[] = [
   ...['docs', 'charts', 'src'].flatMap((folder) => filesBelow(folder, ['.md'])),
-  ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'examples/README.md'].map((name) =>
-    fileAt(path.join(ROOT, name)),
+  ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'examples/README.md', 'test/README.md'].map(
+    (name) => fileAt(path.join(ROOT, name)),
   ),
 ]

@@ -1,4 +1,4 @@
-// A node gets random requests, most of them broken. CONTRIBUTING.md says how to send more.
+// A node gets random requests, most of them broken. test/README.md says how to send more.
 import { ROUTES } from '../../../src/contract/routes.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
