@@ -3,8 +3,9 @@
 import { messageOf } from '../../base/errors.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
-import type { SnapshotMeta } from '../../raft/types.ts'
-import type { MemberParts } from './member-parts.ts'
+import type { Raft } from '../../raft/raft.ts'
+import type { MemberId, SnapshotMeta } from '../../raft/types.ts'
+import type { PeerMessage } from '../peer-messages.ts'
 
 const CHECK_INTERVAL_MS = 500
 /** Time between two requests for a snapshot. A request has no effect while one is already being sent. */
@@ -67,16 +68,23 @@ export class Repairing {
   }
 }
 
+interface MissingStateParts extends Pick<ReplicaDeps, 'identity' | 'state'> {
+  readonly fitness: { set(reason: 'state_damaged', holds: boolean): void }
+  readonly log: { readonly base: SnapshotMeta }
+  readonly raft: Raft
+  readonly send: (to: MemberId, message: PeerMessage) => boolean
+}
+
 /**
  * Restores the damaged state of a member that still has its log and its vote. If the log reaches back far enough, replaying it is
  * sufficient. Otherwise the node asks the leader for a snapshot. The leader would not send one by itself, because the node's log is
  * complete.
  */
 export class MissingState {
-  readonly #parts: MemberParts
+  readonly #parts: MissingStateParts
   #nextRequestMs = 0
 
-  constructor(parts: MemberParts) {
+  constructor(parts: MissingStateParts) {
     this.#parts = parts
   }
 

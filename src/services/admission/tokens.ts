@@ -2,8 +2,8 @@
 import { insiError } from '../../contract/errors.ts'
 import type { Route } from '../../contract/route.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
 import type { Caller } from '../core/caller.ts'
-import type { OperationsService } from '../observe/operation-rates.ts'
 import type { AddressLimiter } from '../rates/addresses.ts'
 import type { RateDenial, RateLimiter, RateVerdict } from '../rates/limiter.ts'
 
@@ -15,7 +15,7 @@ export type Pause = (denial: RateDenial) => Promise<void>
 
 export interface TokensDeps {
   readonly addresses: AddressLimiter
-  readonly operations: OperationsService
+  readonly traffic: { countRejected(entityId: EntityId): void }
   readonly rates: RateLimiter
 }
 
@@ -51,7 +51,7 @@ export class Tokens {
   takeOrRefuse(caller: Caller, rateClass: RateClass, count: number): Promise<void> | undefined {
     const settle = (denial: RateVerdict): undefined => {
       if (denial === null) return
-      this.#deps.operations.traffic.countRejected(caller.entityId)
+      this.#deps.traffic.countRejected(caller.entityId)
       const { burst, limit } = denial
       if (rateClass === 'data' || limit === 0 || count <= burst) throw rateLimited(denial, { rateClass })
       const message = `The request publishes ${count} events at once, but the limit of the key is ${limit} per second`

@@ -12,7 +12,6 @@ import type { StateMachine } from '../../../state/state-machine.ts'
 import type { BlobService } from '../../blobs/blobs.ts'
 import type { CommonParts } from '../../core/parts.ts'
 import type { EventRetention } from '../../events/retention.ts'
-import type { LogFeed } from '../log-feed.ts'
 import type { Scrubber } from '../scrubber.ts'
 
 const POLL_MS = 200
@@ -41,7 +40,7 @@ export interface StepsDeps extends CommonParts {
   readonly blobs: Pick<BlobService, 'unusedContent'>
   readonly cacheGroup: Pick<CacheGroup, 'isLeading' | 'readBarrier'>
   readonly cacheState: Pick<CacheState, 'machine'>
-  readonly logFeed: Pick<LogFeed, 'archivedIndex' | 'forgetArchive' | 'keepAfter'>
+  readonly logFeed: { readonly archivedIndex: number | null; forgetArchive(): void; keepAfter(index: number): void }
   /** Absent if the node has no real files. */
   readonly dataDirectory?: DataDirectory
   readonly retention: EventRetention
