@@ -42,8 +42,6 @@ export const ARRIVING_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 /** Requests of one entity that can wait for their turn, and for how long. */
 export const WAITING_REQUESTS_PER_ENTITY_MAX = 15_000
 export const WAITING_MS_MAX = 5_000
-/** How long connected clients wait for a write whose client has left. The longer of the two applies. */
-export const ABANDONED_WAIT_MAX = { durationMs: 500, commitCount: 3 } as const
 
 /**
  * Limits for responses that a node holds in memory because their clients have not read them yet: in total, and per entity. Small responses do

@@ -7,7 +7,7 @@ import type { Listener } from '../contract/route.ts'
 import { checkSession, useSession } from './console-session.ts'
 import type { AppDeps, Middleware, RequestContext, RequestState } from './context.ts'
 import { requireHonored } from './honored-fields.ts'
-import { admitAddress, admitCaller, admitWork, isAdmittedByHandler } from './middleware/admit.ts'
+import { admitAddress, admitCaller, admitWork } from './middleware/admit.ts'
 import { authenticate } from './middleware/authenticate.ts'
 import { noteForAudit } from './middleware/audit.ts'
 import { authorize } from './middleware/authorize.ts'
@@ -79,7 +79,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   if (hasConsole) app.use(checkSession)
   app.use(admitCaller(deps))
   app.use(readBody(deps.services.memory.arriving))
-  app.use(admitWork(deps))
+  app.use(admitWork)
   app.use(paceParsing(deps))
   app.use(authorize(deps))
   app.use(noteForAudit(deps))
@@ -89,8 +89,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
 
 const handle: Middleware = (ctx) => {
   ctx.state.trace?.enter('parse')
-  const { endpoint, ticket } = ctx.state
-  if (!isAdmittedByHandler(endpoint?.route)) ticket.writer.begin()
+  const { endpoint } = ctx.state
   if (endpoint !== null) requireHonored(ctx, endpoint.route, endpoint.isPathCommand === true)
   return Promise.resolve(endpoint?.handle(ctx))
 }

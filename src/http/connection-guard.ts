@@ -27,6 +27,13 @@ const CHUNK_BYTES = 200
 
 const REFUSED_CODE = 'OVERLOADED'
 
+/** A response that takes less time never has an interim one in front of it. */
+const PROBE_AFTER_MS = 1_000
+const unprobed = new WeakSet<ServerResponse>()
+
+/** Call this if the work for a response should end when its client leaves. */
+export const probeClientOf = (response: ServerResponse): void => void unprobed.add(response)
+
 interface Held {
   /** Bytes that the socket had received when its latest request ended. */
   bytesBefore: number
@@ -78,6 +85,7 @@ export class ConnectionGuard {
       intervalMs,
       () => {
         this.#closeUnread()
+        this.#probeClients()
         this.#bound(this.#unfinishedBytesMax, unfinishedBytesOf)
       },
       { unref: true },
@@ -206,6 +214,21 @@ export class ConnectionGuard {
         this.#note(socket, 'unreadTime')
         socket.destroy()
       }
+    }
+  }
+
+  /**
+   * A client that has left looks like one that has only closed its side, until it answers data with a reset. That only shows at the next
+   * write, which can be empty. HTTP/1.0 has no interim responses.
+   */
+  #probeClients(): void {
+    const latestMs = this.#clock.monotonicMs() - PROBE_AFTER_MS
+    for (const [socket, { sinceMs, underWay }] of this.#sockets) {
+      const [first] = underWay
+      if (first === undefined || !socket.readableEnded || !socket.writable || socket.writableLength > 0) continue
+      const mayProbe = sinceMs <= latestMs && !first.headersSent && first.req.httpVersion === '1.1'
+      if (mayProbe && unprobed.delete(first)) first.writeContinue()
+      else socket.write('')
     }
   }
 

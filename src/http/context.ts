@@ -12,14 +12,12 @@ import type { Ticket, TicketedRequest } from '../services/admission/ticket.ts'
 import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
 import type { LiveCommand } from '../services/changes/live-pages.ts'
 import type { Caller } from '../services/core/caller.ts'
-import type { Footprint } from '../services/keys/footprint.ts'
 import type { ByteBudget, HeldBytes } from '../services/fairness/byte-budget.ts'
 import type { HeadReaders } from '../services/keys/key-values.ts'
 import type { ReplacementOrder } from '../contract/cluster-routes.ts'
 import type { ReplacementReport, WitnessReport } from '../contract/cluster-view.ts'
 import type { Services, ServicesDeps } from '../services/services.ts'
 import type { TlsMaterial } from '../tls/tls-material.ts'
-import type { Database } from '../state/database-keys.ts'
 
 export interface HttpDeps
   extends HeadReaders, Pick<ServicesDeps, 'clock' | 'config' | 'log' | 'random' | 'reader' | 'replicator' | 'version'> {
@@ -35,10 +33,6 @@ export interface HttpDeps
   readonly onWitnessReport: (witnessReport: WitnessReport) => void
   readonly onReplacement: (order: ReplacementOrder) => ReplacementReport
   readonly runRedis: (request: TicketedRequest) => Promise<void>
-  readonly footprintOfCommands: (
-    commands: readonly (readonly Buffer[])[],
-    databaseOf: (number: number) => Database,
-  ) => Footprint | null
   readonly liveCommandsOf: (caller: Caller, request: LiveRequest) => Promise<LiveCommand[]>
   readonly activityOf: (caller: Caller) => ActivityReports
   readonly subscribeRedis: (request: RedisSubscription) => Promise<void>

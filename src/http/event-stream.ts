@@ -72,7 +72,16 @@ export function acceptStream(ctx: RequestContext, clock: Clock, attach: AttachSi
     heartbeat.cancel()
     subscriber?.close(STREAM_ENDS.left)
   })
+  endWithClient(ctx)
   return true
+}
+
+/** Call this when an endless stream has begun. It ends when its client closes its side, because that is all that shows when a client leaves. */
+export function endWithClient({ req: { socket }, res }: RequestContext): void {
+  const end = (): void => void (res.socket === null ? res.destroy() : socket.end())
+  if (socket.readableEnded) return end()
+  socket.once('end', end)
+  res.once('close', () => socket.off('end', end))
 }
 
 /** Answers a HEAD request for a stream. */

@@ -6,6 +6,7 @@ import type { Consistency, OutputOf, Route } from '../contract/route.ts'
 import type { Caller } from '../services/core/caller.ts'
 import { fingerprintOf, stepOf } from '../services/core/idempotency.ts'
 import { sendEmpty, sendJson } from './answers.ts'
+import { probeClientOf } from './connection-guard.ts'
 import type { Handlers, RequestContext } from './context.ts'
 import { consistencyOf } from './field-types.ts'
 import { parseInput } from './input.ts'
@@ -84,6 +85,7 @@ export function abortSignalOf(response: RequestContext['res']): AbortSignal {
   const abort = (): void => controller.abort(new RequestAborted())
   if (response.destroyed) abort()
   else response.once('close', abort)
+  probeClientOf(response)
   return controller.signal
 }
 

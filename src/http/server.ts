@@ -111,6 +111,10 @@ export class HttpServer {
       // Until a body has arrived, Node.js passes a stream that is not the connection's socket.
       { ...options, upgrades: (request) => upgrades(request) && !hasBody(request) && !guard.isBusy(request.socket) },
     )
+    // A client that has only closed its side still gets its responses. Node.js has no public option for that.
+    Object.assign(this.server, { httpAllowHalfOpen: true })
+    // Not before the handshake, because nothing would close the connection of a probe then.
+    this.server.on('secureConnection', (socket: Socket) => (socket.allowHalfOpen = true))
     this.server.on('drop', () => options.onFull?.())
     // Node.js calls this before it closes the port. Its own method also closes connections that are still sending a response.
     this.server.closeIdleConnections = () => {}

@@ -35,7 +35,6 @@ import {
   knownKeysOf,
 } from '../recovery/recovery.ts'
 import type { ReplacementRecord } from '../recovery/recovery.ts'
-import { footprintOfCommands } from '../redis/dispatch/footprints.ts'
 import { HEAD_READERS, runRequest, worksOverHttp } from '../redis/http-requests.ts'
 import { liveCommandsOf } from '../redis/live/sources.ts'
 import { runSubscription } from '../redis/http-subscriptions.ts'
@@ -256,7 +255,6 @@ async function start(context: StartContext): Promise<RunningNode> {
       leftovers: () => leftoversIn(directory),
     },
     commitTime,
-    turnCount: () => performance.nodeTiming.uvMetricsInfo.loopCount,
     version,
     machineLoad: machineLoadOf(directory, clock),
     liveMembers: () => liveMembersOf(replica),
@@ -292,7 +290,6 @@ async function start(context: StartContext): Promise<RunningNode> {
     onWitnessReport: (witnessReport) => firstStart.hear(witnessReport),
     onReplacement: (order) => replacer.obey(order),
     isRedisCommand: worksOverHttp,
-    footprintOfCommands,
     activityOf: (caller) => activityOf(redisDeps, caller),
     subscribeRedis: (request) => runSubscription(redisDeps, request),
     runRedis: (request) => runRequest(redisDeps, request),

@@ -2,11 +2,9 @@
 import { Executor } from '../../src/redis/executor/executor.ts'
 import { OverlayPages } from '../../src/redis/trees/overlay-pages.ts'
 import type { Node } from '../../src/redis/trees/nodes.ts'
-import { SessionAdmission } from '../../src/redis/dispatch/admit.ts'
 import { Tracker } from '../../src/redis/session/tracker.ts'
 import { LivePage } from '../../src/services/changes/live-pages.ts'
 import { KeyWaiters } from '../../src/services/changes/key-waiters.ts'
-import { AbandonedWrites } from '../../src/services/keys/abandoned-writes.ts'
 import { WorkLines } from '../../src/services/fairness/work-lines.ts'
 import { LargeCommits } from '../../src/services/keys/large-commits.ts'
 import { LockTable } from '../../src/state/tables/lock-table.ts'
@@ -19,20 +17,6 @@ import { replaceMethod } from './replace-method.ts'
 import type { PlantedBug } from './world/sim-world.ts'
 
 export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
-  {
-    name: 'abandoned write overtaken',
-    seed: 1,
-    application: impatient,
-    symptom: /deleted keys have come back/,
-    activate: () => replaceMethod(AbandonedWrites.prototype, 'mayDelay', () => () => false),
-  },
-  {
-    name: 'dropped write runs',
-    seed: 2,
-    application: impatient,
-    symptom: /deleted keys have come back/,
-    activate: () => replaceMethod(SessionAdmission.prototype, 'closeIfDropped', () => () => false),
-  },
   {
     name: 'place in a line never freed',
     seed: 1,

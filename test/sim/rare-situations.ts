@@ -28,8 +28,6 @@ export const APPLIED_TYPES = Object.keys(TYPE_CODES).map((type) => `${type} appl
 
 export const RARE_SITUATIONS = [
   ...APPLIED_TYPES,
-  'write after an abandoned one',
-  'abandoned write dropped',
   'cache lost',
   'cache entry evicted',
   'cache watch resumed',

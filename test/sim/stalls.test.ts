@@ -30,8 +30,7 @@ async function start(syncMs: number, nodeCount = 1) {
 
   /** Sends commands on a new connection, and closes it after the timeout. */
   function send(commands: readonly Words[], timeoutMs = 60_000) {
-    const more = (...later: Words[]) => connection?.send(later)
-    const [seen, startMs] = [{ replies: '', durationMs: Infinity, more }, clock.monotonicMs()]
+    const [seen, startMs] = [{ replies: '', durationMs: Infinity }, clock.monotonicMs()]
     const connection = node.redis?.connect((text) => {
       seen.replies += text
       if (seen.replies.endsWith('+PONG\r\n') && !/^-/m.test(seen.replies))
@@ -61,12 +60,13 @@ async function start(syncMs: number, nodeCount = 1) {
     await clock.run(100)
   }
 
-  const settled = () => cluster.until('nothing is left', () => node.services?.abandoned.isEmpty === true)
+  /** The longest work that is left behind needs 300 commits. */
+  const settled = () => clock.run(1_000 * syncMs)
   const dropCount = () => refusals.current.reduce((sum, { count }) => sum + count, 0)
   return { ask, clock, dropCount, killImport, send, settled, stall }
 }
 
-/** Abandoned pipelines like this one cannot share a commit. */
+/** Its writes cannot share a commit. */
 const TWO_STEPS: Words[] = [
   ['INCR', 'n'],
   ['ECHO', 'and'],
@@ -92,8 +92,6 @@ test.each([
   const timer = clock.every(1_000 / REQUESTS_PER_SECOND, () => sent.push(send(work(sent.length), timeoutMs)))
   await clock.run(500)
   await stall(4_000)
-  // Clients with a shorter timeout give up before the writes in their way are dropped.
-  if (timeoutMs < 1_000) await clock.run(600)
   const firstAt = sent.length
   await clock.run(2_000)
   timer.cancel()
@@ -101,63 +99,17 @@ test.each([
   expect(sent.slice(firstAt).filter(({ durationMs }) => durationMs > timeoutMs)).toEqual([])
 })
 
-test('unrelated work does not wait for a killed import, which runs to its end', async () => {
+test('no write waits for a killed import, which runs to its end', async () => {
   const { ask, dropCount, killImport, settled } = await start(20)
   await killImport()
-  const unrelated: Words[][] = [
-    [['EVAL', INCR, '1', 'other']],
-    [
-      ['SELECT', '1'],
-      ['EVAL', INCR, '0'],
-    ],
-    [['SELECT', '2'], ['SET', 'k299', 'v'], ['FLUSHDB']],
+  const others: Words[] = [
+    ['SET', 'k299', 'new'],
+    ['INCRBY', 'imported', '0'],
+    ['EVAL', INCR, '0'],
   ]
-  for (const commands of unrelated) expect((await ask(...commands)).durationMs).toBeLessThan(500)
-  // The import is past this key.
-  await ask(['DEL', 'k0'])
+  for (const command of others) expect((await ask(command)).durationMs).toBeLessThan(500)
   await settled()
   expect([(await ask(['GET', 'imported'])).reply, dropCount()]).toEqual(['$3\r\n300\r\n', 0])
-})
-
-test.each([
-  { syncMs: 20, nodeCount: 1, waitMs: [500, 700] },
-  { syncMs: 20, nodeCount: 3, waitMs: [500, 800] },
-  { syncMs: 400, nodeCount: 1, waitMs: [800, 1_500] },
-])(
-  'a killed import that is in the way is dropped, in whole transactions: syncs of $syncMs ms on $nodeCount nodes',
-  async ({ nodeCount, syncMs, waitMs: [minMs = 0, maxMs = 0] }) => {
-    const { ask, dropCount, killImport, settled } = await start(syncMs, nodeCount)
-    await killImport()
-    const { durationMs } = await ask(['SET', 'k299', 'new'])
-    expect(durationMs).toBeGreaterThanOrEqual(minMs)
-    expect(durationMs).toBeLessThan(maxMs)
-    await settled()
-    const importedCount = Number((await ask(['INCRBY', 'imported', '0'])).reply.slice(1))
-    expect(importedCount).toBeGreaterThan(2)
-    expect((await ask(['DBSIZE'], ['GET', 'k299'])).reply).toBe(`:${importedCount + 2}\r\n$3\r\nnew\r\n`)
-    expect(dropCount()).toBe(1)
-  },
-)
-
-test('a stall does not count toward the time after which a write is dropped', async () => {
-  const { ask, clock, dropCount, send, stall } = await start(20)
-  const stalled = stall(3_000)
-  send(Array.from({ length: 5 }, () => transactionOf(['INCR', 'n'])).flat(), 50)
-  clock.after(100, () => send([['INCRBY', 'n', '10']]))
-  await stalled
-  await ask(['INCR', 'n'])
-  expect([(await ask(['GET', 'n'])).reply, dropCount()]).toEqual(['$2\r\n16\r\n', 0])
-})
-
-test('a connection that has waited for long, and sends a write after another client has left, stays behind it', async () => {
-  const { ask, clock, send, settled, stall } = await start(5)
-  const stalled = stall(1_000)
-  send([...TWO_STEPS, ...TWO_STEPS, ['ECHO', 'then'], ['SET', 'k', 'old']], 250)
-  const { more } = send([['INCR', 'other']], 600)
-  clock.after(400, () => more(['SET', 'k', 'new']))
-  await stalled
-  await settled()
-  expect((await ask(['GET', 'k'])).reply).toBe('$3\r\nnew\r\n')
 })
 
 test('clients that never wait for a reply do not drop each other', async () => {
@@ -170,30 +122,29 @@ test('clients that never wait for a reply do not drop each other', async () => {
   expect([(await ask(['GET', 'n'])).reply, dropCount()]).toEqual(['$3\r\n200\r\n', 0])
 })
 
-test.each([1, 3])(
-  'a stall of a second drops no transaction, also if a client waits behind them: %d nodes',
-  async (nodeCount) => {
-    const { ask, clock, dropCount, send, stall } = await start(5, nodeCount)
-    let sentCount = 0
-    const timer = clock.every(4, () => {
-      send(transactionOf(['SET', 'n', '0', 'NX'], ['INCR', 'n'], ['PTTL', 'n']), 1)
-      if ((sentCount += 1) === 200) timer.cancel()
-    })
-    await stall(1_000)
-    expect([(await ask(['INCRBY', 'n', '0'])).reply, dropCount()]).toEqual([':200\r\n', 0])
-  },
-)
+test.each([1, 3])('a stall of a second drops no transaction: %d nodes', async (nodeCount) => {
+  const { ask, clock, dropCount, send, settled, stall } = await start(5, nodeCount)
+  let sentCount = 0
+  const timer = clock.every(4, () => {
+    send(transactionOf(['SET', 'n', '0', 'NX'], ['INCR', 'n'], ['PTTL', 'n']), 1)
+    if ((sentCount += 1) === 200) timer.cancel()
+  })
+  await stall(1_000)
+  await settled()
+  expect([(await ask(['INCRBY', 'n', '0'])).reply, dropCount()]).toEqual([':200\r\n', 0])
+})
 
 test.each([1, 3])(
   'a stall of a second drops no write of clients that time out, also if those cannot share a commit: %d nodes',
   async (nodeCount) => {
-    const { ask, clock, dropCount, send, stall } = await start(5, nodeCount)
+    const { ask, clock, dropCount, send, settled, stall } = await start(5, nodeCount)
     let sentCount = 0
     const timer = clock.every(4, () => {
       send(TWO_STEPS, 250)
       if ((sentCount += 1) === 180) timer.cancel()
     })
     await stall(1_000)
+    await settled()
     expect([(await ask(['INCRBY', 'n', '0'])).reply, dropCount()]).toEqual([':360\r\n', 0])
   },
 )

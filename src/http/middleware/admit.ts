@@ -1,5 +1,4 @@
 // Takes an HTTP request through the admission (services/admission/ticket.ts). Probes, metrics and the routes of operators wait in no line.
-import type { IncomingMessage } from 'node:http'
 import { InsiError } from '../../base/errors.ts'
 import type { Route } from '../../contract/route.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
@@ -9,7 +8,6 @@ import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/fairness/work
 import type { WorkKind } from '../../services/fairness/work.ts'
 import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext, RequestState } from '../context.ts'
-import { footprintOfRequest } from '../request-footprint.ts'
 import { memoryOfRequest } from '../request-memory.ts'
 import { presentedToken } from './authenticate.ts'
 import { clientAddressOf } from './filter-address.ts'
@@ -19,8 +17,8 @@ const DISCARDED_UNITS_PER_MS = 2
 
 const WITH_OPERATIONS: ReadonlySet<Route | undefined> = new Set<Route>(Object.values(TRANSACTIONS))
 
-/** Whether only its handler knows what work it is. That then takes the tokens, enters the line, and begins the write. */
-export const isAdmittedByHandler = (route: Route | undefined): boolean =>
+/** Whether only its handler knows what work it is. That then takes the tokens, and enters the line. */
+const isAdmittedByHandler = (route: Route | undefined): boolean =>
   route?.commands === true || WITH_OPERATIONS.has(route)
 
 /** Comes before authentication. The root key is exempt. Requests that pass count toward the operation rates, even if their key is invalid. */
@@ -79,19 +77,7 @@ async function waitToRefuse(ctx: RequestContext, { code }: InsiError): Promise<v
 }
 
 /** Comes before the body is parsed. */
-export function admitWork(deps: HttpDeps): Middleware {
-  return (ctx, next) => {
-    const { state } = ctx
-    const { caller, ticket } = state
-    if (caller === null || !isTenantsWrite(ctx) || !ticket.mayFollow) return enterLineOfRoute(ctx)?.then(next) ?? next()
-    state.trace?.enter('line')
-    ticket.writer.noteReceived(deps.clock.monotonicMs())
-    return ticket
-      .follow(() => footprintOfRequest(ctx, caller, state.body, deps))
-      .then(() => enterLineOfRoute(ctx))
-      .then(next)
-  }
-}
+export const admitWork: Middleware = (ctx, next) => enterLineOfRoute(ctx)?.then(next) ?? next()
 
 function enterLineOfRoute(ctx: RequestContext): Promise<void> | undefined {
   const route = ctx.state.endpoint?.route
@@ -111,7 +97,6 @@ export async function admitOperations(
   await ticket.takeTokens('events', work.eventCount)
   await ticket.takeTokens('data', work.dataCount)
   await enterLine(ctx, work.kind, work.operationCount * UNITS.operation + body.length * UNITS.receivedByte)
-  ticket.writer.begin()
 }
 
 /** For Redis commands that have not entered a line, because they use no data or only subscribe. */
@@ -132,36 +117,3 @@ const unitsOfBody = ({ body, valueCount }: RequestState): number =>
 
 const isOperators = ({ entityId }: Caller, route?: Route): boolean =>
   entityId === ROOT_ENTITY_ID && (route?.listener !== 'public' || route.role !== undefined)
-
-const isTenantsWrite = ({ state: { endpoint } }: RequestContext): boolean =>
-  endpoint?.route.kind === 'write' && endpoint.route.listener === 'public'
-
-/** Whether it is a complete write, which still runs when its client has left. */
-export const outlivesClient = (ctx: RequestContext): boolean =>
-  ctx.req.complete && !ctx.res.headersSent && isTenantsWrite(ctx)
-
-/** Call this when the client has left, before Node.js handles the close. Later writes of the same keys then wait for this one. */
-export function abandon(ctx: RequestContext, deps: HttpDeps): void {
-  const { req, state } = ctx
-  const { writer } = state.ticket
-  if (!outlivesClient(ctx) || writer.hasLeft) return
-  // Node.js would discard the part of the body that has not been read yet.
-  const destroy = req.destroy.bind(req)
-  req.destroy = (error?: NodeJS.ErrnoException) => (error?.code === 'ECONNRESET' ? req : destroy(error))
-  const identify = async () => state.caller ?? deps.services.authenticator.authenticate(presentedToken(ctx))
-  const [caller, body] = [identify().catch(() => null), req.readableDidRead ? state.body : unreadBodyOf(req)]
-  writer.leave(
-    caller,
-    caller.then((known) => known && footprintOfRequest(ctx, known, body, deps)),
-  )
-}
-
-const unreadBodyOf = (req: IncomingMessage): Buffer =>
-  Buffer.concat((req as unknown as { readonly readableBuffer: Buffer[] }).readableBuffer)
-
-/** Call this when a request has ended. If it was dropped, so are the `later` ones of its connection. */
-export function endWrite({ state }: RequestContext, later: () => readonly RequestContext[]): void {
-  const { writer } = state.ticket
-  if (writer.isDropped) for (const one of later()) one.state.ticket.writer.drop()
-  writer.end()
-}

@@ -13,7 +13,6 @@ import type { Caller } from '../../services/core/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { linkToken, streamToken } from '../event-handshake.ts'
 import { queryToken } from '../path-commands.ts'
-import { receiveMeanwhile } from './body.ts'
 import { memoryOfRequest, ownersOfSockets } from '../request-memory.ts'
 
 /** The scheme is not case-sensitive (RFC 9110 §11.1). */
@@ -44,12 +43,8 @@ export function authenticate({ services }: HttpDeps): Middleware {
           { fault: 'cluster' },
         )
       }
-      const body = services.authenticator.hasLease ? undefined : receiveMeanwhile(ctx, services.memory.arriving)
       return caller
-        .finally(() => {
-          held.release()
-          body?.release()
-        })
+        .finally(() => held.release())
         .then(
           (found) => {
             admit(ctx, found)

@@ -49,17 +49,6 @@ export function readBody(arriving: ByteBudget): Middleware {
   }
 }
 
-/** Lets the whole body arrive while the request waits, if there is memory for it. Only then can the node see that the client has left. */
-export function receiveMeanwhile({ req, state }: RequestContext, arriving: ByteBudget): HeldBytes | undefined {
-  const sizeBytes = Number(req.headers['content-length'] ?? 0)
-  if (req.complete || sizeBytes < req.readableHighWaterMark || sizeBytes > (state.endpoint?.bodyBytesMax ?? 0))
-    return undefined
-  const held = arriving.begin(null, 'lasting')
-  // Asking for more than there is takes nothing, but enlarges the buffer.
-  if (held.add(sizeBytes)) req.read(sizeBytes + 1)
-  return held
-}
-
 /** Throws UNSUPPORTED_MEDIA_TYPE for a compressed body, for example. */
 export function requireNoEncoding(headers: IncomingHttpHeaders): void {
   const encoding = headers['content-encoding'] ?? 'identity'

@@ -32,7 +32,7 @@ export function answerErrors({ clock, config, log, nodeId, services }: HttpDeps)
     const error = withEndOfToken(thrown, ctx.state.caller)
     if (error instanceof RequestStalled) services.refusals.note(ctx.state.caller, 'uploadSilence', 'connection')
     const limit = limitNameOf(error)
-    const isDropped = ctx.req.socket.destroyed && (limit === 'waitingRequests' || limit === 'abandonedWrites')
+    const isDropped = ctx.req.socket.destroyed && limit === 'waitingRequests'
     if (isDropped) services.refusals.note(ctx.state.caller, limit, 'connection')
     if (error instanceof RequestAborted || isDropped) {
       // The client does not receive this status. It keeps the metrics from counting the request as successful.

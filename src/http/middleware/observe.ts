@@ -58,7 +58,7 @@ export function observeRequests(deps: AppDeps): Middleware {
       unparsed: null,
       input: null,
       read: null,
-      ticket: new Ticket(services.admission, true, () => socket.destroyed),
+      ticket: new Ticket(services.admission, true, () => socket.destroyed || socket.readableEnded),
       endTurn: null,
       sentBytes: 0,
       unread,

@@ -23,7 +23,6 @@ import {
 } from '../blobs/blob-headers.ts'
 import { ContentCheck, checksumsIn, mismatch, unchecked } from '../blobs/checksums.ts'
 import { cacheHeaders, headersToKeep, presentationHeaders } from '../blobs/served-headers.ts'
-import { OvertakenUploads } from '../blobs/overtaken-uploads.ts'
 import { readForm } from '../blobs/upload-form.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { booleanField, consistencyOf, keyBytes, keyField, textField } from '../field-types.ts'
@@ -57,9 +56,8 @@ const EXISTS_CODES: ReadonlySet<string> = new Set(['BLOB_EXISTS', 'BLOB_JUST_DEL
 
 export function blobHandlers(deps: HttpDeps): Handlers {
   const { blobs } = deps.services
-  const overtaken = new OvertakenUploads()
   return {
-    [BLOBS.set.name]: (ctx) => upload(ctx, deps, overtaken),
+    [BLOBS.set.name]: (ctx) => upload(ctx, deps),
     [BLOBS.append.name]: (ctx) => append(ctx, deps),
     ...routeHandler(BLOBS.received, async ({ key, overwrite, size, upload: id }, { caller }) => {
       requireUpload(caller, { key, sizeBytes: size ?? 0 })
@@ -74,18 +72,17 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       const { key, overwrite, upload: id } = parseInput(fields, BLOBS.commit)
       const target = { key, expected: expectedOf(ctx, key, overwrite) }
       const checkHash = fileCheckOf(ctx)
-      overtaken.noteChange(ctx, key)
       const revision = await withConditions(ctx, () => blobs.staged.commit(caller, id, target, checkHash))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
-    ...placing(BLOBS.copy, overtaken, (caller, key, place, fields) => {
+    ...placing(BLOBS.copy, (caller, key, place, fields) => {
       const newType = mediaTypeField(fields, 'content_type')
       return blobs.copy(caller, key, place, (original) => ({
         contentType: typeOfCopy(original.contentType, newType),
         headers: headersToKeep((name) => textField(fields, name), {}, original.headers),
       }))
     }),
-    ...placing(BLOBS.move, overtaken, (caller, key, place) => blobs.move(caller, key, place)),
+    ...placing(BLOBS.move, (caller, key, place) => blobs.move(caller, key, place)),
     ...routeHandler(BLOBS.uploads, async ({ prefix }, { caller }) => {
       const uploads = await blobs.staged.unfinished(caller.entityId, prefix)
       return uploads.map((one) => {
@@ -101,14 +98,12 @@ export function blobHandlers(deps: HttpDeps): Handlers {
       const { key } = parseInput(fields, BLOBS.delete)
       const expected = expectedOf(ctx, key, true)
       if (expected === 'nothing') throw insiError('BLOB_CHANGED')
-      overtaken.noteChange(ctx, key)
       const revision = await blobs.delete(caller, key, expected)
       sendEmpty(ctx, ACCEPTED, [REVISION_HEADER.name, String(revision)])
     },
-    ...routeHandler(BLOBS.deleteRange, ({ all, prefix }, { caller, ctx }) => {
+    ...routeHandler(BLOBS.deleteRange, ({ all, prefix }, { caller }) => {
       checkRange(prefix, all)
       if (prefix.length === 0) deps.services.settings.requireFlushable(caller, 'blob')
-      overtaken.noteChange(ctx, prefix, 'prefix')
       return blobs.deleteRange(caller, prefix)
     }),
     ...keysHandler(BLOBS.iterate, blobs),
@@ -154,7 +149,6 @@ type Place = Pick<UploadTarget, 'expected' | 'key'>
 /** The handler of a route that puts a blob under another key. Conditions apply to that key. */
 function placing(
   route: typeof BLOBS.copy | typeof BLOBS.move,
-  overtaken: OvertakenUploads,
   work: (caller: Caller, key: Buffer, place: Place, fields: Fields) => Promise<number>,
 ): Handlers {
   return {
@@ -163,7 +157,6 @@ function placing(
       const fields = bodyFields(ctx, REQUEST_WORDS)
       const { key, overwrite, target } = parseInput(fields, route)
       const place = { key: target, expected: expectedOf(ctx, target, overwrite) }
-      for (const changed of route === BLOBS.move ? [key, target] : [target]) overtaken.noteChange(ctx, changed)
       const revision = await withConditions(ctx, () => work(caller, key, place, fields))
       sendEmpty(ctx, OK, [REVISION_HEADER.name, String(revision)])
     },
@@ -182,7 +175,7 @@ function headersOf({ req }: RequestContext, form: ReadonlyMap<string, string> = 
   return headersToKeep((name) => form.get(name) ?? queryText(req, name), req.headers)
 }
 
-async function upload(ctx: RequestContext, { clock, services }: HttpDeps, overtaken: OvertakenUploads): Promise<void> {
+async function upload(ctx: RequestContext, { clock, services }: HttpDeps): Promise<void> {
   const { req, res } = ctx
   const caller = writerOf(ctx, BLOBS.set)
   requireWhole(ctx)
@@ -192,7 +185,7 @@ async function upload(ctx: RequestContext, { clock, services }: HttpDeps, overta
   const receive = FORM.test(req.headers['content-type'] ?? '') ? receiveForm : receiveBody
   try {
     const revision = await withConditions(ctx, () =>
-      whileReceiving(req, clock, () => services.blobs.uploadOnce(caller, (one) => receive(ctx, one, overtaken))),
+      whileReceiving(req, clock, () => services.blobs.uploadOnce(caller, (one) => receive(ctx, one))),
     )
     res.setHeader(REVISION_HEADER.name, revision)
   } catch (error) {
@@ -229,7 +222,7 @@ async function append(ctx: RequestContext, { clock, services }: HttpDeps): Promi
 }
 
 /** The file is the body, and the key is in the query. */
-async function receiveBody(ctx: RequestContext, one: FileUpload, overtaken: OvertakenUploads): Promise<number> {
+async function receiveBody(ctx: RequestContext, one: FileUpload): Promise<number> {
   const { req } = ctx
   const text = queryText(req, 'key') ?? ''
   if (text === '') {
@@ -242,14 +235,12 @@ async function receiveBody(ctx: RequestContext, one: FileUpload, overtaken: Over
   const sizeBytes = Number(req.headers['content-length'] ?? 0)
   requireUpload(callerOf(ctx), { ...target, sizeBytes })
   await one.check(target)
-  overtaken.noteChange(ctx, target.key)
   one.expect(sizeBytes)
   await one.receive(new GuardedFile(ctx, target).passed(bodyOf(ctx).chunks))
-  overtaken.requireWanted(ctx, target.key)
   return one.commit(target)
 }
 
-async function receiveForm(ctx: RequestContext, one: FileUpload, overtaken: OvertakenUploads): Promise<number> {
+async function receiveForm(ctx: RequestContext, one: FileUpload): Promise<number> {
   const { req } = ctx
   requireNoEncoding(req.headers)
   const keyInQuery = queryText(req, 'key') ?? ''
@@ -281,7 +272,6 @@ async function receiveForm(ctx: RequestContext, one: FileUpload, overtaken: Over
     headers: headersOf(ctx, fields),
   }
   requireUpload(callerOf(ctx), { ...target, sizeBytes: file?.sizeBytes ?? 0 })
-  overtaken.requireWanted(ctx, target.key)
   return one.commit(target)
 }
 

@@ -5,7 +5,7 @@ import type { RedisSubscription } from '../../contract/redis-routes.ts'
 import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
 import { streamHeaders } from '../answers.ts'
 import type { HttpDeps, RequestContext } from '../context.ts'
-import { STREAM_HEARTBEAT_MS, heartbeatOf } from '../event-stream.ts'
+import { STREAM_HEARTBEAT_MS, endWithClient, heartbeatOf } from '../event-stream.ts'
 import { callerOf } from '../middleware/authenticate.ts'
 import { memoryOfRequest } from '../request-memory.ts'
 import { abortSignalOf } from '../route-handler.ts'
@@ -40,4 +40,5 @@ export async function serveSubscription(
   }
   subscribeRedis({ ...request, send, signal: abortSignalOf(res) }).then(() => end(insiError('NODE_STOPPING')), end)
   await begun.promise
+  endWithClient(ctx)
 }

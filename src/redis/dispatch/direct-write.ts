@@ -23,9 +23,8 @@ export const isSizeRefusal = (error: unknown): boolean => error instanceof InsiE
 export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
-/** Only a job keeps its order with other jobs, reports which changes are the connection's own, or reads a part of a string without the rest. */
-const needsJob = ({ deps, ticket, tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
-  ticket.writer.needsJob ||
+/** Only a job reports which changes are the connection's own, or reads a part of a string without the rest. */
+const needsJob = ({ deps, tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
   (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
   (operations.length > 1 && deps.reader.has('stringPieces') && operations.some((one) => 'rangeIn' in one))
 
@@ -41,8 +40,7 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
   const [only] = operations
   const needsTtl = requests[0]?.context.standardTtlMs !== 0 && operations.some(mayCreateWithoutTtl)
   if (!needsTtl && only !== undefined && operations.length === 1) {
-    // A shared commit waits a moment for more, so the next abandoned write could overtake this one.
-    const shared = connection.hasLeft ? undefined : transactions.shared.submit(caller, only)
+    const shared = transactions.shared.submit(caller, only)
     const results = shared === undefined ? (await transactions.run(caller, operations)).results : [await shared]
     // Only the executor can use the margin.
     if (results[0]?.ok === false && isQuotaCode(results[0].code) && 'key' in only && isWorkersWrite([only]))

@@ -55,7 +55,7 @@ const repeatsItself = ({ args, command }: Request): boolean =>
 const isEvent = ({ command }: Request): boolean => command.access === 'publish'
 
 export class Dispatcher implements Dispatching {
-  readonly admission: SessionAdmission
+  readonly #admission: SessionAdmission
   readonly #connection: RedisConnection
   readonly #jobs: JobSender
   readonly #meter: Meter
@@ -71,7 +71,7 @@ export class Dispatcher implements Dispatching {
   constructor(connection: RedisConnection, jobs: JobSender) {
     this.#connection = connection
     this.#jobs = jobs
-    this.admission = new SessionAdmission(connection, jobs)
+    this.#admission = new SessionAdmission(connection)
     this.#meter = new Meter(connection)
   }
 
@@ -89,27 +89,13 @@ export class Dispatcher implements Dispatching {
     this.#meter.arrivedMs = connection.arrivedMs
     if (connection.deps.services.health.isLeaderless) this.#turnAway(insiError('NO_LEADER'))
     const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
-    if (received instanceof Error) return this.#answerOne(received)
-    if (!mayGroup || !isOrdinary || !isGroupable(received)) {
-      this.admission.current = [received]
-      return this.admission.follow()?.then(() => this.#answerOne(received)) ?? this.#answerOne(received)
-    }
+    if (received instanceof Error || !mayGroup || !isOrdinary || !isGroupable(received))
+      return this.#answerOne(received)
     const group = [received, ...connection.following(isGroupable)]
-    this.admission.current = group
     const wanted = this.#regrouping?.next(group.length)
     // A read at the start needs no commit.
-    if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#runGroup(group)
-    return this.#fill(group, wanted.count, wanted.untilMs).then(() => this.#runGroup(group))
-  }
-
-  #runGroup(group: Args[]): Promise<void> {
-    const turn = this.admission.follow()
-    if (turn === undefined) return this.#run(group, true)
-    return turn.then(() => {
-      // The other commands that the client sent before it left can share this commit.
-      if (this.#connection.hasLeft) group.push(...this.#connection.following(isGroupable))
-      return this.#run(group, true)
-    })
+    if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#run(group, true)
+    return this.#fill(group, wanted.count, wanted.untilMs).then(() => this.#run(group, true))
   }
 
   async #fill(group: Args[], count: number, untilMs: number): Promise<void> {
@@ -126,7 +112,7 @@ export class Dispatcher implements Dispatching {
       if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
       if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
       await this.#meter.checkingKey(this.#despiteLoad(() => connection.authenticated()))
-      const requests = await prepareTransaction(connection, this.admission)
+      const requests = await prepareTransaction(connection, this.#admission)
       await this.#enterLine(requests)
       this.#meter.onAdmitted()
       if (connection.tracker !== null) await track(connection.tracker, requests, true)
@@ -212,7 +198,7 @@ export class Dispatcher implements Dispatching {
       try {
         const error = this.#outage ?? refusal ?? group[0]?.error
         if (error) throw error
-        if (connection.hasNoReader && group.every(needsReader)) throw closedError()
+        if (connection.isClosed && group.every(needsReader)) throw closedError()
         const isResumed = start < admittedCount
         const admitted = this.#takeTokens(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
         if (admitted !== undefined) await admitted
@@ -232,7 +218,7 @@ export class Dispatcher implements Dispatching {
           if (group[0]?.command.name === 'AUTH') await this.#refuseLogin(group[0], asError(error))
           else for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
       }
-      this.admission.end()
+      this.#admission.end()
       meter.end()
     }
     if (this.#owed !== null) await this.#settle()
@@ -267,9 +253,7 @@ export class Dispatcher implements Dispatching {
     if (this.#outage !== null || !client.canWaitForLog || isLeaderless || isWorseThanOthers) return false
     if (!(await waitedForLog(deps, error))) return false
     connection.noteQueued()
-    // No later write has waited for those of a client whose login has failed.
-    if (connection.hasLeft && !connection.isLoggedIn) return false
-    return connection.mayRun && !connection.hasQuit && !connection.isOutdated()
+    return connection.mayRun && !connection.hasQuit && !connection.hasMoved()
   }
 
   /** Repeats `work` as long as it has answered no command. */
@@ -295,7 +279,7 @@ export class Dispatcher implements Dispatching {
   /** Waits for the rate limits. If a group has stopped halfway, or many replies are waiting, the client first has to read those. */
   #takeTokens(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
     const connection = this.#connection
-    const wait = () => this.admission.takeTokens(requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
+    const wait = () => this.#admission.takeTokens(requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
     if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
     return connection
       .flush()
@@ -305,7 +289,7 @@ export class Dispatcher implements Dispatching {
 
   /** Returns a promise only if the commands have to wait. */
   #enterLine(requests: readonly Request[]): Promise<void> | undefined {
-    return this.admission.enter(requests)?.finally(() => this.#meter.onAdmitted())
+    return this.#admission.enter(requests)?.finally(() => this.#meter.onAdmitted())
   }
 
   /** Answers the first requests of a group. */
@@ -445,7 +429,7 @@ export class Dispatcher implements Dispatching {
     this.#owed = null
     if (flushedBits !== 0) await auditFlushes(this.#connection, flushedBits, flushedAfter)
     try {
-      await this.admission.charge(dataCount, eventCount)
+      await this.#admission.charge(dataCount, eventCount)
     } catch {
       // The client has its replies, so if it loses access now, its next command says so.
     }

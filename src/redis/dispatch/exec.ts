@@ -157,10 +157,9 @@ async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<type
     if (left === undefined) noteMiss(errand.connection)
     return left ? { ...rest, replies: known.map((one) => one ?? must(left.next().value, 'it has a reply')) } : null
   }
-  // A single node stores no replies. The next abandoned write would overtake one that reads first.
+  // A single node stores no replies.
   const mayReadEarly =
     !isLocal &&
-    !errand.connection.ticket.writer.needsJob &&
     transaction.watched.length === 0 &&
     sent.length === requests.length &&
     deps.replicator.channel.memberCount > 1

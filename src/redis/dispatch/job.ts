@@ -59,8 +59,8 @@ export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[],
   for (const part of parts) for (const hint of part.hints) hints.push(hint)
   const isWanted = (): boolean => connection.mayRun
   const onSent = connection.tracker?.ownWrites?.expect
-  const { beginLongWait, isOutdated, id: connectionId } = connection
-  return { caller, connectionId, beginLongWait, isOutdated, isWanted, onSent, client: connection, hints, job }
+  const { closeIfLeft: afterLongWait, hasMoved: isOutdated, id: connectionId } = connection
+  return { caller, connectionId, afterLongWait, isOutdated, isWanted, onSent, client: connection, hints, job }
 }
 
 export function partOf({ args, places, plan }: Request): JobPart {

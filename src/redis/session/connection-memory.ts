@@ -136,11 +136,6 @@ export class ConnectionMemory {
     return true
   }
 
-  /** Whether a longer backlog would still leave room for the tenant's other connections. */
-  get hasSpareRoom(): boolean {
-    return this.#isLoggedIn && !this.#backlog.isHalfFull
-  }
-
   /** Counts more that has arrived while commands are processed. Returns false if the node should stop reading. */
   addBacklog(sizeBytes: number): boolean {
     this.#backlog.force(sizeBytes)

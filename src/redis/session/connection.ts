@@ -42,13 +42,6 @@ export interface Dispatching {
   /** Can take the following commands too. */
   answer(received: Received): Promise<void>
   exec(): Promise<void>
-  /** See dispatch/admit.ts. */
-  readonly admission: {
-    current: readonly (readonly Buffer[])[]
-    abandon(owner: Promise<Caller | null>): void
-    release(): void
-    closeIfDropped(): boolean
-  }
   /** Resolves with an error reply if the script is invalid. */
   compile(text: Buffer): Promise<Buffer>
 }
@@ -68,7 +61,6 @@ export interface ConnectionDeps extends RedisDeps {
   readonly nextId: () => number
 }
 
-const NO_COMMANDS = [] as const
 /** Counts what clients do before their login. It is never shown. */
 const NO_TENANT = new Tenant<RedisConnection>()
 
@@ -116,7 +108,6 @@ export class RedisConnection {
     readonly hasTimeout: boolean
     end: 'TIMEOUT' | 'ERROR' | null
   } | null = null
-  #login: Promise<void> | undefined
   /** The current command has arrived before the previous one was answered. */
   isInPipeline = false
   /** The ticket's count when the session was last idle. */
@@ -145,7 +136,7 @@ export class RedisConnection {
     this.transaction = new Transaction(deps.services, this.memory.transaction)
     // A client that has only closed its side behind a pipeline may be waiting for the replies. A login or MULTI makes no pipeline.
     const isGone = (): boolean =>
-      client.hasNoReader || (client.hasLeft && this.ticket.enteredCount <= this.#idleEnteredCount + 1)
+      client.isClosed || (client.hasLeft && this.ticket.enteredCount <= this.#idleEnteredCount + 1)
     this.ticket = client.request?.ticket ?? new Ticket(deps.services.admission, false, isGone)
     this.ticket.onLate = (error) => {
       if (client.protocol === 'redis') this.noteLimit('waitingRequests')
@@ -163,13 +154,6 @@ export class RedisConnection {
       onEnd: () => this.finish(),
       onLimit: (limit) => this.noteLimit(limit),
     })
-  }
-
-  /** Call this when the client has left. Later writes of others wait for those that it has sent. */
-  abandon(): void {
-    if (!this.#isBusy) return
-    const owner = (): Caller | null => this.#caller
-    this.dispatcher.admission.abandon(Promise.resolve(this.#login).then(owner, owner))
   }
 
   onClosed(): void {
@@ -249,10 +233,6 @@ export class RedisConnection {
     return this.client.hasLeft
   }
 
-  get hasNoReader(): boolean {
-    return this.client.hasNoReader
-  }
-
   get mayRun(): boolean {
     return this.client.mayRun
   }
@@ -303,29 +283,16 @@ export class RedisConnection {
   }
 
   /** Call this after a long wait. A client that has given up sends its commands again, so they must not run. */
-  readonly closeIfAbandoned = (): void => {
+  readonly closeIfLeft = (): void => {
     if (this.hasLeft) this.destroy()
   }
 
-  /** Call this before a long wait, and call the returned function after it. Writes of other connections need not wait for this one. */
-  readonly beginLongWait = (): (() => void) => {
-    const { writer } = this.ticket
-    writer.setDroppable(true)
-    return () => {
-      this.closeIfAbandoned()
-      writer.setDroppable(this.hasLeft)
-    }
-  }
-
-  /** Closes the connection if its client has left for another node while this one was frozen. */
-  hasMoved(): boolean {
+  /** Closes the connection if its client has left for another node while this one was frozen. It may have written newer values. */
+  readonly hasMoved = (): boolean => {
     if (!this.deps.stalls.mayHaveMoved(this, 2 * WAITING_MS_MAX)) return false
-    this.closeIfAbandoned()
+    this.closeIfLeft()
     return this.isClosed
   }
-
-  /** Whether its client may have written newer values, so that its commands must not run. It is closed then. */
-  readonly isOutdated = (): boolean => this.dispatcher.admission.closeIfDropped() || this.hasMoved()
 
   /** Ignores everything that follows. */
   quit(): void {
@@ -334,11 +301,7 @@ export class RedisConnection {
     this.finish()
   }
 
-  logIn(token: string): Promise<void> {
-    return (this.#login = this.#logIn(token))
-  }
-
-  async #logIn(token: string): Promise<void> {
+  async logIn(token: string): Promise<void> {
     let caller: Caller
     try {
       caller = await this.deps.services.authenticator.authenticate(token)
@@ -477,7 +440,6 @@ export class RedisConnection {
           this.isInPipeline = answerCount > 0
           this.tenant.commandCount += 1
           await this.dispatcher.answer(received)
-          this.dispatcher.admission.current = NO_COMMANDS
           if (this.tracker !== null) await this.flush(true)
           // Messages must not overtake the reply to SUBSCRIBE.
           const canWait = client.isTooSmall(out) && this.subscriptions.count === 0 && !this.#hasQuit
@@ -500,7 +462,6 @@ export class RedisConnection {
       client.sendLast(out)
     } finally {
       this.#isBusy = false
-      this.dispatcher.admission.release()
       if (client.isClosed) this.#release()
       client.onIdle()
     }
@@ -543,7 +504,7 @@ export class RedisConnection {
     if (hasReplies && tracker?.hasWritten === true) await tracker.beforeReplies()
     this.#requireOpen()
     if (!hasReplies) return isLast ? tracker?.afterReplies(true) : undefined
-    if (this.hasNoReader) return void out.take()
+    if (this.isClosed) return void out.take()
     const waiting = this.client.send(out, tracker === null ? undefined : () => tracker.afterReplies(isLast))
     if (waiting === undefined) return
     this.hasWaited = true

@@ -41,11 +41,6 @@ export class ReplySender {
     this.#socket.destroy()
   }
 
-  /** Whether commands wait until the client has read more. */
-  get isWaiting(): boolean {
-    return this.#isWaiting
-  }
-
   get isHolding(): boolean {
     return this.#memory.heldReplies.sizeBytes > 0
   }

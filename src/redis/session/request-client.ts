@@ -29,7 +29,6 @@ export class RequestClient implements SessionClient {
   readonly canSendMore = false
   readonly canWaitForLog = false
   readonly canReconnect = false
-  readonly isOrdered = true
   readonly isInCommand = false
   readonly isLeaving = true
   readonly localAddress = NO_ADDRESS
@@ -143,11 +142,7 @@ export class RequestClient implements SessionClient {
   }
 
   get hasLeft(): boolean {
-    return this.isClosed || this.request.ticket?.writer.hasLeft === true
-  }
-
-  get hasNoReader(): boolean {
-    return this.hasLeft
+    return this.isClosed || this.request.ticket?.isGone === true
   }
 
   get isClosed(): boolean {

@@ -16,8 +16,6 @@ interface Abilities {
   readonly canWaitForLog: boolean
   /** It connects again after LOADING or a closed connection. */
   readonly canReconnect: boolean
-  /** Its commands have already waited for abandoned writes. */
-  readonly isOrdered: boolean
 }
 
 interface Identity {
@@ -67,8 +65,6 @@ interface Replies {
 interface Ending {
   /** Whether it may be gone. One that has only closed its side can still read replies. */
   readonly hasLeft: boolean
-  /** Whether replies are certain to reach no one. */
-  readonly hasNoReader: boolean
   /** Whether either side has begun to close the connection. */
   readonly isLeaving: boolean
   readonly isClosed: boolean

@@ -1,7 +1,6 @@
 // The client of a session that is connected by a socket. Parses its commands, reads only as far ahead as memory allows, and closes the socket.
 import type { Socket } from 'node:net'
 import type { Address } from '../../base/address.ts'
-import type { Timer } from '../../base/clock.ts'
 import { limitNameOf } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
 import { plainAddress } from '../../base/network-list.ts'
@@ -20,12 +19,8 @@ import { clientsMaxIn } from './tenants.ts'
 
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
-/** The node keeps reading while large values arrive, so that it sees a close behind them. A SET has seven lines. */
-const READ_AHEAD_MAX = { sizeBytes: 16 * 1024 * 1024, lineCount: 10_000 }
 /** How long a busy client can still send commands while the node is closing its connection. */
 const LAST_COMMANDS_MS = 1_000
-/** A client that is gone answers a reply with a reset within this time. */
-const RESET_WAIT_MS = 250
 /** The errors of a socket whose client has closed it without reading all replies. */
 const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE'])
 
@@ -35,7 +30,6 @@ export class SocketClient implements SessionClient {
   readonly canSendMore = true
   readonly canWaitForLog = true
   readonly canReconnect = true
-  readonly isOrdered = false
   readonly session: RedisConnection
   readonly #socket: Socket
   readonly #host: string
@@ -48,7 +42,6 @@ export class SocketClient implements SessionClient {
   #onMoreData: ((hasArrived: true) => void) | undefined
   /** All complete commands have been taken from the parser. */
   #isDrained = true
-  #aheadLineCount = 0
   /** Created for the first message. */
   #outbox: Outbox | undefined
   /** How much of the socket's traffic is in the figures of a tenant. */
@@ -56,9 +49,6 @@ export class SocketClient implements SessionClient {
   #countedOutputBytes = 0
   /** The client has closed its side. */
   #hasHungUp = false
-  /** It has closed its side, but its replies have backed up. No one waits for its writes, so they only run if it reads. */
-  #mustRead = false
-  #unreadCheck: Timer | undefined
   #isEnding = false
   /** Later commands are ignored. Infinity until `finish` is called. */
   #acceptsUntilMs = Number.POSITIVE_INFINITY
@@ -75,15 +65,12 @@ export class SocketClient implements SessionClient {
     // The client sends nothing more, but may still read.
     socket.on('end', () => {
       this.#hasHungUp = true
-      session.abandon()
-      this.#noteUnread()
+      session.ticket.leftMs = deps.clock.monotonicMs()
       session.finish()
     })
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
       this.#isEnding = true
-      if (this.#mustRead && session.isBusy && socket.errored !== null) session.noteLimit('unreadTime')
-      session.abandon()
       this.#outbox?.close()
       session.onClosed()
     })
@@ -126,28 +113,11 @@ export class SocketClient implements SessionClient {
     if (this.#isEnding || session.activeMs > this.#acceptsUntilMs) return
     if (this.#isDrained) session.arrivedMs = session.activeMs
     this.#isDrained = false
-    session.ticket.writer.noteReceived(session.activeMs)
     this.#parser.push(chunk)
     this.#onMoreData?.(true)
     if (!session.isBusy) void session.answerAll()
-    else if (!this.#readsOnAfter(chunk) || !session.memory.addBacklog(chunk.length)) this.#socket.pause()
-  }
-
-  #readsOnAfter(chunk: Buffer): boolean {
-    const { heldBytes } = this.#parser
-    if (heldBytes <= REDIS_UNPROCESSED_BYTES_MAX) {
-      this.#aheadLineCount = 0
-      return true
-    }
-    if (heldBytes > READ_AHEAD_MAX.sizeBytes || !this.session.memory.hasSpareRoom || this.#sender.isWaiting)
-      return false
-    for (
-      let at = chunk.indexOf('\r\n');
-      at !== -1 && this.#aheadLineCount < READ_AHEAD_MAX.lineCount;
-      at = chunk.indexOf('\r\n', at + 2)
-    )
-      this.#aheadLineCount += 1
-    return this.#aheadLineCount < READ_AHEAD_MAX.lineCount
+    else if (this.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !session.memory.addBacklog(chunk.length))
+      this.#socket.pause()
   }
 
   take(): Received | undefined {
@@ -213,7 +183,6 @@ export class SocketClient implements SessionClient {
   send(out: ReplyWriter, addMessages?: () => void): Promise<void> | undefined {
     const waiting = this.#sendInOrder(out, addMessages)
     this.#outbox?.release()
-    if (waiting !== undefined) this.#noteUnread()
     return waiting
   }
 
@@ -234,20 +203,6 @@ export class SocketClient implements SessionClient {
       this.#outbox?.release()
       this.#outbox?.handOver()
     })
-  }
-
-  #noteUnread(): void {
-    if (!this.#hasHungUp || !this.#sender.isWaiting || this.#unreadCheck !== undefined) return
-    const { session } = this
-    const check = (): void => {
-      this.#unreadCheck = undefined
-      if (this.isClosed || !this.#sender.isWaiting) return
-      this.#mustRead = true
-      session.dispatcher.admission.release()
-    }
-    // Timers run before sockets are read.
-    const checkSoon = (): void => void session.nextTurn().then(check)
-    this.#unreadCheck = session.deps.clock.after(RESET_WAIT_MS, checkSoon, { unref: true })
   }
 
   sendLast(out: ReplyWriter): void {
@@ -273,10 +228,6 @@ export class SocketClient implements SessionClient {
     return this.isClosed || this.#hasHungUp
   }
 
-  get hasNoReader(): boolean {
-    return this.isClosed
-  }
-
   get isLeaving(): boolean {
     return this.isClosed || this.#acceptsUntilMs < Number.POSITIVE_INFINITY
   }
@@ -288,7 +239,7 @@ export class SocketClient implements SessionClient {
   get mayRun(): boolean {
     if (!this.isClosed) return true
     const error: NodeJS.ErrnoException | null = this.#socket.errored
-    return !this.session.hasQuit && !this.#mustRead && RESET_CODES.has(error?.code)
+    return !this.session.hasQuit && RESET_CODES.has(error?.code)
   }
 
   finish(): void {

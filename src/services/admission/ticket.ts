@@ -3,7 +3,7 @@
 // A step returns a promise only if the work has to wait, because every `await` slows down a short read.
 import { assert, must } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
-import { LimitError, asError } from '../../base/errors.ts'
+import { asError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { RedisRequest } from '../../contract/redis-routes.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
@@ -17,21 +17,11 @@ import type { ClientMemory } from '../fairness/client-memory.ts'
 import type { Client, Deadlines } from '../fairness/deadlines.ts'
 import type { PlaceInLine, WorkLines } from '../fairness/work-lines.ts'
 import type { WorkKind } from '../fairness/work.ts'
-import { DROPPED, Writer } from '../keys/abandoned-writes.ts'
-import type { AbandonedWrites, Describe } from '../keys/abandoned-writes.ts'
 import { fillMsOf } from '../rates/buckets.ts'
 import type { RateDenial } from '../rates/limiter.ts'
 import type { Pause, Tokens } from './tokens.ts'
 
-/** Created once, because a stack trace for each refusal would add to the load. */
-const STILL_RUNNING = new LimitError(
-  'waitingRequests',
-  'OVERLOADED',
-  'An earlier write of the same keys, whose client has left, is still running. Nothing was changed',
-)
-
 export interface Admission {
-  readonly abandoned: AbandonedWrites
   readonly clock: Clock
   readonly deadlines: Deadlines
   readonly lines: WorkLines
@@ -50,8 +40,8 @@ export class Ticket implements Client, Yielding {
   caller: Caller | null = null
   /** Clear this once a part of the work may have had an effect. */
   canBeRefused: boolean
-  /** Orders its writes among those whose clients have left. */
-  writer: Writer
+  /** When the client has closed its side of the connection. */
+  leftMs: number | undefined
   /** Work that is added to the next that enters a line. */
   owedUnits = 0
   /** How often its work has entered a line. */
@@ -61,8 +51,6 @@ export class Ticket implements Client, Yielding {
   readonly #admission: Admission
   readonly #isGone: () => boolean
   #held: HeldBytes | undefined
-  /** When the work began to wait, if that was before its line. */
-  #sinceMs: number | undefined
   #place: PlaceInLine | undefined
   /** Of the work that has last entered a line. */
   #kind: WorkKind | undefined
@@ -73,15 +61,10 @@ export class Ticket implements Client, Yielding {
     this.#admission = admission
     this.canBeRefused = canBeRefused
     this.#isGone = isGone
-    this.writer = new Writer(admission.abandoned)
   }
 
   get isGone(): boolean {
     return this.#isGone()
-  }
-
-  get leftMs(): number | undefined {
-    return this.writer.leftMs
   }
 
   get #caller(): Caller {
@@ -106,49 +89,12 @@ export class Ticket implements Client, Yielding {
     if (pause === undefined) return tokens.takeOrRefuse(this.#caller, rateClass, count)
     const waiting = tokens.takeOrWait(this.#caller, rateClass, count, pause)
     if (waiting === undefined) this.requireAccess()
-    return waiting?.then(() => {
-      // This wait is the caller's own doing.
-      this.#sinceMs = undefined
-      this.requireAccess()
-    })
+    return waiting?.then(() => this.requireAccess())
   }
 
   /** Resolves when it is worth asking a rate limit again. */
   backOff({ burst, limit, retryAfterMs }: RateDenial): Promise<void> {
     return this.#admission.deadlines.backOff(this.#caller.entityId, retryAfterMs, fillMsOf(burst, limit))
-  }
-
-  /** Whether a write may have to wait in `follow()`. */
-  get mayFollow(): boolean {
-    return this.writer.hasLeft || this.writer.isDropped || this.#admission.abandoned.mayDelay(this.#caller)
-  }
-
-  /** Waits for the writes of the same keys whose clients have left. If it cannot be refused, check `writer.isDropped` afterward. */
-  async follow(describe: Describe): Promise<void> {
-    const { clock, deadlines } = this.#admission
-    const { writer } = this
-    const { entityId } = this.#caller
-    assert(this.#place === undefined, 'work that waits for other work holds no place')
-    const sinceMs = (this.#sinceMs = clock.monotonicMs())
-    if (!this.canBeRefused) {
-      const dropIfGone = (): void => void (writer.hasGivenUp && this.isGone && writer.drop())
-      const timer = deadlines.whenOver(entityId, sinceMs, dropIfGone)
-      return writer.turn(this.#caller, describe).finally(() => timer.cancel())
-    }
-    const { promise, reject, resolve } = Promise.withResolvers<void>()
-    const timer = deadlines.whenOver(entityId, sinceMs, () => reject(STILL_RUNNING))
-    if (writer.isDropped) resolve()
-    else writer.turn(this.#caller, describe).then(resolve, reject)
-    await promise.finally(() => timer.cancel())
-    if (writer.isDropped) throw DROPPED
-  }
-
-  /** No write of another client waits for those of this one any longer. */
-  endWrites(): void {
-    const { writer } = this
-    if (!writer.hasLeft) return
-    writer.end()
-    if (!writer.isDropped) this.writer = new Writer(this.#admission.abandoned)
   }
 
   get hasEntered(): boolean {
@@ -157,18 +103,16 @@ export class Ticket implements Client, Yielding {
 
   /** Waits in the tenant's line. Rejects with OVERLOADED if that takes too long, or with AUTHENTICATION_FAILED. */
   enter(kind: WorkKind, units: number): Promise<void> | undefined {
-    const sinceMs = this.#sinceMs
     this.#kind = kind
     this.enteredCount += 1
     this.#units = units + this.owedUnits
-    this.#sinceMs = undefined
     this.owedUnits = 0
-    return this.#enter(kind, this, sinceMs)
+    return this.#enter(kind, this)
   }
 
-  #enter(kind: WorkKind, client: Client, sinceMs?: number): Promise<void> | undefined {
+  #enter(kind: WorkKind, client: Client): Promise<void> | undefined {
     assert(this.#place === undefined && !this.#isClosed, 'an open ticket has at most one place')
-    const place = this.#admission.lines.enter(this.#caller.entityId, kind, this.#units, client, sinceMs)
+    const place = this.#admission.lines.enter(this.#caller.entityId, kind, this.#units, client)
     if (!(place instanceof Promise)) return this.#keep(place)
     return place.then(
       (given) => {
@@ -217,7 +161,7 @@ export class Ticket implements Client, Yielding {
   /** Call this when the work that has entered has ended. `moreUnits` is what was not known before, such as the size of the reply. */
   end(moreUnits = 0): void {
     this.#place?.end(moreUnits)
-    this.#place = this.#sinceMs = undefined
+    this.#place = undefined
   }
 
   /** Gives back everything. */

@@ -590,13 +590,6 @@ export const LIMITS = {
     remedy: 'none',
     effect: '`OVERLOADED`',
   },
-  abandonedWrites: {
-    reason: 'capacity',
-    name: 'time limit for a write whose client has left, and that others wait for',
-    size: () => `${seconds(FIXED.ABANDONED_WAIT_MAX.durationMs)}, or ${FIXED.ABANDONED_WAIT_MAX.commitCount} commits`,
-    remedy: 'none',
-    effect: 'It is dropped, with the rest of its pipeline, unless its client still reads the replies',
-  },
   nodeMemory: {
     reason: 'capacity',
     isOfCluster: true,

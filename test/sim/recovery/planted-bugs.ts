@@ -3,7 +3,6 @@ import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
 import { NodeLoad } from '../../../src/services/fairness/node-load.ts'
 import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
 import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
-import { AbandonedWrites, Writer } from '../../../src/services/keys/abandoned-writes.ts'
 import { replaceMethod } from '../replace-method.ts'
 import type { Scenario } from './recovery.ts'
 
@@ -21,11 +20,6 @@ interface RecoveryBug {
 const WINDOW_UNITS = 10_000
 
 export const RECOVERY_BUGS: readonly RecoveryBug[] = [
-  {
-    name: 'clients wait without a limit behind abandoned writes',
-    scenario: { work: 'scripts and values', keys: 'one key', syncMs: 40, trouble: 'a killed import' },
-    activate: () => replaceMethod(Writer.prototype, 'drop', () => () => {}),
-  },
   {
     name: 'connections are served although their clients have left',
     scenario: { doors: ['http'], trouble: 'a stall of 15 s', work: 'scripts and values', timeoutMs: 5_000 },
@@ -58,11 +52,6 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
           return place instanceof Promise ? place.catch(() => enter.call(this, entityId, 'other', units)) : place
         }
       }),
-  },
-  {
-    name: 'an abandoned write keeps its place',
-    scenario: { keys: 'one key' },
-    activate: () => replaceMethod(AbandonedWrites.prototype, 'narrow', () => () => {}),
   },
   {
     name: 'a window stays closed after a stall',

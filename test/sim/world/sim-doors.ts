@@ -2,7 +2,6 @@
 import type { Clock } from '../../../src/base/clock.ts'
 import { createHttp } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
-import { footprintOfCommands } from '../../../src/redis/dispatch/footprints.ts'
 import { HEAD_READERS, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
 import { RedisServer } from '../../../src/redis/server.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
@@ -50,7 +49,6 @@ export async function openDoors(
     logLevel: { level: 'warn', setLevel: notSimulated },
     tls: null,
     isRedisCommand: worksOverHttp,
-    footprintOfCommands,
     runRedis: (request) => runRequest(deps, request),
     onLocationChecked: notSimulated,
     onWitnessReport: notSimulated,

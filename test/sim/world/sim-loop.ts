@@ -44,7 +44,6 @@ export function spendOnEntries(machine: StateMachine, loop: Pick<SimLoop, 'spend
 type Callback = () => void
 
 export class SimLoop {
-  turnCount = 0
   readonly #clock: Clock
   readonly #slowness: number
   readonly #events = new Fifo<Callback>()
@@ -98,7 +97,6 @@ export class SimLoop {
     while (this.#phase.leftCount === 0) {
       const queue = this.#phase.queue === this.#events ? this.#immediates : this.#events
       if (queue === this.#events) {
-        this.turnCount += 1
         this.spend(COSTS_MS.turn)
       }
       this.#phase = { queue, leftCount: queue.length }

@@ -80,7 +80,6 @@ interface SimProcess {
   services: SimServices | null
   /** Only if its work takes time. */
   readonly commitTime: CommitTime | undefined
-  readonly turnCount: (() => number) | undefined
   doors: SimDoors | null
   isStopping: boolean
 }
@@ -201,7 +200,7 @@ export class SimNode {
   /** Whether no request waits or holds a place. */
   get hasEmptyLines(): boolean {
     const { services } = this
-    return services === null || (services.lines.isEmpty && services.abandoned.isEmpty)
+    return services === null || services.lines.isEmpty
   }
 
   get doors(): SimDoors | null {
@@ -228,7 +227,6 @@ export class SimNode {
     const process = {
       clock,
       commitTime: loop && new CommitTime(clock, () => loop.idleMs),
-      turnCount: loop && (() => loop.turnCount),
       doors: null,
       identity: null,
       replica: null,
@@ -395,7 +393,6 @@ export class SimNode {
         log: this.#logOfServices(),
         thresholds,
         commitTime,
-        turnCount: process.turnCount,
         threadMsPerByte: msPerByte,
       },
       state.inner,

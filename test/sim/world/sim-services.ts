@@ -43,14 +43,12 @@ export async function createSimServices(
     log,
     random,
     thresholds = THRESHOLDS,
-    turnCount,
   }: {
     readonly clock: Clock
     readonly random: Random
     readonly disk: SimDisk
     readonly log: Log
     readonly commitTime: CommitTime | undefined
-    readonly turnCount: (() => number) | undefined
     readonly threadMsPerByte: number
     readonly thresholds: Thresholds | undefined
   },
@@ -61,7 +59,6 @@ export async function createSimServices(
   const services = createServices({
     ...unwatched(clock),
     ...(commitTime && { commitTime }),
-    turnCount,
     config: CONFIG,
     clock,
     random,

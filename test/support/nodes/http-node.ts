@@ -18,7 +18,6 @@ import { Metrics } from '../../../src/metrics/metrics.ts'
 import { activityOf } from '../../../src/redis/session/activity.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
 import type { Engine } from '../../../src/redis/executor/formats.ts'
-import { footprintOfCommands } from '../../../src/redis/dispatch/footprints.ts'
 import { HEAD_READERS, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
 import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
 import { runSubscription } from '../../../src/redis/http-subscriptions.ts'
@@ -163,7 +162,6 @@ export class HttpNode {
         problem: null,
       }),
       isRedisCommand: worksOverHttp,
-      footprintOfCommands,
       activityOf: (caller) => activityOf(this.connectionDeps, caller),
       subscribeRedis: (request) => runSubscription(this.connectionDeps, request),
       runRedis: (request) => runRequest(this.connectionDeps, request),

@@ -1,0 +1,158 @@
+// Writes whose clients have left, through both protocols: they still run, and no other write waits for them.
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { AUTHORIZATION_LEASE_MS } from '../../../src/contract/limits.ts'
+import { encoded } from '../../support/connections/redis-client.ts'
+import { eventually } from '../../support/eventually.ts'
+import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { VirtualClock } from '../../support/virtual-clock.ts'
+
+const LARGE = 'v'.repeat(100_000)
+
+let node: RedisNode
+let clock: VirtualClock
+let token: string
+
+beforeEach(async () => {
+  clock = new VirtualClock()
+  node = await RedisNode.start({ clock })
+  token = await node.http.createKey()
+  await call('get', { key: 'k' })
+})
+afterEach(() => node.stop())
+
+const call = (route: string, body: object) => node.http.call('public', `/db/api/v1/${route}`, { token, body })
+const command = async (line: string) => (await node.connect(token)).line(line)
+const until = (what: string, isTrue: () => boolean) => eventually(what, () => isTrue() || undefined)
+
+/** Resolves when the node has seen what was sent before on other connections. */
+async function roundTrips(): Promise<void> {
+  for (let count = 0; count < 5; count += 1) await node.http.call('private', '/livez')
+}
+
+function requestOf(route: string, content: object | string, key = token): string {
+  const [method, body] = typeof content === 'string' ? ['PUT', content] : ['POST', JSON.stringify(content)]
+  return `${method} /db/api/v1/${route} HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${key}\r\nContent-Length: ${body.length}\r\n\r\n${body}`
+}
+
+async function sendAndLeave(requests: string): Promise<void> {
+  const socket = connect(node.http.port('public'), '127.0.0.1')
+  await once(socket.end(requests), 'finish')
+  socket.destroy()
+  await roundTrips()
+}
+
+const http = (route: string, content: object | string) => () => sendAndLeave(requestOf(route, content))
+
+const redis =
+  (...lines: string[]) =>
+  async () => {
+    const { socket } = await node.connect(token)
+    await once(socket.end(Buffer.concat(lines.map((line) => encoded(line.split(' '))))), 'finish')
+    socket.destroy()
+    await roundTrips()
+  }
+
+/** Holds back the proposals that contain `text`, until `end` is called. */
+function stall(text = '') {
+  const { replicator } = node.http
+  const propose = replicator.propose.bind(replicator)
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const held: Promise<unknown>[] = []
+  replicator.propose = (data) => {
+    if (!Buffer.from(data).includes(text)) return propose(data)
+    held.push(promise.then(() => propose(data)))
+    return held.at(-1) as Promise<unknown>
+  }
+  return { held, end: () => (resolve(), Promise.all(held)) }
+}
+
+/** Fills the lines of HTTP writes for a second. */
+async function fillLines(): Promise<void> {
+  const { authenticator, lines } = node.http.services
+  const { entityId } = await authenticator.authenticate(token)
+  for (const units of [4, 6])
+    for (let count = 0; count < 384 / units; count += 1)
+      await lines.enter(entityId, 'valueWrite', units, { canBeRefused: true, isGone: false })
+}
+
+const EARLIER = {
+  SET: redis('SET k slow'),
+  'a large SET': redis(`SET k slow${LARGE}`),
+  HSET: redis('HSET k f slow'),
+  'a script': redis('EVAL redis.call("SET","k","slow") 1 k'),
+  'a transaction': redis('MULTI', 'SET k slow', 'EXEC'),
+  'the rest of a pipeline': redis('SET other slow', 'PING', 'SET k v'),
+  'HTTP set': http('set', { key: 'k', value: 'slow' }),
+  'a large HTTP set': http('set', { key: 'aw==', key_encoding: 'base64', value: `slow${LARGE}` }),
+  'a batch': http('batch', { operations: [{ op: 'set', key: 'k', value: 'slow' }] }),
+  'Redis over HTTP': http('pipeline', [['SET', 'other', 'slow'], ['PING'], ['SET', 'k', 'v']]),
+  'pipelined HTTP': () =>
+    sendAndLeave(requestOf('set', { key: 'other', value: 'slow' }) + requestOf('set', { key: 'k', value: 'v' })),
+}
+
+const untilStored = () => eventually('it is stored', async () => (await command('EXISTS k')) === 1 || undefined)
+
+test.each(Object.entries(EARLIER))('it still runs: %s', async (_, leave) => {
+  const { end, held } = stall('slow')
+  await leave()
+  await until('it has begun', () => held.length > 0)
+  await end()
+  await untilStored()
+})
+
+test.each(['SET', 'a script', 'HTTP set'] as const)(
+  'a later write of the same key does not wait for it: %s',
+  async (name) => {
+    const { end, held } = stall('slow')
+    await EARLIER[name]()
+    await until('it has begun', () => held.length > 0)
+    expect([await command('SET k v'), (await call('delete', { key: 'k' })).status]).toEqual(['OK', 200])
+    await end()
+  },
+)
+
+const WAITING = ['HTTP set', 'a large HTTP set', 'a batch', 'Redis over HTTP'] as const
+
+test.each(WAITING)('a stall does not drop it: %s', async (name) => {
+  await fillLines()
+  await EARLIER[name]()
+  await until('it waits', () => node.http.services.lines.hasBacklog)
+  clock.advance(1_500)
+  await untilStored()
+  expect(node.http.services.refusals.current).toEqual([])
+})
+
+test.each(WAITING)('an overload drops it, which counts as a refusal: %s', async (name) => {
+  await fillLines()
+  await EARLIER[name]()
+  await until('it waits', () => node.http.services.lines.hasBacklog)
+  clock.advance(3_000)
+  await until('it is counted', () => node.http.services.refusals.current.length > 0)
+  expect(await command('DEL k')).toBe(0)
+  expect(node.http.services.refusals.current).toMatchObject([{ tenant: 'test', reason: 'capacity', count: 1 }])
+})
+
+/** Holds back the next read barrier, until the result is called. */
+function stallBarrier(): () => void {
+  const { replicator } = node.http
+  const readBarrier = replicator.readBarrier.bind(replicator)
+  const { promise, resolve } = Promise.withResolvers<void>()
+  replicator.readBarrier = () => ((replicator.readBarrier = readBarrier), promise)
+  return resolve
+}
+
+test.each(WAITING)('it runs if the client leaves while its key is checked: %s', async (name) => {
+  clock.advance(AUTHORIZATION_LEASE_MS)
+  const end = stallBarrier()
+  await EARLIER[name]()
+  end()
+  await untilStored()
+})
+
+test('a complete upload is stored although its client has left', async () => {
+  const end = stallBarrier()
+  await http('blob/set?key=f', 'content')()
+  end()
+  await eventually('it is stored', async () => (await call('blob/get', { key: 'f' })).status === 200 || undefined)
+})
