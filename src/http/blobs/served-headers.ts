@@ -2,6 +2,7 @@
 // again, so nothing that a client has sent reaches a response as it is. Invalid values are refused.
 import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
+import { decodeExtended, encodeExtended, parse } from 'content-disposition'
 import { insiError } from '../../contract/errors.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
 
@@ -17,7 +18,6 @@ const NAME_CHARS_MAX = 255
 const HEADER_CHARS_MAX = 4096
 /** Everything that cannot contain scripts. */
 const SHOWN_TYPE = /^(text\/(?!html|xml|xsl)|application\/(json|pdf)\b|audio\/|video\/|image\/(?!svg))/i
-const PARAMETER = /;\s*([\w*-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^;]*))/g
 /** Paths, control characters, and those that make a name look as if it had another extension. */
 const NOT_IN_NAME = /[/\\\p{Cc}\p{Bidi_Control}]/gu
 /** Browsers disagree about quotes and percent signs in a quoted name. */
@@ -94,26 +94,10 @@ function textOf(header: string | undefined): string | undefined {
 
 /** RFC 6266. */
 function dispositionOf(header: string): Served['disposition'] {
-  const type = /^(inline|attachment)\s*(;|$)/i.exec(header)?.[1]
-  if (type === undefined) return undefined
-  const parameters = new Map(
-    [...header.matchAll(PARAMETER)].map(([, name = '', quoted, plain = '']) => [
-      name.toLowerCase(),
-      quoted?.replaceAll(/\\(.)/g, '$1') ?? plain.trim(),
-    ]),
-  )
-  const name = extendedValue(parameters.get('filename*')) ?? parameters.get('filename') ?? ''
-  return { isInline: type.toLowerCase() === 'inline', name: safeName(name) }
-}
-
-/** RFC 8187. */
-function extendedValue(value = ''): string | undefined {
-  const encoded = /^utf-8'[\w-]*'(.+)$/i.exec(value)?.[1]
-  try {
-    return encoded && decodeURIComponent(encoded)
-  } catch {
-    return undefined
-  }
+  const { parameters, type } = parse(header, { extended: false })
+  if (type !== 'inline' && type !== 'attachment') return undefined
+  const name = decodeExtended(parameters['filename*'] ?? '') || (parameters['filename'] ?? '')
+  return { isInline: type === 'inline', name: safeName(name) }
 }
 
 /** The end has the extension. */
@@ -133,12 +117,8 @@ export function presentationHeaders(
   const { disposition, language } = servedOf(headers)
   const isInline = SHOWN_TYPE.test(contentType) && !asked.isDownload && disposition?.isInline !== false
   const chosen = safeName(asked.name) || (disposition?.name ?? '')
-  // encodeURIComponent() leaves characters that RFC 8187 does not allow.
-  const encoded = encodeURIComponent(chosen || (String(key).split('/').at(-1) ?? '')).replace(
-    /['()*]/g,
-    (character) => `%${character.codePointAt(0)?.toString(16).toUpperCase()}`,
-  )
-  const name = PLAIN_NAME.test(chosen) ? `filename="${chosen}"` : `filename*=UTF-8''${encoded}`
+  const encoded = encodeExtended(chosen || (String(key).split('/').at(-1) ?? ''))
+  const name = PLAIN_NAME.test(chosen) ? `filename="${chosen}"` : `filename*=${encoded}`
   return [
     'Content-Disposition',
     `${isInline ? 'inline' : 'attachment'}; ${name}`,
