@@ -63,7 +63,7 @@ test('find a broken profile by a part of its name, and repair its JSON', async (
   await page.run("document.querySelector('input[type=search]').focus()")
   await page.type('garet-2')
   await click(page, 'profile:margaret-2')
-  await shows(page, 'Line 1, column 31: expected a comma or }, but the text ends here.')
+  await shows(page, 'Line 1, column 31: the text ends too early.')
   expect(await page.run("return document.querySelector('.mistake').textContent")).toBe('"')
   await press(page, 'Edit')
   // The cursor is at the beginning.
