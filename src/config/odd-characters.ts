@@ -4,23 +4,13 @@ import type { Fault } from './faults.ts'
 /** A file that is not text would have thousands. */
 const FOUND_MAX = 10
 const COMMENT = /(^|[ \t])#.*/s
-const INVISIBLE = /(?![ \t\r])[\p{White_Space}\p{Default_Ignorable_Code_Point}\p{Cc}\u2800]/u
+/** U+FFFD takes the place of bytes that are not UTF-8. */
+const INVISIBLE = /(?![ \t\r])[\p{White_Space}\p{Default_Ignorable_Code_Point}\p{Cc}\u2800\uFFFD]/u
 /** Quotes, dashes, colons and full-width characters, or a letter of another alphabet in the key of a line. */
 const LOOK_ALIKE =
   /(?![ -~])[\p{Quotation_Mark}\p{Dash}\u00B4\u02D0\u2032\u2033\u2236\uA789\uFE50-\uFE6B\uFF01-\uFF5E]|[\p{Script=Cyrillic}\p{Script=Greek}](?<=^[\s\p{L}\d_.-]*)/u
 /** Only this much of a line is searched for those. */
 const LOOK_ALIKE_CHARS_MAX = 1_000
-
-const KINDS: readonly (readonly [pattern: RegExp, name: string, advice: string])[] = [
-  [/[\u00A0\u2007\u202F]/, 'a no-break space', 'Replace it with an ordinary space'],
-  [/[\u0085\u2028\u2029]/, 'an unusual line break', 'Replace it with an ordinary one'],
-  [/\p{Zs}/u, 'an unusual space', 'Replace it with an ordinary one'],
-  [INVISIBLE, 'an invisible character', 'Remove it'],
-  [/[\p{Quotation_Mark}\u00B4\u2032\u2033]/u, 'a typographic quote', `Replace it with " or '`],
-  [/\p{Dash}/u, 'a typographic dash', 'Replace it with -'],
-  [/\p{Script=Cyrillic}/u, 'a Cyrillic letter', 'Type the key again'],
-  [/\p{Script=Greek}/u, 'a Greek letter', 'Type the key again'],
-]
 
 interface OddCharacter extends Fault {
   readonly location: Extract<Fault['location'], { readonly type: 'file' }>
@@ -30,19 +20,15 @@ interface OddCharacter extends Fault {
 export function oddCharactersIn(text: string, faults: readonly Fault[]): OddCharacter[] {
   const wrongLines = new Set(faults.map(({ location }) => (location?.type === 'file' ? location.line : 0)))
   const found: OddCharacter[] = []
-  for (const [at, whole] of text
-    .replace(/^\uFEFF/, '')
-    .split('\n')
-    .entries()) {
+  for (const [at, whole] of text.split('\n').entries()) {
     const line = whole.replace(COMMENT, '')
     const match =
       INVISIBLE.exec(line) ?? (wrongLines.has(at + 1) ? LOOK_ALIKE.exec(line.slice(0, LOOK_ALIKE_CHARS_MAX)) : null)
     if (match === null) continue
-    const [, name = 'a character that looks like another one', advice = 'Type it again'] =
-      KINDS.find(([pattern]) => pattern.test(match[0])) ?? []
     const code = (match[0].codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')
     const location = { type: 'file', line: at + 1, column: match.index + 1 } as const
-    if (found.push({ location, message: `there is ${name} (U+${code}) here. ${advice}` }) === FOUND_MAX) break
+    const message = `there is an invisible or unusual character (U+${code}) here. Remove it or type it again, and save the file as UTF-8`
+    if (found.push({ location, message }) === FOUND_MAX) break
   }
   return found
 }

@@ -255,14 +255,17 @@ describe('a file is rejected because of', () => {
 
 describe('characters that are invisible or look like others', () => {
   test.each([
-    [`instanceSecret:\u00A0${STRONG_SECRET}`, '1:16 there is a no-break space (U+00A0)'],
-    [`${SECRET_LINE}\nlogging:\n\u2003\u2003level: info`, '3:1 there is an unusual space (U+2003)'],
-    [`instance\u200BSecret: ${STRONG_SECRET}`, '1:9 there is an invisible character (U+200B)'],
-    [`${SECRET_LINE}\n\uFEFFinsiHome: data`, '2:1 there is an invisible character (U+FEFF)'],
-    [`instanceSecret\uFF1A ${STRONG_SECRET}`, '1:15 there is a character that looks like another one (U+FF1A)'],
-    [`instan\u0441eSecret: ${STRONG_SECRET}`, '1:7 there is a Cyrillic letter (U+0441)'],
-    [`${SECRET_LINE}\ncache:\n  standard\u2013ttl: 1h`, '3:11 there is a typographic dash (U+2013)'],
-    [`${SECRET_LINE}\ncache:\n  standard-ttl: \u201C1h\u201D`, '3:17 there is a typographic quote (U+201C)'],
+    [`instanceSecret:\u00A0${STRONG_SECRET}`, '1:16 there is an invisible or unusual character (U+00A0)'],
+    [`${SECRET_LINE}\nlogging:\n\u2003\u2003level: info`, '3:1 there is an invisible or unusual character (U+2003)'],
+    [`instance\u200BSecret: ${STRONG_SECRET}`, '1:9 there is an invisible or unusual character (U+200B)'],
+    [`${SECRET_LINE}\n\uFEFFinsiHome: data`, '2:1 there is an invisible or unusual character (U+FEFF)'],
+    [`instanceSecret\uFF1A ${STRONG_SECRET}`, '1:15 there is an invisible or unusual character (U+FF1A)'],
+    [`instan\u0441eSecret: ${STRONG_SECRET}`, '1:7 there is an invisible or unusual character (U+0441)'],
+    [`${SECRET_LINE}\ncache:\n  standard\u2013ttl: 1h`, '3:11 there is an invisible or unusual character (U+2013)'],
+    [
+      `${SECRET_LINE}\ncache:\n  standard-ttl: \u201C1h\u201D`,
+      '3:17 there is an invisible or unusual character (U+201C)',
+    ],
   ])('are named in %j', (lines, fault) => {
     expect(faultsOf(singleNodeFile(lines))).toContainEqual(expect.stringContaining(fault))
     expect(errorOf(singleNodeFile(lines)).message).not.toContain(STRONG_SECRET)
@@ -272,8 +275,9 @@ describe('characters that are invisible or look like others', () => {
     const warningsOf = (line: string) => parse(singleNodeFile(SECRET_LINE, line)).warnings
 
     expect(warningsOf('insiHome: data\u00A0')).toEqual([
-      expect.stringContaining('cluster.yaml:2:15: there is a no-break'),
+      expect.stringContaining('cluster.yaml:2:15: there is an invisible or unusual character (U+00A0)'),
     ])
+    expect(warningsOf('insiHome: M\uFFFDller')).toEqual([expect.stringContaining('(U+FFFD)')])
     expect(warningsOf('insiHome: a\u2013b # \u00A0')).toEqual([])
   })
 })
