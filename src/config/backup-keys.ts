@@ -1,6 +1,7 @@
 // Reads the age keys for backups from the environment. Like the credentials for S3, they are needed by programs that have no configuration.
 import { readFile } from 'node:fs/promises'
 import { InsiError, messageOf } from '../base/errors.ts'
+import { fileTextOf } from '../base/file-text.ts'
 import { refreshBackupEnvironment } from './backup-environment.ts'
 
 export const BACKUP_KEY = 'INSI_BACKUP_KEY'
@@ -18,7 +19,7 @@ export async function backupKeys(): Promise<string[]> {
   const inFile = await (file === undefined
     ? ''
     : readFile(file).then(
-        (bytes) => bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8'),
+        fileTextOf,
         // The message would have the name, which may be the key itself by mistake.
         ({ code }: NodeJS.ErrnoException) =>
           Promise.reject(new UnusableKey(`the file in ${KEY_FILE} cannot be read (${code})`)),

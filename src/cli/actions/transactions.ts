@@ -1,6 +1,5 @@
 // batch and txn: run several operations, read from a file or stdin, in one request.
-import { isUtf8 } from 'node:buffer'
-import { buffer } from 'node:stream/consumers'
+import { text as joined } from 'node:stream/consumers'
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/errors.ts'
 import type { Operation, OperationResult } from '../../client/transactions.ts'
@@ -10,8 +9,9 @@ import { row } from '../columns.ts'
 import { invalidArgument, EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { parseExactJson } from '../exact-json.ts'
-import { STDIO, fileName, readText } from '../file-input.ts'
+import { STDIO, fileName, readAs } from '../file-input.ts'
 import type { Line } from '../output.ts'
+import { textOf } from '../text-input.ts'
 
 const TXN_MEMBERS: readonly string[] = ['compare', 'then', 'else']
 const BATCH_MEMBERS: readonly string[] = ['operations']
@@ -74,10 +74,7 @@ async function located<Result>(
 
 async function readInput(context: CommandContext): Promise<{ text: string; name: string }> {
   const [file = STDIO] = context.args
-  const bytes = await buffer(readText(context, file, 'JSON'))
-  const name = fileName(file)
-  if (isUtf8(bytes)) return { text: bytes.toString('utf8'), name }
-  throw invalidArgument(`${name} is not UTF-8. Write binary values as base64, with "encoding":"base64".`)
+  return { text: await joined(readAs(textOf, context, file, 'JSON')), name: fileName(file) }
 }
 
 function parse(text: string, name: string): unknown {

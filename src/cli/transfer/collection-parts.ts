@@ -68,7 +68,10 @@ const STREAM_WIDTHS = { ids: 3, groups: 3, consumers: 2, pending: 5 } as const
 export function parsePart(fields: PartFields): Part {
   const { more = false, part: number = 0 } = fields
   const type = COLLECTION_TYPES.find((one) => one === fields.type)
-  if (type === undefined) throw new Error(`type must be one of ${COLLECTION_TYPES.join(', ')}`)
+  if (type === undefined)
+    throw new Error(
+      `type must be one of ${COLLECTION_TYPES.join(', ')}. Leave it out for a string. To copy the keys of a Redis server, run: insic import redis://HOST`,
+    )
   if (typeof number !== 'number' || typeof more !== 'boolean')
     throw new Error('part must be a number, and more a boolean')
   const allowed = type === 'stream' ? SECTIONS : SECTIONS.slice(0, 1)

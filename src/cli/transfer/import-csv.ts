@@ -1,5 +1,4 @@
 // Reads the rows of a CSV file for `import`, as spreadsheets save it. A header names the columns.
-import { isUtf8 } from 'node:buffer'
 import { pipeline } from 'node:stream'
 import { CsvError, parse } from 'csv-parse'
 import { invalidArgument } from '../command.ts'
@@ -10,6 +9,8 @@ const DELIMITER_LINE = /^sep=(.)[\r\n]/i
 const LINE_BREAK = /\r\n|\r|\n/g
 const ROW_BYTES_MAX = 64 * 1024 * 1024
 const NUMBERS = /^(db|ttl_?ms)$/
+/** Data tools write whole numbers as 3600000.0 or 3.6E+06. In 60.000, the point may separate thousands. */
+const WHOLE_NUMBER = /^-?\d+(\.00?|(\.\d+)?e\+?\d+)?$/i
 const OPTIONAL = /^(db|ttl_?ms|expires_?at|(key_?)?encoding|revision|)$/
 /** How a file for redis-cli usually begins. */
 const REDIS_COMMAND =
@@ -32,7 +33,7 @@ export interface Row {
 
 /** `start` is the beginning of the file. */
 export async function* rowsOf(
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<string>,
   start: string,
   columns: Columns,
   skippedLines: number,
@@ -50,8 +51,6 @@ export async function* rowsOf(
         .split(delimiter)
         .slice(1)
         .every((name) => name.startsWith(' ')) === true,
-    // One character for each byte, so that invalid text is noticed.
-    encoding: 'latin1',
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
     max_record_size: ROW_BYTES_MAX,
@@ -72,9 +71,8 @@ export async function* rowsOf(
         if (isTitle) continue
         throw invalidArgument(`line ${line} is above the header. To ignore such lines, add --skip ${header.line - 1}`)
       }
-      const cells = record.map((cell) => textOf(cell, line))
-      if (names === undefined) names = namesOf(cells, columns, line)
-      else yield { members: membersOf(names, cells, line), line }
+      if (names === undefined) names = namesOf(record, columns, line)
+      else yield { members: membersOf(names, record, line), line }
     }
   } catch (error) {
     if (header === undefined && names === undefined && REDIS_COMMAND.test(start))
@@ -93,9 +91,7 @@ function headerIn(
 ): { line: number; text: string } | undefined {
   let line = 1
   // A line break in quotes belongs to its row.
-  for (const [text] of Buffer.from(start, 'latin1')
-    .toString()
-    .matchAll(/(?:"[^"]*"|[^\r\n])*(?:\r\n|\r|\n|$)/g)) {
+  for (const [text] of start.matchAll(/(?:"[^"]*"|[^\r\n])*(?:\r\n|\r|\n|$)/g)) {
     const names = new Set(text.split(delimiterOf(text)).map((name) => normalized(name.replaceAll('"', ''))))
     if (names.has(normalized(key)) && names.has(normalized(value))) return { line, text }
     line += text.match(LINE_BREAK)?.length ?? 0
@@ -110,12 +106,6 @@ function delimiterOf(start: string): string {
     .replaceAll(/"[^"]*"/g, '')
     .split(LINE_BREAK, 1)
   return DELIMITERS.reduce((best, one) => (first.split(one).length > first.split(best).length ? one : best))
-}
-
-function textOf(cell: string, line: number): string {
-  const bytes = Buffer.from(cell, 'latin1')
-  if (isUtf8(bytes)) return bytes.toString('utf8')
-  throw invalidArgument(`line ${line} is not UTF-8. Save the file as "CSV UTF-8"`)
 }
 
 const normalized = (name: string): string => name.trim().toLowerCase()
@@ -159,7 +149,11 @@ function membersOf(names: readonly (string | undefined)[], cells: readonly strin
   const members = cells.flatMap((cell, at): [string, unknown][] => {
     const name = names[at]
     if (name === undefined || (cell === '' && name !== 'key' && name !== 'value')) return []
-    return [[name, NUMBERS.test(name) && /^-?\d+$/.test(cell) ? Number(cell) : cell]]
+    if (!NUMBERS.test(name)) return [[name, cell]]
+    if (WHOLE_NUMBER.test(cell)) return [[name, Number(cell)]]
+    throw invalidArgument(
+      `line ${line}: ${name} must be a whole number without separators, not ${JSON.stringify(cell)}`,
+    )
   })
   return Object.fromEntries(members)
 }

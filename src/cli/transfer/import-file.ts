@@ -1,10 +1,8 @@
 // Reads the entries of a file for `import`: an export, the output of `iterate entries -o json`, or JSON or CSV from another program.
-import { isUtf8 } from 'node:buffer'
-import path from 'node:path'
 import { messageOf } from '../../base/errors.ts'
 import { memberFinder, unknownMember } from '../../base/member-finder.ts'
 import { peek } from '../../base/peek.ts'
-import { shellQuoted } from '../../base/shell-quoted.ts'
+import { parseTime } from '../../base/time-text.ts'
 import { decodeKey } from '../../contract/encoded-key.ts'
 import type { KeyEncoding } from '../../contract/encoded-key.ts'
 import { decodeBase64 } from '../../contract/encoded-value.ts'
@@ -24,20 +22,16 @@ import type { ValueOf } from '../../contract/shape.ts'
 import { TTL_MS_MAX } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { invalidArgument } from '../command.ts'
-import { STDIO } from '../file-input.ts'
 import { SECTIONS, parsePart } from './collection-parts.ts'
 import type { Part } from './collection-parts.ts'
 import { requireNoFence, rowsOf } from './import-csv.ts'
 import type { Columns, Row } from './import-csv.ts'
-import { OBJECT_START, objectsOf } from './json-objects.ts'
+import { objectsOf } from './json-objects.ts'
 import type { ObjectText } from './json-objects.ts'
 import { shortKey } from './left-out.ts'
 
 /** Redis reports this TTL for keys that do not expire. */
 export const REDIS_NEVER_MS = -1
-
-/** A time with its zone. Without one, it would depend on the machine. Captures the day, and its number in the month. */
-const TIME = /^(\d{4}-\d\d-(\d\d))[T ][\d:.]+(?:Z|[+-]\d\d:?\d\d)$/
 
 /** An entry in the file. */
 const ENTRY = object({
@@ -87,14 +81,11 @@ export const ttlOf = ({ expiresMs, ttlMs }: ImportedEntry): number | undefined =
   expiresMs === undefined ? ttlMs : Math.max(1, expiresMs - Date.now())
 
 /** Enough to recognize a format. */
-const START_BYTES = 4096
-/** How a snapshot of Redis or Valkey begins, and how an append-only file or its manifest does. */
-const RDB_START = /^(REDIS\d{4}|VALKEY\d{3})/
-const AOF_START = /^(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|^file \S+ seq \d+/
+const START_CHARS = 4096
 
 /** Includes expired entries, because they replace earlier ones for the same key. */
 export async function* entriesIn(
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<string>,
   skippedLines: number,
   columns: Columns,
 ): AsyncGenerator<ImportedEntry> {
@@ -106,20 +97,19 @@ export async function* entriesIn(
 }
 
 async function* recordsIn(
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<string>,
   skippedLines: number,
   columns: Columns,
 ): AsyncGenerator<Row & Pick<ObjectText, 'linesBefore'>> {
-  const startOf = (first: readonly Buffer[]): string => Buffer.concat(first).toString('latin1', 0, START_BYTES)
+  const startOf = (first: readonly string[]): string => first.join('').slice(0, START_CHARS)
   // A pipe may deliver its JSON slowly.
-  const isEnough = (first: readonly Buffer[]): boolean =>
-    isJson(startOf(first), 0) || startOf(first).length === START_BYTES
+  const isEnough = (first: readonly string[]): boolean =>
+    isJson(startOf(first), 0) || startOf(first).length === START_CHARS
   const { first, all } = await peek(chunks, isEnough)
   const start = startOf(first)
-  if (RDB_START.test(start) || AOF_START.test(start)) throw new RedisFile(start)
   if ((columns.key ?? columns.value) === undefined && isJson(start, skippedLines)) {
-    for await (const { bytes, line, linesBefore } of objectsOf(all, skippedLines)) {
-      for (const members of parseObject(bytes, line)) yield { members, line, linesBefore }
+    for await (const { text, line, linesBefore } of objectsOf(all, skippedLines)) {
+      for (const members of parseObject(text, line)) yield { members, line, linesBefore }
     }
   } else {
     for await (const row of rowsOf(all, start, columns, skippedLines)) yield { ...row, linesBefore: row.line - 1 }
@@ -132,65 +122,14 @@ const isJson = (start: string, skippedLines: number): boolean =>
   /^(?:\s*(?:\/\/|#|```|~~~).*\r?\n)+[\s[]*\{\s*"/.test(start) ||
   /^[\s[]*\{\s*"/.test(start.split('\n').slice(skippedLines).join(''))
 
-/** Redis and Valkey cannot load each other's later formats. */
-const SHARED_RDB_VERSION_MAX = 11
-
-function serverFor(start: string): { readonly program: string; readonly remark: string } {
-  const version = Number(/^REDIS(\d{4})/.exec(start)?.[1])
-  if (version > SHARED_RDB_VERSION_MAX)
-    return {
-      program: 'redis-server',
-      remark: 'Use the version of Redis that wrote the file, or a later one. Valkey cannot load it.',
-    }
-  const program = 'valkey-server'
-  if (version <= SHARED_RDB_VERSION_MAX) return { program, remark: 'redis-server works too.' }
-  if (start.startsWith('VALKEY')) return { program, remark: 'Use Valkey 9 or later.' }
-  return { program, remark: 'If the file is from Redis 7.4 or later, use redis-server instead.' }
-}
-
-/** Only a server can read such a file. */
-export class RedisFile extends Error {
-  readonly #hasSnapshot: boolean
-  readonly #server: ReturnType<typeof serverFor>
-
-  constructor(start: string) {
-    super('the file is from Redis')
-    this.#hasSnapshot = RDB_START.test(start)
-    this.#server = serverFor(start)
-  }
-
-  /** `command` is the one that the user has run. An append-only file can begin with a snapshot. */
-  advice(command: string, file: string): string[] {
-    const { base, dir } = path.parse(
-      path.resolve(file === STDIO ? (this.#hasSnapshot ? 'dump.rdb' : 'appendonly.aof') : file),
-    )
-    // Since Redis 7, the log consists of several files in a directory.
-    const [, log] = /^(.+)\.(?:manifest|\d+\.(?:base|incr)\.(?:rdb|aof))$/.exec(base) ?? []
-    const isSnapshot = this.#hasSnapshot && log === undefined && !base.includes('.aof')
-    const options = isSnapshot
-      ? `--dir ${shellQuoted(dir)} --dbfilename ${shellQuoted(base)}`
-      : log === undefined
-        ? `--dir ${shellQuoted(dir)} --appendonly yes --appendfilename ${shellQuoted(base)}`
-        : `--dir ${shellQuoted(path.dirname(dir))} --appendonly yes --appenddirname ${shellQuoted(path.basename(dir))} --appendfilename ${shellQuoted(log)}`
-    return [
-      `Error: this is ${isSnapshot ? 'a snapshot (RDB)' : 'an append-only file (AOF)'} of Redis. Load it into a server, and import from there. Use a copy, because the server can change it:`,
-      `  ${this.#server.program} --port 6400 --bind 127.0.0.1 --save '' ${options} &`,
-      `  insic ${command} redis://127.0.0.1:6400`,
-      `${command === 'import' ? 'This imports all databases.' : 'This imports database 0. For each other database N, append "/N --db N".'} ${this.#server.remark}`,
-    ]
-  }
-}
-
 /** An entry, or all entries on a page. */
-function parseObject(bytes: Buffer, line: number): readonly Members[] {
-  if (!isUtf8(bytes))
-    throw invalidArgument(`line ${line} is not UTF-8. Write binary values as base64, with "encoding":"base64"`)
-  if (bytes[0] !== OBJECT_START) {
-    requireNoFence(bytes.toString('utf8'), line)
+function parseObject(text: string, line: number): readonly Members[] {
+  if (!text.startsWith('{')) {
+    requireNoFence(text, line)
     throw invalidArgument(`line ${line}: not a JSON object`)
   }
   try {
-    const json = JSON.parse(bytes.toString('utf8')) as Members
+    const json = JSON.parse(text) as Members
     return json['entries'] === undefined ? [json] : PAGE.fromWire(json['entries'])
   } catch (error) {
     // The position would be relative to the object.
@@ -200,7 +139,8 @@ function parseObject(bytes: Buffer, line: number): readonly Members[] {
 
 function parseEntry(json: Members, location: string): Omit<ImportedEntry, 'location' | 'linesBefore'> {
   try {
-    if (json['type'] === 'string') throw new Error('the list does not have this long value. Use "insic export"')
+    if (json['type'] === 'string' && json['value'] === '')
+      throw new Error('the list does not have this long value. Use "insic export"')
     const part = json['type'] === undefined ? undefined : parsePart(json)
     const others = (): Members => Object.fromEntries(Object.entries(json).filter(([name]) => !PART_MEMBERS.has(name)))
     const { key, keyEncoding, db, value, encoding, ttlMs, expiresAt } = parseMembers(
@@ -208,9 +148,10 @@ function parseEntry(json: Members, location: string): Omit<ImportedEntry, 'locat
     )
     if (part !== undefined && decodeKey(key, keyEncoding ?? null) === undefined) throw new Error('key is not base64')
     if (part !== undefined && (ttlMs ?? 1) <= 0 && ttlMs !== REDIS_NEVER_MS) throw new Error('ttl_ms must be positive')
+    const expiresMs = typeof expiresAt === 'string' ? parseExpiration(expiresAt) : undefined
+    const leftMs = expiresMs === undefined ? (ttlMs ?? undefined) : expiresMs - Date.now()
     // Otherwise, setting the TTL would fail, but the collection would still replace its key.
-    if (part !== undefined && (typeof expiresAt === 'string' ? leftUntil(expiresAt) : (ttlMs ?? 0)) > TTL_MS_MAX)
-      throw new Error('the TTL must be at most 1,000 years')
+    if (part !== undefined && (leftMs ?? 0) > TTL_MS_MAX) throw new Error('the TTL must be at most 1,000 years')
     const entry = {
       ...(part && { part }),
       key,
@@ -219,9 +160,8 @@ function parseEntry(json: Members, location: string): Omit<ImportedEntry, 'locat
       value,
       encoding: parseEncoding(encoding, value),
     }
-    if (typeof expiresAt !== 'string')
-      return { ...entry, ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : (ttlMs ?? undefined) }
-    return { ...entry, ttlMs: leftUntil(expiresAt), expiresMs: Date.parse(expiresAt) }
+    if (expiresMs === undefined) return { ...entry, ttlMs: ttlMs === REDIS_NEVER_MS ? undefined : leftMs }
+    return { ...entry, ttlMs: leftMs, expiresMs }
   } catch (error) {
     throw invalidArgument(`${location}: ${messageOf(error)}`)
   }
@@ -242,10 +182,9 @@ function parseEncoding(encoding: string | null | undefined, value: string): 'bas
   return encoding
 }
 
-function leftUntil(expiresAt: string): number {
-  const [, day = '', dayOfMonth] = TIME.exec(expiresAt) ?? []
-  const leftMs = Date.parse(expiresAt) - Date.now()
-  // JavaScript turns February 30 into March 2.
-  if (!Number.isNaN(leftMs) && new Date(day).getUTCDate() === Number(dayOfMonth)) return leftMs
+/** Without a zone, the time would depend on the machine. */
+function parseExpiration(expiresAt: string): number {
+  const expiresMs = parseTime(expiresAt)
+  if (expiresMs !== null) return expiresMs
   throw new Error('expires_at must be an existing date with a time zone, such as 2031-01-02T03:04:05Z')
 }

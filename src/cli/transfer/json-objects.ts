@@ -6,17 +6,17 @@ const QUOTE = 0x22
 const LIST_START = 0x5b
 const BACKSLASH = 0x5c
 const LIST_END = 0x5d
-export const OBJECT_START = 0x7b
+const OBJECT_START = 0x7b
 const OBJECT_END = 0x7d
 /** What can be between two objects. */
 const SEPARATORS: ReadonlySet<number> = new Set(Buffer.from(' \t\r\n,[]'))
 
 /** Only one object at a time is in memory. The largest page of `iterate entries` is smaller, and so are 32 MiB of zeros as text. */
-const OBJECT_BYTES_MAX = 200 * 1024 * 1024
+const OBJECT_CHARS_MAX = 200 * 1024 * 1024
 
 /** The JSON of an object, or a line that is not JSON. */
 export interface ObjectText {
-  readonly bytes: Buffer
+  readonly text: string
   /** The line on which it begins. The first line is 1. */
   readonly line: number
   /** To continue with this object, or with an earlier one on the same line, skip this many lines. */
@@ -29,22 +29,22 @@ class Nesting {
   #isText = false
   #isEscaped = false
 
-  /** Whether the object ends with `byte`. Text cannot contain line breaks, so an object with a missing quote ends with its line. */
-  isEnd(byte: number): boolean {
-    if (byte === NEWLINE) return this.#isText || this.#levels === 0
+  /** Whether the object ends with `code`. Text cannot contain line breaks, so an object with a missing quote ends with its line. */
+  isEnd(code: number): boolean {
+    if (code === NEWLINE) return this.#isText || this.#levels === 0
     if (this.#isEscaped) this.#isEscaped = false
-    else if (byte === BACKSLASH) this.#isEscaped = true
-    else if (byte === QUOTE) this.#isText = !this.#isText
+    else if (code === BACKSLASH) this.#isEscaped = true
+    else if (code === QUOTE) this.#isText = !this.#isText
     else if (this.#isText) return false
-    else if (byte === OBJECT_START) this.#levels += 1
-    else if (byte === OBJECT_END) return --this.#levels <= 0
+    else if (code === OBJECT_START) this.#levels += 1
+    else if (code === OBJECT_END) return --this.#levels <= 0
     return false
   }
 }
 
 /** Ignores the first `skippedLines` lines. */
 export async function* objectsOf(
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<string>,
   skippedLines: number,
 ): AsyncGenerator<ObjectText, void> {
   let line = 1
@@ -52,35 +52,32 @@ export async function* objectsOf(
   let linesBefore = skippedLines
   let openLists = 0
   let object: { readonly line: number; readonly nesting: Nesting } | undefined
-  let pieces: Buffer[] = []
-  let sizeBytes = 0
+  let text = ''
   for await (const chunk of chunks) {
     let start = 0
     for (let at = 0; at < chunk.length; at++) {
-      const byte = chunk[at] ?? NEWLINE
+      const code = chunk.charCodeAt(at)
       if (object === undefined && line > skippedLines) {
-        if (!SEPARATORS.has(byte)) {
+        if (!SEPARATORS.has(code)) {
           object = { line, nesting: new Nesting() }
           start = at
           if (line > endLine) linesBefore = line - 1
-        } else if (byte === LIST_START) openLists += 1
-        else if (byte === LIST_END) openLists -= 1
+        } else if (code === LIST_START) openLists += 1
+        else if (code === LIST_END) openLists -= 1
       }
-      if (object?.nesting.isEnd(byte) === true) {
-        yield { bytes: Buffer.concat([...pieces, chunk.subarray(start, at + 1)]), line: object.line, linesBefore }
+      if (object?.nesting.isEnd(code) === true) {
+        yield { text: text + chunk.slice(start, at + 1), line: object.line, linesBefore }
         object = undefined
-        pieces = []
-        sizeBytes = 0
+        text = ''
         endLine = line
       }
-      if (byte === NEWLINE) line += 1
+      if (code === NEWLINE) line += 1
     }
     if (object !== undefined) {
-      pieces.push(chunk.subarray(start))
-      sizeBytes += chunk.length - start
-      if (sizeBytes > OBJECT_BYTES_MAX) throw invalidArgument(`line ${object.line}: the object does not end`)
+      text += chunk.slice(start)
+      if (text.length > OBJECT_CHARS_MAX) throw invalidArgument(`line ${object.line}: the object does not end`)
     }
   }
-  if (object !== undefined) yield { bytes: Buffer.concat(pieces), line: object.line, linesBefore }
+  if (object !== undefined) yield { text, line: object.line, linesBefore }
   else if (openLists > 0) throw invalidArgument(`line ${line}: the file is incomplete, because its list does not end`)
 }

@@ -87,12 +87,15 @@ test.each([
   expect(stderr).toMatch(/^Error: line 1: .*expires_at must be an existing date with a time zone/)
 })
 
-test.each(['T01:00:00.123456+01:00', ' 00:00:00Z', 'T00:00Z'])('an expiration can end with %s', async (time) => {
-  const day = `${new Date().getUTCFullYear() + 1}-12-31`
-  await insic('import', JSON.stringify({ key: 'a', value: '1', expires_at: day + time }))
-  const { expires_at: expiresAt } = JSON.parse((await insic('-o json ttl a')).stdout) as { expires_at: string }
-  expect(Math.round(Date.parse(expiresAt) / 60_000)).toBe(Date.parse(day) / 60_000)
-})
+test.each(['T01:00:00.123456+01:00', ' 00:00:00Z', 'T00:00Z', ' 00:00:00+00', ' 02:00:00.5+02'])(
+  'an expiration can end with %s',
+  async (time) => {
+    const day = `${new Date().getUTCFullYear() + 1}-12-31`
+    await insic('import', JSON.stringify({ key: 'a', value: '1', expires_at: day + time }))
+    const { expires_at: expiresAt } = JSON.parse((await insic('-o json ttl a')).stdout) as { expires_at: string }
+    expect(Math.round(Date.parse(expiresAt) / 60_000)).toBe(Date.parse(day) / 60_000)
+  },
+)
 
 test.each([
   ['an array', '[{"key":"a","value":"1"},{"key":"b","value":"{[\\"\\\\"}]'],
@@ -151,6 +154,11 @@ describe('CSV', () => {
     expect(await entries()).toBe('b\t\nü\tA, "B"\\nC\n')
   })
 
+  test.each(['3600000.0', '3.6E+06', '36e5'])('a TTL can be written as %s', async (ttl) => {
+    await insic('import', `key,value,ttl_ms\na,1,${ttl}`)
+    expect((await insic('ttl a')).stdout).toMatch(/^(1h|59m)/)
+  })
+
   test('rows above the header can be skipped, and a warning names an ignored expiration', async () => {
     const { code, stderr } = await insic('import --key-column id --skip 1', 'By,Al\nid,value,Expiry\na, 1,soon')
     expect([code, stderr, await entries()]).toEqual([0, expect.stringContaining('"Expiry" is ignored'), 'a\t 1\n'])
@@ -178,9 +186,11 @@ test.each<[string | Uint8Array, string]>([
   ['key,value,Value\na,1,2\n', 'line 1: there are two columns "value"'],
   ['key,value\na,1\nb,"2\nc,3\n', 'line 3: a quote is misplaced or not closed'],
   ['key,value\na,"5 inch\nb,2\nc,"3"\n', 'line 2: a quote is misplaced'],
-  [Buffer.from('key,value\na,Zoë\n', 'latin1'), 'line 2 is not UTF-8. Save the file as "CSV UTF-8"'],
-  [Buffer.from('REDIS0011\xfa\x09redis-ver', 'latin1'), 'this is a snapshot (RDB) of Redis'],
-  ['*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n', 'this is an append-only file (AOF) of Redis'],
+  [Buffer.from('key,value\na,Zoë\n', 'latin1'), 'cannot read stdin: line 2 is not UTF-8. Save the file as UTF-8'],
+  [Buffer.from('REDIS0011\xfa\x09redis-ver', 'latin1'), 'cannot read stdin: the file is an RDB or AOF file'],
+  ['*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n', 'cannot read stdin: the file is an RDB or AOF file'],
+  ['key;value;ttl_ms\na;1;60.000', 'line 2: ttl_ms must be a whole number without separators, not "60.000"'],
+  ['key,value,ttl_ms\na,1,1.5', 'line 2: ttl_ms must be a whole number'],
   [
     'HSET "film:1" title "Night Train"\n',
     'this is a list of Redis commands. Run them with: REDISCLI_AUTH=$INSI_API_KEY redis-cli < FILE',
@@ -206,12 +216,9 @@ test.each([
   expect(stderr).not.toContain('hunter2')
 })
 
-test.each([
-  ['REDIS0011', 'valkey-server'],
-  ['REDIS0012', 'redis-server'],
-  ['VALKEY080', 'valkey-server'],
-])('a dump that begins with %s is loaded with %s', async (start, program) => {
-  expect((await insic('import', start)).stderr).toContain(`  ${program} --port`)
+test.each(['STRING', 'string'])('the error for the type %s says how to import strings', async (type) => {
+  const { stderr } = await insic('import', JSON.stringify({ key: 'a', type, value: '1' }))
+  expect(stderr).toMatch(/Leave it out for a string.*insic import redis:/)
 })
 
 describe('an error from the server names the line and the key', () => {

@@ -110,7 +110,7 @@ test('setnx and cas take a file in place of the new value', async () => {
 
 test('a batch with bytes that are not UTF-8 is rejected instead of altered', async () => {
   const operations = Buffer.from('[{"op":"set","key":"d","value":"\u00ff"}]', 'latin1')
-  await expect(insic(['batch'], operations)).rejects.toThrow('Error: stdin is not UTF-8.')
+  await expect(insic(['batch'], operations)).rejects.toThrow('Error: cannot read stdin: line 1 is not UTF-8.')
   await insic(['batch'], Buffer.from('[{"op":"set","key":"d","value":"/w==","encoding":"base64"}]'))
   expect(await insic(['get', 'd'])).toEqual(Buffer.from([0xff, 0x0a]))
 })

@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers'
 import { constants, zstdCompressSync } from 'node:zlib'
 import { compressor, decompressed } from '../../../src/archive/formats/compression.ts'
 import { piecesOf } from '../../../src/base/chunks.ts'
-import { utf8Of } from '../../../src/cli/file-input.ts'
+import { textOf } from '../../../src/cli/text-input.ts'
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex')
 const FIRST = zstdCompressSync('first ', { params: { [constants.ZSTD_c_checksumFlag]: 1 } })
@@ -19,9 +19,17 @@ const REPEATED = hex('28b52ffd00002b000078')
 /** In chunks of every size. */
 const chunkings = (file: Buffer): Readable[] => Array.from(file, (_, at) => Readable.from(piecesOf(file, at + 1)))
 
-describe.each([
+test('a backup with many blocks, some of which cannot be compressed, is read whole', async () => {
+  const noise = createHash('shake256', { outputLength: 300_000 }).digest()
+  const content = Buffer.concat([Buffer.alloc(900_000, 'text'), noise, Buffer.alloc(300_000)])
+  const file = await buffer(Readable.from(piecesOf(content, 10_000)).pipe(compressor()))
+  const twice = Readable.from(piecesOf(Buffer.concat([file, file]), 65_536))
+  expect((await buffer(decompressed(twice))).equals(Buffer.concat([content, content]))).toBe(true)
+})
+
+describe.each<[string, (file: AsyncIterable<Buffer>) => AsyncGenerator<Buffer | string, void>]>([
   ['a backup', decompressed],
-  ['an import', utf8Of],
+  ['an import', textOf],
 ])('%s', (_, read) => {
   test.each([
     ['one frame', [FIRST], 'first '],
@@ -33,14 +41,6 @@ describe.each([
     ],
   ])('with %s is read whole', async (_name, frames, text) => {
     for (const chunks of chunkings(Buffer.concat(frames))) expect(String(await buffer(read(chunks)))).toBe(text)
-  })
-
-  test('with many blocks, some of which cannot be compressed, is read whole', async () => {
-    const noise = createHash('shake256', { outputLength: 300_000 }).digest()
-    const content = Buffer.concat([Buffer.alloc(900_000, 'text'), noise, Buffer.alloc(300_000)])
-    const file = await buffer(Readable.from(piecesOf(content, 10_000)).pipe(compressor()))
-    const twice = Readable.from(piecesOf(Buffer.concat([file, file]), 65_536))
-    expect((await buffer(read(twice))).equals(Buffer.concat([content, content]))).toBe(true)
   })
 
   test('that ends inside a frame is refused', async () => {

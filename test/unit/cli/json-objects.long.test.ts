@@ -3,12 +3,12 @@ import { objectsOf } from '../../../src/cli/transfer/json-objects.ts'
 
 const TEXT = '\n[{"a":"}\\"{"},\n{\n"b":[{}]}, {"c":1}]\n{"d":"ü"}'
 
-test.each([1, 2, 3, 7, 100])('objects are found in chunks of %d bytes', async (size) => {
-  const chunks = async function* (): AsyncGenerator<Buffer> {
-    for (let at = 0; at < TEXT.length + 1; at += size) yield Buffer.from(TEXT).subarray(at, at + size)
+test.each([1, 2, 3, 7, 100])('objects are found in chunks of %d characters', async (size) => {
+  const chunks = async function* (): AsyncGenerator<string> {
+    for (let at = 0; at < TEXT.length + 1; at += size) yield TEXT.slice(at, at + size)
   }
   const found: unknown[] = []
-  for await (const { bytes, ...lines } of objectsOf(chunks(), 0)) found.push([bytes.toString(), lines])
+  for await (const { text, ...lines } of objectsOf(chunks(), 0)) found.push([text, lines])
   expect(found).toEqual([
     ['{"a":"}\\"{"}', { line: 2, linesBefore: 1 }],
     ['{\n"b":[{}]}', { line: 3, linesBefore: 2 }],
@@ -19,17 +19,17 @@ test.each([1, 2, 3, 7, 100])('objects are found in chunks of %d bytes', async (s
 
 test('memory does not grow with an array or with an object that does not end', async () => {
   let chunkCount = 0
-  const endless = async function* (start: string, chunk: Buffer): AsyncGenerator<Buffer> {
-    yield Buffer.from(start)
+  const endless = async function* (start: string, chunk: string): AsyncGenerator<string> {
+    yield start
     for (;;) {
       chunkCount += 1
       yield chunk
     }
   }
-  for await (const { bytes } of objectsOf(endless('[', Buffer.from('{"a":1},')), 0)) {
-    expect(bytes.toString()).toBe('{"a":1}')
+  for await (const { text } of objectsOf(endless('[', '{"a":1},'), 0)) {
+    expect(text).toBe('{"a":1}')
     if (chunkCount === 1000) break
   }
-  const unfinished = objectsOf(endless('\n{"a":', Buffer.alloc(2 ** 20, ' ')), 0)
+  const unfinished = objectsOf(endless('\n{"a":', ' '.repeat(2 ** 20)), 0)
   await expect(unfinished.next()).rejects.toThrow('line 2: the object does not end')
 })
