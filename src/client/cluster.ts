@@ -10,6 +10,7 @@ import type { InputOf, OutputOf } from '../contract/route.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
+import { blocksOf } from './transport/event-stream.ts'
 import { Resource } from './transport/http.ts'
 import type { StreamBody } from './transport/transport.ts'
 
@@ -99,20 +100,14 @@ export class Cluster extends Resource {
    */
   async compact(options: CompactOptions = {}): Promise<{ nodeId: string; left: readonly string[] }[]> {
     const { ignoreArchive, onProgress, ...others } = checked(options, 'ignoreArchive', 'onProgress')
-    const decoder = new TextDecoder()
     const nodes = new Map<string, readonly string[]>()
-    let rest = ''
-    for await (const chunk of await this.http.open(CLUSTER.compact, { ignoreArchive }, others)) {
-      const messages = (rest + decoder.decode(chunk, { stream: true })).split('\n\n')
-      rest = messages.pop() ?? ''
-      for (const message of messages) {
-        const progress = COMPACTION_PROGRESS.fromWire(JSON.parse(message.slice('data:'.length)))
-        const { errorType, left = [], nodeId = '', state, text } = progress
-        if (state === 'done') return Array.from(nodes, ([id, files]) => ({ nodeId: id, left: files }))
-        if (state === 'failed') throw new ClientError(errorType as ErrorCode, text)
-        if (state === 'node_done') nodes.set(nodeId, left)
-        onProgress?.({ nodeId, text })
-      }
+    for await (const message of blocksOf(await this.http.open(CLUSTER.compact, { ignoreArchive }, others))) {
+      const progress = COMPACTION_PROGRESS.fromWire(JSON.parse(message.slice('data:'.length)))
+      const { errorType, left = [], nodeId = '', state, text } = progress
+      if (state === 'done') return Array.from(nodes, ([id, files]) => ({ nodeId: id, left: files }))
+      if (state === 'failed') throw new ClientError(errorType as ErrorCode, text)
+      if (state === 'node_done') nodes.set(nodeId, left)
+      onProgress?.({ nodeId, text })
     }
     throw new ClientError('CONNECTION_LOST', 'The connection ended before all nodes were compacted')
   }

@@ -115,7 +115,7 @@ function frameOf<Frame>(data: string, { reviver, shape }: Omit<StreamSource<Fram
 }
 
 /** Splits a stream at the empty lines between its messages. */
-async function* blocksOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<string, void> {
+export async function* blocksOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<string, void> {
   const decoder = new TextDecoder()
   let text = ''
   for await (const chunk of body) {
