@@ -13,12 +13,12 @@ import type { KeysPage } from '../../client/key-pages.ts'
 import type { FileBody } from '../../client/transport/transport.ts'
 import { BLOBS, BLOB_WATCH_FRAME } from '../../contract/blob-routes.ts'
 import { ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
-import { row } from '../columns.ts'
 import { CommandFailure, argument, succeed } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { STDIO, readChunks } from '../file-input.ts'
 import { isReplaceable, writeWhole } from '../file-output.ts'
 import { orRemark } from '../output.ts'
+import { row } from '../row.ts'
 import { deleteKeys, printGroups, printKeys, watchKeys } from './key-values.ts'
 
 const MIB = 1024 * 1024

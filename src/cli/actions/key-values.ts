@@ -20,11 +20,11 @@ import type { Space } from '../../contract/limits.ts'
 import { programNameOf } from '../../contract/route.ts'
 import type { Route } from '../../contract/route.ts'
 import { durationFlag, parseDuration, textFlag, integerFlag, pageOf, scopeFlags } from '../arguments.ts'
-import { row, tableLines } from '../columns.ts'
 import { CommandFailure, argument, confirm, invalidArgument, succeed } from '../command.ts'
 import type { CommandContext, Run } from '../command.ts'
 import { STDIO, valueArgument } from '../file-input.ts'
 import { OK_LINE, orRemark, timeText } from '../output.ts'
+import { row } from '../row.ts'
 import { tokenWaitText } from '../token-wait.ts'
 
 const SPACE_TIMEOUT_MS = 2_000
@@ -349,6 +349,8 @@ export async function printGroups(context: CommandContext, store: Pick<KeyValueS
   }
   context.output.progress('')
   const rows = groups.map(({ bytes, group, keys }) => [String(keys), String(bytes), keyText(context, group)])
+  // Loading it would slow down commands such as get.
+  const { tableLines } = await import('../columns.ts')
   context.result(tableLines(['KEYS', 'BYTES', 'GROUP'], rows, context.output.columns), { groups })
 }
 

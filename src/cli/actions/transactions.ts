@@ -5,12 +5,12 @@ import { ClientError } from '../../client/errors.ts'
 import type { Operation, OperationResult } from '../../client/transactions.ts'
 import type { ErrorCode } from '../../contract/errors.ts'
 import { TRANSACTIONS } from '../../contract/transaction-routes.ts'
-import { row } from '../columns.ts'
 import { invalidArgument, EXIT } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { parseExactJson } from '../exact-json.ts'
 import { STDIO, fileName, readAs } from '../file-input.ts'
 import type { Line } from '../output.ts'
+import { row } from '../row.ts'
 import { textOf } from '../text-input.ts'
 
 const TXN_MEMBERS: readonly string[] = ['compare', 'then', 'else']

@@ -230,3 +230,14 @@ test.each([
   expect(ran).toMatchObject({ code, stdout: '' })
   expect(ran.stderr.split('\n').slice(-4).join('\n')).toContain(`\nError: ${message}`)
 })
+
+test('a table is aligned and shortened by the width on a terminal', () => {
+  const rows = [
+    ['注文:一覧', '注文'.repeat(5), 'a'],
+    ['e\u0301👩‍🔧', 'x', 'b'],
+  ]
+  expect(tableLines(['KEY', 'VALUE', 'N'], rows, 26).slice(1)).toEqual([
+    '注文:一覧  注文注文注…   a',
+    `e\u0301👩‍🔧${' '.repeat(8)}x${' '.repeat(13)}b`,
+  ])
+})
