@@ -2,7 +2,6 @@
 import { measureBacklog } from './backlog.ts'
 import { measureBackup, measureRestore } from './backup.ts'
 import { measureBlobs } from './blobs.ts'
-import { measureCalls } from './calls.ts'
 import { measureClients } from './clients.ts'
 import { compareWith } from './compare.ts'
 import { insiRequests, measureHttp } from './http.ts'
@@ -14,17 +13,13 @@ import { measureDistance } from './distance/distance.ts'
 import { SERVERS_MAX } from './distance/simulation.ts'
 import { measureEvents } from './events.ts'
 import { measureFailover } from './failover.ts'
-import { measureGrowth } from './growth.ts'
 import { measureIdle } from './idle.ts'
-import { measureKills } from './kills.ts'
 import { measureLarge } from './large/large.ts'
 import { measureMemory } from './memory.ts'
 import { measureNoisy } from './noisy/noisy.ts'
 import { measureRecovery } from './recovery/recovery.ts'
-import { measureRetries } from './retries.ts'
 import { measureScaling } from './scaling.ts'
 import { measureSlowNode } from './slow-node/slow-node.ts'
-import { measureStartup } from './startup.ts'
 import { measureSteadyJobs } from './steady-jobs.ts'
 import { ROOT } from './targets.ts'
 import { parseCommandLine, refuseCommandLine, wholeNumber } from '../scripts/command-line.ts'
@@ -41,7 +36,6 @@ To measure something else instead:
   --quick          with --compare, fewer and shorter rounds: about ten minutes
   --distance       latency and BullMQ across simulated zones, regions and disks, compared with etcd and Valkey. Needs Linux and cc.
                    Takes --only, --runs and --warm-up. With --compare COMMIT, also measures that commit
-  --calls          thousands of calls at once with the client library, compared with ioredis and Valkey
   --clients        10,000 clients on one node: memory for each, latency of another tenant, and their return after the leader is killed.
                    Needs Linux, and ulimit -n 20000. With --only TEXT, only the rows that contain TEXT
   --http           throughput and latency of HTTP on one node and three, compared with a bare server and etcd's gateway
@@ -50,8 +44,7 @@ To measure something else instead:
   --collections    the cost of commands on small and large collections
   --disk           bytes written for each small commit. Needs Linux, and an idle disk for TMPDIR
   --events         event fan-out, and the memory of idle subscribers
-  --growth         how the cost of common operations grows with the amount of data
-  --keys N         keys at the largest size for --growth, values for --memory, or members for --collections (default 1000000)
+  --keys N         values for --memory, or members for --collections (default 1000000)
   --noisy          a quiet tenant beside each kind of busy one, two busy tenants, twenty tenants, and an almost idle
                    tenant on uneven disks. Needs Linux, cc and ulimit -n 20000. Takes --seconds and --only 'TEXT|TEXT', such as
                    'slow disks: 50 kB'. With --compare COMMIT, also measures that commit
@@ -79,13 +72,10 @@ To measure something else instead:
   --steady-jobs N  resident memory of three nodes during N minutes of 400 BullMQ jobs a second
   --image NAME     with --steady-jobs, run the nodes in containers of 1 GiB. Needs Docker on this Linux machine.
                    With --large, the image whose Node.js runs this checkout (default: the base image in the Dockerfile)
-  --retries        sets with and without an Idempotency-Key
-  --kills N        events that 200 subscribers lose or get twice while nodes are killed N times
   --failover       how long writes stop when the leader is killed
   --scaling        processor time of each node per request, depending on which node receives it
   --idle           processor time, traffic and memory of three nodes with little or no load, compared with etcd and Valkey. Also
                    the cost of the archiver and the health check. Needs Linux. Takes --only
-  --startup        startup time and memory of an empty node, for each way to run it
 Examples:
   npm run bench
   npm run bench -- --only cache --runs 1
@@ -105,7 +95,6 @@ const options = parseCommandLine(
     backup: { type: 'boolean', default: false },
     restore: { type: 'boolean', default: false },
     blobs: { type: 'boolean', default: false },
-    calls: { type: 'boolean', default: false },
     clients: { type: 'boolean', default: false },
     collections: { type: 'boolean', default: false },
     disk: { type: 'boolean', default: false },
@@ -120,7 +109,6 @@ const options = parseCommandLine(
     'steady-jobs': { type: 'string' },
     image: { type: 'string' },
     events: { type: 'boolean', default: false },
-    growth: { type: 'boolean', default: false },
     keys: { type: 'string', default: '1000000' },
     noisy: { type: 'boolean', default: false },
     recovery: { type: 'boolean', default: false },
@@ -129,18 +117,14 @@ const options = parseCommandLine(
     checkout: { type: 'string', default: ROOT },
     'slow-node': { type: 'boolean', default: false },
     nodes: { type: 'string', default: '3,5' },
-    retries: { type: 'boolean', default: false },
     failover: { type: 'boolean', default: false },
-    kills: { type: 'string', default: '0' },
     scaling: { type: 'boolean', default: false },
-    startup: { type: 'boolean', default: false },
   },
   HELP,
 )
 const seconds = wholeNumber('seconds', options.seconds, 1, HELP)
 const runCount = wholeNumber('runs', options.runs, 1, HELP)
 const connectionCount = wholeNumber('connections', options.connections ?? (options.recovery ? '10000' : '64'), 1, HELP)
-const killCount = wholeNumber('kills', options.kills, 0, HELP)
 const warmUpSeconds = wholeNumber('warm-up', options['warm-up'], 0, HELP)
 
 function largeSizesGB(): number[] {
@@ -177,7 +161,6 @@ async function main(): Promise<void> {
   if (options.restore) return measureRestore()
   if (options['old-archive']) return measureOldArchive()
   if (options.blobs) return measureBlobs(runCount)
-  if (options.calls) return measureCalls()
   if (options.clients) return measureClients(options.only)
   if (options.memory) return measureMemory(wholeNumber('keys', options.keys, 1_000, HELP), insiRequests, seconds)
   if (options['steady-jobs'] !== undefined)
@@ -185,13 +168,9 @@ async function main(): Promise<void> {
   if (options.collections) return measureCollections(wholeNumber('keys', options.keys, 10_000, HELP))
   if (options.disk) return measureDiskWrites()
   if (options.events) return measureEvents()
-  if (options.growth) return measureGrowth(wholeNumber('keys', options.keys, 10_000, HELP))
-  if (options.retries) return measureRetries()
   if (options.failover) return measureFailover()
   if (options.scaling) return measureScaling(insiRequests, seconds)
-  if (killCount > 0) return measureKills(killCount)
   if (options.idle) return measureIdle(options.checkout, options.only)
-  if (options.startup) return measureStartup()
   const { only } = options
   if (options.large) {
     const memoryMiB = wholeNumber('limit-mib', options['limit-mib'], 256, HELP)
