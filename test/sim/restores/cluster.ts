@@ -52,14 +52,12 @@ export interface Beginning {
   readonly index: number
   readonly writes: readonly number[]
   readonly origins: readonly Origin[]
-  /** The release that has restored it, and what that has told the operator. */
-  readonly release?: Release
+  /** What the restore has told the operator. */
   readonly mayLackWrites?: boolean
 }
 
 interface Archiver {
   readonly writer: Writer
-  readonly keysAtStart: readonly string[]
   stored: LogObject | undefined
   base: { readonly timeMs: number; readonly keys: string | undefined } | undefined
 }
@@ -203,7 +201,7 @@ export class Cluster {
     const archiver = (this.archiver ??= await this.#startArchiver(program))
     const position = { through: this.#append(), timeMs: this.clock.nowMs() }
     if (!(await this.#ask(archiver.writer))) return
-    const keys = program.release.rereadsKeys ? program.keys() : archiver.keysAtStart
+    const keys = program.keys()
     const { stored } = archiver
     const isContinued = stored !== undefined && stored.through >= this.truncatedThrough
     const after = isContinued ? Math.min(stored.through, position.through) : position.through
@@ -211,7 +209,7 @@ export class Cluster {
     await this.#copyFiles(program, this.filesIn(after, position.through), keys)
     archiver.stored = await this.#storeInLog(program, { ...position, after, kind: 'log' }, keys)
     choice.isFresh = false
-    const hasOldKeys = program.release.rereadsKeys && archiver.base?.keys !== keys.join()
+    const hasOldKeys = archiver.base?.keys !== keys.join()
     if (archiver.base === undefined || hasOldKeys || archiver.base.timeMs < this.#newestBackupMs) {
       await this.#storeInLog(program, { ...position, after: position.through, kind: 'base' }, keys)
       archiver.base = { timeMs: position.timeMs, keys: keys.join() }
@@ -225,7 +223,6 @@ export class Cluster {
     const last = await findLogEnd(program.archive, this.id)
     return {
       writer: program.release.writer(this.#writerDeps(program)),
-      keysAtStart: program.keys(),
       stored: last?.end,
       base: last?.base && { timeMs: last.base.timeMs, keys: undefined },
     }
@@ -242,8 +239,8 @@ export class Cluster {
   /** What the default leader does while no archiver is storing. */
   async look(program: Program): Promise<string | null | undefined> {
     if (this.watch === undefined) {
-      const watch = program.release.watch?.(this.#writerDeps(program), this.values)
-      for (const nodeId of NODES) await watch?.noteStart(nodeId)
+      const watch = program.release.watch(this.#writerDeps(program), this.values)
+      for (const nodeId of NODES) await watch.noteStart(nodeId)
       this.watch = watch
     }
     return (await this.watch?.look())?.problem
@@ -273,7 +270,7 @@ export class Cluster {
   async stopNode(program: Program, nodeId: string, through: number, isReplaced = false): Promise<void> {
     const { truncatedThrough, values } = this
     const timeMs = this.clock.nowMs()
-    await program.release.stop?.({
+    await program.release.stop({
       ...this.#writerDeps(program),
       settings: values,
       expectsArchiver: values.archiveLog,

@@ -3,6 +3,7 @@ import { must } from '../../../src/base/assert.ts'
 import { NODES } from './cluster.ts'
 import type { Cluster, Values } from './cluster.ts'
 import { Violation } from './ledger.ts'
+import { CURRENT } from './release.ts'
 import type { Release } from './release.ts'
 import { playReplacement } from './replacement.ts'
 import { playSnapshots } from './snapshots.ts'
@@ -42,8 +43,8 @@ export type Fault = (typeof FAULTS)[number] | 'volume snapshots'
 
 export interface Scenario {
   readonly seed: number
-  /** Each cluster that starts runs one of them. */
-  readonly releases: readonly Release[]
+  /** Default: the real code. */
+  readonly release?: Release
   /** Default: a random half. */
   readonly faults?: readonly Fault[]
   /** In addition to those. */
@@ -51,11 +52,11 @@ export interface Scenario {
 }
 
 /** Resolves with the rule that was broken, whose message tells the whole story, or with null. */
-export async function runScenario({ also = [], faults, releases, seed }: Scenario): Promise<Violation | null> {
-  const world = new World(seed, must(releases[0], 'there is a release'))
+export async function runScenario({ also = [], faults, release = CURRENT, seed }: Scenario): Promise<Violation | null> {
+  const world = new World(seed, release)
   const chosen = [...(faults ?? FAULTS.filter(() => world.chance(40))), ...also]
   try {
-    await new Story(world, releases, chosen).run()
+    await new Story(world, chosen).run()
     return null
   } catch (error) {
     const story = `\nseed ${seed}, with ${chosen.join(', ')}\n${world.trace.join('\n')}`
@@ -69,16 +70,14 @@ export async function runScenario({ also = [], faults, releases, seed }: Scenari
 
 class Story {
   readonly #world: World
-  readonly #releases: readonly Release[]
   readonly #faults: readonly Fault[]
   #values: Values
   /** The cluster that the operator takes for production. */
   #current!: Cluster
   #nameCount = 0
 
-  constructor(world: World, releases: readonly Release[], faults: readonly Fault[]) {
+  constructor(world: World, faults: readonly Fault[]) {
     this.#world = world
-    this.#releases = releases
     this.#faults = faults
     world.skewMsMax = faults.includes('clocks') ? 2 * HOUR_MS : 0
     world.fileChance = faults.includes('files') ? 30 : 0
@@ -204,7 +203,8 @@ class Story {
   async #deleteNamespace(cluster: Cluster): Promise<boolean> {
     const world = this.#world
     const delayMs = this.#faults.includes('late hook') ? world.random.int(4) * 10_000 : 0
-    const hasArchiver = cluster.values.archiveLog && (await world.release.outlasts(delayMs))
+    // The archiver would wait for late nodes, but nothing may depend on that.
+    const hasArchiver = cluster.values.archiveLog && delayMs === 0
     let isComplete = true
     cluster.isRunning = false
     for (const nodeId of NODES) {
@@ -241,7 +241,7 @@ class Story {
     if (wasChosen || choice !== this.#values.choice || this.#world.isTroubled) return
     // A sign of life that has stalled can arrive after the stop.
     const isOrderly = acknowledged.length > 0 && !this.#faults.includes('stalls')
-    if (isOrderly && this.#current.beginning.mayLackWrites && this.#releases.length === 1)
+    if (isOrderly && this.#current.beginning.mayLackWrites)
       throw new Violation('false alarm', `${this.#current.id} has every write`)
     if (lacking.size > 0) throw new Violation('lost write', `deleting the namespace has lost ${[...lacking].join()}`)
   }
@@ -259,7 +259,8 @@ class Story {
   async #start(released?: Cluster): Promise<void> {
     const world = this.#world
     const previous = this.#current as Cluster | undefined
-    world.release = must(world.pick(this.#releases), 'there is a release')
+    // The seeds that tests name depend on this draw.
+    world.pick([world.release])
     const evidence = released ? { released } : {}
     // A first attempt can crash at any point.
     let cluster = world.stallChance > 0 ? await this.#await(world.founder(this.#values, evidence), 7) : undefined

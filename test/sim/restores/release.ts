@@ -1,4 +1,5 @@
-// The code of a release, as the model uses it. The model itself only plays the nodes, and the loops that call this code.
+// The code under test, as the model uses it, so that a test can plant faults in it.
+// The model itself only plays the nodes, and the loops that call this code.
 import type { Archive } from '../../../src/archive/archive.ts'
 import { writeEnd } from '../../../src/archive/catalog/history.ts'
 import type { Position } from '../../../src/archive/catalog/history.ts'
@@ -41,16 +42,12 @@ export interface Writer {
 }
 
 export interface Release {
-  /** Its programs read the key from a file again. Otherwise, they keep the variable that they were started with. */
-  readonly rereadsKeys: boolean
   founder(deps: FounderDeps): () => Promise<Step>
   writer(deps: WriterDeps): Writer
-  /** Whether an archiver that is told to stop is still there when the nodes stop, so much later. */
-  outlasts(delayMs: number): Promise<boolean>
   noteEnd(archive: Archive, cluster: string, timeMs: number): Promise<void>
   prune(archive: Archive, cluster: string, keep: number): Promise<unknown>
-  watch?(deps: WriterDeps, settings: RestoreSettings): LocationWatch
-  stop?(deps: LastWritesDeps<Page>): Promise<void>
+  watch(deps: WriterDeps, settings: RestoreSettings): LocationWatch
+  stop(deps: LastWritesDeps<Page>): Promise<void>
 }
 
 export const bootstrapOf = ({ clock, evidence, indexOf, open, settings, stage, verify }: FounderDeps): Bootstrap =>
@@ -65,7 +62,6 @@ export const bootstrapOf = ({ clock, evidence, indexOf, open, settings, stage, v
   })
 
 export const CURRENT: Release = {
-  rereadsKeys: true,
   founder(deps) {
     const bootstrap = bootstrapOf(deps)
     return () => bootstrap.step(deps.replacing)
@@ -80,8 +76,6 @@ export const CURRENT: Release = {
       noteStored: (position, span) => lease.writer.noteStored(position, span),
     }
   },
-  // It would, but nothing may depend on that.
-  outlasts: async (delayMs) => delayMs === 0,
   noteEnd: writeEnd,
   prune: (archive, cluster, keep) => removeSurplus(archive, { cluster, keep }),
   watch: (deps, settings) => new LocationWatch(deps, settings),

@@ -14,7 +14,7 @@ import { SeededRandom } from '../../support/seeded-random.ts'
 import { Cluster, contentOf } from './cluster.ts'
 import type { Beginning, Content, Program, Values } from './cluster.ts'
 import { Ledger, Violation } from './ledger.ts'
-import { CURRENT, bootstrapOf } from './release.ts'
+import { bootstrapOf } from './release.ts'
 import type { FounderDeps, Release, Step } from './release.ts'
 import { Storage } from './storage.ts'
 
@@ -48,7 +48,6 @@ class Connection {
       () => void (this.isBusy = false),
       (error: Error) => {
         this.isBusy = false
-        // Each release has its own class.
         if (error.name !== 'ArchiveError') throw error
       },
     )
@@ -87,7 +86,7 @@ export class World {
   readonly clusters = new Map<string, Cluster>()
   readonly ledger = new Ledger(this.storage, this.clusters)
   readonly trace: string[] = []
-  release: Release
+  readonly release: Release
   keys: readonly string[] = []
   /** In percent. */
   stallChance = 0
@@ -290,7 +289,6 @@ export class World {
         index,
         writes: source.writesThrough(through).filter((write) => !lostFiles.some((file) => file.write === write)),
         origins: [origin, ...source.beginning.origins],
-        release: this.release,
         mayLackWrites: detailsOf(manifest, intent)['may_lack_writes'] === true || lostFiles.length > 0,
       }
       staged = { beginning, location, sequence: stepSequence }
@@ -360,7 +358,7 @@ export class World {
       throw new Violation('no way back', `the disks of ${old.id} are deleted`)
     const isKnown = (one: Cluster): boolean =>
       this.storage.below(location).some((path) => path.startsWith(`log/${one.id}`)) ||
-      (one.beginning.release === CURRENT && this.storage.objects.has(`${location}history/${one.id}.json`))
+      (one.beginning.origins.length > 0 && this.storage.objects.has(`${location}history/${one.id}.json`))
     const ahead = [...this.clusters.values()].find(
       (one) => !one.isRunning && one.index >= beginning.index && isKnown(one),
     )
@@ -409,7 +407,7 @@ export class World {
     const all = [...new Set([...lacking, ...lackingOwn])]
     if (all.length > 0 && !isChosen) throw new Violation('lost write', `${cluster.id} lacks ${all.join()}`)
     this.ledger.giveUp(location, lackingOwn)
-    if (parent !== undefined && this.release === CURRENT) this.#judgeRestore(cluster, parent, replacing)
+    if (parent !== undefined) this.#judgeRestore(cluster, parent, replacing)
     for (const old of restored === undefined ? this.clusters.values() : [])
       if (!old.isRunning && old.values.location === location && !this.ledger.hasData(location, old))
         this.#overlooked.add(old)
