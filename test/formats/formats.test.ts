@@ -30,8 +30,8 @@ const LATEST = await readFile(path.join(import.meta.dirname, '../../.ci/latest-r
 const latest = COMMITS.filter((commit) => LATEST.startsWith(commit))
 /** These releases get every test. Of the others, only the data of three killed nodes is opened. */
 const THOROUGH = HAS_ALL_CASES || latest.length === 0 ? COMMITS : latest
-/** Commits between releases. The next release has all their formats. */
-const LEFT_OUT = HAS_ALL_CASES ? [] : ['120b02be', '5bd05883', 'cfbff27f', 'feedbb2f']
+/** Commits between releases. They are the only samples of a state with format 5 or 6. */
+const LEFT_OUT = HAS_ALL_CASES ? [] : ['5bd05883', 'cfbff27f']
 
 const homeOf = (commit: string, name: string): string => path.join(import.meta.dirname, commit, name)
 

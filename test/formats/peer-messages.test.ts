@@ -1,5 +1,4 @@
-// Messages from nodes of earlier releases must keep their meaning, because a cluster is upgraded one node at a time. There are none from
-// 1606b950, because its nodes cannot be in a cluster with newer ones.
+// Messages from nodes of the latest release must keep their meaning, because a cluster is upgraded one node at a time.
 import { readFile, readdir } from 'node:fs/promises'
 import path from 'node:path'
 import { must } from '../../src/base/assert.ts'
