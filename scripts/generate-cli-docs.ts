@@ -24,6 +24,9 @@ const EXIT_CODES: readonly (readonly [number, string])[] = [
   [EXIT.noQuorum, '`cluster status`: the node that responds reaches no quorum.'],
 ]
 
+/** The other former names still work, but the manual no longer promises that. */
+const GO_NAMES = /^(blob (upload|download|delete|iterate)$|api |admin insight )/
+
 /** An argument or a flag. */
 interface Parameter {
   readonly name: string
@@ -70,10 +73,12 @@ export function renderCliDocs(): Promise<GeneratedFile> {
     '## Commands',
     ...GROUPS.flatMap((group) => [`### ${group.title}`, ...renderGroup(group.commands)]),
     '## Older commands',
-    'These names work too, and so does `--entity` for `--tenant`:',
+    'These names from the Go version work too:',
     table(
       ['Other name', 'Command'],
-      COMMANDS.flatMap((one) => (one.formerName === undefined ? [] : [[code(one.formerName), code(nameOf(one))]])),
+      COMMANDS.flatMap(({ formerName = '', ...one }) =>
+        GO_NAMES.test(formerName) ? [[code(formerName), code(nameOf(one))]] : [],
+      ),
     ),
     'The following commands also work, but `insic help` does not list them.',
     ...renderGroup(REPLACED_COMMANDS),

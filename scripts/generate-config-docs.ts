@@ -102,13 +102,15 @@ function optionTables(): string {
 }
 
 function tableOf(options: readonly Option[]): string {
-  const rows = options.map((option) => [
-    code(option.name),
-    code(option.environment),
-    defaultOf(option),
-    option.unit,
-    option.description + (option.flag ? ` Flag: ${code(option.flag)}.` : ''),
-  ])
+  const rows = options
+    .filter(({ replacedBy }) => replacedBy === undefined)
+    .map((option) => [
+      code(option.name),
+      code(option.environment),
+      defaultOf(option),
+      option.unit,
+      option.description + (option.flag ? ` Flag: ${code(option.flag)}.` : ''),
+    ])
   return table(['Option', 'Environment', 'Default', 'Unit', 'Meaning'], rows)
 }
 

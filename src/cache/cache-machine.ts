@@ -9,7 +9,6 @@ import { ChangeCollector, writeChangeOf } from '../state/changes.ts'
 import type { WriteChange } from '../state/changes.ts'
 import { isPage, isPiece, mayBeQueue, ownExpiryOf } from '../state/collection-records.ts'
 import type { CommandResult, TxnCommand } from '../state/commands/commands.ts'
-import { FORMATS } from '../state/formats.ts'
 import { loadState } from '../state/loaded-state.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
 import { APPLIED_KEY, INITIAL_POINT, decodeAppliedPoint } from '../state/meta-records.ts'
@@ -37,8 +36,6 @@ const CACHE_RESULTS_BYTES_MAX = 8 * 1024 * 1024
 interface MemoryParts {
   readonly entities: EntityTable
   readonly useOrder: UseOrder
-  /** Whether the replicated state does. */
-  readonly allowsStringPieces?: () => boolean
 }
 
 export class CacheMachine extends StateMachine {
@@ -270,10 +267,6 @@ export class CacheMachine extends StateMachine {
   /** Reads everything that is kept beside the store from it again. */
   reload(): Promise<void> {
     return this.exclusively(() => this.loadAgain())
-  }
-
-  protected override format(): number {
-    return Math.max(super.format(), this.#parts.allowsStringPieces?.() === true ? FORMATS.stringPieces.format : 0)
   }
 
   protected override async load(store: OrderedStore): Promise<LoadedState> {

@@ -34,11 +34,7 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number, 
   const stores = new ReplaceableMemoryStore()
   const useOrder = new UseOrder()
   const residence = { isInMemory: false }
-  const parts = {
-    entities: new SharedEntities(reader),
-    useOrder,
-    allowsStringPieces: () => reader.has('stringPieces'),
-  }
+  const parts = { entities: new SharedEntities(reader), useOrder }
   const machine = await CacheMachine.openEmpty(stores, parts, pause)
   const storedCache = new StoredCacheReader(() => state.loaded)
   const gate = new CacheGate(reader, storedCache)

@@ -93,7 +93,7 @@ export async function wholeState(
   }
   for (const entry of usage) contentSum = addToSum(contentSum, checksumOf(entry))
   for await (const entry of cacheRecords(entries, omitted)) contentSum = addToSum(contentSum, checksumOf(entry))
-  // Earlier releases must also refuse a restored state whose only collections are cache entries.
+  // The format of the restored state must also cover its cache entries.
   const cachePoint = entries.get(APPLIED_KEY)
   const cached = cachePoint === undefined ? applied : decodeAppliedPoint(cachePoint)
   const point = encodeAppliedPoint({ ...applied, contentSum, format: Math.max(applied.format, cached.format) })

@@ -21,8 +21,7 @@ export const MODES: Readonly<Record<string, string>> = {
 export const SHELL =
   'On a terminal, insic without a command opens an interactive shell, which also runs Redis commands.'
 
-const OLDER_COMMANDS_NOTE =
-  'The commands of earlier versions still work. See "Older commands" in docs/reference/CLI.md.'
+const OLDER_COMMANDS_NOTE = 'The commands of the Go version also work. See "Older commands" in docs/reference/CLI.md.'
 
 export const PRECEDENCE =
   'insic uses the first of these that is available: (1) --public, --private, --config or --context, (2) INSI_PUBLIC_ADDRESS or INSI_PRIVATE_ADDRESS, (3) the current context, unless INSI_API_KEY or INSI_TOKEN_FILE is set, (4) the first of cluster.yaml, /etc/insi/cluster.yaml and data/cluster.yaml that exists, (5) INSI_URL, (6) localhost:8080 and localhost:8081. insic rejects --config while the variables in (2) are set. With a file in the current directory, insic sends an API key from the environment to other machines only if --config names the file.'

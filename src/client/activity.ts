@@ -53,7 +53,7 @@ export function backlogOf({ groups, isConsumed, members, type }: LongCollection)
 }
 
 /** A collection that was filled once and never consumed may not be a queue. */
-export const isFallingBehind = ({ growthPerMinute, isConsumed, isGrowing = true }: LongCollection): boolean =>
+export const isFallingBehind = ({ growthPerMinute, isConsumed, isGrowing }: LongCollection): boolean =>
   (growthPerMinute ?? 0) > 0 && (isGrowing || isConsumed)
 
 const URGENCY = { lags: 2, isConsumed: 1, isOnlyLong: 0 }

@@ -58,7 +58,7 @@ export interface UploadOptions extends CallOptions, FileHeaders {
   readonly onProgress?: (receivedBytes: number) => void
 }
 
-export const UPLOAD_OPTIONS = ['overwrite', 'contentType', 'size', 'upload', 'onProgress', ...HEADERS] as const
+const UPLOAD_OPTIONS = ['overwrite', 'contentType', 'size', 'upload', 'onProgress', ...HEADERS] as const
 
 /** A file from a browser or a server. Streams can have any size. */
 export type FileContent =

@@ -143,7 +143,7 @@ export function declaredLimitsText(
   { declared, hasConfiguredLimits, owner }: EntityInsight,
   name: string,
 ): string | undefined {
-  // Earlier releases leave these fields out. The reconciler sets the owner.
+  // The reconciler sets the owner.
   const places = [
     ...(owner === '' ? [] : [`the Helm value tenants.${name}.limits`]),
     ...(hasConfiguredLimits === false ? [] : [`entities.${name}.limits in cluster.yaml`]),
@@ -167,11 +167,11 @@ export function busyTenants({ top, unreportedNodes }: Pick<Overview['entities'],
   const doubt = unreportedNodes ? '. Not all nodes have reported, so another tenant may cause more' : ''
   return top
     .filter(
-      ({ waiting = 0, workPerSecond = 0, workShare = 0 }) =>
+      ({ waiting, workPerSecond, workShare }) =>
         waiting > 0 || (workShare >= BUSY_SHARE_MIN && workPerSecond >= BUSY_PER_SECOND_MIN),
     )
     .slice(0, BUSY_COUNT_MAX)
-    .map(({ keyUuid, name, waiting = 0, workPerSecond = 0, workShare = 0 }) => {
+    .map(({ keyUuid, name, waiting, workPerSecond, workShare }) => {
       const waits = waiting === 0 ? '' : `, and ${waiting} of its requests ${waiting === 1 ? 'waits' : 'wait'}`
       return {
         keyUuid,

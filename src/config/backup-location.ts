@@ -6,7 +6,7 @@ const ADDRESS = /^[\w+.@-]{2,}:\//
 const STORAGE = /^(?:s3a?|gc?s|az|azure|b2|sftp|rclone|file|arn|https?)(?::|\/\/)/i
 const GOOGLE = /^gc?s\b|\bstorage\.(?:googleapis|cloud\.google)\.com\b/i
 
-export const isQuoted = (text: string): boolean => /^\s*["']/.test(text)
+const isQuoted = (text: string): boolean => /^\s*["']/.test(text)
 
 /** Null for a path or an S3 location. The message does not repeat `text`, which can contain a password. */
 export function locationProblem(text: string): string | null {

@@ -183,7 +183,7 @@ export const BLOBS = {
     countedAs: 'blob.commit',
     fields: [KEY, TARGET, OVERWRITE],
     header: REVISION_HEADER,
-    errors: ['KEY_NOT_FOUND', 'BLOB_EXISTS', 'BLOB_CHANGED', 'DISK_LIMIT_EXCEEDED', 'DISK_FULL', 'UPGRADE_PENDING'],
+    errors: ['KEY_NOT_FOUND', 'BLOB_EXISTS', 'BLOB_CHANGED', 'DISK_LIMIT_EXCEEDED', 'DISK_FULL'],
     meaning: 'Gives a file another key, in one step. See [Move and copy files](../FILES.md#move-and-copy-files).',
   }),
   delete: route('write', group('blob', 'write'), {

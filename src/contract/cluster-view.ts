@@ -78,10 +78,10 @@ export const CLUSTER_STATUS = object({
     checkedAt: nullable(time),
     /** Values that were damaged and lost, and have not been overwritten or deleted since. */
     lostValues: count(),
-    /** It has a copy of every file. Earlier releases leave this out. */
+    /** It has a copy of every file. Absent if the view is `limited`. */
     hasAllFiles: optional(boolean()),
   }),
-  /** Whether the previous release can read the data. `kept`: no write can change that. New clusters and earlier releases leave this out. */
+  /** Whether the previous release can read the data. `kept`: no write can change that. Absent if the view is `limited`. */
   rollback: optional(
     object({
       release: string('0.8.0'),

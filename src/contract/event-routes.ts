@@ -92,7 +92,7 @@ export const EVENTS = {
 } as const
 
 /**
- * A client offers this as a subprotocol, or as a parameter in `Accept`, to get frequent heartbeats on any stream. Earlier releases ignore it.
+ * A client offers this as a subprotocol, or as a parameter in `Accept`, to get frequent heartbeats on any stream.
  * A node confirms it with a first comment, such as `: heartbeats 3000 1700000000000`, which has their interval and its time in milliseconds.
  */
 export const HEARTBEATS_WANTED = 'insi.heartbeats'

@@ -36,7 +36,7 @@ export type AskedRule = Omit<Rule, 'permissions'> & { readonly permissions: Rule
 
 export const ANY_UPLOAD = { maxUploadBytes: null, uploadTypes: null } as const
 
-/** Whether earlier releases can store and check these rules. */
+/** Whether there is only one rule, with nothing but prefixes and topics. Such rules have a shorter format. */
 export function isSimple([first, second]: readonly Rule[]): boolean {
   if (first === undefined || second !== undefined) return false
   return (

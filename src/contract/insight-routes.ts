@@ -40,8 +40,8 @@ export const ENTITY = object({
   keyUuid: string('<uuid>'),
   /** `restoring`: it cannot be used yet. */
   status: choice('active', 'deleting', 'restoring'),
-  /** `root`, or the name of an admin's operator key. Earlier releases leave this out. */
-  createdBy: optional(string('root')),
+  /** `root`, or the name of an admin's operator key. */
+  createdBy: string('root'),
   /** True if the chart, the configuration or admin/api/ensure has declared it. */
   declared: optional(boolean()),
   /** What admin/api/ensure has stored, or else empty. Only for declared entities. */
@@ -193,8 +193,8 @@ const LONG_COLLECTION = object({
   members: count(1200),
   /** How much `members` has changed in the last minute. Null in the first seconds in which the node knows the key. */
   growthPerMinute: nullable(integer(300)),
-  /** It keeps growing, unlike one that was filled once. Releases before 0.4.0 do not say. */
-  isGrowing: named('growing', optional(boolean())),
+  /** It keeps growing, unlike one that was filled once. */
+  isGrowing: named('growing', boolean()),
   /** The node has seen it shrink repeatedly, as a queue with workers does. */
   isConsumed: named('consumed', boolean()),
   /** The consumer groups of a stream, as in XINFO GROUPS. Bytes of a name that are not text are escaped. */
@@ -246,8 +246,8 @@ const SLOW_COMMAND = object({
   /** When it ended. */
   timeMs: count(1_767_323_045_678),
   durationMs: quantity,
-  /** The duration without the time spent waiting. 0 for brief commands, and absent if the release of its node is too old. */
-  runningMs: optional(quantity),
+  /** The duration without the time spent waiting. 0 for brief commands. */
+  runningMs: quantity,
   /** A Redis command, or the name of a route. */
   command: string('EVALSHA'),
   /** The first one, or the prefix of a request. */
@@ -302,7 +302,7 @@ export const TRAFFIC = {
     countedAs: 'limits',
     path: '/activity/slow',
     fields: [ROWS],
-    output: object({ commands: listOf(SLOW_COMMAND), groups: optional(listOf(SLOW_GROUP)), silentNodes: SILENT_NODES }),
+    output: object({ commands: listOf(SLOW_COMMAND), groups: listOf(SLOW_GROUP), silentNodes: SILENT_NODES }),
     meaning:
       `Lists the tenant's Redis commands and HTTP requests that took at least 100 ms, slowest first. ` +
       `Those of the last five minutes come before older ones. Each node remembers ${SLOW_COMMANDS_MAX}. ` +

@@ -7,7 +7,7 @@ export const OPERATOR_KEY = /^insi_[\w-]{23}[EF]/
 /** Hexadecimal digits in base64. */
 export const ROOT_KEY = /^(?:[M-OYZ]\w{3}){21}[M-OYZ]\w==$/
 export const SIGNED_TOKEN = /^[\w-]{40,}\.[\w-]*\.[\w-]*$/
-/** With this `typ` in its header, a token's `key_prefixes` are exact keys of files. Earlier releases accept it, but only check the prefix. */
+/** With this `typ` in its header, a token's `key_prefixes` are exact keys of files. */
 export const LINK_TOKEN_TYPE = 'link'
 
 /** Whether the text looks like anything but a chosen key. */

@@ -55,7 +55,7 @@ const PROBLEM = {
   runbook: string('InsiDiskStalled'),
   cure: string('Check the volume'),
 } as const
-/** Whose requests were refused in the last five minutes. Earlier releases leave this out. */
+/** Whose requests were refused in the last five minutes. */
 const REFUSED = optional(listOf(object({ entity: string('myapp'), reason: string('disk') })))
 /** What a restore would get if the cluster were lost now. */
 export const PROTECTION = object({
@@ -98,7 +98,7 @@ export const OVERVIEW = route('node', VIEWER, {
     archivedUntil: optional(time),
     /** Absent if the nodes know of no backup location and no archiver. */
     protection: optional(PROTECTION),
-    /** Absent in earlier releases. */
+    /** Absent if the view is `limited`. */
     hasBackupLocation: optional(boolean()),
     operations: OPERATION_RATES,
     entities: object({
@@ -112,12 +112,12 @@ export const OVERVIEW = route('node', VIEWER, {
           keyUuid: string('<uuid>'),
           name: string('myapp'),
           requestsPerSecond: quantity,
-          /** A small HTTP request counts as 1. Earlier releases leave out this and the next two. */
-          workPerSecond: optional(quantity),
+          /** A small HTTP request counts as 1. */
+          workPerSecond: quantity,
           /** Its part of the recent work of all tenants, from 0 to 1. */
-          workShare: optional(quantity),
+          workShare: quantity,
           /** Requests that wait in its lines. */
-          waiting: optional(count()),
+          waiting: count(),
           ...USED,
           quotaUsage: mapOf(nullable(quantity)),
         }),
@@ -168,8 +168,7 @@ export const slownessOf = ({ durationMs, runningMs = 0 }: Pick<SlowRequest, 'dur
 
 export const NODE_REQUESTS = object({
   nodeId: string('node0'),
-  /** Earlier releases leave this out. */
-  version: optional(string('1.0.0')),
+  version: string('1.0.0'),
   cpuCores: absentOrNull(quantity),
   diskFreeBytes: absentOrNull(count()),
   load: listOf(LOAD),

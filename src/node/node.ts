@@ -555,7 +555,6 @@ function replicaOptions(
     mayBootstrap: nodeId === config.defaultLeader,
     // Root's databases are durable, like those of a new tenant.
     firstCommand: encodeCommand({ type: 'settings.set', timeMs: 0, entityId: ROOT_ENTITY_ID, cacheBits: 0 }),
-    leaderWaitMs: Math.min(FIXED_OPTIONS.leaderWaitMs, limits.proposalTimeoutMs),
     stateHashIntervalEntries: STATE_HASH_INTERVAL,
   }
 }

@@ -26,10 +26,7 @@ const tokenDemand = struct({
   ...rateSubject.fields,
   /** Tokens that the node owes, or that its requests are waiting for. */
   waiting: uint,
-  /**
-   * If `whole`, tokens that the request uses as well, but that do not have to be available yet. Otherwise it is ignored: earlier releases
-   * ask for tokens in advance with it.
-   */
+  /** If `whole`, tokens that the request uses as well, but that do not have to be available yet. Otherwise it is ignored. */
   extra: uint,
   /** The `waiting` tokens are for a single request, which needs all of them or none. */
   whole: boolean,
@@ -245,7 +242,6 @@ export const SERVICE_RESPONSES = {
   'backup-waits': struct({}),
   /**
    * Answers `identity` for a node without data whose identity marker names a cluster, or cannot be read (`markedClusterId` is null).
-   * Releases before 0.4.0 ignore it. They take the node for silent, so they do not create a cluster either.
    */
   marked: struct({
     nodeId: string,

@@ -94,7 +94,7 @@ export class Replacement extends SideLoop<Observation> {
     return requests
   }
 
-  /** Rejects if the node does not respond, or is from an earlier release. */
+  /** Rejects if the node does not respond. */
   #ask(pods: readonly PodView[], name: string, order: ReplacementOrder): Promise<ReplacementReport> {
     const own = pods.filter((pod) => pod.name === name)
     return this.deps.raft.aside(own, (http) => http.ask(CLUSTER.replace, order, { timeoutMs: ANSWER_TIMEOUT_MS }))

@@ -59,7 +59,7 @@ export class StalledRollout extends SideLoop<Snapshot, Pick<ReconcilerDeps, 'clo
     )
   }
 
-  /** In every release, a member without a leader responds with its own view, and other nodes with NO_LEADER. */
+  /** A member without a leader responds with its own view, and other nodes with NO_LEADER. */
   #isClusterless(pod: PodView): Promise<boolean> {
     return this.deps.raft
       .aside([pod], (http) => http.ask(CLUSTER.status, {}, { timeoutMs: ANSWER_TIMEOUT_MS }))

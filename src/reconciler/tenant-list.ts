@@ -32,7 +32,7 @@ export interface TenantAddress {
 export interface TenantList {
   readonly address: TenantAddress
   readonly tenants: readonly Tenant[]
-  /** Names. They are not in `tenants`, because earlier releases would create them. */
+  /** The names of the tenants to delete. */
   readonly deleted?: readonly string[]
   /** The ConfigMaps to fill with the CA. */
   readonly caConfigMaps?: readonly SecretName[]

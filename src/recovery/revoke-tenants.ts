@@ -283,7 +283,7 @@ async function revoke(state: StateMachine, entity: EntityRecord, nodeId: string)
   )
 }
 
-/** Every release knows these commands, so they do not affect which formats are kept. */
+/** The previous release knows these commands, so they do not affect which formats are kept. */
 async function apply(
   state: StateMachine,
   commands: readonly Command[],

@@ -4,6 +4,7 @@ import { assert } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Random } from '../base/random.ts'
+import { PROPOSAL_TIMEOUT_MS } from '../peers/replicator.ts'
 import type { MemberId, RaftOptions } from '../raft/types.ts'
 import type { FormatHold } from './membership/format-hold.ts'
 import type { NodeIdentity } from './membership/identity.ts'
@@ -64,6 +65,10 @@ export interface ReplicaOptions extends CoreOptions {
 /** Options that are not part of the configuration. */
 export const FIXED_OPTIONS = {
   leaderWaitMs: 5_000,
+  proposalTimeoutMs: PROPOSAL_TIMEOUT_MS,
+  retryMinMs: 200,
+  retryMaxMs: 5_000,
+  uncommittedSizeBytesMax: 64 * 1024 * 1024,
   paceRoundMs: 500,
   pendingProposalsSizeBytesMax: 64 * 1024 * 1024,
 } as const satisfies Partial<ReplicaOptions>

@@ -155,16 +155,6 @@ export const valueBytesOf = (record: Payload): number =>
 export const chargedBytesOf = (storeKey: Uint8Array, record: Payload): number =>
   isPiece(storeKey) ? 0 : storeKey.length - DATA_KEY_OFFSET + valueBytesOf(record)
 
-/** Whether only releases with long values can read the record. */
-export function isOfLongValue(record: {
-  readonly key: Uint8Array
-  readonly value: Uint8Array
-  readonly isCollection?: boolean
-}): boolean {
-  const [first] = record.value
-  return record.isCollection === true ? first === STRING_CODE : isPageKey(record.key) && first === PIECES_MARK
-}
-
 /** What commands find instead of a value. */
 export const foundHead = ({ memberCount, sizeBytes, type }: CollectionSummary, expiresAtMs: number) =>
   type === 'string' ? { sizeBytes: memberCount, expiresAtMs } : { sizeBytes, expiresAtMs, type }

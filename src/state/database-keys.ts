@@ -27,7 +27,7 @@ const MARK_BYTES = 2
 const isStandard = ({ number, space }: Database): boolean => STANDARD_DATABASES[space].number === number
 const marked = ({ number }: Database, name: Uint8Array): Buffer => Buffer.concat([Buffer.of(MARK, number), name])
 
-/** Whether only releases with databases can use the key. */
+/** Whether the key begins with the number of its database. */
 export const isMarked = (storedKey: Uint8Array): boolean => storedKey[0] === MARK
 
 export function storedKeyOf(database: Database, name: Buffer): Buffer {

@@ -205,11 +205,6 @@ export class StateMachine {
     await this.stores.close()
   }
 
-  /** The format in which the next entries are applied. */
-  protected format(): number {
-    return this.#state.applied.format
-  }
-
   protected load(store: OrderedStore): Promise<LoadedState> {
     return loadState(store)
   }
@@ -243,9 +238,9 @@ export class StateMachine {
     const { store, tables, applied, checkpoints, notedCounts } = this.#state
     const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
     writes.onRead = () => (this.slowReadCount += 1)
-    const { index, timeMs, nextEntityId, nextEventId } = applied
+    const { index, timeMs, nextEntityId, nextEventId, format } = applied
     const changes = new ChangeCollector(this.listener)
-    const ids = { nextEntityId, nextEventId, format: this.format() }
+    const ids = { nextEntityId, nextEventId, format }
     const counts = { evictionCount: 0, readBytes: 0 }
     const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied

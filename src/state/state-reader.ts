@@ -18,8 +18,7 @@ import { onceKeyOf } from './commands/command-codec.ts'
 import type { CommandResult, EntityId, Space } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS, databaseIn, storedPrefixesOf } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
-import { commandVersionOf, hasFeature } from './formats.ts'
-import type { Feature } from './formats.ts'
+import { commandVersionOf } from './formats.ts'
 import { KeyTotals, countMissing, hasTotal, isBeingCounted } from './key-totals.ts'
 import type { Rest, TotalOptions } from './key-totals.ts'
 import type { LoadedState } from './loaded-state.ts'
@@ -163,10 +162,6 @@ export class StateReader {
     return [this, this.cache].every((one) => commandVersion >= commandVersionOf(one.#current().applied.format))
   }
 
-  has(feature: Feature): boolean {
-    return hasFeature(this.#current().applied, feature)
-  }
-
   /** Undefined if the state is in memory. */
   get coldReads(): ColdReads | undefined {
     return this.#current().store.coldReads
@@ -180,11 +175,6 @@ export class StateReader {
   /** Resolves when those threads see everything that has been applied so far. Undefined if they already do. */
   written(): Promise<void> | undefined {
     return this.#current().store.written?.()
-  }
-
-  /** Whether a collection has ever been stored, as a value or in the cache. */
-  get hasCollections(): boolean {
-    return this.has('collections') || this.cache.has('collections')
   }
 
   get appliedIndex(): number {
@@ -405,10 +395,9 @@ export class StateReader {
 
   /** How many keys of a database have a TTL of their own, and the sum of these TTLs. */
   async ttls(database: Database, entityId: EntityId, nowMs: number): Promise<{ count: number; sumMs: number }> {
-    const readsRecords = this.has('fieldTtls') || this.cache.has('fieldTtls')
     let tally = NO_KEYS
     for (const prefix of storedPrefixesOf(database, Buffer.alloc(0)))
-      tally = combined(tally, await this.#total(database.space, entityId, { prefix, readsRecords }, nowMs), 1)
+      tally = combined(tally, await this.#total(database.space, entityId, { prefix, readsRecords: true }, nowMs), 1)
     const count = Math.max(0, tally.ttlCount)
     return { count, sumMs: Math.max(0, Number(tally.expirySumMs - BigInt(count) * BigInt(Math.floor(nowMs)))) }
   }
@@ -450,7 +439,6 @@ export class StateReader {
 
   /** See readQueueHeads(). It also reads while a large commit is half applied. */
   async queueHeads(options: Parameters<typeof readQueueHeads>[1]): ReturnType<typeof readQueueHeads> {
-    if (!this.hasCollections) return { heads: [], recordCount: 0, next: null }
     const reader = this.#readerOf(options.space)
     const state = reader.#current()
     try {

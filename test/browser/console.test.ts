@@ -185,7 +185,7 @@ test('root restores a tenant from a backup file, next to the live one and in its
   const backup = Buffer.from(await answer.arrayBuffer())
   await insi.values.set('restored', 'new')
   // The earlier address of the page.
-  const page = await signedIn(cluster.rootKey, 'node0', '#page=entities')
+  const page = await signedIn(cluster.rootKey, 'node0', '#page=tenants')
   await press(page, 'Restore')
   await choose(page, backup)
   await page.run(AXE)

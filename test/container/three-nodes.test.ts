@@ -1,5 +1,5 @@
 // Kills, pauses, disconnects and stops nodes of a three-node cluster under load. No acknowledged write may be lost.
-import { connect } from '../../src/client/node-client.ts'
+import { connectAdmin } from '../support/admin-client.ts'
 import { AcknowledgedWriter, type AcknowledgedReport } from '../support/acknowledged-writer.ts'
 import { eventually } from '../support/eventually.ts'
 import { HAS_ALL_CASES, sampled } from '../support/run-count.ts'
@@ -42,7 +42,7 @@ afterAll(() => cluster.destroy())
 
 test('all nodes are voters from the start', async () => {
   const { url, privateUrl, rootKey } = cluster.insi
-  const root = connect({ publicUrl: url, privateUrl }, rootKey)
+  const root = connectAdmin({ publicUrl: url, privateUrl }, rootKey)
   const members = await root.cluster.members().finally(() => root.close())
   expect(members.map(({ role }) => role)).toEqual(['voter', 'voter', 'voter'])
 })

@@ -1,5 +1,5 @@
 import { newIdempotencyKey } from '../../src/client/transport/idempotency-key.ts'
-import { RELEASED_COMMAND_VERSIONS } from '../../src/config/previous-release.ts'
+import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { COMMAND_VERSION } from '../../src/state/commands/command-codec.ts'
 import { HttpNode } from '../support/nodes/http-node.ts'
 
@@ -76,7 +76,7 @@ test('fifty checkouts with ten in stock show that forty are missing', async () =
 test('a decrement is applied once, even if the upgrade is confirmed before it is repeated', async () => {
   await post('set', { key: 'n', value: '10' })
   const headers = { 'idempotency-key': newIdempotencyKey(Date.now()) }
-  for (const version of [RELEASED_COMMAND_VERSIONS['0.8.0'], COMMAND_VERSION]) {
+  for (const version of [PREVIOUS_RELEASE.commandVersion, COMMAND_VERSION]) {
     node.replicator.announce(version)
     const answer = await node.call('public', '/db/api/v1/bump', { token, headers, body: { key: 'n', value: '-3' } })
     expect(answer.json()).toEqual({ data: '7' })
@@ -84,6 +84,6 @@ test('a decrement is applied once, even if the upgrade is confirmed before it is
 })
 
 test('while a rollback to 0.8.0 is possible, a decrement works as it does there', async () => {
-  node.replicator.announce(RELEASED_COMMAND_VERSIONS['0.8.0'])
+  node.replicator.announce(PREVIOUS_RELEASE.commandVersion)
   expect([await bumped('5', '-10'), await bumped('-100', '-1'), await bumped('-100', '1')]).toEqual(['0', '0', '-99'])
 })

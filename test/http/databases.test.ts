@@ -2,7 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { connect } from '../../src/client/node-client.ts'
+import { connect } from '../../src/client/client.ts'
 import type { InsiClient, KeyValueStore } from '../../src/client/index.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'

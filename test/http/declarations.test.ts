@@ -1,11 +1,11 @@
 // Declared entities and chosen keys on one node: admin/api/ensure, and every way to use such a key.
 import { createHmac } from 'node:crypto'
-import { connect } from '../../src/client/node-client.ts'
-import type { InsiClient } from '../../src/client/node-client.ts'
+import type { AdminClient } from '../../src/client/admin-client.ts'
 import { parseConfig } from '../../src/config/load.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { createServices } from '../../src/services/services.ts'
 import { ROOT_REQUESTER } from '../../src/services/core/idempotency.ts'
+import { connectAdmin } from '../support/admin-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY, SECRET } from '../support/nodes/http-node.ts'
 import { loseTokenSecret } from '../support/nodes/lost-token-secret.ts'
@@ -15,11 +15,11 @@ import { run } from '../unit/cli/run.ts'
 const STRONG = 'f3a91c0de47b58266c1d90ab34e7f5218bd06c4e9a7f13d2c85b60e4179fa3cd'
 
 let node: RedisNode
-let root: InsiClient
+let root: AdminClient
 const urlOf = (listener: 'public' | 'private'): string => `http://127.0.0.1:${node.http.port(listener)}`
 async function start(config = ''): Promise<void> {
   node = await RedisNode.start({ config })
-  root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
+  root = connectAdmin({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
 }
 async function stop(): Promise<void> {
   root.close()
@@ -135,12 +135,6 @@ test('a replaced chosen key works until its overlap ends, or until it is deleted
   await choose('c')
   await choose(null)
   expect(await valid()).toBe('')
-})
-
-test.each([6, 8])('changing a chosen key keeps a rollback possible at command version %d', async (value) => {
-  Object.defineProperty(node.http.replicator.channel, 'commandVersion', { value })
-  for (const apiKey of ['one', 'two']) await root.entities.ensure('shop', { apiKey, flushProtection: false })
-  expect([await entityOf('one'), node.http.state.reader.has('largeCommits')]).toEqual(['AUTHENTICATION_FAILED', false])
 })
 
 test('changing a chosen key without an overlap revokes the old one, also on open connections, and it can be chosen again', async () => {

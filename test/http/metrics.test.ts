@@ -65,14 +65,6 @@ test('with every status of every route and every Redis command, a node has up to
   expect(ownSeries(text).length + RUNTIME_SERIES_MAX).toBeLessThanOrEqual(SERIES_MAX)
 })
 
-test('the routes of the archived log keep the counters that they had in 0.2.0', async () => {
-  const node = await HttpNode.start()
-  const { text } = await node.call('ops', '/metrics')
-  await node.stop()
-  for (const route of ['cluster.log', 'cluster.logBase', 'cluster.logFile'])
-    expect(text).toContain(`insi_http_requests_total{route="${route}",status="5xx"} 0\n`)
-})
-
 test('tenants that are close to a quota are named, once for each name, and only the fullest 20', async () => {
   const node = await HttpNode.start({ config: 'entityDefaults: { disk: 1000 }' })
   node.metrics.readFrom(metricsSourcesOf(node))

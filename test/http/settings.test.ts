@@ -1,6 +1,6 @@
 // The setting that says in which databases Redis clients use the cache.
-import { connect } from '../../src/client/node-client.ts'
-import type { InsiClient } from '../../src/client/node-client.ts'
+import { connect } from '../../src/client/client.ts'
+import type { InsiClient } from '../../src/client/client.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'

@@ -1,5 +1,4 @@
 // Compares the service level in a real Prometheus with what the clients of three nodes experience.
-import { execFileSync } from 'node:child_process'
 import path from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parse, stringify } from 'yaml'
@@ -20,7 +19,6 @@ const IS_LONG = process.env['ALL_CASES'] === 'yes'
 /** The rules about requests run this many times as fast. The others keep their pace, because a restart does too. */
 const FACTOR = IS_LONG ? 15 : 60
 const isAboutRequests = (alert: string): boolean => REQUEST_ALERTS.some(({ name }) => name === alert)
-const RELEASE_0_5_0 = '42bd35b5'
 /** These depend on the machine that runs the test. */
 const OF_MACHINE = 'InsiDisk(Low|Full|FillsUp)|Insi(Fsync|EventLoop|Peer|Replication)Slow'
 
@@ -28,14 +26,13 @@ let cluster: ProcessCluster
 let prometheus: Prometheus
 let habits: Awaited<ReturnType<typeof habitsOf>>
 
-function groupsOf(rules: string, release: string): object[] {
-  const labeled = rules.replaceAll(/(?<=release(: |="))insi/g, release)
+function groupsOf(rules: string): object[] {
   const taken = (text: string, isFast: boolean) =>
     (parse(text) as { groups: { name: string; rules: { alert?: string }[] }[] }).groups
       // No alert uses these, and evaluating them each second would slow down the nodes.
       .filter(({ name }) => name !== 'insi-summaries')
       .map((group) => ({
-        name: `${group.name}-${release}-${isFast}`,
+        name: `${group.name}-${isFast}`,
         interval: '1s',
         rules: group.rules.filter(
           ({ alert }) =>
@@ -44,20 +41,17 @@ function groupsOf(rules: string, release: string): object[] {
         ),
       }))
       .filter((group) => group.rules.length > 0)
-  return [...taken(shortened(labeled, FACTOR), true), ...taken(labeled, false)]
+  return [...taken(shortened(rules, FACTOR), true), ...taken(rules, false)]
 }
 
 beforeAll(async () => {
   cluster = await ProcessCluster.running(3, { namePrefix: 'insi-', hasRedis: true })
-  const old = execFileSync('git', ['show', `${RELEASE_0_5_0}:examples/prometheus/insi-rules.yaml`], {
-    encoding: 'utf8',
-  })
   const targets = cluster.layout.nodes.map(({ id, privatePort }) => ({
     address: `127.0.0.1:${privatePort}`,
     labels: { namespace: 'insi', pod: id },
   }))
   prometheus = await Prometheus.start({
-    rules: stringify({ groups: [...groupsOf(renderRules('machines'), 'insi'), ...groupsOf(old, 'old')] }),
+    rules: stringify({ groups: groupsOf(renderRules('machines')) }),
     jobs: [{ name: 'insi', targets }],
   })
   habits = await habitsOf(cluster)
@@ -83,16 +77,13 @@ async function scrapedAfter(seconds: number): Promise<void> {
   await eventually('the nodes are scraped', () => prometheus.value(expression), { pollMs: 100 })
 }
 
-test('an ordinary day fires only alerts that name a tenant at its limits, unlike with the rules of 0.5.0', async () => {
+test('an ordinary day fires only alerts that name a tenant at its limits', async () => {
   const clients = new OrdinaryClients(cluster.nodeIds, habits)
   try {
     const backup = await cluster.insic('--root', 'cluster', 'backup', path.join(cluster.layout.home, 'backup'))
     expect(backup).toMatchObject({ code: 0 })
     const hasLastedEnough = async (): Promise<true> => {
       expect([...clients.unproven]).toEqual([])
-      expect(await alertsWith('alertstate="firing",release="old"')).toEqual(
-        expect.arrayContaining(['InsiErrorBudgetFast', 'InsiLatencyHigh', 'InsiRateLimited']),
-      )
       expect(await alertsWith('alertstate="firing",release="insi"')).toEqual(
         expect.arrayContaining(['InsiQuotaReached full', 'InsiTenantRefused full', 'InsiRateLimited hasty']),
       )

@@ -1,7 +1,6 @@
 // Channels that are empty, contain NUL or are not UTF-8, for Redis clients and over HTTP.
 import * as fc from 'fast-check'
 import { bytesOfTopic, topicOfBytes } from '../../src/services/events/binary-topics.ts'
-import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { openSocket, refusalOf } from '../support/connections/event-client.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'
@@ -110,20 +109,4 @@ test('they obey the restrictions of an API key', async () => {
   const named = { topic: base64(other), topic_encoding: 'base64' }
   expect((await call('events', named, token)).status).toBe(403)
   expect(await refusalOf(urlOf({ ...named, token }))).toMatchObject({ status: 403 })
-})
-
-test('only members with command version 5 accept them', () => {
-  const event = {
-    type: 'event.publish',
-    timeMs: 1,
-    entityId: 1,
-    data: bytes('1'),
-    retainMs: 1,
-    retainSizeBytes: 1,
-  } as const
-  const versionsOf = (channel: string) => {
-    const command = { ...event, topic: topicOfBytes(bytes(channel)) }
-    return [encodeCommand(command)[0], encodeCommand({ type: 'batch', timeMs: 1, entityId: 1, commands: [command] })[0]]
-  }
-  expect([ORDER, 'orders'].flatMap(versionsOf)).toEqual([5, 5, 1, 1])
 })

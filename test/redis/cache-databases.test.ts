@@ -1,13 +1,13 @@
 // A new tenant has no cache databases, and no change of that setting hides a key from Redis clients.
 import { readFile } from 'node:fs/promises'
-import { connect } from '../../src/client/node-client.ts'
-import type { InsiClient } from '../../src/client/node-client.ts'
+import type { AdminClient } from '../../src/client/admin-client.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
 import { tokenDigest } from '../../src/services/authorization/tokens.ts'
 import { DeclaredEntities } from '../../src/services/entities/declared-entities.ts'
 import { FINGERPRINT_BYTES, decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { directOf } from '../../src/state/commands/commands.ts'
+import { connectAdmin } from '../support/admin-client.ts'
 import { recipeIn } from '../support/cache-recipe.ts'
 import { eventually } from '../support/eventually.ts'
 import { configOf } from '../support/nodes/config-of.ts'
@@ -18,11 +18,11 @@ import { run } from '../unit/cli/run.ts'
 const NOT_EMPTY = { code: 'DATABASE_NOT_EMPTY' }
 
 let node: RedisNode
-let root: InsiClient
+let root: AdminClient
 const urlOf = (listener: 'public' | 'private'): string => `http://127.0.0.1:${node.http.port(listener)}`
 async function start(config = ''): Promise<void> {
   node = await RedisNode.start({ config })
-  root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
+  root = connectAdmin({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
 }
 async function stop(): Promise<void> {
   root.close()
@@ -95,7 +95,7 @@ describe('a new tenant', () => {
 
   test('has no cache if it takes the place of one that is deleted during a declaration', async () => {
     const { key } = await root.entities.ensure('shop')
-    intercept('entity.declare', (propose) => root.entities.delete(key).then(propose))
+    intercept('entity.declare-all', (propose) => root.entities.delete(key).then(propose))
     expect(await cachesOf((await root.entities.ensure('shop', { limits: { subscribers: 1 } })).key)).toEqual([])
   })
 })
@@ -163,16 +163,13 @@ describe('a change of the setting', () => {
     expect(await readFile(`${node.http.directory}/db1-replaced.ndjson`, 'utf8')).toContain('durable')
   })
 
-  test.each(['settings.set', 'entity.declare-settings'])(
-    'is undone if a client writes just before %s',
-    async (type) => {
-      const { key } = await root.entities.ensure('shop', { cacheDatabases: [1] })
-      intercept(type, (propose) => inDatabase(key, 1, ['SET', 'late', 'kept']).then(propose))
-      const change = type === 'settings.set' ? choose(key, []) : root.entities.ensure('shop', { cacheDatabases: [] })
-      await expect(change).rejects.toMatchObject(NOT_EMPTY)
-      expect(await inDatabase(key, 1, ['GET', 'late'])).toEqual(['kept'])
-    },
-  )
+  test.each(['settings.set', 'entity.declare-all'])('is undone if a client writes just before %s', async (type) => {
+    const { key } = await root.entities.ensure('shop', { cacheDatabases: [1] })
+    intercept(type, (propose) => inDatabase(key, 1, ['SET', 'late', 'kept']).then(propose))
+    const change = type === 'settings.set' ? choose(key, []) : root.entities.ensure('shop', { cacheDatabases: [] })
+    await expect(change).rejects.toMatchObject(NOT_EMPTY)
+    expect(await inDatabase(key, 1, ['GET', 'late'])).toEqual(['kept'])
+  })
 
   test('says where the keys are if clients write just before and just after it', async () => {
     const key = await node.http.createKey()

@@ -1,5 +1,5 @@
 // What collections have to do with the rest of a node. test/valkey compares the replies of their commands with those of Valkey.
-import { connect } from '../../src/client/node-client.ts'
+import { connect } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
 import type { RedisClient, Reply } from '../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'

@@ -10,7 +10,6 @@ import { EMPTY_OUTCOME, UNWANTED, outcomeFormat } from '../../src/redis/executor
 import type { Submitted } from '../../src/redis/executor/formats.ts'
 import { JobSender } from '../../src/redis/executor/sending/job-sender.ts'
 import { Threads } from '../../src/redis/executor/threads.ts'
-import { FIELD_TTLS_VERSION } from '../../src/state/commands/command-codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import { ledBy } from '../support/nodes/leadership.ts'
@@ -66,17 +65,15 @@ function depsWith(changes: object) {
 }
 
 /** Sends the job from a follower. The test answers its attempts. */
-function send(all = [LOCK], isLeaderUpgraded: true | null = true) {
+function send(all = [LOCK]) {
   const attempts: { request: JobsRequest; answer: (response: ServiceResponseTo<'jobs'> | null) => void }[] = []
   const ask = (_address: string, request: JobsRequest) => new Promise((answer) => attempts.push({ request, answer }))
   const { deps, replicator } = depsWith({
     leadership: ledBy('leader'),
-    leaderCommandVersion: FIELD_TTLS_VERSION - 1,
     ask,
   })
   const attempt = (at: number) => eventually(`attempt ${at} is sent`, () => attempts[at])
-  const questions = { ask: async () => isLeaderUpgraded } as unknown as ExecutorDeps['questions']
-  const sender = new JobSender({ ...deps, questions })
+  const sender = new JobSender(deps)
   const outcomes = all.map((one) => sender.run(one))
   const replies = Promise.all(
     outcomes.map((one) =>
@@ -141,23 +138,6 @@ test.each([false, true])(
 
     expect(await replies).toEqual([hasRun ? ':1\r\n' : UNWANTED, ':1\r\n'])
     expect(await client.line('MGET moved stays')).toEqual([hasRun ? '1' : null, '1'])
-  },
-)
-
-test.each(['HGETDEL h FIELDS 1 a', 'HPERSIST h FIELDS 1 a', 'HTTL h FIELDS 1 a', 'MSETEX 1 a 1', 'LCS a b'])(
-  'a transaction with %s is refused as a whole if the leader is 0.2.0, but not if it only keeps its formats',
-  async (line) => {
-    const client = await node.connect(ROOT_KEY)
-    await client.line('DEL rest')
-    for (const isUpgraded of [null, true] as const) {
-      const { attempt, replies } = send([jobOf('INCR rest', line), jobOf('SET other 1')], isUpgraded)
-      const { answer, request } = await attempt(0)
-      answer(await runOnLeader(request))
-
-      const refused = { message: expect.stringMatching(/^EXECABORT .*upgraded/) }
-      expect(await replies).toMatchObject([isUpgraded ? expect.stringMatching(/^:1/) : refused, '+OK\r\n'])
-      expect(await client.line('GET rest')).toBe(isUpgraded ? '1' : null)
-    }
   },
 )
 
@@ -231,7 +211,7 @@ test('a script is sent once to each leader that keeps it, and its transaction al
       expect(String((await sender.run(submitted)).replies)).toBe(`:${++count}\r\n,:${++count}\r\n`)
     return sent.splice(0).join(' ')
   }
-  // This one answers like an earlier release.
+  // This one does not keep texts.
   expect(await runTwice()).toBe('text text')
   newLeader(2)
   expect(await runTwice()).toBe('text hash')

@@ -1,7 +1,7 @@
 // A refusal names the limit, its size and how to raise it: to the client, in the log, and among the problems of the node.
 import net from 'node:net'
 import { SignJWT } from 'jose'
-import { connect } from '../../src/client/node-client.ts'
+import { connect } from '../../src/client/client.ts'
 import { eventually } from '../support/eventually.ts'
 import { RecordingLog } from '../support/memory/recording-log.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'

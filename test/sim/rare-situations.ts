@@ -24,7 +24,12 @@ export function noteAppliedTypes(machine: StateMachine, trace: SimTrace): void {
   }
 }
 
-export const APPLIED_TYPES = Object.keys(TYPE_CODES).map((type) => `${type} applied`)
+/** Only old logs have these. test/formats has samples. */
+const NO_LONGER_WRITTEN = ['field-ttls.allow', 'string-pieces.allow']
+
+export const APPLIED_TYPES = Object.keys(TYPE_CODES)
+  .filter((type) => !NO_LONGER_WRITTEN.includes(type))
+  .map((type) => `${type} applied`)
 
 export const RARE_SITUATIONS = [
   ...APPLIED_TYPES,

@@ -79,14 +79,11 @@ config:
     keepFormatsOf?:
       - auto
       - none
-      - 0.1.0
-      - 0.2.0
-      - 0.3.0
+      - 0.8.0
       - 0.4.0
       - 0.5.0
       - 0.6.0
       - 0.7.0
-      - 0.8.0
     clientSkipVerify?: boolean
     serverMustUseTLS?: boolean
     trustedProxies?: array of string
@@ -497,10 +494,10 @@ monitoring:
           - InsiReconcilerApiErrors
           - InsiReconcilerRunaway
           - InsiStopBlocked
+          - InsiRolloutStopped
           - InsiSharedMachine
           - InsiVoterCountMismatch
           - InsiBackupTooOld
-          - InsiRolloutStopped
       default: '[]'
     runbookBaseUrl:
       type: string

@@ -935,7 +935,6 @@ routes:
       - BLOB_CHANGED
       - DISK_LIMIT_EXCEEDED
       - DISK_FULL
-      - UPGRADE_PENDING
   blob.delete:
     path: /db/api/v1/blob/delete
     methods:
@@ -1690,7 +1689,7 @@ routes:
             - stream
           members: integer
           growth_per_minute: integer or null
-          growing?: boolean
+          growing: boolean
           consumed: boolean
           groups:
             array of:
@@ -1759,7 +1758,7 @@ routes:
           node: string
           time_ms: integer
           duration_ms: number
-          running_ms?: number
+          running_ms: number
           command: string
           key: string or null
           key_encoding?:
@@ -1773,7 +1772,7 @@ routes:
           script_name: string or null
           address: string
           client_name: string
-      groups?:
+      groups:
         array of:
           count: integer
           total_running_ms: number
@@ -1783,7 +1782,7 @@ routes:
             node: string
             time_ms: integer
             duration_ms: number
-            running_ms?: number
+            running_ms: number
             command: string
             key: string or null
             key_encoding?:
@@ -2274,7 +2273,7 @@ routes:
           - active
           - deleting
           - restoring
-        created_by?: string
+        created_by: string
         declared?: boolean
         owner?: string
         service_accounts?:
@@ -2336,7 +2335,7 @@ routes:
               - active
               - deleting
               - restoring
-            created_by?: string
+            created_by: string
             declared?: boolean
             owner?: string
             service_accounts?:
@@ -2390,7 +2389,7 @@ routes:
           - active
           - deleting
           - restoring
-        created_by?: string
+        created_by: string
         declared?: boolean
         owner?: string
         service_accounts?:
@@ -3373,9 +3372,9 @@ routes:
             key_uuid: string
             name: string
             requests_per_second: number
-            work_per_second?: number
-            work_share?: number
-            waiting?: integer
+            work_per_second: number
+            work_share: number
+            waiting: integer
             bytes_on_disk: integer
             bytes_in_memory: integer
             events: integer
@@ -3402,7 +3401,7 @@ routes:
       nodes:
         array of:
           node_id: string
-          version?: string
+          version: string
           cpu_cores?: number
           disk_free_bytes?: integer
           load:

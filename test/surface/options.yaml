@@ -50,14 +50,11 @@ cluster.yaml:
     type:
       - auto
       - none
-      - 0.1.0
-      - 0.2.0
-      - 0.3.0
+      - 0.8.0
       - 0.4.0
       - 0.5.0
       - 0.6.0
       - 0.7.0
-      - 0.8.0
     default: auto
     spellings:
       - keepFormatsOf
@@ -435,8 +432,7 @@ cluster.yaml:
       - connections_max
     environment: INSI_LIMITS_CONNECTIONS_MAX
   limits.proposalTimeout:
-    type: duration, at least 10 ms
-    default: 10s
+    type: duration
     spellings:
       - proposalTimeout
       - proposal_timeout
@@ -497,8 +493,7 @@ cluster.yaml:
       - inflight_size_max
     environment: INSI_RAFT_INFLIGHT_SIZE_MAX
   raft.uncommittedSizeMax:
-    type: size, at least 1024 bytes
-    default: 64MiB
+    type: size
     spellings:
       - uncommittedSizeMax
       - uncommitted_size_max
@@ -552,15 +547,13 @@ cluster.yaml:
       - peer_queue_size_max
     environment: INSI_RAFT_PEER_QUEUE_SIZE_MAX
   raft.retryMin:
-    type: duration, at least 1 ms
-    default: 200ms
+    type: duration
     spellings:
       - retryMin
       - retry_min
     environment: INSI_RAFT_RETRY_MIN
   raft.retryMax:
-    type: duration, at least 1 ms
-    default: 5s
+    type: duration
     spellings:
       - retryMax
       - retry_max

@@ -47,7 +47,7 @@ interface PageHead {
   readonly through: number
   /** No later entry was acknowledged before this time. */
   readonly timeMs: number
-  /** How far that time is ahead of the wall clocks. Only if it is the present, and since version 0.7.0. */
+  /** How far that time is ahead of the wall clocks. Only if it is the present. */
   readonly excessMs?: number | undefined
   /** The hash of the state after the last entry. Null if the node has already applied more. */
   readonly stateHash: number | null
@@ -55,9 +55,9 @@ interface PageHead {
   readonly spans?: readonly Span[] | undefined
   /** `stopping`: the node only waits until its entries are stored. */
   readonly ending?: 'stopping' | undefined
-  /** Only from a node that was asked for its own entries, since version 0.4.0. */
+  /** Only from a node that was asked for its own entries. */
   readonly node?: NodeFacts | undefined
-  /** Only with `node`, and in the first page for an archiver. Version 0.6.0 has none. */
+  /** Only with `node`, and in the first page for an archiver. */
   readonly hosts?: Hosts | undefined
   /** The content of blobs that the entries refer to. */
   readonly files: readonly { readonly index: number; readonly contentId: string; readonly sizeBytes: number }[]

@@ -12,7 +12,7 @@ const MEMBERS_MAX = 64
 export interface HomeDeps {
   readonly archive: Archive
   readonly cluster: string
-  /** The current addresses of the members. Nodes of 0.6.0 do not report them. */
+  /** The current addresses of the members. */
   readonly hosts?: (() => Hosts | undefined) | undefined
   /** Called when the cluster takes over a location that was used from other addresses. */
   readonly onMove?: (warning: string) => void

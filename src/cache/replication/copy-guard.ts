@@ -1,7 +1,7 @@
 // Collects the facts for copy-rules.ts from this node and the others, and explains why this node is not ready or cannot stop.
 import { InsiError } from '../../base/errors.ts'
 import { COPYING_CACHE } from '../../contract/cluster-view.ts'
-import { isCopyNeeded, isReadyWith, keepsCache, roomFor, triesAgain } from './copy-rules.ts'
+import { isCopyNeeded, isReadyWith, keepsCache, roomFor } from './copy-rules.ts'
 import type { CopyStatus } from './copy-rules.ts'
 import type { CacheFollower } from './follower.ts'
 import type { CacheGroupDeps, CacheSuccession } from './succession.ts'
@@ -30,7 +30,7 @@ export class CopyGuard {
   readonly #follower: CacheFollower
   readonly #succession: CacheSuccession
   /** The leader's last answer while this node did not have the cache. */
-  #heard: { readonly term: number; readonly atMs: number; readonly status: CopyStatus } | null = null
+  #heard: { readonly term: number; readonly status: CopyStatus } | null = null
   #unservedSinceMs: number | null = null
   #wasNeeded = false
   #wasStandingIn = false
@@ -130,12 +130,9 @@ export class CopyGuard {
     const { address } = channel.leadership
     if (this.#hasCache || address === null) return
     const status = await this.#ask(address)
-    const nowMs = clock.monotonicMs()
-    if (status !== null) this.#heard = { term, atMs: nowMs, status }
-    const { declined } = this.#follower
-    if (declined === null) return
-    const silentMs = nowMs - Math.max(declined.atMs, this.#heard?.atMs ?? 0)
-    if (triesAgain(status, sizeBytesMax, silentMs)) this.#follower.tryAgain()
+    if (status === null) return
+    this.#heard = { term, status }
+    if (this.#follower.declined !== null && status.sizeBytes <= roomFor(sizeBytesMax)) this.#follower.tryAgain()
   }
 
   /** Why this node should not stop yet, or null. Call this after it has begun to wait. */

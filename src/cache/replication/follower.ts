@@ -62,7 +62,7 @@ export class CacheFollower {
   /** This copy continues that of the primary of this term. */
   joinedTerm = 0
   /** The last copy was too large. This node takes no other one in `term`. Null once it has a copy. */
-  declined: { readonly atMs: number; readonly term: number | null } | null = null
+  declined: { readonly term: number | null } | null = null
   /** The file that was too large, until this node has another copy. */
   keptFile: { readonly runId: number; readonly saved: SavedCache } | null = null
   #isStopped = false
@@ -128,12 +128,12 @@ export class CacheFollower {
   /** Notes that a copy was too large. `term` is null for that in this node's file. */
   decline(term: number | null): void {
     const isFirst = this.declined === null
-    this.declined = { atMs: this.#clock.monotonicMs(), term }
+    this.declined = { term }
     if (isFirst) this.#onDeclined()
   }
 
   tryAgain(): void {
-    this.declined &&= { ...this.declined, term: null }
+    this.declined &&= { term: null }
   }
 
   /** Runs one change of this copy at a time. */

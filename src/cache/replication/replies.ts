@@ -47,7 +47,7 @@ export function decodeResult(data: Uint8Array): CommandResult {
 
 const partsOf = (result: CommandResult): CommandResult[] => [result, ...((result.ok && result.results) || [])]
 
-/** The replies are the key of a deletion. No such key exists, so every release can apply the record, and passes it on. */
+/** The replies are the key of a deletion. No such key exists, so applying the record changes nothing. */
 export function recordOfReplies(all: readonly (readonly [WriteName, CommandResult])[]): CacheBatch['records'][number] {
   const writer = new ByteWriter(EXPECTED_BYTES * all.length).uint8(REPLIES_PREFIX)
   let leftBytes = RESULTS_BYTES_MAX

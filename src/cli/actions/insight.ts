@@ -104,13 +104,13 @@ export async function entities(context: CommandContext): Promise<void> {
 function tenantTable(all: readonly EntityInsight[]): Line[] {
   if (all.length === 0)
     return [{ text: 'There are no tenants. Create one with insic tenant ensure NAME', color: 'yellow' }]
-  const hasAdmins = all.some(({ createdBy = 'root' }) => createdBy !== 'root')
+  const hasAdmins = all.some(({ createdBy }) => createdBy !== 'root')
   const byName = Map.groupBy(all, ({ name }) => name)
   const share = (used: number, limit: number | null): string =>
     sizeText(used) + (limit === null ? '' : ` of ${sizeText(limit)}`)
   const rows = all
     .toSorted((one, other) => one.name.localeCompare(other.name))
-    .map(({ createdBy = '-', name, revoked, status, token, usage: { limits, usage } }) => [
+    .map(({ createdBy, name, revoked, status, token, usage: { limits, usage } }) => [
       singleLine(name),
       share(usage.diskBytes, limits.diskBytes),
       share(usage.memoryBytes, limits.memoryBytes),
@@ -152,7 +152,7 @@ function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
     `  ${isKeyId(shown(found.token)) ? 'Key ID:      ' : 'Root API Key:'}    ${shown(found.token)}`,
     `  Key UUID:        ${found.keyUuid}`,
     `  Data Scope UUID: ${found.scopeUuid}`,
-    ...((found.createdBy ?? 'root') === 'root' ? [] : [`  Created By:      ${singleLine(found.createdBy ?? '')}`]),
+    ...(found.createdBy === 'root' ? [] : [`  Created By:      ${singleLine(found.createdBy)}`]),
     ...aliases,
     ...(found.serviceAccounts?.length ? ['  ServiceAccounts:'] : []),
     ...(found.serviceAccounts ?? []).map(

@@ -29,8 +29,7 @@ export const CLUSTER_COMMANDS = commandsOf('root', {
   },
   'cluster members': {
     summary: 'List all members with their role, lag and incarnation.',
-    details:
-      'On a terminal, a node is a leader, follower or learner, and up or down. Scripts get `voter` for a follower, `demoted` for a demoted learner, `away` for a node that is down, and `stuck` for one that is not storing entries.',
+    details: 'A node is a leader, follower or learner, and up or down. In scripts, use -o json.',
     failure: 'Listing the members failed',
     examples: { 'insic --root cluster members': 'one line per member' },
     load: async () => (await import('../actions/cluster.ts')).members,
@@ -230,7 +229,7 @@ export const OBSERVING_COMMANDS = commandsOf('root', {
   top: {
     summary: 'Show nodes, load and the busiest tenants, updated live.',
     details:
-      'Refreshes every two seconds until you press q. READ and WRITE are the 99th percentile latencies of each node. 100% CPU is one processor core. LAG counts the entries that a node still has to receive, and is - if that is unknown. With -o json or --once, prints once and exits. If the output is not a terminal, READ, WRITE, CPU and FREE DISK are left out.',
+      'Refreshes every two seconds until you press q. READ and WRITE are the 99th percentile latencies of each node. 100% CPU is one processor core. LAG counts the entries that a node still has to receive, and is - if that is unknown. With -o json or --once, prints once and exits.',
     flags: [
       flag('--once', 'Print once and exit.'),
       flag('--rows <n>', 'Number of tenants to show.', { type: 'integer', isCount: true, defaultText: '10' }),

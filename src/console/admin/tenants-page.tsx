@@ -135,7 +135,7 @@ function EntityRow({
   sharesName,
 }: EntityProps & PageProps & { readonly sharesName: boolean }) {
   const isRoot = identity.kind === 'root'
-  const { createdBy = 'root', name, status, token, usage } = entity
+  const { createdBy, name, status, token, usage } = entity
   return (
     <tr>
       <td>

@@ -11,7 +11,6 @@ import {
   named,
   nullable,
   object,
-  optional,
   string,
 } from '../../contract/shape.ts'
 import type { Shape, ValueOf } from '../../contract/shape.ts'
@@ -56,7 +55,7 @@ export const ABOUT_NO_TENANT = { entityId: 0, details: {} }
 
 /**
  * The shapes of each question and of its answer. The name of the first four is their first member. The others are sent with their name in
- * `about`, and a release that does not know one answers null. Earlier releases also check the order of the members.
+ * `about`, and a release that does not know one answers null.
  */
 const QUESTIONS = {
   cursor: {
@@ -65,11 +64,11 @@ const QUESTIONS = {
   },
   channelsOf: {
     asked: object({ channelsOf: named('channelsOf', integer()) }),
-    // There can be too many channels to check in one turn. Earlier releases send no `patterns`.
+    // There can be too many channels to check in one turn.
     answer: object({
       channels: anything,
       patternCount: named('patternCount', count()),
-      patterns: optional(listOf(string())),
+      patterns: listOf(string()),
     }),
   },
   script: { asked: object({ script: string(), entityId: ENTITY_ID }), answer: string() },
@@ -79,9 +78,9 @@ const QUESTIONS = {
     object({ id: string(), host: string(), port: integer(), master: nullable(string()), partners: listOf(string()) }),
   ),
   sentinelClient: about(anything),
-  // True since 0.3.0.
+  // Nodes of 0.8.0 ask this before they use some filters of CLIENT LIST.
   hasTests: about(anything),
-  // Since 0.5.0. Whether a script came from SCRIPT LOAD.
+  // Whether a script came from SCRIPT LOAD.
   isLoaded: about(boolean()),
   // session/all-clients.ts answers the others, and has their types.
   list: about(string()),
@@ -206,7 +205,7 @@ export class ClusterQuestions {
     const areLoaded = await Promise.all(
       knowing.map(({ address }) => this.ask(address, 'isLoaded', { entityId, details: hash })),
     )
-    // Releases before 0.5.0 do not answer, and their clients may rely on the script.
+    // A silent node's clients may rely on the script.
     if (areLoaded.some((one) => one !== false)) this.loadScript(caller, Buffer.from(found, 'base64'))
     else this.addScript(entityId, Buffer.from(found, 'base64'))
     return this.knownScriptOf(entityId, hash)
@@ -243,17 +242,15 @@ export class ClusterQuestions {
 
   async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
     const { channels, patterns } = await this.#ownChannels(entityId)
-    let unnamedCount = 0
     for (const other of await this.answersOfOthers('channelsOf', { channelsOf: entityId })) {
       const counts = Object(other.channels) as Readonly<Record<string, unknown>>
       await this.#pace.each(Object.keys(counts), (name) => {
         const added = counts[name]
         if (typeof added === 'number') channels.set(name, (channels.get(name) ?? 0) + added)
       })
-      if (other.patterns === undefined) unnamedCount += other.patternCount
-      else await this.#pace.each(other.patterns, (name) => patterns.add(name))
+      await this.#pace.each(other.patterns, (name) => patterns.add(name))
     }
-    return { channels, patternCount: patterns.size + unnamedCount }
+    return { channels, patternCount: patterns.size }
   }
 
   async #ownChannels(entityId: EntityId) {

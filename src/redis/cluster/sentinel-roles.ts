@@ -55,8 +55,7 @@ export class SentinelRoles {
     this.#deps = deps
     this.#questions = questions
     questions.answer('sentinel', ({ details }) => {
-      // Earlier releases do not say whether they have news.
-      if ((details as { hasNews?: unknown } | null)?.hasNews !== false) this.#onOthersNews()
+      if ((details as { hasNews: boolean }).hasNews) this.#onOthersNews()
       return this.report()
     })
   }
@@ -79,7 +78,7 @@ export class SentinelRoles {
     this.#named.add(id)
   }
 
-  /** Null unless this node is ready. Earlier releases always answer null, so they get no role. */
+  /** Null unless this node is ready. */
   report(): Report | null {
     const { nodeId: id, services } = this.#deps
     const { health } = services

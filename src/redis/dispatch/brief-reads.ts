@@ -100,7 +100,7 @@ export class BriefReads {
   #newOverlay(): Overlay {
     const nowMs = this.#connection.deps.services.clock.nowMs()
     const batch = { nowMs, cacheTtlMs: 0, notifyBits: 0, ceiling: ENTRY_CEILING, idStart: Buffer.alloc(0), records: [] }
-    const overlay = new Overlay({ ...batch, mayPatch: false }, (question) => this.#answer(question, nowMs))
+    const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
     overlay.onVisit = (count) => this.#work.onMembers(count)
     return overlay
   }

@@ -24,9 +24,9 @@ export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
 /** Only a job reports which changes are the connection's own, or reads a part of a string without the rest. */
-const needsJob = ({ deps, tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
+const needsJob = ({ tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
   (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
-  (operations.length > 1 && deps.reader.has('stringPieces') && operations.some((one) => 'rangeIn' in one))
+  (operations.length > 1 && operations.some((one) => 'rangeIn' in one))
 
 const writerOf = ({ caller, connection: { ticket } }: Errand): Caller => ({ ...caller, ticket })
 

@@ -36,7 +36,7 @@ export const reportOfStopped = (runningMs: number): CommandReport => ({
   skippedCallCount: 0,
 })
 
-/** No job has this position, so earlier releases ignore such a report. */
+/** No job has this position. */
 export const WHOLE_QUEUE = 0xffff
 
 /** For all commands of the tenant that have run while a request was in their queue. */

@@ -64,7 +64,7 @@ export function storeString(overlay: Overlay, { key, space }: Place, payload: Bu
   overlay.notifyIfNew({ key, space })
   overlay.onVisit(Math.floor(payload.length / BYTES_PER_VISIT))
   if (payload.length <= PEER_VALUE_SIZE_BYTES_MAX) return overlay.store(space, key, { payload, expiresAtMs })
-  // A large commit keeps earlier releases away, which cannot read it.
+  // Only a large commit can store a long value.
   if (!overlay.batch.ceiling.isLarge) throw new NoRoom()
   const collection = writeLong(emptyState('string'), overlay.pagesOf(space), 0, payload)
   overlay.store(space, key, { payload: NO_BYTES, expiresAtMs, collection })

@@ -7,7 +7,7 @@ import type { EntityId } from '../../state/commands/commands.ts'
 import { ID_MAX, PART_BITS, idOf, textOfId } from '../commands/streams/stream.ts'
 import type { ConvertedEntry } from './reply-json.ts'
 
-/** A mark has this shape too. A page can therefore move to a node with version 0.3.0, which checks it and ignores it. */
+/** A mark has this shape too. */
 export const POSITION = /^\d{1,20}-\d{1,20}(\/\d{1,15})?$/
 const MARK = /^(\d+)-(\d{7})(\d{9})?\/(\d+)$/
 const TENANT_DIGITS = 7

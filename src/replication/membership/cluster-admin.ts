@@ -136,8 +136,7 @@ export class ReplicaAdmin {
     if (memberId === this.#deps.identity.memberId) return this.#departure.mark
     const address = this.#deps.addresses.addressOf(memberId)
     const answer = address === undefined ? null : await this.#ask({ op: 'mark', memberId }, address).catch(() => null)
-    if (answer !== null && 'ok' in answer) return answer.ok as Mark
-    return answer?.error.code === 'PEER_PROTOCOL' ? 'unknown' : 'released'
+    return answer !== null && 'ok' in answer ? (answer.ok as Mark) : 'released'
   }
 
   /** Never rejects. */

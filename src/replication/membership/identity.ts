@@ -33,7 +33,7 @@ interface IdentityContent {
   readonly runs?: Pick<MemberRuns, 'number' | 'ids'> & { readonly formats?: FormatRecord }
 }
 
-/** See format-hold.ts. It is stored with the starts, so a release up to 0.2.0 removes it when it starts after a rollback. */
+/** See format-hold.ts. It is stored with the starts. */
 export interface FormatRecord {
   /** The command version of the release that has started last. */
   readonly supported: number

@@ -17,8 +17,8 @@ export interface Permit {
   readonly reason: string
 }
 
-/** The marks of voters that count toward the quorum, best leader first. Releases up to 0.5.0 have no marks, and are `unknown`. */
-const COUNTING = ['stays', 'unknown', 'waits'] as const
+/** The marks of voters that count toward the quorum, best leader first. */
+const COUNTING = ['stays', 'waits'] as const
 export type Mark = (typeof COUNTING)[number] | 'released'
 type Marks = ReadonlyMap<MemberId, Mark>
 
@@ -76,7 +76,7 @@ export class Departure {
     // The leader may have stopped since its answer, which is then the last one.
     const view = await this.#deps.view().catch(() => null)
     const marks = new Set(view === null ? [] : (await this.#marksOfOthers(self, view)).values())
-    return { ...permit, othersStay: marks.has('stays') || (marks.has('unknown') && permit.othersStay === true) }
+    return { ...permit, othersStay: marks.has('stays') }
   }
 
   /** Only asks voters that store entries. */
@@ -94,26 +94,24 @@ export class Departure {
     const marks = await this.#marksOfOthers(self, view)
     const counting = [...marks.values()].filter((mark) => mark !== 'released')
     const checked = permitWith(counting.length, view.quorum.size)
-    if (!checked.granted) return { ...checked, othersStay: counting.some((mark) => mark !== 'waits') }
-    let latest = permit
+    if (!checked.granted) return { ...checked, othersStay: counting.includes('stays') }
     if (own.isLeader) {
       const successor = successorOf(view, marks)
       if (successor === undefined) return { granted: false, possible: true, reason: 'no other voter is up to date' }
       await this.#deps.transfer(successor)
-      latest = await this.#passPermits(self, view, marks, holdMs)
+      await this.#passPermits(self, view, marks, holdMs)
     }
-    // Only the leader knows whether a node without a mark was released.
-    return counting.includes('unknown') ? latest : checked
+    return checked
   }
 
-  /** Tells the new leader which nodes are leaving. Returns its answer for this one. */
-  async #passPermits(self: MemberId, { members }: ClusterView, marks: Marks, holdMs: number): Promise<Permit> {
+  /** Tells the new leader which nodes are leaving. */
+  async #passPermits(self: MemberId, { members }: ClusterView, marks: Marks, holdMs: number): Promise<void> {
     const { askLeader, permits } = this.#deps
     for (const { memberId } of members) {
       const isBack = marks.get(memberId) === 'stays'
       if (memberId !== self && permits.holds(memberId) && !isBack) await askLeader(memberId, holdMs)
     }
-    return askLeader(self, holdMs)
+    await askLeader(self, holdMs)
   }
 }
 

@@ -45,7 +45,7 @@ export function judgeRuns(runs: MemberRuns, met: MetRun | undefined): RunVerdict
 interface MemoryContent {
   readonly clusterId: string | null
   readonly met: readonly (readonly [MemberId, MetRun])[]
-  /** The command version of each member, and the run that has announced it. Earlier releases ignore what they did not store. */
+  /** The command version of each member, and the run that has announced it. */
   readonly versions?: readonly (readonly [member: MemberId, version: number, runNumber?: number])[]
   /** The IDs of runs that were rejected as copies. */
   readonly copies?: readonly string[]

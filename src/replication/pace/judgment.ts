@@ -12,7 +12,7 @@ export type Judgment = PeerMessageOf<'PaceReport'>['judgment']
 export interface Evidence {
   readonly leader: MemberId
   readonly voters: readonly MemberId[]
-  /** The paces of the members that have reported recently. Releases up to 0.6.0 do not report. */
+  /** The paces of the members that have reported recently. */
   readonly paces: ReadonlyMap<MemberId, Pace>
 }
 

@@ -104,7 +104,7 @@ export class Paces {
     else if (leader() !== self) this.#staysUntilRound = this.#round + CHOSEN_ROUNDS
     this.#reviewChoice(own.pace)
     if (leader() === self) this.#judge(members)
-    // There is no leader, or it belongs to an earlier release.
+    // There is no leader, or it is silent.
     else if (this.#round - this.#judgedRound > REPORT_ROUNDS) {
       this.#adopt({ ...this.#judgment, slow: null })
       this.ranking = NO_RANKING

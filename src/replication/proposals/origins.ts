@@ -1,6 +1,5 @@
 // Lets a node recognize the commands that it has forwarded when it applies them. The leader puts a no-op before them that says whose they
 // are. So the node needs no response to know their outcome: it applies them, or it applies something that the leader would have logged later.
-// Earlier releases ignore the content of a no-op.
 import { list, struct, uint } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { ByteReader, ByteWriter } from '../../base/byte-codec.ts'

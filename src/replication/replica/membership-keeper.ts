@@ -97,7 +97,7 @@ export class MembershipKeeper {
     const { raft, send, versions } = this.#parts
     this.#reportedTo = raft.membership.members
     const others = this.#others()
-    for (const to of others) send(to, versions.reportOn(others.filter((id) => id !== to)))
+    for (const to of others) send(to, versions.reportOn(others, to))
   }
 
   /** Responds to a node that wants to become a member, or to a member that has moved to a new address. */

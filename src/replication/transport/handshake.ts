@@ -63,7 +63,7 @@ export function decodeHello(body: Uint8Array): Hello {
   })
 }
 
-/** Whether the peer runs a release before 0.1.0. */
+/** Whether the peer runs a release before 0.4.0, or keeps the formats of one. */
 export function isTooOld({ commandVersion = PEER_COMMAND_VERSION_MIN }: Hello): boolean {
   return commandVersion < PEER_COMMAND_VERSION_MIN
 }

@@ -60,7 +60,7 @@ const FORGIVEN_LATENESS_MS = 5 * SWEEP_INTERVAL_MS
 const FOREIGN_NODE_MS = 30_000
 
 const TOO_OLD =
-  'rejected a peer that runs a release before 0.1.0. Upgrade all nodes to 0.1.0 first, or stop all nodes and start them with this release'
+  'rejected a peer that keeps the formats of a release before 0.4.0. First run 0.8.0 with keepFormatsOf set to none on all nodes, or stop all nodes and start them with this release'
 
 const COPY = 'rejected a copy of a running member. Stop it, or see docs/reference/COPIES.md'
 

@@ -4,7 +4,7 @@
 //   the current secret  one seal of its 32 bytes for each instance secret, with a key that is derived from that
 //   the former secrets  one seal with the current secret's key. For each of them: secret 32 | end of its use 6
 //
-// The former secrets are a value of root, which earlier releases leave alone.
+// The former secrets are a value of root.
 import { createCipheriv, createDecipheriv, hash, hkdfSync } from 'node:crypto'
 import type { Random } from '../../base/random.ts'
 import { NOTE_MARK } from '../core/entity-notes.ts'

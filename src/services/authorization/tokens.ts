@@ -7,7 +7,7 @@
 // (token-secret.ts). A token can be recreated from its key UUID, so lists can show it again. The part before the MAC is not secret. It is the
 // key's ID.
 //
-// An operator key has its role in place of the kind, and is stored as `ROLE UUID`. Releases before 0.5.0 accept no token for that record.
+// An operator key has its role in place of the kind, and is stored as `ROLE UUID`.
 import { createHash, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import { bytesToUuid } from '../../base/random.ts'

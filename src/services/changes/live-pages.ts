@@ -110,7 +110,7 @@ export class LivePage {
   }
 }
 
-/** The position of a stream has two parts. All second parts come last, where version 0.3.0 ignores them. */
+/** The position of a stream has two parts. All second parts come last. */
 function positionOf(parts: readonly Follower[]): string {
   const all = parts.map(({ isResumed, position }) => (isResumed ? position.split(';') : []))
   return [...all.map(([first]) => first), ...all.map(([, second]) => second)].join(';').replace(/;+$/, '')

@@ -142,5 +142,5 @@ function isRefusal(error: unknown): boolean {
 
 /** Whether an operator has to fix it. */
 function isLasting(error: unknown): boolean {
-  return !(error instanceof InsiError) || isRefusal(error) || ['UPGRADE_PENDING', 'DISK_FULL'].includes(error.code)
+  return !(error instanceof InsiError) || isRefusal(error) || error.code === 'DISK_FULL'
 }

@@ -62,7 +62,7 @@ async function forkAt(list: List, prefix: Uint8Array, mayBranch: boolean): Promi
   const [first, second] = page
   if (!first || !second || page.length < PAGE_KEYS || !mayBranch) return { keys: page, branches: [] }
   const [last = first] = await list({ prefix, limit: 1, reverse: true })
-  // Keys can change in the meantime, and the primary of an older release lists only forward.
+  // Keys can change in the meantime.
   if (last.compare(second) <= 0) return { keys: page, branches: [] }
   const depth = last.findIndex((byte, at) => byte !== first[at])
   const high = last[depth] ?? 0

@@ -23,7 +23,7 @@ const OVERDRAFT_MS = RECALL_MS - fillMsOf(CREDIT_SHARE, 1)
 const RECALL_WAIT_MS = 250
 const SILENT_MS = 5_000
 
-/** A time to wait that says that the request is not decided yet, because credit is on its way. Earlier releases take it for a rejection. */
+/** A time to wait that says that the request is not decided yet, because credit is on its way. */
 export const ASK_AGAIN = Number.MIN_VALUE
 
 /** How many tokens a member may owe. */

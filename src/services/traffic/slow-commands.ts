@@ -21,13 +21,13 @@ export interface Subject extends Partial<ReturnType<typeof shortKeyFields>> {
   readonly scriptName?: string | undefined
 }
 
-/** Other nodes get it as JSON. Releases before 0.3.0 know no subject. */
+/** Other nodes get it as JSON. */
 export interface NotedCommand extends Subject {
   readonly id: number
   readonly timeMs: number
   readonly durationMs: number
-  /** The duration without the time spent waiting. Releases before 0.4.0 do not measure it. */
-  readonly runningMs?: number
+  /** The duration without the time spent waiting. */
+  readonly runningMs: number
   /** As in `client|list`, or the name of a route. */
   readonly fullName: string
   readonly isRoute?: true

@@ -8,8 +8,7 @@ const RECENT_MS = 5 * 60_000
 interface Timed {
   readonly timeMs: number
   readonly durationMs: number
-  /** Releases before 0.4.0 do not measure it. */
-  readonly runningMs?: number | undefined
+  readonly runningMs: number
 }
 
 export type Group<Example extends Timed> = Omit<SlowGroup, 'example'> & { readonly example: Example }
@@ -20,7 +19,7 @@ export const isCause = (runningMs = 0): boolean => runningMs >= CAUSE_RUNNING_MS
 
 /** `count` includes the commands that have only waited together with it. */
 export function groupOf<Example extends Timed>(example: Example, count = 1): Group<Example> {
-  const { durationMs, runningMs = 0 } = example
+  const { durationMs, runningMs } = example
   return {
     count,
     totalRunningMs: runningMs,

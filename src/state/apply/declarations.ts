@@ -1,5 +1,5 @@
 // The command that declares an entity: creates it if it is missing, and otherwise changes what differs. The names of its API keys say that
-// an entity is declared, and which key was chosen. So the records have the same format as all others, and earlier releases can read them.
+// an entity is declared, and which key was chosen. So the records have the same format as all others.
 import { must } from '../../base/assert.ts'
 import { KEYS_PER_ENTITY_MAX } from '../../contract/limits.ts'
 import { accepted, rejected } from '../commands/commands.ts'

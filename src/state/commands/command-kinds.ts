@@ -171,15 +171,15 @@ export const COMMAND_KINDS = {
   'settings.set': steady(45, { ...entity, cacheBits: uint16 }),
   /** Changes the settings that are not null. Rejected with ENTITY_NOT_FOUND. */
   'settings.change': steady(58, { ...entity, isProtected: nullable(boolean), notifyBits: nullable(uint32) }),
-  /** Earlier releases cannot read the state afterwards, because they would accept the tokens. Rejected with ENTITY_NOT_FOUND. */
+  /** Rejected with ENTITY_NOT_FOUND. */
   'settings.tokens': steady(68, { ...entity, hasStrictTokens: boolean }),
   /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
   'expiry.sweep': steady(27, { ...entity, countMax }),
   /** Removes up to `countMax` events of an entity that are at least `retainMs` old, starting with the oldest. */
   'event.sweep': steady(70, { ...entity, retainMs: uint48, countMax }),
-  /** Comes before the first hash whose fields have TTLs, also in the cache. It keeps earlier releases away, which cannot read one. */
+  /** Only 0.8.0 and earlier write this, to raise the format of the state for the TTLs of hash fields. */
   'field-ttls.allow': steady(63, {}),
-  /** The same for strings in pieces. From then on, a change of a part of a string stores it that way. */
+  /** The same for strings in pieces. */
   'string-pieces.allow': steady(66, {}),
 
   /** Creates another key of an entity. Rejected with ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */

@@ -348,8 +348,7 @@ export type CommandResult =
       /** bump: the new number. get: the value, unless the key does not exist. */
       readonly value?: Buffer
       /**
-       * bump, if the new number equals `min`: whether the sum was lower. Binary results, as for idempotency keys and the cache, leave it out,
-       * and so do releases up to 0.4.0.
+       * bump, if the new number equals `min`: whether the sum was lower. Binary results, as for idempotency keys and the cache, leave it out.
        */
       readonly isFloored?: boolean
       /** entity.create, entity.declare, restore.begin: the ID of the entity. */

@@ -75,7 +75,7 @@ export const allLimits: Field<EntityLimits> = {
 // NO_LIST. A rate of 0 means that there is no limit.
 
 const NO_LIST = 0xffff
-/** Earlier releases take this for the length of a list, and reject the data. */
+/** In the place of the length of a list, this marks the longer format. */
 const RULES_FOLLOW = 0xfffe
 const sizeOrNull = nullable(uint)
 

@@ -18,7 +18,7 @@ export const partPayload = payloadOf(
     events: list(struct({ topic: shortText, data: longBytes, retainMs: uint48, retainSizeBytes: uint48 })),
     /** As in kv.notice. */
     notices: added(nullable(list(struct({ key: shortBytes, event: shortText }))), null),
-    /** When the command has read the keys. It only affects notices, so earlier releases can ignore it. */
+    /** When the command has read the keys. It only affects notices. */
     seenAtMs: added(nullable(uint48), null),
   }),
 )

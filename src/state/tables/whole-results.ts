@@ -8,7 +8,7 @@ const SIZE_BYTES_MAX = 16 * 1024 * 1024
 const OVERHEAD_BYTES = 512
 /** Of a tenant's bytes. Forgetting several results at once saves the search for that tenant. */
 const KEPT_SHARE = 0.9
-/** A node only repeats a write until limits.proposalTimeout, which is usually far shorter. */
+/** A node only repeats a write until its proposal times out, which is far sooner. */
 const NEEDED_MS = 60_000
 
 /** Whether the remembered result of a command may lack something. */

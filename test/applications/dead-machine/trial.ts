@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { connect } from '../../../src/client/client.ts'
-import { connect as connectWithNode } from '../../../src/client/node-client.ts'
+import { systemClock } from '../../../src/base/clock.ts'
+import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
 import { packagesOf, starterFor } from '../../queues/programs.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
@@ -24,6 +25,8 @@ const cluster = stack.adopt(await ProcessCluster.running(3, { hasRedis: true }),
 const key = (process.env['INSI_API_KEY'] = await cluster.createKey())
 const dying = await cluster.leader()
 const other = cluster.nodeIds.find((id) => id !== dying)!
+const connectWithNode = (url: string, apiKey: string) =>
+  connect(url, apiKey, { transport: new NodeTransport({ clock: systemClock }) })
 const writer = connectWithNode(cluster.publicUrl(other), key)
 
 function routeTo(nodeId: string): void {

@@ -54,7 +54,7 @@ beforeAll(async () => {
 afterAll(() => original.destroy())
 
 test('no node serves a tenant that the list next to the configuration revokes or deletes', async () => {
-  const cluster = await ProcessCluster.create({ nodeCount: 2, extraYaml: 'keepFormatsOf: 0.1.0\n' })
+  const cluster = await ProcessCluster.create({ nodeCount: 2, extraYaml: 'keepFormatsOf: 0.8.0\n' })
   try {
     const list = {
       tenants: [

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import tls from 'node:tls'
 import { must } from '../../../src/base/assert.ts'
@@ -25,8 +26,7 @@ import { story } from '../../support/story.ts'
 
 const chapter = story()
 
-/** 0.6.0, the last release whose guides make backups as root. */
-const OLD_COMMIT = 'da22d0c1cb356fa1f42ee5fc5b23b7898cc7be79'
+const LATEST = readFileSync(`${ROOT}/.ci/latest-release`, 'utf8').trim()
 const METRIC = '/var/lib/prometheus/node-exporter/insi-backup.prom'
 const TRUSTED = tls.getCACertificates()
 const site = new Site('node0', 'node1', 'node2')
@@ -93,7 +93,7 @@ async function servedSerial(nodeId: string): Promise<string | undefined> {
 
 beforeAll(async () => {
   tls.setDefaultCACertificates([COMPANY_CA.cert])
-  checkout = await sourceOf(OLD_COMMIT, ['.', ':!test'])
+  checkout = await sourceOf(LATEST, ['.', ':!test'])
   // npm leaves out the dependencies of a bundled package that it finds through a link.
   await rm(`${checkout}/node_modules`)
   execFileSync('cp', ['-a', `${ROOT}/node_modules`, checkout])
@@ -108,33 +108,21 @@ afterAll(async () => {
   await rm(checkout, { recursive: true })
 })
 
-step('0.6.0 is installed by its own guides, with TLS, nightly backups and the archive', async () => {
+step('the latest release is installed by its own guides, with TLS, nightly backups and the archive', async () => {
   await site.copyExamples(old)
   await site.onAll(`${old.block('MACHINES', 'Install', 1)}rm cluster.yaml`)
   await site.ready()
   await site.configure(BACKUP_OPTIONS)
   await turnOnTls(site)
   await site.run('node0', old.block('BACKUP', 'Every night'))
-  await site.run('node0', manual.block('BACKUP', 'Archive the log'))
+  await site.run('node0', old.block('BACKUP', 'Archive the log'))
   await site.protected()
 })
 
-step('after an upgrade, the old units keep making backups, and the nodes say that they cannot read them', async () => {
+step('after an upgrade, the old units keep making backups', async () => {
   await underLoad(() => oneAtATime(manual.block('UPGRADING', 'On machines')))
-  await site.status(/not protected: node0 cannot read the backup location.*EACCES.*Problem: node1.*Problem: node2/s)
-  await site.until('node1', 'journalctl --unit insid@node1', /cannot read the backup location/)
   await night()
   await archiveCatchesUp()
-})
-
-step('the cluster is protected once the nodes own the backups', async () => {
-  await site.copyExamples(manual)
-  await site.onAll('rm cluster.yaml')
-  await underLoad(async () => {
-    await site.run('node0', manual.block('UPGRADING', 'If the backups belong to root'))
-    await site.status(/node0: it cannot write to the backup location.*EROFS/s)
-    await oneAtATime(manual.block('UPGRADING', 'If the backups belong to root', 1))
-  })
   await site.protected()
 })
 

@@ -1,6 +1,6 @@
 // What can be done with all files that have a prefix.
 import type { InsiClient } from '../../../src/client/index.ts'
-import { connect } from '../../../src/client/node-client.ts'
+import { connect } from '../../../src/client/client.ts'
 import { newIdempotencyKey } from '../../../src/client/transport/idempotency-key.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'

@@ -6,7 +6,6 @@ import type { InsiClient } from '../../../src/client/client.ts'
 import { newIdempotencyKey } from '../../../src/client/transport/idempotency-key.ts'
 import { decodeContentHead, encodeContentHead } from '../../../src/contract/backup-stream.ts'
 import { FrameReader } from '../../../src/contract/frames.ts'
-import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { run } from '../../unit/cli/run.ts'
@@ -35,23 +34,6 @@ const upload = async (key: string, headers: Record<string, string>): Promise<voi
   expect((await call(`blob/set?overwrite=true&key=${key}`, 'text', headers)).status).toBe(200)
 const headersOf = async (key: string) => (await call(`blob/get?key=${key}`)).headers
 const textOf = async (key: string) => (await insi.blobs.get(key))?.text()
-
-test('while the formats of 0.2.0 are kept, uploads with headers and copies work, and the data stays readable for it', async () => {
-  node.replicator.announce(8)
-  try {
-    await upload('a.pdf', { 'Content-Disposition': INVOICE, 'Cache-Control': 'max-age=60' })
-    await insi.blobs.copy('a.pdf', 'b.pdf')
-    expect(await headersOf('b.pdf')).toMatchObject({ 'cache-control': 'private, no-cache' })
-    expect((await call('blob/move', { key: 'a.pdf', target: 'c' })).json()).toMatchObject({
-      error_type: 'UPGRADE_PENDING',
-    })
-    expect(node.state.reader.hasFormatsOf(8)).toBe(true)
-  } finally {
-    node.replicator.announce(COMMAND_VERSION)
-  }
-  await upload('a.pdf', { 'Content-Disposition': INVOICE })
-  expect(node.state.reader.hasFormatsOf(9)).toBe(false)
-})
 
 describe('headers', () => {
   const expires = 'Wed, 21 Oct 2037 07:28:00 GMT'

@@ -1,7 +1,6 @@
 // The list of the client's methods is complete, and every method rejects options that it does not know.
 import * as exports from '../../../src/client/index.ts'
 import { AdminClient } from '../../../src/client/admin-client.ts'
-import * as nodeExports from '../../../src/client/node-client.ts'
 import { METHODS, runMethod } from '../../support/client-methods.ts'
 import type { Cluster } from '../../support/client-methods.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
@@ -54,9 +53,7 @@ const WITH_OPTIONS = Object.entries(METHODS).filter(([, [call]]) => /\boptions\b
 
 test.each(WITH_OPTIONS)('%s works, but not with an unknown option', async (name, [, result]) => {
   expect(await runMethod(name, exports, cluster)).toEqual(result)
-  for (const from of [exports, nodeExports as unknown as typeof exports]) {
-    expect(await runMethod(name, from, cluster, { upsert: false })).toContain('unknown option upsert')
-  }
+  expect(await runMethod(name, exports, cluster, { upsert: false })).toContain('unknown option upsert')
 })
 
 // A restriction that is null is refused, because leaving it out could allow more.

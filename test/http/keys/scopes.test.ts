@@ -52,7 +52,7 @@ test.each([
   [['--topics', 'a,b'], 'publish subscribe, topics "a,b"'],
 ])('insic key add with %j creates a key for: %s', async (flags, rights) => {
   expect(await insic('add', 'm2', ...flags)).toMatchObject({ code: 0, stderr: '' })
-  expect((await insic('list')).stdout).toContain(`m2: ${rights}\n`)
+  expect((await insic('list')).stdout).toContain(`m2: ${rights}  `)
 })
 
 test.each([
@@ -90,7 +90,7 @@ test.each<[Pick<Rule, 'keyPrefixes' | 'permissions' | 'topics'>, string]>([
   await node.replicator.propose(encodeCommand({ type: 'key.create', timeMs: Date.now(), ...stored }))
   const device = insi.withKey((await insi.keys.rotate(keyIdOf({ kind: 'key', keyUuid }), { overlapMs: 0 })).key)
   await (rule.topics === null ? device.events.publish('other', 1) : device.values.set('other', '1'))
-  expect((await insic('list')).stdout).toContain(`old: ${listed}\n`)
+  expect((await insic('list')).stdout).toContain(`old: ${listed}  `)
 })
 
 test('a limited manager manages the keys that name only prefixes or only topics, and gains nothing', async () => {

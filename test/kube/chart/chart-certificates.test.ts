@@ -75,8 +75,8 @@ async function mount(root: string, pod: Pod, { cert }: TestCertificate): Promise
   await writeFile(`${root}/etc/insi/cluster.yaml`, await readFile(cluster.configPath))
 }
 
-/** Runs the containers in order, until one fails. `version` is what the image claims to be. */
-async function runPod(root: string, pod: Pod, version = '0.7.0') {
+/** Runs the containers in order, until one fails. */
+async function runPod(root: string, pod: Pod) {
   const local = (text: string) =>
     text.replaceAll(/\/(tmp|etc\/insi|run\/insi|backups)\b/g, (found) => (found === '/backups' ? home : root) + found)
   let stderr = ''
@@ -88,7 +88,7 @@ async function runPod(root: string, pod: Pod, version = '0.7.0') {
     const variables = Object.fromEntries(env.map(({ name, value }) => [name, value && local(value)]))
     const child = spawn(program, [...flags, ...args.map(local)], {
       cwd: root,
-      env: { ...variables, PATH: `${home}/bin:${process.env['PATH']}`, VERSION: version },
+      env: { ...variables, PATH: `${home}/bin:${process.env['PATH']}` },
       stdio: ['ignore', 'ignore', 'pipe'],
     })
     children.push(child)
@@ -99,10 +99,10 @@ async function runPod(root: string, pod: Pod, version = '0.7.0') {
   return { code: 0, stderr }
 }
 
-async function backUp(certificate: TestCertificate, values: readonly string[] = [], version?: string) {
+async function backUp(certificate: TestCertificate, values: readonly string[] = []) {
   const [root, pod] = [await mkdtemp(`${home}/pod-`), await podOf('CronJob', ...values)]
   await mount(root, pod, certificate)
-  return runPod(root, pod, version)
+  return runPod(root, pod)
 }
 
 const insic = (line: string, environment = {}) =>
@@ -123,7 +123,7 @@ beforeAll(async () => {
   home = cluster.layout.home
   for (const name of ['bin', 'backups']) await mkdir(`${home}/${name}`)
   for (const name of ['insic', 'insid']) {
-    const script = `#!/bin/sh\n[ "$1" != --version ] || exec echo "$VERSION"\nexec '${process.execPath}' '${PROGRAMS}/${name}.js' "$@"\n`
+    const script = `#!/bin/sh\nexec '${process.execPath}' '${PROGRAMS}/${name}.js' "$@"\n`
     await writeFile(`${home}/bin/${name}`, script, { mode: 0o755 })
   }
   await startNodes(cluster.nodeIds, expired)
@@ -153,12 +153,11 @@ test('the job refuses nodes with another certificate', async () => {
 
 test.each([
   ['config.clientSkipVerify=true', false],
-  ['image.tag=own', true],
   ['backup.env[0].name=INSI_TLS_CERT,backup.env[0].value=/tmp/own.crt', true],
   ['pod.env[0].name=INSI_TLS_CERT,pod.env[0].value=/tmp/own.crt', true],
   [OWN_VOLUME, true],
 ])('with %s, the job works without the certificate of the nodes', async (value, warns) => {
-  const { code, stderr } = await backUp(renewed, [value, 'backup.verify=false'], '0.6.0')
+  const { code, stderr } = await backUp(renewed, [value, 'backup.verify=false'])
   expect([code, stderr.includes('is not verified')]).toEqual([0, warns])
 })
 
@@ -168,14 +167,6 @@ test('the job does not need the Secret if the nodes have their own volume', asyn
     { secret: { optional: true } },
     { secret: { optional: true } },
   ])
-})
-
-test('a patch that lists the volumes of 0.6.0 leaves no mount without a volume', async () => {
-  const patch = ['config', 'secret', 'scratch', 'backups'].map(
-    (name, at) => `objectPatches.CronJob-backup.spec.jobTemplate.spec.template.spec.volumes[${at}].name=${name}`,
-  )
-  const { containers, volumes } = await podOf('CronJob', ...patch)
-  expect(volumes.map(({ name }) => name)).toEqual(containers[0]?.volumeMounts.map(({ name }) => name))
 })
 
 test('the reconciler reaches the nodes', async () => {

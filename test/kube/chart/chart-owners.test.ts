@@ -5,13 +5,11 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { eventually } from '../../support/eventually.ts'
 import { CHART, IS_WHOLE_SUITE, given, kubectl, render, requireCluster, run } from '../support/cluster-tools.ts'
-import { documentedCommands } from '../support/documented-commands.ts'
 import { DEADLINE } from '../support/release.ts'
 
 requireCluster()
 
 const ROOT = path.resolve(CHART, '../..')
-const RELEASE_0_7_0 = 'a9867840'
 const PATHS = {
   3: process.env['PATH'],
   4: `${path.dirname(given('INSI_HELM_4', 'the path of Helm 4, whose file must be named helm'))}:${process.env['PATH']}`,
@@ -64,16 +62,6 @@ async function grow(version: 3 | 4, flags = ''): Promise<void> {
   await shell(version, `k8s/grow-disks.sh -n ${namespace} ${flags} 2Gi`)
   expect(await size()).toBe('2Gi')
   expect(await variables()).toContain(VARIABLE)
-}
-
-async function growAsIn070(version: 3 | 4, flags = ''): Promise<void> {
-  await pretendToRun()
-  await shell(version, `bash <(git show ${RELEASE_0_7_0}:k8s/grow-disks.sh) -n ${namespace} ${flags} 2Gi`)
-}
-
-async function repair(manager: string): Promise<void> {
-  const [commands = ''] = documentedCommands('From 0.7.0', namespace, [], 'UPGRADING.md')
-  await shell(4, commands.replace('manager=helm', `manager=${manager}`))
 }
 
 beforeAll(async () => {
@@ -157,37 +145,4 @@ if (IS_WHOLE_SUITE) {
       expect(await variables()).not.toContain(VARIABLE)
     },
   )
-
-  test('after the script of 0.7.0 has failed with Helm 4, the repair removes the leftover options, and later ones', async () => {
-    await install(4)
-    await upgrade(4, 'config.logging.level=debug')
-    await expect(growAsIn070(4)).rejects.toThrow('conflict')
-    await upgrade(4, `persistence.size=2Gi,${OPTION}=null`)
-    expect(await variables()).toContain(VARIABLE)
-    await repair('helm')
-    await upgrade(4, 'persistence.size=2Gi')
-    expect(await variables()).not.toContain(VARIABLE)
-    await upgrade(4, 'config.logging.level=null')
-    expect(await variables()).not.toContain('INSI_LOGGING_LEVEL')
-  })
-
-  test('after the script of 0.7.0 has run with Helm 3, the repair prepares the release for Helm 4', async () => {
-    await install(3)
-    await growAsIn070(3)
-    await repair('helm')
-    await upgrade(3, 'persistence.size=2Gi')
-    await upgrade(4, `${OPTION}=null`)
-    expect(await variables()).not.toContain(VARIABLE)
-  })
-
-  test('the repair also works without Helm, and can be repeated', async () => {
-    await apply(SERVER_SIDE, `${OPTION}=true`)
-    await growAsIn070(3, '--no-helm')
-    await apply(SERVER_SIDE, 'persistence.size=2Gi')
-    expect(await variables()).toContain(VARIABLE)
-    await repair('kubectl')
-    await repair('kubectl')
-    await apply(SERVER_SIDE, 'persistence.size=2Gi')
-    expect(await variables()).not.toContain(VARIABLE)
-  })
 }

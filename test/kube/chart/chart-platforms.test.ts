@@ -139,13 +139,8 @@ test('the notes say how to check that the nodes are scraped, and warn if the mon
 
 test('the notes of an upgrade say how long it can be rolled back', async () => {
   expect(await notesOf()).toMatch(/\n\nAn upgrade .* can be rolled back until 24 hours after all nodes were upgraded/)
-  expect(await notesOf('config.keepFormatsOf=0.2.0')).toContain('The formats of 0.2.0 are kept until you change')
+  expect(await notesOf('config.keepFormatsOf=0.8.0')).toContain('The formats of 0.8.0 are kept until you change')
   expect(await notesOf('config.keepFormatsOf=none')).toContain('WARNING: with config.keepFormatsOf=none')
-})
-
-test('the notes of an upgrade point out the grace period that --reuse-values keeps from 0.5.0', async () => {
-  expect(await notesOf('pod.quorumWaitSeconds=43200')).toMatch(/twelve hours.*--reset-then-reuse-values/s)
-  expect(await notesOf()).not.toContain('twelve hours')
 })
 
 test('the notes say what a gateway or an ingress controller still needs', async () => {

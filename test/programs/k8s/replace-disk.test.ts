@@ -9,7 +9,7 @@ import { ScriptedServer, apiError, json } from '../../unit/client/scripted-serve
 import type { ReceivedRequest, ScriptedAnswer } from '../../unit/client/scripted-server.ts'
 import { runScript, withEveryFault } from './faulty-kubectl.ts'
 import type { Answer } from './faulty-kubectl.ts'
-import { FAILURE, ModeledRelease } from './modeled-release.ts'
+import { ModeledRelease } from './modeled-release.ts'
 
 const COMMAND = 'replace-disk.sh insi-0'
 
@@ -25,7 +25,6 @@ class RunningRelease extends ModeledRelease {
   full: string[] = []
   copying: string[] = []
   isSettled = true
-  isPrevious = false
   /** The pod that is the only member of another cluster. */
   foreign = ''
   /** The number of polls for which the new disk is incomplete. Each poll counts as 1,000 s. */
@@ -52,7 +51,6 @@ class RunningRelease extends ModeledRelease {
       const hasJoined = this.deleted.length > 0 && this.incompleteCount-- <= 0
       return hasJoined ? { code: 0, stdout: '' } : { code: 1, stdout: 'insic: the node is unreachable' }
     }
-    if (this.isPrevious && command.includes('cluster release')) return FAILURE
     const cluster = pod === this.foreign ? releaseWith({ leader: pod, roles: new Map([[pod, 'voter']]) }) : this
     server.script = (request) => cluster.#respond(request)
     const environment = { INSI_PUBLIC_ADDRESS: server.address, INSI_INSTANCE_SECRET: 'please_change_this' }
@@ -114,9 +112,7 @@ const others = (): RunningRelease['roles'] => new Map(['insi-1', 'insi-2'].map((
 
 test.each<[string, () => Partial<RunningRelease>]>([
   ['another disk is full', () => ({ full: ['insi-2'] })],
-  ['another disk is full, in the previous release', () => ({ full: ['insi-2'], isPrevious: true })],
   ['it may have the only copy of a file', () => ({ copying: ['insi-2'] })],
-  ['it may have the only copy of a file, in the previous release', () => ({ copying: ['insi-2'], isPrevious: true })],
   ['there is no leader', () => ({ leader: null })],
   ['its removal is not committed', () => ({ roles: others(), isSettled: false })],
   ['a node of another cluster does not know it', () => ({ foreign: 'insi-1', leader: 'insi-2', full: ['insi-1'] })],
@@ -132,7 +128,6 @@ test.each<[string, Partial<RunningRelease>]>([
   ['a follower', {}],
   ['the leader', { leader: 'insi-0' }],
   ['a node whose disk is full', { full: ['insi-0'] }],
-  ['a follower of the previous release', { isPrevious: true }],
 ])('the disk of %s is deleted only while it has no vote, and a second run finishes the job', (_, changes) =>
   withEveryFault(
     () => releaseWith(changes),
@@ -150,11 +145,6 @@ test('a leader that is needed does not hand over, because its successor would no
   expect([release.leader, release.deleted]).toEqual(['insi-0', []])
 })
 
-test('the leader of the previous release keeps its disk, and the script says how to continue', async () => {
-  const release = releaseWith({ leader: 'insi-0', isPrevious: true })
-  expect(await runScript(release, COMMAND)).toMatchObject({ code: 1, output: expect.stringContaining('cluster transfer') })
-  expect(release.deleted).toEqual([])
-})
 
 test('the disk of a former member is deleted without waiting for its pod', async () => {
   const release = releaseWith({ disks: ['insi-0', 'insi-1', 'insi-2', 'insi-3'] })

@@ -19,7 +19,7 @@ const SCRIPT =
   `set a 1; get a; get missing; setnx a 2; cas a 1 2; cas a 1 3; bump n 5; ttl a; iterate prefix a; delete n; cache set c 1;
   cache get c; blob upload f FILE; blob entries f; blob groups *; iterate entries a; api limits; --root tenant limits KEY;
   redis RPUSH jobs x y; redis LRANGE jobs 0 -1; redis HSET h f v; redis HGETALL h; redis INCR h; publish news 1;
-  lock job true; lock job false; -o json get a; -o json redis HGETALL h; activity queues; activity slow;
+  lock job true; lock job false; -o json get a; -o json redis HGETALL h; activity queues; -o json activity slow;
   --root tenant delete KEY`.split(/;\s+/)
 const FAILING = ['get missing', 'setnx a 2', 'cas a 1 3', 'redis INCR h', 'lock job false']
 
@@ -67,7 +67,14 @@ async function outputsOf(lines: readonly string[], insic: Insic) {
   }
   return outputs
 }
-const SLOW = { timeMs: Date.now(), fullName: 'eval', script: 'a'.repeat(40), address: 'client', clientName: '' }
+const SLOW = {
+  timeMs: Date.now(),
+  runningMs: 0,
+  fullName: 'eval',
+  script: 'a'.repeat(40),
+  address: 'client',
+  clientName: '',
+}
 
 function expectToCompile(checkout: string, ...files: string[]): void {
   const flags =

@@ -101,7 +101,7 @@ test('slow commands and requests are in one list, with their key and script, but
   expect((await reader.activity.slow()).commands).toContainEqual(
     expect.objectContaining({ script: sha, scriptName: null }),
   )
-  expect((await insic('activity', 'slow')).stdout).toMatch(/EVALSHA +jobs +\w{8} Take the next job/)
+  expect((await insic('activity', 'slow')).stdout).toMatch(/EVALSHA +\w{8} Take the next job\. +jobs/)
   expect((await insi.withKey(await node.http.createKey()).activity.slow()).commands).toEqual([])
 })
 

@@ -1,6 +1,5 @@
 // What happens when the fields of a hash expire. test/valkey compares the replies and events of the commands.
 import { valueLost } from '../../../src/state/apply/records.ts'
-import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import { chooseCache } from '../../support/nodes/choose-cache.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -54,33 +53,6 @@ function skipWithoutRemoval(): void {
   for (const one of readers()) one.entitiesWithExpiredFields = () => []
   steering.clock.skip(HOUR_MS)
 }
-
-test('while the formats of 0.2.0 are kept, whatever sets a TTL is refused whole, and the rest works', async () => {
-  const refused = { message: expect.stringMatching(/^ERR .*24 hours.*keepFormatsOf/) }
-  const script = "redis.call('HSET', 'h', 'b', 2) redis.pcall('HPEXPIRE', 'h', 100000, 'FIELDS', 1, 'b')"
-  node.http.replicator.announce(8)
-  try {
-    for (const number of [0, 1]) {
-      await run(`SELECT ${number}; HSET h a 1 c 3`)
-      expect(await client.line('HEXPIRE h 100 FIELDS 1 a')).toMatchObject(refused)
-      expect((await run('MULTI; HSET h b 2; HSETEX h EX 100 FIELDS 1 b 2; EXEC')).at(-1)).toMatchObject(refused)
-      expect(
-        await client.sendAll([
-          ['EVAL', script, 0],
-          ['HINCRBY', 'h', 'a', 1],
-        ]),
-      ).toMatchObject([refused, 2])
-      expect(await run('HGETDEL h FIELDS 1 c; HTTL h FIELDS 2 a b')).toEqual([['3'], [-1, -2]])
-    }
-    expect(node.http.state.reader.hasFormatsOf(8)).toBe(true)
-  } finally {
-    node.http.replicator.announce(COMMAND_VERSION)
-  }
-
-  // The cache is not in the log, but an earlier release must still refuse the data directory.
-  expect(await client.line('HEXPIRE h 100 FIELDS 1 a')).toEqual([1])
-  expect([node.http.state.reader.has('fieldTtls'), node.http.state.reader.hasFormatsOf(8)]).toEqual([true, false])
-})
 
 describe.each([
   { number: 0, route: '' },
@@ -231,17 +203,6 @@ test('the fields of many hashes are removed, also in a cache that has become a d
     'none is due',
     () => cache.entitiesWithExpiredFields(steering.clock.nowMs()).length === 0 || undefined,
   )
-})
-
-test('the restore of a tenant keeps earlier releases away, even if only its cache has such a hash', async () => {
-  await run('SELECT 1; HSETEX h EX 9000 FIELDS 1 a 1', await node.connect(await node.http.createKey('cached')))
-  const { node: other } = await startSteeredNode()
-  try {
-    await restoredKey('cached', other)
-    expect(other.http.state.reader.has('fieldTtls')).toBe(true)
-  } finally {
-    await other.stop()
-  }
 })
 
 test('the removal of small fields between large ones does not become a large command', async () => {

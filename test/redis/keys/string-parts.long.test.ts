@@ -1,6 +1,5 @@
 // Changing a part of a string costs as much as the part, and clients still see a whole string. test/valkey compares the replies.
 import { isPage, isPiece } from '../../../src/state/collection-records.ts'
-import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
 import { entityIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
 import { entriesOf } from '../../../src/storage/ordered-store.ts'
@@ -63,15 +62,6 @@ async function costOf(work: () => Promise<unknown>) {
   return cost
 }
 
-/** The bytes that `work` allocates in this thread with these functions. */
-async function copiedBytes(work: () => Promise<unknown>): Promise<number> {
-  const { alloc } = Buffer
-  let sum = 0
-  Buffer.alloc = (size, ...more) => ((sum += size), alloc(size, ...more))
-  await work().finally(() => (Buffer.alloc = alloc))
-  return sum
-}
-
 async function usedBytes(key = token): Promise<number> {
   const { diskBytes, memoryBytes } = node.http.state.reader.usage((await caller(key)).entityId)
   return diskBytes + memoryBytes
@@ -91,28 +81,6 @@ async function inPieces(key: string): Promise<string> {
   await run(`SET ${key} ${'a'.repeat(20_000)}; MULTI; SETBIT ${key} 6 1; EXEC`)
   return `c${'a'.repeat(19_999)}`
 }
-
-test('while the formats of 0.2.0 are kept, strings stay whole, and a job copies them once', async () => {
-  node.http.replicator.announce(8)
-  try {
-    for (const number of [0, 1]) {
-      await run(`SELECT ${number}; SETBIT s 9585057 0; APPEND s a; APPEND s b`)
-      const bits = Array.from({ length: 50 }, (_, at) => `SETBIT s ${at * 100_000} 1`).join('; ')
-      expect(await copiedBytes(() => run(`MULTI; ${bits}; EXEC`))).toBeLessThan(4 * MIB)
-      expect(await client.send('EVAL', APPENDS, 0)).toBe(2_000_000)
-      expect(await run('BITCOUNT s; GETRANGE s -2 -1')).toEqual([56, 'ab'])
-    }
-    expect([await pieceCount(), node.http.state.reader.hasFormatsOf(8)]).toEqual([0, true])
-  } finally {
-    node.http.replicator.announce(COMMAND_VERSION)
-  }
-
-  // The cache is not in the log, but an earlier release must still refuse the data directory.
-  await run('APPEND s c')
-  await eventually('pieces are allowed', () => node.http.state.reader.has('stringPieces') || undefined)
-  expect(await run('APPEND s d; GETRANGE s -4 -1')).toEqual([1_198_137, 'abcd'])
-  expect([await pieceCount(), node.http.state.reader.hasFormatsOf(10)]).toEqual([293, false])
-})
 
 describe.each([
   { number: 0, route: '', space: 'value' as const },

@@ -1,6 +1,5 @@
 // A flush happens at one moment, whatever its size and its route.
 import { insiError } from '../../../src/contract/errors.ts'
-import { COMMAND_VERSION } from '../../../src/state/commands/command-codec.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
 import { ENTRY_CEILING } from '../../../src/redis/executor/ceiling.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
@@ -131,20 +130,6 @@ test.each([
 
   expect([reply, await (await node.connect(key)).line('DBSIZE')]).toEqual([expect.any(Error), count])
   expect(await auditRecords(1)).toMatchObject([{ action: 'entity.create' }])
-})
-
-test('with the formats of 0.1.0, a flush that is too large for one log entry works in steps', async () => {
-  await fill(SMALL)
-  await run('SELECT 3; SET a 1; SELECT 0')
-  const { keyCountMax } = ENTRY_CEILING
-  Object.assign(ENTRY_CEILING, { keyCountMax: 100 })
-  node.http.replicator.announce(6)
-  const reply = await client.line('FLUSHALL').finally(() => {
-    Object.assign(ENTRY_CEILING, { keyCountMax })
-    node.http.replicator.announce(COMMAND_VERSION)
-  })
-
-  expect([reply, ...(await run('DBSIZE; SELECT 3; DBSIZE'))]).toEqual(['OK', 0, 'OK', 0])
 })
 
 test('a cache that is too large to be locked is flushed in steps', async () => {

@@ -120,7 +120,14 @@ test('a token can only reach the connections of the same token', async () => {
 
 test('a restricted key does not see who has sent a slow command, or its key', async () => {
   const { entityId } = await node.http.services.authenticator.authenticate(ownerKey)
-  const slow = { timeMs: 0, durationMs: 100, fullName: 'get', address: '127.0.0.1', clientName: 'backend' }
+  const slow = {
+    timeMs: 0,
+    durationMs: 100,
+    runningMs: 0,
+    fullName: 'get',
+    address: '127.0.0.1',
+    clientName: 'backend',
+  }
   node.http.services.traffic.slow.add(entityId, { ...slow, key: 'b' })
   const manager = await node.connect(await restricted({ permissions: ['read', 'manage'], key_prefixes: ['a'] }))
 

@@ -358,9 +358,6 @@ export class CacheWorld {
       get commandVersion() {
         return Math.min(...nodes.map(({ commandVersion }) => commandVersion))
       },
-      get leaderCommandVersion() {
-        return node.leader?.commandVersion ?? null
-      },
       get voters() {
         return { count: 3, isSelfVoter: true, addresses: otherAddresses() }
       },

@@ -4,7 +4,7 @@ import type { Application } from './tenant.ts'
 
 const KEY = Buffer.from('file')
 const KEYS = [KEY, Buffer.from('other')]
-const EXPECTED = ['BLOB_EXISTS', 'BLOB_JUST_DELETED', 'BLOB_UNAVAILABLE', 'KEY_NOT_FOUND', 'UPGRADE_PENDING']
+const EXPECTED = ['BLOB_EXISTS', 'BLOB_JUST_DELETED', 'BLOB_UNAVAILABLE', 'KEY_NOT_FOUND']
 
 async function* content(): AsyncGenerator<Buffer> {
   yield KEY

@@ -5,7 +5,6 @@ import { BOTH_SPACES } from '../../../src/contract/limits.ts'
 import { SourceFailed } from '../../../src/services/blobs/content-exchange.ts'
 import type { KeyFeed } from '../../../src/services/changes/key-feed.ts'
 import type { Services } from '../../../src/services/services.ts'
-import { LARGE_COMMITS_VERSION } from '../../../src/state/commands/command-codec.ts'
 import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import { CACHE, VALUES, numberIn } from './tenant.ts'
@@ -42,9 +41,7 @@ return {n, ARGV[2]}`
 export const largeCommits: Application = (tenant) => {
   const { caller, random } = tenant
   const { committed, thresholds, trace } = tenant.world
-  const isAlwaysLarge =
-    thresholds === TINY_THRESHOLDS &&
-    tenant.nodes.every(({ replica }) => (replica?.channel.commandVersion ?? 0) >= LARGE_COMMITS_VERSION)
+  const isAlwaysLarge = thresholds === TINY_THRESHOLDS
   const groups = GROUPS.map((group) => ({
     ...group,
     counter: tenant.counter(group.name, group.databases[0]),

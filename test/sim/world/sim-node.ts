@@ -4,7 +4,7 @@ import { delay } from '../../../src/base/clock.ts'
 import { InsiError, messageOf } from '../../../src/base/errors.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import type { Log } from '../../../src/base/log.ts'
-import { RELEASED_COMMAND_VERSIONS } from '../../../src/config/previous-release.ts'
+import { PREVIOUS_RELEASE } from '../../../src/config/previous-release.ts'
 import type { Entry } from '../../../src/raft/types.ts'
 import { versionOfCommand } from '../../../src/replication/membership/command-versions.ts'
 import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
@@ -114,7 +114,7 @@ export class SimNode {
   #isDiskFailing = false
   /** The newest commands that the running process supports. */
   #commandVersion: number
-  /** The next process belongs to the oldest release that can be a peer. Later ones belong to the current release. */
+  /** The next process belongs to the previous release. Later ones belong to the current release. */
   isOutdated = false
   readonly marker = new SimMarker()
   /** Sometimes crash the process just after it has reached a rare situation. */
@@ -236,7 +236,7 @@ export class SimNode {
       isStopping: false,
     }
     this.#process = process
-    this.#commandVersion = this.isOutdated ? RELEASED_COMMAND_VERSIONS['0.1.0'] : this.options.commandVersion
+    this.#commandVersion = this.isOutdated ? PREVIOUS_RELEASE.commandVersion : this.options.commandVersion
     this.isOutdated = false
     this.#world.trace.line(`${this.nodeId} starts with command version ${this.#commandVersion}`)
     this.#boot(process).catch((error: unknown) => this.#onDeath(process, `did not start: ${messageOf(error)}`))

@@ -370,11 +370,11 @@ export class ProcessCluster {
     })
   }
 
-  /** Moves the leadership to this node. */
-  async lead(nodeId: string): Promise<void> {
+  /** Moves the leadership to this node, and waits until `nodeIds` agree. */
+  async lead(nodeId: string, nodeIds: readonly string[] = this.nodeIds): Promise<void> {
     await eventually(`${nodeId} leads`, async () => {
       await this.call(nodeId, '/db/api/v1/cluster/transfer', { private: true, body: { target: nodeId } })
-      return (await this.leader()) === nodeId || undefined
+      return (await this.leader(nodeIds)) === nodeId || undefined
     })
   }
 

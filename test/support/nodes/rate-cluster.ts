@@ -177,7 +177,6 @@ export class RateCluster {
       voters: { count: 0, isSelfVoter: false, addresses: [] },
       memberCount: nodeIds.length,
       commandVersion: 1,
-      leaderCommandVersion: 1,
       startNumber,
       otherAddresses: () => nodeIds.filter((other) => other !== nodeId),
       appliedMembers: undefined,

@@ -23,7 +23,6 @@ const loneChannel = (clock: Clock): PeerChannel => ({
   waits: new Waits(clock, (callback) => void setImmediate(callback)),
   memberCount: 1,
   commandVersion: COMMAND_VERSION,
-  leaderCommandVersion: COMMAND_VERSION,
   startNumber: 1,
   voters: { count: 1, isSelfVoter: true, addresses: [] },
   otherAddresses: () => [],
@@ -61,7 +60,7 @@ export class SingleNodeReplicator implements Replicator {
 
   /** Changes which commands all members support. */
   announce(commandVersion: number): void {
-    this.channel = { ...this.channel, commandVersion, leaderCommandVersion: commandVersion }
+    this.channel = { ...this.channel, commandVersion }
   }
 
   changeStatus(changes: Partial<ReplicaStatus>): void {

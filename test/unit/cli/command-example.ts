@@ -35,6 +35,7 @@ export const ENTITY = {
   name: 'app',
   aliases: ['insi_alias1', 'insi_alias2'],
   data_scope_uuid: 'scope-uuid',
+  created_by: 'root',
   key_uuid: 'key-uuid',
   status: 'active',
   usage: { usage: LIMITS.usage, max_limits: STORAGE_LIMITS },

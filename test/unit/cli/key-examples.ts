@@ -162,9 +162,9 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
     answer: json({ keys: LISTED_KEYS }),
     sent: ['keys/list', {}],
     stdout: [
-      'ID                             LAST USED (HOUR)  EXPIRES           NAME AND RIGHTS',
-      'insi_AaAaAaAaAaAaAaAaAaAaAaAa  2026-01-02 03:00  never             everything',
-      'insi_BbBbBbBbBbBbBbBbBbBbBbBb  never             2026-02-02 03:04  page: read, spaces value, keys todo:, 5 requests/s',
+      'ID                             NAME AND RIGHTS                                     EXPIRES            LAST USED (HOUR)',
+      'insi_AaAaAaAaAaAaAaAaAaAaAaAa  everything                                          never              2026-01-02T03:00Z',
+      'insi_BbBbBbBbBbBbBbBbBbBbBbBb  page: read, spaces value, keys todo:, 5 requests/s  2026-02-02T03:04Z  never',
       '',
     ].join('\n'),
     json: { keys: LISTED_KEYS },

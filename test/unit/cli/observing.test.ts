@@ -73,6 +73,9 @@ const TENANT = {
   key_uuid: '22222222-2222-4222-8222-222222222222',
   name: 'orders',
   requests_per_second: 1_234.4,
+  work_per_second: 0,
+  work_share: 0,
+  waiting: 0,
   bytes_on_disk: 1_572_864,
   bytes_in_memory: 12,
   events: 7,
@@ -123,6 +126,7 @@ const OVERVIEW = {
 const NODES = [
   {
     node_id: 'node0',
+    version: '1.2.3',
     cpu_cores: 0.25,
     disk_free_bytes: 5_368_709_120,
     load: [{ time: LATER, reads: { requests: 600, errors: 0, p50_ms: 1, p99_ms: 20 } }],
@@ -132,28 +136,6 @@ const NODES = [
 const scriptTop = (): void => {
   server.script = ({ path }) => json(path.endsWith('/requests') ? { nodes: NODES } : OVERVIEW)
 }
-
-test('top prints the columns that scripts expect if its output is not a terminal', async () => {
-  scriptTop()
-  const { code, stdout } = await insic('--root top --once')
-  expect(code).toBe(0)
-  expect(stdout.split('\n')).toEqual([
-    'degraded  leader node0  term 4  voters 3  failures tolerated 0',
-    'values 12000/s  cache 3/s  events 2/s  system 1/s',
-    'tenants 12  disk 3.0 MiB  memory 12 B',
-    'node1, disk: the disk has not responded for 7 s. See InsiDiskStalled',
-    '',
-    'NODE                  ROLE      STATE          LAG',
-    'node0                 leader    up               0',
-    'node1                 voter     away        123456',
-    '',
-    'TENANT                          REQ/S       DISK     MEMORY  FULLEST LIMIT',
-    'orders                           1234    1.5 MiB       12 B  95% events',
-    'a name\uFFFD[2J that is longer…       1234    1.5 MiB       12 B  -',
-    'and 10 more',
-    '',
-  ])
-})
 
 test('top prints the whole reason of a problem if its output is not a terminal', async () => {
   const text = 'requests of small were refused, because it has reached its quota for the disk'
@@ -292,21 +274,22 @@ test('requests adds up the load of all nodes, and lists the slowest requests', a
   const nodes = [
     {
       node_id: 'node0',
+      version: '1.2.3',
       load: [
         { time: '2026-01-02T03:04:50.000Z', reads: some, writes: { ...some, errors: 3 } },
         { time: LATER, reads: some },
       ],
       slowest: [FAILED],
     },
-    { node_id: 'node1', load: [{ time: LATER, reads: { ...some, p99_ms: 45 } }], slowest: [SLOW] },
+    { node_id: 'node1', version: '1.2.3', load: [{ time: LATER, reads: { ...some, p99_ms: 45 } }], slowest: [SLOW] },
   ]
   server.script = () => json({ nodes })
   expect((await insic('--root requests')).stdout.split('\n')).toEqual([
-    'UTC     READS/S  WRITES/S   OTHER/S  ERRORS/S   READ MS  WRITE MS',
-    '03:00      60.0      60.0       0.0       0.3        20        20',
-    '03:05     120.0       0.0       0.0       0.0        45         -',
+    'UTC    READS/S WRITES/S  OTHER/S ERRORS/S  READ MS WRITE MS',
+    '03:00     60.0     60.0      0.0      0.3       20       20',
+    '03:05    120.0      0.0      0.0      0.0       45        -',
     '',
-    'UTC       MS    NODE   ROUTE      STATUS  ENTITY     REQUEST ID  TIME SPENT IN MS                  SCRIPT AND KEY',
+    'UTC       MS    NODE   ROUTE      RESULT  TENANT     REQUEST ID  TIME SPENT IN MS                  SCRIPT AND KEY',
     '03:05:00  5000  node0  value.set  503     -          b-2         write 4999                        -',
     '03:05:00  130   node1  value.set  200     a\uFFFD[2Jname  b-1         replicate 120, fsync 61, queue 2  -',
     '',
@@ -318,11 +301,11 @@ test('requests adds up the load of all nodes, and lists the slowest requests', a
   expect(JSON.parse((await insic('--root -o json requests')).stdout)).toEqual({ nodes })
 })
 
-test('on a terminal, similar slow requests share a row, and Redis commands have no HTTP status', async () => {
+test('similar slow requests share a row, and Redis commands have no HTTP status', async () => {
   const command = { ...SLOW, entity: 'shop', route: 'SET', duration_ms: 9_000 }
   const pipeline = Array.from({ length: 30 }, (_, at) => ({ ...command, key: `k${at}` }))
   const slowest = [...pipeline, { ...command, status: 400, error: 'OOM' }, SLOW]
-  server.script = () => json({ nodes: [{ node_id: 'node0', load: [], slowest }] })
+  server.script = () => json({ nodes: [{ node_id: 'node0', version: '1.2.3', load: [], slowest }] })
   const rows = (await onTerminal('--root requests', 200)).stdout.split('\n').slice(2, -1)
   expect(rows.map((row) => row.split(/ {2,}/).slice(3, 6))).toEqual([
     ['ROUTE', 'RESULT', 'TENANT'],
@@ -330,7 +313,6 @@ test('on a terminal, similar slow requests share a row, and Redis commands have 
     ['SET', 'OOM', 'shop'],
     ['value.set', '200', 'a\uFFFD[2Jname'],
   ])
-  expect((await insic('--root requests --rows 50')).stdout.match(/ SET +200 /g)).toHaveLength(30)
 })
 
 test('--explain prints the duration of each phase of a request to stderr, which the client does not ask for otherwise', async () => {
@@ -354,17 +336,14 @@ test('audit shows who changed what, without control characters in names that ten
   const answer = { records: [WIRE_AUDIT_RECORD, limited, { ...restored, details: {} }], next: 3 }
   server.script = () => json(answer)
   const ran = await insic('--root audit --since 24h --entity myapp --limit 3')
-  expect(ran.stdout).toBe(`TIME (UTC)           ACTION           ENTITY  TARGET  BY                  ADDRESS    DETAILS
-2026-01-02 03:04:05  key.delete       myapp   page    myapp (deployment)  192.0.2.1  id=8 at=2026-01-02T03:04:05Z
-2026-01-02 03:04:05  key.delete       myapp   a\uFFFD[2J   myapp (deployment)  192.0.2.1  id=8 bytes_on_disk=5 at=2026-01-02T03:04:05Z
-2026-01-02 03:04:05  cluster.restore  -       page    insid               -          id=8 at=2026-01-02T03:04:05Z
+  expect(ran.stdout).toBe(`TIME (UTC)            ACTION           TENANT  TARGET  BY                  ADDRESS    DETAILS
+2026-01-02T03:04:05Z  key.delete       myapp   page    myapp (deployment)  192.0.2.1  id=8
+2026-01-02T03:04:05Z  key.delete       myapp   a\uFFFD[2J   myapp (deployment)  192.0.2.1  id=8 bytes_on_disk=5
+2026-01-02T03:04:05Z  cluster.restore  -       page    insid               -          id=8
 There are more. Leave out --limit to see them.
 `)
   expect(server.requests[0]).toMatchObject({ path: '/db/api/v1/admin/audit' })
   expect(server.requests[0]?.query).toEqual({ max_age_ms: '86400000', entity: 'myapp', limit: '3' })
-  expect((await onTerminal('--root audit --limit 3', 200)).stdout).toMatch(
-    /^2026-01-02T03:04:05Z {2}key.delete .* id=8$/m,
-  )
   expect(JSON.parse((await insic('--root -o json audit --limit 3')).stdout)).toEqual(answer)
   server.script = () => json({ records: [], next: null })
   expect((await insic('--root audit')).stdout).toBe('No changes found.\n')
@@ -376,6 +355,7 @@ test('activity queues begins with what is backed up, although finished jobs are 
     db: 0,
     type: 'zset',
     growth_per_minute: 0,
+    growing: true,
     consumed: false,
     groups: [],
     group_count: 0,
@@ -411,6 +391,7 @@ test('activity queues puts a queue that grows or lags before a list that is only
     db: 0,
     type: 'list',
     growth_per_minute: 0,
+    growing: true,
     consumed: false,
     groups: [],
     group_count: 0,

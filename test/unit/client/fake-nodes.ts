@@ -24,7 +24,7 @@ export class FakeNodes implements Transport {
   /** The node of each stream that was opened. */
   readonly opened: string[] = []
   readonly frozen = new Set<string>()
-  /** As in 0.3.0, which has no frequent heartbeats. */
+  /** As if a proxy had removed the request for frequent heartbeats. */
   isOld = false
   count = 0
   tokenCount = 0

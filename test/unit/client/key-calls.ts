@@ -136,17 +136,6 @@ export const KEY_CALLS: readonly ClientCall[] = [
     result: undefined,
   },
   {
-    name: 'set the number of events by its former name',
-    call: (client) => client.limits.set('insi_tenant', { events: 5 }),
-    answer: json({ status: 'ok' }),
-    sent: {
-      method: 'POST',
-      path: `${API}/admin/limits/set`,
-      body: { api_key: 'insi_tenant', limits: { events_emitted: 5 } },
-    },
-    result: undefined,
-  },
-  {
     name: 'create an entity',
     call: (client) => client.entities.create('My App'),
     answer: json({ key_name: 'My App', key: 'insi_new' }),

@@ -57,7 +57,7 @@ describe.each(STREAMS)('%s', (_name, follow) => {
     expect([page.states, nodes.opened]).toEqual([[true], ['b']])
   })
 
-  test('stays on a node of 0.3.0, whose heartbeats are rare', async () => {
+  test('stays on a node that does not promise frequent heartbeats', async () => {
     nodes.isOld = true
     const page = start(follow, nodes.connect('key'))
     await nodes.pass(70_000)

@@ -23,7 +23,7 @@ afterEach(async () => {
 })
 
 function frame(data: unknown, topic = 'scope:t'): unknown {
-  return { topic, data, emitted_at: '2026-11-22T19:11:15.601Z' }
+  return { topic, plain_topic: topic.replace('scope:', ''), data, emitted_at: '2026-11-22T19:11:15.601Z' }
 }
 
 const event = (id: number, data: unknown) => ({

@@ -36,10 +36,10 @@ test.each(['backups/', '/var/gs://x/', './gs:/bucket/', 's3/', 'files:old/', 'in
   },
 )
 
-test('an address in quotes is refused by commands, but does not keep a node from starting', async () => {
+test('an address in quotes is refused by commands and by nodes', async () => {
   const text = '"s3://bucket/x/"'
   await expect(openLocation(text)).rejects.toThrow('Remove the quotes')
-  expect(parse(fileWith('location', text)).warnings).toContainEqual(expect.stringContaining('Remove the quotes'))
+  expect(() => parse(fileWith('location', text))).toThrow('Remove the quotes')
 })
 
 test('the error names the S3 endpoint of Google Cloud Storage', async () => {

@@ -24,7 +24,7 @@ test('the JSON schema contains all spellings of all options', async () => {
 
 test('the reference contains no secrets and lists the environment variable of each option', async () => {
   const reference = await read('docs/reference/CONFIG.md')
-  for (const option of optionsOf(CLUSTER_OPTIONS)) {
+  for (const option of optionsOf(CLUSTER_OPTIONS).filter(({ replacedBy }) => replacedBy === undefined)) {
     expect(reference).toContain(`| \`${option.name}\` `)
     expect(reference).toContain(`\`${option.environment}\``)
   }

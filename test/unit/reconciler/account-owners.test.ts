@@ -1,12 +1,12 @@
 // Which teams may have a tenant's data through ServiceAccounts, and what a real node records about their accounts.
 import { hash } from 'node:crypto'
 import { systemClock } from '../../../src/base/clock.ts'
-import { connect } from '../../../src/client/node-client.ts'
-import type { InsiClient } from '../../../src/client/node-client.ts'
+import type { AdminClient } from '../../../src/client/admin-client.ts'
 import type { ServiceAccountsFile } from '../../../src/contract/service-accounts.ts'
 import { ServiceAccounts } from '../../../src/reconciler/service-accounts.ts'
 import type { Tenant } from '../../../src/reconciler/tenant-list.ts'
 import { Tenants } from '../../../src/reconciler/tenants.ts'
+import { connectAdmin } from '../../support/admin-client.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { ReconciledRelease } from './reconciled-release.ts'
 import type { Instance } from './reconciled-release.ts'
@@ -25,14 +25,14 @@ const withSecretIn = (namespace: string, tenant: Tenant): Tenant => ({ ...tenant
 let release: ReconciledRelease
 let instance: Instance
 let node: HttpNode
-let root: InsiClient
+let root: AdminClient
 
 beforeEach(async () => {
   release = await ReconciledRelease.start()
   instance = release.begin(systemClock)
   node = await HttpNode.start()
   const urlOf = (listener: 'public' | 'private'): string => `http://127.0.0.1:${node.port(listener)}`
-  root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
+  root = connectAdmin({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
   release.admin = async (url, text) => {
     const answer = await node.call('private', url, { token: ROOT_KEY, ...(text !== '' && { body: JSON.parse(text) }) })
     return { status: answer.status, body: answer.json() }

@@ -127,12 +127,6 @@ test('nothing is reported while the list or a Secret cannot be read', async () =
   expect(node.witnessReports).toEqual([])
 })
 
-test('a node of an earlier release needs no report', async () => {
-  loseCluster()
-  release.admin = () => Promise.resolve({ status: 404, body: {} })
-  expect(await witnessReport()).toBeUndefined()
-})
-
 test('an ID that was removed from the identity marker is reported until there is another one', async () => {
   putMap('insi-identity', { clusterId: 'first' })
   loseCluster()

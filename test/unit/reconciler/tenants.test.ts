@@ -1,13 +1,13 @@
 // The reconciler declares the tenants in its list on a real node, fills their Secrets, and reports each one.
 import { must } from '../../../src/base/assert.ts'
 import { systemClock } from '../../../src/base/clock.ts'
-import { connect } from '../../../src/client/node-client.ts'
-import type { InsiClient } from '../../../src/client/node-client.ts'
+import type { AdminClient } from '../../../src/client/admin-client.ts'
 import { Facts } from '../../../src/reconciler/facts.ts'
 import { secretFields } from '../../../src/reconciler/tenant-list.ts'
 import type { Tenant } from '../../../src/reconciler/tenant-list.ts'
 import { Tenants } from '../../../src/reconciler/tenants.ts'
 import { makeAuthority, makeCertificate } from '../../../src/tls/certificate-issuer.ts'
+import { connectAdmin } from '../../support/admin-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { loseTokenSecret } from '../../support/nodes/lost-token-secret.ts'
@@ -22,7 +22,7 @@ const tenant = (name: string, namespace = 'shop'): Tenant => ({ name, keyFrom: n
 let release: ReconciledRelease
 let instance: Instance
 let node: HttpNode
-let root: InsiClient
+let root: AdminClient
 let told: string[]
 /** That of the last pass. */
 let tenantLoop: Tenants
@@ -32,7 +32,7 @@ beforeEach(async () => {
   instance = release.begin(systemClock)
   node = await HttpNode.start()
   const urlOf = (listener: 'public' | 'private'): string => `http://127.0.0.1:${node.port(listener)}`
-  root = connect({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
+  root = connectAdmin({ publicUrl: urlOf('public'), privateUrl: urlOf('private') }, ROOT_KEY)
   told = []
   release.admin = async (url, text) => {
     const answer = await node.call('private', url, { token: ROOT_KEY, ...(text !== '' && { body: JSON.parse(text) }) })
@@ -100,16 +100,6 @@ async function running(body: () => Promise<unknown>): Promise<void> {
     await run
   }
 }
-
-test('only the first tenant of a cluster waits until all pods have been replaced', async () => {
-  list(tenant('shop'))
-  await pass(true)
-  expect([await entityNames(), status('shop')]).toEqual([[], expect.stringContaining('waiting')])
-  await pass()
-  list(tenant('shop'), tenant('blog'))
-  await pass(true)
-  expect(status('blog')).toBe('Ready')
-})
 
 test('a tenant gets its limits and its Secret, and after that nothing is written until the Secret is edited', async () => {
   list({ ...tenant('shop'), limits: { diskBytes: 1024 } })
@@ -258,7 +248,7 @@ test.each<[string, () => unknown]>([
   ['the namespace shop does not exist', () => release.kube.denied.add('get secrets/shop')],
   ['patch secrets/shop: 403', () => release.kube.denied.add('patch secrets/shop')],
   ['tenants.shop.id', () => refuse(refusalOf('ENTITY_NOT_DECLARED', 'its ID is 1'))],
-  ['Finish the upgrade', () => refuse({ ...refusalOf('NOT_FOUND', 'no such route'), status: 404 })],
+  ['Finish the upgrade', () => refuse({ ...refusalOf('INVALID_FIELD', '"unlisted" is unknown'), status: 400 })],
 ])('the problem "%s" is reported for its tenant, and the next tenant is served', async (problem, cause) => {
   putSecret('given', { key: 'chosen' })
   list({ ...tenant('shop'), keyFrom: KEY_FROM }, tenant('blog'))
@@ -307,7 +297,7 @@ test('no tenant is changed while the reconciler is paused', async () => {
 
 test('while pods of the previous release are being replaced, tenants keep their status', async () => {
   await filledShop()
-  refuse({ ...refusalOf('INVALID_FIELD', 'Bad Request: "owner" is unknown'), status: 400 })
+  refuse({ ...refusalOf('INVALID_FIELD', 'Bad Request: "service_accounts" is unknown'), status: 400 })
   await pass(true)
   expect([status('shop'), told.includes('TenantFailed')]).toEqual(['Ready', false])
 })

@@ -4,14 +4,14 @@ import { PeerMemory } from '../../../src/replication/membership/peer-memory.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 
-test('a member whose version is unknown, or was stored before 0.1.0, counts as 0.1.0', async () => {
+test('a member whose version is unknown, or too old for a peer, counts as the previous release', async () => {
   const fixture = createSimDisk(1)
   const memory = await fixture.run(PeerMemory.open(fixture.disk.mount()))
   const versions = new CommandVersions(memory, silentLog)
-  versions.heard({ nodeId: 'n2', memberId: 'n2/a', raftAddress: 'n2:1', commandVersion: 8 })
-  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([6, 8])
+  versions.heard({ nodeId: 'n2', memberId: 'n2/a', raftAddress: 'n2:1', commandVersion: 13 })
+  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([12, 13])
   await fixture.run(memory.rememberVersion('n1/a', 2, 1, silentLog))
-  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([6, 6])
+  expect([versions.lowestOf(['n1/a', 'n2/a']), versions.lowestKnownOf(['n1/a', 'n2/a'])]).toEqual([12, 12])
 })
 
 test('reports spread the version of the latest run, also after a rollback or the end of a hold', async () => {
@@ -27,11 +27,21 @@ test('reports spread the version of the latest run, also after a rollback or the
     })
     return versions
   }
-  const [own, upgraded, rolledBack] = [await witnessOf(1, 6), await witnessOf(2, 8), await witnessOf(3, 6)]
-  const released = await witnessOf(3, 8)
+  const [own, upgraded, rolledBack] = [await witnessOf(1, 12), await witnessOf(2, 13), await witnessOf(3, 12)]
+  const released = await witnessOf(3, 13)
   const learned = [upgraded, rolledBack, upgraded, released, rolledBack].map((other) => {
-    own.onReport(other.reportOn(['n1/a', 'n2/a']))
+    own.onReport(other.reportOn(['n1/a', 'n2/a'], 'n3/a'))
     return own.lowestOf(['n2/a'])
   })
-  expect(learned).toEqual([8, 6, 6, 8, 8])
+  expect(learned).toEqual([13, 12, 12, 13, 13])
+})
+
+test('only a peer with the formats of the previous release is told a version for unknown members', async () => {
+  const fixture = createSimDisk(1)
+  const versions = new CommandVersions(await fixture.run(PeerMemory.open(fixture.disk.mount())), silentLog)
+  const reportTo = (commandVersion: number) => {
+    versions.heard({ nodeId: 'n2', memberId: 'n2/a', raftAddress: 'n2:1', commandVersion })
+    return versions.reportOn(['n1/a', 'n2/a'], 'n2/a').versions
+  }
+  expect([reportTo(12), reportTo(13)]).toEqual([[{ memberId: 'n1/a', version: 12, runNumber: 0 }], []])
 })

@@ -12,8 +12,8 @@ import { NodeDisk } from '../../../src/storage/node-disk.ts'
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
-/** 0.2.0 neither records nor reports its version. */
-const [SILENT, OLD, NEW] = [8, 9, 10]
+/** The oldest release has neither recorded nor reported its version. */
+const [SILENT, OLD, NEW] = [12, 13, 14]
 const ALL = ['a', 'b', 'c']
 
 interface Node {

@@ -38,7 +38,7 @@ function createFollower(): {
   const sent: { to: string; request: ProposeRequest }[] = []
   const transport = { isOpen: true }
   const send = (to: string, message: PeerMessage): boolean => {
-    if (transport.isOpen && 'commands' in message) sent.push({ to, request: message })
+    if (transport.isOpen && message.type === 'TrackedProposal') sent.push({ to, request: message })
     return transport.isOpen
   }
   const forwarder = new Forwarder({
@@ -65,7 +65,7 @@ function createFollower(): {
 function answerOf(requestId: number, results: readonly unknown[]): ProposeResponse[] {
   const answers: ProposeResponse[] = []
   const commands = results.map(() => new Uint8Array(1))
-  const request = { type: 'ProposeRequest', requestId, commands, traced: false } as const
+  const request = { type: 'TrackedProposal', senderId: 1, term: TERM, requestId, commands, traced: false } as const
   const batch = new ForwardedBatch(request, (answer) => answers.push(answer) > 0)
   results.forEach((result, slot) => batch.applied(slot, result))
   return answers
@@ -253,7 +253,7 @@ describe('the response of a leader', () => {
   function answersTo(count: number, ends: readonly (InsiError | string)[]): ProposeResponse[] {
     const answers: ProposeResponse[] = []
     const commands = Array.from({ length: count }, () => new Uint8Array(1))
-    const request = { type: 'ProposeRequest', requestId: 9, commands, traced: false } as const
+    const request = { type: 'TrackedProposal', senderId: 1, term: TERM, requestId: 9, commands, traced: false } as const
     const batch = new ForwardedBatch(request, (answer) => answers.push(answer) > 0)
     ends.forEach((end, slot) => {
       if (typeof end === 'string') batch.applied(slot, end)

@@ -55,7 +55,7 @@ test.each<[string, Changes, object]>([
   ],
   ['two slow disks', { a: SLOW_DISK, b: SLOW_DISK }, {}],
   ['a disk that is slower, but fast enough', { a: { sync: span(20) } }, {}],
-  ['a member of an earlier release', { c: null }, {}],
+  ['a member that does not report', { c: null }, {}],
   ['only one member to compare with', { a: SLOW_DISK, c: null }, {}],
   ['one slow link', { a: { links: [link('b', 200), link('c', 1)] }, b: { links: [link('a', 200), link('c', 1)] } }, {}],
 ])('the suspects with %s', (_name, changes, suspects) => {

@@ -184,7 +184,7 @@ test('a lower limit applies at once, and old debts do not count against it', asy
   expect([cluster.allowedMs.length, cluster.refused]).toEqual([30_005, 5])
 })
 
-describe('in a cluster with earlier releases', () => {
+describe('the messages between nodes', () => {
   test('a debt is an ordinary demand', async () => {
     const cluster = clusterAt(31, 3, 1_000)
     cluster.request('node1', 100)

@@ -205,7 +205,7 @@ describe('a request that counts as several', () => {
     expect(cluster.allowedMs.length).toBeLessThanOrEqual(700)
   })
 
-  test('asks the leader for no more tokens than the limit, because earlier releases reject that', async () => {
+  test('asks the leader for no more tokens than the limit', async () => {
     const cluster = new RateCluster(NODES, 30, 15)
     cluster.request('node1', 100)
     await cluster.pass(SECOND_MS)

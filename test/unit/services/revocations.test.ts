@@ -38,7 +38,6 @@ class Peers {
       voters: { count: 0, isSelfVoter: false, addresses: [] },
       memberCount: 3,
       commandVersion: 1,
-      leaderCommandVersion: 1,
       startNumber: 1,
       otherAddresses: () => [],
       get appliedMembers() {

@@ -69,7 +69,14 @@ test('the samples of many busy tenants are limited, and a quiet one among them s
 
 test('the slow commands of a tenant, and of all together, are bounded', () => {
   const slow = new SlowCommands()
-  const command = { timeMs: 0, durationMs: 100, fullName: 'get', address: '', clientName: 'x'.repeat(600) }
+  const command = {
+    timeMs: 0,
+    durationMs: 100,
+    runningMs: 0,
+    fullName: 'get',
+    address: '',
+    clientName: 'x'.repeat(600),
+  }
   const tenants = Array.from({ length: 100 }, (_, at) => at)
   for (const id of tenants) for (let at = 0; at < 130; at += 1) slow.add(id, command)
 

@@ -381,15 +381,15 @@ describe('the command codec', () => {
     )
   })
 
-  test('the format of version 1 never changes, because logs contain it', () => {
+  test('the format of a set never changes, because logs contain it', () => {
     expect(
       encodeCommand(set('key', 'value', { space: 'cache', entityId: 7, timeMs: 258, expiresAtMs: 259 })).toString(
         'hex',
       ),
-    ).toBe(['01', '01', '000000000102', '01', '00000007', '0003', '6b6579', '000000000001', '76616c7565'].join(''))
+    ).toBe(['0c', '01', '000000000102', '01', '00000007', '0003', '6b6579', '000000000001', '76616c7565'].join(''))
   })
 
-  test('the format of version 2 never changes either', () => {
+  test('the formats of updates and guarded commands never change either', () => {
     const at = { space: 'cache', entityId: 7, timeMs: 258 } as const
     const head = ['000000000102', '01', '00000007', '0001', '6b']
     const expiry = { type: 'after', ms: 3 } as const
@@ -400,35 +400,35 @@ describe('the command codec', () => {
       valueBytesMax: 9,
     })
     expect(encodeCommand(changed).toString('hex')).toBe(
-      ['02', '0a', ...head, '02', '01', '04', '04', '00000004', '00000001', '76', '02', '000000000003', '01'].join('') +
+      ['0c', '0a', ...head, '02', '01', '04', '04', '00000004', '00000001', '76', '02', '000000000003', '01'].join('') +
         '00000009',
     )
     expect(encodeCommand(copy('k', 'l', { ...at, isMove: true })).toString('hex')).toBe(
-      ['02', '0b', ...head, '0001', '6c', '01', '00'].join(''),
+      ['0c', '0b', ...head, '0001', '6c', '01', '00'].join(''),
     )
     const missing = { type: 'missing', space: 'value', key: Buffer.from('k') } as const
     expect(encodeCommand(guarded([missing], [del('k')], true)).toString('hex')).toBe(
-      ['02', '0f', '0000000003e8', '00000000', '01', '0001', '02', '00', '0001', '6b'].join('') +
+      ['0c', '0f', '0000000003e8', '00000000', '01', '0001', '02', '00', '0001', '6b'].join('') +
         ['0001', '00000009', '05', '00', '00000000', '0001', '6b'].join(''),
     )
   })
 
-  test('a command has the version of its newest part, and is invalid with an older one', () => {
-    const newer = copy('k', 'l')
-    for (const one of [
-      newer,
-      batch([del('k'), newer]),
-      txn([], { else: [newer] }),
-      asAlias('', newer),
-      guarded([], []),
-    ]) {
-      const encoded = encodeCommand(one)
-      expect(encoded[0]).toBe(2)
-      expect(decodeCommand(encoded)).toEqual(one)
-      encoded[0] = 1
-      expect(decodeCommand(encoded)).toBeUndefined()
-    }
-    expect(encodeCommand(batch([del('k')]))[0]).toBe(1)
+  test('a command has the version of its newest part, and old logs can have lower ones', () => {
+    const newer = {
+      type: 'kv.decrement',
+      timeMs: 1_000,
+      space: 'value',
+      entityId: 0,
+      key: Buffer.from('k'),
+      ttlMs: 0,
+      delta: -1n,
+    } as const
+    for (const one of [newer, batch([del('k'), newer]), txn([], { else: [newer] }), asAlias('', newer)])
+      expect(encodeCommand(one)[0]).toBe(13)
+    const encoded = encodeCommand(batch([copy('k', 'l')]))
+    expect(encoded[0]).toBe(12)
+    encoded[0] = 2
+    expect(decodeCommand(encoded)).toEqual(batch([copy('k', 'l')]))
   })
 
   test('an unknown version, type or flag is invalid', () => {
@@ -471,77 +471,79 @@ describe('the command codec', () => {
     expect(() => encodeCommand(batch(Array.from({ length: 1025 }, () => del('k'))))).toThrow()
     expect(() => encodeCommand(txn([], { then: Array.from({ length: 129 }, () => del('k')) }))).toThrow()
     const most = Array.from({ length: 32_768 }, () => del('k'))
-    // Earlier releases only accept half as many.
-    expect([16_384, 16_385].map((count) => encodeCommand(guarded([], most.slice(0, count)))[0])).toEqual([2, 5])
     expect(decodeCommand(encodeCommand(guarded([], most)))).toEqual(guarded([], most))
     expect(() => encodeCommand(guarded([], [...most, del('k')]))).toThrow()
   })
 
-  test('released types keep their code and the version that added them, because logs contain both', () => {
-    const released = Object.entries(TYPE_CODES).map(([type, code]) => [type, SINCE[type as Command['type']] ?? 1, code])
+  test('released types keep their code and their version, because logs contain both', () => {
+    const released = Object.entries(TYPE_CODES).map(([type, code]) => [
+      type,
+      SINCE[type as Command['type']] ?? 12,
+      code,
+    ])
     expect(released.toSorted(([, , one], [, , other]) => Number(one) - Number(other))).toEqual([
-      ['kv.set', 1, 1],
-      ['kv.setnx', 1, 2],
-      ['kv.cas', 1, 3],
-      ['kv.bump', 1, 4],
-      ['kv.delete', 1, 5],
-      ['kv.cas-revision', 1, 6],
-      ['kv.expire', 1, 7],
-      ['event.publish', 1, 8],
-      ['kv.get', 1, 9],
-      ['kv.update', 2, 10],
-      ['kv.copy', 2, 11],
-      ['txn', 1, 12],
-      ['batch', 1, 13],
-      ['kv.delete-range', 1, 14],
-      ['guarded', 2, 15],
-      ['entity.create', 1, 16],
-      ['entity.delete', 1, 17],
-      ['entity.purge', 1, 18],
-      ['limits.set', 1, 19],
-      ['key.create', 1, 20],
-      ['key.delete', 1, 21],
-      ['subscription.acquire', 1, 22],
-      ['subscription.release', 1, 23],
-      ['subscription.report', 1, 24],
-      ['subscription.shake', 1, 25],
-      ['key.act', 1, 26],
-      ['expiry.sweep', 1, 27],
-      ['key.rotate', 1, 28],
-      ['keys.used', 1, 29],
-      ['key-secret.set', 1, 30],
-      ['once', 1, 31],
-      ['blob.put', 1, 32],
-      ['blob.delete', 1, 33],
-      ['session.end', 1, 34],
-      ['restore.begin', 1, 35],
-      ['restore.write', 1, 36],
-      ['restore.end', 1, 37],
-      ['audited', 1, 38],
-      ['audit.note', 1, 39],
-      ['audit.sweep', 1, 40],
-      ['cache.trim', 3, 41],
-      ['entity.declare', 4, 42],
-      ['hold.begin', 5, 43],
-      ['hold.end', 5, 44],
-      ['settings.set', 5, 45],
-      ['entity.declare-settings', 5, 46],
-      ['commit.lock', 7, 47],
-      ['commit.stage', 7, 48],
-      ['commit.check', 7, 49],
-      ['commit.end', 7, 50],
-      ['commit.step', 7, 51],
-      ['commit.clear', 7, 52],
-      ['entity.declare-all', 8, 57],
-      ['settings.change', 8, 58],
-      ['kv.receipt', 5, 60],
-      ['kv.put', 5, 61],
-      ['kv.notice', 8, 62],
-      ['field-ttls.allow', 9, 63],
-      ['blob.put-headers', 10, 64],
-      ['blob.move', 10, 65],
-      ['string-pieces.allow', 11, 66],
-      ['kv.patch', 11, 67],
+      ['kv.set', 12, 1],
+      ['kv.setnx', 12, 2],
+      ['kv.cas', 12, 3],
+      ['kv.bump', 12, 4],
+      ['kv.delete', 12, 5],
+      ['kv.cas-revision', 12, 6],
+      ['kv.expire', 12, 7],
+      ['event.publish', 12, 8],
+      ['kv.get', 12, 9],
+      ['kv.update', 12, 10],
+      ['kv.copy', 12, 11],
+      ['txn', 12, 12],
+      ['batch', 12, 13],
+      ['kv.delete-range', 12, 14],
+      ['guarded', 12, 15],
+      ['entity.create', 12, 16],
+      ['entity.delete', 12, 17],
+      ['entity.purge', 12, 18],
+      ['limits.set', 12, 19],
+      ['key.create', 12, 20],
+      ['key.delete', 12, 21],
+      ['subscription.acquire', 12, 22],
+      ['subscription.release', 12, 23],
+      ['subscription.report', 12, 24],
+      ['subscription.shake', 12, 25],
+      ['key.act', 12, 26],
+      ['expiry.sweep', 12, 27],
+      ['key.rotate', 12, 28],
+      ['keys.used', 12, 29],
+      ['key-secret.set', 12, 30],
+      ['once', 12, 31],
+      ['blob.put', 12, 32],
+      ['blob.delete', 12, 33],
+      ['session.end', 12, 34],
+      ['restore.begin', 12, 35],
+      ['restore.write', 12, 36],
+      ['restore.end', 12, 37],
+      ['audited', 12, 38],
+      ['audit.note', 12, 39],
+      ['audit.sweep', 12, 40],
+      ['cache.trim', 12, 41],
+      ['entity.declare', 12, 42],
+      ['hold.begin', 12, 43],
+      ['hold.end', 12, 44],
+      ['settings.set', 12, 45],
+      ['entity.declare-settings', 12, 46],
+      ['commit.lock', 12, 47],
+      ['commit.stage', 12, 48],
+      ['commit.check', 12, 49],
+      ['commit.end', 12, 50],
+      ['commit.step', 12, 51],
+      ['commit.clear', 12, 52],
+      ['entity.declare-all', 12, 57],
+      ['settings.change', 12, 58],
+      ['kv.receipt', 12, 60],
+      ['kv.put', 12, 61],
+      ['kv.notice', 12, 62],
+      ['field-ttls.allow', 12, 63],
+      ['blob.put-headers', 12, 64],
+      ['blob.move', 12, 65],
+      ['string-pieces.allow', 12, 66],
+      ['kv.patch', 12, 67],
       ['settings.tokens', 12, 68],
       ['kv.decrement', 13, 69],
       ['event.sweep', 13, 70],

@@ -109,7 +109,6 @@ test.each(SEEDS)(
       if (random.int(20) === 0) state = await StateDriver.open(state.stores)
       if (random.int(40) === 0) state = await withoutNotes(state, randomCommand(random, space, nowMs))
     }
-    expect(state.reader.hasCollections).toBe(true)
   },
 )
 
@@ -270,7 +269,7 @@ test.each([1_000, 8_000])('after the first count, few of %i keys are read', asyn
   reads.count = 0
   expect(await count()).toBe(keyCount + 1)
   const ttls = await state.reader.ttls({ space: 'value', number: 0 }, 0, 2_000)
-  expect([ttls, reads.count]).toEqual([{ count: keyCount, sumMs: 7_000 * keyCount }, 3])
+  expect([ttls, reads.count]).toEqual([{ count: keyCount, sumMs: 7_000 * keyCount }, 4])
 
   const random = new SeededRandom(1)
   for (let draw = 0; draw < 20; draw += 1) {

@@ -27,7 +27,7 @@ const HELLO: Hello = {
   nodeId: 'node0',
   memberId: 'node0/a',
   raftAddress: '127.0.0.1:7000',
-  commandVersion: 6,
+  commandVersion: 12,
 }
 
 const kind = fc.constantFrom<FrameKind>('hello', 'message', 'ping', 'pong', 'goodbye')
@@ -125,7 +125,7 @@ describe('the handshake', () => {
     ['two clusters', { clusterId: 'one' }, { clusterId: 'two' }, 'cluster'],
     ['a peer that is too new', { version: 3, versionMin: 2 }, {}, 'version'],
     ['a peer that is too old', {}, { version: 3, versionMin: 2 }, 'version'],
-    ['a release before 0.1.0', { commandVersion: 5 }, {}, 'version'],
+    ['older formats', { commandVersion: 11 }, {}, 'version'],
     ['overlapping version ranges', { version: 3, versionMin: 1 }, { version: 2, versionMin: 2 }, null],
     ['the same process', { instanceId: 'mine' }, { instanceId: 'mine' }, 'self'],
   ] as const)('%s', (_name, theirs, ours, expected) => {

@@ -183,18 +183,16 @@ describe('the handshake', () => {
     )
   })
 
-  test('a release before 0.1.0 is rejected, and the log says what to do', async () => {
+  test('a peer that keeps older formats is rejected, and the log says what to do', async () => {
     const log = new RecordingLog()
     const node = await nodes.start('a', { log })
     const peer = await RawPeer.dial(node.transport.port)
-    peer.hello({ commandVersion: 5 })
+    peer.hello({ commandVersion: 11 })
     peer.frame('message', encodePeerMessage(ack(1)))
     await eventually('the goodbye', () => (peer.goodbye === 'version' ? true : undefined))
     await refusedOnce(node, 'version')
     expect(node.received).toEqual([])
-    expect(log.lines.map(({ message }) => message).join()).toContain(
-      'Upgrade all nodes to 0.1.0 first, or stop all nodes',
-    )
+    expect(log.lines.map(({ message }) => message).join()).toContain('First run 0.8.0 with keepFormatsOf set to none')
   })
 
   test('a newer version that still supports ours is accepted, even if its hello has additional fields', async () => {

@@ -10,10 +10,10 @@ const LOAD = [{ time: '2026-01-02T03:04:00.000Z' }]
 test('nodes are sorted, and those that do not respond or have a different release are left out', async () => {
   const { clock, replicator, services, state } = await serviceNode()
   const reports: Readonly<Record<string, object | null>> = {
-    a: { node_id: 'node10', load: LOAD, slowest: [], more: 1 },
+    a: { node_id: 'node10', version: '1.3.0', load: LOAD, slowest: [], more: 1 },
     b: { node_id: 'node9', load: 'in another format' },
     c: null,
-    d: { node_id: 'node2', load: [], slowest: [] },
+    d: { node_id: 'node2', version: '1.2.3', load: [], slowest: [] },
   }
   const channel = {
     ...replicator.channel,
@@ -36,5 +36,5 @@ test('nodes are sorted, and those that do not respond or have a different releas
   })
   const found = await requestsOfAll()
   expect(found.map(({ nodeId }) => nodeId)).toEqual(['node0', 'node2', 'node10'])
-  expect(found.map(({ version }) => version)).toEqual(['1.2.3', undefined, undefined])
+  expect(found.map(({ version }) => version)).toEqual(['1.2.3', '1.2.3', '1.3.0'])
 })

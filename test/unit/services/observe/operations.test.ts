@@ -18,7 +18,6 @@ function askingNode() {
     voters: { count: 0, isSelfVoter: false, addresses: [] },
     memberCount: 3,
     commandVersion: 1,
-    leaderCommandVersion: 1,
     startNumber: 1,
     otherAddresses: () => ['a', 'b'],
     appliedMembers: undefined,
