@@ -17,7 +17,7 @@ import type { Answer, Exchange, StreamBody, Transport } from './transport.ts'
 /** After this much silence, the system sends a probe every second, and gives up after ten. */
 const KEEP_ALIVE_MS = 5_000
 
-export interface NodeTransportOptions {
+interface NodeTransportOptions {
   readonly clock: Clock
   /** Whether to accept any TLS certificate. */
   readonly skipVerify?: boolean | undefined

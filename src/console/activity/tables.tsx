@@ -130,7 +130,7 @@ export const millisecondText = (durationMs: number): string => `${number(Math.ro
 export const scriptTextOf = ({ script, scriptName }: SlowCommand): string =>
   scriptName ?? script?.slice(0, SCRIPT_HASH_CHARS) ?? ''
 
-export function SlowCommands({ groups = [] }: Answers['slow']) {
+export function SlowCommands({ groups }: Answers['slow']) {
   const highestMs = Math.max(...groups.map(({ longestRunningMs }) => longestRunningMs))
   return (
     <>

@@ -57,7 +57,7 @@ export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): H
     }),
     ...routeHandler(TRAFFIC.slow, async ({ limit }, { caller, headers }) => {
       const count = rowsOf(limit)
-      const { commands, groups = [], silentNodes } = await (await reportsFor(caller, 'slow')).slow(count + 1)
+      const { commands, groups, silentNodes } = await (await reportsFor(caller, 'slow')).slow(count + 1)
       if (Math.max(commands.length, groups.length) > count) headers.push(...TRUNCATED)
       return { commands: commands.slice(0, count), groups: groups.slice(0, count), silentNodes }
     }),

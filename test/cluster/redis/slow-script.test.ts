@@ -56,7 +56,7 @@ test.each(['Redis', 'HTTP'])(
       const jobs = Array.from({ length: 10 }, () => queue.add('next', {}))
       await Promise.all([script, ...jobs, ...waiters.map((one) => one.line('LPUSH views 1'))])
 
-      const { groups = [] } = await insi.activity.slow()
+      const { groups } = await insi.activity.slow()
       const [cause] = groups
       const pushes = groups.find(({ example }) => example.command === 'LPUSH')
       expect(cause).toMatchObject({

@@ -113,7 +113,7 @@ test('in a pipeline and in a transaction, the time belongs to the script that ha
   await client.sendAll(commands)
   await client.sendAll([['MULTI'], ...commands, ['EXEC']])
 
-  const { groups = [] } = await insi.activity.slow()
+  const { groups } = await insi.activity.slow()
   const [ofBrief, ofLong] = [brief, long].map((one) =>
     groups.find(({ example }) => example.script === hash('sha1', one)),
   )

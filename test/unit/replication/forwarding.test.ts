@@ -4,12 +4,7 @@ import type { InsiError } from '../../../src/base/errors.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX, PEER_VALUE_SIZE_BYTES_MAX } from '../../../src/base/peer-message-size.ts'
 import type { Entry } from '../../../src/raft/types.ts'
-import type {
-  PeerMessage,
-  PeerMessageOf,
-  ProposeRequest,
-  ProposeResponse,
-} from '../../../src/replication/peer-messages.ts'
+import type { PeerMessage, ProposeRequest, ProposeResponse } from '../../../src/replication/peer-messages.ts'
 import { noLeader, outcomeUnknown, PendingProposals } from '../../../src/replication/proposals/pending-proposals.ts'
 import { encodeOrigins } from '../../../src/replication/proposals/origins.ts'
 import { ForwardedBatch, Forwarder, refusal } from '../../../src/replication/replica/forwarding.ts'
@@ -286,10 +281,7 @@ describe('a follower whose connection to the leader breaks', () => {
     forwarder.forward(LEADER, 0, TERM)
     forwarder.onDisconnect(LEADER)
     const noteFor = (at: number, count: number): Entry => {
-      const { requestId, senderId } = must(sent[at], 'it was sent').request as Extract<
-        ProposeRequest,
-        { readonly senderId: number }
-      >
+      const { requestId, senderId } = must(sent[at], 'it was sent').request
       const data = encodeOrigins([{ senderId, requestId, slot: 0, offset: 0, count }])
       return { index: 10, term: TERM, kind: 'noop', data }
     }
@@ -362,7 +354,7 @@ test.each([
   const sink = { applied: (_slot: number, result: unknown) => void seen.push(result), failed: () => {} }
   proposals.submit(Uint8Array.of(1), sink, 0, 'local', 0, { trace })
   forwarder.forward(LEADER, 0, 1)
-  const { requestId, senderId } = must(sent[0], 'it was sent').request as PeerMessageOf<'TrackedProposal'>
+  const { requestId, senderId } = must(sent[0], 'it was sent').request
   const origin = { senderId, requestId, slot: 0, offset: 0, count: 1 }
   const entries: Entry[] = [
     { index: 1, term: 1, kind: 'noop', data: encodeOrigins([origin]) },
