@@ -49,8 +49,9 @@ To measure something else instead:
                    tenant on uneven disks. Needs Linux, cc and ulimit -n 20000. Takes --seconds and --only 'TEXT|TEXT', such as
                    'slow disks: 50 kB'. With --compare COMMIT, also measures that commit
   --recovery       whether a cluster comes back after an overload, a stall or another trouble, while clients time out and retry,
-                   compared with etcd and Valkey. Fails if Insi does not. Needs Linux, cc and ulimit -n 20000. Takes
-                   --only 'TEXT|TEXT', also with the whole name of any combination. --only '?' lists the names
+                   compared with etcd and Valkey. Fails if Insi does not, for a timeout of 1 s or more. Needs Linux, cc and
+                   ulimit -n 20000. Takes --only 'TEXT|TEXT', also with the whole name of any combination. --only '?' lists
+                   the names
   --series         with --recovery, also print the counts of each second
   --no-peers       with --recovery, leave out etcd and Valkey
   --checkout DIR   with --recovery or --idle, run the nodes from another checkout, which has its dependencies

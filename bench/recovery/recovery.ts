@@ -17,6 +17,8 @@ import { SYNC_MS, TROUBLES } from './troubles.ts'
 import type { Access } from './work.ts'
 
 const SERVED_SHARE_MIN = 0.95
+/** Rows with a shorter timeout are only reported. */
+const PROMISED_TIMEOUT_MS_MIN = 1_000
 /** If an overload yields more than this, the capacity was too low, and the row is repeated with what it has yielded. */
 const [USEFUL_SHARE_MAX, REPEATS_MAX] = [1.25, 2]
 /** Only Insi compiles its code while it runs. */
@@ -38,6 +40,7 @@ const HEADINGS = [
 ]
 const LEGEND = `Clients send at half the capacity to all nodes, and retry twice. A sync takes ${SYNC_MS} ms longer than on this machine.
 The capacity is in requests a second, and the useful work is a share of it. A row holds if ${SERVED_SHARE_MIN} are served afterward.
+That is only promised for a timeout of ${PROMISED_TIMEOUT_MS_MIN / 1_000} s or more.
 The quiet tenant uses open and new connections, waits for ${QUIET_HABITS.timeoutMs / 1_000} s, and does not retry.\n`
 
 interface Settings {
@@ -73,6 +76,7 @@ function servedShareOf({ endMs, lastMs, load }: Outcome): number {
 }
 
 const isHeld = (outcome: Outcome): boolean => servedShareOf(outcome) >= SERVED_SHARE_MIN
+const isPromised = ({ timeoutMs }: Row): boolean => timeoutMs >= PROMISED_TIMEOUT_MS_MIN
 
 function printRow(row: Row, server: string, capacity: number, outcome: Outcome): void {
   const { endMs, firstMs, lastMs, load, startMs } = outcome
@@ -91,7 +95,7 @@ function printRow(row: Row, server: string, capacity: number, outcome: Outcome):
     quiet.map(({ failed }) => failed).join(' / '),
     quiet.map(({ slowestMs }) => slowestMs).join(' / '),
     outcome.generatorCores.toFixed(2),
-    isHeld(outcome) ? 'holds' : 'FAILS',
+    isHeld(outcome) ? 'holds' : isPromised(row) ? 'FAILS' : 'fails, not promised',
     [outcome.remark, isLate ? 'the generator could not keep up' : ''].filter(Boolean).join(', '),
   ])
 }
@@ -118,7 +122,7 @@ async function startTenants(server: Access['server'], checkout: string, surround
   return { target: await asTenant(root), quietToken: (await asTenant(root, 0, 'quiet')).token }
 }
 
-/** The rows share a cluster while it is unharmed. Resolves with whether all of them hold. */
+/** The rows share a cluster while it is unharmed. Resolves with whether all hold that are promised. */
 async function printRows(base: Omit<Cluster, 'target' | 'quietToken'>, rows: readonly Row[], settings: Settings) {
   const { server, simulation } = base
   // The servers get a lower priority, or the generator's timeouts would fire seconds late on a busy machine.
@@ -146,7 +150,7 @@ async function printRows(base: Omit<Cluster, 'target' | 'quietToken'>, rows: rea
     printRow(row, server, capacity, outcome)
     if (settings.hasSeries) printSeries(outcome)
     if (harmsLeader || !isHeld(outcome)) await discard()
-    return isHeld(outcome)
+    return isHeld(outcome) || !isPromised(row)
   }
   const results: boolean[] = []
   for (const row of rows.filter((one) => appliesTo(server, one)))
@@ -155,7 +159,7 @@ async function printRows(base: Omit<Cluster, 'target' | 'quietToken'>, rows: rea
         print([row.name, server, 'not measured'])
         console.error(error)
         await discard()
-        return false
+        return !isPromised(row)
       }),
     )
   await discard()

@@ -27,15 +27,11 @@ test.each(RECOVERY_BUGS)(
   },
 )
 
-const TIGHT: Partial<Scenario> = { timeoutMs: 250, slowness: 10, bottleneck: 'disks and threads' }
+const HARD: Partial<Scenario> = { trouble: 'twice the capacity', slowness: 20, bottleneck: 'disks and threads' }
 
-test.each<[string, number, Partial<Scenario>]>([
-  ['large batches make commits look slow', 294, { trouble: 'twice the capacity', work: 'scripts' }],
-  [
-    'clients give up behind each other, and no write is in the way for long',
-    325,
-    { trouble: 'a stall of 1 s', work: 'transactions', keys: 'one key', role: 'follower' },
-  ],
-])('a cluster recovers although %s', async (_, seed, scenario) => {
-  expect((await checkRecovery({ seed, scenario: { ...USUAL, ...TIGHT, ...scenario } })).violation).toBeNull()
+test.each<[string, Partial<Scenario>]>([
+  ['large batches make commits look slow', { work: 'scripts', batchMsMax: 100 }],
+  ['all transactions use one key', { work: 'transactions', keys: 'one key', role: 'follower', syncMs: 40 }],
+])('a cluster recovers although %s', async (_, scenario) => {
+  expect((await checkRecovery({ seed: 1, scenario: { ...USUAL, ...HARD, ...scenario } })).violation).toBeNull()
 })

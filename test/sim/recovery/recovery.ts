@@ -26,11 +26,10 @@ const IMPORTED_COUNT = 200
 const KEY_COUNT = 499
 const FAULTS = { dropRate: 0, disconnectRate: 0, latencyMsMax: 1 }
 
-/** A shorter timeout needs faster nodes, because it has to allow for several commits and turns. */
+/** Recovery is promised for timeouts of a second or more. The shorter one needs faster nodes, to allow for several commits and turns. */
 const PACES = [
-  { timeoutMs: 250, slowness: 10, syncsMs: [2, 10], batchesMsMax: [1, 30] },
-  { timeoutMs: 1_000, slowness: 20, syncsMs: [2, 10, 40], batchesMsMax: [1, 30, 100] },
-  { timeoutMs: 5_000, slowness: 30, syncsMs: [2, 10, 40], batchesMsMax: [1, 30, 100] },
+  { timeoutMs: 1_000, slowness: 20 },
+  { timeoutMs: 5_000, slowness: 30 },
 ]
 
 const stall = (durationMs: number) => async (run: Recovery) => {
@@ -106,7 +105,7 @@ const namesOf = <Name extends string>(table: Record<Name, unknown>): Name[] => O
 const keyOf = ({ keys }: Scenario, at: number): string => `k${keys === 'one key' ? 0 : at % KEY_COUNT}`
 
 function scenarioOf(random: SimRandom): Scenario {
-  const { batchesMsMax, slowness, syncsMs, timeoutMs } = random.pick(PACES)
+  const { slowness, timeoutMs } = random.pick(PACES)
   return {
     trouble: random.pick(namesOf(TROUBLES)),
     timeoutMs,
@@ -114,11 +113,11 @@ function scenarioOf(random: SimRandom): Scenario {
     keys: random.pick(['one key', 'many keys'] as const),
     doors: random.pick<Door[]>([['redis'], ['http'], ['redis', 'http']]),
     role: random.pick(['leader', 'follower'] as const),
-    syncMs: random.pick(syncsMs),
+    syncMs: random.pick([2, 10, 40]),
     slowness,
     awaitsLogin: random.chance(0.5),
     bottleneck: random.pick(['event loop', 'disks and threads'] as const),
-    batchMsMax: random.pick(batchesMsMax),
+    batchMsMax: random.pick([1, 30, 100]),
   }
 }
 

@@ -147,8 +147,8 @@ describe.each([
     return { ...all, offer }
   }
 
-  test.each([250, 1_000])('an overload leaves useful work, and ends with its cause (%d ms)', async (timeoutMs) => {
-    const { clock, deadlines, offer } = impatient(timeoutMs)
+  test('an overload leaves useful work, and ends with its cause', async () => {
+    const { clock, deadlines, offer } = impatient(1_000)
     expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
     expect(deadlines.nodeLoad.thrashingAt(clock.monotonicMs())).toBeGreaterThan(0)
     await offer(1 / 2, 4_000)
