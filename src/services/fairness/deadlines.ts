@@ -19,8 +19,6 @@ const GIVEN_UP = { partMax: 1 / 2, recentCount: 64 }
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
-/** The oldest only gets its turn once it has waited this many times longer than they did. */
-const OUTLASTED_FACTOR = 5 / 4
 /** Together, a tenant's clients ask a rate limit about this often. Each asks before this part of the bucket has filled, so no token is lost. */
 const ASKING = { countPerMs: 10, burstPartMax: 1 / 4 }
 
@@ -52,8 +50,6 @@ export class LineLoad {
   wastedMs = -Infinity
   /** The part of its recent work whose clients had given up. */
   givenUpPart = 0
-  /** About the longest time that the clients of its recently dropped work have waited. */
-  patienceMs = 0
 
   noteProgress(nowMs: number): void {
     if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
@@ -63,11 +59,6 @@ export class LineLoad {
   /** Whether its backlog should wait in the line, where it can still be dropped. */
   isWasteful(nowMs: number): boolean {
     return nowMs - this.wastedMs < OVERLOADED_MS
-  }
-
-  /** Whether a waiting client is more patient than those that give up. Otherwise, it would leave before its work has ended. */
-  hasOutlasted({ sinceMs }: WaitingWork, nowMs: number): boolean {
-    return nowMs - sinceMs > OUTLASTED_FACTOR * this.patienceMs
   }
 
   stateAt(nowMs: number): keyof typeof GONE_MS_MAX {
@@ -166,9 +157,7 @@ export class Deadlines {
     if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
     else if (isGone && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX[load.stateAt(nowMs)]
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
-    if (!isGone) return true
-    load.patienceMs = Math.max((client.leftMs ?? nowMs) - sinceMs, load.patienceMs * (1 - 1 / GIVEN_UP.recentCount))
-    this.noteDrop(entityId, nowMs)
+    if (isGone) this.noteDrop(entityId, nowMs)
     return true
   }
 }

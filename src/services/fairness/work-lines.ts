@@ -278,8 +278,7 @@ export class WorkLines {
         this.#take(line).reject(WAITED_TOO_LONG)
       while (line.waiting.first && this.#hasRoom(line, line.waiting.first.units, nowMs)) {
         line.takenCount += 1
-        const isOldestDue =
-          line.takenCount % (NEWEST_PER_OLDEST + 1) === 0 && line.load.hasOutlasted(line.waiting.first, nowMs)
+        const isOldestDue = line.takenCount % (NEWEST_PER_OLDEST + 1) === 0
         const isNewest = !isOldestDue && this.#deps.deadlines.isOverloaded(line.entityId, nowMs)
         const next = this.#take(line, isNewest)
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
