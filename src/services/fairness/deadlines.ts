@@ -14,8 +14,6 @@ const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A line or listener that makes no progress for this long has paused. */
 export const PAUSE_MS_MIN = 300
-/** A line is overloaded if the clients of more than this part of about this much recent work have given up. */
-const GIVEN_UP = { partMax: 1 / 2, recentCount: 64 }
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
@@ -48,8 +46,6 @@ export class LineLoad {
   pausedMs = -Infinity
   /** When its work has last been too late. */
   wastedMs = -Infinity
-  /** The part of its recent work whose clients had given up. */
-  givenUpPart = 0
 
   noteProgress(nowMs: number): void {
     if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
@@ -63,7 +59,7 @@ export class LineLoad {
 
   stateAt(nowMs: number): keyof typeof GONE_MS_MAX {
     const hasPaused = nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < GONE_MS_MAX.usual
-    return hasPaused ? 'usual' : this.givenUpPart > GIVEN_UP.partMax ? 'overloaded' : 'busy'
+    return hasPaused ? 'usual' : 'busy'
   }
 }
 
@@ -96,7 +92,6 @@ export class Deadlines {
     this.nodeLoad.noteOutcome(isWasted, nowMs)
     const patienceMs = (client?.leftMs ?? nowMs) - sinceMs
     const hasGivenUp = isWasted && patienceMs >= PATIENCE_MS_MIN
-    load.givenUpPart += (Number(hasGivenUp) - load.givenUpPart) / GIVEN_UP.recentCount
     if (!isWasted) return 'useful'
     if (!hasGivenUp || nowMs - startMs < Math.max(patienceMs / 2, PATIENCE_MS_MIN)) return 'unawaited'
     load.wastedMs = nowMs
