@@ -14,6 +14,8 @@ const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A line or listener that makes no progress for this long has paused. */
 export const PAUSE_MS_MIN = 300
+/** Work was too late if it has run for this long, and its client is gone. This is half of the shortest timeout that allows recovery. */
+const TOO_LATE_MS_MIN = 500
 const TENANTS_MAX = 10_000
 /** In an overload, the newest client has the most time left, and the oldest has outlasted the impatient ones. */
 export const NEWEST_PER_OLDEST = 4
@@ -36,9 +38,6 @@ export interface WaitingWork {
   /** Absent for the node's own work. */
   readonly client: Client | undefined
 }
-
-/** Wasted work is `too late` if it has run for at least half of the time that its client waited. Otherwise, it is `unawaited`. */
-export type Use = 'useful' | 'unawaited' | 'too late'
 
 /** What has recently happened in a line. */
 export class LineLoad {
@@ -85,17 +84,13 @@ export class Deadlines {
     this.nodeLoad.noteOutcome(true, nowMs)
   }
 
-  /** Call this when work has ended that began at `startMs`. */
-  noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): Use {
-    const isWasted = nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true
+  /** Call this when work has ended that began at `startMs`. Returns whether it was too late. */
+  noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): boolean {
+    const isTooLate = nowMs - startMs >= TOO_LATE_MS_MIN && client?.isGone === true
     load.noteProgress(nowMs)
-    this.nodeLoad.noteOutcome(isWasted, nowMs)
-    const patienceMs = (client?.leftMs ?? nowMs) - sinceMs
-    const hasGivenUp = isWasted && patienceMs >= PATIENCE_MS_MIN
-    if (!isWasted) return 'useful'
-    if (!hasGivenUp || nowMs - startMs < Math.max(patienceMs / 2, PATIENCE_MS_MIN)) return 'unawaited'
-    load.wastedMs = nowMs
-    return 'too late'
+    this.nodeLoad.noteOutcome(nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true, nowMs)
+    if (isTooLate) load.wastedMs = nowMs
+    return isTooLate
   }
 
   isOverloaded(entityId: EntityId, nowMs: number): boolean {

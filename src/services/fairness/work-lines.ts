@@ -8,7 +8,7 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { CommitTime } from './commit-time.ts'
 import { LineLoad, NEWEST_PER_OLDEST } from './deadlines.ts'
-import type { Client, Deadlines, Use, WaitingWork } from './deadlines.ts'
+import type { Client, Deadlines, WaitingWork } from './deadlines.ts'
 import { NodeWindow } from './node-window.ts'
 import type { WorkShares } from './work-shares.ts'
 import { JOB_KINDS, SMALL_UNITS_MAX, UNITS, WORK_KINDS, WRITE_KINDS } from './work.ts'
@@ -234,9 +234,9 @@ export class WorkLines {
       if (units + moreUnits > 0) shares.add(entityId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
       if (units === 0) return
       free?.()
-      const use = deadlines.noteEnd(line.load, work, startMs, nowMs)
+      const isTooLate = deadlines.noteEnd(line.load, work, startMs, nowMs)
       line.moreUnits += (moreUnits - line.moreUnits) / 8
-      this.#resizeWindow(line, units, nowMs - startMs, use, nowMs)
+      this.#resizeWindow(line, units, nowMs - startMs, isTooLate, nowMs)
       const restMs = Math.min(REST.msMax, REST.part * (nowMs - startMs - this.#commitMs))
       if (restMs >= 1 && units > 2 * line.windowUnits && shares.isShared(nowMs))
         clock.after(restMs, leave, { unref: true })
@@ -249,13 +249,12 @@ export class WorkLines {
    * The rule of FAST TCP. The window settles where the line keeps the cluster busy, and has `backlogUnits` queued on top of that. Lines on
    * different nodes see a similar delay, so fixed backlogs give them similar shares without a coordinator.
    */
-  #resizeWindow(line: WorkLine, units: number, durationMs: number, use: Use, nowMs: number): void {
+  #resizeWindow(line: WorkLine, units: number, durationMs: number, isTooLate: boolean, nowMs: number): void {
     const { backlogMs, backlogUnits } = this.#allowanceOf(line, nowMs)
     const before = Math.max(line.windowUnits, backlogUnits)
     const ratio = durationMs === 0 ? 2 : Math.min(2, (this.#commitMs + backlogMs) / durationMs)
-    let factorMax = line.load.isWasteful(nowMs) ? WASTEFUL.growthMax : Infinity
-    if (use === 'too late') factorMax = WASTEFUL.tooLateFactor
-    else if (use === 'unawaited' && line.waiting.newest()?.client?.isGone === false) factorMax = 1
+    const growthMax = line.load.isWasteful(nowMs) ? WASTEFUL.growthMax : Infinity
+    const factorMax = isTooLate ? WASTEFUL.tooLateFactor : growthMax
     const wanted = Math.min(this.#deps.windowUnitsMax, before * ratio + backlogUnits, before * factorMax)
     // A window that is not used says nothing about a larger one.
     if (wanted > before && line.waiting.length === 0) return
