@@ -6,13 +6,14 @@ import { SESSION_CHECK_INTERVAL_MS, WAITING_MS_MAX } from '../../contract/limits
 import type { EntityId } from '../../state/commands/commands.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
-/** A client that leaves sooner may never have meant to wait, so it says nothing about the load. */
+/** A client that closes its side sooner has not given up, and may still read its reply. This outlasts a pause for a CPU quota. */
+const GIVING_UP_MS_MIN = 200
 export const PATIENCE_MS_MIN = 50
-/** How long work whose client is gone may wait, by the load of its line. `usual` outlasts a short stall. */
-const GONE_MS_MAX = { usual: 2_500, busy: 1_000, overloaded: PATIENCE_MS_MIN }
+/** How long work whose client is gone may wait. */
+const GONE_MS_MAX = { usual: 1_000, overloaded: PATIENCE_MS_MIN }
 /** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
 export const GONE_CONNECTION_MS_MAX = 2_000
-/** A line or listener that makes no progress for this long has paused. */
+/** A listener that makes no progress for this long has paused. */
 export const PAUSE_MS_MIN = 300
 /** Work was too late if it has run for this long, and its client is gone. This is half of the shortest timeout that allows recovery. */
 const TOO_LATE_MS_MIN = 500
@@ -28,7 +29,7 @@ export interface Client {
   readonly canBeRefused: boolean
   /** It has left, and nothing shows that it still wants the work done. */
   readonly isGone: boolean
-  /** When it has left. Only known for writes. */
+  /** When it has closed its side of the connection. */
   readonly leftMs?: number | undefined
   readonly caller?: { readonly presentedKeyUuid: string } | null
 }
@@ -42,23 +43,12 @@ export interface WaitingWork {
 /** What has recently happened in a line. */
 export class LineLoad {
   progressMs = 0
-  pausedMs = -Infinity
   /** When its work has last been too late. */
   wastedMs = -Infinity
-
-  noteProgress(nowMs: number): void {
-    if (nowMs - this.progressMs > PAUSE_MS_MIN) this.pausedMs = nowMs
-    this.progressMs = nowMs
-  }
 
   /** Whether its backlog should wait in the line, where it can still be dropped. */
   isWasteful(nowMs: number): boolean {
     return nowMs - this.wastedMs < OVERLOADED_MS
-  }
-
-  stateAt(nowMs: number): keyof typeof GONE_MS_MAX {
-    const hasPaused = nowMs - this.progressMs > PAUSE_MS_MIN || nowMs - this.pausedMs < GONE_MS_MAX.usual
-    return hasPaused ? 'usual' : 'busy'
   }
 }
 
@@ -87,7 +77,7 @@ export class Deadlines {
   /** Call this when work has ended that began at `startMs`. Returns whether it was too late. */
   noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): boolean {
     const isTooLate = nowMs - startMs >= TOO_LATE_MS_MIN && client?.isGone === true
-    load.noteProgress(nowMs)
+    load.progressMs = nowMs
     this.nodeLoad.noteOutcome(nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true, nowMs)
     if (isTooLate) load.wastedMs = nowMs
     return isTooLate
@@ -131,23 +121,21 @@ export class Deadlines {
     return () => this.leftMs(entityId, sinceMs) < 0
   }
 
-  /**
-   * Whether work must leave its line without running. `newest` is the last in that line. Work that cannot be refused only makes way for a
-   * connected client.
-   */
+  /** Whether work must leave its line without running. `newest` is the last in that line. */
   isLate(
-    { entityId, load }: { readonly entityId: EntityId; readonly load: LineLoad },
+    entityId: EntityId,
     { client, sinceMs }: WaitingWork,
     newest: WaitingWork | undefined,
     nowMs: number,
   ): boolean {
     if (client === undefined) return false
-    const { canBeRefused, isGone } = client
-    let waitMsMax = !canBeRefused ? Infinity : isGone ? GONE_MS_MAX.usual : WAITING_MS_MAX
+    const { canBeRefused, isGone, leftMs = nowMs } = client
+    const hasGivenUp = isGone && leftMs - sinceMs >= GIVING_UP_MS_MIN
+    let waitMsMax = canBeRefused ? WAITING_MS_MAX : Infinity
     if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
-    else if (isGone && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX[load.stateAt(nowMs)]
+    else if (hasGivenUp && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX.usual
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
-    if (isGone) this.noteDrop(entityId, nowMs)
+    if (hasGivenUp) this.noteDrop(entityId, nowMs)
     return true
   }
 }

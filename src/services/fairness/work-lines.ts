@@ -213,7 +213,7 @@ export class WorkLines {
     const { entityId, running } = line
     // Sixteenths can be added and subtracted without rounding errors.
     let units = Math.ceil(16 * (knownUnits + line.moreUnits)) / 16
-    if (running.units === 0) line.load.noteProgress(startMs)
+    if (running.units === 0) line.load.progressMs = startMs
     this.#placeCount += Math.sign(units)
     running.units += units
     line.turnUnits += units
@@ -300,7 +300,7 @@ export class WorkLines {
   }
 
   #isLate(line: WorkLine, work: WaitingWork, nowMs: number): boolean {
-    return this.#deps.deadlines.isLate(line, work, line.waiting.newest(), nowMs)
+    return this.#deps.deadlines.isLate(line.entityId, work, line.waiting.newest(), nowMs)
   }
 
   /** Runs regularly while work waits. Empties the windows that have stalled, and gives each busy line a turn. */

@@ -178,25 +178,27 @@ test('work whose client is gone still runs if no connected client waits behind i
   expect(doneCount).toBe(100)
 })
 
-test.each([0, 400])('a stall of a second drops nothing, with %d more connections that keep writing', async (count) => {
-  const { clock, keepWriting, stall, write } = start()
-  let [doneCount, droppedCount] = [0, 0]
-  keepWriting(2, 1, 1)
-  const keepWaiting = (): void => void write(1, 4, connected()).then(keepWaiting)
-  for (let at = 0; at < count; at += 1) keepWaiting()
-  const sending = clock.every(10, () => {
-    const client = connected()
-    clock.after(100, () => (client.isGone = true))
-    write(1, 1, client).then(
-      () => (doneCount += 1),
-      () => (droppedCount += 1),
-    )
-  })
-  clock.after(500, () => stall(1_000))
-  clock.after(2_005, () => sending.cancel())
-  await clock.run(3_000)
-  expect([doneCount, droppedCount]).toEqual([200, 0])
-})
+test.each([0, 400])(
+  'a stall drops no client that has only closed its side, beside %d that keep writing',
+  async (count) => {
+    const { clock, keepWriting, stall, write } = start()
+    let [doneCount, droppedCount] = [0, 0]
+    keepWriting(2, 1, 1)
+    const keepWaiting = (): void => void write(1, 4, connected()).then(keepWaiting)
+    for (let at = 0; at < count; at += 1) keepWaiting()
+    const sending = clock.every(10, () => {
+      const client = { canBeRefused: true, isGone: true, leftMs: clock.monotonicMs() + 100 }
+      write(1, 1, client).then(
+        () => (doneCount += 1),
+        () => (droppedCount += 1),
+      )
+    })
+    clock.after(500, () => stall(3_000))
+    clock.after(2_005, () => sending.cancel())
+    await clock.run(5_000)
+    expect([doneCount, droppedCount]).toEqual([200, 0])
+  },
+)
 
 test('the large writes of many tenants share one window, and take turns', async () => {
   const { clock, keepWriting } = start()
