@@ -23,6 +23,16 @@ const PACE_MS = 20
 const PACE_STEP_MS = 2_000
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
+/** This many connections in a row are no coincidence. */
+const STREAK_COUNT = 16
+
+/**
+ * A client that has given up looks like one that has only closed its side, and waits for its reply. But it stays connected until its
+ * timeout. So if the oldest connections are closed, the listener is `suspicious`, and serves the newest first. If those are open, it is
+ * `overloaded`, and also drops the closed ones. Both last until no connection waits.
+ */
+type Load = 'normal' | 'suspicious' | 'overloaded'
+type End = 'oldest' | 'newest'
 
 export interface Accepting {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
@@ -52,73 +62,85 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let servedMs = 0
   /** Set while it serves few because the node thrashes. */
   let pacedSinceMs: number | null = null
-  /** It has been behind while clients gave up, and connections have been waiting ever since. */
-  let isOverloaded = false
+  let load: Load = 'normal'
+  /** How many connections in a row have pointed to the next higher load. */
+  let streakCount = 0
   let overloadedMs = -Infinity
 
   /** A crowd that comes back soon after an overload is still part of it. */
   const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
   const isBehind = (): boolean => (busyMs ?? 0) > (wasOverloaded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
 
-  function setOverloaded(isNow: boolean): void {
-    if (isNow !== isOverloaded) socketInternals.setBacklog(server, isNow ? SHORT_BACKLOG : LISTEN_BACKLOG)
-    if (isOverloaded) overloadedMs = turnMs
-    isOverloaded = isNow
+  function setLoad(next: Load): void {
+    if (next !== load) socketInternals.setBacklog(server, next === 'normal' ? LISTEN_BACKLOG : SHORT_BACKLOG)
+    if (load !== 'normal') overloadedMs = turnMs
+    load = next
+    streakCount = 0
   }
 
-  /** Returns false if it was dropped. */
-  function serve(socket: Socket): boolean {
-    const state = !server.listening ? 'silent' : isBehind() ? socketInternals.stateOf(socket) : 'connected'
-    if (state !== 'connected') {
-      socket.destroy()
-      if (state === 'silent') return false
-      setOverloaded(true)
-      onDropped?.()
-      return false
-    }
+  function noteConnection(end: End, isClosed: boolean): void {
+    if (load === 'normal') streakCount = isClosed ? streakCount + 1 : 0
+    else if (load === 'suspicious' && end === 'newest') streakCount = isClosed ? 0 : streakCount + 1
+    if (streakCount === STREAK_COUNT) setLoad(load === 'normal' ? 'suspicious' : 'overloaded')
+  }
+
+  function mustDrop(socket: Socket, end: End): boolean {
+    if (!server.listening) return true
+    if (!isBehind()) return false
+    const state = socketInternals.stateOf(socket)
+    if (state === 'silent') return true
+    noteConnection(end, state === 'closed')
+    if (state === 'open' || load !== 'overloaded') return false
+    onDropped?.()
+    return true
+  }
+
+  function serve(socket: Socket): void {
     // TLS would pause the sockets that it creates.
     Object.assign(server, { pauseOnConnect: false })
     for (const listener of listeners) listener.call(server, socket)
     if (!(server instanceof TlsServer)) socket.resume()
     Object.assign(server, { pauseOnConnect: true })
-    return true
   }
 
-  function serveOne(end: 'shift' | 'pop'): void {
+  function serveOne(end: End): void {
     for (let count = 0; count < DROPPED_COUNT_MAX; count += 1) {
-      const socket = waiting[end]()
-      if (socket === undefined || serve(socket)) return
+      const socket = end === 'oldest' ? waiting.shift() : waiting.pop()
+      if (socket === undefined) return
+      if (!mustDrop(socket, end)) return serve(socket)
+      socket.destroy()
     }
   }
 
   function serveAll(): void {
-    while (waiting.length > 0) serveOne('shift')
+    while (waiting.length > 0) serveOne('oldest')
   }
 
   function takeTurn(seenCount = 0): void {
     const nowMs = clock.monotonicMs()
     busyMs = (busyMs ?? 0) + Math.min(nowMs - turnMs, PAUSE_MS_MIN)
     turnMs = nowMs
-    if (isOverloaded) nodeLoad?.noteCrowd(nowMs)
+    if (load !== 'normal') nodeLoad?.noteCrowd(nowMs)
     const count = arrivedCount
     const isArriving = count > seenCount
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
-    if (thrashing > 0 && (isBehind() || wasOverloaded())) setOverloaded(true)
+    if (load === 'normal' && thrashing > 0 && (isBehind() || wasOverloaded())) setLoad('suspicious')
     const paceMs = PACE_MS * Math.max(1, thrashing)
-    const isDue = isOverloaded ? nowMs - servedMs >= paceMs : count >= BATCH_COUNT_MAX
+    const isDue = load === 'normal' ? count >= BATCH_COUNT_MAX : nowMs - servedMs >= paceMs
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
     servedMs = nowMs
-    pacedSinceMs = isOverloaded && thrashing > 0 ? (pacedSinceMs ?? nowMs) : null
+    pacedSinceMs = load !== 'normal' && thrashing > 0 ? (pacedSinceMs ?? nowMs) : null
     const newestCount =
       pacedSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - pacedSinceMs) / PACE_STEP_MS)
-    if (isOverloaded) {
-      for (let left = newestCount; left > 0; left -= 1) serveOne('pop')
-      serveOne('shift')
-    } else serveAll()
+    if (load === 'normal') serveAll()
+    else {
+      for (let left = newestCount; left > 0; left -= 1) serveOne('newest')
+      serveOne('oldest')
+    }
     if (!isArriving && waiting.length === 0) {
       busyMs = pacedSinceMs = null
-      setOverloaded(false)
+      setLoad('normal')
     } else if (pacedSinceMs !== null) clock.after(paceMs, () => takeTurn(), { unref: true })
     else schedule(() => takeTurn())
   }

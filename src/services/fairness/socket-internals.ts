@@ -13,31 +13,32 @@ let scratch: Buffer | undefined
 
 export const socketInternals = {
   /**
-   * For a paused socket that has never been read. Reads what has arrived, and puts it back unless the client has closed its side. `silent`
-   * means that it has closed without sending anything, as probes do.
+   * For a paused socket that has never been read. Reads what has arrived, and puts it back. `closed` means that the client has closed its
+   * side, and `silent` that it has done so without sending anything, as probes do.
    */
-  stateOf(socket: Socket): 'connected' | 'gone' | 'silent' {
+  stateOf(socket: Socket): 'open' | 'closed' | 'silent' {
     // Sockets have no descriptors on Windows.
     const fd = (socket as HasHandle)._handle?.fd ?? -1
-    if (fd < 0) return 'connected'
+    if (fd < 0) return 'open'
     const bytes = (scratch ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX))
     const { stackTraceLimit } = Error
     let sizeBytes = 0
+    let isClosed = false
     // For a client that is connected, the last read throws.
     Error.stackTraceLimit = 0
     try {
-      while (sizeBytes < bytes.length) {
+      while (!isClosed && sizeBytes < bytes.length) {
         const count = readSync(fd, bytes, sizeBytes, bytes.length - sizeBytes, null)
-        if (count === 0) return sizeBytes === 0 ? 'silent' : 'gone'
+        isClosed = count === 0
         sizeBytes += count
       }
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ECONNRESET') return sizeBytes === 0 ? 'silent' : 'gone'
+      isClosed = (error as NodeJS.ErrnoException).code === 'ECONNRESET'
     } finally {
       Error.stackTraceLimit = stackTraceLimit
     }
     if (sizeBytes > 0) socket.unshift(Buffer.from(bytes.subarray(0, sizeBytes)))
-    return 'connected'
+    return !isClosed ? 'open' : sizeBytes === 0 ? 'silent' : 'closed'
   },
 
   /** Sets how many connections can wait in the kernel. It ignores further ones, whose clients try again after a second. */

@@ -24,14 +24,14 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     name: 'connections are served although their clients have left',
     scenario: { doors: ['http'], trouble: 'a stall of 15 s', work: 'scripts and values', timeoutMs: 5_000 },
     seed: 11,
-    activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
+    activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
   },
   {
     name: 'a listener serves all connections in order, although their clients have left',
     scenario: { doors: ['http'], trouble: 'twice the capacity' },
     activate: () => {
       const undos = [
-        replaceMethod(socketInternals, 'stateOf', () => () => 'connected'),
+        replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
         replaceMethod(NodeLoad.prototype, 'thrashingAt', () => () => 0),
       ]
       return () => undos.forEach((undo) => undo())

@@ -52,8 +52,8 @@ class SimSocket extends Duplex {
   }
 
   get state(): ReturnType<typeof socketInternals.stateOf> {
-    if (!this.#hasClientLeft) return 'connected'
-    return this.#unread === '' ? 'silent' : 'gone'
+    if (!this.#hasClientLeft) return 'open'
+    return this.#unread === '' ? 'silent' : 'closed'
   }
 
   /** Null: the client has closed the connection. */

@@ -17,11 +17,13 @@ import { eventually } from '../../../support/eventually.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 type Protocol = 'tcp' | 'tls' | 'http'
-const GONE = Array.from({ length: 10 }, (_, at) => `gone${at}`)
+const namesOf = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}${at}`)
+/** In this order, they look like clients that give up: the old connections are closed, and the new ones are open. */
+const OVERLOAD = [...namesOf('closed', 64), ...namesOf('open', 16), ...namesOf('gone', 10), 'open']
 
 /** Until `begin()`, the listener only takes one turn after each connection, so all of them wait. That turn is `turnMs` later. */
 async function listen(protocol: Protocol, turnMs: number) {
-  const seen = { received: [] as string[], droppedCount: 0 }
+  const seen = { received: [] as string[], repliedCount: 0, droppedCount: 0 }
   const echo = (socket: net.Socket): void =>
     void socket.on('error', () => {}).on('data', (data) => (seen.received.push(String(data)), socket.write(data)))
   const period = { notBefore: new Date(0), notAfter: new Date(2e12) }
@@ -55,49 +57,57 @@ async function listen(protocol: Protocol, turnMs: number) {
   const leave = (name: string) =>
     accepted(() => {
       const socket = net.connect(address).on('error', () => {})
-      return once(socket.end(name && textOf(name)).resume(), 'finish')
+      socket.once('data', () => (seen.repliedCount += 1))
+      return once(socket.end(name && textOf(name)), 'finish')
     })
   const end = async () => {
     await eventually('all have closed', () => room.count === 0 || undefined)
     server.close()
     return seen
   }
-  return { begin, clock, end, leave, stay }
+  return { begin, end, leave, stay }
 }
 
-async function crowd(protocol: Protocol, turnMs: number, frozenMs = 0) {
-  const { begin, clock, end, leave, stay } = await listen(protocol, turnMs)
-  await stay('oldest')
-  for (const name of GONE) await leave(name)
-  await stay('newest')
-  clock.advance(frozenMs)
+/** Clients whose name begins with `open` stay connected. The others close their side after their request. */
+async function crowd(protocol: Protocol, names: readonly string[], turnMs = PAUSE_MS_MIN) {
+  const { begin, end, leave, stay } = await listen(protocol, turnMs)
+  for (const name of names) await (name.startsWith('open') ? stay(name) : leave(name))
   begin()
   return end()
 }
 
-test('after a stall of the node, everything that was sent arrives', async () => {
-  const { droppedCount, received } = await crowd('tcp', PAUSE_MS_MIN / 3, GONE_CONNECTION_MS_MAX)
-  expect([received.toSorted(), droppedCount]).toEqual([[...GONE, 'newest', 'oldest'], 0])
+test.each([
+  ['in a crowd that stays connected', [...namesOf('open', 20), 'closed', ...namesOf('opener', 20)], 1],
+  ['in a crowd that does the same', namesOf('closed', 90), 90],
+  ['if every other client does the same', namesOf('', 45).flatMap((at) => [`open${at}`, `closed${at}`]), 45],
+])('a busy listener serves a client that closes its side and waits for its reply, %s', async (_, names, count) => {
+  const seen = await crowd('tcp', names)
+  expect([seen.received.toSorted(), seen.droppedCount]).toEqual([names.toSorted(), 0])
+  await eventually('all have their reply', () => seen.repliedCount === count || undefined)
+})
+
+test('a listener that is not behind drops nothing', async () => {
+  const { droppedCount, received } = await crowd('tcp', OVERLOAD, 1)
+  expect([received.toSorted(), droppedCount]).toEqual([OVERLOAD.toSorted(), 0])
 })
 
 test.each(['tcp', 'tls', 'http'] as const)('an overload serves only the clients that still wait (%s)', async (one) => {
-  const { droppedCount, received } = await crowd(one, PAUSE_MS_MIN)
-  expect([received.toSorted(), droppedCount]).toEqual([['newest', 'oldest'], GONE.length])
+  const { droppedCount, received } = await crowd(one, OVERLOAD)
+  const later = received.filter((name) => !name.startsWith('closed'))
+  expect([later.toSorted(), droppedCount]).toEqual([[...namesOf('open', 16), 'open'].toSorted(), 10])
 })
 
 test('probes that only connect are no sign of an overload', async () => {
-  const { begin, end, leave } = await listen('tcp', PAUSE_MS_MIN)
-  for (const _ of GONE) await leave('')
-  begin()
-  expect((await end()).droppedCount).toBe(0)
+  const names = OVERLOAD.map((name) => (name.startsWith('closed') ? '' : name))
+  expect((await crowd('tcp', names)).droppedCount).toBe(0)
 })
 
 describe('a listener at which a connection arrives each millisecond', () => {
   const original = { ...socketInternals }
   afterEach(() => Object.assign(socketInternals, original))
 
-  /** `timeoutMsOf` gets the time at which a client connects. By default, every other one has left. */
-  function flooded(idlePart = 0, timeoutMsOf = (atMs: number): number => (atMs % 2 === 0 ? 0 : Infinity)) {
+  /** `timeoutMsOf` gets the time at which a client connects. By default, most have left. */
+  function flooded(idlePart = 0, timeoutMsOf = (atMs: number): number => (atMs % 20 === 0 ? Infinity : 0)) {
     const clock = new VirtualClock()
     const deadlines = new Deadlines(
       clock,
@@ -116,7 +126,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
     Object.defineProperty(server, 'listening', { value: true })
     socketInternals.stateOf = (socket) => {
       const atMs = arrivalsMs.get(socket) ?? 0
-      return clock.monotonicMs() - atMs >= timeoutMsOf(atMs) ? 'gone' : 'connected'
+      return clock.monotonicMs() - atMs >= timeoutMsOf(atMs) ? 'closed' : 'open'
     }
     const room = createConnectionRooms({ connectionsMax: 100_000, socketsMax: Infinity }).public
     const turn = { durationMs: 1 }
@@ -212,7 +222,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
 })
 
 test('without the private parts of Node.js, every client counts as connected', () => {
-  expect(socketInternals.stateOf(new net.Socket())).toBe('connected')
+  expect(socketInternals.stateOf(new net.Socket())).toBe('open')
   expect(() => socketInternals.setBacklog(new net.Server(), 1)).not.toThrow()
 })
 
