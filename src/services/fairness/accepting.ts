@@ -65,15 +65,11 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let load: Load = 'normal'
   /** How many connections in a row have pointed to the next higher load. */
   let streakCount = 0
-  let overloadedMs = -Infinity
 
-  /** A crowd that comes back soon after an overload is still part of it. */
-  const wasOverloaded = (): boolean => turnMs - overloadedMs < GONE_CONNECTION_MS_MAX
-  const isBehind = (): boolean => (busyMs ?? 0) > (wasOverloaded() ? PAUSE_MS_MIN : GONE_CONNECTION_MS_MAX)
+  const isBehind = (): boolean => (busyMs ?? 0) > GONE_CONNECTION_MS_MAX
 
   function setLoad(next: Load): void {
     if (next !== load) socketInternals.setBacklog(server, next === 'normal' ? LISTEN_BACKLOG : SHORT_BACKLOG)
-    if (load !== 'normal') overloadedMs = turnMs
     load = next
     streakCount = 0
   }
@@ -124,7 +120,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const count = arrivedCount
     const isArriving = count > seenCount
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
-    if (load === 'normal' && thrashing > 0 && (isBehind() || wasOverloaded())) setLoad('suspicious')
+    if (load === 'normal' && thrashing > 0 && isBehind()) setLoad('suspicious')
     const paceMs = PACE_MS * Math.max(1, thrashing)
     const isDue = load === 'normal' ? count >= BATCH_COUNT_MAX : nowMs - servedMs >= paceMs
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))

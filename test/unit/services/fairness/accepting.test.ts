@@ -202,14 +202,6 @@ describe('a listener at which a connection arrives each millisecond', () => {
     expect(servedCount + run(0).length).toBe(300)
   })
 
-  test('is slowed again at once if the crowd comes back after an overload', () => {
-    const { clock, run } = flooded()
-    run(2 * GONE_CONNECTION_MS_MAX)
-    clock.advance(GONE_CONNECTION_MS_MAX / 2)
-    run(PAUSE_MS_MIN / 3, 1 / 2)
-    expect(run(1_000, 1 / 2).length).toBeLessThan(60)
-  })
-
   test('makes the node count as crowded once it is overloaded, and for another second', () => {
     const { clock, deadlines, run } = flooded()
     run(GONE_CONNECTION_MS_MAX - 100)
