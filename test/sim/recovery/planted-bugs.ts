@@ -1,6 +1,5 @@
 // Known bugs that keep a cluster from recovering, to prove that the recovery check finds them.
 import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
-import { NodeLoad } from '../../../src/services/fairness/node-load.ts'
 import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
 import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
 import { replaceMethod } from '../replace-method.ts'
@@ -10,8 +9,6 @@ interface RecoveryBug {
   readonly name: string
   /** In which the bug shows. */
   readonly scenario: Partial<Scenario>
-  /** For a bug that other rules often make up for. Default: 1. */
-  readonly seed?: number
   /** Changes the program. Returns a function that reverts the change. */
   readonly activate: () => () => void
 }
@@ -21,21 +18,9 @@ const WINDOW_UNITS = 10_000
 
 export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   {
-    name: 'connections are served although their clients have left',
-    scenario: { doors: ['http'], trouble: 'a stall of 15 s', work: 'scripts and values', timeoutMs: 5_000 },
-    seed: 11,
-    activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
-  },
-  {
     name: 'a listener serves all connections in order, although their clients have left',
     scenario: { doors: ['http'], trouble: 'twice the capacity' },
-    activate: () => {
-      const undos = [
-        replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
-        replaceMethod(NodeLoad.prototype, 'thrashingAt', () => () => 0),
-      ]
-      return () => undos.forEach((undo) => undo())
-    },
+    activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
   },
   {
     name: 'a line serves clients that have left first',

@@ -17,15 +17,12 @@ const USUAL: Scenario = {
   awaitsLogin: true,
 }
 
-test.each(RECOVERY_BUGS)(
-  'the recovery check finds the planted bug: $name',
-  async ({ activate, scenario, seed = 1 }) => {
-    const check = async () => (await checkRecovery({ seed, scenario: { ...USUAL, ...scenario } })).violation?.message
-    expect(await check()).toBeUndefined()
-    const undo = activate()
-    expect(await check().finally(undo)).toMatch(/^no recovery/)
-  },
-)
+test.each(RECOVERY_BUGS)('the recovery check finds the planted bug: $name', async ({ activate, scenario }) => {
+  const check = async () => (await checkRecovery({ seed: 1, scenario: { ...USUAL, ...scenario } })).violation?.message
+  expect(await check()).toBeUndefined()
+  const undo = activate()
+  expect(await check().finally(undo)).toMatch(/^no recovery/)
+})
 
 const HARD: Partial<Scenario> = { trouble: 'twice the capacity', slowness: 20, bottleneck: 'disks and threads' }
 

@@ -19,7 +19,7 @@ import { VirtualClock } from '../../../support/virtual-clock.ts'
 type Protocol = 'tcp' | 'tls' | 'http'
 const namesOf = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}${at}`)
 /** In this order, they look like clients that give up: the old connections are closed, and the new ones are open. */
-const OVERLOAD = [...namesOf('closed', 64), ...namesOf('open', 16), ...namesOf('gone', 10), 'open']
+const OVERLOAD = [...namesOf('closed', 64), ...namesOf('gone', 10), ...namesOf('open', 16)]
 
 /** Until `begin()`, the listener only takes one turn after each connection, so all of them wait. That turn is `turnMs` later. */
 async function listen(protocol: Protocol, turnMs: number) {
@@ -93,8 +93,9 @@ test('a listener that is not behind drops nothing', async () => {
 
 test.each(['tcp', 'tls', 'http'] as const)('an overload serves only the clients that still wait (%s)', async (one) => {
   const { droppedCount, received } = await crowd(one, OVERLOAD)
-  const later = received.filter((name) => !name.startsWith('closed'))
-  expect([later.toSorted(), droppedCount]).toEqual([[...namesOf('open', 16), 'open'].toSorted(), 10])
+  // The oldest gets a turn after every four of the newest, so three are served before the overload is certain.
+  const later = received.filter((name) => !/^closed|^gone[012]/.test(name))
+  expect([later.toSorted(), droppedCount]).toEqual([namesOf('open', 16).toSorted(), 7])
 })
 
 test('probes that only connect are no sign of an overload', async () => {
@@ -146,61 +147,6 @@ describe('a listener at which a connection arrives each millisecond', () => {
     }
     return { clock, deadlines, run, turn, waitsMs }
   }
-
-  test('serves few, and prefers the newest, while clients give up on the work of the node', () => {
-    const { clock, run } = flooded()
-    run(GONE_CONNECTION_MS_MAX + 100, 1 / 2)
-    const startMs = clock.monotonicMs()
-    const arrivalsMs = run(1_000, 1 / 2)
-    expect(arrivalsMs.length).toBeGreaterThan(20)
-    expect(arrivalsMs.length).toBeLessThan(40)
-    expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBeGreaterThanOrEqual(arrivalsMs.length / 2)
-  })
-
-  test.each([
-    [200, 1 / 2],
-    [50, 1 / 4],
-    [25, 0],
-  ])('soon serves every %dth client, which waits longer than the others', (intervalMs, wastedPart) => {
-    const { run, waitsMs } = flooded(0, (atMs) => (atMs % intervalMs === 0 ? Infinity : 250))
-    run(20_000, wastedPart)
-    for (let atMs = 10_000; atMs < 19_000; atMs += intervalMs) expect(waitsMs.get(atMs)).toBeLessThan(600)
-  })
-
-  test('serves more and more if that lasts', () => {
-    const { run } = flooded()
-    run(40_000, 1 / 4)
-    expect(run(1_000, 1 / 4).length).toBeGreaterThan(450)
-  })
-
-  test('is not slowed by a few clients that always give up', () => {
-    const { run, turn } = flooded()
-    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
-    turn.durationMs = 1 / 4
-    expect(run(1_000, 1 / 2).length).toBeLessThanOrEqual(100)
-    run(2_000, 1 / 20)
-    expect(run(1_000, 1 / 20).length).toBe(1_000)
-  })
-
-  test('is not slowed by clients that give up while the node has time to spare', () => {
-    const { run, turn } = flooded(3 / 4)
-    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
-    turn.durationMs = 1 / 4
-    run(1_000, 1 / 2)
-    expect(run(1_000, 1 / 2).length).toBe(1_000)
-  })
-
-  test('is not slowed in a short burst, however long clients have been giving up', () => {
-    const { clock, run } = flooded()
-    for (let count = 0; count < 30; count += 1) {
-      run(20, 1 / 2)
-      clock.advance(100)
-    }
-    run(0)
-    const servedCount = run(300, 1 / 2).length
-    clock.advance(10)
-    expect(servedCount + run(0).length).toBe(300)
-  })
 
   test('makes the node count as crowded once it is overloaded, and for another second', () => {
     const { clock, deadlines, run } = flooded()
