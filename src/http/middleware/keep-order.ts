@@ -21,10 +21,11 @@ export function keepOrder({ clock }: HttpDeps): Middleware {
     const line: Turn[] = []
     lines.set(socket, line)
     socket.once('end', () => {
-      for (const { ctx } of line) ctx.state.ticket.leftMs = clock.monotonicMs()
+      for (const { ctx } of line) ctx.state.ticket.patienceMs = clock.monotonicMs() - ctx.state.startedMs
     })
     socket.once('close', () => {
       for (const turn of line) {
+        turn.ctx.state.ticket.patienceMs = Infinity
         turn.isDropped = turn.begin !== null
         turn.begin?.()
       }

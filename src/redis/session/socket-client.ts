@@ -65,11 +65,12 @@ export class SocketClient implements SessionClient {
     // The client sends nothing more, but may still read.
     socket.on('end', () => {
       this.#hasHungUp = true
-      session.ticket.leftMs = deps.clock.monotonicMs()
+      session.ticket.patienceMs = deps.clock.monotonicMs() - session.activeMs
       session.finish()
     })
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
+      session.ticket.patienceMs = Infinity
       this.#isEnding = true
       this.#outbox?.close()
       session.onClosed()

@@ -40,8 +40,8 @@ export class Ticket implements Client, Yielding {
   caller: Caller | null = null
   /** Clear this once a part of the work may have had an effect. */
   canBeRefused: boolean
-  /** When the client has closed its side of the connection. */
-  leftMs: number | undefined
+  /** How long the client has waited before it closed its side. Infinity unless that is all that it has closed. */
+  patienceMs = Infinity
   /** Work that is added to the next that enters a line. */
   owedUnits = 0
   /** How often its work has entered a line. */
@@ -141,12 +141,15 @@ export class Ticket implements Client, Yielding {
   rejoin(): Promise<void> | undefined {
     const kind = this.#kind
     if (kind === undefined || this.#place === undefined) return undefined
-    const isGone = this.#isGone
+    const [isGone, patienceMs] = [this.#isGone, () => this.patienceMs]
     this.end()
     return this.#enter(kind, {
       canBeRefused: false,
       get isGone() {
         return isGone()
+      },
+      get patienceMs() {
+        return patienceMs()
       },
     })
   }

@@ -29,10 +29,13 @@ export interface Client {
   readonly canBeRefused: boolean
   /** It has left, and nothing shows that it still wants the work done. */
   readonly isGone: boolean
-  /** When it has closed its side of the connection. */
-  readonly leftMs?: number | undefined
+  /** How long it has waited before it closed its side of the connection. Default: Infinity. */
+  readonly patienceMs?: number
   readonly caller?: { readonly presentedKeyUuid: string } | null
 }
+
+export const hasGivenUp = ({ isGone, patienceMs = Infinity }: Client): boolean =>
+  isGone && patienceMs >= GIVING_UP_MS_MIN
 
 export interface WaitingWork {
   readonly sinceMs: number
@@ -129,13 +132,12 @@ export class Deadlines {
     nowMs: number,
   ): boolean {
     if (client === undefined) return false
-    const { canBeRefused, isGone, leftMs = nowMs } = client
-    const hasGivenUp = isGone && leftMs - sinceMs >= GIVING_UP_MS_MIN
+    const { canBeRefused, isGone } = client
     let waitMsMax = canBeRefused ? WAITING_MS_MAX : Infinity
     if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
-    else if (hasGivenUp && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX.usual
+    else if (hasGivenUp(client) && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX.usual
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
-    if (hasGivenUp) this.noteDrop(entityId, nowMs)
+    if (hasGivenUp(client)) this.noteDrop(entityId, nowMs)
     return true
   }
 }

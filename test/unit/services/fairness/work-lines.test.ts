@@ -187,7 +187,7 @@ test.each([0, 400])(
     const keepWaiting = (): void => void write(1, 4, connected()).then(keepWaiting)
     for (let at = 0; at < count; at += 1) keepWaiting()
     const sending = clock.every(10, () => {
-      const client = { canBeRefused: true, isGone: true, leftMs: clock.monotonicMs() + 100 }
+      const client = { canBeRefused: true, isGone: true, patienceMs: 100 }
       write(1, 1, client).then(
         () => (doneCount += 1),
         () => (droppedCount += 1),
