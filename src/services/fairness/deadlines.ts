@@ -1,6 +1,6 @@
 // Decides how long work may wait before it begins, and who goes first in an overload. See docs/architecture/requests.md.
 import { delay } from '../../base/clock.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { SESSION_CHECK_INTERVAL_MS, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
@@ -8,9 +8,8 @@ import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
 /** A client that closes its side sooner has not given up, and may still read its reply. This outlasts a pause for a CPU quota. */
 const GIVING_UP_MS_MIN = 200
-export const PATIENCE_MS_MIN = 50
 /** How long work whose client is gone may wait. */
-const GONE_MS_MAX = { usual: 1_000, overloaded: PATIENCE_MS_MIN }
+const GONE_MS_MAX = { usual: 1_000, overloaded: 50 }
 /** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
 export const GONE_CONNECTION_MS_MAX = 2_000
 /** A listener that makes no progress for this long has paused. */
@@ -27,7 +26,7 @@ const ASKING = { countPerMs: 10, burstPartMax: 1 / 4 }
 export interface Client {
   /** Whether it can be told to come back later. All others wait as long as it takes. */
   readonly canBeRefused: boolean
-  /** It has left, and nothing shows that it still wants the work done. */
+  /** It has closed at least its side of the connection, and nothing shows that it still wants the work done. */
   readonly isGone: boolean
   /** How long it has waited before it closed its side of the connection. Default: Infinity. */
   readonly patienceMs?: number
@@ -59,7 +58,7 @@ export class Deadlines {
   readonly nodeLoad: NodeLoad
   readonly #clock: Clock
   readonly #excusedUntilMs: (entityId: EntityId) => number
-  /** When work of each tenant was last dropped after a wait. */
+  /** When work of each tenant was last dropped because its client had given up. */
   readonly #droppedMs = new RecentMap<EntityId, number>(TENANTS_MAX)
   /** How many clients of each tenant wait for tokens. */
   readonly #rateLimitedCounts = new Map<EntityId, number>()
@@ -71,17 +70,11 @@ export class Deadlines {
     this.#excusedUntilMs = excusedUntilMs
   }
 
-  /** Call this when work is dropped whose client has given up waiting. */
-  noteDrop(entityId: EntityId, nowMs: number): void {
-    this.#droppedMs.set(entityId, nowMs)
-    this.nodeLoad.noteOutcome(true, nowMs)
-  }
-
   /** Call this when work has ended that began at `startMs`. Returns whether it was too late. */
   noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): boolean {
     const isTooLate = nowMs - startMs >= TOO_LATE_MS_MIN && client?.isGone === true
     load.progressMs = nowMs
-    this.nodeLoad.noteOutcome(nowMs - sinceMs >= PATIENCE_MS_MIN && client?.isGone === true, nowMs)
+    this.nodeLoad.noteOutcome(nowMs - sinceMs >= GONE_MS_MAX.overloaded && client?.isGone === true, nowMs)
     if (isTooLate) load.wastedMs = nowMs
     return isTooLate
   }
@@ -94,17 +87,6 @@ export class Deadlines {
   leftMs(entityId: EntityId | null, sinceMs: number): number {
     const startMs = entityId === null ? sinceMs : Math.max(sinceMs, this.#excusedUntilMs(entityId))
     return startMs + WAITING_MS_MAX - this.#clock.monotonicMs()
-  }
-
-  /** Calls `onOver` once work has waited too long. */
-  whenOver(entityId: EntityId, sinceMs: number, onOver: () => void): Timer {
-    const check = (): void => {
-      const leftMs = this.leftMs(entityId, sinceMs)
-      if (leftMs > 0) timer = this.#clock.after(Math.ceil(leftMs), check)
-      else onOver()
-    }
-    let timer = this.#clock.after(WAITING_MS_MAX, check)
-    return { cancel: () => timer.cancel() }
   }
 
   /** Waits before a client asks a rate limit again. The more clients wait, the longer, so that they do not keep the node busy. */
@@ -137,7 +119,10 @@ export class Deadlines {
     if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
     else if (hasGivenUp(client) && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX.usual
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
-    if (hasGivenUp(client)) this.noteDrop(entityId, nowMs)
+    if (hasGivenUp(client)) {
+      this.#droppedMs.set(entityId, nowMs)
+      this.nodeLoad.noteOutcome(true, nowMs)
+    }
     return true
   }
 }

@@ -120,14 +120,8 @@ export class WorkLines {
     }
   }
 
-  /** Returns a promise only if the work has to wait. That rejects with OVERLOADED if the work is late, counted from `sinceMs`. */
-  enter(
-    entityId: EntityId,
-    kind: WorkKind,
-    units: number,
-    client?: Client,
-    sinceMs?: number,
-  ): PlaceInLine | Promise<PlaceInLine> {
+  /** Returns a promise only if the work has to wait. That rejects with OVERLOADED if the work waits too long. */
+  enter(entityId: EntityId, kind: WorkKind, units: number, client?: Client): PlaceInLine | Promise<PlaceInLine> {
     const nowMs = this.#deps.clock.monotonicMs()
     const isLarge = units > SMALL_UNITS_MAX
     const canRefuse = client?.canBeRefused === true
@@ -136,11 +130,10 @@ export class WorkLines {
     const id = JOB_KINDS.has(kind) ? `${number} ${client?.caller?.presentedKeyUuid}` : number
     const line = this.#lines.get(id) ?? this.#open(id, entityId, kind, nowMs)
     if (isLarge) line.nodeWindow = this.#nodeWindows.get(kind)
-    if (sinceMs !== undefined && this.#isLate(line, { client, sinceMs }, nowMs)) return Promise.reject(WAITED_TOO_LONG)
     if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs))
       return this.#begin(line, units, { client, sinceMs: nowMs }, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<PlaceInLine>()
-    line.waiting.push({ promise, reject, resolve, units, sinceMs: sinceMs ?? nowMs, client })
+    line.waiting.push({ promise, reject, resolve, units, sinceMs: nowMs, client })
     const share = this.#deps.shares.of(entityId)
     share.waitingCount += 1
     if (line.waiting.length > 1) return promise

@@ -225,19 +225,12 @@ test('the jobs of an API key do not wait for those of another', () => {
   expect(lines.enter(1, 'valueJob', 1, of('web'))).not.toBeInstanceOf(Promise)
 })
 
-test('during an overload, work runs at once if there is room, although its client has already left', async () => {
-  const { clock, deadlines, lines } = start()
-  const sinceMs = clock.monotonicMs()
-  await clock.run(1)
-  deadlines.noteDrop(1, clock.monotonicMs())
-  expect(lines.enter(1, 'valueWrite', 1, { canBeRefused: true, isGone: true }, sinceMs)).not.toBeInstanceOf(Promise)
-})
-
 test('a wait that a large command has partly excused ends on time', async () => {
   const clock = new SimClock()
   const startMs = clock.monotonicMs()
-  let waitedMs = 0
-  new Deadlines(clock, () => startMs + 500).whenOver(1, startMs, () => (waitedMs = clock.monotonicMs() - startMs))
-  await clock.run(3 * WAITING_MS_MAX)
-  expect(waitedMs).toBe(WAITING_MS_MAX + 500)
+  const isOver = new Deadlines(clock, () => startMs + 500).startFor(1)
+  await clock.run(WAITING_MS_MAX + 499)
+  expect(isOver()).toBe(false)
+  await clock.run(2)
+  expect(isOver()).toBe(true)
 })
