@@ -25,23 +25,22 @@ export class NodeLoad {
     if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastedMs = nowMs
   }
 
-  /** Zero unless the node thrashes. Otherwise, how many times the tolerated part of its work is wasted. */
-  thrashingAt(nowMs: number): number {
-    if (nowMs - this.#wastedMs >= OVERLOADED_MS) return 0
+  #isThrashing(nowMs: number): boolean {
+    if (nowMs - this.#wastedMs >= OVERLOADED_MS) return false
     const periodMs = nowMs - this.#loop.atMs
     if (periodMs >= BUSY_LOOP.periodMs) {
       const idleMs = this.#idleMs()
       this.#loop = { atMs: nowMs, idleMs, isBusy: idleMs - this.#loop.idleMs < BUSY_LOOP.idlePartMax * periodMs }
     }
-    return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
+    return this.#loop.isBusy
   }
 
-  /** Call this while a listener is overloaded. */
+  /** Call this while a listener serves the newest connections first. */
   noteCrowd(nowMs: number): void {
     this.#crowdedMs = nowMs
   }
 
   isCrowded(nowMs: number): boolean {
-    return nowMs - this.#crowdedMs < OVERLOADED_MS || this.thrashingAt(nowMs) > 0
+    return nowMs - this.#crowdedMs < OVERLOADED_MS || this.#isThrashing(nowMs)
   }
 }

@@ -1,5 +1,5 @@
 // Known bugs that keep a cluster from recovering, to prove that the recovery check finds them.
-import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
+import { Deadlines, LineLoad } from '../../../src/services/fairness/deadlines.ts'
 import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
 import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
 import { replaceMethod } from '../replace-method.ts'
@@ -26,6 +26,11 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     name: 'a line serves clients that have left first',
     scenario: { bottleneck: 'disks and threads', trouble: 'twice the capacity' },
     activate: () => replaceMethod(Deadlines.prototype, 'isLate', () => () => false),
+  },
+  {
+    name: 'a window stays large although its work ends too late',
+    scenario: { bottleneck: 'disks and threads', trouble: 'twice the capacity', work: 'scripts', slowness: 20 },
+    activate: () => replaceMethod(LineLoad.prototype, 'isWasteful', () => () => false),
   },
   {
     name: 'dropped work is tried again outside its window',

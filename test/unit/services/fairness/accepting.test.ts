@@ -5,12 +5,8 @@ import net from 'node:net'
 import tls from 'node:tls'
 import { acceptInBatches } from '../../../../src/services/fairness/accepting.ts'
 import { createConnectionRooms } from '../../../../src/services/fairness/connection-room.ts'
-import {
-  Deadlines,
-  GONE_CONNECTION_MS_MAX,
-  LineLoad,
-  PAUSE_MS_MIN,
-} from '../../../../src/services/fairness/deadlines.ts'
+import { GONE_CONNECTION_MS_MAX, PAUSE_MS_MIN } from '../../../../src/services/fairness/deadlines.ts'
+import { NodeLoad } from '../../../../src/services/fairness/node-load.ts'
 import { socketInternals } from '../../../../src/services/fairness/socket-internals.ts'
 import { makeAuthority } from '../../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -103,59 +99,35 @@ test('probes that only connect are no sign of an overload', async () => {
   expect((await crowd('tcp', names)).droppedCount).toBe(0)
 })
 
-describe('a listener at which a connection arrives each millisecond', () => {
+describe('a listener at which a closed connection arrives each millisecond', () => {
   const original = { ...socketInternals }
   afterEach(() => Object.assign(socketInternals, original))
 
-  /** `timeoutMsOf` gets the time at which a client connects. By default, most have left. */
-  function flooded(idlePart = 0, timeoutMsOf = (atMs: number): number => (atMs % 20 === 0 ? Infinity : 0)) {
+  function flooded() {
     const clock = new VirtualClock()
-    const deadlines = new Deadlines(
-      clock,
-      () => 0,
-      () => idlePart * clock.monotonicMs(),
-    )
-    const served: number[] = []
-    /** By the time of arrival. */
-    const waitsMs = new Map<number, number>()
-    const arrivalsMs = new Map<net.Socket, number>()
-    const server = net.createServer((socket) => {
-      const atMs = arrivalsMs.get(socket) ?? NaN
-      served.push(atMs)
-      waitsMs.set(atMs, clock.monotonicMs() - atMs)
-    })
+    const nodeLoad = new NodeLoad(() => 0)
+    const server = net.createServer()
     Object.defineProperty(server, 'listening', { value: true })
-    socketInternals.stateOf = (socket) => {
-      const atMs = arrivalsMs.get(socket) ?? 0
-      return clock.monotonicMs() - atMs >= timeoutMsOf(atMs) ? 'closed' : 'open'
-    }
+    socketInternals.stateOf = () => 'closed'
     const room = createConnectionRooms({ connectionsMax: 100_000, socketsMax: Infinity }).public
-    const turn = { durationMs: 1 }
-    const schedule = (callback: () => void): void => void clock.after(turn.durationMs, callback)
-    acceptInBatches(server, { clock, nodeLoad: deadlines.nodeLoad, room, schedule })
-    /** Returns when the connections arrived that were served. `wastedPart` of the node's work ends after its client has left. */
-    const run = (durationMs: number, wastedPart = 0): number[] => {
+    acceptInBatches(server, { clock, nodeLoad, room, schedule: (callback) => void clock.after(1, callback) })
+    const run = (durationMs: number): void => {
       for (let at = 0; at < durationMs; at += 1) {
-        const [socket, nowMs] = [new net.Socket(), clock.monotonicMs()]
-        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart }
-        deadlines.noteEnd(new LineLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
-        arrivalsMs.set(socket, nowMs)
-        server.emit('connection', socket)
+        server.emit('connection', new net.Socket())
         clock.advance(1)
       }
-      return served.splice(0)
     }
-    return { clock, deadlines, run, turn, waitsMs }
+    return { clock, isCrowded: () => nodeLoad.isCrowded(clock.monotonicMs()), run }
   }
 
-  test('makes the node count as crowded once it is overloaded, and for another second', () => {
-    const { clock, deadlines, run } = flooded()
+  test('makes the node count as crowded once it is behind, and for another second', () => {
+    const { clock, isCrowded, run } = flooded()
     run(GONE_CONNECTION_MS_MAX - 100)
-    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
+    expect(isCrowded()).toBe(false)
     run(200)
-    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(true)
+    expect(isCrowded()).toBe(true)
     clock.advance(1_100)
-    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
+    expect(isCrowded()).toBe(false)
   })
 })
 

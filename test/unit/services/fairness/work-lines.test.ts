@@ -150,10 +150,10 @@ describe.each([
   test('an overload leaves useful work, and ends with its cause', async () => {
     const { clock, deadlines, offer } = impatient(1_000)
     expect(2 * (await offer(2, 8_000))).toBeGreaterThan(0.65)
-    expect(deadlines.nodeLoad.thrashingAt(clock.monotonicMs())).toBeGreaterThan(0)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(true)
     await offer(1 / 2, 4_000)
     expect(await offer(1 / 2, 1_000)).toBeGreaterThan(0.99)
-    expect(deadlines.nodeLoad.thrashingAt(clock.monotonicMs())).toBe(0)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
   })
 
   test('a patient client is served during an overload', async () => {
