@@ -1,5 +1,6 @@
 // Known bugs that keep a cluster from recovering, to prove that the recovery check finds them.
-import { Deadlines, LineLoad } from '../../../src/services/fairness/deadlines.ts'
+import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
+import type { Client } from '../../../src/services/fairness/deadlines.ts'
 import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
 import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
 import { replaceMethod } from '../replace-method.ts'
@@ -19,7 +20,7 @@ const WINDOW_UNITS = 10_000
 export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   {
     name: 'a listener serves all connections in order, although their clients have left',
-    scenario: { doors: ['http'], trouble: 'twice the capacity' },
+    scenario: { trouble: 'twice the capacity', work: 'scripts and values', doors: ['http'] },
     activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
   },
   {
@@ -29,8 +30,19 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   },
   {
     name: 'a window stays large although its work ends too late',
-    scenario: { bottleneck: 'disks and threads', trouble: 'twice the capacity', work: 'scripts', slowness: 20 },
-    activate: () => replaceMethod(LineLoad.prototype, 'isWasteful', () => () => false),
+    scenario: {
+      bottleneck: 'disks and threads',
+      trouble: 'twice the capacity',
+      work: 'scripts',
+      slowness: 20,
+      batchMsMax: 100,
+    },
+    activate: () =>
+      replaceMethod(
+        Deadlines.prototype,
+        'noteEnd',
+        () => (load, _work, _startMs, nowMs) => ((load.progressMs = nowMs), false),
+      ),
   },
   {
     name: 'dropped work is tried again outside its window',
@@ -48,9 +60,13 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     scenario: { syncMs: 40 },
     activate: () =>
       replaceMethod(WorkLines.prototype, 'enter', (enter) => {
+        const clients = new Set<Client | undefined>()
         let isClosed = false
         return function oneAtATime(this: WorkLines, entityId, kind, units, ...rest) {
-          isClosed ||= rest[0]?.isGone === true
+          isClosed ||= clients
+            .add(rest[0])
+            .values()
+            .some((client) => client?.isGone === true)
           return enter.call(this, entityId, kind, isClosed ? WINDOW_UNITS : units, ...rest)
         }
       }),
