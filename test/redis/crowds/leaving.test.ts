@@ -1,7 +1,7 @@
 // Writes whose clients have left, through both protocols: they still run, and no other write waits for them.
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { AUTHORIZATION_LEASE_MS } from '../../../src/contract/limits.ts'
+import { AUTHORIZATION_LEASE_MS, WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { encoded } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
@@ -123,14 +123,34 @@ test.each(WAITING)('a stall does not drop it: %s', async (name) => {
   expect(node.http.services.refusals.current).toEqual([])
 })
 
-test.each(WAITING)('an overload drops it, which counts as a refusal: %s', async (name) => {
+test.each(WAITING)('it waits no longer than any other, and then counts as a refusal: %s', async (name) => {
   await fillLines()
   await EARLIER[name]()
   await until('it waits', () => node.http.services.lines.hasBacklog)
-  clock.advance(3_000)
+  clock.advance(WAITING_MS_MAX + 1)
   await until('it is counted', () => node.http.services.refusals.current.length > 0)
   expect(await command('DEL k')).toBe(0)
   expect(node.http.services.refusals.current).toMatchObject([{ tenant: 'test', reason: 'capacity', count: 1 }])
+})
+
+test.each([
+  ['makes way for a connected client if its own has given up', 300, 0],
+  ['does not if its client has closed its side at once', 0, 1],
+])('an HTTP write %s', async (_, patienceMs, storedCount) => {
+  const { authenticator, shares } = node.http.services
+  const share = shares.of((await authenticator.authenticate(token)).entityId)
+  await fillLines()
+  const socket = connect(node.http.port('public'), '127.0.0.1')
+  socket.write(requestOf('set', { key: 'k', value: 'v' }))
+  await until('it waits', () => share.waitingCount === 1)
+  const later = call('set', { key: 'other', value: 'v' })
+  await until('both wait', () => share.waitingCount === 2)
+  clock.advance(patienceMs)
+  await once(socket.end(), 'finish')
+  await roundTrips()
+  clock.advance(1_500)
+  expect([(await later).status, await command('EXISTS k')]).toEqual([200, storedCount])
+  socket.destroy()
 })
 
 /** Holds back the next read barrier, until the result is called. */
