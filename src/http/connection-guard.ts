@@ -27,7 +27,7 @@ const CHUNK_BYTES = 200
 
 const REFUSED_CODE = 'OVERLOADED'
 
-/** A response that takes less time never has an interim one in front of it. */
+/** Shell scripts do not expect an interim response, so a connection only gets one after this long without any. */
 const PROBE_AFTER_MS = 1_000
 const unprobed = new WeakSet<ServerResponse>()
 

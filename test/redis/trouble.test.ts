@@ -100,22 +100,6 @@ describe('at the quota', () => {
   })
 })
 
-test('commands that wait for the rate limit do not run after their client has left', async () => {
-  const { tokens } = node.http.services.admission
-  let isAllowed = false
-  const asked = Promise.withResolvers<void>()
-  const denial = { limit: 1, burst: 100, retryAfterMs: 1 } as ReturnType<typeof tokens.limitKey>
-  replace(tokens, { limitKey: () => (asked.resolve(), isAllowed ? null : denial) })
-  const replies = lines('RPUSH list 1', 'RPUSH list 2')
-  await asked.promise
-  client.socket.end()
-  await client.ended()
-  isAllowed = true
-  expect(await replies).toEqual([new Error('closed'), new Error('closed')])
-  undoReplacement()
-  expect(await (await node.connect(key)).line('LLEN list')).toBe(0)
-})
-
 test('the rest of a pipeline that has begun waits for a second of its rate limit at a time', async () => {
   const body = { name: 'slow', permissions: ['read', 'write'], requests_per_second: 100 }
   const created = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body })

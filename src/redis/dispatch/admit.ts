@@ -69,9 +69,9 @@ export class SessionAdmission {
     connection.hasWaited = true
     if (!connection.isClosed) await connection.flush()
     await connection.ticket.backOff(denial)
-    const { caller, deps, hasLeft, hasQuit } = connection
-    if (hasLeft && !hasQuit) deps.services.refusals.note(caller, { code: 'RATE_LIMITED', text: '' }, 'connection')
-    connection.closeIfLeft()
+    const { caller, deps, hasGivenUp, hasQuit } = connection
+    if (hasGivenUp && !hasQuit) deps.services.refusals.note(caller, { code: 'RATE_LIMITED', text: '' }, 'connection')
+    connection.closeIfGivenUp()
     await connection.flush()
     connection.ticket.requireAccess()
   }

@@ -59,7 +59,7 @@ export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[],
   for (const part of parts) for (const hint of part.hints) hints.push(hint)
   const isWanted = (): boolean => connection.mayRun
   const onSent = connection.tracker?.ownWrites?.expect
-  const { closeIfLeft: afterLongWait, hasMoved: isOutdated, id: connectionId } = connection
+  const { closeIfGivenUp: afterLongWait, hasMoved: isOutdated, id: connectionId } = connection
   return { caller, connectionId, afterLongWait, isOutdated, isWanted, onSent, client: connection, hints, job }
 }
 

@@ -5,7 +5,7 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
-import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { GIVING_UP_MS_MIN, REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { Ticket } from '../../services/admission/ticket.ts'
 import { withEndOfToken } from '../../services/authorization/ended-tokens.ts'
@@ -229,8 +229,10 @@ export class RedisConnection {
     return this.client.isClosed
   }
 
-  get hasLeft(): boolean {
-    return this.client.hasLeft
+  /** A client that closes its side right behind its commands has not timed out, and may be waiting for the replies. */
+  get hasGivenUp(): boolean {
+    const { isGone, leftMs = Number.POSITIVE_INFINITY } = this.ticket
+    return this.isClosed || (isGone && leftMs - this.activeMs >= GIVING_UP_MS_MIN)
   }
 
   get mayRun(): boolean {
@@ -283,14 +285,14 @@ export class RedisConnection {
   }
 
   /** Call this after a long wait. A client that has given up sends its commands again, so they must not run. */
-  readonly closeIfLeft = (): void => {
-    if (this.hasLeft) this.destroy()
+  readonly closeIfGivenUp = (): void => {
+    if (this.hasGivenUp) this.destroy()
   }
 
   /** Closes the connection if its client has left for another node while this one was frozen. It may have written newer values. */
   readonly hasMoved = (): boolean => {
     if (!this.deps.stalls.mayHaveMoved(this, 2 * WAITING_MS_MAX)) return false
-    this.closeIfLeft()
+    if (this.client.hasLeft) this.destroy()
     return this.isClosed
   }
 

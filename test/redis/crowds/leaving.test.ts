@@ -5,6 +5,7 @@ import { AUTHORIZATION_LEASE_MS, WAITING_MS_MAX } from '../../../src/contract/li
 import { encoded } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
+import { stallWrites } from '../../support/nodes/stalled-writes.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const LARGE = 'v'.repeat(100_000)
@@ -53,20 +54,6 @@ const redis =
     await roundTrips()
   }
 
-/** Holds back the proposals that contain `text`, until `end` is called. */
-function stall(text = '') {
-  const { replicator } = node.http
-  const propose = replicator.propose.bind(replicator)
-  const { promise, resolve } = Promise.withResolvers<void>()
-  const held: Promise<unknown>[] = []
-  replicator.propose = (data) => {
-    if (!Buffer.from(data).includes(text)) return propose(data)
-    held.push(promise.then(() => propose(data)))
-    return held.at(-1) as Promise<unknown>
-  }
-  return { held, end: () => (resolve(), Promise.all(held)) }
-}
-
 /** Fills the lines of HTTP writes for a second. */
 async function fillLines(): Promise<void> {
   const { authenticator, lines } = node.http.services
@@ -94,7 +81,7 @@ const EARLIER = {
 const untilStored = () => eventually('it is stored', async () => (await command('EXISTS k')) === 1 || undefined)
 
 test.each(Object.entries(EARLIER))('it still runs: %s', async (_, leave) => {
-  const { end, held } = stall('slow')
+  const { end, held } = stallWrites(node.http, 'slow')
   await leave()
   await until('it has begun', () => held.length > 0)
   await end()
@@ -104,7 +91,7 @@ test.each(Object.entries(EARLIER))('it still runs: %s', async (_, leave) => {
 test.each(['SET', 'a script', 'HTTP set'] as const)(
   'a later write of the same key does not wait for it: %s',
   async (name) => {
-    const { end, held } = stall('slow')
+    const { end, held } = stallWrites(node.http, 'slow')
     await EARLIER[name]()
     await until('it has begun', () => held.length > 0)
     expect([await command('SET k v'), (await call('delete', { key: 'k' })).status]).toEqual(['OK', 200])

@@ -181,7 +181,7 @@ describe('a signed token', () => {
     expect(await afterCooldowns(watched(Promise.all(replies)))).toEqual([2, 4, 5, 3])
   })
 
-  test('does not run a slow job after its client has left, or after it has expired', async () => {
+  test('does not run a slow job after its client has given up, or after it has expired', async () => {
     const [backend, expiring, leaving] = [
       await node.connect(key),
       await page(),
@@ -192,6 +192,7 @@ describe('a signed token', () => {
     await goOn(await page())
     leaving.send('EVAL', SLOW, 0).catch(() => {})
     await goOn(await page())
+    steering.clock.skip(1_000)
     leaving.close()
     await goOn(backend)
     steering.clock.skip(2 * 3_600_000)
