@@ -17,6 +17,10 @@ import { socketInternals } from './socket-internals.ts'
 const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
+/** Unless its load is normal, a listener serves some connections this often. While the node thrashes, it serves two, and waits longer the more is wasted. */
+const PACE_MS = 20
+/** Clients also give up because of that pace, so it must not last. Each round serves one more after this time. */
+const PACE_STEP_MS = 2_000
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
 /** This many connections in a row are no coincidence. */
@@ -31,7 +35,7 @@ type Load = 'normal' | 'suspicious' | 'overloaded'
 type End = 'oldest' | 'newest'
 
 export interface Accepting {
-  readonly clock: Pick<Clock, 'monotonicMs'>
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
   readonly room: ListenerRoom
   /** Sockets that are accepted beyond the room. */
   readonly extraCount?: number
@@ -55,6 +59,9 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   /** How long connections have been waiting without a break, here or in the kernel, as of `turnMs`. Null if none is waiting. */
   let busyMs: number | null = null
   let turnMs = 0
+  let servedMs = 0
+  /** Set while it serves few because the node thrashes. */
+  let pacedSinceMs: number | null = null
   let load: Load = 'normal'
   /** How many connections in a row have pointed to the next higher load. */
   let streakCount = 0
@@ -112,18 +119,26 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     if (load !== 'normal') nodeLoad?.noteCrowd(nowMs)
     const count = arrivedCount
     const isArriving = count > seenCount
-    if (isArriving && count < BATCH_COUNT_MAX) return void schedule(() => takeTurn(count))
+    const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
+    if (load === 'normal' && thrashing > 0 && isBehind()) setLoad('suspicious')
+    const paceMs = PACE_MS * Math.max(1, thrashing)
+    const isDue = load === 'normal' ? count >= BATCH_COUNT_MAX : nowMs - servedMs >= paceMs
+    if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
+    servedMs = nowMs
+    pacedSinceMs = load !== 'normal' && thrashing > 0 ? (pacedSinceMs ?? nowMs) : null
+    const newestCount =
+      pacedSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - pacedSinceMs) / PACE_STEP_MS)
     if (load === 'normal') serveAll()
     else {
-      // Serving only a few keeps the turns short, so that the kernel's queue empties.
-      for (let left = NEWEST_PER_OLDEST; left > 0; left -= 1) serveOne('newest')
+      for (let left = newestCount; left > 0; left -= 1) serveOne('newest')
       serveOne('oldest')
     }
     if (!isArriving && waiting.length === 0) {
-      busyMs = null
+      busyMs = pacedSinceMs = null
       setLoad('normal')
-    } else schedule(() => takeTurn())
+    } else if (pacedSinceMs !== null) clock.after(paceMs, () => takeTurn(), { unref: true })
+    else schedule(() => takeTurn())
   }
 
   // Node.js reads these for each new connection.

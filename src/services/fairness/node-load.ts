@@ -25,14 +25,15 @@ export class NodeLoad {
     if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastedMs = nowMs
   }
 
-  #isThrashing(nowMs: number): boolean {
-    if (nowMs - this.#wastedMs >= OVERLOADED_MS) return false
+  /** Zero unless the node thrashes. Otherwise, how many times the tolerated part of its work is wasted. */
+  thrashingAt(nowMs: number): number {
+    if (nowMs - this.#wastedMs >= OVERLOADED_MS) return 0
     const periodMs = nowMs - this.#loop.atMs
     if (periodMs >= BUSY_LOOP.periodMs) {
       const idleMs = this.#idleMs()
       this.#loop = { atMs: nowMs, idleMs, isBusy: idleMs - this.#loop.idleMs < BUSY_LOOP.idlePartMax * periodMs }
     }
-    return this.#loop.isBusy
+    return this.#loop.isBusy ? Math.max(1, this.#wastedPart / WASTED.partMax) : 0
   }
 
   /** Call this while a listener serves the newest connections first. */
@@ -41,6 +42,6 @@ export class NodeLoad {
   }
 
   isCrowded(nowMs: number): boolean {
-    return nowMs - this.#crowdedMs < OVERLOADED_MS || this.#isThrashing(nowMs)
+    return nowMs - this.#crowdedMs < OVERLOADED_MS || this.thrashingAt(nowMs) > 0
   }
 }

@@ -1,6 +1,7 @@
 // Known bugs that keep a cluster from recovering, to prove that the recovery check finds them.
 import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
 import type { Client } from '../../../src/services/fairness/deadlines.ts'
+import { NodeLoad } from '../../../src/services/fairness/node-load.ts'
 import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
 import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
 import { replaceMethod } from '../replace-method.ts'
@@ -21,7 +22,13 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   {
     name: 'a listener serves all connections in order, although their clients have left',
     scenario: { trouble: 'twice the capacity', work: 'scripts and values', doors: ['http'] },
-    activate: () => replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
+    activate: () => {
+      const undos = [
+        replaceMethod(socketInternals, 'stateOf', () => () => 'open'),
+        replaceMethod(NodeLoad.prototype, 'thrashingAt', () => () => 0),
+      ]
+      return () => undos.forEach((undo) => undo())
+    },
   },
   {
     name: 'a line serves clients that have left first',

@@ -5,8 +5,12 @@ import net from 'node:net'
 import tls from 'node:tls'
 import { acceptInBatches } from '../../../../src/services/fairness/accepting.ts'
 import { createConnectionRooms } from '../../../../src/services/fairness/connection-room.ts'
-import { GONE_CONNECTION_MS_MAX, PAUSE_MS_MIN } from '../../../../src/services/fairness/deadlines.ts'
-import { NodeLoad } from '../../../../src/services/fairness/node-load.ts'
+import {
+  Deadlines,
+  GONE_CONNECTION_MS_MAX,
+  LineLoad,
+  PAUSE_MS_MIN,
+} from '../../../../src/services/fairness/deadlines.ts'
 import { socketInternals } from '../../../../src/services/fairness/socket-internals.ts'
 import { makeAuthority } from '../../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -15,7 +19,7 @@ import { VirtualClock } from '../../../support/virtual-clock.ts'
 type Protocol = 'tcp' | 'tls' | 'http'
 const namesOf = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}${at}`)
 /** In this order, they look like clients that give up: the old connections are closed, and the new ones are open. */
-const OVERLOAD = [...namesOf('closed', 64), ...namesOf('gone', 10), ...namesOf('open', 16)]
+const OVERLOAD = [...namesOf('closed', 64), ...namesOf('open', 16), ...namesOf('gone', 10), 'open']
 
 /** Until `begin()`, the listener only takes one turn after each connection, so all of them wait. That turn is `turnMs` later. */
 async function listen(protocol: Protocol, turnMs: number) {
@@ -89,9 +93,8 @@ test('a listener that is not behind drops nothing', async () => {
 
 test.each(['tcp', 'tls', 'http'] as const)('an overload serves only the clients that still wait (%s)', async (one) => {
   const { droppedCount, received } = await crowd(one, OVERLOAD)
-  // The oldest gets a turn after every four of the newest, so three are served before the overload is certain.
-  const later = received.filter((name) => !/^closed|^gone[012]/.test(name))
-  expect([later.toSorted(), droppedCount]).toEqual([namesOf('open', 16).toSorted(), 7])
+  const later = received.filter((name) => !name.startsWith('closed'))
+  expect([later.toSorted(), droppedCount]).toEqual([[...namesOf('open', 16), 'open'].toSorted(), 10])
 })
 
 test('probes that only connect are no sign of an overload', async () => {
@@ -99,35 +102,114 @@ test('probes that only connect are no sign of an overload', async () => {
   expect((await crowd('tcp', names)).droppedCount).toBe(0)
 })
 
-describe('a listener at which a closed connection arrives each millisecond', () => {
+describe('a listener at which a connection arrives each millisecond', () => {
   const original = { ...socketInternals }
   afterEach(() => Object.assign(socketInternals, original))
 
-  function flooded() {
+  /** `timeoutMsOf` gets the time at which a client connects. By default, most have left. */
+  function flooded(idlePart = 0, timeoutMsOf = (atMs: number): number => (atMs % 20 === 0 ? Infinity : 0)) {
     const clock = new VirtualClock()
-    const nodeLoad = new NodeLoad(() => 0)
-    const server = net.createServer()
+    const deadlines = new Deadlines(
+      clock,
+      () => 0,
+      () => idlePart * clock.monotonicMs(),
+    )
+    const served: number[] = []
+    /** By the time of arrival. */
+    const waitsMs = new Map<number, number>()
+    const arrivalsMs = new Map<net.Socket, number>()
+    const server = net.createServer((socket) => {
+      const atMs = arrivalsMs.get(socket) ?? NaN
+      served.push(atMs)
+      waitsMs.set(atMs, clock.monotonicMs() - atMs)
+    })
     Object.defineProperty(server, 'listening', { value: true })
-    socketInternals.stateOf = () => 'closed'
+    socketInternals.stateOf = (socket) => {
+      const atMs = arrivalsMs.get(socket) ?? 0
+      return clock.monotonicMs() - atMs >= timeoutMsOf(atMs) ? 'closed' : 'open'
+    }
     const room = createConnectionRooms({ connectionsMax: 100_000, socketsMax: Infinity }).public
-    acceptInBatches(server, { clock, nodeLoad, room, schedule: (callback) => void clock.after(1, callback) })
-    const run = (durationMs: number): void => {
+    const turn = { durationMs: 1 }
+    const schedule = (callback: () => void): void => void clock.after(turn.durationMs, callback)
+    acceptInBatches(server, { clock, nodeLoad: deadlines.nodeLoad, room, schedule })
+    /** Returns when the connections arrived that were served. `wastedPart` of the node's work ends after its client has left. */
+    const run = (durationMs: number, wastedPart = 0): number[] => {
       for (let at = 0; at < durationMs; at += 1) {
-        server.emit('connection', new net.Socket())
+        const [socket, nowMs] = [new net.Socket(), clock.monotonicMs()]
+        const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart }
+        deadlines.noteEnd(new LineLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
+        arrivalsMs.set(socket, nowMs)
+        server.emit('connection', socket)
         clock.advance(1)
       }
+      return served.splice(0)
     }
-    return { clock, isCrowded: () => nodeLoad.isCrowded(clock.monotonicMs()), run }
+    return { clock, deadlines, run, turn, waitsMs }
   }
 
-  test('makes the node count as crowded once it is behind, and for another second', () => {
-    const { clock, isCrowded, run } = flooded()
+  test('serves few, and prefers the newest, while clients give up on the work of the node', () => {
+    const { clock, run } = flooded()
+    run(GONE_CONNECTION_MS_MAX + 100, 1 / 2)
+    const startMs = clock.monotonicMs()
+    const arrivalsMs = run(1_000, 1 / 2)
+    expect(arrivalsMs.length).toBeGreaterThan(20)
+    expect(arrivalsMs.length).toBeLessThan(40)
+    expect(arrivalsMs.filter((atMs) => atMs > startMs - 20).length).toBeGreaterThanOrEqual(arrivalsMs.length / 2)
+  })
+
+  test.each([
+    [200, 1 / 2],
+    [50, 1 / 4],
+    [25, 0],
+  ])('soon serves every %dth client, which waits longer than the others', (intervalMs, wastedPart) => {
+    const { run, waitsMs } = flooded(0, (atMs) => (atMs % intervalMs === 0 ? Infinity : 250))
+    run(20_000, wastedPart)
+    for (let atMs = 10_000; atMs < 19_000; atMs += intervalMs) expect(waitsMs.get(atMs)).toBeLessThan(600)
+  })
+
+  test('serves more and more if that lasts', () => {
+    const { run } = flooded()
+    run(40_000, 1 / 4)
+    expect(run(1_000, 1 / 4).length).toBeGreaterThan(450)
+  })
+
+  test('is not slowed by a few clients that always give up', () => {
+    const { run, turn } = flooded()
+    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
+    turn.durationMs = 1 / 4
+    expect(run(1_000, 1 / 2).length).toBeLessThanOrEqual(100)
+    run(2_000, 1 / 20)
+    expect(run(1_000, 1 / 20).length).toBe(1_000)
+  })
+
+  test('is not slowed by clients that give up while the node has time to spare', () => {
+    const { run, turn } = flooded(3 / 4)
+    run(2 * GONE_CONNECTION_MS_MAX, 1 / 2)
+    turn.durationMs = 1 / 4
+    run(1_000, 1 / 2)
+    expect(run(1_000, 1 / 2).length).toBe(1_000)
+  })
+
+  test('is not slowed in a short burst, however long clients have been giving up', () => {
+    const { clock, run } = flooded()
+    for (let count = 0; count < 30; count += 1) {
+      run(20, 1 / 2)
+      clock.advance(100)
+    }
+    run(0)
+    const servedCount = run(300, 1 / 2).length
+    clock.advance(10)
+    expect(servedCount + run(0).length).toBe(300)
+  })
+
+  test('makes the node count as crowded once it is overloaded, and for another second', () => {
+    const { clock, deadlines, run } = flooded()
     run(GONE_CONNECTION_MS_MAX - 100)
-    expect(isCrowded()).toBe(false)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
     run(200)
-    expect(isCrowded()).toBe(true)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(true)
     clock.advance(1_100)
-    expect(isCrowded()).toBe(false)
+    expect(deadlines.nodeLoad.isCrowded(clock.monotonicMs())).toBe(false)
   })
 })
 
