@@ -42,8 +42,6 @@ export const ARRIVING_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
 /** Requests of one entity that can wait for their turn, and for how long. */
 export const WAITING_REQUESTS_PER_ENTITY_MAX = 15_000
 export const WAITING_MS_MAX = 5_000
-/** A client that closes its side sooner has not given up, and may still read its reply. This outlasts a pause for a CPU quota. */
-export const GIVING_UP_MS_MIN = 200
 
 /**
  * Limits for responses that a node holds in memory because their clients have not read them yet: in total, and per entity. Small responses do

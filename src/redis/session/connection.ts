@@ -5,7 +5,7 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { InsiError } from '../../base/errors.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
-import { GIVING_UP_MS_MIN, REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
+import { REDIS_COMMANDS_AT_ONCE_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
 import { Ticket } from '../../services/admission/ticket.ts'
 import { withEndOfToken } from '../../services/authorization/ended-tokens.ts'
@@ -13,6 +13,7 @@ import { isRenewal } from '../../services/core/caller.ts'
 import type { Caller } from '../../services/core/caller.ts'
 import type { Waiter } from '../../services/changes/key-waiters.ts'
 import { hasLostAccess } from '../../services/events/stream-access.ts'
+import { hasGivenUp } from '../../services/fairness/deadlines.ts'
 import type { LimitKey } from '../../services/observe/limit-list.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { RedisDeps } from '../cluster/deps.ts'
@@ -231,8 +232,7 @@ export class RedisConnection {
 
   /** A client that closes its side right behind its commands has not timed out, and may be waiting for the replies. */
   get hasGivenUp(): boolean {
-    const { isGone, leftMs = Number.POSITIVE_INFINITY } = this.ticket
-    return this.isClosed || (isGone && leftMs - this.activeMs >= GIVING_UP_MS_MIN)
+    return this.isClosed || hasGivenUp(this.ticket)
   }
 
   get mayRun(): boolean {
