@@ -3,7 +3,6 @@
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { parseAddress } from '../../base/address.ts'
-import { fileTextOf } from '../../base/file-text.ts'
 import { findConfig } from '../../config/file-path.ts'
 import type { Environment } from '../../config/overrides.ts'
 import { readSource } from '../../config/source-file.ts'
@@ -28,7 +27,7 @@ export function quickTarget(args: readonly string[], environment: Environment): 
   if (ADDRESS_VARIABLES.some((name) => environment[name])) return null
   try {
     const { as, config = findConfig(), ready = false } = parseArgs({ args: [...args], options: FLAGS }).values
-    const { faults, root } = readSource(fileTextOf(readFileSync(config)))
+    const { faults, root } = readSource(readFileSync(config, 'utf8'))
     const nodes = child(root, 'nodes')
     if (faults.length > 0 || nodes?.type !== 'map') return null
     const own = nodes.entries.find(({ key }) => (as === undefined ? nodes.entries.length === 1 : key === as))
