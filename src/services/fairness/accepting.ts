@@ -17,14 +17,14 @@ import { socketInternals } from './socket-internals.ts'
 const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
-/** Unless its load is normal, a listener serves some connections this often. While the node thrashes, it serves two, and waits longer the more is wasted. */
+/** An overloaded listener serves some connections this often. While the node thrashes, it serves two, and waits longer the more is wasted. */
 const PACE_MS = 20
 /** Clients also give up because of that pace, so it must not last. Each round serves one more after this time. */
 const PACE_STEP_MS = 2_000
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
-/** This many connections in a row are no coincidence. */
-const STREAK_COUNT = 16
+/** How many connections in a row end each load. */
+const STREAK_COUNTS = { normal: 16, suspicious: 4, overloaded: Infinity }
 
 /**
  * A client that has given up looks like one that has only closed its side, and waits for its reply. But it stays connected until its
@@ -77,7 +77,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   function noteConnection(end: End, isClosed: boolean): void {
     if (load === 'normal') streakCount = isClosed ? streakCount + 1 : 0
     else if (load === 'suspicious' && end === 'newest') streakCount = isClosed ? 0 : streakCount + 1
-    if (streakCount === STREAK_COUNT) setLoad(load === 'normal' ? 'suspicious' : 'overloaded')
+    if (streakCount === STREAK_COUNTS[load]) setLoad(load === 'normal' ? 'suspicious' : 'overloaded')
   }
 
   function mustDrop(socket: Socket, end: End): boolean {
@@ -122,7 +122,8 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
     if (load === 'normal' && thrashing > 0 && isBehind()) setLoad('suspicious')
     const paceMs = PACE_MS * Math.max(1, thrashing)
-    const isDue = load === 'normal' ? count >= BATCH_COUNT_MAX : nowMs - servedMs >= paceMs
+    // A suspicious listener accepts many more than it serves, so that it soon reaches the fresh connections.
+    const isDue = load === 'overloaded' ? nowMs - servedMs >= paceMs : count >= BATCH_COUNT_MAX
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
     servedMs = nowMs

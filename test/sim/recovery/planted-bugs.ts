@@ -32,7 +32,7 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
   },
   {
     name: 'a line serves clients that have left first',
-    scenario: { bottleneck: 'disks and threads', trouble: 'twice the capacity' },
+    scenario: { bottleneck: 'disks and threads', trouble: 'a stall of 15 s', slowness: 20 },
     activate: () => replaceMethod(Deadlines.prototype, 'isLate', () => () => false),
   },
   {

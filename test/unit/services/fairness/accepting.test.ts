@@ -19,7 +19,7 @@ import { VirtualClock } from '../../../support/virtual-clock.ts'
 type Protocol = 'tcp' | 'tls' | 'http'
 const namesOf = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}${at}`)
 /** In this order, they look like clients that give up: the old connections are closed, and the new ones are open. */
-const OVERLOAD = [...namesOf('closed', 64), ...namesOf('open', 16), ...namesOf('gone', 10), 'open']
+const OVERLOAD = [...namesOf('closed', 64), ...namesOf('gone', 10), ...namesOf('open', 4)]
 
 /** Until `begin()`, the listener only takes one turn after each connection, so all of them wait. That turn is `turnMs` later. */
 async function listen(protocol: Protocol, turnMs: number) {
@@ -94,7 +94,7 @@ test('a listener that is not behind drops nothing', async () => {
 test.each(['tcp', 'tls', 'http'] as const)('an overload serves only the clients that still wait (%s)', async (one) => {
   const { droppedCount, received } = await crowd(one, OVERLOAD)
   const later = received.filter((name) => !name.startsWith('closed'))
-  expect([later.toSorted(), droppedCount]).toEqual([[...namesOf('open', 16), 'open'].toSorted(), 10])
+  expect([later.toSorted(), droppedCount]).toEqual([namesOf('open', 4), 10])
 })
 
 test('probes that only connect are no sign of an overload', async () => {
@@ -168,7 +168,7 @@ describe('a listener at which a connection arrives each millisecond', () => {
   })
 
   test('serves more and more if that lasts', () => {
-    const { run } = flooded()
+    const { run } = flooded(0, () => 1_000)
     run(40_000, 1 / 4)
     expect(run(1_000, 1 / 4).length).toBeGreaterThan(450)
   })
