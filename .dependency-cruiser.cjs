@@ -1,4 +1,5 @@
-// The layers. Direction: bin -> node -> {http, redis} -> services -> cache -> {state, replication} -> {raft, storage} -> base.
+// The layers. Direction: bin -> node -> {http, dispatch -> executor -> redis} -> services -> cache -> {state, replication} ->
+// {raft, storage} -> base.
 // `npm run lint` checks these rules.
 const only = (name, from, allowed, comment) => ({
   name,
@@ -15,32 +16,56 @@ const onlyRoomUses = (name, rooms, modules, comment) => ({
   to: { path: modules },
 })
 
+/** What redis/ and the layers above it can import. */
+const BELOW_REDIS = [
+  'base/',
+  'contract/',
+  'config/',
+  'services/',
+  'metrics/',
+  'peers/',
+  'tls/',
+  'state/fetching.ts',
+  'state/key-events.ts',
+  'state/state-reader.ts',
+  'state/collection-records.ts',
+  'state/string-pieces.ts',
+  'state/thread-reader.ts',
+  'state/record-ranges.ts',
+  'state/tables/lock-table.ts',
+  'state/commands/',
+  'state/apply/updated.ts',
+  'state/database-keys.ts',
+  'state/claims.ts',
+  'collections/',
+]
+
 /** Each can import those before it. */
-const REDIS_FOLDERS = ['protocol', 'trees', 'lua', 'cluster', 'session', 'commands', 'executor', 'dispatch']
+const REDIS_FOLDERS = ['protocol', 'lua', 'nodes', 'session', 'commands']
 
 const SERVICE_FOLDERS = [
-  'fairness',
-  'core',
-  'rates',
-  'events',
-  'changes',
-  'authorization',
-  'keys',
-  'blobs',
-  'cluster',
-  'traffic',
-  'observe',
-  'entities',
+  'requests',
   'admission',
+  'parts.ts',
+  'streams',
+  'access',
+  'values',
+  'files',
+  'maintenance',
+  'monitoring',
+  'tenants',
+  'backup',
 ]
+
+const STREAM_FOLDERS = ['events', 'changes']
 
 const oneWay = (room, folders) =>
   folders.map((folder, at) => ({
     name: `${room}-${folder}-layer`,
     severity: 'error',
     comment: `Imports in ${room}/ go one way: ${folders.toReversed().join(' -> ')}.`,
-    from: { path: `^src/${room}/${folder}/` },
-    to: { path: `^src/${room}/`, pathNot: `^src/${room}/(${folders.slice(0, at + 1).join('|')})/` },
+    from: { path: `^src/${room}/${folder}(/|$)` },
+    to: { path: `^src/${room}/`, pathNot: `^src/${room}/(${folders.slice(0, at + 1).join('|')})(/|$)` },
   }))
 
 module.exports = {
@@ -95,7 +120,7 @@ module.exports = {
       name: 'replica-joins-the-rooms',
       severity: 'error',
       comment: 'replica/ connects the other directories of replication/. Pass them what they need as a parameter.',
-      from: { path: '^src/replication/(log|membership|pace|proposals|reports|snapshots|transport)/' },
+      from: { path: '^src/replication/(identity|log|membership|pace|proposals|reports|snapshots|transport)/' },
       to: { path: '^src/replication/replica/' },
     },
     {
@@ -158,31 +183,30 @@ module.exports = {
     only(
       'redis-layer',
       'redis',
-      [
-        'base/',
-        'contract/',
-        'config/',
-        'services/',
-        'metrics/',
-        'peers/',
-        'tls/',
-        'state/fetching.ts',
-        'state/key-events.ts',
-        'state/state-reader.ts',
-        'state/collection-records.ts',
-        'state/string-pieces.ts',
-        'state/thread-reader.ts',
-        'state/record-ranges.ts',
-        'state/tables/lock-table.ts',
-        'state/commands/',
-        'state/apply/updated.ts',
-        'state/database-keys.ts',
-        'cache/claims.ts',
-      ],
+      BELOW_REDIS,
       'redis/ only speaks the protocol. Put what HTTP needs as well in services/.',
+    ),
+    only(
+      'executor-layer',
+      'executor',
+      [...BELOW_REDIS, 'redis/(protocol|lua|nodes|commands)/'],
+      'executor/ runs the commands of redis/, and knows nothing about connections.',
+    ),
+    only(
+      'dispatch-layer',
+      'dispatch',
+      [...BELOW_REDIS, 'redis/', 'executor/'],
+      'dispatch/ only chooses how a Redis command runs. Put what HTTP needs as well in services/.',
+    ),
+    only(
+      'collections-layer',
+      'collections',
+      ['base/', 'contract/', 'state/(collection-records|string-pieces|commands/update-codec).ts'],
+      'collections/ only turns collections into records, and back.',
     ),
     ...oneWay('redis', REDIS_FOLDERS),
     ...oneWay('services', SERVICE_FOLDERS),
+    ...oneWay('services/streams', STREAM_FOLDERS),
     only(
       'cache-layer',
       'cache',

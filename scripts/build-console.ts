@@ -5,7 +5,7 @@ import type { BuildResult, Plugin } from 'esbuild'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { CURES } from '../src/services/observe/health.ts'
+import { CURES } from '../src/services/monitoring/health.ts'
 import { standaloneRunbook } from './alerts/standalone-runbook.ts'
 import { CONSOLE_LICENSES, noteBundled, writeLicenses } from './bundling/licenses.ts'
 

@@ -4,15 +4,15 @@ import path from 'node:path'
 import { parseConfig } from '../src/config/load.ts'
 import * as FIXED from '../src/contract/limits.ts'
 import { JSON_VALUES_MAX, PIPELINE_VALUES_MAX } from '../src/http/request-fields.ts'
-import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from '../src/services/fairness/client-memory.ts'
-import { LIMITS, bytes, count } from '../src/services/observe/limit-list.ts'
-import type { Limit, Remedy } from '../src/services/observe/limit-list.ts'
+import { HEAP_SHARES, createClientMemory, defaultCommandBytes } from '../src/services/admission/memory/client-memory.ts'
+import { LIMITS, bytes, count } from '../src/services/monitoring/limit-list.ts'
+import type { Limit, Remedy } from '../src/services/monitoring/limit-list.ts'
 import { ROOT, code, markdownFile, replaceSection, table } from './markdown.ts'
 import type { GeneratedFile } from './markdown.ts'
 
 const FILE = 'docs/reference/LIMITS.md'
 const QUOTAS_FILE = 'docs/TENANTS.md'
-const SOURCE = 'src/services/observe/limit-list.ts'
+const SOURCE = 'src/services/monitoring/limit-list.ts'
 const CHART_HEAP_BYTES = 1_228 * 2 ** 20
 const DEFAULTS = `instanceSecret: generated
 nodes: { node0: { publicBinding: 'localhost:1', privateBinding: 'localhost:2', raftBinding: 'localhost:3' } }`

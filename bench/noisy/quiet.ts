@@ -1,6 +1,6 @@
 // A quiet tenant that sends at a fixed rate without waiting for replies, and the probes of its cluster.
 import { setTimeout } from 'node:timers/promises'
-import { ACTIVE_MS } from '../../src/services/fairness/work-shares.ts'
+import { ACTIVE_MS } from '../../src/services/admission/work-shares.ts'
 import { SECRET, asTenant, rootKey } from '../targets.ts'
 import type { Target } from '../targets.ts'
 import { httpPool, httpRequest, redisPool } from './callers.ts'

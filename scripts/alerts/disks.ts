@@ -1,5 +1,5 @@
 // Alerts about disks and snapshots.
-import { CURES } from '../../src/services/observe/health.ts'
+import { CURES } from '../../src/services/monitoring/health.ts'
 import { LEARNER_COPIES_FILES, asPod, growing, lasting, onNodes, onPod, ours } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 

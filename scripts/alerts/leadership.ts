@@ -1,5 +1,5 @@
 // Alerts about the leader and elections.
-import { CURES } from '../../src/services/observe/health.ts'
+import { CURES } from '../../src/services/monitoring/health.ts'
 import { UNSEEN_SUMMARY } from './nodes.ts'
 import { UNLESS_SCALED_TO_ZERO, WANTED, firing, lasting, onNodes, onPod, ours, wantedNodes } from './rule.ts'
 import type { AlertRule } from './rule.ts'

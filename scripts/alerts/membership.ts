@@ -1,5 +1,5 @@
 // Alerts about the quorum and about members that fall behind.
-import { CURES } from '../../src/services/observe/health.ts'
+import { CURES } from '../../src/services/monitoring/health.ts'
 import { COPY_PROGRESSES, SNAPSHOT_PROGRESSES, growing, lasting, onNodes, onPod, ours } from './rule.ts'
 import type { AlertRule } from './rule.ts'
 

@@ -1,5 +1,5 @@
 // Alerts about nodes that are not running, not scraped or isolated.
-import { CURES } from '../../src/services/observe/health.ts'
+import { CURES } from '../../src/services/monitoring/health.ts'
 import { UNSEEN } from './records.ts'
 import { UNLESS_SCALED_TO_ZERO, lasting, onNodes, onPod, ours, recorded, wantedNodes } from './rule.ts'
 import type { AlertRule } from './rule.ts'

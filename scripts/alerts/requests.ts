@@ -1,5 +1,5 @@
 // Alerts about the service level: failed and slow requests, and tenants near their limits.
-import { CURES } from '../../src/services/observe/health.ts'
+import { CURES } from '../../src/services/monitoring/health.ts'
 import { HTTP, PROTOCOLS, REDIS, STEP_SECONDS, serviceRequests } from './records.ts'
 import type { Protocol } from './records.ts'
 import { UNLESS_SCALED_TO_ZERO, growing, lasting, onNodes, onPod, ours, recorded, wantedNodes } from './rule.ts'

@@ -26,7 +26,7 @@ export class HintedError extends InsiError {
   }
 }
 
-/** @public services/observe/limit-list.ts adds the names, so that lower layers can use them without importing it. */
+/** @public services/monitoring/limit-list.ts adds the names, so that lower layers can use them without importing it. */
 export interface LimitNames {
   /** A rate limit that allows no requests at all. The tenant's quotas say which one. */
   readonly zeroRate: unknown

@@ -1,11 +1,11 @@
 // Keeps commands on the cache out of the log while the cache is in memory, and also those on claimed keys.
+import { Claims } from '../state/claims.ts'
 import { mayUseCache, decodeCommand } from '../state/commands/command-codec.ts'
 import { machinesUsedBy } from '../state/commands/command-needs.ts'
 import { SEND_AGAIN, rejected } from '../state/commands/commands.ts'
 import type { CommandResult } from '../state/commands/commands.ts'
 import type { CommandGate } from '../state/state-machine.ts'
 import type { StateReader } from '../state/state-reader.ts'
-import { Claims } from './claims.ts'
 import type { StoredCacheReader } from './stored-cache-reader.ts'
 
 export class CacheGate implements CommandGate {

@@ -72,7 +72,7 @@ export interface Route extends Input {
   readonly auth: Auth
   /** The lowest role of an operator key that may call it. Without this, none may. */
   readonly role?: Role
-  /** Without a quorum, it accepts an operator key that the node last knew as valid. See services/observe/public-views.ts. */
+  /** Without a quorum, it accepts an operator key that the node last knew as valid. See services/monitoring/public-views.ts. */
   readonly onCall?: true
   readonly keyLimiter: KeyLimiter
   readonly addressLimiter: AddressLimiter

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises'
 import { LimitError } from '../base/errors.ts'
 import { SMALL_RESPONSE_BYTES_MAX } from '../contract/limits.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
-import type { HeldBytes } from '../services/fairness/byte-budget.ts'
+import type { HeldBytes } from '../services/admission/memory/byte-budget.ts'
 import type { RequestContext } from './context.ts'
 
 /** What Node.js and Koa keep in memory for a response that is waiting, in addition to its body. */

@@ -3,8 +3,8 @@
 import { insiError } from '../contract/errors.ts'
 import { CONSOLE_API_KEY } from '../contract/route.ts'
 import type { Listener } from '../contract/route.ts'
-import type { Authenticator } from '../services/authorization/authenticator.ts'
-import type { ConsoleSession } from '../services/authorization/console-sessions.ts'
+import type { Authenticator } from '../services/access/authenticator.ts'
+import type { ConsoleSession } from '../services/access/console-sessions.ts'
 import type { HttpDeps, Middleware, RequestContext } from './context.ts'
 
 /** Replaces the API key `session` with the one in the cookie. Root can add the key of an entity, as in `session:insi_…`, to act for it. Only the console can use public routes on other listeners. */

@@ -4,7 +4,7 @@ import { insiError } from '../contract/errors.ts'
 import { HEARTBEATS_WANTED, PARTS_WANTED } from '../contract/event-routes.ts'
 import { ROOT_KEY, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import { ROUTES } from '../contract/routes.ts'
-import { isAccountToken } from '../services/authorization/service-accounts.ts'
+import { isAccountToken } from '../services/access/service-accounts.ts'
 import { pathOf, queryOf, queryValue } from './query.ts'
 import { queryText } from './request-fields.ts'
 

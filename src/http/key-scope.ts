@@ -4,7 +4,7 @@ import type { KeyEncoding } from '../contract/encoded-key.ts'
 import { insiError } from '../contract/errors.ts'
 import { KEY_ENCODING } from '../contract/key-value-routes.ts'
 import type { Input, Route } from '../contract/route.ts'
-import { checkedKeySize } from '../services/keys/names.ts'
+import { checkedKeySize } from '../services/values/names.ts'
 import type { Space } from '../state/commands/commands.ts'
 import {
   DATABASE_COUNT,

@@ -1,7 +1,7 @@
 // How much memory a request needs, and whose it is.
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Owner } from '../services/fairness/byte-budget.ts'
+import type { Owner } from '../services/admission/memory/byte-budget.ts'
 
 /** Who has sent the latest request of each connection. */
 export const ownersOfSockets = new WeakMap<Socket, Owner>()

@@ -4,9 +4,9 @@
 import { readFile } from 'node:fs/promises'
 import type { Log } from '../base/log.ts'
 import type { Config } from '../config/config.ts'
-import { heapBytesMax } from '../config/heap-size.ts'
-import { HEAP_BYTES_PER_CONNECTION } from '../services/fairness/client-memory.ts'
-import { BLOB_FILES_PER_SOCKET, createConnectionRooms } from '../services/fairness/connection-room.ts'
+import { heapBytesMax } from '../config/heap-tuning.ts'
+import { BLOB_FILES_PER_SOCKET, createConnectionRooms } from '../services/admission/connections/connection-room.ts'
+import { HEAP_BYTES_PER_CONNECTION } from '../services/admission/memory/client-memory.ts'
 
 /** Reserved for the log, the database, a snapshot being received, connections to other nodes, and the runtime. */
 const RESERVED_DESCRIPTORS = 128

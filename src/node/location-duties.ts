@@ -19,7 +19,7 @@ import type { AppliedMembers } from '../contract/replica-status.ts'
 import { stoppedLog } from '../recovery/recovery.ts'
 import type { Held } from '../recovery/recovery.ts'
 import type { Replica } from '../replication/replica/replica.ts'
-import { originRecords } from '../services/observe/audit.ts'
+import { originRecords } from '../services/monitoring/audit.ts'
 import type { Services } from '../services/services.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 

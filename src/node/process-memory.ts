@@ -2,7 +2,7 @@
 import { openSync, readSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { measureMemory } from 'node:vm'
-import type { ProcessMemory } from '../services/fairness/node-memory.ts'
+import type { ProcessMemory } from '../services/admission/memory/node-memory.ts'
 
 /** As in the image. */
 const HEAP_SHARE = 0.6

@@ -5,8 +5,8 @@ import { messageOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { parseServiceAccounts, readServiceAccounts } from '../config/service-accounts.ts'
 import { SERVICE_ACCOUNTS_FILE } from '../contract/service-accounts.ts'
-import type { ServiceAccounts } from '../services/authorization/service-accounts.ts'
-import { regularWork } from '../services/core/regular-work.ts'
+import type { ServiceAccounts } from '../services/access/service-accounts.ts'
+import { regularWork } from '../services/requests/regular-work.ts'
 
 const POLL_INTERVAL_MS = 1_000
 

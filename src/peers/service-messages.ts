@@ -34,7 +34,7 @@ const tokenDemand = struct({
 
 const tokenGrant = struct({
   granted: uint,
-  /** If not 0, no more tokens will be available for this many milliseconds. See also ASK_AGAIN in services/rates/credit.ts. */
+  /** If not 0, no more tokens will be available for this many milliseconds. See also ASK_AGAIN in services/admission/rates/credit.ts. */
   waitMs: double,
 })
 
@@ -85,10 +85,10 @@ export const SERVICE_REQUESTS = {
    * forget the upload or, if there is a `commitId`, only that request.
    */
   'upload-find': struct({ entityId: uint, upload: string, commitId: nullable(string), isOver: boolean }),
-  /** Ask a member which requests it has served, and which problems it has. See services/observe/node-reports.ts. */
+  /** Ask a member which requests it has served, and which problems it has. See services/monitoring/node-reports.ts. */
   requests: struct({}),
   problems: struct({}),
-  /** See redis/cluster/questions.ts. */
+  /** See redis/nodes/questions.ts. */
   redis: struct({ json: string }),
   /** Asks a member for the unfinished uploads of an entity. */
   uploads: struct({ entityId: uint }),
@@ -148,7 +148,7 @@ export const SERVICE_REQUESTS = {
   }),
   /**
    * Asks the leader of `term` to run scripts and transactions for an API key, which is null for root. A lane has one request at a time, and
-   * `sequence` grows. See redis/executor.
+   * `sequence` grows. See src/executor.
    */
   jobs: struct({
     laneId: bytes,
@@ -164,19 +164,19 @@ export const SERVICE_REQUESTS = {
   parcel: struct({ id: uint, number: nullable(uint) }),
   /** Asks the leader not to begin large commits for a moment. */
   'backup-waits': struct({}),
-  /** The leader asks a member not to allow requests on credit for a while. See services/rates/credit.ts. */
+  /** The leader asks a member not to allow requests on credit for a while. See services/admission/rates/credit.ts. */
   'credit-recall': struct({ subject: rateSubject, durationMs: uint }),
-  /** Asks a member which tenants it works for. See services/fairness/work-shares.ts. */
+  /** Asks a member which tenants it works for. See services/admission/work-shares.ts. */
   work: struct({}),
-  /** Tells a member that load may make the sender pause. See services/fairness/strain.ts. */
+  /** Tells a member that load may make the sender pause. See services/admission/strain.ts. */
   strained: struct({}),
-  /** Adds `data` to a member's upload if that ends at `offset`. Without data, only asks. See services/blobs/part-relay.ts. */
+  /** Adds `data` to a member's upload if that ends at `offset`. Without data, only asks. See services/files/part-relay.ts. */
   'upload-piece': struct({ entityId: uint, upload: string, offset: uint, size: uint, data: bytes }),
-  /** Asks a voter how long its disk typically needs. See services/fairness/commit-time.ts. */
+  /** Asks a voter how long its disk typically needs. See services/admission/commit-time.ts. */
   'sync-time': struct({}),
   /** Asks a member about its copy of the cache. See cache/replication/copy-guard.ts. */
   'cache-status': struct({}),
-  /** Asks a member to join a compaction, or to take its next step. See services/cluster/compaction. */
+  /** Asks a member to join a compaction, or to take its next step. See services/maintenance/compaction. */
   compaction: struct({ memberId: string, runId: uint, isFirst: boolean, ignoresArchive: boolean }),
   /** Asks a member how far the log is archived. */
   archived: struct({}),

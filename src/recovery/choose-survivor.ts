@@ -2,7 +2,7 @@
 // effects.
 import { z } from 'zod'
 import { majorityOf } from '../raft/quorum.ts'
-import { nodeIdOf } from '../replication/membership/peers.ts'
+import { nodeIdOf } from '../replication/identity/address-book.ts'
 
 const DATA = z.object({
   clusterId: z.string(),

@@ -5,19 +5,13 @@ import { systemClock } from '../base/clock.ts'
 import { InsiError, messageOf } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { MembershipHistory } from '../raft/membership-history.ts'
+import { IDENTITY_PATH, QUARANTINE_PATH } from '../replication/identity/identity.ts'
+import type { NodeIdentity } from '../replication/identity/identity.ts'
+import { PeerMemory } from '../replication/identity/peer-memory.ts'
+import { REPAIR_PATH, hasSetAside, nextRepair, readRepair, writeRepair } from '../replication/identity/repair-record.ts'
+import type { RepairRecord, RepairScope } from '../replication/identity/repair-record.ts'
 import type { SegmentedLog } from '../replication/log/segmented-log.ts'
 import { alignLogWithState, assertFresh } from '../replication/membership/bootstrap.ts'
-import { IDENTITY_PATH, QUARANTINE_PATH } from '../replication/membership/identity.ts'
-import type { NodeIdentity } from '../replication/membership/identity.ts'
-import { PeerMemory } from '../replication/membership/peer-memory.ts'
-import {
-  REPAIR_PATH,
-  hasSetAside,
-  nextRepair,
-  readRepair,
-  writeRepair,
-} from '../replication/membership/repair-record.ts'
-import type { RepairRecord, RepairScope } from '../replication/membership/repair-record.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import type { Disk } from '../storage/disk.ts'
 import { removeLeftovers } from '../storage/leveldb/replaceable-level-store.ts'

@@ -28,8 +28,8 @@ import type { BackupPlan, LogPlan, Plan, Refusal } from '../archive/restoring/re
 import { delay, systemClock } from '../base/clock.ts'
 import { InsiError } from '../base/errors.ts'
 import { UnusableKey } from '../config/backup-keys.ts'
-import { VALUES_DELETED } from '../services/core/audit-note.ts'
-import type { AuditNote } from '../services/core/audit-note.ts'
+import { VALUES_DELETED } from '../services/requests/audit-note.ts'
+import type { AuditNote } from '../services/requests/audit-note.ts'
 import { decodeCommand } from '../state/commands/command-codec.ts'
 
 /** How long to wait for a point that is about to be archived. */

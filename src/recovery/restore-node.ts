@@ -15,6 +15,7 @@ import type { BackupManifest, ContentHead } from '../contract/backup-stream.ts'
 import type { TenantReport } from '../contract/cluster-view.ts'
 import { FRAME_TYPES } from '../contract/frames.ts'
 import type { LogIndex, SnapshotMeta, Term } from '../raft/types.ts'
+import { COPY_NOTE_PATH } from '../replication/identity/copy-note.ts'
 import {
   IDENTITY_PATH,
   NodeIdentity,
@@ -22,13 +23,12 @@ import {
   beginRestore,
   endRestore,
   isRestoreUnfinished,
-} from '../replication/membership/identity.ts'
-import { COPY_NOTE_PATH } from '../replication/membership/copy-note.ts'
-import { PEER_MEMORY_PATH } from '../replication/membership/peer-memory.ts'
-import { REPAIR_PATH } from '../replication/membership/repair-record.ts'
-import { allBlobs, contentNameOf } from '../services/blobs/blob-storage.ts'
-import { ContentWriter } from '../services/blobs/content-writer.ts'
-import { encodeAuditNote } from '../services/core/audit-note.ts'
+} from '../replication/identity/identity.ts'
+import { PEER_MEMORY_PATH } from '../replication/identity/peer-memory.ts'
+import { REPAIR_PATH } from '../replication/identity/repair-record.ts'
+import { allBlobs, contentNameOf } from '../services/files/blob-storage.ts'
+import { ContentWriter } from '../services/files/content-writer.ts'
+import { encodeAuditNote } from '../services/requests/audit-note.ts'
 import { assertReadable } from '../state/snapshots/backup-records.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { BLOB_DIRECTORIES, BlobFiles } from '../storage/blob-files.ts'

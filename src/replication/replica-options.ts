@@ -7,10 +7,10 @@ import type { Random } from '../base/random.ts'
 import { PROPOSAL_TIMEOUT_MS } from '../peers/replicator.ts'
 import type { MemberId, RaftOptions } from '../raft/types.ts'
 import type { FormatHold } from './membership/format-hold.ts'
-import type { NodeIdentity } from './membership/identity.ts'
 import type { DurableLog, PeerTransport, ReplicatedState } from './ports.ts'
 import type { DiskReserve } from '../storage/disk-reserve.ts'
 import type { DiskRoomWatch } from '../storage/disk-space.ts'
+import type { NodeIdentity } from './identity/identity.ts'
 import type { ReplicaObserver } from './replica-observer.ts'
 
 /** A node in the configuration and the address of its Raft listener. */

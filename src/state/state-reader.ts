@@ -46,8 +46,6 @@ import type {
 import { readAround } from './record-ranges.ts'
 import { pieceStoreKeysOf, readPieces } from './string-pieces.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
-import { quotaCountAt } from './tables/entity-rows.ts'
-import type { SubscribersRow } from './tables/entity-rows.ts'
 import type { EntityRecord, KeyRecord } from './tables/entity-table.ts'
 import { NO_KEYS, combined } from './tables/key-counts.ts'
 import type { Tally } from './tables/key-counts.ts'
@@ -55,6 +53,8 @@ import { HalfApplied } from './tables/lock-table.ts'
 import type { LockTable } from './tables/lock-table.ts'
 import { refusalOfNewKey, rememberedPayload } from './tables/result-table.ts'
 import type { RememberedResult } from './tables/result-table.ts'
+import { quotaCountAt } from './tables/small-entity-tables.ts'
+import type { SubscribersRow } from './tables/small-entity-tables.ts'
 
 export type { EntityRecord, KeyKind, KeyRecord } from './tables/entity-table.ts'
 export type { EventWindow, StoredEvent } from './apply/events.ts'
@@ -521,7 +521,7 @@ export class StateReader {
     return this.#current().tables.entities.expiredKeys(nowMs)
   }
 
-  /** The encrypted secret from which tokens are derived (see services/authorization/token-secret.ts). Undefined until there is a key. */
+  /** The encrypted secret from which tokens are derived (see services/access/token-secret.ts). Undefined until there is a key. */
   get keySecret(): Uint8Array | undefined {
     return this.#current().tables.keySecret.committed
   }

@@ -1,8 +1,8 @@
 // Checks that a counter is exact: it contains every acknowledged increment exactly once, and nothing else. Increments with an unknown
 // outcome may or may not be included.
+import { violation } from './guarantees.ts'
+import type { RecordedOperation, Violation } from './guarantees.ts'
 import { LATE_MS } from './key-history.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation, Violation } from './operation.ts'
 
 export interface CounterCall {
   readonly operation: RecordedOperation

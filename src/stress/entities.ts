@@ -3,9 +3,9 @@ import type { Random } from '../base/random.ts'
 import type { RealTimeOrder } from '../check/real-time-order.ts'
 import type { LimitChanges } from '../client/entities.ts'
 import { UNLIMITED } from '../contract/limits.ts'
+import type { RecordedOperation } from './guarantees.ts'
 import type { Sender } from './sender.ts'
 import type { ValueTexts } from './load.ts'
-import type { RecordedOperation } from './operation.ts'
 
 /** What the parts of a run share. */
 export interface RunContext {

@@ -3,9 +3,9 @@ import { must } from '../base/assert.ts'
 import type { Floor, RealTimeOrder } from '../check/real-time-order.ts'
 import { findStreamAnomaly, positionOf } from '../check/stream-order.ts'
 import type { Expected, Received } from '../check/stream-order.ts'
+import { violation } from './guarantees.ts'
+import type { RecordedOperation, Violation } from './guarantees.ts'
 import { LATE_MS } from './key-history.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation, Violation } from './operation.ts'
 
 export interface PublishCall {
   readonly operation: RecordedOperation

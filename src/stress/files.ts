@@ -1,8 +1,8 @@
 // Uploads, replaces and downloads the files of an entity, and checks that each has the content of its latest upload.
 import { buffer } from 'node:stream/consumers'
 import type { TenantContext } from './entities.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation, Violation } from './operation.ts'
+import { violation } from './guarantees.ts'
+import type { RecordedOperation, Violation } from './guarantees.ts'
 import type { Due } from './sender.ts'
 
 const FILES_PER_TENANT = 8

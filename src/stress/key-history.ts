@@ -2,8 +2,8 @@
 // checked when it arrives, and only the states that an operation in progress may still see have to be remembered.
 import { RealTimeOrder } from '../check/real-time-order.ts'
 import type { Floor } from '../check/real-time-order.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation, Violation } from './operation.ts'
+import { violation } from './guarantees.ts'
+import type { RecordedOperation, Violation } from './guarantees.ts'
 
 /**
  * A write without a response may still be applied for this long, for example by a node that was paused. It must be longer than any pause,

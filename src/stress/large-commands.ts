@@ -4,7 +4,7 @@ import { delay } from '../base/clock.ts'
 import { CounterHistory } from './counter-history.ts'
 import { createEntity } from './entities.ts'
 import type { RunContext } from './entities.ts'
-import { violation } from './operation.ts'
+import { violation } from './guarantees.ts'
 
 const KEY_COUNT = 4_200
 const READS_PER_WRITE = 10

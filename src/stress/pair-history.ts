@@ -3,8 +3,8 @@
 import { RealTimeOrder } from '../check/real-time-order.ts'
 import { STORE_NAMES } from './entities.ts'
 import type { StoreName } from './entities.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation, Violation } from './operation.ts'
+import { violation } from './guarantees.ts'
+import type { RecordedOperation, Violation } from './guarantees.ts'
 
 /** The numbers that a response has shown. 0 means that the key was missing. */
 export type Halves = Partial<Record<StoreName, number>>

@@ -3,8 +3,8 @@ import { delay } from '../base/clock.ts'
 import { RateExcess } from '../check/rate-excess.ts'
 import { createEntity, deleteEntity } from './entities.ts'
 import type { RunContext } from './entities.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation } from './operation.ts'
+import { violation } from './guarantees.ts'
+import type { RecordedOperation } from './guarantees.ts'
 
 const QUOTA_BYTES = 20_000
 const QUOTA_VALUE_BYTES_MAX = 4_000

@@ -1,8 +1,8 @@
 // Checks a list and a sorted set that are used as the same queue. Each push adds the next number to both, and pops the oldest one if they
 // are full. So the newest number counts the pushes, and determines everything that they contain.
 import { CounterHistory } from './counter-history.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation, Violation } from './operation.ts'
+import { violation } from './guarantees.ts'
+import type { RecordedOperation, Violation } from './guarantees.ts'
 
 /** Together, they make the collections so large that they are stored in several records. */
 export const QUEUE_LENGTH = 20

@@ -2,7 +2,7 @@
 import { delay } from '../base/clock.ts'
 import type { Reply } from '../client/redis-client.ts'
 import type { RunContext } from './entities.ts'
-import { violation } from './operation.ts'
+import { violation } from './guarantees.ts'
 import { PADDING, QUEUE_LENGTH, QueueHistory, numberOf } from './queue-history.ts'
 import type { Contents } from './queue-history.ts'
 

@@ -1,8 +1,8 @@
 // The output of a run: the live screen, a line for logs, and the summary. Lines contain colors, which shownLine() removes if necessary.
 import { styleText, stripVTControlCharacters } from 'node:util'
+import { PROMISES } from './guarantees.ts'
+import type { RecordedOperation, PromiseName, Violation } from './guarantees.ts'
 import type { LatencyRow } from './measurements.ts'
-import { PROMISES } from './operation.ts'
-import type { RecordedOperation, PromiseName, Violation } from './operation.ts'
 import type { Phase, StressRun } from './run.ts'
 
 const WIDTH = 78

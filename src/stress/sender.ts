@@ -13,9 +13,9 @@ import { EndpointList } from '../client/transport/endpoints.ts'
 import { HttpClient } from '../client/transport/http.ts'
 import { NodeTransport } from '../client/transport/node-transport.ts'
 import { ERRORS, isErrorCode } from '../contract/errors.ts'
+import { violation } from './guarantees.ts'
+import type { RecordedOperation, Scorecard } from './guarantees.ts'
 import type { MeasuredKind, Measurements } from './measurements.ts'
-import { violation } from './operation.ts'
-import type { RecordedOperation, Scorecard } from './operation.ts'
 
 /** The cluster under test. */
 export interface TestedCluster {

@@ -6,7 +6,7 @@ import { standaloneRunbook } from '../../scripts/alerts/standalone-runbook.ts'
 import { ALERT_GROUPS, RECORDING_RULES, alertsOn } from '../../scripts/chart-alerts.ts'
 import { parseCommandWords, requireCount, parseGlobalFlags } from '../../src/cli/command-line.ts'
 import { findCommand } from '../../src/cli/commands.ts'
-import { CURES } from '../../src/services/observe/health.ts'
+import { CURES } from '../../src/services/monitoring/health.ts'
 import { faultsOf } from './series-check.ts'
 
 const RUNBOOKS = path.resolve(import.meta.dirname, '../../docs/runbooks')

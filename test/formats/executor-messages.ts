@@ -1,6 +1,6 @@
 // A request to the executor and its answer. Their jobs and outcomes have their own formats, which are only bytes in peer-messages.ts.
 import { ANY_UPLOAD } from '../../src/contract/grant.ts'
-import * as current from '../../src/redis/executor/formats.ts'
+import * as current from '../../src/executor/formats.ts'
 
 /** In hexadecimal. */
 export interface ExecutorMessages {

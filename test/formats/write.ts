@@ -36,7 +36,7 @@ const codec = (await import(path.resolve(checkout, 'src/replication/transport/pe
 const messages = sentMessages((message) => codec.encodePeerMessage(message))
 await writeFile(path.join(home, 'peer-messages.json'), `${JSON.stringify(messages, null, 2)}\n`)
 const jobs = await executorMessages(
-  (await import(path.resolve(checkout, 'src/redis/executor/formats.ts'))) as Parameters<typeof executorMessages>[0],
+  (await import(path.resolve(checkout, 'src/executor/formats.ts'))) as Parameters<typeof executorMessages>[0],
 )
 await writeFile(path.join(home, 'executor-messages.json'), `${JSON.stringify(jobs, null, 2)}\n`)
 await store('one-node', 1)

@@ -1,6 +1,6 @@
 // The overview of the cluster, and what its nodes have served.
 import { OVERVIEW } from '../../src/contract/node-routes.ts'
-import { publicOverviewOf } from '../../src/services/observe/public-views.ts'
+import { publicOverviewOf } from '../../src/services/monitoring/public-views.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'

@@ -1,6 +1,6 @@
 // Channels that are empty, contain NUL or are not UTF-8, for Redis clients and over HTTP.
 import * as fc from 'fast-check'
-import { bytesOfTopic, topicOfBytes } from '../../src/services/events/binary-topics.ts'
+import { bytesOfTopic, topicOfBytes } from '../../src/services/streams/events/binary-topics.ts'
 import { openSocket, refusalOf } from '../support/connections/event-client.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { eventually } from '../support/eventually.ts'

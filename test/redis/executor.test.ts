@@ -1,7 +1,7 @@
 // What the executor adds to scripts and transactions: all commands between MULTI and EXEC, lists of keys, and claims.
 import { Redis } from 'ioredis'
 import { InsiError } from '../../src/base/errors.ts'
-import { batchFormat } from '../../src/redis/executor/formats.ts'
+import { batchFormat } from '../../src/executor/formats.ts'
 import { Lua } from '../../src/redis/lua/lua.ts'
 import { ReplyWriter } from '../../src/redis/protocol/reply-writer.ts'
 import { eventually } from '../support/eventually.ts'

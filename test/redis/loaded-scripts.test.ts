@@ -1,5 +1,5 @@
-import { LoadedScripts } from '../../src/redis/cluster/loaded-scripts.ts'
-import { ClusterQuestions } from '../../src/redis/cluster/questions.ts'
+import { LoadedScripts } from '../../src/redis/nodes/loaded-scripts.ts'
+import { ClusterQuestions } from '../../src/redis/nodes/questions.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 
 test('scripts from EVAL do not push out one from SCRIPT LOAD', async () => {

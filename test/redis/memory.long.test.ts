@@ -1,8 +1,8 @@
 // What Redis clients see when their entity has used up its share of the memory.
+import type { HeldBytes, Lifetime } from '../../src/services/admission/memory/byte-budget.ts'
 import { eventually } from '../support/eventually.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
-import type { HeldBytes, Lifetime } from '../../src/services/fairness/byte-budget.ts'
 
 const TRY_AGAIN = expect.objectContaining({ message: expect.stringMatching(/^LOADING TRYAGAIN .*too much memory/) })
 const MANY_KEYS = Array.from({ length: 100 }, () => 'k')

@@ -1,7 +1,7 @@
 // Starting a thread takes long, so a script only waits for that if it has to.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Worker } from 'node:worker_threads'
-import { Threads } from '../../src/redis/executor/threads.ts'
+import { Threads } from '../../src/executor/threads.ts'
 import { RedisNode } from '../support/nodes/redis-node.ts'
 
 test('a script takes a thread that becomes free while another one is starting', async () => {

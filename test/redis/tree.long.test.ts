@@ -1,9 +1,9 @@
 // The tree of collections against sorted arrays, with its pages stored and read again between the steps.
-import { Collection, decodeState, emptyState, encodeState } from '../../src/redis/trees/collection.ts'
-import type { CollectionState, PageStore } from '../../src/redis/trees/collection.ts'
-import { decodeNode } from '../../src/redis/trees/nodes.ts'
-import type { Child, Node } from '../../src/redis/trees/nodes.ts'
-import type { Entry, Tree } from '../../src/redis/trees/tree.ts'
+import { Collection, decodeState, emptyState, encodeState } from '../../src/collections/collection.ts'
+import type { CollectionState, PageStore } from '../../src/collections/collection.ts'
+import { decodeNode } from '../../src/collections/nodes.ts'
+import type { Child, Node } from '../../src/collections/nodes.ts'
+import type { Entry, Tree } from '../../src/collections/tree.ts'
 import { PAGE_KEY_BYTES } from '../../src/state/collection-records.ts'
 import { SeededRandom } from '../support/seeded-random.ts'
 

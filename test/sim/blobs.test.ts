@@ -2,7 +2,7 @@
 // else is left.
 import { must } from '../../src/base/assert.ts'
 import { delay } from '../../src/base/clock.ts'
-import { contentNameOf } from '../../src/services/blobs/blob-storage.ts'
+import { contentNameOf } from '../../src/services/files/blob-storage.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'

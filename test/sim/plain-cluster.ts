@@ -1,7 +1,7 @@
 // A simulated cluster without random faults, for tests that inject faults themselves.
 import { must } from '../../src/base/assert.ts'
+import { THRESHOLDS } from '../../src/executor/ceiling.ts'
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
-import { THRESHOLDS } from '../../src/redis/executor/ceiling.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'

@@ -1,5 +1,5 @@
 // Known bugs in writing behind that a test can add to the program, to prove that the simulation finds them.
-import { BackupService } from '../../src/services/cluster/backups.ts'
+import { BackupService } from '../../src/services/backup/backups.ts'
 import { StateReader } from '../../src/state/state-reader.ts'
 import { WriteBehindStore } from '../../src/storage/write-behind.ts'
 import { largeCommits } from './clients/large-commits.ts'

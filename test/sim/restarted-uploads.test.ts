@@ -1,7 +1,7 @@
 // Uploads that start again with the same ID, through the same node or others.
 import { createHash } from 'node:crypto'
 import { must } from '../../src/base/assert.ts'
-import type { BlobService } from '../../src/services/blobs/blobs.ts'
+import type { BlobService } from '../../src/services/files/blobs.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
 

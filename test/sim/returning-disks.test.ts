@@ -1,6 +1,6 @@
 // A member returns with an old copy of its disk while another member is down. Writes that it acknowledged since then must not be lost.
 import { must } from '../../src/base/assert.ts'
-import { ReturningMembers } from '../../src/replication/replica/returning.ts'
+import { ReturningMembers } from '../../src/replication/identity/rolled-back-disks.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import { replaceMethod } from './replace-method.ts'
 import type { SimNode } from './world/sim-node.ts'

@@ -1,9 +1,9 @@
 // Simulates a cluster: starts it, injects faults under load, repairs everything, waits until all nodes agree, and checks the results. A
 // second cluster then has to recover from a trouble; see recovery/recovery.ts. The seed determines the entire run.
+import { THRESHOLDS } from '../../src/executor/ceiling.ts'
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import type { ReplicaOptions } from '../../src/replication/replica-options.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
-import { THRESHOLDS } from '../../src/redis/executor/ceiling.ts'
 import { areCopiesSettled, findCopyMismatch, findNeedlessLoss } from './checks/cache-copies.ts'
 import { blockingPops } from './clients/blocking-pops.ts'
 import { cacheEntries } from './clients/cache-entries.ts'

@@ -1,7 +1,7 @@
 // Uploads in several requests that go to different nodes.
-import { FEW_TRANSFERS_MAX } from '../../src/services/blobs/transfers.ts'
-import type { BlobService } from '../../src/services/blobs/blobs.ts'
 import { must } from '../../src/base/assert.ts'
+import type { BlobService } from '../../src/services/files/blobs.ts'
+import { FEW_TRANSFERS_MAX } from '../../src/services/files/transfers.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
 

@@ -2,6 +2,7 @@
 // conflict.
 import { ANY_UPLOAD } from '../../src/contract/grant.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
+import type { Caller } from '../../src/services/requests/caller.ts'
 import { SESSION_ID_BYTES } from '../../src/state/commands/command-kinds.ts'
 import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands/commands.ts'
 import type {
@@ -13,7 +14,6 @@ import type {
   EntityId,
   OnceCommand,
 } from '../../src/state/commands/commands.ts'
-import type { Caller } from '../../src/services/core/caller.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { OperationSource } from './workload-operations.ts'
 import { RestoreSource } from './workload-restores.ts'

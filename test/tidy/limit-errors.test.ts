@@ -1,7 +1,7 @@
 // Every error that reports a limit must name it, or have a distinct code. Otherwise, it is neither explained, counted nor documented.
 import { ERRORS } from '../../src/contract/errors.ts'
 import { UNLIMITED } from '../../src/contract/limits.ts'
-import { limitOf } from '../../src/services/observe/limit-list.ts'
+import { limitOf } from '../../src/services/monitoring/limit-list.ts'
 import { filesBelow } from './source-files.ts'
 
 /** An error with a code and perhaps a text, or the text of a Redis error with what follows it. */
@@ -24,7 +24,7 @@ const NO_LIMITS = [
 /** These texts are constants. Their limits are named where they are used. */
 const NAMED_LATER = /^ERR the (replies of the transaction are|result is) too large/
 
-test('each error about a limit is in src/services/observe/limit-list.ts', () => {
+test('each error about a limit is in src/services/monitoring/limit-list.ts', () => {
   const sources = filesBelow('src', ['.ts']).filter(
     ({ path }) => !/^src\/(cli|client|console|stress)\/|limit-list|old-limit-texts/.test(path),
   )

@@ -1,5 +1,5 @@
 // Notes who is making a change, or asks for all data or API keys. The contract decides which routes are recorded.
-import type { RequestOrigin } from '../../services/core/audit-note.ts'
+import type { RequestOrigin } from '../../services/requests/audit-note.ts'
 import type { AppDeps, Middleware, RequestContext } from '../context.ts'
 import { callerOf } from './authenticate.ts'
 import { clientAddressOf } from './filter-address.ts'

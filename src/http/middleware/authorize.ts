@@ -1,9 +1,9 @@
 // Rejects requests that the caller's API key does not allow. This covers every route, because it reads the same fields as the handlers, by
 // their types in the contract. Keys without a grant skip this check.
 import type { RequestField, Route } from '../../contract/route.ts'
-import { requireAccess, requireKeys, requirePrefix, requireTopic } from '../../services/authorization/grants.ts'
-import type { Access } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/core/caller.ts'
+import { requireAccess, requireKeys, requirePrefix, requireTopic } from '../../services/access/grants.ts'
+import type { Access } from '../../services/access/grants.ts'
+import type { Caller } from '../../services/requests/caller.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { spaceField, topicField } from '../field-types.ts'
 import { eachVariant, locating } from '../input.ts'

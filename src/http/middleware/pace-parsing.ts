@@ -1,7 +1,7 @@
 // Lets a body be parsed once the node has the time and the memory for that.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
-import { Turns } from '../../services/fairness/turns.ts'
+import { Turns } from '../../services/requests/turns.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'

@@ -12,9 +12,9 @@ import {
   WAITING_MS_MAX,
 } from '../../contract/limits.ts'
 import { TRUNCATED_HEADER } from '../../contract/route.ts'
-import { requireEverything } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/core/caller.ts'
-import { Turns } from '../../services/fairness/turns.ts'
+import { requireEverything } from '../../services/access/grants.ts'
+import type { Caller } from '../../services/requests/caller.ts'
+import { Turns } from '../../services/requests/turns.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
 import { wantsEventStream } from '../event-handshake.ts'
 import { sendStreamHead } from '../event-stream.ts'

@@ -1,9 +1,9 @@
 // The routes that publish events and manage subscriptions.
 import { insiError } from '../../contract/errors.ts'
 import { EVENTS } from '../../contract/event-routes.ts'
-import { requireTenantManager } from '../../services/authorization/grants.ts'
-import { filterOf } from '../../services/events/events.ts'
-import { memoryOfFilter } from '../../services/events/topics.ts'
+import { requireTenantManager } from '../../services/access/grants.ts'
+import { filterOf } from '../../services/streams/events/events.ts'
+import { memoryOfFilter } from '../../services/streams/events/topics.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
 import { isBase64, topicField } from '../field-types.ts'
 import { callerOf } from '../middleware/authenticate.ts'

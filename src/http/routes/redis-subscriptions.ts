@@ -2,7 +2,7 @@
 import { insiError } from '../../contract/errors.ts'
 import { SOCKET_CLOSE_TIMEOUT_MS } from '../../contract/limits.ts'
 import type { RedisSubscription } from '../../contract/redis-routes.ts'
-import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
+import { outOfClientMemory } from '../../services/admission/memory/client-memory.ts'
 import { streamHeaders } from '../answers.ts'
 import type { HttpDeps, RequestContext } from '../context.ts'
 import { STREAM_HEARTBEAT_MS, endWithClient, heartbeatOf } from '../event-stream.ts'

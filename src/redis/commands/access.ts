@@ -4,8 +4,8 @@ import { CACHE, VALUES } from '../../contract/key-value-routes.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import type { Space } from '../../contract/limits.ts'
 import type { Route } from '../../contract/route.ts'
-import { requireAccess, requireKeys, requireTopic } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/core/caller.ts'
+import { requireAccess, requireKeys, requireTopic } from '../../services/access/grants.ts'
+import type { Caller } from '../../services/requests/caller.ts'
 import type { PlannedOperation } from './plan.ts'
 
 /** A `script` has the limits of a write, but only needs the permissions for the commands that it calls. */

@@ -1,11 +1,11 @@
 // What a command can use: the keys of its database, and the reply. Arguments, members and values have one character for each
 // byte.
+import type { Collection } from '../../collections/collection.ts'
 import type { CollectionType } from '../../contract/collection-types.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { KeyEvent } from '../../state/key-events.ts'
 import type { Expiry } from '../protocol/arguments.ts'
 import type { Replies } from '../protocol/reply-writer.ts'
-import type { Collection } from '../trees/collection.ts'
 import type { AccessName } from './access.ts'
 
 export interface Call {

@@ -6,8 +6,8 @@
 //   times   field          -> time u48
 //   queue   time u48 field -> nothing
 import { isExpired } from '../../base/expiry.ts'
-import type { Collection } from '../trees/collection.ts'
-import type { Entry, Tree } from '../trees/tree.ts'
+import type { Collection } from '../../collections/collection.ts'
+import type { Entry, Tree } from '../../collections/tree.ts'
 import type { Call } from './call.ts'
 
 const ORDERED_COUNT_MAX = 512

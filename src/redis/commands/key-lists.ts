@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts'
 import { DATABASE_COUNT, ITERATE_LIMIT_MAX } from '../../contract/limits.ts'
 import { nameOf } from '../../state/database-keys.ts'
-import { ALL_KEYS } from '../cluster/stored-keys.ts'
+import { ALL_KEYS } from '../nodes/stored-keys.ts'
 import { integerOf, word } from '../protocol/arguments.ts'
 import { RedisError, SYNTAX_ERROR } from '../protocol/errors.ts'
 import type { Replies } from '../protocol/reply-writer.ts'

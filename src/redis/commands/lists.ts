@@ -1,6 +1,6 @@
 // The commands for lists. The tree has the elements as values, in order.
+import type { Entry, Tree } from '../../collections/tree.ts'
 import { wrongCount } from '../protocol/errors.ts'
-import type { Entry, Tree } from '../trees/tree.ts'
 import type { Call } from './call.ts'
 import { FOR_WORKERS, command } from './command.ts'
 import type { Command, Commands, More, Run } from './command.ts'

@@ -1,12 +1,12 @@
 // What hashes, sets and sorted sets do in the same way with a tree that has their members as keys.
 import { must } from '../../base/assert.ts'
+import { boundBetween } from '../../collections/tree.ts'
+import type { Entry, Tree } from '../../collections/tree.ts'
 import { ITERATE_LIMIT_MAX, RANDOM_COUNT_MAX, REDIS_PATTERN_EFFORT_MAX } from '../../contract/limits.ts'
 import { Refusal } from '../protocol/errors.ts'
 import { globOf, literalStart } from '../protocol/glob.ts'
 import type { Call } from './call.ts'
 import { fail, integerOf, oneOf, upper } from './options.ts'
-import { boundBetween } from '../trees/tree.ts'
-import type { Entry, Tree } from '../trees/tree.ts'
 
 /** Redis returns a collection of up to this size in one page. */
 const SCAN_COUNT_MIN = 128

@@ -1,7 +1,7 @@
 // What a command does to the data, and how its results become a reply.
 import { insiError } from '../../contract/errors.ts'
-import type { StoreOperation } from '../../services/core/operation-commands.ts'
-import type { AppliedResult } from '../../services/core/proposer.ts'
+import type { StoreOperation } from '../../services/requests/operation-commands.ts'
+import type { AppliedResult } from '../../services/requests/proposer.ts'
 import type { CommandResult, Compare, FoundRecord, Space } from '../../state/commands/commands.ts'
 import type { Update } from '../../state/commands/update-codec.ts'
 import type { Database } from '../../state/database-keys.ts'

@@ -2,9 +2,15 @@
 import { InsiError, LimitError } from '../../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
 import { REDIS_PATTERN_EFFORT_MAX, TOPIC_BYTES_MAX } from '../../contract/limits.ts'
-import { mayReceive } from '../../services/authorization/grants.ts'
-import { bytesOfTopic, isSharded, latin1OfTopic, sharded, topicOfBytes } from '../../services/events/binary-topics.ts'
-import type { ChannelCounts } from '../cluster/questions.ts'
+import { mayReceive } from '../../services/access/grants.ts'
+import {
+  bytesOfTopic,
+  isSharded,
+  latin1OfTopic,
+  sharded,
+  topicOfBytes,
+} from '../../services/streams/events/binary-topics.ts'
+import type { ChannelCounts } from '../nodes/questions.ts'
 import { checkValueSize } from '../protocol/errors.ts'
 import { channelGlobOf } from '../protocol/glob.ts'
 import { channelOf, toEventData } from '../protocol/messages.ts'

@@ -1,6 +1,6 @@
 // The commands that run and load scripts.
 import { must } from '../../base/assert.ts'
-import { requireAllKeys } from '../../services/authorization/grants.ts'
+import { requireAllKeys } from '../../services/access/grants.ts'
 import { word } from '../protocol/arguments.ts'
 import { isError } from '../protocol/reply-writer.ts'
 import type { RedisConnection } from '../session/connection.ts'

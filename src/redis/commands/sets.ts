@@ -1,5 +1,5 @@
 // The commands for sets. The tree has the members as keys, with empty values.
-import type { Tree } from '../trees/tree.ts'
+import type { Tree } from '../../collections/tree.ts'
 import type { Call } from './call.ts'
 import { FOR_WORKERS, command } from './command.ts'
 import type { Command, Commands, More } from './command.ts'

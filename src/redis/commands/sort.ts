@@ -1,6 +1,6 @@
 // SORT, which orders the members of a list or set by themselves or by other keys.
+import type { Entry } from '../../collections/tree.ts'
 import { KEY_BYTES_MAX } from '../../contract/limits.ts'
-import type { Entry } from '../trees/tree.ts'
 import type { Call } from './call.ts'
 import { command } from './command.ts'
 import type { Commands } from './command.ts'

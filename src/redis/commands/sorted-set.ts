@@ -1,8 +1,8 @@
 // A sorted set has two trees. The first has the keys `score | member`, and the second has the members with their scores. A score is stored
 // as 8 bytes that have the same order as the numbers.
+import type { Collection } from '../../collections/collection.ts'
+import type { Tree } from '../../collections/tree.ts'
 import type { Call } from './call.ts'
-import type { Collection } from '../trees/collection.ts'
-import type { Tree } from '../trees/tree.ts'
 
 const SCORE_BYTES = 8
 const SIGN_BIT = 0x80

@@ -6,7 +6,7 @@
 import { isUtf8 } from 'node:buffer'
 import { isDeeperThan } from '../../base/json-values.ts'
 import { EVENT_LEVELS_MAX, OPERATIONS_BYTES_MAX } from '../../contract/limits.ts'
-import { checkedTopicBytes } from '../../services/keys/names.ts'
+import { checkedTopicBytes } from '../../services/values/names.ts'
 
 const QUOTE = 0x22
 const BYTES = /^\{"base64":"([A-Za-z0-9+/]*={0,2})"\}$/

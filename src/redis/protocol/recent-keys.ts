@@ -1,6 +1,6 @@
 // Remembers the stored keys and the IDs of recent names, because scripts use the same few again and again.
-import { placeId } from '../../cache/claims.ts'
 import type { Space } from '../../contract/limits.ts'
+import { placeId } from '../../state/claims.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { keyOf } from './arguments.ts'
 

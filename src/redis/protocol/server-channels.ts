@@ -1,5 +1,5 @@
 // The channels on which clients believe that the server is speaking. A Sentinel client even sends its password to the address in a message.
-import { latin1OfTopic } from '../../services/events/binary-topics.ts'
+import { latin1OfTopic } from '../../services/streams/events/binary-topics.ts'
 
 const SENTINEL_EVENTS = `
   +config-update-from +convert-to-slave +elected-leader +failover-detected +failover-end +failover-end-for-timeout

@@ -1,8 +1,8 @@
 // The clients of a tenant on this node, as the API lists them: Redis connections, and streams over HTTP.
 import { formatAddress } from '../../base/address.ts'
 import type { ConnectedClient } from '../../contract/insight-routes.ts'
-import { shortText } from '../../services/traffic/names.ts'
-import type { StreamClient } from '../../services/traffic/stream-clients.ts'
+import { shortText } from '../../services/monitoring/shortened-names.ts'
+import type { StreamClient } from '../../services/monitoring/stream-clients.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
 

@@ -1,8 +1,8 @@
-// Counts the memory that a connection holds toward its entity. See services/fairness/client-memory.ts.
+// Counts the memory that a connection holds toward its entity. See services/admission/memory/client-memory.ts.
 import { BRIEF_KEYS_MAX, SMALL_RESPONSE_BYTES_MAX } from '../../contract/limits.ts'
-import type { HeldBytes, Owner } from '../../services/fairness/byte-budget.ts'
-import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
-import type { ClientMemory } from '../../services/fairness/client-memory.ts'
+import type { HeldBytes, Owner } from '../../services/admission/memory/byte-budget.ts'
+import { outOfClientMemory } from '../../services/admission/memory/client-memory.ts'
+import type { ClientMemory } from '../../services/admission/memory/client-memory.ts'
 
 /** The heap for a connection with one small command in progress. */
 const CONNECTION_BYTES = 7 * 1024

@@ -1,7 +1,7 @@
 // Writes invalidations to a connection. If a tracker on another node falls silent, its client has to forget everything.
 import { RecentMap } from '../../base/recent-map.ts'
 import { SESSION_CHECK_INTERVAL_MS } from '../../contract/limits.ts'
-import type { RedisDeps } from '../cluster/deps.ts'
+import type { RedisDeps } from '../nodes/deps.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import { INVALIDATIONS_CHANNEL } from '../protocol/server-channels.ts'
 import type { Invalidation } from './tracker.ts'

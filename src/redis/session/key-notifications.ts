@@ -1,8 +1,8 @@
 // Turns the notices about keys into the messages of Redis's keyspace notifications.
-import { mayRead } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/core/caller.ts'
-import { latin1OfTopic, topicOfBytes } from '../../services/events/binary-topics.ts'
-import type { KeyChange } from '../../services/changes/key-feed.ts'
+import { mayRead } from '../../services/access/grants.ts'
+import type { Caller } from '../../services/requests/caller.ts'
+import type { KeyChange } from '../../services/streams/changes/key-feed.ts'
+import { latin1OfTopic, topicOfBytes } from '../../services/streams/events/binary-topics.ts'
 import { bitOfFlag } from '../../state/key-events.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import { literalStart } from '../protocol/glob.ts'

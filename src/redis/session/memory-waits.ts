@@ -1,7 +1,7 @@
 // Makes the next command of a session wait for memory, but not forever, because the client that holds it may wait for this one.
 import { delay } from '../../base/clock.ts'
 import { REDIS_LOGIN_BYTES_MAX } from '../../contract/limits.ts'
-import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
+import { outOfClientMemory } from '../../services/admission/memory/client-memory.ts'
 import { NO_AUTH, RedisError, Shortage, tooMuchToCopy } from '../protocol/errors.ts'
 import type { Admit } from '../protocol/request-parser.ts'
 import { SMALL_ARGUMENT_COUNT_MAX, memoryOfCommand } from './connection-memory.ts'

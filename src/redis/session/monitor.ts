@@ -1,10 +1,10 @@
-// Sends a connection the commands of its tenant. It keeps asking each node for the latest ones (see services/traffic/command-feeds.ts).
+// Sends a connection the commands of its tenant. It keeps asking each node for the latest ones (see services/monitoring/command-feeds.ts).
 import { delay } from '../../base/clock.ts'
 import { MONITORS_MAX, MONITORS_PER_ENTITY_MAX } from '../../contract/limits.ts'
-import { mayReadEverything, requireEverything } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/core/caller.ts'
-import { monitorLine, withoutArguments } from '../../services/traffic/command-feeds.ts'
-import type { Content, FeedLine, FeedPage, FeedPosition } from '../../services/traffic/command-feeds.ts'
+import { mayReadEverything, requireEverything } from '../../services/access/grants.ts'
+import { monitorLine, withoutArguments } from '../../services/monitoring/command-feeds.ts'
+import type { Content, FeedLine, FeedPage, FeedPosition } from '../../services/monitoring/command-feeds.ts'
+import type { Caller } from '../../services/requests/caller.ts'
 import { RedisError } from '../protocol/errors.ts'
 import { maySeeScripts } from './activity.ts'
 import { clientsOf, nodeAt } from './all-clients.ts'

@@ -1,8 +1,8 @@
 // For CLIENT TRACKING with NOLOOP: separates a connection's own changes from all others. A change can arrive before the outcome of its
 // job, so changes wait while a job runs. If in doubt, a change counts as another client's.
 import { latin1Of } from '../../base/latin1.ts'
-import type { KeyChange } from '../../services/changes/key-feed.ts'
-import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
+import type { HeldBytes } from '../../services/admission/memory/byte-budget.ts'
+import type { KeyChange } from '../../services/streams/changes/key-feed.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 
 /** What the outcome of a job says about its changes. */

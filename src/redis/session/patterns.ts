@@ -1,7 +1,7 @@
 // The patterns that a connection has subscribed to. A channel is only compared with those whose clue it has.
-import { latin1OfTopic } from '../../services/events/binary-topics.ts'
-import { ClueIndex, cluesOf } from '../../services/events/clue-index.ts'
-import type { Clue } from '../../services/events/clue-index.ts'
+import { latin1OfTopic } from '../../services/streams/events/binary-topics.ts'
+import { ClueIndex, cluesOf } from '../../services/streams/events/clue-index.ts'
+import type { Clue } from '../../services/streams/events/clue-index.ts'
 import { channelGlobOf, literalsOf, spend } from '../protocol/glob.ts'
 import type { Effort } from '../protocol/glob.ts'
 

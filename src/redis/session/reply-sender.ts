@@ -3,10 +3,10 @@
 import type { Socket } from 'node:net'
 import type { Timer } from '../../base/clock.ts'
 import { SMALL_RESPONSE_BYTES_MAX, WAITING_MS_MAX } from '../../contract/limits.ts'
-import { CATCH_UP_CHECKS } from '../../services/fairness/byte-budget.ts'
-import type { LimitKey } from '../../services/observe/limit-list.ts'
+import { CATCH_UP_CHECKS } from '../../services/admission/memory/byte-budget.ts'
+import type { LimitKey } from '../../services/monitoring/limit-list.ts'
+import type { RedisDeps } from '../nodes/deps.ts'
 import type { ConnectionMemory } from './connection-memory.ts'
-import type { RedisDeps } from '../cluster/deps.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 
 /** Writes that can wait for a client that does not read. Each needs memory, even if it is tiny. */

@@ -1,6 +1,6 @@
 // What a Sentinel client is told: the nodes, its master, the role of this node, and the messages about changes.
 import { formatAddress, isLoopbackHost } from '../../base/address.ts'
-import type { RoleChange, SentinelNode } from '../cluster/sentinel-roles.ts'
+import type { RoleChange, SentinelNode } from '../nodes/sentinel-roles.ts'
 import type { RedisConnection } from './connection.ts'
 import { writeMessage } from './subscriptions.ts'
 

@@ -1,8 +1,8 @@
 // What a session needs from its client, which is a socket or an HTTP request: commands, a way for replies, and what it can put up with.
 import type { Address } from '../../base/address.ts'
 import type { ErrorDetails } from '../../base/errors.ts'
-import type { Caller } from '../../services/core/caller.ts'
 import type { TicketedRequest } from '../../services/admission/ticket.ts'
+import type { Caller } from '../../services/requests/caller.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import type { Outbox } from './outbox.ts'
 

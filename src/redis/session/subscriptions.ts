@@ -3,19 +3,19 @@ import { must } from '../../base/assert.ts'
 import { insiError } from '../../contract/errors.ts'
 import { REDIS_EVENT_EFFORT_MAX, REDIS_SUBSCRIPTIONS_MAX, UNSENT_MESSAGES_BYTES_MAX } from '../../contract/limits.ts'
 import { STREAM_ENDS } from '../../contract/stream-ends.ts'
-import { mayReceive, requireAccess, requireTopic } from '../../services/authorization/grants.ts'
-import type { Caller } from '../../services/core/caller.ts'
-import { bytesOfTopic, isSharded } from '../../services/events/binary-topics.ts'
-import type { EventService } from '../../services/events/events.ts'
-import type { EventFrame } from '../../services/events/frame.ts'
-import type { EventSubscriber } from '../../services/events/subscriber.ts'
-import { memoryOfFilter } from '../../services/events/topics.ts'
-import type { TopicFilter } from '../../services/events/topics.ts'
-import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
-import { outOfClientMemory } from '../../services/fairness/client-memory.ts'
-import type { KeyFeed } from '../../services/changes/key-feed.ts'
+import { mayReceive, requireAccess, requireTopic } from '../../services/access/grants.ts'
+import type { HeldBytes } from '../../services/admission/memory/byte-budget.ts'
+import { outOfClientMemory } from '../../services/admission/memory/client-memory.ts'
+import type { Caller } from '../../services/requests/caller.ts'
+import type { KeyFeed } from '../../services/streams/changes/key-feed.ts'
+import { bytesOfTopic, isSharded } from '../../services/streams/events/binary-topics.ts'
+import type { EventService } from '../../services/streams/events/events.ts'
+import type { EventFrame } from '../../services/streams/events/frame.ts'
+import type { EventSubscriber } from '../../services/streams/events/subscriber.ts'
+import { memoryOfFilter } from '../../services/streams/events/topics.ts'
+import type { TopicFilter } from '../../services/streams/events/topics.ts'
 import type { StateReader } from '../../state/state-reader.ts'
-import { databasesOf } from '../cluster/stored-keys.ts'
+import { databasesOf } from '../nodes/stored-keys.ts'
 import { RedisError, closedError } from '../protocol/errors.ts'
 import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
@@ -53,7 +53,7 @@ export interface SubscriptionsOptions {
 }
 
 export class Subscriptions {
-  /** All have their names in the form of topics. See services/events/binary-topics.ts. */
+  /** All have their names in the form of topics. See services/streams/events/binary-topics.ts. */
   readonly channels = new Map<string, TopicFilter>()
   readonly #patterns = new Patterns()
   readonly patterns: ReadonlyMap<string, unknown> = this.#patterns.byName

@@ -1,7 +1,7 @@
 // What the listener knows about each tenant: its connections, what they have done, and how many keys it has.
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import type { ListenerRoom } from '../../services/fairness/connection-room.ts'
+import type { ListenerRoom } from '../../services/admission/connections/connection-room.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import { CommandStats } from './command-stats.ts'
 import type { Figures } from './command-stats.ts'

@@ -1,7 +1,7 @@
 // Which clients of a tenant have read each key since it last changed. As in Redis, the same name in another database counts too.
-import type { HeldBytes } from '../../services/fairness/byte-budget.ts'
+import type { HeldBytes } from '../../services/admission/memory/byte-budget.ts'
 import type { Services } from '../../services/services.ts'
-import type { KeyChange, KeyListener } from '../../services/changes/key-feed.ts'
+import type { KeyChange, KeyListener } from '../../services/streams/changes/key-feed.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
 import type { OwnWrites } from './own-writes.ts'
 

@@ -4,9 +4,9 @@
 // waits until it finds its cluster.
 import { InsiError } from '../../base/errors.ts'
 import { encodeMembership } from '../../raft/membership.ts'
-import { unrelatedIdentity } from './identity.ts'
+import { unrelatedIdentity } from '../identity/identity.ts'
+import type { NodeIdentity } from '../identity/identity.ts'
 import type { ReplicaOptions } from '../replica-options.ts'
-import type { NodeIdentity } from './identity.ts'
 import type { DurableLog, ReplicatedState } from '../ports.ts'
 import type { IdentityResponse } from '../peer-messages.ts'
 import type { ConfiguredPeer, IdentityMarker } from '../replica-options.ts'

@@ -11,11 +11,11 @@ import type { MemberId, MembershipChange, MembershipResult, RaftStatus } from '.
 import { changeOf, planStep } from './cluster-plan.ts'
 import type { IdentifiedStep } from './cluster-plan.ts'
 import type { DiskRoom } from '../../storage/disk-space.ts'
+import type { AddressBook } from '../identity/address-book.ts'
+import { nodeIdOf } from '../identity/address-book.ts'
 import { clusterViewOf } from './cluster-view.ts'
 import type { MemberFacts } from './cluster-view.ts'
 import type { ReplicaDeps } from '../replica-options.ts'
-import type { AddressBook } from './peers.ts'
-import { nodeIdOf } from './peers.ts'
 import type { PeerRequests } from '../peer-requests.ts'
 import { Departure, LeavePermits } from './leaving.ts'
 import type { Mark, Permit } from './leaving.ts'
@@ -75,7 +75,7 @@ interface ReplicaAdminDeps extends Pick<
   readonly refusal: () => InsiError | null
 }
 
-/** Implements ClusterAdmin in services/cluster/cluster.ts, which describes the methods. */
+/** Implements ClusterAdmin in services/maintenance/cluster.ts, which describes the methods. */
 export class ReplicaAdmin {
   readonly #deps: ReplicaAdminDeps
   readonly #leader: LeaderRequests

@@ -3,7 +3,7 @@ import type { AWAY, ClusterMember, ClusterView, Quorum, SlowCause } from '../../
 import { majorityOf } from '../../raft/quorum.ts'
 import type { LogIndex, MemberId, PeerStatus, RaftStatus } from '../../raft/types.ts'
 import type { DiskRoom } from '../../storage/disk-space.ts'
-import { nodeIdOf } from './peers.ts'
+import { nodeIdOf } from '../identity/address-book.ts'
 
 /** What the leader knows about the members besides their logs. */
 export interface MemberFacts {

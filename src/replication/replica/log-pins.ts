@@ -2,7 +2,7 @@
 // base. log-cut.ts keeps these entries while the disk has room, because the receiver would otherwise need another copy. The same
 // goes for entries that are not archived yet.
 import type { LogIndex, MemberId, PeerStatus } from '../../raft/types.ts'
-import { nodeIdOf } from '../membership/peers.ts'
+import { nodeIdOf } from '../identity/address-book.ts'
 
 /** How long the log is kept after a copy has been sent, if its receiver makes no progress. It can install the copy or restart in this time. */
 const PIN_STALL_MS = 120_000

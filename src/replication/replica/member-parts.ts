@@ -1,8 +1,8 @@
 // What the parts of a member share: access to each other.
 import type { Raft } from '../../raft/raft.ts'
 import type { MemberId } from '../../raft/types.ts'
+import type { AddressBook } from '../identity/address-book.ts'
 import type { CommandVersions } from '../membership/command-versions.ts'
-import type { AddressBook } from '../membership/peers.ts'
 import type { PeerMessage } from '../peer-messages.ts'
 import type { PendingProposals } from '../proposals/pending-proposals.ts'
 import type { ReplicaDeps } from '../replica-options.ts'

@@ -6,7 +6,7 @@ import type { PeerRequestOf, PeerResponseTo } from '../peer-messages.ts'
 import type { PeerIdentity } from '../ports.ts'
 import type { MemberParts } from './member-parts.ts'
 import type { Member, MemberId, MembershipChange, RaftStatus } from '../../raft/types.ts'
-import { nodeIdOf } from '../membership/peers.ts'
+import { nodeIdOf } from '../identity/address-book.ts'
 import type { ClusterTime } from '../reports/cluster-time.ts'
 
 /** How often this node checks its own address in the membership and introduces itself to its peers. */

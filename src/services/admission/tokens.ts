@@ -3,9 +3,9 @@ import { insiError } from '../../contract/errors.ts'
 import type { Route } from '../../contract/route.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
 import type { EntityId } from '../../state/commands/commands.ts'
-import type { Caller } from '../core/caller.ts'
-import type { AddressLimiter } from '../rates/addresses.ts'
-import type { RateDenial, RateLimiter, RateVerdict } from '../rates/limiter.ts'
+import type { Caller } from '../requests/caller.ts'
+import type { AddressLimiter } from './rates/addresses.ts'
+import type { RateDenial, RateLimiter, RateVerdict } from './rates/limiter.ts'
 
 const MS_PER_SECOND = 1_000
 

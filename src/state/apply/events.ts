@@ -9,8 +9,8 @@ import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { accepted, rejected } from '../commands/commands.ts'
 import type { CommandOf, CommandResult, EntityId, EventPublishCommand } from '../commands/commands.ts'
 import type { LoadedState } from '../loaded-state.ts'
-import { quotaCountAt } from '../tables/entity-rows.ts'
-import type { EventWindowRow } from '../tables/entity-rows.ts'
+import { quotaCountAt } from '../tables/small-entity-tables.ts'
+import type { EventWindowRow } from '../tables/small-entity-tables.ts'
 import type { EntryContext } from './entry-context.ts'
 
 const EVENT_VERSION = 1

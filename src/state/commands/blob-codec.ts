@@ -1,4 +1,4 @@
-// What commands and records contain about a blob. Its content is in files outside the state, which each node keeps in sync (services/blobs).
+// What commands and records contain about a blob. Its content is in files outside the state, which each node keeps in sync (services/files).
 import { added, struct } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'

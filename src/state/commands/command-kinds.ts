@@ -209,7 +209,7 @@ export const COMMAND_KINDS = {
   /** Records that keys were used in the current period of KEY_USE_RESOLUTION_MS. */
   'keys.used': steady(29, { keyUuids: countedList(listLength, shortText) }),
   /**
-   * Stores the secret from which tokens are derived, encrypted with the instance secret (see services/authorization/token-secret.ts).
+   * Stores the secret from which tokens are derived, encrypted with the instance secret (see services/access/token-secret.ts).
    * Rejected with KEY_EXISTS if the stored one is not `replaces`, which is empty if there is none.
    */
   'key-secret.set': steady(30, { replaces: shortBytes, sealed: shortBytes }),

@@ -227,7 +227,7 @@ export interface AuditedCommand extends Timed {
   readonly type: 'audited'
   /** The entity that has acted. The record counts toward its share of the audit log. */
   readonly entityId: EntityId
-  /** JSON text that describes who did what. At most 65,535 bytes. See services/core/audit-note.ts. */
+  /** JSON text that describes who did what. At most 65,535 bytes. See services/requests/audit-note.ts. */
   readonly note: Uint8Array
   /** For later steps of a bulk deletion, the log index of the first step, whose record counts all keys. Otherwise 0. */
   readonly continues: number

@@ -10,7 +10,7 @@ import { payloadOf, restOfBytes, uint48 } from '../commands/fixed-size-fields.ts
 /** All nodes must have the same value, so changing it needs a new type of command. */
 export const AUDIT_RECORDS_MAX = 50_000
 
-/** The state machine does not interpret these records. services/observe/audit.ts writes and reads them. */
+/** The state machine does not interpret these records. services/monitoring/audit.ts writes and reads them. */
 const auditRecord = struct({
   timeMs: uint48,
   /** Number of keys that a bulk deletion removed. */

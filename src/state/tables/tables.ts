@@ -14,7 +14,6 @@ import { isPage } from '../collection-records.ts'
 import type { EntityId } from '../commands/commands.ts'
 import type { EntryWrites, PendingWrites } from '../pending-writes.ts'
 import { AuditTable } from './audit-table.ts'
-import { EndedSessionTable, EventWindowTable, LostValuesTable, SubscriberTable } from './entity-rows.ts'
 import { EntityTable } from './entity-table.ts'
 import { ExpiryIndex } from './expiry-index.ts'
 import type { ExpiryKeys } from './expiry-index.ts'
@@ -22,6 +21,7 @@ import { KeyCounts } from './key-counts.ts'
 import { LockTable } from './lock-table.ts'
 import { EvictionWindows } from './marker-window.ts'
 import { RESULT_EXPIRY, ResultMemoryTable } from './result-table.ts'
+import { EndedSessionTable, EventWindowTable, LostValuesTable, SubscriberTable } from './small-entity-tables.ts'
 import { UsageTable } from './usage.ts'
 
 /** Decides which cache entries are evicted first. The keys are store keys with one character per byte. See cache/use-order.ts. */
@@ -151,7 +151,7 @@ const NO_SECRET = Buffer.alloc(0)
 
 /**
  * The secret from which tokens are derived. It is the same for the whole cluster, and is stored encrypted (see
- * services/authorization/token-secret.ts).
+ * services/access/token-secret.ts).
  */
 class KeySecretTable {
   #sealed: Buffer = NO_SECRET

@@ -1,6 +1,6 @@
 // Connections so slow that a single message takes longer than an election timeout, while one of three nodes is down. The leader then needs
 // the other one, and must not take it for dead.
-import { nodeIdOf } from '../../../src/replication/membership/peers.ts'
+import { nodeIdOf } from '../../../src/replication/identity/address-book.ts'
 import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
 import { ReplicaCluster } from '../../support/nodes/replica-cluster.ts'
 import { eventually } from '../../support/eventually.ts'

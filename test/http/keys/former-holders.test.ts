@@ -1,8 +1,8 @@
 // What remains to someone who has had an API key of a tenant: the admin who created it, or the holder of a replaced key.
 import { insiError } from '../../../src/contract/errors.ts'
 import { ROUTES } from '../../../src/contract/routes.ts'
-import { parseToken } from '../../../src/services/authorization/tokens.ts'
-import { Creators } from '../../../src/services/entities/creators.ts'
+import { parseToken } from '../../../src/services/access/tokens.ts'
+import { Creators } from '../../../src/services/tenants/creators.ts'
 import { eventually } from '../../support/eventually.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'

@@ -1,7 +1,7 @@
 // A script that the node has to stop has run all that time, and is the cause of the waits behind it.
 import { hash } from 'node:crypto'
 import { connect } from '../../../src/client/index.ts'
-import { Threads } from '../../../src/redis/executor/threads.ts'
+import { Threads } from '../../../src/executor/threads.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 
 const ENDLESS = '-- Never end\nwhile true do end'

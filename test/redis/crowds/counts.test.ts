@@ -1,10 +1,10 @@
 // How many clients a node holds, and what happens to one more.
-import { AuthorizationLease } from '../../../src/services/authorization/revocations.ts'
-import { createConnectionRooms } from '../../../src/services/fairness/connection-room.ts'
 import { Patterns } from '../../../src/redis/session/patterns.ts'
 import { channelGlobOf } from '../../../src/redis/protocol/glob.ts'
 import { clientsMaxIn } from '../../../src/redis/session/tenants.ts'
 import { CONNECTIONS_MAX } from '../../../src/contract/limits.ts'
+import { AuthorizationLease } from '../../../src/services/access/revocations.ts'
+import { createConnectionRooms } from '../../../src/services/admission/connections/connection-room.ts'
 import { RecordingLog } from '../../support/memory/recording-log.ts'
 import { metricsSourcesOf } from '../../support/nodes/metrics-sources.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'

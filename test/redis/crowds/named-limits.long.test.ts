@@ -2,8 +2,8 @@
 import { messageOf } from '../../../src/base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../../../src/base/peer-message-size.ts'
 import * as FIXED from '../../../src/contract/limits.ts'
-import { LIMITS } from '../../../src/services/observe/limit-list.ts'
-import type { LimitKey } from '../../../src/services/observe/limit-list.ts'
+import { LIMITS } from '../../../src/services/monitoring/limit-list.ts'
+import type { LimitKey } from '../../../src/services/monitoring/limit-list.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 

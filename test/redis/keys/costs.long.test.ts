@@ -1,8 +1,8 @@
 // Counts what commands cost in a cluster: bytes in the log, rounds between nodes, and records that are read. Neither that nor their results
 // may depend on the commands beside them.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { BriefReads } from '../../../src/redis/dispatch/brief-reads.ts'
-import { Receipts } from '../../../src/redis/executor/receipts.ts'
+import { BriefReads } from '../../../src/dispatch/brief-reads.ts'
+import { Receipts } from '../../../src/executor/receipts.ts'
 import { rejected } from '../../../src/state/commands/commands.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { ColdDisk, ColdStore } from '../../support/memory/cold-disk.ts'

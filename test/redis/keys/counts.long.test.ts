@@ -1,5 +1,5 @@
 // DBSIZE and RANDOMKEY do not read all keys, so they are compared with KEYS, which does.
-import { ENTRY_CEILING } from '../../../src/redis/executor/ceiling.ts'
+import { ENTRY_CEILING } from '../../../src/executor/ceiling.ts'
 import type { RedisNode } from '../../support/nodes/redis-node.ts'
 import { startSteeredNode } from '../../support/nodes/steered-node.ts'
 import type { Steering } from '../../support/nodes/steered-node.ts'

@@ -1,7 +1,7 @@
 // A flush happens at one moment, whatever its size and its route.
 import { insiError } from '../../../src/contract/errors.ts'
+import { ENTRY_CEILING } from '../../../src/executor/ceiling.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
-import { ENTRY_CEILING } from '../../../src/redis/executor/ceiling.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'

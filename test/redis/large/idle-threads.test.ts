@@ -1,7 +1,7 @@
 // Idle threads must not keep the memory that the node needs for its clients.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Worker } from 'node:worker_threads'
-import { Threads } from '../../../src/redis/executor/threads.ts'
+import { Threads } from '../../../src/executor/threads.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 

@@ -1,8 +1,8 @@
 // What a large job keeps of the small records that it has read.
-import { THRESHOLDS, ceilingOf } from '../../../src/redis/executor/ceiling.ts'
-import type { Batch } from '../../../src/redis/executor/formats.ts'
-import { Overlay } from '../../../src/redis/executor/overlay.ts'
-import { RecordFinder } from '../../../src/redis/executor/record-finder.ts'
+import { THRESHOLDS, ceilingOf } from '../../../src/executor/ceiling.ts'
+import type { Batch } from '../../../src/executor/formats.ts'
+import { Overlay } from '../../../src/executor/overlay.ts'
+import { RecordFinder } from '../../../src/executor/record-finder.ts'
 
 const KEY_COUNT = 1_000
 

@@ -2,10 +2,10 @@
 import { connect } from '../../../src/client/client.ts'
 import type { RedisCommand } from '../../../src/client/redis.ts'
 import { insiError } from '../../../src/contract/errors.ts'
-import { errorOfFailure, failedOutcome, outcomeFormat } from '../../../src/redis/executor/formats.ts'
-import { Threads } from '../../../src/redis/executor/threads.ts'
+import { errorOfFailure, failedOutcome, outcomeFormat } from '../../../src/executor/formats.ts'
+import { Threads } from '../../../src/executor/threads.ts'
 import { outOfMemory } from '../../../src/redis/protocol/errors.ts'
-import { NodeMemory } from '../../../src/services/fairness/node-memory.ts'
+import { NodeMemory } from '../../../src/services/admission/memory/node-memory.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 

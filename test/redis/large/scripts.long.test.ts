@@ -1,5 +1,5 @@
 // Scripts that reach the limits on memory and time.
-import { Threads } from '../../../src/redis/executor/threads.ts'
+import { Threads } from '../../../src/executor/threads.ts'
 import type { RedisClient, Reply } from '../../support/connections/redis-client.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 

@@ -1,6 +1,6 @@
 // A command asks for memory before it builds its reply.
-import { Threads } from '../../../src/redis/executor/threads.ts'
-import { NodeMemory } from '../../../src/services/fairness/node-memory.ts'
+import { Threads } from '../../../src/executor/threads.ts'
+import { NodeMemory } from '../../../src/services/admission/memory/node-memory.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
 
 const MIB = 1024 * 1024

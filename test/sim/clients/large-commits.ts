@@ -2,9 +2,9 @@
 // of a script or flush, and each script must take effect once and keep its reply.
 import { must } from '../../../src/base/assert.ts'
 import { BOTH_SPACES } from '../../../src/contract/limits.ts'
-import { SourceFailed } from '../../../src/services/blobs/content-exchange.ts'
-import type { KeyFeed } from '../../../src/services/changes/key-feed.ts'
+import { SourceFailed } from '../../../src/services/files/content-exchange.ts'
 import type { Services } from '../../../src/services/services.ts'
+import type { KeyFeed } from '../../../src/services/streams/changes/key-feed.ts'
 import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import { CACHE, VALUES, numberIn } from './tenant.ts'

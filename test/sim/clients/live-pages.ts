@@ -2,7 +2,7 @@
 import { must } from '../../../src/base/assert.ts'
 import { delay } from '../../../src/base/clock.ts'
 import { STREAM_ENDS } from '../../../src/contract/stream-ends.ts'
-import { liveCommandsOf } from '../../../src/redis/live/sources.ts'
+import { liveCommandsOf } from '../../../src/dispatch/live/sources.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import type { Words } from '../world/sim-redis.ts'
 import { VALUES } from './tenant.ts'

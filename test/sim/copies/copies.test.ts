@@ -1,7 +1,7 @@
 // Cloned machines beside a running cluster, and the members that must not be taken for clones.
 import { must } from '../../../src/base/assert.ts'
-import { CopyGate } from '../../../src/replication/replica/copy-gate.ts'
-import { CopyStanding } from '../../../src/replication/replica/copy-standing.ts'
+import { CopyGate } from '../../../src/replication/identity/copy-gate.ts'
+import { CopyStanding } from '../../../src/replication/identity/copy-standing.ts'
 import { HAS_ALL_CASES } from '../../support/run-count.ts'
 import { replaceMethod } from '../replace-method.ts'
 import { configure, membersAt, ScenarioCluster, statusOf } from '../replicas/scenario-cluster.ts'

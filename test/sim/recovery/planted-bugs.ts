@@ -1,9 +1,9 @@
 // Known bugs that keep a cluster from recovering, to prove that the recovery check finds them.
-import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
-import type { Client } from '../../../src/services/fairness/deadlines.ts'
-import { NodeLoad } from '../../../src/services/fairness/node-load.ts'
-import { socketInternals } from '../../../src/services/fairness/socket-internals.ts'
-import { WorkLines } from '../../../src/services/fairness/work-lines.ts'
+import { socketInternals } from '../../../src/services/admission/connections/socket-internals.ts'
+import { Deadlines } from '../../../src/services/admission/deadlines.ts'
+import type { Client } from '../../../src/services/admission/deadlines.ts'
+import { NodeLoad } from '../../../src/services/admission/node-load.ts'
+import { WorkLines } from '../../../src/services/admission/work-lines.ts'
 import { replaceMethod } from '../replace-method.ts'
 import type { Scenario } from './recovery.ts'
 

@@ -1,7 +1,7 @@
 // What an idle cluster does, and that it still notices what happens to its nodes.
 import { must } from '../../../src/base/assert.ts'
 import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
-import { SentinelRoles } from '../../../src/redis/cluster/sentinel-roles.ts'
+import { SentinelRoles } from '../../../src/redis/nodes/sentinel-roles.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import { ScenarioCluster, replicaOf } from './scenario-cluster.ts'

@@ -2,8 +2,8 @@
 import { delay } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
+import type { BlobStorage } from '../../../src/services/files/blob-storage.ts'
 import type { MemoryBlobFiles } from '../../support/memory/memory-blob-files.ts'
-import type { BlobStorage } from '../../../src/services/blobs/blob-storage.ts'
 
 const LATENCY_MS_MAX = 5
 

@@ -1,11 +1,11 @@
 // Runs the production listeners for HTTP and Redis clients on the ports of a simulated kernel.
 import type { Clock } from '../../../src/base/clock.ts'
+import { HEAD_READERS, runRequest, worksOverHttp } from '../../../src/dispatch/http-requests.ts'
 import { createHttp } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
-import { HEAD_READERS, runRequest, worksOverHttp } from '../../../src/redis/http-requests.ts'
 import { RedisServer } from '../../../src/redis/server.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
-import type { PlaceInLine, WorkLines } from '../../../src/services/fairness/work-lines.ts'
+import type { PlaceInLine, WorkLines } from '../../../src/services/admission/work-lines.ts'
 import { replaceMethod } from '../replace-method.ts'
 import type { ProcessClock } from './sim-clock.ts'
 import { SimPort } from './sim-kernel.ts'

@@ -1,9 +1,9 @@
 // Repairs simulated nodes with damaged or outdated data, like open-data.ts does for real nodes when they start: removes the data and writes
 // a repair record.
 import { must } from '../../../src/base/assert.ts'
-import { QUARANTINE_PATH } from '../../../src/replication/membership/identity.ts'
-import { REPAIR_PATH, nextRepair } from '../../../src/replication/membership/repair-record.ts'
-import type { RepairRecord, RepairScope } from '../../../src/replication/membership/repair-record.ts'
+import { QUARANTINE_PATH } from '../../../src/replication/identity/identity.ts'
+import { REPAIR_PATH, nextRepair } from '../../../src/replication/identity/repair-record.ts'
+import type { RepairRecord, RepairScope } from '../../../src/replication/identity/repair-record.ts'
 import { MemoryStore } from '../../support/memory/memory-store.ts'
 import type { SimNode } from './sim-node.ts'
 

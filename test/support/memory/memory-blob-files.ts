@@ -1,5 +1,5 @@
 // Blob files in memory, for services that are tested without a disk.
-import type { BlobStorage, Content, KeptContent, NewContent } from '../../../src/services/blobs/blob-storage.ts'
+import type { BlobStorage, Content, KeptContent, NewContent } from '../../../src/services/files/blob-storage.ts'
 
 export class MemoryBlobFiles implements BlobStorage {
   readonly contents = new Map<string, Buffer>()

@@ -1,5 +1,5 @@
 // The status of a scrubber that has not checked anything yet.
-import type { ScrubStatus } from '../../../src/services/cluster/scrubber.ts'
+import type { ScrubStatus } from '../../../src/services/maintenance/scrubber.ts'
 
 const status: ScrubStatus = {
   part: 'waiting',

@@ -1,5 +1,5 @@
 // An HTTP node that Redis clients can connect to as well.
-import type { RedisService } from '../../../src/redis/redis-service.ts'
+import type { RedisService } from '../../../src/dispatch/redis-service.ts'
 import { RedisServer } from '../../../src/redis/server.ts'
 import { HttpNode } from './http-node.ts'
 import type { HttpNodeOptions } from './http-node.ts'

@@ -1,7 +1,7 @@
 // Passes the threads of a stopped node on to the next one, because starting a thread takes longer than most tests.
 import { systemClock } from '../../../src/base/clock.ts'
-import type { Engine } from '../../../src/redis/executor/formats.ts'
-import { Threads } from '../../../src/redis/executor/threads.ts'
+import type { Engine } from '../../../src/executor/formats.ts'
+import { Threads } from '../../../src/executor/threads.ts'
 
 /** With the usual time limit, results would depend on the speed of the machine. */
 const SCRIPT_MS_MAX = 60_000

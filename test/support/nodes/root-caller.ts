@@ -1,5 +1,5 @@
 // The caller that services get for a request with the root key.
-import type { Caller } from '../../../src/services/core/caller.ts'
+import type { Caller } from '../../../src/services/requests/caller.ts'
 import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
 
 export const ROOT_CALLER: Caller = {

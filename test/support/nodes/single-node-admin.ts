@@ -4,7 +4,7 @@ import { planStep } from '../../../src/replication/membership/cluster-plan.ts'
 import { clusterViewOf } from '../../../src/replication/membership/cluster-view.ts'
 import type { MembershipStep } from '../../../src/contract/cluster-routes.ts'
 import type { ClusterView, StepOutcome } from '../../../src/contract/cluster-view.ts'
-import type { ClusterAdmin, LeaveAnswer } from '../../../src/services/cluster/cluster.ts'
+import type { ClusterAdmin, LeaveAnswer } from '../../../src/services/maintenance/cluster.ts'
 
 const SELF = 'node0/6f0fd7a4-3b0a-4b43-9d5c-0f3a2f6c8c11'
 const CLUSTER_ID = 'c2d8b6b0-57a5-4d6e-8f4b-7f6b2f1f2f10'

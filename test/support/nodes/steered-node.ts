@@ -1,8 +1,8 @@
 // A Redis node whose test can let time pass at once, and act between a batch and its commit.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
-import { batchFormat } from '../../../src/redis/executor/formats.ts'
-import type { Batch, TokenTime } from '../../../src/redis/executor/formats.ts'
+import { batchFormat } from '../../../src/executor/formats.ts'
+import type { Batch, TokenTime } from '../../../src/executor/formats.ts'
 import { RedisNode } from './redis-node.ts'
 import { reusedThreads } from './reused-threads.ts'
 

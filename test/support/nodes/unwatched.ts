@@ -1,6 +1,6 @@
 // The parts that a node passes to its services to watch itself and its machine, for tests that do not need them.
 import type { Clock } from '../../../src/base/clock.ts'
-import { ClusterHistory } from '../../../src/services/observe/cluster-history.ts'
+import { ClusterHistory } from '../../../src/services/monitoring/cluster-history.ts'
 import type { ServicesDeps } from '../../../src/services/services.ts'
 
 type Watching = Pick<

@@ -1,7 +1,7 @@
 // What a node says about backups that it cannot read, such as those in a volume that only the backup job mounts.
 import { silentLog } from '../../../src/base/log.ts'
-import { ProtectionService } from '../../../src/services/cluster/protection.ts'
-import type { ProtectionDeps } from '../../../src/services/cluster/protection.ts'
+import { ProtectionService } from '../../../src/services/backup/protection.ts'
+import type { ProtectionDeps } from '../../../src/services/backup/protection.ts'
 
 const STORING = { archivedMs: 9, archiver: { problem: null, atMs: 0 } }
 

@@ -1,7 +1,7 @@
 // What a node keeps for a while must not keep much larger buffers in memory.
 import { Slabs, kept } from '../../../src/base/kept-bytes.ts'
 import { LogEntryCache } from '../../../src/replication/log/entry-cache.ts'
-import { ChangeWindow } from '../../../src/services/changes/change-window.ts'
+import { ChangeWindow } from '../../../src/services/streams/changes/change-window.ts'
 
 const COUNT = 1_000
 const SIZE_BYTES = 200

@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { RequestContext } from '../../../src/http/context.ts'
 import { readBody } from '../../../src/http/middleware/body.ts'
-import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
+import { ByteBudget } from '../../../src/services/admission/memory/byte-budget.ts'
 
 const COUNT = 100_000
 

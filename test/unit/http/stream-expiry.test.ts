@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events'
 import type { RequestContext } from '../../../src/http/context.ts'
 import { untilAccessEnds } from '../../../src/http/serve-stream.ts'
-import type { EventSink } from '../../../src/services/events/subscriber.ts'
+import type { EventSink } from '../../../src/services/streams/events/subscriber.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const ENDS_AT_MS = 60_000

@@ -1,8 +1,8 @@
 // Large responses count towards the memory of their entity until their clients have read them.
 import { EventEmitter } from 'node:events'
 import { sendJson } from '../../../src/http/answers.ts'
-import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
 import type { RequestContext } from '../../../src/http/context.ts'
+import { ByteBudget } from '../../../src/services/admission/memory/byte-budget.ts'
 
 const MIB = 1024 * 1024
 const LARGE = JSON.stringify('x'.repeat(MIB))

@@ -1,8 +1,8 @@
 // A restore raises no alarm while it makes progress, and neither does the first minute of the new cluster.
 import { NO_BASE_YET } from '../../../src/contract/cluster-view.ts'
 import { RestoreProgress } from '../../../src/recovery/restore-progress.ts'
-import { ProtectionService } from '../../../src/services/cluster/protection.ts'
-import type { ProtectionDeps } from '../../../src/services/cluster/protection.ts'
+import { ProtectionService } from '../../../src/services/backup/protection.ts'
+import type { ProtectionDeps } from '../../../src/services/backup/protection.ts'
 import { RecordingLog } from '../../support/memory/recording-log.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 

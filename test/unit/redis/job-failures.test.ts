@@ -1,6 +1,6 @@
 // The limit that has failed a Redis job survives the way from the leader.
 import { LimitError } from '../../../src/base/errors.ts'
-import { errorOfFailure, failedOutcome, outcomeFormat } from '../../../src/redis/executor/formats.ts'
+import { errorOfFailure, failedOutcome, outcomeFormat } from '../../../src/executor/formats.ts'
 import { Refusal, failureOf } from '../../../src/redis/protocol/errors.ts'
 
 function received(outcome: Buffer) {

@@ -1,7 +1,7 @@
 // A late attempt must not run after its sender has an answer. An LPOP that found nothing would take an element that no client receives.
-import type { JobsRequest } from '../../../src/redis/executor/pending-request.ts'
-import { Receipts } from '../../../src/redis/executor/receipts.ts'
-import type { ReceiptsDeps } from '../../../src/redis/executor/receipts.ts'
+import type { JobsRequest } from '../../../src/executor/pending-request.ts'
+import { Receipts } from '../../../src/executor/receipts.ts'
+import type { ReceiptsDeps } from '../../../src/executor/receipts.ts'
 
 test('large replies of other lanes do not let a first attempt run after the second', async () => {
   const receipts = new Receipts({} as ReceiptsDeps)

@@ -1,5 +1,5 @@
 // Simulates kinds of clients on one connection, and counts how long their commands wait for others.
-import { Regrouping } from '../../../src/redis/dispatch/regrouping.ts'
+import { Regrouping } from '../../../src/dispatch/regrouping.ts'
 import { SeededRandom } from '../../support/seeded-random.ts'
 
 const [COMMIT_MS, GROUP_COUNT] = [30, 1_000]

@@ -1,7 +1,7 @@
 // What becomes of a request to the executor after each way in which a batch can end.
 import { insiError } from '../../../src/contract/errors.ts'
-import { firstState, nextStep } from '../../../src/redis/executor/request-state.ts'
-import type { Ending, RequestState } from '../../../src/redis/executor/request-state.ts'
+import { firstState, nextStep } from '../../../src/executor/request-state.ts'
+import type { Ending, RequestState } from '../../../src/executor/request-state.ts'
 import { NoRoom } from '../../../src/redis/protocol/errors.ts'
 
 const WORK = { auditOrigin: '', canStepAside: true, isToken: false, jobCount: 2, parcelBytes: 0, parcelId: 0 }

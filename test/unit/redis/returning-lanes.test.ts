@@ -1,11 +1,11 @@
 // Which requests share the executor's next batch, and how long it waits for the lanes that it has just answered.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { systemRandom } from '../../../src/base/random.ts'
-import { BatchRunner } from '../../../src/redis/executor/batch-runner.ts'
-import { Executor } from '../../../src/redis/executor/executor.ts'
-import type { ExecutorDeps } from '../../../src/redis/executor/executor.ts'
-import type { Work } from '../../../src/redis/executor/formats.ts'
-import type { JobsRequest } from '../../../src/redis/executor/pending-request.ts'
+import { BatchRunner } from '../../../src/executor/batch-runner.ts'
+import { Executor } from '../../../src/executor/executor.ts'
+import type { ExecutorDeps } from '../../../src/executor/executor.ts'
+import type { Work } from '../../../src/executor/formats.ts'
+import type { JobsRequest } from '../../../src/executor/pending-request.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const WORK = { auditOrigin: '', parcelId: 0, isToken: false, isReader: false } as Work

@@ -1,8 +1,8 @@
 // When a node tells its Sentinel clients that another one is gone.
 import { delay } from '../../../src/base/clock.ts'
 import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
-import { SentinelRoles } from '../../../src/redis/cluster/sentinel-roles.ts'
-import type { RoleChange } from '../../../src/redis/cluster/sentinel-roles.ts'
+import { SentinelRoles } from '../../../src/redis/nodes/sentinel-roles.ts'
+import type { RoleChange } from '../../../src/redis/nodes/sentinel-roles.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 test('a partner that freezes while another node returns gets the usual time, and then its clients are told', async () => {

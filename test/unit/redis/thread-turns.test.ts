@@ -1,6 +1,6 @@
 // Tenants share the threads of a pool, in virtual time.
 import { delay } from '../../../src/base/clock.ts'
-import { THREADS_MAX, ThreadTurns } from '../../../src/redis/executor/thread-turns.ts'
+import { THREADS_MAX, ThreadTurns } from '../../../src/executor/thread-turns.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 interface Tenant {

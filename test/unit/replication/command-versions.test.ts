@@ -1,7 +1,7 @@
 // The newest version of commands that all members support.
 import { CommandVersions } from '../../../src/replication/membership/command-versions.ts'
-import { PeerMemory } from '../../../src/replication/membership/peer-memory.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { PeerMemory } from '../../../src/replication/identity/peer-memory.ts'
 import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 
 test('a member whose version is unknown, or too old for a peer, counts as the previous release', async () => {

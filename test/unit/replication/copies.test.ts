@@ -1,12 +1,12 @@
 // What nodes remember about a copy of a running member, and what such a copy may do.
 import { silentLog } from '../../../src/base/log.ts'
 import { heldBy } from '../../../src/node/location-duties.ts'
-import { COPY_NOTE_PATH, CopyNote } from '../../../src/replication/membership/copy-note.ts'
-import { PeerMemory } from '../../../src/replication/membership/peer-memory.ts'
-import { AddressBook } from '../../../src/replication/membership/peers.ts'
+import { AddressBook } from '../../../src/replication/identity/address-book.ts'
+import { CopyGate } from '../../../src/replication/identity/copy-gate.ts'
+import type { CopyGateDeps } from '../../../src/replication/identity/copy-gate.ts'
+import { COPY_NOTE_PATH, CopyNote } from '../../../src/replication/identity/copy-note.ts'
+import { PeerMemory } from '../../../src/replication/identity/peer-memory.ts'
 import type { PeerProcess } from '../../../src/replication/ports.ts'
-import { CopyGate } from '../../../src/replication/replica/copy-gate.ts'
-import type { CopyGateDeps } from '../../../src/replication/replica/copy-gate.ts'
 import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 
 /** A process of the member b. `ids` are the starts on its disk. */

@@ -5,8 +5,8 @@ import path from 'node:path'
 import { must } from '../../../src/base/assert.ts'
 import { silentLog } from '../../../src/base/log.ts'
 import { systemRandom } from '../../../src/base/random.ts'
+import { NodeIdentity } from '../../../src/replication/identity/identity.ts'
 import { FormatHold } from '../../../src/replication/membership/format-hold.ts'
-import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
 
 const MINUTE_MS = 60_000

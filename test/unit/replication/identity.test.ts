@@ -1,5 +1,5 @@
 // The identity file keeps the identity of a node across restarts, crashes, damage and mistakes.
-import { NodeIdentity } from '../../../src/replication/membership/identity.ts'
+import { NodeIdentity } from '../../../src/replication/identity/identity.ts'
 import { createSimDisk, type SimDiskFixture } from '../../sim/world/sim-disk-fixture.ts'
 import { runCount } from '../../support/run-count.ts'
 

@@ -1,10 +1,10 @@
 // The rules for bootstrapping and joining, and for how a leader handles join requests.
 import type { Member, MemberId, RaftStatus } from '../../../src/raft/types.ts'
+import { AddressBook, nodeIdOf } from '../../../src/replication/identity/address-book.ts'
+import type { MeetingPlace } from '../../../src/replication/identity/peer-memory.ts'
 import { decideStart } from '../../../src/replication/membership/bootstrap.ts'
 import type { PeerAnswer } from '../../../src/replication/membership/bootstrap.ts'
 import { planJoin } from '../../../src/replication/replica/membership-keeper.ts'
-import type { MeetingPlace } from '../../../src/replication/membership/peer-memory.ts'
-import { AddressBook, nodeIdOf } from '../../../src/replication/membership/peers.ts'
 import type { ConfiguredPeer } from '../../../src/replication/replica-options.ts'
 
 function answer(nodeId: string, clusterId: string | null, leaderAddress?: string): PeerAnswer {

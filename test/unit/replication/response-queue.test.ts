@@ -1,6 +1,6 @@
 // Responses to forwarded commands wait while there is no space for them in the connection to the follower.
 import type { ProposeResponse } from '../../../src/replication/peer-messages.ts'
-import { ResponseQueue } from '../../../src/replication/replica/forwarding.ts'
+import { ResponseQueue } from '../../../src/replication/proposals/forwarding.ts'
 
 const MIB = 1024 * 1024
 const FOLLOWER = 'follower:7000'

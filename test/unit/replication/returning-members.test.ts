@@ -1,10 +1,10 @@
 // Detection of members whose disk is older than before.
 import { crc32 } from 'node:zlib'
-import { judgeRuns, PeerMemory } from '../../../src/replication/membership/peer-memory.ts'
-import { nextRepair } from '../../../src/replication/membership/repair-record.ts'
-import type { RepairRecord } from '../../../src/replication/membership/repair-record.ts'
-import { isBehind } from '../../../src/replication/replica/returning.ts'
 import { silentLog } from '../../../src/base/log.ts'
+import { judgeRuns, PeerMemory } from '../../../src/replication/identity/peer-memory.ts'
+import { nextRepair } from '../../../src/replication/identity/repair-record.ts'
+import type { RepairRecord } from '../../../src/replication/identity/repair-record.ts'
+import { isBehind } from '../../../src/replication/identity/rolled-back-disks.ts'
 import { createSimDisk } from '../../sim/world/sim-disk-fixture.ts'
 
 const LOG_END = { term: 3, index: 10, lastTerm: 2 }

@@ -1,7 +1,7 @@
 // What happens to keys over time: their use is recorded, expired ones are deleted, and their secret follows the instance secret.
 import { ANY_UPLOAD } from '../../../src/contract/grant.ts'
 import { EXPIRY_POLL_INTERVAL_MS, KEY_USE_RESOLUTION_MS } from '../../../src/contract/limits.ts'
-import { KEY_USE_REPORT_INTERVAL_MS } from '../../../src/services/authorization/api-key-keeper.ts'
+import { KEY_USE_REPORT_INTERVAL_MS } from '../../../src/services/access/api-key-keeper.ts'
 import { configOf } from '../../support/nodes/config-of.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RecordingLog } from '../../support/memory/recording-log.ts'

@@ -1,6 +1,6 @@
 import { must } from '../../../src/base/assert.ts'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
-import type { Caller } from '../../../src/services/core/caller.ts'
+import type { Caller } from '../../../src/services/requests/caller.ts'
 import { configOf } from '../../support/nodes/config-of.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'

@@ -1,7 +1,7 @@
 // How the entities of a node share its memory.
-import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
-import type { Caller } from '../../../src/services/core/caller.ts'
 import { RecentMap } from '../../../src/base/recent-map.ts'
+import { ByteBudget } from '../../../src/services/admission/memory/byte-budget.ts'
+import type { Caller } from '../../../src/services/requests/caller.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
 

@@ -1,7 +1,7 @@
 // What a node checks before it removes deleted data. test/sim/replicas/compaction.test.ts has whole clusters.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { silentLog } from '../../../src/base/log.ts'
-import { CompactionService } from '../../../src/services/cluster/compaction/compaction.ts'
+import { CompactionService } from '../../../src/services/maintenance/compaction/compaction.ts'
 import { ledBy } from '../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 

@@ -1,7 +1,7 @@
 // A deleted alias on a node that does not know about the deletion yet. Requests accepted before the deletion was acknowledged may
 // still be in progress, so the cluster must reject the commands that they propose.
-import { keyIdOf } from '../../../src/services/authorization/tokens.ts'
-import type { Caller } from '../../../src/services/core/caller.ts'
+import { keyIdOf } from '../../../src/services/access/tokens.ts'
+import type { Caller } from '../../../src/services/requests/caller.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
 

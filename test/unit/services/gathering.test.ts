@@ -1,5 +1,5 @@
 // How long a commit waits for more writes.
-import { whenGathered } from '../../../src/services/keys/gathering.ts'
+import { whenGathered } from '../../../src/services/values/gathering.ts'
 
 test.each([
   ['a single write waits for one more turn', 0, 0, 1, 2],

@@ -1,6 +1,6 @@
 // How a node gives out the memory that it is not using.
-import { ByteBudget } from '../../../src/services/fairness/byte-budget.ts'
-import { NodeMemory } from '../../../src/services/fairness/node-memory.ts'
+import { ByteBudget } from '../../../src/services/admission/memory/byte-budget.ts'
+import { NodeMemory } from '../../../src/services/admission/memory/node-memory.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 function nodeUsing(usedBytes: number) {

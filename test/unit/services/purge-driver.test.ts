@@ -1,6 +1,6 @@
-import type { Caller } from '../../../src/services/core/caller.ts'
 import { EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../../src/contract/limits.ts'
-import { PURGE_POLL_INTERVAL_MS } from '../../../src/services/entities/purge-driver.ts'
+import type { Caller } from '../../../src/services/requests/caller.ts'
+import { PURGE_POLL_INTERVAL_MS } from '../../../src/services/tenants/purge-driver.ts'
 import { eventually } from '../../support/eventually.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'

@@ -1,7 +1,7 @@
 // A range deletion consists of several steps. After the first one, no error can say that nothing was changed.
-import { DELETE_RANGE_KEYS_PER_STEP } from '../../../src/services/keys/key-values.ts'
-import { keyIdOf } from '../../../src/services/authorization/tokens.ts'
-import type { Caller } from '../../../src/services/core/caller.ts'
+import { keyIdOf } from '../../../src/services/access/tokens.ts'
+import type { Caller } from '../../../src/services/requests/caller.ts'
+import { DELETE_RANGE_KEYS_PER_STEP } from '../../../src/services/values/key-values.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
 

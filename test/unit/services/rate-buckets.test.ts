@@ -1,4 +1,4 @@
-import { TokenBuckets } from '../../../src/services/rates/buckets.ts'
+import { TokenBuckets } from '../../../src/services/admission/rates/buckets.ts'
 import { RateCluster } from '../../support/nodes/rate-cluster.ts'
 
 const OPTIONS = { entriesMax: 4, unknown: 'full', idleMsMax: 60_000 } as const

@@ -1,6 +1,6 @@
 // What a rate limit promises, although the followers have credit: the cluster behaves like a single bucket.
 import * as fc from 'fast-check'
-import { TokenBuckets } from '../../../src/services/rates/buckets.ts'
+import { TokenBuckets } from '../../../src/services/admission/rates/buckets.ts'
 import { LATENCY_MS_MAX, RateCluster } from '../../support/nodes/rate-cluster.ts'
 import { runCount } from '../../support/run-count.ts'
 

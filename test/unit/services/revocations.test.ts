@@ -10,7 +10,7 @@ import type { AppliedMembers } from '../../../src/contract/replica-status.ts'
 import type { ServiceResponder } from '../../../src/peers/service-messages.ts'
 import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
 import { Waits } from '../../../src/peers/waits.ts'
-import { Revocations } from '../../../src/services/authorization/revocations.ts'
+import { Revocations } from '../../../src/services/access/revocations.ts'
 import { ledBy } from '../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 

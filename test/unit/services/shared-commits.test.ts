@@ -1,6 +1,6 @@
 // Writes that arrive together share a command, and have the same results as if each had its own.
 import { insiError } from '../../../src/contract/errors.ts'
-import type { Caller } from '../../../src/services/core/caller.ts'
+import type { Caller } from '../../../src/services/requests/caller.ts'
 import { ROOT_CALLER } from '../../support/nodes/root-caller.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'

@@ -1,5 +1,5 @@
 // TTLs when wall clocks differ or jump.
-import { StateClock } from '../../../src/services/core/state-clock.ts'
+import { StateClock } from '../../../src/services/requests/state-clock.ts'
 import { serviceNode } from '../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../support/nodes/service-node.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'

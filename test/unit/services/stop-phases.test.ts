@@ -1,4 +1,4 @@
-import { StopPhases } from '../../../src/services/cluster/stop-phases.ts'
+import { StopPhases } from '../../../src/services/maintenance/stop-phases.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 const never = new Promise<boolean>(() => {})

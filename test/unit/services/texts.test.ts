@@ -1,5 +1,5 @@
 import { durationText } from '../../../src/base/time-text.ts'
-import { normalizedName } from '../../../src/services/cluster/ping.ts'
+import { normalizedName } from '../../../src/services/maintenance/ping.ts'
 
 test.each([
   [0, '0s'],

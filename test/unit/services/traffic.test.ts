@@ -1,8 +1,8 @@
 // What a node notes about the traffic of tenants is right at any rate, and its memory is bounded.
-import { CommandFeeds } from '../../../src/services/traffic/command-feeds.ts'
-import { HotKeys } from '../../../src/services/traffic/hot-keys.ts'
-import { SlowCommands } from '../../../src/services/traffic/slow-commands.ts'
 import { systemClock } from '../../../src/base/clock.ts'
+import { CommandFeeds } from '../../../src/services/monitoring/command-feeds.ts'
+import { HotKeys } from '../../../src/services/monitoring/hot-keys.ts'
+import { SlowCommands } from '../../../src/services/monitoring/slow-commands.ts'
 import { STANDARD_DATABASES } from '../../../src/state/database-keys.ts'
 
 let nowMs = 0

@@ -1,6 +1,6 @@
 // Processing large requests in turns, so that one entity can neither fill the memory of a node nor delay others.
-import { Deadlines } from '../../../src/services/fairness/deadlines.ts'
-import { Turns } from '../../../src/services/fairness/turns.ts'
+import { Deadlines } from '../../../src/services/admission/deadlines.ts'
+import { Turns } from '../../../src/services/requests/turns.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
 test('an entity runs a limited number of tasks at a time, in order and without delaying others', async () => {

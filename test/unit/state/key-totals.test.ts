@@ -1,6 +1,6 @@
 // The number of keys of a database is exact, and neither it nor a random key takes more reads in a larger database.
 import { openCacheState } from '../../../src/cache/cache-state.ts'
-import { pickKey } from '../../../src/services/keys/random-key.ts'
+import { pickKey } from '../../../src/services/values/random-key.ts'
 import { encodeHead, isPage, ownExpiryOf } from '../../../src/state/collection-records.ts'
 import type { Command, OperationCommand, Space } from '../../../src/state/commands/commands.ts'
 import { databaseOfKey, storedKeyOf, storedPrefixesOf } from '../../../src/state/database-keys.ts'

@@ -1,5 +1,5 @@
 // Creates operations for the tests of the checkers.
-import type { RecordedOperation } from '../../../src/stress/operation.ts'
+import type { RecordedOperation } from '../../../src/stress/guarantees.ts'
 
 let lastId = 0
 

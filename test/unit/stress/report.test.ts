@@ -1,7 +1,7 @@
 // What people see of a run: the live screen fits on a terminal, and the summary explains a violation.
 import { systemClock } from '../../../src/base/clock.ts'
+import { violation } from '../../../src/stress/guarantees.ts'
 import { MEASURED_KINDS } from '../../../src/stress/measurements.ts'
-import { violation } from '../../../src/stress/operation.ts'
 import { jsonOf, screenOf, summaryOf, Screen, shownLine } from '../../../src/stress/report.ts'
 import { StressRun } from '../../../src/stress/run.ts'
 import type { RunOptions } from '../../../src/stress/run.ts'

@@ -1,7 +1,7 @@
 // What Sentinel clients ask. Every node is a sentinel, and either the master or a replica.
 import { formatAddress } from '../../../base/address.ts'
 import { insiError } from '../../../contract/errors.ts'
-import type { SentinelNode } from '../../cluster/sentinel-roles.ts'
+import type { SentinelNode } from '../../nodes/sentinel-roles.ts'
 import type { ReplyWriter } from '../../protocol/reply-writer.ts'
 import type { RedisConnection } from '../../session/connection.ts'
 import { MASTER_NAMES, isToSentinel, masterOfReplica, onAsked, rolesFor } from '../../session/sentinel-clients.ts'

@@ -1,7 +1,7 @@
 // Shows a tenant the statistics of its commands, in Valkey's formats.
 import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
-import { mayReadEverything, requireAccess, requireTenantManager } from '../../../services/authorization/grants.ts'
-import type { NotedCommand } from '../../../services/traffic/slow-commands.ts'
+import { mayReadEverything, requireAccess, requireTenantManager } from '../../../services/access/grants.ts'
+import type { NotedCommand } from '../../../services/monitoring/slow-commands.ts'
 import { integerOf } from '../../protocol/arguments.ts'
 import { wordsOfCommand } from '../../session/activity.ts'
 import { clientsOf } from '../../session/all-clients.ts'

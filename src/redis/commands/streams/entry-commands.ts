@@ -1,6 +1,6 @@
 // The commands for the entries of streams.
+import { pack } from '../../../collections/nodes.ts'
 import { wrongCount } from '../../protocol/errors.ts'
-import { pack } from '../../trees/nodes.ts'
 import type { Call } from '../call.ts'
 import { command } from '../command.ts'
 import type { Command, Commands } from '../command.ts'

@@ -1,5 +1,5 @@
 // The commands that manage consumer groups and their pending entries.
-import type { Entry } from '../../trees/tree.ts'
+import type { Entry } from '../../../collections/tree.ts'
 import type { Call } from '../call.ts'
 import { DEPENDS_ON_TIME, FOR_WORKERS, command, family } from '../command.ts'
 import type { Commands, More } from '../command.ts'

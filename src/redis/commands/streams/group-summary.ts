@@ -1,10 +1,10 @@
 // Reads the consumer groups of a stored stream without a command, for the list of the longest collections.
 import { InsiError } from '../../../base/errors.ts'
 import { escapeBytes } from '../../../base/escaped-bytes.ts'
+import { Collection, decodeState } from '../../../collections/collection.ts'
+import { OverlayPages } from '../../../collections/overlay-pages.ts'
 import { ACTIVITY_GROUPS_MAX } from '../../../contract/limits.ts'
-import type { ConsumerGroups, HeadReaders } from '../../../services/keys/key-values.ts'
-import { Collection, decodeState } from '../../trees/collection.ts'
-import { OverlayPages } from '../../trees/overlay-pages.ts'
+import type { ConsumerGroups, HeadReaders } from '../../../services/values/key-values.ts'
 import { Group, groupsOf } from './group.ts'
 import { Stream } from './stream.ts'
 

@@ -5,11 +5,11 @@
 //   3  pack(group) | ID               the consumer | when it was delivered | how often
 //   4  pack(group, consumer) | ID     nothing
 import { must } from '../../../base/assert.ts'
-import { pack, unpack } from '../../trees/nodes.ts'
+import { pack, unpack } from '../../../collections/nodes.ts'
+import type { Entry, Tree } from '../../../collections/tree.ts'
 import { fail, shown } from '../options.ts'
 import { ID_BYTES, ID_MAX, idOfKey, keyOfId, ranksOfIds } from './stream.ts'
 import type { Stream, StreamId } from './stream.ts'
-import type { Entry, Tree } from '../../trees/tree.ts'
 
 /** Otherwise, readers that find nothing would change the stream, and wake each other forever. */
 const SEEN_RESOLUTION_MS = 1_000

@@ -1,10 +1,10 @@
 // A stream. Its first tree has the packed fields and values of each entry under its ID, which is stored as 16 bytes. See stream-group.ts for
 // the other trees.
 import { writeLatin1 } from '../../../base/latin1.ts'
+import type { Collection } from '../../../collections/collection.ts'
+import { pack, unpack } from '../../../collections/nodes.ts'
+import type { Entry, Tree } from '../../../collections/tree.ts'
 import type { KeyEvent } from '../../../state/key-events.ts'
-import type { Collection } from '../../trees/collection.ts'
-import { pack, unpack } from '../../trees/nodes.ts'
-import type { Entry, Tree } from '../../trees/tree.ts'
 import type { Call } from '../call.ts'
 import { fail } from '../options.ts'
 

@@ -1,8 +1,8 @@
 // Hashes of the files that a node has, for other nodes.
 import { createHash } from 'node:crypto'
 import { BLOB_READ_BYTES } from '../../../../src/contract/limits.ts'
-import { ContentFetcher } from '../../../../src/services/blobs/content-fetcher.ts'
-import type { ContentFetcherDeps } from '../../../../src/services/blobs/content-fetcher.ts'
+import { ContentFetcher } from '../../../../src/services/files/content-fetcher.ts'
+import type { ContentFetcherDeps } from '../../../../src/services/files/content-fetcher.ts'
 
 test('a large file is opened and read only once, even if another node asks about it again in the meantime', async () => {
   const piece = Buffer.alloc(BLOB_READ_BYTES)

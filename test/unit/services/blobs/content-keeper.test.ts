@@ -1,8 +1,8 @@
 // Which content a node keeps, and when it removes the rest.
 import { BLOB_COMMIT_MS_MAX } from '../../../../src/contract/limits.ts'
-import { BLOB_KEY_RESERVED_MS, ContentKeeper } from '../../../../src/services/blobs/content-keeper.ts'
-import type { ContentKeeperDeps } from '../../../../src/services/blobs/content-keeper.ts'
-import { contentNameOf } from '../../../../src/services/blobs/blob-storage.ts'
+import { contentNameOf } from '../../../../src/services/files/blob-storage.ts'
+import { BLOB_KEY_RESERVED_MS, ContentKeeper } from '../../../../src/services/files/content-keeper.ts'
+import type { ContentKeeperDeps } from '../../../../src/services/files/content-keeper.ts'
 import type { StoredBlob } from '../../../../src/state/state-reader.ts'
 import { ROOT_CALLER as ROOT } from '../../../support/nodes/root-caller.ts'
 import { MemoryBlobFiles } from '../../../support/memory/memory-blob-files.ts'

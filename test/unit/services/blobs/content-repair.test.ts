@@ -1,6 +1,6 @@
 // When missing content stops delaying a new member, and what happens to copies when a node stops.
-import { ContentRepair } from '../../../../src/services/blobs/content-repair.ts'
-import type { ContentRepairDeps } from '../../../../src/services/blobs/content-repair.ts'
+import { ContentRepair } from '../../../../src/services/files/content-repair.ts'
+import type { ContentRepairDeps } from '../../../../src/services/files/content-repair.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 

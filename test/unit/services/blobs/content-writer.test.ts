@@ -1,6 +1,6 @@
 // How much of an upload is in memory.
-import type { NewContent } from '../../../../src/services/blobs/blob-storage.ts'
-import { ContentWriter } from '../../../../src/services/blobs/content-writer.ts'
+import type { NewContent } from '../../../../src/services/files/blob-storage.ts'
+import { ContentWriter } from '../../../../src/services/files/content-writer.ts'
 
 test('a client that sends a few bytes at a time does not fill up the memory', async () => {
   let heldCount = 0

@@ -1,6 +1,6 @@
 // How much disk space an upload can use while it arrives.
-import { ArrivingContent } from '../../../../src/services/blobs/upload-quota.ts'
-import type { UploadQuotaDeps } from '../../../../src/services/blobs/upload-quota.ts'
+import { ArrivingContent } from '../../../../src/services/files/upload-quota.ts'
+import type { UploadQuotaDeps } from '../../../../src/services/files/upload-quota.ts'
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts'
 import { ROOT_ENTITY_ID } from '../../../../src/state/commands/commands.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'

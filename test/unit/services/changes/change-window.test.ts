@@ -7,7 +7,7 @@ import {
   WATCH_RING_REVISIONS_MAX,
   WATCH_UNWATCHED_BYTES_MAX,
   WATCH_UNWATCHED_REVISIONS_MAX,
-} from '../../../../src/services/changes/change-window.ts'
+} from '../../../../src/services/streams/changes/change-window.ts'
 import type { WriteChange } from '../../../../src/state/changes.ts'
 import { encodePieces } from '../../../../src/state/string-pieces.ts'
 import { StringVersion } from '../../../../src/state/string-versions.ts'

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { LimitError } from '../../../../src/base/errors.ts'
 import { WAITING_MS_MAX } from '../../../../src/contract/limits.ts'
-import { waitedForLog } from '../../../../src/services/core/busy-log.ts'
+import { waitedForLog } from '../../../../src/services/requests/backpressure.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 
 test.each([

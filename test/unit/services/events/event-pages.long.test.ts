@@ -1,5 +1,5 @@
 // Pages of stored events with a real state machine.
-import { EventPages, REPLAY_CACHE_BYTES_MAX, REPLAY_EVENTS_MAX } from '../../../../src/services/events/pages.ts'
+import { EventPages, REPLAY_CACHE_BYTES_MAX, REPLAY_EVENTS_MAX } from '../../../../src/services/streams/events/pages.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../../support/nodes/service-node.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'

@@ -1,5 +1,10 @@
 import * as fc from 'fast-check'
-import { TopicIndex, coversTopics, matchesPattern, parsePattern } from '../../../../src/services/events/topics.ts'
+import {
+  TopicIndex,
+  coversTopics,
+  matchesPattern,
+  parsePattern,
+} from '../../../../src/services/streams/events/topics.ts'
 
 test.each([
   ['orders', 'orders', true],

@@ -1,7 +1,7 @@
 // Events that are older than `events.retain` are neither replayed nor kept, even if their tenant no longer publishes.
 import { PREVIOUS_RELEASE } from '../../../../src/config/previous-release.ts'
-import { EVENT_SWEEP_INTERVAL_MS } from '../../../../src/services/entities/purge-driver.ts'
-import type { EventSink } from '../../../../src/services/events/subscriber.ts'
+import type { EventSink } from '../../../../src/services/streams/events/subscriber.ts'
+import { EVENT_SWEEP_INTERVAL_MS } from '../../../../src/services/tenants/purge-driver.ts'
 import { COMMAND_VERSION } from '../../../../src/state/commands/command-codec.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { configOf } from '../../../support/nodes/config-of.ts'

@@ -2,9 +2,9 @@
 import { LIVE_RESULT_BYTES_MAX } from '../../../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../../../src/contract/stream-ends.ts'
 import type { StreamEnd } from '../../../../src/contract/stream-ends.ts'
-import type { LiveSource } from '../../../../src/services/changes/live-pages.ts'
-import type { Caller } from '../../../../src/services/core/caller.ts'
-import type { EventFrame } from '../../../../src/services/events/frame.ts'
+import type { Caller } from '../../../../src/services/requests/caller.ts'
+import type { LiveSource } from '../../../../src/services/streams/changes/live-pages.ts'
+import type { EventFrame } from '../../../../src/services/streams/events/frame.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../../support/nodes/service-node.ts'
 

@@ -1,8 +1,8 @@
 // Subscription slots are acquired and released through the log, and corrected if the state differs from the actual subscribers.
 import { SLOT_CHECK_INTERVAL_MS } from '../../../../src/contract/limits.ts'
-import { Proposer } from '../../../../src/services/core/proposer.ts'
-import { createSlotReclaimer, SubscriptionSlots } from '../../../../src/services/events/subscription-slots.ts'
-import type { LiveMembers } from '../../../../src/services/events/subscription-slots.ts'
+import { Proposer } from '../../../../src/services/requests/proposer.ts'
+import { createSlotReclaimer, SubscriptionSlots } from '../../../../src/services/streams/events/subscription-slots.ts'
+import type { LiveMembers } from '../../../../src/services/streams/events/subscription-slots.ts'
 import { serviceNode, sharedDeps } from '../../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../../support/nodes/service-node.ts'
 import { eventually } from '../../../support/eventually.ts'

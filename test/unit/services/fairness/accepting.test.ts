@@ -3,15 +3,15 @@ import { once } from 'node:events'
 import http from 'node:http'
 import net from 'node:net'
 import tls from 'node:tls'
-import { acceptInBatches } from '../../../../src/services/fairness/accepting.ts'
-import { createConnectionRooms } from '../../../../src/services/fairness/connection-room.ts'
+import { acceptInBatches } from '../../../../src/services/admission/connections/accepting.ts'
+import { createConnectionRooms } from '../../../../src/services/admission/connections/connection-room.ts'
+import { socketInternals } from '../../../../src/services/admission/connections/socket-internals.ts'
 import {
   Deadlines,
   GONE_CONNECTION_MS_MAX,
   LineLoad,
   PAUSE_MS_MIN,
-} from '../../../../src/services/fairness/deadlines.ts'
-import { socketInternals } from '../../../../src/services/fairness/socket-internals.ts'
+} from '../../../../src/services/admission/deadlines.ts'
 import { makeAuthority } from '../../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'

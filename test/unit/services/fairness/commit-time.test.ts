@@ -1,6 +1,6 @@
 // What a commit is expected to take on disks that vary, differ and stall.
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
-import { CommitTime } from '../../../../src/services/fairness/commit-time.ts'
+import { CommitTime } from '../../../../src/services/admission/commit-time.ts'
 import { ledBy } from '../../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 

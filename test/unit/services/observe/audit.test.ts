@@ -1,5 +1,5 @@
-import { AUDIT_SWEEP_INTERVAL_MS } from '../../../../src/services/entities/purge-driver.ts'
 import type { AuditEntry } from '../../../../src/contract/insight-routes.ts'
+import { AUDIT_SWEEP_INTERVAL_MS } from '../../../../src/services/tenants/purge-driver.ts'
 import { configOf } from '../../../support/nodes/config-of.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'

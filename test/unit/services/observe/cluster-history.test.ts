@@ -1,4 +1,4 @@
-import { ClusterHistory, HISTORY_ENTRIES_MAX } from '../../../../src/services/observe/cluster-history.ts'
+import { ClusterHistory, HISTORY_ENTRIES_MAX } from '../../../../src/services/monitoring/cluster-history.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 const member = (node: string, role: 'voter' | 'learner' = 'voter') => ({ id: `${node}/0123456789ab-cdef`, role })

@@ -1,5 +1,5 @@
 // Requests per second of each entity, as counted by one node.
-import { EntityTraffic } from '../../../../src/services/observe/operation-rates.ts'
+import { EntityTraffic } from '../../../../src/services/monitoring/operation-rates.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 const STEADY = 1

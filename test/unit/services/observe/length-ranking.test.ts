@@ -1,6 +1,6 @@
 // The ranking of collections by length, compared with a map that forgets nothing.
 import * as fc from 'fast-check'
-import { LengthRanking, NONE, growthOf, keepsGrowing } from '../../../../src/services/observe/length-ranking.ts'
+import { LengthRanking, NONE, growthOf, keepsGrowing } from '../../../../src/services/monitoring/top-lengths.ts'
 
 const START_MS = 1_000_000_000
 const list = (members: number) => ({ type: 'list', members, expiresAtMs: 0 }) as const

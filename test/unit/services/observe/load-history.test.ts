@@ -1,5 +1,5 @@
 // What a node remembers about the requests of the last hour.
-import { LoadHistory } from '../../../../src/services/observe/request-history.ts'
+import { LoadHistory } from '../../../../src/services/monitoring/request-history.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 const STEP_MS = 10_000

@@ -1,7 +1,7 @@
 // What one node shows about all nodes.
 import { silentLog } from '../../../../src/base/log.ts'
-import type { LimitFacts } from '../../../../src/services/observe/limit-list.ts'
-import { createReports } from '../../../../src/services/observe/node-reports.ts'
+import type { LimitFacts } from '../../../../src/services/monitoring/limit-list.ts'
+import { createReports } from '../../../../src/services/monitoring/node-reports.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 import { unwatched } from '../../../support/nodes/unwatched.ts'
 

@@ -1,7 +1,7 @@
 // The operation rates of the whole cluster, as computed by one node.
 import { Waits } from '../../../../src/peers/waits.ts'
-import { OPERATIONS_WAIT_MS, OperationsService } from '../../../../src/services/observe/operation-rates.ts'
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
+import { OPERATIONS_WAIT_MS, OperationsService } from '../../../../src/services/monitoring/operation-rates.ts'
 import { ledBy } from '../../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 

@@ -1,5 +1,5 @@
 // What the overview says about nodes that the leader, or the node that was asked, does not hear from.
-import { silentNodes } from '../../../../src/services/observe/silent-nodes.ts'
+import { silentNodes } from '../../../../src/services/monitoring/silent-nodes.ts'
 
 const REFUSED = 'connect ECONNREFUSED 10.0.0.3:7000'
 

@@ -1,5 +1,5 @@
 // Which requests a node remembers as slow.
-import { SlowRequests } from '../../../../src/services/observe/request-history.ts'
+import { SlowRequests } from '../../../../src/services/monitoring/request-history.ts'
 import type { StateReader } from '../../../../src/state/state-reader.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'

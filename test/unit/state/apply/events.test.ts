@@ -1,4 +1,4 @@
-import { EVENT_QUOTA_WINDOW_MS } from '../../../../src/state/tables/entity-rows.ts'
+import { EVENT_QUOTA_WINDOW_MS } from '../../../../src/state/tables/small-entity-tables.ts'
 import {
   StateDriver,
   contentOf,

@@ -1,0 +1,137 @@
+// Runs short reads of collections in the main thread.
+import { must } from '../base/assert.ts'
+import { asError } from '../base/errors.ts'
+import { foundAt } from '../executor/attempt.ts'
+import { CollectionCall } from '../executor/collection-call.ts'
+import type { Answer, Question, Seen } from '../executor/formats.ts'
+import { BriefWork } from '../executor/main-thread.ts'
+import { runOperations } from '../executor/operations.ts'
+import { Overlay } from '../executor/overlay.ts'
+import { ENTRY_CEILING } from '../executor/ceiling.ts'
+import { hasFlag } from '../redis/commands/command.ts'
+import type { PlanContext } from '../redis/commands/plan.ts'
+import { textsOf } from '../redis/protocol/arguments.ts'
+import { NoRoom } from '../redis/protocol/errors.ts'
+import { ReplyWriter } from '../redis/protocol/reply-writer.ts'
+import type { RedisConnection } from '../redis/session/connection.ts'
+import { isPageKey, isTimed } from '../state/collection-records.ts'
+import { NotFetched, storeKeysAt } from '../state/fetching.ts'
+import type { Entries } from '../state/state-reader.ts'
+import type { Request } from './request.ts'
+
+/** A command starts over for each record that has to be fetched. One that needs more is left to a thread. */
+const REPEATED_RECORDS_MAX = 32
+
+/** Gives commands the state of this node, as long as they are brief. Then it throws NoRoom. */
+export class BriefReads {
+  /** If it is set, the keys that are read are added to it. */
+  seen: Seen[] | undefined
+  readonly #connection: RedisConnection
+  readonly #entries: Entries
+  readonly #work: BriefWork
+  /** Of the current command. */
+  #recordCount = 0
+  #isTrial = false
+
+  constructor(connection: RedisConnection, entries: Entries, bytesMax?: number) {
+    this.#connection = connection
+    this.#entries = entries
+    this.#work = new BriefWork(bytesMax)
+  }
+
+  get leftBytes(): number {
+    return this.#work.leftBytes
+  }
+
+  callTo(context: PlanContext, out: ReplyWriter, seed = 0, overlay = this.#newOverlay()): CollectionCall {
+    return new CollectionCall({
+      overlay,
+      context,
+      grants: this.#connection.caller.grants,
+      out,
+      seed,
+      replyBytesMax: this.#work.leftBytes,
+    })
+  }
+
+  /** Like run(), but leaves no trace. */
+  tryOut(request: Request, seed: number): Buffer | Error | null {
+    return this.run(request, seed, true)
+  }
+
+  /** Adds the records that the following commands will miss first, as far as there is time, so that they are fetched together. */
+  addMissing({ storeKeys }: NotFetched, following: readonly Request[], seedAt: (at: number) => number): void {
+    for (const [at, request] of following.entries()) {
+      try {
+        if (request.plan === null && this.tryOut(request, seedAt(at)) === null) return
+      } catch (error) {
+        if (!(error instanceof NotFetched)) throw error
+        storeKeys.push(...error.storeKeys)
+      }
+    }
+  }
+
+  /** Null if there is no time left for the command. */
+  run({ args, command, context, plan }: Request, seed: number, isTrial = false): Buffer | Error | null {
+    // A lease of the cache only covers the keys that are named.
+    if (hasFlag(command, 'finds-keys') && !(isTrial && this.#entries === this.#connection.deps.reader)) return null
+    const out = new ReplyWriter()
+    out.version = this.#connection.out.version
+    this.#recordCount = 0
+    this.#isTrial = isTrial
+    try {
+      this.#work.onArguments(args.length)
+      const overlay = this.#newOverlay()
+      if (plan !== null) plan.reply(out, runOperations(overlay, plan.operations))
+      else this.callTo(context, out, seed, overlay).run('get', must(command.run, 'it has no plan'), textsOf(args))
+      this.#work.leftBytes -= out.sizeBytes
+      if (isTrial) return out.take()
+      const { deps, tenant } = this.#connection
+      deps.services.keyReads.add(this.#connection.caller.entityId, overlay.tally)
+      tenant.hitCount += overlay.tally[context.space].hit
+      tenant.missCount += overlay.tally[context.space].miss
+      return out.take()
+    } catch (error) {
+      if (error instanceof NotFetched && this.#recordCount < REPEATED_RECORDS_MAX) throw error
+      return error instanceof NoRoom || error instanceof NotFetched ? null : asError(error)
+    }
+  }
+
+  #newOverlay(): Overlay {
+    const nowMs = this.#connection.deps.services.clock.nowMs()
+    const batch = { nowMs, cacheTtlMs: 0, notifyBits: 0, ceiling: ENTRY_CEILING, idStart: Buffer.alloc(0), records: [] }
+    const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
+    overlay.onVisit = (count) => this.#work.onMembers(count)
+    return overlay
+  }
+
+  #answer(question: Question, nowMs: number): Answer {
+    const { deps } = this.#connection
+    const { entityId } = this.#connection.caller
+    if (question.type === 'cursor')
+      return {
+        type: 'cursor',
+        cursor: this.#isTrial ? 0 : deps.questions.remember({ entityId, space: question.space, after: question.key }),
+      }
+    const scanned = question.type === 'member' ? deps.questions.cursors.use(question.cursor) : undefined
+    if (scanned?.entityId === entityId) return { type: 'member', key: scanned.after }
+    const places = question.type === 'records' ? question.places : []
+    const [place] = places
+    // The primary of the cache only sends the keys that a command names.
+    if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
+    try {
+      const found = foundAt(this.#entries, entityId, place, nowMs)
+      // A field expires without a new revision.
+      if (this.seen && found.isCollection && found.value && isTimed(found.value)) throw new NoRoom()
+      if (this.seen && !isPageKey(place.key))
+        this.seen.push({ space: place.space, key: place.key, revision: found.revision })
+      this.#recordCount += 1
+      this.#work.onRecord(found)
+      return { type: 'records', records: [found] }
+    } catch (error) {
+      if (error instanceof NotFetched)
+        error.storeKeys.push(...storeKeysAt(deps.reader, entityId, places.slice(1, REPEATED_RECORDS_MAX)))
+      throw error
+    }
+  }
+}

@@ -1,0 +1,437 @@
+// Every command of a connection passes through here. The dispatcher authorizes and admits it, chooses its way, writes its reply and counts it.
+import { must } from '../base/assert.ts'
+import { InsiError, asError } from '../base/errors.ts'
+import { insiError } from '../contract/errors.ts'
+import type { CommandReport } from '../executor/command-reports.ts'
+import type { Outcome } from '../executor/formats.ts'
+import type { JobSender } from '../executor/sending/job-sender.ts'
+import type { Later } from '../redis/commands/call.ts'
+import { hasFlag, isForWorkers, waitOf } from '../redis/commands/command.ts'
+import { COMMANDS, lookUp } from '../redis/commands/table.ts'
+import { word } from '../redis/protocol/arguments.ts'
+import {
+  EARLY_SELECT,
+  NO_AUTH,
+  NO_DATABASE,
+  RedisError,
+  closedError,
+  isTemporary,
+  isUnavailable,
+} from '../redis/protocol/errors.ts'
+import { isError } from '../redis/protocol/reply-writer.ts'
+import type { Dispatching, RedisConnection } from '../redis/session/connection.ts'
+import { withEndOfToken } from '../services/access/ended-tokens.ts'
+import { mayBeLoad, waitedForLog } from '../services/requests/backpressure.ts'
+import { SessionAdmission } from './admit.ts'
+import { runBlocking } from './blocking.ts'
+import { isDirect, isSizeRefusal, writeDirectly } from './direct-write.ts'
+import { prepareTransaction, runTransaction } from './exec.ts'
+import { auditFlushes, runFlush } from './flushes.ts'
+import { firstRunOf, groupAt, isGroupable } from './groups.ts'
+import { isIoredisLogin, isSubscribing, mayBeIoredis, turnIoredisAway } from './ioredis-login.ts'
+import { jobOf, replyOf, runJobs } from './job.ts'
+import { untilCostlyRead } from './joined-reads.ts'
+import { readLocally } from './local-read.ts'
+import { Meter } from './meter.ts'
+import { Regrouping } from './regrouping.ts'
+import { REPLY_BYTES_AT_ONCE, contextOf, onlyReads, prepare, requireDatabase } from './request.ts'
+import type { Errand, Reply, Request } from './request.ts'
+import { storedListsOf } from './stored-lists.ts'
+import { track } from './tracking.ts'
+import { hasZeroRate, ratePerSecondOf } from './weights.ts'
+
+/** How HTTP requests begin. Web pages can send them to any port, with commands in their body. */
+export const HTTP_WORDS: ReadonlySet<string> = new Set(['POST', 'HOST:'])
+
+/** Of the commands that serve themselves, these wait for the log, and change nothing if that fails. */
+const REPEATABLE: ReadonlySet<string> = new Set(['AUTH', 'HELLO', 'WATCH', 'SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE'])
+
+type Args = readonly Buffer[]
+
+const accessOf = (request: Request) => (onlyReads(request) ? 'get' : request.command.access)
+const needsReader = (request: Request): boolean => onlyReads(request) || request.command.list !== undefined
+const repeatsItself = ({ args, command }: Request): boolean =>
+  command.serve !== undefined || waitOf(command, args) !== null
+const isEvent = ({ command }: Request): boolean => command.access === 'publish'
+
+export class Dispatcher implements Dispatching {
+  readonly #admission: SessionAdmission
+  readonly #connection: RedisConnection
+  readonly #jobs: JobSender
+  readonly #meter: Meter
+  #regrouping: Regrouping | undefined
+  #answerCount = 0
+  /** A command gets no reply, so the following ones must not get any either. */
+  #isSilent = false
+  /** Why no more commands of this connection run. */
+  #outage: Error | null = null
+  /** What jobs have done beyond what was admitted. */
+  #owed: { dataCount: number; eventCount: number; flushedBits: number; flushedAfter: number } | null = null
+
+  constructor(connection: RedisConnection, jobs: JobSender) {
+    this.#connection = connection
+    this.#jobs = jobs
+    this.#admission = new SessionAdmission(connection)
+    this.#meter = new Meter(connection)
+  }
+
+  answer(received: Args | Error): Promise<void> {
+    const connection = this.#connection
+    const { out, replyMode } = connection
+    if (replyMode === 'ON') return this.#answer(received, true)
+    if (replyMode === 'SKIP') connection.replyMode = 'ON'
+    out.isMuted = true
+    return this.#answer(received, replyMode === 'OFF').finally(() => (out.isMuted = false))
+  }
+
+  #answer(received: Args | Error, mayGroup: boolean): Promise<void> {
+    const connection = this.#connection
+    this.#meter.arrivedMs = connection.arrivedMs
+    if (connection.deps.services.health.isLeaderless) this.#turnAway(insiError('NO_LEADER'))
+    const isOrdinary = connection.isLoggedIn && !connection.isSubscriber && !connection.transaction.isOpen
+    if (received instanceof Error || !mayGroup || !isOrdinary || !isGroupable(received))
+      return this.#answerOne(received)
+    const group = [received, ...connection.following(isGroupable)]
+    const wanted = this.#regrouping?.next(group.length)
+    // A read at the start needs no commit.
+    if (!wanted || COMMANDS.get(word(received[0]))?.access === 'get') return this.#run(group, true)
+    return this.#fill(group, wanted.count, wanted.untilMs).then(() => this.#run(group, true))
+  }
+
+  async #fill(group: Args[], count: number, untilMs: number): Promise<void> {
+    const connection = this.#connection
+    while (group.length < count && (await connection.moreData(untilMs)))
+      group.push(...connection.following(isGroupable))
+    this.#regrouping?.onWaited(group.length >= count)
+  }
+
+  async exec(): Promise<void> {
+    const connection = this.#connection
+    const { out, transaction } = connection
+    try {
+      if (transaction.isBroken) throw new RedisError('EXECABORT Transaction discarded because of previous errors.')
+      if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
+      await this.#meter.checkingKey(this.#despiteLoad(() => connection.authenticated()))
+      const requests = await prepareTransaction(connection, this.#admission)
+      await this.#enterLine(requests)
+      this.#meter.onAdmitted()
+      if (connection.tracker !== null) await track(connection.tracker, requests, true)
+      this.#holdOwnMessages(requests)
+      // An AUTH changes who would be charged.
+      const runOwn = (args: Args) => {
+        connection.ticket.end()
+        return this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
+      }
+      const onFailed = (runningMs: number): void => this.#meter.onFailedTransaction(requests, runningMs)
+      await this.#despiteLoad(() => runTransaction(this.#errand, requests, runOwn, onFailed))
+      // CLIENT TRACKING runs after the transaction's reads.
+      const { tracker } = connection
+      if (tracker !== null && requests.some(({ command }) => command.fullName === 'client|tracking'))
+        await track(tracker, requests, true).then(() => tracker.onLateRead())
+    } finally {
+      transaction.end()
+    }
+  }
+
+  async compile(text: Buffer): Promise<Buffer> {
+    const part = { command: { args: [Buffer.from('SCRIPT')], text }, hints: [] }
+    return replyOf(await this.#jobs.runHere(jobOf(this.#errand, [part])))
+  }
+
+  async #answerOne(received: Args | Error): Promise<void> {
+    const connection = this.#connection
+    const { isLoggedIn, isSubscriber, out, transaction } = connection
+    const args = received instanceof Error ? [] : received
+    const name = word(args[0])
+    if (HTTP_WORDS.has(name)) return connection.quit()
+    const named = COMMANDS.get(name)
+    const isQueued = transaction.isOpen && !hasFlag(named, 'not-queued')
+    const lacksLogin = !isLoggedIn && !hasFlag(named, 'before-login')
+    if (lacksLogin && this.#outage === null) connection.logFailedLogin()
+    try {
+      if (received instanceof Error) throw received
+      if (lacksLogin) throw this.#outage ?? new RedisError(NO_AUTH)
+      if (isSubscriber && !hasFlag(named, 'while-subscribed')) {
+        const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
+        throw new RedisError(`ERR Can't execute '${name.toLowerCase()}': only ${allowed} are allowed in this context`)
+      }
+      if (!isQueued) return await this.#runOne(args)
+      if (this.#outage !== null) throw this.#outage
+      const entry = lookUp(args)
+      if (entry.fullName === 'client|reply')
+        throw new RedisError("ERR Command 'client|reply' not allowed inside a transaction")
+      requireDatabase(connection, entry)
+      transaction.add(name, args)
+      out.status('QUEUED')
+    } catch (error) {
+      if (isQueued) transaction.break()
+      this.#meter.countRejected(named, asError(error))
+      this.#refuse(args, error)
+    }
+  }
+
+  #runOne(args: Args): Promise<void> {
+    const named = COMMANDS.get(word(args[0])) ?? lookUp(args)
+    return this.#run([args], (named.children?.get(word(args[1])) ?? named).access !== null)
+  }
+
+  /** Answers all commands, unless the connection ends. Steps that rarely wait return no promise, because every `await` slows down a GET. */
+  async #run(all: readonly Args[], needsCaller: boolean): Promise<void> {
+    const connection = this.#connection
+    const meter = this.#meter
+    const checked = needsCaller ? this.#checkCaller() : null
+    const refusal = checked instanceof Promise ? await meter.checkingKey(checked) : checked
+    const context = contextOf(connection)
+    const requests = all.map((args) => prepare(connection, args, context))
+    if (connection.tracker !== null) await track(connection.tracker, requests)
+    this.#holdOwnMessages(requests)
+    let admittedCount = 0
+    let refusedEnd = refusal === null ? 0 : requests.length
+    for (this.#answerCount = 0; this.#answerCount < requests.length && !connection.hasQuit;) {
+      const start = this.#answerCount
+      meter.begin()
+      const found =
+        start < refusedEnd ? firstRunOf(requests.slice(start, refusedEnd), accessOf) : this.#groupAt(requests, start)
+      const group = found instanceof Promise ? await found : found
+      const end = start + group.length
+      connection.lastCommand = group[group.length - 1]?.command.fullName ?? ''
+      try {
+        const error = this.#outage ?? refusal ?? group[0]?.error
+        if (error) throw error
+        if (connection.isClosed && group.every(needsReader)) throw closedError()
+        const isResumed = start < admittedCount
+        const admitted = this.#takeTokens(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
+        if (admitted !== undefined) await admitted
+        admittedCount = Math.max(admittedCount, end)
+        const entered = this.#enterLine(group)
+        if (entered !== undefined) await entered
+        await this.#sendOnItsWay(group)
+      } catch (error) {
+        // The rest of the group has not run then, and perhaps only one kind of its commands is refused.
+        if (isSizeRefusal(error) && firstRunOf(group, accessOf).length < group.length) refusedEnd = end
+        else if (
+          !mayBeLoad(error) ||
+          error === (this.#outage ?? refusal) ||
+          group.some(repeatsItself) ||
+          !(await this.#waitedForLog(error))
+        )
+          if (group[0]?.command.name === 'AUTH') await this.#refuseLogin(group[0], asError(error))
+          else for (const request of requests.slice(this.#answerCount, end)) this.#reply(request, asError(error))
+      }
+      this.#admission.end()
+      meter.end()
+    }
+    if (this.#owed !== null) await this.#settle()
+  }
+
+  /** A client gets the reply to PUBLISH before its own message. */
+  #holdOwnMessages(requests: readonly Request[]): void {
+    const mayPublish = ({ command }: Request): boolean => command.access === 'publish' || command.script !== undefined
+    if (this.#connection.subscriptions.count > 0 && requests.some(mayPublish)) this.#connection.holdMessages()
+  }
+
+  /** Null if the connection may still use its key. */
+  #checkCaller(): Later<Error | null> {
+    try {
+      const caller = this.#outage === null && this.#connection.authenticated()
+      return caller instanceof Promise
+        ? caller.then(
+            () => null,
+            async (error: unknown) => ((await this.#waitedForLog(error)) ? this.#checkCaller() : asError(error)),
+          )
+        : null
+    } catch (error) {
+      return asError(error)
+    }
+  }
+
+  /** Whether to try again. Over HTTP, or if the node is no longer ready, a refusal helps the client more. */
+  async #waitedForLog(error: unknown): Promise<boolean> {
+    const connection = this.#connection
+    const { client, deps } = connection
+    const { isLeaderless, isWorseThanOthers } = deps.services.health
+    if (this.#outage !== null || !client.canWaitForLog || isLeaderless || isWorseThanOthers) return false
+    if (!(await waitedForLog(deps, error))) return false
+    connection.noteQueued()
+    return connection.mayRun && !connection.hasQuit && !connection.hasMoved()
+  }
+
+  /** Repeats `work` as long as it has answered no command. */
+  readonly #despiteLoad = async <Result>(work: () => Later<Result>): Promise<Result> => {
+    for (const answerCount = this.#answerCount; ;) {
+      try {
+        return await work()
+      } catch (error) {
+        if (this.#answerCount !== answerCount || !(await this.#waitedForLog(error))) throw error
+      }
+    }
+  }
+
+  #groupAt(requests: readonly Request[], start: number): Later<readonly Request[]> {
+    if (requests.length === 1) return requests
+    // A pipeline that has begun needs regular replies, or its client gives up and sends all of it again.
+    const hasBegun = start > 0 || this.#connection.isInPipeline
+    const whole = groupAt(requests, start, hasBegun ? ratePerSecondOf(this.#connection) : Infinity)
+    const group = whole.some(isEvent) && hasZeroRate(this.#connection) ? firstRunOf(whole, isEvent) : whole
+    return group.findIndex(onlyReads) > 0 ? untilCostlyRead(this.#connection, group) : group
+  }
+
+  /** Waits for the rate limits. If a group has stopped halfway, or many replies are waiting, the client first has to read those. */
+  #takeTokens(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
+    const connection = this.#connection
+    const wait = () => this.#admission.takeTokens(requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
+    if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
+    return connection
+      .flush()
+      .then(() => connection.nextTurn())
+      .then(wait)
+  }
+
+  /** Returns a promise only if the commands have to wait. */
+  #enterLine(requests: readonly Request[]): Promise<void> | undefined {
+    return this.#admission.enter(requests)?.finally(() => this.#meter.onAdmitted())
+  }
+
+  /** Answers the first requests of a group. */
+  #sendOnItsWay(group: readonly Request[]): Promise<void> | void {
+    const first = must(group[0], 'a group is not empty')
+    const { args, command, context } = first
+    if (command.access === 'deleteRange') return runFlush(this.#errand, first)
+    if (command.serve ?? command.list) return this.#serve(first)
+    if (command.access === null) return this.#reply(first, [])
+    const errand = this.#errand
+    if (context.space === 'cache' && command.wait !== undefined && isForWorkers(command))
+      this.#connection.deps.services.cachedQueues.note(errand.caller.entityId, context.number)
+    const wait = waitOf(command, args)
+    if (wait !== null) this.#meter.onBlocking(first)
+    // The time that a client has blocked is not latency.
+    if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.onWake())
+    if (group.every(onlyReads)) return this.#meter.traced(() => readLocally(errand, group))
+    if (!group.every(isDirect)) return this.#runJobs(errand, group)
+    return this.#meter
+      .traced(() => writeDirectly(errand, group))
+      .then((isDone) => (isDone ? undefined : runJobs(errand, group)))
+  }
+
+  async #runJobs(errand: Errand, group: readonly Request[]): Promise<void> {
+    const { startedMs: startMs } = this.#meter
+    await runJobs(errand, group)
+    const { activeMs, deps } = this.#connection
+    this.#regrouping ??= new Regrouping()
+    this.#regrouping.onAnswered({ count: group.length, startMs, activeMs, endMs: deps.clock.monotonicMs() })
+  }
+
+  /** For commands that write their own reply. */
+  async #serve(request: Request): Promise<void> {
+    const connection = this.#connection
+    const { out, pace } = connection
+    const { access, list, name, serve } = request.command
+    await pace.pause()
+    const startBytes = out.sizeBytes
+    try {
+      const run = () =>
+        list && access ? list(storedListsOf(connection, access), request.args, out) : serve?.(connection, request.args)
+      await (REPEATABLE.has(name) ? this.#despiteLoad(run) : run())
+    } finally {
+      for (const { length } of request.args) pace.spend(length, 1)
+      pace.spend(Math.max(0, out.sizeBytes - startBytes))
+    }
+    this.#answerCount += 1
+    this.#meter.count(request)
+  }
+
+  get #errand(): Errand {
+    const connection = this.#connection
+    return {
+      connection,
+      caller: connection.caller,
+      jobs: this.#jobs,
+      despiteLoad: this.#despiteLoad,
+      answer: this.#reply,
+      report: this.#report,
+    }
+  }
+
+  readonly #reply = (request: Request, reply: Reply, report?: CommandReport): void => {
+    const { out } = this.#connection
+    this.#answerCount += 1
+    if (this.#isSilent) return
+    try {
+      if (reply instanceof Error) throw reply
+      if (Buffer.isBuffer(reply)) out.raw(reply)
+      else request.plan?.reply(out, reply)
+    } catch (error) {
+      // Programs that publish messages do not expect errors, and many would end.
+      if (request.command.access === 'publish' && isUnavailable(error)) {
+        out.null()
+        this.#turnAway(error)
+      } else if (this.#isCutOff(request, error)) {
+        this.#isSilent = true
+        this.#connection.quit()
+      } else this.#refuse(request.args, error)
+      return this.#meter.count(request, asError(error), report)
+    }
+    if (!Buffer.isBuffer(reply)) this.#meter.countReads(request, reply)
+    this.#meter.count(request, Buffer.isBuffer(reply) && isError(reply) ? reply : undefined, report)
+  }
+
+  async #refuseLogin(request: Request, error: Error): Promise<void> {
+    const connection = this.#connection
+    if (connection.isLoggedIn || !this.#turnAway(error) || !(await isIoredisLogin(connection)))
+      return this.#reply(request, error)
+    this.#answerCount += 1
+    this.#meter.count(request, error)
+    await turnIoredisAway(connection, request.args, error)
+  }
+
+  #refuse(args: Args, error: unknown): void {
+    const connection = this.#connection
+    const [name, number] = args
+    // ioredis 5 repeats a SUBSCRIBE that got no reply, but does not catch its error.
+    if (isSubscribing(args) && connection.isLoggedIn && mayBeIoredis(connection, error) && this.#turnAway(error))
+      return connection.quit()
+    // A failed SELECT of the current database is harmless, because the client is already where it wants to be.
+    if (word(name) === 'SELECT' && Number(word(number) || Number.NaN) !== connection.database.number)
+      connection.selectError = connection.isLoggedIn ? NO_DATABASE : EARLY_SELECT
+    connection.out.error(`${this.#turnAway(error) ? 'LOADING ' : ''}${connection.errorText(error)}`)
+    if (error instanceof InsiError && error.code === 'AUTHENTICATION_FAILED') {
+      connection.logFailedLogin(undefined, withEndOfToken(error, connection.owner).details)
+      connection.client.endSoon()
+    }
+  }
+
+  /** Clients of a single Redis survive LOADING and a closed connection. Returns whether the client gets these. */
+  #turnAway(error: unknown): boolean {
+    const connection = this.#connection
+    if (!isTemporary(error) || !connection.client.canReconnect || connection.isInReply) return false
+    this.#outage ??= error
+    connection.finish()
+    return true
+  }
+
+  /** Whether to close the connection without a reply, which is how clients expect to learn of an unknown outcome. */
+  #isCutOff({ command }: Request, error: unknown): boolean {
+    const { client, deps } = this.#connection
+    if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || !client.canReconnect) return false
+    return command.wait !== undefined || deps.replicator.status().leader === null
+  }
+
+  readonly #report = ({ eventCount, flushedAfter, flushedBits, operationCount }: Outcome): void => {
+    const owed = (this.#owed ??= { dataCount: 0, eventCount: 0, flushedBits: 0, flushedAfter: 0 })
+    owed.dataCount += Math.max(0, operationCount - 1)
+    owed.eventCount += eventCount
+    owed.flushedAfter ||= flushedAfter
+    owed.flushedBits |= flushedBits
+  }
+
+  async #settle(): Promise<void> {
+    const { dataCount = 0, eventCount = 0, flushedAfter = 0, flushedBits = 0 } = this.#owed ?? {}
+    this.#owed = null
+    if (flushedBits !== 0) await auditFlushes(this.#connection, flushedBits, flushedAfter)
+    try {
+      await this.#admission.charge(dataCount, eventCount)
+    } catch {
+      // The client has its replies, so if it loses access now, its next command says so.
+    }
+  }
+}

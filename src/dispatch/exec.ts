@@ -1,0 +1,277 @@
+// Runs a transaction in one of the three ways. The commands that only concern the connection run afterward.
+import { must } from '../base/assert.ts'
+import { InsiError } from '../base/errors.ts'
+import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../contract/limits.ts'
+import type { Job, JobCommand, JobPart, Outcome } from '../executor/formats.ts'
+import { authorize } from '../redis/commands/access.ts'
+import { keyNamesOf } from '../redis/commands/command.ts'
+import { compareOf, isRead } from '../redis/commands/plan.ts'
+import { databaseNumberOf, placesOf, word } from '../redis/protocol/arguments.ts'
+import { RedisError, isRefusal } from '../redis/protocol/errors.ts'
+import { channelOf } from '../redis/protocol/messages.ts'
+import { ReplyWriter, asResp2, isError } from '../redis/protocol/reply-writer.ts'
+import type { RedisConnection } from '../redis/session/connection.ts'
+import { writeMessage } from '../redis/session/subscriptions.ts'
+import { argsOf } from '../redis/session/transaction.ts'
+import type { Queued } from '../redis/session/transaction.ts'
+import { isRenewal } from '../services/requests/caller.ts'
+import type { SessionAdmission } from './admit.ts'
+import { isDirect, writeTogether } from './direct-write.ts'
+import { noteMiss, readEarly } from './early-reads.ts'
+import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
+import { readAll, readInThread } from './local-read.ts'
+import { answerWith, contextOf, isLong, operationsOf, prepare } from './request.ts'
+import type { Errand, Request } from './request.ts'
+
+/** Others get a turn after this many replies. */
+const STEPS_PER_TURN = 16
+const ARGUMENTS_PER_TURN = 4 * BRIEF_KEYS_MAX
+/** Checking a key takes about as long as handling this much. */
+const LOGIN_BYTES = 1024
+const REPLIES_TOO_LARGE = `ERR the replies of the transaction are too large. The limit is ${OWN_REPLY_BYTES_MAX} bytes`
+const NONE = [] as const
+
+/** What a command adds to the job. Null if it only concerns the connection. */
+type Part = JobPart | Error | null
+type RunOwn = (args: readonly Buffer[]) => Promise<void>
+type OnFailed = (runningMs: number) => void
+
+const usesData = ({ command }: Request): boolean => command.access !== null && command.serve === undefined
+
+/** A command of a long transaction without its plan, which would need much more memory. It is also its own part of the job. */
+class LeanRequest implements Request, JobCommand {
+  readonly command: Request['command']
+  readonly context: Request['context']
+  readonly rules: Request['rules']
+  readonly plan = null
+  readonly places = NONE
+  readonly error = null
+  text: Buffer | null = null
+  readonly #queued: Queued
+
+  constructor(queued: Queued, { command, context, rules }: Request) {
+    this.#queued = queued
+    this.command = command
+    this.context = context
+    this.rules = rules
+  }
+
+  get args(): readonly Buffer[] {
+    return argsOf(this.#queued)
+  }
+}
+
+/** Prepares and admits the commands. Throws if none of them may run. */
+export async function prepareTransaction(connection: RedisConnection, admission: SessionAdmission): Promise<Request[]> {
+  const { commands } = connection.transaction
+  const requests: Request[] = []
+  let context = contextOf(connection)
+  let [unadmitted, argumentCount, isLean]: [Request[], number, boolean] = [[], 0, false]
+  for (const queued of commands) {
+    const args = argsOf(queued)
+    const request = prepare(connection, args, context)
+    const { command, error } = request
+    if (error !== null && usesData(request) && (error instanceof InsiError || isRefusal(error))) throw error
+    if (command.name === 'SELECT') context = contextOf(connection, numberOr(args[1], context.number))
+    // A commit belongs to one API key, so the commands after it would use the data of the previous one.
+    const mayLogIn = error === null && command.serve !== undefined
+    if (mayLogIn && requests.length < commands.length - 1 && (await changesKey(connection, args)))
+      throw new RedisError('EXECABORT Transaction discarded because only its last command can change the login.')
+    if (isLong(command, args)) await authorizeLong(connection, request)
+    const isPlain = error === null && usesData(request) && command.access !== 'publish'
+    requests.push(isLean && isPlain ? new LeanRequest(queued, request) : request)
+    if (usesData(request)) unadmitted.push(request)
+    argumentCount += args.length
+    if (argumentCount < ARGUMENTS_PER_TURN) continue
+    await admission.takeTokens(unadmitted, connection.deps.clock.monotonicMs())
+    await connection.nextTurn()
+    ;[unadmitted, argumentCount, isLean] = [[], 0, true]
+  }
+  await admission.takeTokens(unadmitted, connection.deps.clock.monotonicMs())
+  return requests
+}
+
+/** The thread would only fail this command, and run the others. */
+async function authorizeLong(connection: RedisConnection, { args, command, context, rules }: Request): Promise<void> {
+  if (rules === null || connection.caller.grants.length === 0) return
+  const names = keyNamesOf(command, args)
+  for (let at = 0; at < names.length; at += BRIEF_KEYS_MAX) {
+    authorize(connection.caller, rules, placesOf(names.slice(at, at + BRIEF_KEYS_MAX), context))
+    await connection.nextTurn()
+  }
+}
+
+/** Writes the reply to EXEC. `runOwn` runs a command that uses no data. `onFailed` is called if its job fails as a whole. */
+export async function runTransaction(
+  errand: Errand,
+  requests: readonly Request[],
+  runOwn: RunOwn,
+  onFailed: OnFailed,
+): Promise<void> {
+  const { caller, connection } = errand
+  const { deps, out, transaction } = connection
+  const { watched } = transaction
+  if (watched.length > 0 && (await transaction.hasNewKeys(caller))) return out.nullArray()
+  if (!requests.every(isDirect)) return runAsJob(errand, requests, runOwn, onFailed)
+  const operations = operationsOf(requests)
+  if (operations.length > BRIEF_KEYS_MAX) return runAsJob(errand, requests, runOwn, onFailed)
+  const outcome =
+    watched.length === 0 && operations.every(isRead)
+      ? await deps.services.transactions.read(caller, operations, (read) => ({
+          succeeded: true,
+          results: readAll(operations, read),
+        }))
+      : await writeTogether(errand, operations, watched.map(compareOf))
+  if (!outcome?.results) return runAsJob(errand, requests, runOwn, onFailed)
+  if (!outcome.succeeded) return out.nullArray()
+  out.array(requests.length)
+  answerWith(errand, requests, outcome.results)
+}
+
+async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<typeof runTransaction>): Promise<void> {
+  const { deps, out, transaction } = errand.connection
+  const parts = await partsOf(errand, requests)
+  const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
+  // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
+  const isUpgrading = requests.some((one) => one.command.name === 'HELLO' && word(one.args[1]) === '3')
+  const version = isUpgrading ? 3 : out.version
+  const isLocal =
+    transaction.watched.length === 0 &&
+    requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
+  const send = (some: readonly JobPart[], watched: Job['watched']): Promise<Outcome> => {
+    const job = jobOf(errand, some, { version, watched })
+    return (isLocal ? readInThread(errand, job) : errand.jobs.run(job)).catch((error: unknown) => {
+      onFailed(sent.reduce((sumMs, part) => sumMs + (reportOf(part)?.runningMs ?? 0), 0))
+      throw error
+    })
+  }
+  const withoutLargeReplies = async (): Promise<Outcome | null> => {
+    const early = await readEarly(errand.connection, requests)
+    if (early.replies.size === 0) return null
+    const known = requests.map((request) => early.replies.get(request))
+    const rest = await send(
+      sent.filter((_, at) => known[at] === undefined),
+      early.watched,
+    )
+    const left = rest.replies?.values()
+    if (left === undefined) noteMiss(errand.connection)
+    return left ? { ...rest, replies: known.map((one) => one ?? must(left.next().value, 'it has a reply')) } : null
+  }
+  // A single node stores no replies.
+  const mayReadEarly =
+    !isLocal &&
+    transaction.watched.length === 0 &&
+    sent.length === requests.length &&
+    deps.replicator.channel.memberCount > 1
+  const outcome = (mayReadEarly && (await withoutLargeReplies())) || (await send(sent, transaction.watched))
+  const { replies } = outcome
+  if (replies === null) return out.nullArray()
+  errand.report(outcome)
+  await writeReplies(errand, requests, runOwn, { parts, replies, version })
+}
+
+/** One for each request. */
+async function partsOf(errand: Errand, requests: readonly Request[]): Promise<Part[]> {
+  const { caller, connection } = errand
+  const { deps } = connection
+  const parts: Part[] = []
+  for (const request of requests) {
+    if ((parts.length + 1) % BRIEF_KEYS_MAX === 0) await connection.nextTurn()
+    if (request instanceof LeanRequest) {
+      const part = request.command.script ? await partOrErrorOf(errand, request) : null
+      if (part !== null && !(part instanceof Error)) request.text = part.command.text
+      parts.push(part instanceof Error ? part : { command: request, hints: NONE })
+      continue
+    }
+    const { args, command } = request
+    // A later command of this transaction may need it.
+    if (command.fullName === 'script|load') deps.questions.loadScript(caller, must(args[2], 'it has a text'))
+    // The executor and the connection both have to know of a SELECT.
+    parts.push(usesData(request) || command.name === 'SELECT' ? await partOrErrorOf(errand, request) : null)
+  }
+  return parts
+}
+
+/** Merges the replies of the job, which are in the protocol `version`, with those of the connection's own commands. */
+async function writeReplies(
+  { answer, connection }: Errand,
+  requests: readonly Request[],
+  runOwn: RunOwn,
+  {
+    parts,
+    replies,
+    version,
+  }: { readonly parts: readonly Part[]; readonly replies: readonly Buffer[]; readonly version: number },
+): Promise<void> {
+  const { deps, out, subscriptions } = connection
+  const has = (name: string): boolean => requests.some(({ command }) => command.name === name)
+  // Subscriptions begin after the transaction's own events, so the connection writes those messages itself.
+  const subscribes = subscriptions.count === 0 && has('PUBLISH') && (has('SUBSCRIBE') || has('PSUBSCRIBE'))
+  if (subscribes) await deps.replicator.readBarrier().catch(() => {})
+  const messages = new ReplyWriter()
+  const left = replies.values()
+  let refusedCount = 0
+  await connection.inOneReply(async () => {
+    out.array(requests.length)
+    const endBytes = replies.reduce((sum, { length }) => sum + length, out.sizeBytes + OWN_REPLY_BYTES_MAX)
+    for (const [at, request] of requests.entries()) {
+      if ((at + 1) % STEPS_PER_TURN === 0) await connection.nextTurn()
+      const part = parts[at]
+      const reply = part instanceof Error ? part : part && left.next().value
+      if (reply instanceof Error) answer(request, reply)
+      else if (reply && usesData(request)) {
+        answer(request, withReceivers(request, version === out.version ? reply : asResp2(reply)), reportOf(part))
+        if (subscribes && request.command.name === 'PUBLISH' && !isError(reply))
+          addOwnMessage(connection, messages, request.args)
+      } else if (reply || out.sizeBytes <= endBytes) await runOwn(request.args)
+      // Only the first error is explained and counted, because there can be millions.
+      else if ((refusedCount += 1) === 1)
+        answer(request, new RedisError(REPLIES_TOO_LARGE, { limit: 'transactionReplies' }))
+      else out.error(REPLIES_TOO_LARGE)
+    }
+    out.raw(messages.take())
+  })
+}
+
+function addOwnMessage(
+  connection: RedisConnection,
+  messages: ReplyWriter,
+  [, channel, message]: readonly Buffer[],
+): void {
+  const topic = channelOf(must(channel, 'it has run'))
+  messages.version = connection.out.version
+  for (const head of connection.subscriptions.mayGet(topic) ? connection.subscriptions.headsOf(topic) : []) {
+    if (messages.sizeBytes <= OWN_REPLY_BYTES_MAX) writeMessage(messages, head, must(message, 'it has run'))
+    else if (!connection.client.isLeaving) {
+      // Like any subscriber that would miss messages, it is disconnected.
+      connection.noteLimit('transactionReplies')
+      connection.finish()
+    }
+  }
+}
+
+/** Whether the command is an AUTH or HELLO that logs in with another valid key. */
+async function changesKey({ caller, deps, pace }: RedisConnection, args: readonly Buffer[]): Promise<boolean> {
+  const name = word(args[0])
+  const tokens =
+    name === 'AUTH' ? args.slice(-1) : args.filter((_, at) => name === 'HELLO' && word(args[at - 2]) === 'AUTH')
+  for (const token of tokens) {
+    pace.spend(LOGIN_BYTES + token.length)
+    await pace.pause()
+    try {
+      const next = await deps.services.authenticator.authenticate(String(token))
+      if (next.presentedKeyUuid !== caller.presentedKeyUuid || !isRenewal(next, caller)) return true
+    } catch (error) {
+      if (!(error instanceof InsiError) || error.code !== 'AUTHENTICATION_FAILED') throw error
+    }
+  }
+  return false
+}
+
+function numberOr(text: Buffer | undefined, otherwise: number): number {
+  try {
+    return databaseNumberOf(text)
+  } catch {
+    return otherwise
+  }
+}

@@ -1,0 +1,87 @@
+// The way through the executor, for scripts, changes of collections, and the commands between them.
+import { must } from '../base/assert.ts'
+import { asError } from '../base/errors.ts'
+import { BRIEF_KEYS_MAX } from '../contract/limits.ts'
+import type { CommandReport } from '../executor/command-reports.ts'
+import { UNWANTED } from '../executor/formats.ts'
+import type { Job, JobPart, Outcome, Place, Submitted } from '../executor/formats.ts'
+import type { Later } from '../redis/commands/call.ts'
+import { hashOf } from '../redis/commands/scripts.ts'
+import { integerOf, placesOf } from '../redis/protocol/arguments.ts'
+import { RedisError, isUnavailable } from '../redis/protocol/errors.ts'
+import { isError } from '../redis/protocol/reply-writer.ts'
+import { accepted } from '../state/commands/commands.ts'
+import { REPLY_BYTES_AT_ONCE } from './request.ts'
+import type { Errand, Reply, Request } from './request.ts'
+
+const NO_BYTES = Buffer.alloc(0)
+
+/** Answers the first requests. */
+export async function runJobs(errand: Errand, requests: readonly Request[]): Promise<void> {
+  const { answer, connection, jobs, report } = errand
+  const parts: (JobPart | Error)[] = []
+  for (const one of requests) parts.push(await partOrErrorOf(errand, one))
+  let isCut = false
+  const isWanted = (): boolean => !isCut && !connection.hasQuit
+  const running = parts.map((part) =>
+    part instanceof Error ? part : jobs.run({ ...jobOf(errand, [part]), isWanted }).catch(asError),
+  )
+  for (const request of requests) {
+    const part = parts.shift()
+    // Each reply is written and forgotten as soon as possible, because it can be large.
+    const outcome = await must(running.shift(), 'each request has a job')
+    if (outcome === UNWANTED) break
+    if (outcome instanceof Error) {
+      isCut ||= isUnavailable(outcome)
+      answer(request, outcome, reportOf(part))
+    } else {
+      report(outcome)
+      answer(request, withReceivers(request, replyOf(outcome)), reportOf(part))
+      isCut ||= connection.out.sizeBytes > REPLY_BYTES_AT_ONCE
+    }
+  }
+}
+
+export const reportOf = (part: JobPart | Error | null | undefined): CommandReport | undefined =>
+  part instanceof Error ? undefined : part?.command.report
+
+/** Only this node knows its subscribers, so it makes the reply to PUBLISH. */
+export const withReceivers = ({ command }: Request, reply: Buffer): Reply =>
+  command.access === 'publish' && !isError(reply) ? [accepted(0)] : reply
+
+export const replyOf = ({ replies }: Outcome): Buffer => must(replies?.[0], 'a command has a reply')
+
+export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[], more?: Partial<Job>): Submitted {
+  const { database, out } = connection
+  const commands = parts.map(({ command }) => command)
+  const job = { grants: caller.grants, version: out.version, number: database.number, watched: [], commands, ...more }
+  const hints: Place[] = [...job.watched]
+  for (const part of parts) for (const hint of part.hints) hints.push(hint)
+  const isWanted = (): boolean => connection.mayRun
+  const onSent = connection.tracker?.ownWrites?.expect
+  const { closeIfGivenUp: afterLongWait, hasMoved: isOutdated, id: connectionId } = connection
+  return { caller, connectionId, afterLongWait, isOutdated, isWanted, onSent, client: connection, hints, job }
+}
+
+export function partOf({ args, places, plan }: Request): JobPart {
+  const read = plan?.operations.filter((one) => one.op !== 'publish' && one.op !== 'replace')
+  return { command: { args, text: null }, hints: read ?? places }
+}
+
+export const partOrErrorOf = (errand: Errand, request: Request): Later<JobPart | Error> =>
+  request.error ?? (request.command.script ? scriptPartOf(errand, request).catch(asError) : partOf(request))
+
+async function scriptPartOf({ caller, connection }: Errand, { args, command, context }: Request): Promise<JobPart> {
+  const { questions } = connection.deps
+  const keyCount = integerOf(args[2])
+  if (keyCount < 0) throw new RedisError("ERR Number of keys can't be negative")
+  if (3 + keyCount > args.length) throw new RedisError("ERR Number of keys can't be greater than number of args")
+  const [, source = NO_BYTES] = args
+  const hash = command.script === 'hash' ? hashOf(source) : questions.addScript(caller.entityId, source)
+  const text = await questions.scriptOf(caller, hash)
+  if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
+  return {
+    command: { args: args.with(1, NO_BYTES), text },
+    hints: placesOf(args.slice(3, 3 + Math.min(keyCount, BRIEF_KEYS_MAX)), context),
+  }
+}

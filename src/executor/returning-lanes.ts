@@ -1,0 +1,54 @@
+// A lane sends its next jobs when it gets its answer. They would just miss the next batch, and the nodes would take turns, so that each job
+// waits for twice as many commits. If commits are slow, the next batch therefore waits briefly for the lanes that were just answered.
+import type { Clock } from '../base/clock.ts'
+import { sharesBatchWith } from './pending-request.ts'
+import type { Batch, Pending } from './pending-request.ts'
+
+/** The longest wait, as a share of the usual time of a commit. That time is wasted if a lane has no more jobs. */
+const WAIT_SHARE = 1 / 4
+/** A wait below the minimum is skipped, because lanes rarely return that fast. */
+const [WAIT_MS_MIN, WAIT_MS_MAX] = [2, 10]
+/** The usual time is a moving average, in which the latest commit has this weight. */
+const LATEST_WEIGHT = 1 / 4
+
+/** For one queue of the executor. */
+export class ReturningLanes {
+  readonly #clock: Clock
+  readonly #queue: readonly { readonly one: Pending }[]
+  #usualMs: number | undefined
+  #check: (() => void) | undefined
+
+  constructor(clock: Clock, queue: readonly { readonly one: Pending }[]) {
+    this.#clock = clock
+    this.#queue = queue
+  }
+
+  onQueued(): void {
+    this.#check?.()
+  }
+
+  /** Resolves when the batch after this one can start. Undefined if that is now. */
+  after(batch: Batch, commitMs: number): Promise<void> | undefined {
+    this.#usualMs = LATEST_WEIGHT * commitMs + (1 - LATEST_WEIGHT) * (this.#usualMs ?? commitMs)
+    const waitMs = Math.min(WAIT_MS_MAX, Math.floor(WAIT_SHARE * this.#usualMs))
+    const isAlone = batch.length + this.#queue.length === 1
+    if (waitMs < WAIT_MS_MIN || isAlone || !this.#isWorthWaiting(batch)) return undefined
+    return new Promise((resolve) => {
+      const end = (): void => {
+        this.#check = undefined
+        timer.cancel()
+        resolve()
+      }
+      const timer = this.#clock.after(waitMs, end)
+      this.#check = () => (this.#isWorthWaiting(batch) ? undefined : end())
+    })
+  }
+
+  /** Only requests that gain from it wait: not those of other API keys, and not those that had no room in the last batch. */
+  #isWorthWaiting(batch: Batch): boolean {
+    return (
+      this.#queue.every(({ one }) => sharesBatchWith(batch[0], one) && !batch.includes(one)) &&
+      batch.some(({ address, isLocal }) => !isLocal && !this.#queue.some(({ one }) => one.address === address))
+    )
+  }
+}

@@ -1,0 +1,289 @@
+// What the nodes ask each other: where a SCAN continues, which scripts were loaded, and what a tenant's clients are doing.
+import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
+import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import {
+  anything,
+  boolean,
+  choice,
+  count,
+  integer,
+  listOf,
+  named,
+  nullable,
+  object,
+  string,
+} from '../../contract/shape.ts'
+import type { Shape, ValueOf } from '../../contract/shape.ts'
+import { askNode, askOtherNodes } from '../../peers/json-questions.ts'
+import type { PeerChannel } from '../../peers/replicator.ts'
+import { hasAllKeys } from '../../services/access/grants.ts'
+import type { Caller } from '../../services/requests/caller.ts'
+import { Turns } from '../../services/requests/turns.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import { Pace } from '../protocol/pace.ts'
+import { Cursors } from './cursors.ts'
+import type { ScanBookmark } from './cursors.ts'
+import type { RedisDeps } from './deps.ts'
+import { LoadedScripts } from './loaded-scripts.ts'
+
+type ScriptUser = Pick<Caller, 'entityId' | 'grants'>
+
+const ANSWER_WAIT_MS = 1_000
+const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
+/** Cursors are numbers, and some clients store them in 53 bits. */
+const CURSOR_BYTES = 6
+/** A node that has restarted learns it after this time. */
+const ANNOUNCE_MS = 2_000
+
+/** How many connections have subscribed to each channel, and how many different patterns they have. */
+export interface ChannelCounts {
+  readonly channels: Map<string, number>
+  readonly patternCount: number
+}
+
+/** The names of one connection. */
+interface Subscribed {
+  readonly channels: ReadonlyMap<string, unknown>
+  readonly shards: ReadonlyMap<string, unknown>
+  readonly patterns: ReadonlyMap<string, unknown>
+}
+
+const ENTITY_ID = named('entityId', integer())
+const ABOUT = object({ entityId: ENTITY_ID, details: anything })
+const about = <Answer>(answer: Shape<Answer>) => ({ asked: ABOUT, answer })
+export const ABOUT_NO_TENANT = { entityId: 0, details: {} }
+
+/**
+ * The shapes of each question and of its answer. The name of the first four is their first member. The others are sent with their name in
+ * `about`, and a release that does not know one answers null.
+ */
+const QUESTIONS = {
+  cursor: {
+    asked: object({ cursor: integer() }),
+    answer: object({ entityId: ENTITY_ID, space: choice('value', 'cache'), after: string() }),
+  },
+  channelsOf: {
+    asked: object({ channelsOf: named('channelsOf', integer()) }),
+    // There can be too many channels to check in one turn.
+    answer: object({
+      channels: anything,
+      patternCount: named('patternCount', count()),
+      patterns: listOf(string()),
+    }),
+  },
+  script: { asked: object({ script: string(), entityId: ENTITY_ID }), answer: string() },
+  forgetScriptsOf: { asked: object({ forgetScriptsOf: named('forgetScriptsOf', integer()) }), answer: anything },
+  threads: about(anything),
+  sentinel: about(
+    object({ id: string(), host: string(), port: integer(), master: nullable(string()), partners: listOf(string()) }),
+  ),
+  sentinelClient: about(anything),
+  // Nodes of 0.8.0 ask this before they use some filters of CLIENT LIST.
+  hasTests: about(anything),
+  // Whether a script came from SCRIPT LOAD.
+  isLoaded: about(boolean()),
+  // session/all-clients.ts answers the others, and has their types.
+  list: about(string()),
+  kill: about(count()),
+  unblock: about(count()),
+  invalidate: about(boolean()),
+  figures: about(anything),
+  slow: about(anything),
+  slowGroups: about(anything),
+  clients: about(anything),
+  hotKeys: about(anything),
+  monitor: about(anything),
+}
+type Name = keyof typeof QUESTIONS
+type Asked<Of extends Name> = ValueOf<(typeof QUESTIONS)[Of]['asked']>
+export type AnswerTo<Of extends Name> = ValueOf<(typeof QUESTIONS)[Of]['answer']>
+
+function questionOf<Of extends Name>(name: Of, asked: Asked<Of>, waitMs = ANSWER_WAIT_MS) {
+  const shapes: { readonly asked: Shape; readonly answer: Shape } = QUESTIONS[name]
+  const members = shapes.asked.toWire(asked) as object
+  const json = JSON.stringify(shapes.asked === ABOUT ? { about: name, ...members } : members)
+  return { request: { type: 'redis', json } as const, shape: shapes.answer as Shape<AnswerTo<Of>>, waitMs }
+}
+
+type QuestionsDeps = Pick<RedisDeps, 'clock' | 'random' | 'replicator'>
+
+export class ClusterQuestions {
+  /** Clients rely on the scripts from SCRIPT LOAD, so those from EVAL have their own room. */
+  readonly #loaded = new LoadedScripts()
+  readonly #evaluated = new LoadedScripts()
+  readonly #deps: QuestionsDeps
+  readonly #channel: PeerChannel
+  readonly #pace = new Pace(() => new Promise((resolve) => this.#channel.schedule(resolve)))
+  readonly cursors = new Cursors()
+  /** Replaced once the node can have connections. */
+  subscriptionsOf = (_entityId: EntityId): readonly Subscribed[] => []
+  /** By the name of a question. They return JSON. */
+  readonly #answerers = new Map<string, (sent: unknown) => Promise<string>>()
+  #announcedMs = -Infinity
+  /** For questions whose answers contain all channels or connections of an entity. */
+  readonly longAnswers = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+
+  constructor(deps: QuestionsDeps) {
+    this.#deps = deps
+    this.#channel = deps.replicator.channel
+    this.#channel.respond('redis', async ({ json }) => {
+      try {
+        const sent = JSON.parse(json) as { readonly about?: string }
+        const answer = (await this.#answerers.get(sent.about ?? Object.keys(sent)[0] ?? '')?.(sent)) ?? 'null'
+        return Buffer.byteLength(answer) > ANSWER_BYTES_MAX ? null : { type: 'redis', json: answer }
+      } catch {
+        return null
+      }
+    })
+    this.#answerers.set('channelsOf', (sent) =>
+      this.#ownChannelsJson(QUESTIONS.channelsOf.asked.fromWire(sent).channelsOf),
+    )
+    this.answer('script', ({ entityId, script }) => this.knownScriptOf(entityId, script)?.toString('base64'))
+    this.answer('forgetScriptsOf', ({ forgetScriptsOf }) => this.#forgetOwnScripts(forgetScriptsOf))
+    this.answer(
+      'isLoaded',
+      ({ details, entityId }) => typeof details === 'string' && this.#loaded.get(entityId, details) !== undefined,
+    )
+    this.answer('hasTests', () => true)
+    this.answer('cursor', ({ cursor }) => {
+      const bookmark = this.cursors.use(cursor)
+      return bookmark && { ...bookmark, after: bookmark.after.toString('base64') }
+    })
+  }
+
+  /** Until this is called, the node answers null. */
+  answer<Of extends Name>(name: Of, answerer: (asked: Asked<Of>) => unknown): void {
+    const read = (sent: unknown) => QUESTIONS[name].asked.fromWire(sent) as Asked<Of>
+    this.#answerers.set(name, async (sent) => JSON.stringify((await answerer(read(sent))) ?? null))
+  }
+
+  /** Returns the cursor from which any node continues. */
+  remember(bookmark: ScanBookmark): number {
+    const cursor = Buffer.from(this.#deps.random.bytes(CURSOR_BYTES)).readUIntBE(0, CURSOR_BYTES) + 1
+    this.cursors.add(cursor, bookmark)
+    return cursor
+  }
+
+  /** Undefined if the node that returned the cursor is gone or has forgotten it. */
+  async bookmarkOf(cursor: number): Promise<ScanBookmark | undefined> {
+    const own = this.cursors.use(cursor)
+    if (own !== undefined) return own
+    const [found] = await this.answersOfOthers('cursor', { cursor })
+    return found && { ...found, after: Buffer.from(found.after, 'base64') }
+  }
+
+  /** Returns the hash by which every node finds the script while this one is running. */
+  addScript(entityId: EntityId, text: Buffer): string {
+    return this.#evaluated.add(entityId, text, this.#loaded)
+  }
+
+  /** The same for SCRIPT LOAD. Whoever may not flush the loaded scripts cannot push them out either. */
+  loadScript(caller: ScriptUser, text: Buffer): string {
+    const { entityId } = caller
+    if (!hasAllKeys(caller, 'write') && !this.#loaded.hasSpareRoom(entityId, text))
+      return this.addScript(entityId, text)
+    const hash = this.#loaded.add(entityId, text)
+    this.#evaluated.delete(entityId, hash)
+    return hash
+  }
+
+  /** Undefined if this node does not know the script. */
+  knownScriptOf(entityId: EntityId, hash: string): Buffer | undefined {
+    return this.#loaded.get(entityId, hash) ?? this.#evaluated.get(entityId, hash)
+  }
+
+  /** Undefined if no node knows the script. */
+  async scriptOf(caller: ScriptUser, hash: string): Promise<Buffer | undefined> {
+    const { entityId } = caller
+    const own = this.knownScriptOf(entityId, hash)
+    if (own !== undefined) return own
+    const knowing = (await this.askOthers('script', { script: hash, entityId })).filter(
+      ({ answer }) => answer !== undefined,
+    )
+    const found = knowing[0]?.answer
+    if (found === undefined) return undefined
+    const areLoaded = await Promise.all(
+      knowing.map(({ address }) => this.ask(address, 'isLoaded', { entityId, details: hash })),
+    )
+    // A silent node's clients may rely on the script.
+    if (areLoaded.some((one) => one !== false)) this.loadScript(caller, Buffer.from(found, 'base64'))
+    else this.addScript(entityId, Buffer.from(found, 'base64'))
+    return this.knownScriptOf(entityId, hash)
+  }
+
+  #forgetOwnScripts(entityId: EntityId): void {
+    for (const scripts of [this.#loaded, this.#evaluated]) scripts.forget(entityId)
+  }
+
+  async forgetScripts(entityId: EntityId): Promise<void> {
+    this.#forgetOwnScripts(entityId)
+    await this.askOthers('forgetScriptsOf', { forgetScriptsOf: entityId })
+  }
+
+  /** Tells the other nodes that batches need a thread, because any of them can be the next leader. Call it as often as you like. */
+  announceThreads(): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs - this.#announcedMs < ANNOUNCE_MS) return
+    this.#announcedMs = nowMs
+    void this.askOthers('threads', ABOUT_NO_TENANT)
+  }
+
+  /** Of all nodes that respond in time. */
+  channelCounts(entityId: EntityId): Promise<ChannelCounts> {
+    return this.longAnswers.run(entityId, () => this.#channelCounts(entityId))
+  }
+
+  /** Of the scripts that this node knows. */
+  scriptUsageOf(entityId: EntityId): ReturnType<LoadedScripts['usageOf']> {
+    const loaded = this.#loaded.usageOf(entityId)
+    const evaluated = this.#evaluated.usageOf(entityId)
+    return { count: loaded.count + evaluated.count, sizeBytes: loaded.sizeBytes + evaluated.sizeBytes }
+  }
+
+  async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
+    const { channels, patterns } = await this.#ownChannels(entityId)
+    for (const other of await this.answersOfOthers('channelsOf', { channelsOf: entityId })) {
+      const counts = Object(other.channels) as Readonly<Record<string, unknown>>
+      await this.#pace.each(Object.keys(counts), (name) => {
+        const added = counts[name]
+        if (typeof added === 'number') channels.set(name, (channels.get(name) ?? 0) + added)
+      })
+      await this.#pace.each(other.patterns, (name) => patterns.add(name))
+    }
+    return { channels, patternCount: patterns.size }
+  }
+
+  async #ownChannels(entityId: EntityId) {
+    const channels = new Map<string, number>()
+    const patterns = new Set<string>()
+    for (const one of this.subscriptionsOf(entityId)) {
+      await this.#pace.each(one.patterns.keys(), (name) => patterns.add(name))
+      for (const names of [one.channels, one.shards])
+        await this.#pace.each(names.keys(), (name) => channels.set(name, (channels.get(name) ?? 0) + 1))
+    }
+    return { channels, patterns }
+  }
+
+  /** The answer to `channelsOf`. */
+  async #ownChannelsJson(entityId: EntityId): Promise<string> {
+    const { channels, patterns } = await this.#ownChannels(entityId)
+    const counts: string[] = []
+    const names: string[] = []
+    await this.#pace.each(channels.keys(), (name) => counts.push(`${JSON.stringify(name)}:${channels.get(name)}`))
+    await this.#pace.each(patterns, (name) => names.push(JSON.stringify(name)))
+    return `{"channels":{${counts.join()}},"patternCount":${names.length},"patterns":[${names.join()}]}`
+  }
+
+  ask<Of extends Name>(address: string, name: Of, asked: Asked<Of>, waitMs?: number) {
+    return askNode(this.#channel, address, questionOf(name, asked, waitMs))
+  }
+
+  askOthers<Of extends Name>(name: Of, asked: Asked<Of>, waitMs?: number) {
+    return askOtherNodes(this.#channel, questionOf(name, asked, waitMs))
+  }
+
+  /** Leaves out the nodes that have no answer. */
+  async answersOfOthers<Of extends Name>(name: Of, asked: Asked<Of>, waitMs?: number): Promise<AnswerTo<Of>[]> {
+    return (await this.askOthers(name, asked, waitMs)).map(({ answer }) => answer).filter((one) => one !== undefined)
+  }
+}

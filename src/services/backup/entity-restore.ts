@@ -1,0 +1,364 @@
+// Restores a single entity from a backup of the cluster, without downtime. The data goes into a hidden entity, which the last command makes
+// visible. If this node dies before that, the leader removes what was written (purge-driver.ts).
+import { decompressed } from '../../archive/formats/compression.ts'
+import { IncomingBackup } from '../../archive/formats/incoming-backup.ts'
+import { delay } from '../../base/clock.ts'
+import { InsiError, messageOf } from '../../base/errors.ts'
+import { decodeContentHead } from '../../contract/backup-stream.ts'
+import type { ContentHead } from '../../contract/backup-stream.ts'
+import type { RestoredEntity } from '../../contract/entity-routes.ts'
+import { insiError } from '../../contract/errors.ts'
+import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
+import type { Frame } from '../../contract/frames.ts'
+import { CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
+import { KeptPages } from '../../state/collection-records.ts'
+import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
+import type { EntityId } from '../../state/commands/commands.ts'
+import { databaseIn, databaseOfKey, databasesInBits } from '../../state/database-keys.ts'
+import { EntityFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
+import type { BackupRecord, EntityDatum } from '../../state/snapshots/backup-records.ts'
+import { recordsInFrame } from '../../state/snapshots/snapshot-format.ts'
+import type { EntityRecord } from '../../state/state-reader.ts'
+import type { BlobService } from '../files/blobs.ts'
+import { originRecords } from '../monitoring/audit.ts'
+import type { CommonParts } from '../parts.ts'
+import type { AuditDetails, AuditTrail } from '../requests/audit-note.ts'
+import { ROOT_REQUESTER, requiringSame } from '../requests/idempotency.ts'
+import type { Requester } from '../requests/idempotency.ts'
+import { settingsCommandFor } from '../tenants/cache-databases.ts'
+import type { EntityService } from '../tenants/entities.ts'
+import { ownerOf } from '../tenants/owner.ts'
+
+/** Restored files that other nodes can be copying at a time. */
+const RESTORE_FILES_AT_ONCE_MAX = 8
+
+/** Records and bytes in one command of a restore. Other requests are served between two commands. */
+const RESTORE_BATCH_RECORDS_MAX = 1_000
+const RESTORE_BATCH_BYTES_MAX = 256 * 1024
+
+const TRIES_MAX = 5
+
+const OTHER_CLUSTER =
+  'Lock tokens and revisions can be lower than before, because the backup is from another cluster. Stop the applications that use that cluster, and then reset the tokens and revisions that they have stored.'
+
+export interface EntityRestoreDeps extends CommonParts {
+  readonly entities: EntityService
+  readonly blobs: BlobService
+  /** Whether new cache entries can be evicted. */
+  readonly evict: boolean
+}
+
+export interface RestoreRequest {
+  /** The entity's name in the backup, or its key UUID. */
+  readonly entity: string
+  /** The name of a new entity. Null replaces the live entity's data. */
+  readonly newName: string | null
+  /** The live entity's key UUID. Null means the entity with the same key as in the backup. */
+  readonly replacedKeyUuid: string | null
+}
+
+export class EntityRestoreService {
+  readonly #deps: EntityRestoreDeps
+
+  constructor(deps: EntityRestoreDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * Reads a whole backup, compressed or not. If it rejects, nothing has changed, unless the error is OUTCOME_UNKNOWN. Rejects with
+   * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, DATABASE_NOT_EMPTY, RESTORE_UNDER_WAY, RESTORE_FAILED, or any error of a write.
+   */
+  async restore(
+    request: RestoreRequest,
+    chunks: AsyncIterable<Buffer>,
+    requester: Requester = ROOT_REQUESTER,
+  ): Promise<RestoredEntity> {
+    const bytes = decompressed(chunks)
+    try {
+      const backup = await IncomingBackup.begin(bytes)
+      assertReadable(backup.manifest)
+      const source = new EntityFinder(request.entity)
+      const frames = backup.frames()
+      for await (const { payload, typeCode } of frames) {
+        if (typeCode !== FRAME_TYPES.records) continue
+        const first = source.search(recordsInFrame(payload))
+        if (first !== null) return await this.#restoreFrom(backup, frames, source.found(), request, first, requester)
+      }
+      throw snapshotCorrupt('it has no data')
+    } catch (error) {
+      throw isUnusable(error) ? insiError('BACKUP_UNUSABLE', `${error.message} Nothing was changed`) : error
+    } finally {
+      // Stop reading, because the HTTP layer discards the rest of the body.
+      await bytes.return(undefined)
+    }
+  }
+
+  async #restoreFrom(
+    { manifest }: IncomingBackup,
+    frames: AsyncGenerator<Frame>,
+    source: EntityRecord,
+    request: RestoreRequest,
+    first: readonly BackupRecord[],
+    { audit, ...requester }: Requester,
+  ): Promise<RestoredEntity> {
+    const { entities, log, reader, replicator } = this.#deps
+    const { newName, replacedKeyUuid } = request
+    await replicator.readBarrier()
+    const replaced = newName === null ? this.#liveEntity(source, replacedKeyUuid) : null
+    const name = newName ?? replaced?.name ?? source.name
+    // A restored or recovered cluster continues above the revisions of the one that it came from.
+    const continues =
+      manifest.clusterId === replicator.status().clusterId ||
+      (await originRecords(reader)).some(
+        ({ details, target }) => (details['former_cluster_id'] ?? target) === manifest.clusterId,
+      )
+    const what = Buffer.from(JSON.stringify([request, manifest]))
+    const { entityId, isRestored, token } = await entities.beginRestore(name, requiringSame(requester, what))
+    const copy = new EntityCopy(this.#deps, source.entityId, isRestored ? null : entityId)
+    try {
+      if (replaced === null) await copy.takeSettings(source)
+      await copy.fill(first, frames)
+      if (replaced !== null && !isRestored) await copy.requireNoneHidden(source, replaced)
+      const { limits } = replaced ?? source
+      await copy.end(
+        replaced === null ? { type: 'create', limits } : { type: 'replace', replacedId: replaced.entityId },
+        audit,
+        { restored: source.name, key_uuid: source.keyUuid, backup_created_at: manifest.createdAt },
+      )
+      if (!isRestored)
+        log.info({ entityId, replacedId: replaced?.entityId ?? null, ...copy.counts }, 'entity restored from a backup')
+      const { diskBytes, memoryBytes } = copy.counts
+      const isOver = (usedBytes: number, limit: number | null): boolean => limit !== null && usedBytes > limit
+      return {
+        name,
+        key: replaced === null ? token : null,
+        backupCreatedAt: manifest.createdAt,
+        ...copy.counts,
+        exceedsLimits: isOver(diskBytes, limits.diskBytes) || isOver(memoryBytes, limits.memoryBytes),
+        ...(!continues && { warning: OTHER_CLUSTER }),
+      }
+    } catch (error) {
+      await copy.discard(error)
+      throw error
+    }
+  }
+
+  /** The live entity that was backed up. Its name is not enough to find it, because several tenants can have the same one. */
+  #liveEntity({ keyUuid, name, scopeUuid }: EntityRecord, wanted: string | null): EntityRecord {
+    const active = this.#deps.reader
+      .listEntities(0, Number.POSITIVE_INFINITY)
+      .filter(({ status }) => status === 'active')
+    // A rotation changes only the key, and an earlier restore only the scope.
+    const others = active.filter((entity) =>
+      wanted === null ? entity.scopeUuid === scopeUuid : entity.name === wanted,
+    )
+    const byKey = active.find((entity) => entity.keyUuid === (wanted ?? keyUuid))
+    if (byKey === undefined && others.length > 1) throw insiError('ENTITY_AMBIGUOUS')
+    const live = byKey ?? others[0]
+    if (live !== undefined) return live
+    const similar = active.filter((entity) => entity.name === name).map((entity) => entity.keyUuid)
+    const advice =
+      similar.length === 0 || wanted !== null
+        ? ''
+        : `, or specify the key UUID of the tenant that now has this name: ${similar.slice(0, 3).join(' or ')}`
+    throw insiError(
+      'ENTITY_NOT_FOUND',
+      `The tenant '${wanted ?? name}' no longer exists in this cluster. Restore it as a new tenant${advice}`,
+    )
+  }
+}
+
+/** Copies an entity's data from a backup to a new one. If there is no new entity, the data was copied before and is only counted. */
+class EntityCopy {
+  readonly counts = { values: 0, cacheEntries: 0, files: 0, diskBytes: 0, memoryBytes: 0, lostValues: 0, lostFiles: 0 }
+  readonly #deps: EntityRestoreDeps
+  readonly #sourceId: EntityId
+  readonly #entityId: EntityId | null
+  readonly #files = new Set<Promise<void>>()
+  readonly #pages = new KeptPages()
+  readonly #begunMs: number
+  /** The databases that have keys. See bitsOfDatabases(). */
+  readonly #usedBits = { value: 0, cache: 0 }
+  #batch: RestoredRecord[] = []
+  #batchBytes = 0
+
+  constructor(deps: EntityRestoreDeps, sourceId: EntityId, entityId: EntityId | null) {
+    this.#deps = deps
+    this.#begunMs = deps.clock.monotonicMs()
+    this.#sourceId = sourceId
+    this.#entityId = entityId
+  }
+
+  async takeSettings({ cacheBits, hasStrictTokens, isProtected, notifyBits }: EntityRecord): Promise<void> {
+    const { clock, proposer } = this.#deps
+    const entityId = this.#entityId
+    if (entityId === null) return
+    if (isProtected || notifyBits !== 0)
+      await untilKnown(() =>
+        proposer.apply({ type: 'settings.change', timeMs: clock.nowMs(), entityId, isProtected, notifyBits }),
+      )
+    if (hasStrictTokens)
+      await untilKnown(() =>
+        proposer.apply({ type: 'settings.tokens', timeMs: clock.nowMs(), entityId, hasStrictTokens }),
+      )
+    await untilKnown(() => proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits }))
+  }
+
+  async fill(first: readonly BackupRecord[], frames: AsyncGenerator<Frame>): Promise<void> {
+    const { clock, log } = this.#deps
+    // Keep the restore alive while a large file is being copied.
+    const signs = clock.every(RESTORE_SIGN_INTERVAL_MS, () => {
+      this.#write([]).catch((error: unknown) => log.info({ reason: messageOf(error) }, 'could not extend a restore'))
+    })
+    try {
+      await this.#addAll(first)
+      for await (const { payload, typeCode } of frames) {
+        if (typeCode === FRAME_TYPES.records) await this.#addAll(recordsInFrame(payload))
+        if (typeCode !== FRAME_TYPES.content) continue
+        const head = decodeContentHead(payload)
+        if (head.entityId === this.#sourceId) await this.#addFile(head, piecesOf(frames, head.sizeBytes))
+      }
+      await this.#flush()
+      await Promise.all(this.#files)
+    } finally {
+      signs.cancel()
+    }
+  }
+
+  /** The live entity keeps its settings, which must show Redis clients the keys that they saw at the time of the backup. */
+  async requireNoneHidden({ cacheBits }: EntityRecord, live: EntityRecord): Promise<void> {
+    const { reader, replicator } = this.#deps
+    await replicator.readBarrier()
+    const hidden = databasesInBits(cacheBits ^ (reader.entity(live.entityId) ?? live).cacheBits)
+      .map((number) => databaseIn(cacheBits, number))
+      .find(({ number, space }) => (this.#usedBits[space] >> number) & 1)
+    if (hidden === undefined) return
+    const [before, now] = hidden.space === 'cache' ? ['a cache', 'durable'] : ['durable', 'a cache']
+    throw insiError(
+      'DATABASE_NOT_EMPTY',
+      `Database ${hidden.number} is ${before} in the backup and ${now} now, so Redis clients would not see its keys. Restore it as a new tenant. To restore it in place, first empty that database, and make it ${before} again with the tenant's API key: \`${settingsCommandFor(cacheBits)}\``,
+    )
+  }
+
+  /** `details` are for the audit log. */
+  async end(ending: RestoreEnding, audit?: AuditTrail, details?: AuditDetails): Promise<void> {
+    const { clock, proposer, replicator } = this.#deps
+    if (this.#entityId === null) return
+    // Nodes whose leases are older than the restore would go on reading the cache entries that it replaces.
+    const leftMs = this.#begunMs + CACHE_LEASE_WAIT_MS - clock.monotonicMs()
+    if (ending.type === 'replace' && leftMs > 0 && replicator.channel.memberCount > 1) await delay(clock, leftMs)
+    const command = { type: 'restore.end', timeMs: clock.nowMs(), entityId: this.#entityId, ending } as const
+    await proposer.apply(audit?.audited(command, details) ?? command)
+  }
+
+  /** Removes what was written, unless the copy may have become visible. If this fails, the leader removes the data later. */
+  async discard(reason: unknown): Promise<void> {
+    const { log } = this.#deps
+    log.warn({ entityId: this.#entityId, reason: messageOf(reason) }, 'could not restore an entity')
+    await Promise.allSettled(this.#files)
+    if (reason instanceof InsiError && reason.code === 'OUTCOME_UNKNOWN') return
+    await this.end({ type: 'discard' }).catch(() => {})
+  }
+
+  async #addAll(records: Iterable<BackupRecord>): Promise<void> {
+    for (const one of records) {
+      const record = datumOf(one, this.#sourceId, this.#pages, this.#deps.clock.nowMs())
+      if (record === null) continue
+      if (record.space === 'blob') this.counts.lostFiles += 1
+      else if (record.isLost) this.counts.lostValues += 1
+      else await this.#add({ ...record, space: record.space, evict: record.space === 'cache' && this.#deps.evict })
+    }
+  }
+
+  async #add({
+    chargedBytes,
+    isPage,
+    ...record
+  }: RestoredRecord & Pick<EntityDatum, 'chargedBytes' | 'isPage'>): Promise<void> {
+    const sizeBytes = record.key.length + record.value.length
+    if (this.#batchBytes + sizeBytes > RESTORE_BATCH_BYTES_MAX || this.#batch.length === RESTORE_BATCH_RECORDS_MAX) {
+      await this.#flush()
+    }
+    this.#batch.push(record)
+    this.#batchBytes += sizeBytes
+    if (!isPage) this.#usedBits[record.space] |= 1 << databaseOfKey(record.space, record.key).number
+    if (!isPage) this.counts[record.space === 'value' ? 'values' : 'cacheEntries'] += 1
+    this.counts[record.space === 'value' ? 'diskBytes' : 'memoryBytes'] += chargedBytes
+  }
+
+  async #flush(): Promise<void> {
+    const records = this.#batch
+    this.#batch = []
+    this.#batchBytes = 0
+    if (records.length > 0) await this.#write(records)
+  }
+
+  async #write(records: readonly RestoredRecord[]): Promise<void> {
+    const { clock, proposer } = this.#deps
+    if (this.#entityId === null) return
+    const command = { type: 'restore.write', timeMs: clock.nowMs(), entityId: this.#entityId } as const
+    // The cache may not be in the same state machine as the values. An empty list shows that the restore is still running.
+    const cached = records.filter(({ space }) => space === 'cache')
+    const others = records.filter(({ space }) => space === 'value')
+    if (cached.length > 0) await untilKnown(() => proposer.apply({ ...command, records: cached }))
+    await untilKnown(() => proposer.apply({ ...command, records: others }))
+  }
+
+  #countFile(): void {
+    this.counts.files += 1
+    this.counts.lostFiles -= 1
+  }
+
+  /** Resolves when the content has arrived. The other nodes may still be copying it. */
+  async #addFile(
+    { contentType, headers, key, sha256, sizeBytes }: ContentHead,
+    pieces: AsyncIterable<Buffer>,
+  ): Promise<void> {
+    if (this.#entityId === null) {
+      for await (const { length } of pieces) this.counts.diskBytes += length
+      this.#countFile()
+      return
+    }
+    const received = Promise.withResolvers<void>()
+    const stored = this.#deps.blobs.upload(ownerOf(this.#entityId), async (upload) => {
+      await upload.receive(pieces, sha256)
+      received.resolve()
+      const target = { key: Buffer.from(key), contentType, headers, expected: 'anything' } as const
+      await untilKnown(() => upload.commit(target))
+      this.#files.delete(stored)
+      this.#countFile()
+      this.counts.diskBytes += sizeBytes
+    })
+    this.#files.add(stored)
+    stored.catch(received.reject)
+    await received.promise
+    if (this.#files.size >= RESTORE_FILES_AT_ONCE_MAX) await Promise.race(this.#files)
+  }
+}
+
+/** Repeats a write if its outcome is unknown, for example because the leader has crashed. The write must be idempotent. */
+async function untilKnown(write: () => Promise<unknown>): Promise<void> {
+  for (let triesLeft = TRIES_MAX; ; triesLeft -= 1) {
+    try {
+      await write()
+      return
+    } catch (error) {
+      if (!(error instanceof InsiError) || error.code !== 'OUTCOME_UNKNOWN' || triesLeft <= 1) throw error
+    }
+  }
+}
+
+async function* piecesOf(frames: AsyncGenerator<Frame>, sizeBytes: number): AsyncGenerator<Buffer> {
+  for (let leftBytes = sizeBytes; leftBytes > 0;) {
+    const { done, value } = await frames.next()
+    if (done === true) throw snapshotCorrupt('it is incomplete')
+    leftBytes -= value.payload.length
+    yield value.payload
+  }
+}
+
+const UNUSABLE: ReadonlySet<string> = new Set(['SNAPSHOT_CORRUPT', 'RECORD_CORRUPT', 'RESTORE_REFUSED'])
+
+function isUnusable(error: unknown): error is InsiError {
+  return error instanceof InsiError && UNUSABLE.has(error.code)
+}

@@ -1,0 +1,227 @@
+// Says which limit has refused or disconnected a tenant, and how to raise it: to the client, and in the metrics, the log and the problems of
+// the node.
+import { shellQuoted } from '../../base/shell-quoted.ts'
+import { LIMIT_ROUTES } from '../../contract/entity-routes.ts'
+import { UNLIMITED } from '../../contract/limits.ts'
+import type { NodeProblems } from '../../contract/node-routes.ts'
+import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
+import type { EntityRecord } from '../../state/tables/entity-table.ts'
+import { mayUse } from '../access/grants.ts'
+import type { Owner } from '../admission/memory/byte-budget.ts'
+import type { Parts } from '../parts.ts'
+import type { Caller } from '../requests/caller.ts'
+import { CURES } from './health.ts'
+import { LIMITS, bytes, limitOf, otherReasonOf } from './limit-list.ts'
+import type { Failure, Limit, LimitFacts, LimitKey, RefusalReason } from './limit-list.ts'
+import type { LoadHistory } from './request-history.ts'
+
+/** `text` is for refusals without a limit. Unless `isProblem` says otherwise, only those with a limit are problems. */
+const REASONS = {
+  disk: { runbook: 'InsiQuotaReached' },
+  memory: { runbook: 'InsiQuotaReached' },
+  events: { runbook: 'InsiQuotaReached' },
+  subscribers: { runbook: 'InsiQuotaReached' },
+  size: { text: 'they are too large', isProblem: true },
+  time: { text: 'they take too long', isProblem: true },
+  flush: { text: 'it is protected against flushing', isProblem: true },
+  permission: { text: 'the client lacks a permission' },
+  rate: { text: 'they exceed a rate limit' },
+  protocol: { isProblem: false },
+  capacity: { text: 'the node is full or overloaded' },
+} as const
+type About = { readonly runbook?: keyof typeof CURES; readonly text?: string; readonly isProblem?: boolean }
+
+/** For each reason, so that a common one cannot hide the others. */
+const TENANTS_MAX = 20
+const OTHER_TENANTS = '(others)'
+/** Before a client is authenticated. */
+const NO_TENANT = '(unknown)'
+const LOG_INTERVAL_MS = 60_000
+// Both count from the last refusal.
+const SHOWN_MS = 5 * 60_000
+const REMEMBERED_MS = 15 * 60_000
+
+/** Only a number is taken from an error, because its text can contain a key. */
+const STATED_SIZE = /The limit [a-z ]*is (\d{1,15})( bytes| MiB| ms)?/
+
+/** A limit, or an error that may come from one. */
+export type Cause = LimitKey | Failure
+
+export interface RefusalsDeps extends Parts<'clock' | 'log' | 'reader'>, Omit<LimitFacts, 'quotas'> {
+  readonly isInKubernetes?: boolean
+}
+
+interface Refused {
+  readonly tenant: string
+  readonly reason: RefusalReason
+  /** By the name of the limit. */
+  readonly limits: Map<string | undefined, Shown>
+  lastMs: number
+  count: number
+}
+
+interface Shown {
+  readonly sinceMs: number
+  lastMs: number
+  loggedMs: number
+  /** Null if it is not a problem. */
+  problem: Pick<NodeProblems['problems'][number], 'cure' | 'runbook' | 'text'> | null
+}
+
+export class Refusals {
+  readonly #deps: RefusalsDeps
+  readonly #load: LoadHistory
+  readonly #byReason = new Map<RefusalReason, Map<string, Refused>>()
+
+  constructor(deps: RefusalsDeps, load: LoadHistory) {
+    this.#deps = deps
+    this.#load = load
+  }
+
+  /** `text`, followed by the limit, its size and how to raise it. Only `text` if no limit is the cause. */
+  explained(text: string, caller: Caller | null, cause: Cause): string {
+    const entity = this.#entityOf(caller)
+    const limit = this.#limitFor(cause, entity)
+    if (limit === undefined) return text
+    const start = text.replace(/\.$/, '')
+    const words = wordsFor(limit)
+    if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} ${words.ofLimit}.`
+    const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
+    const size = this.#sizeOf(limit, cause, entity)
+    const what = `${limit.name} (${size})`
+    const sentence = limit.isOfCluster ? `The ${what} ${words.ofLimit}` : `${who} ${words.ofTenant} the ${what}`
+    return `${start}. ${sentence}. ${this.#adviceFor(limit, entity)}`
+  }
+
+  /** Returns false, and does nothing, for an error that is not a refusal. */
+  note(owner: Owner, cause: Cause, route: string, requestId?: string): boolean {
+    const entity = this.#entityOf(owner)
+    const limit = this.#limitFor(cause, entity)
+    const reason = limit?.reason ?? (typeof cause === 'string' ? undefined : otherReasonOf(cause))
+    if (reason === undefined) return false
+    const { clock, log } = this.#deps
+    const [name, nowMs] = [entity?.name ?? (owner === null ? NO_TENANT : OTHER_TENANTS), clock.nowMs()]
+    const one = this.#count(name, reason, nowMs)
+    const shown = one.limits.get(limit?.name) ?? { sinceMs: nowMs, lastMs: 0, loggedMs: -Infinity, problem: null }
+    one.limits.set(limit?.name, shown)
+    shown.lastMs = nowMs
+    if (nowMs - shown.loggedMs < LOG_INTERVAL_MS) return true
+    shown.loggedMs = nowMs
+    const { isProblem = limit !== undefined, runbook = 'InsiTenantRefused', text }: About = REASONS[reason]
+    const size = limit && this.#sizeOf(limit, cause, entity)
+    const because =
+      limit === undefined ? text : `${limit.isOfCluster ? 'of' : wordsFor(limit).ofRequests} the ${limit.name}`
+    const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, entity)
+    const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
+    // Anyone can send a bad request, and a limit from which clients recover only matters if they reach it again.
+    const isHarmless =
+      (owner === null && reason !== 'capacity') || (limit?.isPassing === true && nowMs === shown.sinceMs)
+    shown.problem = isProblem && !isHarmless ? { text: problem, runbook, cure: hint } : null
+    const advice = isProblem || limit !== undefined ? { hint } : {}
+    const fields = { entity: name, reason, limit: size, route, requestId, count: one.count, ...advice }
+    log[isProblem && reason !== 'rate' ? 'warn' : 'info'](
+      fields,
+      `requests of a tenant are refused, because ${because}`,
+    )
+    return true
+  }
+
+  get recent(): readonly Readonly<Refused>[] {
+    return [...this.#byReason.keys()].flatMap((reason) => [...this.#tenantsOf(reason).values()])
+  }
+
+  get current(): readonly Readonly<Refused>[] {
+    return this.recent.filter(this.#isCurrent)
+  }
+
+  problems(): NodeProblems['problems'] {
+    return this.current
+      .flatMap(({ limits }) => [...limits.values()].filter(this.#isCurrent))
+      .flatMap(({ problem, sinceMs }) =>
+        problem === null ? [] : { check: 'tenants', since: new Date(sinceMs).toISOString(), ...problem },
+      )
+  }
+
+  readonly #isCurrent = ({ lastMs }: { readonly lastMs: number }): boolean =>
+    this.#deps.clock.nowMs() - lastMs < SHOWN_MS
+
+  #entityOf(owner: Owner): EntityRecord | undefined {
+    return owner === null ? undefined : this.#deps.reader.entity(owner.entityId)
+  }
+
+  #limitFor(cause: Cause, entity: EntityRecord | undefined): Limit | undefined {
+    const limit: Limit | undefined =
+      typeof cause === 'string' ? LIMITS[cause] : limitOf(cause, entity?.limits ?? UNLIMITED)
+    return limit?.budget !== undefined && this.#deps.memory[limit.budget].hasShrunk ? LIMITS.nodeMemory : limit
+  }
+
+  #sizeOf(limit: Limit, cause: Cause, entity: EntityRecord | undefined): string {
+    if (typeof cause !== 'string') {
+      const rate = cause.code === 'RATE_LIMITED' ? cause.details?.['limit'] : undefined
+      if (rate !== undefined) return `${rate} a second`
+      const [, amount, unit = ''] = STATED_SIZE.exec(cause.text) ?? []
+      if (amount !== undefined) return unit === ' bytes' ? bytes(Number(amount)) : amount + unit
+    }
+    return limit.size({ ...this.#deps, quotas: entity?.limits ?? UNLIMITED })
+  }
+
+  #adviceFor({ remedy }: Limit, entity: EntityRecord | undefined): string {
+    const { config, isInKubernetes = false, reader } = this.#deps
+    const inFile = (option: string): string => `To raise it, set \`${option}\` in cluster.yaml.`
+    const inChart = (value: string): string => `To raise it, set the chart value \`${value}\`.`
+    if (remedy === 'none') return 'It cannot be raised.'
+    if (remedy === 'more files') return 'To raise it, let the node open more files (`ulimit -n`).'
+    if (remedy === 'more nodes') return 'Spread the clients over more nodes.'
+    if (remedy === 'another key') return 'To raise it, create a key with a higher rate: `insic key add`.'
+    if (remedy === 'larger disks')
+      return isInKubernetes ? 'To raise it, run `k8s/grow-disks.sh`.' : 'Enlarge the disks.'
+    if (remedy === 'more memory') {
+      return isInKubernetes
+        ? inChart('resources.limits.memory')
+        : 'To raise it, give the node more memory and a larger heap (`--max-old-space-size`).'
+    }
+    if ('option' in remedy) return isInKubernetes ? inChart(`config.${remedy.option}`) : inFile(remedy.option)
+    if (entity === undefined || reader.key(entity.keyUuid)?.name !== DECLARED_KEY_NAME)
+      return `To raise it, run \`insic --root tenant set-limits KEY ${remedy.flag}\`.`
+    // The nodes or the reconciler would undo a command.
+    const { name } = entity
+    const option = `${name}.limits.${remedy.quota}`
+    const declared = config.entities.find((one) => one.name === name)
+    if (Object.values(declared?.limits ?? {}).some((value) => value !== undefined))
+      return isInKubernetes ? inChart(`config.entities.${option}`) : inFile(`entities.${option}`)
+    if (isInKubernetes) return inChart(`tenants.${option}`)
+    return `To raise it, run \`insic tenant ensure ${/^\w[\w-]*$/.test(name) ? name : shellQuoted(name)} ${remedy.flag} --no-keys\`.`
+  }
+
+  #count(name: string, reason: RefusalReason, nowMs: number): Refused {
+    const tenants = this.#tenantsOf(reason)
+    const tenant = tenants.has(name) || tenants.size < TENANTS_MAX ? name : OTHER_TENANTS
+    const one = tenants.get(tenant) ?? { tenant, reason, limits: new Map(), lastMs: 0, count: 0 }
+    tenants.set(tenant, one)
+    one.count += 1
+    one.lastMs = nowMs
+    this.#load.countRefused()
+    return one
+  }
+
+  #tenantsOf(reason: RefusalReason): Map<string, Refused> {
+    const tenants = this.#byReason.get(reason) ?? new Map<string, Refused>()
+    this.#byReason.set(reason, tenants)
+    const oldestMs = this.#deps.clock.nowMs() - REMEMBERED_MS
+    for (const { lastMs, tenant } of tenants.values()) if (lastMs <= oldestMs) tenants.delete(tenant)
+    return tenants
+  }
+}
+
+const EXCEEDED = { ofLimit: 'would be exceeded', ofTenant: 'would exceed', ofRequests: 'they would have exceeded' }
+const REACHED = { ofLimit: 'has been reached', ofTenant: 'has reached', ofRequests: 'it has reached' }
+
+/** One large request can exceed a limit on size, even if its tenant uses almost nothing. */
+const wordsFor = ({ reason }: Limit) =>
+  reason === 'disk' || reason === 'memory' || reason === 'size' ? EXCEEDED : REACHED
+
+/** Strangers and the users of an application learn nothing about the setup. A quota is only for those who can ask for it. */
+function mayKnow(caller: Caller | null, { remedy }: Limit): boolean {
+  if (caller === null || caller.tokenId !== undefined) return false
+  return typeof remedy === 'string' || !('quota' in remedy) || mayUse(caller, LIMIT_ROUTES.own)
+}

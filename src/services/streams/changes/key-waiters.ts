@@ -1,0 +1,142 @@
+// Wakes the clients of this node that wait for members of a collection, those that have waited longest first.
+import type { Clock } from '../../../base/clock.ts'
+import { latin1Of } from '../../../base/latin1.ts'
+import type { CollectionType } from '../../../contract/collection-types.ts'
+import type { Change, ChangeListener } from '../../../state/changes.ts'
+import type { EntityId, Space } from '../../../state/commands/commands.ts'
+
+/** A change does not say how many entries are left for a consumer group. Each reader that gets one wakes another. */
+const GROUP_READERS_WOKEN = 8
+/** Longer delays overflow a timer. */
+const SLEEP_MS_MAX = 2 ** 31 - 1
+
+interface Wanted {
+  readonly entityId: EntityId
+  readonly places: readonly { readonly space: Space; readonly key: Buffer }[]
+  readonly type: CollectionType
+  /** Of a stream. */
+  readonly group: string | undefined
+}
+
+/** Those that wait for the same thing from a key. */
+interface Line extends Pick<Wanted, 'group' | 'type'> {
+  readonly waiters: Set<Waiter>
+}
+
+const idOf = (entityId: EntityId, space: Space, key: Buffer): string => `${entityId} ${space} ${latin1Of(key)}`
+
+export class Waiter {
+  /** The lines whose keys have changed since its last attempt began, and those for which it makes that attempt. */
+  readonly #called = new Set<Line>()
+  readonly #answering = new Set<Line>()
+  readonly #clock: Clock
+  readonly #onLeave: () => void
+  #wake: (() => void) | null = null
+
+  constructor(clock: Clock, onLeave: () => void) {
+    this.#clock = clock
+    this.#onLeave = onLeave
+  }
+
+  /** Call this after an attempt that has found nothing. Resolves with false at `endMs` in monotonic time, or after interrupt(). */
+  async sleep(endMs: number): Promise<boolean> {
+    this.#answering.clear()
+    while (this.#called.size === 0 || this.#clock.monotonicMs() >= endMs) {
+      const leftMs = endMs - this.#clock.monotonicMs()
+      if (leftMs <= 0) return false
+      const { promise, resolve } = Promise.withResolvers<boolean>()
+      const timer = this.#clock.after(Math.min(Math.ceil(leftMs), SLEEP_MS_MAX), () => resolve(true))
+      this.#wake = () => resolve(false)
+      const isLate = await promise
+      timer.cancel()
+      this.#wake = null
+      if (!isLate && this.#called.size === 0) return false
+    }
+    for (const line of this.#called) this.#answering.add(line)
+    this.#called.clear()
+    return true
+  }
+
+  /** Whether a key has changed since the last attempt began. */
+  get isCalled(): boolean {
+    return this.#called.size > 0
+  }
+
+  interrupt(): void {
+    this.#wake?.()
+  }
+
+  /** Without a line, only this one tries again. */
+  call(line: Line = { type: 'list', group: undefined, waiters: new Set() }): void {
+    this.#called.add(line)
+    this.#wake?.()
+  }
+
+  /** Passes its wake-ups on, because it may not have used them. */
+  leave(): void {
+    this.#onLeave()
+    for (const line of this.#called.union(this.#answering)) {
+      // All other readers have been woken too.
+      if (line.type === 'stream' && line.group === undefined) continue
+      const isFree = (other: Waiter): boolean => !other.#called.has(line) && !other.#answering.has(line)
+      ;(line.waiters.values().find(isFree) ?? line.waiters.values().next().value)?.call(line)
+    }
+  }
+}
+
+export class KeyWaiters implements ChangeListener {
+  readonly #clock: Clock
+  /** By the key, and then by the type and the group. */
+  readonly #lines = new Map<string, Map<string, Line>>()
+  count = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  add({ entityId, group, places, type }: Wanted): Waiter {
+    const ids = new Set(places.map(({ key, space }) => idOf(entityId, space, key)))
+    const name = group === undefined ? type : `${type} ${group}`
+    const waiter = new Waiter(this.#clock, () => {
+      this.count -= 1
+      for (const id of ids) {
+        const lines = this.#lines.get(id)
+        const waiters = lines?.get(name)?.waiters
+        if (waiters?.delete(waiter) === true && waiters.size === 0) lines?.delete(name)
+        if (lines?.size === 0) this.#lines.delete(id)
+      }
+    })
+    this.count += 1
+    for (const id of ids) {
+      const lines = this.#lines.get(id) ?? new Map<string, Line>()
+      const line = lines.get(name) ?? { type, group, waiters: new Set() }
+      line.waiters.add(waiter)
+      this.#lines.set(id, lines.set(name, line))
+    }
+    return waiter
+  }
+
+  onApplied(changes: readonly Change[]): void {
+    if (this.count === 0) return
+    for (const change of changes) {
+      if (change.type === 'installed' || change.type === 'entity-restored') this.wakeAll()
+      if (change.type !== 'write') continue
+      const { collection, entityId, key, space } = change
+      for (const line of this.#lines.get(idOf(entityId, space, key))?.values() ?? []) {
+        // A group is gone with its stream, and its readers get an error.
+        if (line.group !== undefined) wake(line, GROUP_READERS_WOKEN)
+        else if (line.type === collection?.type)
+          wake(line, line.type === 'stream' ? line.waiters.size : collection.memberCount)
+      }
+    }
+  }
+
+  /** Call this if changes may have been missed. */
+  wakeAll(): void {
+    for (const lines of this.#lines.values()) for (const line of lines.values()) wake(line, line.waiters.size)
+  }
+}
+
+function wake(line: Line, count: number): void {
+  for (const waiter of line.waiters.values().take(count)) waiter.call(line)
+}
