@@ -9,7 +9,7 @@ export default {
     '<rootDir>/test/oldest/*.test.ts',
     '<rootDir>/test/cluster/company-ca.test.ts',
     '<rootDir>/test/http/tls/node-trust.test.ts',
-    '<rootDir>/test/unit/archive/compression.long.test.ts',
-    '<rootDir>/test/unit/services/fairness/accepting.test.ts',
+    '<rootDir>/test/unit/archive/formats/compression.long.test.ts',
+    '<rootDir>/test/unit/services/admission/connections/accepting.test.ts',
   ],
 }

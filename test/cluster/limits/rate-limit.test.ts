@@ -49,7 +49,7 @@ test('any node returns the operation rates of the cluster', async () => {
   }
 })
 
-// That it gets hardly less is tested with a virtual clock, in test/unit/services/rate-limiter.property.test.ts.
+// That it gets hardly less is tested with a virtual clock, in test/unit/services/admission/rates/limiter.property.test.ts.
 test.each([
   ['whose entity has a limit', limitedKey],
   ['with its own limit', slowKey],

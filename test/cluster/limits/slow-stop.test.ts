@@ -1,4 +1,4 @@
-// Slow clients must not use up the ten seconds that Docker gives a stop. test/unit/services/stop-phases.test.ts checks the exact times.
+// Slow clients must not use up the ten seconds that Docker gives a stop. test/unit/services/maintenance/stop-phases.test.ts checks the exact times.
 import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import net from 'node:net'

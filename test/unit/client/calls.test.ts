@@ -37,7 +37,7 @@ test('every route of the API that needs a key has a method that is tested here',
   const elsewhere = ['/blob/get', '/blob/set', '/bump', '/alias/set', '/alias/delete', '/events/subscribe']
     .concat(['get', 'set', 'setnx', 'cas', 'delete'].flatMap((name) => [`/${name}`, `/cache/${name}`]))
     .map((path) => API + path)
-  // Tested in test/unit/cli/observing.test.ts.
+  // Tested in test/unit/cli/actions/observing.test.ts.
   elsewhere.push(`${API}/admin/log/get`, `${API}/admin/log/set`, `${API}/admin/overview`, `${API}/admin/requests`)
   // Tested in test/unit/reconciler/service-accounts.test.ts.
   elsewhere.push(`${API}/admin/service-accounts`)
