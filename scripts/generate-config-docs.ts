@@ -5,10 +5,10 @@ import path from 'node:path'
 import { z } from 'zod'
 import {
   CLUSTER_OPTIONS,
-  ENTITIES_DESCRIPTION,
-  ENTITY_OPTIONS,
-  NODE_OPTIONS,
   NODES_DESCRIPTION,
+  NODE_OPTIONS,
+  TENANTS_DESCRIPTION,
+  TENANT_OPTIONS,
   optionsOf,
 } from '../src/config/options.ts'
 import type { Option } from '../src/config/options.ts'
@@ -50,7 +50,7 @@ function withSpellings(schema: JsonSchema, pointer: string): JsonSchema {
   if (typeof cleaned['additionalProperties'] === 'object') {
     const inner = withSpellings(cleaned['additionalProperties'] as JsonSchema, `${pointer}/additionalProperties`)
     if (pointer.endsWith('/nodes')) return { ...cleaned, minProperties: 1, additionalProperties: inner }
-    // An entity needs no options.
+    // A tenant needs no options.
     return { ...cleaned, additionalProperties: { ...inner, type: ['object', 'null'] } }
   }
   const properties = cleaned['properties'] as Record<string, JsonSchema> | undefined
@@ -93,9 +93,9 @@ function optionTables(): string {
   return [
     `### Top-level options\n\n${tableOf(top)}`,
     `### nodes\n\n${NODES_DESCRIPTION} Options of each node, under \`nodes.<id>\`:\n\n${tableOf(optionsOf(NODE_OPTIONS))}`,
-    `### entities\n\n${ENTITIES_DESCRIPTION} Options of each tenant, under \`entities.<name>\`:\n\n${table(
+    `### entities\n\n${TENANTS_DESCRIPTION} Options of each tenant, under \`entities.<name>\`:\n\n${table(
       ['Option', 'Unit', 'Meaning'],
-      optionsOf(ENTITY_OPTIONS).map(({ description, name, unit }) => [code(name), unit, description]),
+      optionsOf(TENANT_OPTIONS).map(({ description, name, unit }) => [code(name), unit, description]),
     )}`,
     ...sections.map((section) => `### ${section.name}\n\n${section.description}\n\n${tableOf(optionsOf(section))}`),
   ].join('\n\n')

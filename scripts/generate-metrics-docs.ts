@@ -1,11 +1,11 @@
 // Writes docs/reference/METRICS.md from the catalog of metrics. A test fails if you change the catalog without running this script.
 import {
   HTTP_SERIES,
+  PER_TENANT_SERIES,
   RAFT_SERIES,
+  SERIES,
   STORAGE_SERIES,
   TENANT_SERIES,
-  ENTITY_SERIES,
-  SERIES,
 } from '../src/metrics/catalog.ts'
 import { RECONCILER_SERIES } from '../src/metrics/reconciler-metrics.ts'
 import type { Series, SeriesTable } from '../src/metrics/series.ts'
@@ -30,7 +30,7 @@ const SECTIONS: readonly (readonly [title: string, table: SeriesTable])[] = [
   ['Replication', RAFT_SERIES],
   ['Log, state and disk', STORAGE_SERIES],
   ['Events, cache and keys', TENANT_SERIES],
-  ['Metrics for each tenant: /metrics/entities', ENTITY_SERIES],
+  ['Metrics for each tenant: /metrics/entities', PER_TENANT_SERIES],
   ['insi-reconciler: /metrics on port 9090', RECONCILER_SERIES],
 ]
 

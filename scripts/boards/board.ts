@@ -1,5 +1,5 @@
 // The parts of a Grafana dashboard, and a function for each type of panel.
-import { ENTITY_SERIES } from '../../src/metrics/catalog.ts'
+import { PER_TENANT_SERIES } from '../../src/metrics/catalog.ts'
 import { SUMMARY_STEPS_MAX, withSummaries } from './long-ranges.ts'
 
 interface Query {
@@ -103,7 +103,7 @@ export const SHOWING_NOW: readonly PanelType[] = ['stat', 'table', 'bargauge']
 
 /** Those metrics are scraped only once a minute. */
 export const usesTenantMetrics = (expression: string): boolean =>
-  Object.keys(ENTITY_SERIES).some((name) => expression.includes(`${name}{`))
+  Object.keys(PER_TENANT_SERIES).some((name) => expression.includes(`${name}{`))
 
 /** $__rate_interval grows with the selected time range. */
 const asOfNow = (expression: string): string =>

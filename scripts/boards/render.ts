@@ -20,7 +20,7 @@ const DATASOURCE_VARIABLE = {
 const SCHEMA_VERSION = 39
 
 /** How often /metrics/entities is scraped. Otherwise, Grafana assumes 15 s, and $__rate_interval is too short for two samples. */
-const ENTITY_STEP = '1m'
+const TENANT_STEP = '1m'
 
 /** `others`: dashboards to link to. */
 export function renderBoard(board: Board, others: readonly Board[]): string {
@@ -124,7 +124,7 @@ function panelOf(panel: Panel, id: number, gridPos: object): object {
       datasource: DATASOURCE,
       expr: expression,
       legendFormat: legend,
-      ...(usesTenantMetrics(expression) ? { interval: ENTITY_STEP } : {}),
+      ...(usesTenantMetrics(expression) ? { interval: TENANT_STEP } : {}),
       ...(panel.type === 'table' ? { format: 'table' } : {}),
       ...(SHOWING_NOW.includes(panel.type) ? { instant: true, range: false } : {}),
     })),

@@ -1,7 +1,7 @@
 // The options of cluster.yaml, the environment variables and the values of the chart.
 import { VARIABLES } from '../../src/cli/usage.ts'
 import { optionsFromEnvironment } from '../../src/client/options.ts'
-import { CLUSTER_OPTIONS, ENTITY_OPTIONS, NODE_OPTIONS, optionsOf } from '../../src/config/options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, TENANT_OPTIONS, optionsOf } from '../../src/config/options.ts'
 import type { Option } from '../../src/config/options.ts'
 import { SECRET_VARIABLES, applyEnvironment } from '../../src/config/overrides.ts'
 import type { Environment } from '../../src/config/overrides.ts'
@@ -29,7 +29,7 @@ export function optionSurface(): SurfaceMap {
     'cluster.yaml': optionEntries(cluster),
     'cluster.yaml, each node': optionEntries(node),
     'cluster.yaml, each entity': Object.fromEntries(
-      optionsOf(ENTITY_OPTIONS).map((one) => [one.name, { type: optionType(one) }]),
+      optionsOf(TENANT_OPTIONS).map((one) => [one.name, { type: optionType(one) }]),
     ),
     'other environment variables': [
       ...SECRET_VARIABLES.map((variable) => `${variable}_FILE`),

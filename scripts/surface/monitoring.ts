@@ -1,6 +1,6 @@
 // The metrics, the recording rules and the alerts.
 import { RECONCILER_SERIES, ReconcilerMetrics } from '../../src/metrics/reconciler-metrics.ts'
-import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
+import { PER_TENANT_SERIES, SERIES } from '../../src/metrics/catalog.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import type { SeriesTable } from '../../src/metrics/series.ts'
 import { ALERT_GROUPS, RECORDING_RULES } from '../chart-alerts.ts'
@@ -12,7 +12,7 @@ export async function monitoringSurface(): Promise<SurfaceMap> {
   const [node, reconciler] = [new Metrics(BUILD), new ReconcilerMetrics(BUILD)]
   return {
     metrics: { ...seriesOf(SERIES, await node.text()), ...seriesOf(RECONCILER_SERIES, await reconciler.text()) },
-    '/metrics/entities': seriesOf(ENTITY_SERIES),
+    '/metrics/entities': seriesOf(PER_TENANT_SERIES),
     'recording rules': RECORDING_RULES.map(({ record }) => record),
     alerts: Object.fromEntries(
       Object.values(ALERT_GROUPS)

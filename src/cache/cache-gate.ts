@@ -23,7 +23,7 @@ export class CacheGate implements CommandGate {
   }
 
   refuse(data: Uint8Array): CommandResult | undefined {
-    // Its sender waits, because a forwarded command that waited here would hold up those of other entities.
+    // Its sender waits, because a forwarded command that waited here would hold up those of other tenants.
     if (!this.purges.has(data) && this.claims.waitOf(data) !== undefined) return rejected(SEND_AGAIN, { claimed: 1 })
     if (!mayUseCache(data) || this.purges.has(data)) return undefined
     const command = this.isClosed || this.#storedCache.hasRecord ? decodeCommand(data) : undefined

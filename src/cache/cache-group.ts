@@ -8,7 +8,7 @@ import { CACHE_LEASE_MS } from '../contract/limits.ts'
 import type { Change, ChangeListener } from '../state/changes.ts'
 import { TYPE_CODES, decodeCommand, directTypeCode } from '../state/commands/command-codec.ts'
 import { machinesUsedBy } from '../state/commands/command-needs.ts'
-import type { Command, CommandResult, EntityId } from '../state/commands/commands.ts'
+import type { Command, CommandResult, TenantId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { PREFIXES, dataKey } from '../storage/keyspace.ts'
 import { ForwardedWrites } from './forwarded-writes.ts'
@@ -40,9 +40,9 @@ export interface CacheListener extends ChangeListener {
   onMoved(): void
 }
 
-/** The entries that a read uses. Without `keys`, any of the entity. */
+/** The entries that a read uses. Without `keys`, any of the tenant. */
 interface CacheRead {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly keys?: readonly Uint8Array[] | undefined
 }
 
@@ -264,8 +264,8 @@ export class CacheGroup {
 
   #holdsOn(read: CacheRead | undefined): string[] {
     const { machine } = this.#deps
-    if (read?.keys !== undefined) return machine.holdsOn(storeKeysOf(read.entityId, read.keys))
-    const isOwn = ({ receipt }: Hold): boolean => read === undefined || receipt.entityId === read.entityId
+    if (read?.keys !== undefined) return machine.holdsOn(storeKeysOf(read.tenantId, read.keys))
+    const isOwn = ({ receipt }: Hold): boolean => read === undefined || receipt.tenantId === read.tenantId
     return [...machine.holds].flatMap(([id, hold]) => (isOwn(hold) ? id : []))
   }
 
@@ -274,13 +274,13 @@ export class CacheGroup {
    * same all the time. If not, the values on this node may be older or newer than they are.
    */
   readWithValues<Result>(
-    entityId: EntityId,
+    tenantId: TenantId,
     keys: readonly Uint8Array[],
     work: (isOneState: () => boolean) => Promise<Result>,
   ): Promise<Result> {
     const { machine, residence } = this.#deps
-    return machine.observing(storeKeysOf(entityId, keys), (isChanged) =>
-      work(() => !residence.isInMemory || (this.isCurrent(entityId, keys) && !isChanged())),
+    return machine.observing(storeKeysOf(tenantId, keys), (isChanged) =>
+      work(() => !residence.isInMemory || (this.isCurrent(tenantId, keys) && !isChanged())),
     )
   }
 
@@ -288,12 +288,12 @@ export class CacheGroup {
    * Whether this node's copy has the newest version of these entries right now, so that it can be read without a barrier. Nothing may be
    * awaited between this call and the read.
    */
-  isCurrent(entityId: EntityId, keys: readonly Uint8Array[]): boolean {
+  isCurrent(tenantId: TenantId, keys: readonly Uint8Array[]): boolean {
     const { machine, reader, replicator } = this.#deps
     const { isInUse, primary } = this.#succession
     // Most of the time, the keys do not matter.
     const isBusy = machine.holds.size > 0 || (primary ?? this.#follower).hasPending
-    const storeKeys = isBusy ? storeKeysOf(entityId, keys) : []
+    const storeKeys = isBusy ? storeKeysOf(tenantId, keys) : []
     const isCurrent = isInUse
       ? primary?.isCurrent(storeKeys) === true
       : this.#follower.isCurrent(replicator.term, storeKeys)
@@ -318,7 +318,7 @@ export class CacheGroup {
     if (leader === 'self') return (await this.#confirmedPrimary()) === null ? null : scope
     if (address === null) return null
     const answer = channel.ask(address, { type: 'cache-lease', term, runId: this.#follower.runId }, CACHE_LEASE_MS)
-    // So this node knows of all restores and deleted entities that are older than its lease.
+    // So this node knows of all restores and deleted tenants that are older than its lease.
     await replicator.readBarrier()
     const isGranted = (await answer)?.isGranted
     this.#isLeaseRefused = isGranted === false
@@ -376,15 +376,15 @@ export class CacheGroup {
   }
 
   /** Resolves when the writes that the primary on this node has accepted have been applied, and can no longer be lost. */
-  async settle(entityId: EntityId): Promise<void> {
+  async settle(tenantId: TenantId): Promise<void> {
     if (!this.#succession.isHeldBack && this.#succession.primary === null) throw noPrimary()
-    await this.#succession.primary?.try({ type: 'txn', timeMs: 0, entityId, compare: [], then: [], else: [] })
-    await this.readBarrier({ entityId })
+    await this.#succession.primary?.try({ type: 'txn', timeMs: 0, tenantId, compare: [], then: [], else: [] })
+    await this.readBarrier({ tenantId })
   }
 
-  /** Runs `work` while the entity has no mixed write on the primary on this node. */
-  withoutHolds<Result>(entityId: EntityId, work: () => Promise<Result>): Promise<Result> {
-    return this.#succession.mixed.without(entityId, work)
+  /** Runs `work` while the tenant has no mixed write on the primary on this node. */
+  withoutHolds<Result>(tenantId: TenantId, work: () => Promise<Result>): Promise<Result> {
+    return this.#succession.mixed.without(tenantId, work)
   }
 
   /** Like propose(), but rejects with NO_LEADER unless this node is the primary. */
@@ -481,6 +481,6 @@ function isNoLeader(error: unknown): boolean {
   return error instanceof InsiError && error.code === 'NO_LEADER'
 }
 
-function storeKeysOf(entityId: EntityId, keys: readonly Uint8Array[]): string[] {
-  return keys.map((key) => dataKey(PREFIXES.cache, entityId, key).toString('latin1'))
+function storeKeysOf(tenantId: TenantId, keys: readonly Uint8Array[]): string[] {
+  return keys.map((key) => dataKey(PREFIXES.cache, tenantId, key).toString('latin1'))
 }

@@ -18,8 +18,8 @@ import type { Pause } from '../state/pending-writes.ts'
 import { SalvagedState } from '../state/salvage/salvaged-state.ts'
 import { StateMachine, pauseWhenLong } from '../state/state-machine.ts'
 import { storedPiece } from '../state/string-pieces.ts'
-import type { EntityTable } from '../state/tables/entity-table.ts'
-import { NOTICE_PREFIX, PREFIXES, entityIdOfKey, holdKey, prefixRange } from '../storage/keyspace.ts'
+import type { TenantTable } from '../state/tables/tenant-table.ts'
+import { NOTICE_PREFIX, PREFIXES, holdKey, prefixRange, tenantIdOfKey } from '../storage/keyspace.ts'
 import type { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore, WriteOp } from '../storage/ordered-store.ts'
@@ -29,12 +29,12 @@ import { holdIn } from './mixed/hold.ts'
 import type { Hold } from './mixed/hold.ts'
 import type { UseOrder } from './use-order.ts'
 
-/** How much an entity's remembered results can take up in memory. */
+/** How much a tenant's remembered results can take up in memory. */
 const CACHE_RESULTS_BYTES_MAX = 8 * 1024 * 1024
 
 /** Replaces records that a state in memory does not store. */
 interface MemoryParts {
-  readonly entities: EntityTable
+  readonly tenants: TenantTable
   readonly useOrder: UseOrder
 }
 
@@ -131,15 +131,15 @@ export class CacheMachine extends StateMachine {
   #assertHolds(op: WriteOp): void {
     const { locks } = this.loaded.tables
     if (op.key[0] === PREFIXES.lock) {
-      const entityId = entityIdOfKey(op.key as Buffer)
-      const hasHold = [...this.holds.values()].some(({ receipt }) => receipt.entityId === entityId)
-      assert(!hasHold || !locks.isLocked(entityId), 'an entity is only locked while it has no hold')
+      const tenantId = tenantIdOfKey(op.key as Buffer)
+      const hasHold = [...this.holds.values()].some(({ receipt }) => receipt.tenantId === tenantId)
+      assert(!hasHold || !locks.isLocked(tenantId), 'an entity is only locked while it has no hold')
     } else if (op.key[0] === PREFIXES.hold) {
       const isOpen = this.holds.has(latin1Of(op.key.subarray(1)))
       assert(isOpen === (op.type === 'del'), 'a hold begins once and ends once')
       if (op.type === 'del') return
       const { keys, receipt } = holdIn(op.key, op.value)
-      assert(!locks.isLocked(receipt.entityId), 'no hold begins under a lock')
+      assert(!locks.isLocked(receipt.tenantId), 'no hold begins under a lock')
       assert(!this.isHeld(keys.map(latin1Of)), 'an entry has at most one hold')
     }
   }
@@ -204,12 +204,12 @@ export class CacheMachine extends StateMachine {
       const changed: WriteChange[] = []
       for (const op of ops) {
         const key = op.key as Buffer
-        const lock = key[0] === PREFIXES.lock ? tables.locks.get(entityIdOfKey(key)) : null
+        const lock = key[0] === PREFIXES.lock ? tables.locks.get(tenantIdOfKey(key)) : null
         if (key[0] === NOTICE_PREFIX) changes.add(noticeIn(key))
         else if (key[0] !== PREFIXES.cache) tables.absorb(key, op.type === 'put' ? (op.value as Buffer) : null)
         else if (!isPage(key)) changed.push(this.#noteAbsorbed(op, replacedRevisions[changed.length]))
-        if (lock !== null && tables.locks.get(entityIdOfKey(key)).splitRevision > lock.splitRevision)
-          changes.add({ type: 'split', entityId: entityIdOfKey(key) })
+        if (lock !== null && tables.locks.get(tenantIdOfKey(key)).splitRevision > lock.splitRevision)
+          changes.add({ type: 'split', tenantId: tenantIdOfKey(key) })
       }
       for (const change of changed.toSorted((one, other) => one.revision - other.revision)) changes.add(change)
       changes.keepVersions(this.versions, store)
@@ -220,13 +220,13 @@ export class CacheMachine extends StateMachine {
 
   #noteAbsorbed(op: WriteOp, replacedRevision?: number): WriteChange {
     const storeKey = op.key as Buffer
-    const [entityId, text] = [entityIdOfKey(storeKey), latin1Of(storeKey)]
+    const [tenantId, text] = [tenantIdOfKey(storeKey), latin1Of(storeKey)]
     if (op.type === 'del') {
-      this.#parts.useOrder.remove(entityId, text)
+      this.#parts.useOrder.remove(tenantId, text)
       return writeChangeOf(storeKey, op.revision ?? 0, null, replacedRevision)
     }
     const record = decodeRecord(storeKey, op.value as Buffer)
-    this.#parts.useOrder.note(entityId, text, mayBeQueue(record))
+    this.#parts.useOrder.note(tenantId, text, mayBeQueue(record))
     return writeChangeOf(storeKey, record.revision, record, replacedRevision)
   }
 
@@ -257,11 +257,11 @@ export class CacheMachine extends StateMachine {
     return isFilled
   }
 
-  /** Divides `sizeBytes` between the entities that have remembered results. Null: there is enough for all. */
+  /** Divides `sizeBytes` between the tenants that have remembered results. Null: there is enough for all. */
   shareResults(sizeBytes: number | null): void {
     const { resultExpiry, resultMemory } = this.loaded.tables
-    const shareBytes = sizeBytes === null ? Number.POSITIVE_INFINITY : sizeBytes / resultExpiry.entityCount
-    resultMemory.entityBytesMax = Math.min(CACHE_RESULTS_BYTES_MAX, shareBytes)
+    const shareBytes = sizeBytes === null ? Number.POSITIVE_INFINITY : sizeBytes / resultExpiry.tenantCount
+    resultMemory.tenantBytesMax = Math.min(CACHE_RESULTS_BYTES_MAX, shareBytes)
   }
 
   /** Reads everything that is kept beside the store from it again. */
@@ -291,6 +291,6 @@ const ownExpiryIn = (key: Uint8Array, record: Buffer): number =>
 
 async function loadCache(store: OrderedStore, parts: MemoryParts): Promise<LoadedState> {
   const state = await loadState(store, parts)
-  state.tables.resultMemory.entityBytesMax = CACHE_RESULTS_BYTES_MAX
+  state.tables.resultMemory.tenantBytesMax = CACHE_RESULTS_BYTES_MAX
   return state
 }

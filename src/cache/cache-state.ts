@@ -1,13 +1,13 @@
 // Creates this node's copy of the cache.
 import { insiError } from '../contract/errors.ts'
 import { BOTH_SPACES, UNLIMITED } from '../contract/limits.ts'
-import type { EntityId } from '../state/commands/commands.ts'
+import type { TenantId } from '../state/commands/commands.ts'
 import type { Pause } from '../state/pending-writes.ts'
 import type { StreamedSnapshot } from '../state/snapshots/streamed-snapshot.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import type { CacheResidence, StateReader } from '../state/state-reader.ts'
-import { EntityTable } from '../state/tables/entity-table.ts'
-import type { EntityRecord, KeyRecord } from '../state/tables/entity-table.ts'
+import { TenantTable } from '../state/tables/tenant-table.ts'
+import type { KeyRecord, TenantRecord } from '../state/tables/tenant-table.ts'
 import { ReplaceableMemoryStore } from '../storage/memory-store.ts'
 import type { StoreSnapshot } from '../storage/ordered-store.ts'
 import { CacheGate } from './cache-gate.ts'
@@ -34,7 +34,7 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number, 
   const stores = new ReplaceableMemoryStore()
   const useOrder = new UseOrder()
   const residence = { isInMemory: false }
-  const parts = { entities: new SharedEntities(reader), useOrder }
+  const parts = { tenants: new SharedTenants(reader), useOrder }
   const machine = await CacheMachine.openEmpty(stores, parts, pause)
   const storedCache = new StoredCacheReader(() => state.loaded)
   const gate = new CacheGate(reader, storedCache)
@@ -46,19 +46,19 @@ export async function openCacheState(state: StateMachine, sizeBytesMax: number, 
 /**
  * A snapshot of the replicated state with the entries of the cache, wherever they are. It leaves out those that a mixed write was changing,
  * because they may not match the values. `barrier` resolves when this node has every acknowledged write of both. `waitFor` resolves when
- * it is worth checking again whether a large commit of an entity is half applied.
+ * it is worth checking again whether a large commit of a tenant is half applied.
  */
 export async function openWholeSnapshot(
   state: Pick<StateMachine, 'loaded' | 'openSnapshot'>,
   { machine, residence }: Pick<CacheState, 'machine' | 'residence'>,
   barrier: () => Promise<void>,
-  waitFor: (entityId: EntityId) => Promise<void>,
+  waitFor: (tenantId: TenantId) => Promise<void>,
 ): Promise<StreamedSnapshot> {
   const allLocks = () =>
     [state, ...(residence.isInMemory ? [machine] : [])].flatMap(({ loaded: { tables } }) =>
       tables.locks
-        .entityIds()
-        .map((entityId) => ({ ...tables.locks.get(entityId), entityId, phase: tables.locks.phaseOf(entityId) })),
+        .tenantIds()
+        .map((tenantId) => ({ ...tables.locks.get(tenantId), tenantId, phase: tables.locks.phaseOf(tenantId) })),
     )
   /** Calls `take` at a moment when no large commit is half applied. */
   async function betweenCommits<Result>(take: () => Result): Promise<Result> {
@@ -74,7 +74,7 @@ export async function openWholeSnapshot(
         return phase === 'free' ? !ended.has(id) : !hasChangedNothing(id)
       })
       if (open === undefined) return take()
-      await waitFor(open.entityId)
+      await waitFor(open.tenantId)
     }
   }
   if (!residence.isInMemory) return betweenCommits(() => state.openSnapshot())
@@ -93,21 +93,21 @@ export async function openWholeSnapshot(
   }
 }
 
-/** Lets the cache read entities from the replicated state, because it does not store any itself. */
-export class SharedEntities extends EntityTable {
-  readonly #reader: Pick<StateReader, 'entity' | 'key'>
+/** Lets the cache read tenants from the replicated state, because it does not store any itself. */
+export class SharedTenants extends TenantTable {
+  readonly #reader: Pick<StateReader, 'tenant' | 'key'>
 
-  constructor(reader: Pick<StateReader, 'entity' | 'key'>) {
+  constructor(reader: Pick<StateReader, 'tenant' | 'key'>) {
     super()
     this.#reader = reader
   }
 
-  /** An entity that is gone may still have cache entries, which have to be removed like those of a deleted one. */
-  override entity(entityId: EntityId): EntityRecord {
+  /** A tenant that is gone may still have cache entries, which have to be removed like those of a deleted one. */
+  override tenant(tenantId: TenantId): TenantRecord {
     const gone = { name: '', keyUuid: '', scopeUuid: '', limits: UNLIMITED, createdAtMs: 0, otherKeyUuids: [] }
     return (
-      this.#reader.entity(entityId) ?? {
-        entityId,
+      this.#reader.tenant(tenantId) ?? {
+        tenantId,
         status: 'deleting',
         cacheBits: 0,
         isProtected: false,
@@ -118,19 +118,19 @@ export class SharedEntities extends EntityTable {
     )
   }
 
-  override activeEntity(entityId: EntityId): EntityRecord | undefined {
-    const entity = this.#reader.entity(entityId)
-    return entity?.status === 'active' ? entity : undefined
+  override activeTenant(tenantId: TenantId): TenantRecord | undefined {
+    const tenant = this.#reader.tenant(tenantId)
+    return tenant?.status === 'active' ? tenant : undefined
   }
 
   override key(keyUuid: string): KeyRecord | undefined {
     return this.#reader.key(keyUuid)
   }
 
-  /** The values' state keeps the entities up to date. */
-  override putEntity(): void {}
+  /** The values' state keeps the tenants up to date. */
+  override putTenant(): void {}
 
-  override deleteEntity(): void {}
+  override deleteTenant(): void {}
 
   override deleteKey(): void {}
 }

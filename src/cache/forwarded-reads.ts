@@ -4,7 +4,7 @@ import { latin1Of } from '../base/latin1.ts'
 import { PEER_BATCH_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { ResultReader, ResultWriter } from '../peers/result-text.ts'
 import type { ServiceRequestOf } from '../peers/service-messages.ts'
-import type { EntityId } from '../state/commands/commands.ts'
+import type { TenantId } from '../state/commands/commands.ts'
 import type { Entries, KeySet, Lists, StateReader, StoredRecord } from '../state/state-reader.ts'
 import type { CacheGroup } from './cache-group.ts'
 import type { CacheParts } from './parts.ts'
@@ -30,11 +30,11 @@ const UNUSED = {
 
 /** Null: too much for one message. */
 const ANSWERS = {
-  get: (reader, { entityId, keys }, nowMs) => {
+  get: (reader, { tenantId, keys }, nowMs) => {
     const records: (StoredRecord | null)[] = []
     let sizeBytes = 0
     for (const key of keys) {
-      const record = reader.get('cache', entityId, key, nowMs)
+      const record = reader.get('cache', tenantId, key, nowMs)
       sizeBytes += record?.value.length ?? 0
       if (sizeBytes > PEER_BATCH_SIZE_BYTES_MAX) return null
       records.push(record ?? null)
@@ -43,7 +43,7 @@ const ANSWERS = {
   },
   listKeys: (reader, query, nowMs) => reader.listKeys({ ...query, space: 'cache' }, nowMs),
   list: (reader, query, nowMs) => reader.list({ ...query, space: 'cache' }, nowMs),
-  count: (reader, { entityId, prefix }, nowMs) => reader.count('cache', entityId, prefix, nowMs),
+  count: (reader, { tenantId, prefix }, nowMs) => reader.count('cache', tenantId, prefix, nowMs),
   groups: (reader, query, nowMs) => reader.groups({ ...query, space: 'cache', keysMax: query.limit }, nowMs),
 } satisfies Record<Query['kind'], (reader: StateReader, query: Query, nowMs: number) => unknown>
 
@@ -64,11 +64,11 @@ export class ForwardedReads {
   }
 
   /** Resolves with null if the primary did not answer. The caller then has to wait for the copy on this node. */
-  async entries(entityId: EntityId, keys: readonly Uint8Array[]): Promise<Entries | null> {
-    const answer = await this.#ask('get', { entityId, keys })
+  async entries(tenantId: TenantId, keys: readonly Uint8Array[]): Promise<Entries | null> {
+    const answer = await this.#ask('get', { tenantId, keys })
     if (answer === null) return null
     const records = new Map(keys.map((key, at) => [latin1Of(key), answer.records[at] ?? undefined]))
-    return { get: (_space, _entityId, key) => records.get(latin1Of(key)), revisionIn: () => answer.revision }
+    return { get: (_space, _tenantId, key) => records.get(latin1Of(key)), revisionIn: () => answer.revision }
   }
 
   /** `waitForCopy` is called if the primary does not answer. */
@@ -78,8 +78,8 @@ export class ForwardedReads {
       listKeys: async (options, nowMs) =>
         (await this.#ask('listKeys', options)) ?? (await here()).listKeys(options, nowMs),
       list: async (options, nowMs) => (await this.#ask('list', options)) ?? (await here()).list(options, nowMs),
-      count: async (space, entityId, prefix, ...rest) =>
-        (await this.#ask('count', { entityId, prefix })) ?? (await here()).count(space, entityId, prefix, ...rest),
+      count: async (space, tenantId, prefix, ...rest) =>
+        (await this.#ask('count', { tenantId, prefix })) ?? (await here()).count(space, tenantId, prefix, ...rest),
       groups: async (options, nowMs) =>
         (await this.#ask('groups', { ...options, limit: options.keysMax })) ?? (await here()).groups(options, nowMs),
     }
@@ -87,7 +87,7 @@ export class ForwardedReads {
 
   async #ask<Kind extends Query['kind']>(
     kind: Kind,
-    fields: Partial<Query> & Pick<KeySet, 'entityId'>,
+    fields: Partial<Query> & Pick<KeySet, 'tenantId'>,
   ): Promise<AnswerTo<Kind> | null> {
     const { cacheGroup, clock, replicator } = this.#deps
     const { channel } = replicator
@@ -107,11 +107,11 @@ export class ForwardedReads {
 
   async #answer(query: Query): Promise<Uint8Array | null> {
     const { cacheGroup, clock } = this.#deps
-    const { entityId, kind } = query
+    const { tenantId, kind } = query
     const keys = kind === 'get' ? query.keys : undefined
-    const isCurrent = keys !== undefined && cacheGroup.isCurrent(entityId, keys)
-    if (!isCurrent && !(await cacheGroup.readBarrier({ entityId, keys }))) return null
-    if (cacheGroup.reader.locksIn('cache').phaseOf(entityId) !== 'free') return null
+    const isCurrent = keys !== undefined && cacheGroup.isCurrent(tenantId, keys)
+    if (!isCurrent && !(await cacheGroup.readBarrier({ tenantId, keys }))) return null
+    if (cacheGroup.reader.locksIn('cache').phaseOf(tenantId) !== 'free') return null
     const writer = new ResultWriter()
     writer.add(0, await ANSWERS[kind](cacheGroup.reader, query, clock.nowMs()))
     return Buffer.concat(writer.take())

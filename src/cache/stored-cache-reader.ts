@@ -1,8 +1,8 @@
 // Reads the cache entries in the replicated state while the cache moves into memory, and the in-sync set.
 import { isExpired } from '../base/expiry.ts'
 import { KeptPages, pagesKeyOf } from '../state/collection-records.ts'
-import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
-import type { EntityId } from '../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../state/commands/commands.ts'
+import type { TenantId } from '../state/commands/commands.ts'
 import { isMarked } from '../state/database-keys.ts'
 import type { LoadedState } from '../state/loaded-state.ts'
 import type { SalvagedState } from '../state/salvage/salvaged-state.ts'
@@ -23,12 +23,12 @@ export class StoredCacheReader {
     this.#current = current
   }
 
-  /** Whether an entity that is being restored or deleted has cache entries here. */
+  /** Whether a tenant that is being restored or deleted has cache entries here. */
   get hasPassing(): boolean {
-    const { entities, usage } = this.#current().tables
-    const isPassing = (entityId: EntityId): boolean =>
-      usage.committed(entityId).memoryBytes > 0 && entities.activeEntity(entityId) === undefined
-    return usage.entityIds().some(isPassing)
+    const { tenants, usage } = this.#current().tables
+    const isPassing = (tenantId: TenantId): boolean =>
+      usage.committed(tenantId).memoryBytes > 0 && tenants.activeTenant(tenantId) === undefined
+    return usage.tenantIds().some(isPassing)
   }
 
   /** The run IDs of the copies in memory that have all cache entries. Null if the cache is here. */
@@ -43,7 +43,7 @@ export class StoredCacheReader {
   }
 
   get #record(): RecordContent | undefined {
-    const key = dataKey(PREFIXES.cache, ROOT_ENTITY_ID, CACHE_RECORD_KEY)
+    const key = dataKey(PREFIXES.cache, ROOT_TENANT_ID, CACHE_RECORD_KEY)
     const record = this.#current().store.get(key)
     return record && decodeRecord(key, record)
   }
@@ -51,23 +51,23 @@ export class StoredCacheReader {
   /** How much memory the cache entries here would take up at least. */
   get sizeBytes(): number {
     const { cacheCount, usage } = this.#current().tables
-    const entriesBytes = usage.entityIds().reduce((sum, one) => sum + usage.committed(one).memoryBytes, 0)
+    const entriesBytes = usage.tenantIds().reduce((sum, one) => sum + usage.committed(one).memoryBytes, 0)
     return entriesBytes + overheadBytesOf(cacheCount.committed ?? 0)
   }
 
   /** Where there are cache entries here, apart from the in-sync set. */
-  async next(): Promise<{ readonly entityId: EntityId; readonly prefix: Buffer } | null> {
+  async next(): Promise<{ readonly tenantId: TenantId; readonly prefix: Buffer } | null> {
     const { store, tables } = this.#current()
-    const owners = tables.usage.entityIds().filter((entityId) => tables.usage.committed(entityId).memoryBytes > 0)
-    const other = owners.find((entityId) => entityId !== ROOT_ENTITY_ID)
+    const owners = tables.usage.tenantIds().filter((tenantId) => tables.usage.committed(tenantId).memoryBytes > 0)
+    const other = owners.find((tenantId) => tenantId !== ROOT_TENANT_ID)
     if (owners.length === 0) return null
-    const [entityId, allText] = [other ?? ROOT_ENTITY_ID, Buffer.alloc(0)]
-    for await (const { key } of entriesOf(store, dataRange(PREFIXES.cache, entityId, allText))) {
+    const [tenantId, allText] = [other ?? ROOT_TENANT_ID, Buffer.alloc(0)]
+    for await (const { key } of entriesOf(store, dataRange(PREFIXES.cache, tenantId, allText))) {
       const prefix = key.subarray(DATA_KEY_OFFSET, DATA_KEY_OFFSET + 1)
       if (other !== undefined && !isMarked(prefix)) break
-      return prefix.equals(CACHE_RECORD_KEY) ? null : { entityId, prefix }
+      return prefix.equals(CACHE_RECORD_KEY) ? null : { tenantId, prefix }
     }
-    return other === undefined ? null : { entityId, prefix: allText }
+    return other === undefined ? null : { tenantId, prefix: allText }
   }
 
   /** Whether this state has cache entries that have not been moved into memory. */

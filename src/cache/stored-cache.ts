@@ -1,14 +1,14 @@
 // What the replicated state has of the cache: the in-sync set, and entries that earlier releases have stored.
 import { delay } from '../base/clock.ts'
 import { encodeCommand } from '../state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID, writeBarrierAt } from '../state/commands/commands.ts'
+import { ROOT_TENANT_ID, writeBarrierAt } from '../state/commands/commands.ts'
 import type { Command, CommandResult } from '../state/commands/commands.ts'
 import type { CacheState } from './cache-state.ts'
 import type { CacheParts } from './parts.ts'
 import { CACHE_RECORD_KEY } from './stored-cache-reader.ts'
 
 /** The record is a cache entry that all releases know. */
-const RECORD = { entityId: ROOT_ENTITY_ID, space: 'cache', key: CACHE_RECORD_KEY } as const
+const RECORD = { tenantId: ROOT_TENANT_ID, space: 'cache', key: CACHE_RECORD_KEY } as const
 /** Always the same size, because a quota or full disks can only refuse what grows. */
 const RECORD_BYTES = 256
 const ENTRIES_PER_COMMAND = 1_000
@@ -44,7 +44,7 @@ export class StoredCache {
       if (moved === null || !isCurrent()) return
       const some = { ...moved, space: 'cache', countMax: ENTRIES_PER_COMMAND } as const
       const isDone = await this.#change({ type: 'kv.delete-range', timeMs: clock.nowMs(), ...some }, isCurrent)
-      // Entities that are being deleted lose their entries anyway.
+      // Tenants that are being deleted lose their entries anyway.
       if (!isDone) await delay(clock, RETRY_MS)
     }
   }

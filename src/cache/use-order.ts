@@ -1,9 +1,9 @@
 // The order in which the entries of a cache in memory were last used, so that the others are evicted first. It is not part of the state:
 // each node has its own, and only the one that applies commands evicts.
 import { isPage, mayBeQueue } from '../state/collection-records.ts'
-import type { EntityId } from '../state/commands/commands.ts'
+import type { TenantId } from '../state/commands/commands.ts'
 import type { EvictionOrder } from '../state/tables/tables.ts'
-import { PREFIXES, entityIdOfKey, prefixRange } from '../storage/keyspace.ts'
+import { PREFIXES, prefixRange, tenantIdOfKey } from '../storage/keyspace.ts'
 import { entriesOf } from '../storage/ordered-store.ts'
 import type { OrderedStore } from '../storage/ordered-store.ts'
 import { decodeRecord } from '../storage/record.ts'
@@ -33,8 +33,8 @@ interface Keys {
 
 export class UseOrder implements EvictionOrder {
   readonly heldAtMs = new Map<string, number>()
-  readonly #others = new Map<EntityId, Keys>()
-  readonly #queues = new Map<EntityId, Keys>()
+  readonly #others = new Map<TenantId, Keys>()
+  readonly #queues = new Map<TenantId, Keys>()
   /** In the order of eviction. */
   readonly #tiers = [this.#others, this.#queues]
   readonly #read = new Set<string>()
@@ -59,7 +59,7 @@ export class UseOrder implements EvictionOrder {
     for (const keys of groups) {
       for (const [at, { isQueue, key }] of keys.entries()) {
         if (at % PAUSE_COUNT === 0) await new Promise<void>((resolve) => void setImmediate(resolve))
-        this.note(entityIdOfKey(key), key.toString('latin1'), isQueue)
+        this.note(tenantIdOfKey(key), key.toString('latin1'), isQueue)
       }
     }
   }
@@ -68,7 +68,7 @@ export class UseOrder implements EvictionOrder {
   touch(bytes: Buffer): void {
     const storeKey = bytes.toString('latin1')
     for (const tier of this.#tiers) {
-      const keys = tier.get(entityIdOfKey(bytes))
+      const keys = tier.get(tenantIdOfKey(bytes))
       if (!has(keys, storeKey)) continue
       moveToEnd(keys, storeKey)
       if (this.#read.size < READ_COUNT_MAX) this.#read.add(storeKey)
@@ -83,26 +83,26 @@ export class UseOrder implements EvictionOrder {
   }
 
   /** Call this when an entry is written. */
-  note(entityId: EntityId, storeKey: string, isQueue = false): void {
-    removeFrom(isQueue ? this.#others : this.#queues, entityId, storeKey)
-    moveToEnd(this.#keysOf(entityId, isQueue), storeKey)
+  note(tenantId: TenantId, storeKey: string, isQueue = false): void {
+    removeFrom(isQueue ? this.#others : this.#queues, tenantId, storeKey)
+    moveToEnd(this.#keysOf(tenantId, isQueue), storeKey)
   }
 
   /** Undoes remove(), roughly. */
-  putBack(entityId: EntityId, storeKey: string, isQueue: boolean): void {
-    this.#keysOf(entityId, isQueue).first.add(storeKey)
+  putBack(tenantId: TenantId, storeKey: string, isQueue: boolean): void {
+    this.#keysOf(tenantId, isQueue).first.add(storeKey)
   }
 
-  remove(entityId: EntityId, storeKey: string): void {
-    for (const tier of this.#tiers) removeFrom(tier, entityId, storeKey)
+  remove(tenantId: TenantId, storeKey: string): void {
+    for (const tier of this.#tiers) removeFrom(tier, tenantId, storeKey)
   }
 
   /**
    * The entry used least recently that is neither held nor in `kept`. The next call continues after it, because a new iterator would step over the positions
    * of all entries that have been removed.
    */
-  oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined {
-    return this.#oldestOf(this.#others.get(entityId), kept) ?? this.#oldestOf(this.#queues.get(entityId), kept)
+  oldest(tenantId: TenantId, kept: ReadonlySet<string>): string | undefined {
+    return this.#oldestOf(this.#others.get(tenantId), kept) ?? this.#oldestOf(this.#queues.get(tenantId), kept)
   }
 
   #oldestOf(keys: Keys | undefined, kept: ReadonlySet<string>): string | undefined {
@@ -117,16 +117,16 @@ export class UseOrder implements EvictionOrder {
     return undefined
   }
 
-  #keysOf(entityId: EntityId, isQueue: boolean): Keys {
+  #keysOf(tenantId: TenantId, isQueue: boolean): Keys {
     const tier = isQueue ? this.#queues : this.#others
-    const keys = tier.get(entityId) ?? {
+    const keys = tier.get(tenantId) ?? {
       first: new Set(),
       rest: new Set(),
       newest: new Set(),
       position: null,
       changeCount: 0,
     }
-    tier.set(entityId, keys)
+    tier.set(tenantId, keys)
     return keys
   }
 }
@@ -135,11 +135,11 @@ function has(keys: Keys | undefined, storeKey: string): keys is Keys {
   return keys !== undefined && (keys.rest.has(storeKey) || keys.first.has(storeKey))
 }
 
-function removeFrom(tier: Map<EntityId, Keys>, entityId: EntityId, storeKey: string): void {
-  const keys = tier.get(entityId)
+function removeFrom(tier: Map<TenantId, Keys>, tenantId: TenantId, storeKey: string): void {
+  const keys = tier.get(tenantId)
   if (!has(keys, storeKey)) return
   takeOut(keys, storeKey)
-  if (keys.first.size + keys.rest.size === 0) tier.delete(entityId)
+  if (keys.first.size + keys.rest.size === 0) tier.delete(tenantId)
 }
 
 /** A Set keeps a trace of each deletion until it is rebuilt, so moving one key of a large set again and again gets slower every time. */

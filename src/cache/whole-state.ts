@@ -3,7 +3,7 @@
 import { must } from '../base/assert.ts'
 import { latin1Of } from '../base/latin1.ts'
 import { chargedBytesOf, isInPieces } from '../state/collection-records.ts'
-import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../state/commands/commands.ts'
 import { APPLIED_KEY, decodeAppliedPoint, encodeAppliedPoint } from '../state/meta-records.ts'
 import { addToSum, markerChecksum, takeFromSum } from '../state/state-hash.ts'
 import { pieceStoreKeysOf } from '../state/string-pieces.ts'
@@ -12,10 +12,10 @@ import {
   PREFIXES,
   byPrefix,
   dataKey,
-  entityIdOfKey,
   isExpiryKey,
   parseExpiryKey,
   prefixRange,
+  tenantIdOfKey,
   usageKey,
   wholeRange,
 } from '../storage/keyspace.ts'
@@ -59,7 +59,7 @@ const prefixesFrom = (...sources: readonly string[]): number[] =>
 
 /** Whether the replicated state has cache entries, apart from the in-sync set, which does not expire. */
 async function hasStoredEntries(values: StoreSnapshot): Promise<boolean> {
-  const inSyncKey = dataKey(PREFIXES.cache, ROOT_ENTITY_ID, CACHE_RECORD_KEY)
+  const inSyncKey = dataKey(PREFIXES.cache, ROOT_TENANT_ID, CACHE_RECORD_KEY)
   for await (const { key } of entriesOf(values, { ...prefixRange(PREFIXES.cache), keysOnly: true })) {
     if (!key.equals(inSyncKey)) return true
   }
@@ -139,7 +139,7 @@ async function usageIn(
   for (const key of [...omitted].map((text) => Buffer.from(text, 'latin1'))) {
     const record = entries.get(key)
     const sizeBytes = record === undefined ? 0 : chargedBytesOf(key, decodeRecord(key, record))
-    const name = latin1Of(usageKey(entityIdOfKey(key)))
+    const name = latin1Of(usageKey(tenantIdOfKey(key)))
     omittedBytes.set(name, (omittedBytes.get(name) ?? 0) + sizeBytes)
   }
   const keys = new Map<string, Buffer>()

@@ -1,9 +1,9 @@
 // Blobs: files of any size. They are sent and received as streams.
 import { messageOf } from '../base/errors.ts'
 import { BLOBS, BLOB_WATCH_FRAME, FILE_SIZE_HEADER } from '../contract/blob-routes.ts'
-import { PING } from '../contract/entity-routes.ts'
 import { LINK_TOKEN_TYPE, SIGNED_TOKEN } from '../contract/key-shapes.ts'
 import type { OutputOf } from '../contract/route.ts'
+import { PING } from '../contract/tenant-routes.ts'
 import { ClientError, requireArgument, requireKnown } from './errors.ts'
 import { listKeys } from './key-pages.ts'
 import type { KeysPage } from './key-pages.ts'

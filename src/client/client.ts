@@ -1,10 +1,9 @@
 // The client for one API key. All its resources share the same connections.
-import { PING } from '../contract/entity-routes.ts'
 import { CACHE } from '../contract/key-value-routes.ts'
 import type { OutputOf } from '../contract/route.ts'
+import { PING } from '../contract/tenant-routes.ts'
 import { Activity } from './activity.ts'
 import { Blobs } from './blobs.ts'
-import { Aliases, Entities, LimitsClient, SettingsClient } from './entities.ts'
 import { requireArgument } from './errors.ts'
 import type { ClientError } from './errors.ts'
 import { Events } from './events.ts'
@@ -18,13 +17,14 @@ import { checked } from './options.ts'
 import type { ApiKey, CallOptions, ClientOptions, EndpointOptions } from './options.ts'
 import { runOneRedis, runRedis } from './redis.ts'
 import type { RedisCommand, RedisOptions, RedisReply } from './redis.ts'
+import { Aliases, Entities, LimitsClient, SettingsClient } from './tenants.ts'
 import { Transactions } from './transactions.ts'
 import { HttpClient } from './transport/http.ts'
 import { Values } from './values.ts'
 import type { LiveResult, ReplyTo } from './views/result-types.ts'
 
 /**
- * `entity` is the entity's name, `root`, or `alias_for_…` for an alias. `leader` is the leader's Raft address, or empty if there is none.
+ * `entity` is the tenant's name, `root`, or `alias_for_…` for an alias. `leader` is the leader's Raft address, or empty if there is none.
  * `badgeId` identifies the node that responded.
  */
 export type PingAnswer = OutputOf<typeof PING>
@@ -41,7 +41,7 @@ export class InsiClient {
   readonly aliases: Aliases
   readonly limits: LimitsClient
   readonly settings: SettingsClient
-  /** The entity's API keys, each with its own permissions. */
+  /** The tenant's API keys, each with its own permissions. */
   readonly keys: Keys
   /** Requires the root key. */
   readonly entities: Entities

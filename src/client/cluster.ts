@@ -2,11 +2,11 @@
 import { CLUSTER } from '../contract/cluster-routes.ts'
 import { COMPACTION_PROGRESS } from '../contract/cluster-view.ts'
 import type { ClusterMember, ClusterStatus, StepOutcome, StepPlan } from '../contract/cluster-view.ts'
-import { ENTITY_RESTORE } from '../contract/entity-routes.ts'
-import type { RestoredEntity } from '../contract/entity-routes.ts'
 import type { ErrorCode } from '../contract/errors.ts'
 import { BINARY_CONTENT_TYPE } from '../contract/route.ts'
 import type { InputOf, OutputOf } from '../contract/route.ts'
+import { TENANT_RESTORE } from '../contract/tenant-routes.ts'
+import type { RestoredTenant } from '../contract/tenant-routes.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { TIMEOUT_MS_DEFAULT, checked } from './options.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
@@ -61,20 +61,20 @@ export class Cluster extends Resource {
   }
 
   /**
-   * Restores one entity from a cluster backup. By default, it replaces the existing entity with the same key. With `as`, it becomes a new
-   * entity with this name. With `into`, it replaces the entity with this key UUID.
+   * Restores one tenant from a cluster backup. By default, it replaces the existing tenant with the same key. With `as`, it becomes a new
+   * tenant with this name. With `into`, it replaces the tenant with this key UUID.
    * BACKUP_UNUSABLE, ENTITY_NOT_FOUND, ENTITY_AMBIGUOUS, RESTORE_UNDER_WAY.
    */
   async restoreEntity(
     entity: string,
     backup: StreamBody,
     options: CallOptions & { readonly as?: string | undefined; readonly into?: string | undefined } = {},
-  ): Promise<RestoredEntity> {
+  ): Promise<RestoredTenant> {
     requireArgument(entity !== '', 'entity cannot be empty')
     const { as, into, ...others } = checked(options, 'as', 'into')
     const limit = { timeoutMs: RESTORE_STALL_MS_MAX, extendsTimeout: others.timeoutMs === undefined }
     const sent = { ...limit, ...others, contentType: BINARY_CONTENT_TYPE, content: backup }
-    return this.http.ask(ENTITY_RESTORE, { entity, as, into }, sent)
+    return this.http.ask(TENANT_RESTORE, { entity, as, into }, sent)
   }
 
   /**

@@ -1,7 +1,7 @@
-// An entity's API keys, each with its own permissions. Requires the entity's own key, or one with the permission `manage`.
+// A tenant's API keys, each with its own permissions. Requires the tenant's own key, or one with the permission `manage`.
 import { PERMISSIONS_OF_SCOPE } from '../contract/grant.ts'
 import type { Permission, Scope } from '../contract/grant.ts'
-import { ENTITY_KEYS, RULE } from '../contract/key-routes.ts'
+import { RULE, TENANT_KEYS } from '../contract/key-routes.ts'
 import { GENERATED_KEY, isIssued } from '../contract/key-shapes.ts'
 import { KEY_ID_CHARS, SIGNED_TOKEN_CHARS_MAX, SIGNED_TOKEN_LIFETIME_MS_MAX } from '../contract/limits.ts'
 import { programNameOf } from '../contract/route.ts'
@@ -15,7 +15,7 @@ import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 import type { HttpClient } from './transport/http.ts'
 
-type Fields = Omit<InputOf<typeof ENTITY_KEYS.create>, 'name'>
+type Fields = Omit<InputOf<typeof TENANT_KEYS.create>, 'name'>
 /** What a new key may do, and for how long. Without `permissions`, they follow from `keyPrefixes` and `topics`. */
 export type KeyOptions = Omit<Fields, 'allow' | 'permissions'> &
   (Permitted | { readonly keyPrefixes: readonly string[] } | { readonly topics: readonly string[] })
@@ -25,7 +25,7 @@ interface Permitted {
 /** The same with several rules. */
 export type KeyRules = Pick<Fields, 'requestsPerSecond' | 'ttlMs'> & { readonly allow: NonNullable<Fields['allow']> }
 /** `key` is only returned once. `id` is its prefix, which is not secret. */
-export type NewKey = OutputOf<typeof ENTITY_KEYS.create>
+export type NewKey = OutputOf<typeof TENANT_KEYS.create>
 /** What a token may do, and for how long. */
 export type TokenOptions = Omit<Fields, 'allow' | 'permissions' | 'requestsPerSecond'> &
   Permitted &
@@ -48,7 +48,7 @@ interface TokenLimits {
   /** Only values and cache entries in this database. */
   readonly db?: number
 }
-export type KeyInfo = OutputOf<typeof ENTITY_KEYS.list>['keys'][number]
+export type KeyInfo = OutputOf<typeof TENANT_KEYS.list>['keys'][number]
 
 /** A rule in the list of keys. */
 export type RuleInfo = Omit<NonNullable<KeyInfo['allow']>[number], 'permissions' | 'spaces'> & {
@@ -103,7 +103,7 @@ export class Keys extends Resource {
    */
   async create(name: string, rights: KeyOptions | KeyRules, options: CallOptions = {}): Promise<NewKey> {
     requireSet(rights)
-    return this.http.ask(ENTITY_KEYS.create, { name, ...rights }, options)
+    return this.http.ask(TENANT_KEYS.create, { name, ...rights }, options)
   }
 
   /**
@@ -117,13 +117,13 @@ export class Keys extends Resource {
   }
 
   /** What this client's API key may do. */
-  async own(options: CallOptions = {}): Promise<OutputOf<typeof ENTITY_KEYS.own>> {
-    return this.http.ask(ENTITY_KEYS.own, {}, options)
+  async own(options: CallOptions = {}): Promise<OutputOf<typeof TENANT_KEYS.own>> {
+    return this.http.ask(TENANT_KEYS.own, {}, options)
   }
 
-  /** The entity's own key comes first. */
+  /** The tenant's own key comes first. */
   async list(options: ReadOptions = {}): Promise<readonly KeyInfo[]> {
-    return (await this.http.ask(ENTITY_KEYS.list, {}, options)).keys
+    return (await this.http.ask(TENANT_KEYS.list, {}, options)).keys
   }
 
   /**
@@ -132,7 +132,7 @@ export class Keys extends Resource {
    */
   async rotate(key: string, options: CallOptions & { readonly overlapMs?: number | undefined } = {}): Promise<NewKey> {
     const { overlapMs, ...others } = checked(options, 'overlapMs')
-    return this.http.ask(ENTITY_KEYS.rotate, { key, overlapMs }, others)
+    return this.http.ask(TENANT_KEYS.rotate, { key, overlapMs }, others)
   }
 
   /**
@@ -140,7 +140,7 @@ export class Keys extends Resource {
    * anymore. API_KEY_NOT_FOUND.
    */
   async delete(key: string, options: CallOptions = {}): Promise<void> {
-    await this.http.ask(ENTITY_KEYS.delete, { key }, options)
+    await this.http.ask(TENANT_KEYS.delete, { key }, options)
   }
 }
 
@@ -221,7 +221,7 @@ function signingKeyOf(http: HttpClient): Promise<string> {
   const nowMs = http.clock.monotonicMs()
   const known = SIGNING_KEYS.get(http)
   if (known !== undefined && nowMs < known.untilMs) return known.key
-  const key = http.ask(ENTITY_KEYS.signing, {}).then((answer) => answer.key)
+  const key = http.ask(TENANT_KEYS.signing, {}).then((answer) => answer.key)
   SIGNING_KEYS.set(http, { key, untilMs: nowMs + SIGNING_KEY_MS })
   key.catch(() => SIGNING_KEYS.delete(http))
   return key

@@ -106,7 +106,7 @@ function sumOf(loads: NodeRequests['load']): TotalLoad {
   }
 }
 
-/** Who made the change: `root`, `ann [admin]`, an entity's name, or `myapp (deployment)` if the key has a name. */
+/** Who made the change: `root`, `ann [admin]`, a tenant's name, or `myapp (deployment)` if the key has a name. */
 export function authorOf({ by }: AuditEntry): string {
   if (by === null) return 'insid'
   if (by.role !== undefined) return `${by.key} [${by.role}]`
@@ -138,7 +138,7 @@ export function sizeText(sizeBytes: number): string {
   return `${unit === 0 ? rest : rest.toFixed(1)} ${UNITS[unit]}`
 }
 
-/** For someone who changes the limits of an entity. Undefined if nothing would undo that. `name` is the name to show. */
+/** For someone who changes the limits of a tenant. Undefined if nothing would undo that. `name` is the name to show. */
 export function declaredLimitsText(
   { declared, hasConfiguredLimits, owner }: EntityInsight,
   name: string,

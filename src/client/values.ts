@@ -1,4 +1,4 @@
-// An entity's value store.
+// A tenant's value store.
 import { VALUES } from '../contract/key-value-routes.ts'
 import { ClientError, requireArgument } from './errors.ts'
 import { KeyValueStore, changedScope, requireKey } from './key-values.ts'

@@ -15,7 +15,7 @@ interface Secrets {
   readonly previousInstanceSecret?: string | null | undefined
 }
 
-/** Why no entity can have this key, however hard it is to guess. Null if it can. Completes "the key …". */
+/** Why no tenant can have this key, however hard it is to guess. Null if it can. Completes "the key …". */
 export function chosenKeyFault(key: string, { instanceSecret, previousInstanceSecret }: Secrets): string | null {
   if (key === '') return 'is empty'
   if (Buffer.byteLength(key) > CHOSEN_KEY_BYTES_MAX) return `is longer than ${CHOSEN_KEY_BYTES_MAX} bytes`

@@ -2,9 +2,9 @@
 import { withoutPasswords } from '../base/address-passwords.ts'
 import type { Fault, Location } from './faults.ts'
 import type { RawConfig, RawValue } from './file-values.ts'
-import { CLUSTER_OPTIONS, ENTITY_OPTIONS, NODE_OPTIONS, optionsOf } from './options.ts'
+import { CLUSTER_OPTIONS, NODE_OPTIONS, TENANT_OPTIONS, optionsOf } from './options.ts'
 import type { Option } from './options.ts'
-import type { ClusterFile, EntityFile, NodeFile } from './schema.ts'
+import type { ClusterFile, NodeFile, TenantFile } from './schema.ts'
 
 type Partially<T> = { readonly [K in keyof T]?: T[K] extends Record<string, unknown> ? Partially<T[K]> : T[K] }
 
@@ -13,7 +13,7 @@ type NodeDraft = Partially<NodeFile>
 export interface Draft {
   readonly values: Partially<Omit<ClusterFile, 'nodes' | 'entities'>>
   readonly nodes: Readonly<Record<string, NodeDraft>>
-  readonly entities: ReadonlyMap<string, Partially<EntityFile>>
+  readonly entities: ReadonlyMap<string, Partially<TenantFile>>
   /** Location of an option by name. Use `nodes.<id>.<name>` for a node's option and `nodes.<id>` for the node itself. */
   locationOf(name: string): Location | null
 }
@@ -29,13 +29,13 @@ export function draftOf(raw: RawConfig, faults: Fault[]): Draft {
     reportMissingBindings(id, node.values, node.location, faults)
     nodes[id] = parseOptions(optionsOf(NODE_OPTIONS), prefix, node.values, faults, locations)
   }
-  const entities = new Map(
+  const tenants = new Map(
     [...raw.entities].map(([name, written]) => [
       name,
-      parseOptions(optionsOf(ENTITY_OPTIONS), `entities.${name}.`, written, faults, locations),
+      parseOptions(optionsOf(TENANT_OPTIONS), `entities.${name}.`, written, faults, locations),
     ]),
   )
-  return { values, nodes, entities, locationOf: (name) => locations.get(name) ?? null }
+  return { values, nodes, entities: tenants, locationOf: (name) => locations.get(name) ?? null }
 }
 
 function parseOptions(

@@ -1,13 +1,13 @@
 // Matches the parsed file against the known options. Alternative spellings are normalized, and unknown keys are reported.
 import { NAME_CHARS_MAX } from '../contract/limits.ts'
 import type { Fault, Location } from './faults.ts'
-import { CLUSTER_OPTIONS, ENTITIES, ENTITY_OPTIONS, NODE_OPTIONS, NODES } from './options.ts'
+import { CLUSTER_OPTIONS, NODES, NODE_OPTIONS, TENANTS, TENANT_OPTIONS } from './options.ts'
 import type { Section } from './options.ts'
 import { NODE_ID_PATTERN } from './schema.ts'
 import type { SourceMap, SourceNode } from './source-file.ts'
 import { nearestName, snakeCase } from './spelling.ts'
 
-const DECLARED_ENTITIES_MAX = 1_000
+const DECLARED_TENANTS_MAX = 1_000
 
 /** A value that has not been validated, and its location. */
 export interface RawValue {
@@ -24,7 +24,7 @@ export interface RawConfig {
   /** By option name. */
   readonly values: Map<string, RawValue>
   readonly nodes: Map<string, RawNode>
-  /** The options of each declared entity. */
+  /** The options of each declared tenant. */
   readonly entities: Map<string, Map<string, RawValue>>
 }
 
@@ -36,12 +36,12 @@ export function readFileValues(root: SourceNode, faults: Fault[]): RawConfig {
     return raw
   }
   const nodesEntry = root.entries.find((entry) => entry.key === NODES)
-  const entitiesEntry = root.entries.find((entry) => entry.key === ENTITIES)
-  const others = root.entries.filter((entry) => entry !== nodesEntry && entry !== entitiesEntry)
-  const sink = { where: '', otherKeys: [NODES, ENTITIES], values: raw.values, faults }
+  const tenantsEntry = root.entries.find((entry) => entry.key === TENANTS)
+  const others = root.entries.filter((entry) => entry !== nodesEntry && entry !== tenantsEntry)
+  const sink = { where: '', otherKeys: [NODES, TENANTS], values: raw.values, faults }
   readSection({ ...root, entries: others }, CLUSTER_OPTIONS, sink)
   if (nodesEntry !== undefined) readNodes(nodesEntry.node, raw.nodes, faults)
-  if (entitiesEntry !== undefined) readEntities(entitiesEntry.node, raw.entities, faults)
+  if (tenantsEntry !== undefined) readTenants(tenantsEntry.node, raw.entities, faults)
   return raw
 }
 
@@ -104,24 +104,24 @@ function readNodes(nodes: SourceNode, found: Map<string, RawNode>, faults: Fault
   }
 }
 
-function readEntities(entities: SourceNode, found: RawConfig['entities'], faults: Fault[]): void {
+function readTenants(tenants: SourceNode, found: RawConfig['entities'], faults: Fault[]): void {
   const fail = (location: Location, message: string): void => void faults.push({ location, message })
-  if (entities.type === 'value') {
-    if (entities.value !== null)
-      fail(entities.location, 'entities must be a map of names, such as entities: { shop: {} }')
+  if (tenants.type === 'value') {
+    if (tenants.value !== null)
+      fail(tenants.location, 'entities must be a map of names, such as entities: { shop: {} }')
     return
   }
-  if (entities.entries.length > DECLARED_ENTITIES_MAX) {
-    return fail(entities.location, `entities can have at most ${DECLARED_ENTITIES_MAX} entries`)
+  if (tenants.entries.length > DECLARED_TENANTS_MAX) {
+    return fail(tenants.location, `entities can have at most ${DECLARED_TENANTS_MAX} entries`)
   }
-  for (const { key, location, node } of entities.entries) {
+  for (const { key, location, node } of tenants.entries) {
     const isName = key !== '' && key === key.trim() && key.isWellFormed() && !key.includes('\0')
     const values = new Map<string, RawValue>()
-    const where = `${ENTITIES}.${key}`
+    const where = `${TENANTS}.${key}`
     if (!isName || Array.from(key).length > NAME_CHARS_MAX) {
       fail(location, `the name of a tenant must have 1 to ${NAME_CHARS_MAX} characters, without space around them`)
-    } else if (node.type === 'map') readSection(node, ENTITY_OPTIONS, { where, otherKeys: [], values, faults })
-    else if (node.value !== null) fail(node.location, `${where} must contain options: ${keysOf(ENTITY_OPTIONS)}`)
+    } else if (node.type === 'map') readSection(node, TENANT_OPTIONS, { where, otherKeys: [], values, faults })
+    else if (node.value !== null) fail(node.location, `${where} must contain options: ${keysOf(TENANT_OPTIONS)}`)
     for (const entry of node.type === 'map' ? node.entries : []) {
       const isEmptyKey =
         /^api_?key(_?file)?$/i.test(entry.key) && entry.node.type === 'value' && entry.node.value === null

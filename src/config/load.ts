@@ -8,7 +8,6 @@ import { checkDraft, checkKeyStrength, confineWeakNodes } from './checks.ts'
 import { configOf } from './config.ts'
 import type { Config } from './config.ts'
 import { draftOf } from './draft.ts'
-import { declaredEntitiesOf, declaredKeysOf } from './entities.ts'
 import { expandHome, resolvePath } from './file-path.ts'
 import { hasCluster } from './existing-data.ts'
 import { ConfigError } from './faults.ts'
@@ -27,6 +26,7 @@ import type { Environment, Setting } from './overrides.ts'
 import type { ClusterFile } from './schema.ts'
 import { secretOf } from './secret-text.ts'
 import { readSource } from './source-file.ts'
+import { declaredKeysOf, declaredTenantsOf } from './tenants.ts'
 
 export interface LoadOptions {
   /** Path of cluster.yaml. Also shown in errors. */
@@ -101,7 +101,7 @@ export function parseConfig(text: string, options: LoadOptions): LoadedConfig {
   }
   const config = configOf(
     { ...draft.values, nodes: draft.nodes } as ClusterFile,
-    declaredEntitiesOf(draft, keys),
+    declaredTenantsOf(draft, keys),
     pathOf,
   )
   for (const [name, limiter] of Object.entries(config.rateLimiters)) {

@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { must } from '../base/assert.ts'
 import { KINDS, OPTIONS } from './option.ts'
 import type { KindInfo, OptionInfo } from './option.ts'
-import { clusterSchema, entitySchema, nodeSchema } from './schema.ts'
+import { clusterSchema, nodeSchema, tenantSchema } from './schema.ts'
 import { snakeCase, spellingsOf } from './spelling.ts'
 
 export interface Option extends KindInfo, OptionInfo {
@@ -33,12 +33,12 @@ export interface Section {
 /** Top-level key of the map of nodes. */
 export const NODES = 'nodes'
 
-/** Top-level key of the map of declared entities. */
-export const ENTITIES = 'entities'
+/** Top-level key of the map of declared tenants. */
+export const TENANTS = 'entities'
 
-const { [NODES]: nodesSchema, [ENTITIES]: entitiesSchema, ...topShape } = clusterSchema.shape
+const { [NODES]: nodesSchema, [TENANTS]: tenantsSchema, ...topShape } = clusterSchema.shape
 
-/** All options except those of the nodes and entities. */
+/** All options except those of the nodes and tenants. */
 export const CLUSTER_OPTIONS: Section = sectionOf(z.strictObject(topShape), [])
 
 /** The options of one node. */
@@ -46,10 +46,10 @@ export const NODE_OPTIONS: Section = sectionOf(nodeSchema, [])
 
 export const NODES_DESCRIPTION: string = nodesSchema.description ?? ''
 
-/** The options of one declared entity. They have no environment variables. */
-export const ENTITY_OPTIONS: Section = sectionOf(entitySchema, [])
+/** The options of one declared tenant. They have no environment variables. */
+export const TENANT_OPTIONS: Section = sectionOf(tenantSchema, [])
 
-export const ENTITIES_DESCRIPTION: string = entitiesSchema.description ?? ''
+export const TENANTS_DESCRIPTION: string = tenantsSchema.description ?? ''
 
 /** All options in `section` and its subsections, in schema order. */
 export function optionsOf(section: Section): Option[] {

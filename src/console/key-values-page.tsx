@@ -152,7 +152,7 @@ function useChanges(
 /** Leads to the databases that have keys, and leads root to the tenants that have data. */
 function NothingHere({ db, identity, page, prefix }: PageProps & Place & { readonly prefix: string }) {
   const others = useDatabases(page, prefix).filter((number) => placeOf(page, number).db !== db)
-  const { value: entities = [] } = useLoaded(
+  const { value: tenants = [] } = useLoaded(
     async (signal) => {
       const all = identity.kind === 'root' ? (await insi.insight.entities({ signal })).entities : []
       return all
@@ -169,18 +169,18 @@ function NothingHere({ db, identity, page, prefix }: PageProps & Place & { reado
   )
   const links = [
     ...others.map((number) => [`Database ${number}`, 'has keys', { ...placeOf(page, number), prefix }] as const),
-    ...entities
+    ...tenants
       .slice(0, TENANTS_SHOWN)
       .map(
         ({ bytes, name, token }) =>
           [nameText(name), sizeText(bytes), { page, tenant: token.slice(0, KEY_ID_CHARS) }] as const,
       ),
-    ...(entities.length > TENANTS_SHOWN ? [['All tenants', '', { page: 'tenants' }] as const] : []),
+    ...(tenants.length > TENANTS_SHOWN ? [['All tenants', '', { page: 'tenants' }] as const] : []),
   ]
   const nothing =
     others.length > 0
       ? 'This database is empty.'
-      : entities.length > 0
+      : tenants.length > 0
         ? 'Root has no keys here, but tenants have data.'
         : page === 'cache'
           ? 'The cache is empty.'

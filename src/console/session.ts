@@ -28,21 +28,21 @@ const OPTIONS = {
   apiKey: CONSOLE_API_KEY,
 }
 export const http = new HttpClient(OPTIONS)
-/** The data on the page. Usually that of the API key. Root can look at the data of each entity. */
+/** The data on the page. Usually that of the API key. Root can look at the data of each tenant. */
 export let insi = new AdminClient(http)
-let entityKey = ''
+let tenantKey = ''
 
-/** Shows the data of an entity to root, or root's own data if `id` is empty. Returns what can be done with it. */
+/** Shows the data of a tenant to root, or root's own data if `id` is empty. Returns what can be done with it. */
 export async function lookAt(id: string): Promise<Identity> {
   const admin = new AdminClient(http)
-  entityKey = id === '' ? '' : (await admin.insight.entity(id)).token
-  insi = entityKey === '' ? admin : new AdminClient(http.withKey(consoleKey()))
+  tenantKey = id === '' ? '' : (await admin.insight.entity(id)).token
+  insi = tenantKey === '' ? admin : new AdminClient(http.withKey(consoleKey()))
   return insi.keys.own()
 }
 
-/** What requests have instead of an API key. With the key of an entity, root acts for that entity. */
+/** What requests have instead of an API key. With the key of a tenant, root acts for that tenant. */
 export function consoleKey(): string {
-  return CONSOLE_API_KEY + (entityKey === '' ? '' : `:${entityKey}`)
+  return CONSOLE_API_KEY + (tenantKey === '' ? '' : `:${tenantKey}`)
 }
 
 /** Does not retry, to find out whether the node responds now. */

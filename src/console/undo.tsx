@@ -20,8 +20,8 @@ let current = ''
 let area: HTMLElement | undefined
 
 /** Shows only offers for this tenant, because undoing something changes the data of whoever is signed in. */
-export function showOffersOf(entity: string): void {
-  current = entity
+export function showOffersOf(tenant: string): void {
+  current = tenant
   show()
 }
 
@@ -36,18 +36,18 @@ export function offerUndo(
   message: string,
   target: string,
   undo: () => Promise<unknown>,
-  entity = current,
+  tenant = current,
   failure?: unknown,
 ): void {
   const hasFailed = failure !== undefined
   const offer: Offer = {
     role: hasFailed ? 'alert' : 'status',
     text: hasFailed ? `${message} It could not be undone: ${errorNotice(failure)}` : message,
-    undo: () => void undo().catch((error: unknown) => offerUndo(message, target, undo, entity, error)),
-    entity,
+    undo: () => void undo().catch((error: unknown) => offerUndo(message, target, undo, tenant, error)),
+    entity: tenant,
     target,
   }
-  for (const other of offers) if (other.entity === entity && other.target === target) offers.delete(other)
+  for (const other of offers) if (other.entity === tenant && other.target === target) offers.delete(other)
   offers.add(offer)
   show()
   // This page has the only copy of what was deleted, so the offer stays until it works.

@@ -1,10 +1,10 @@
 // The stream format of a backup: a manifest that describes its origin, and a snapshot of the state (state/snapshots/snapshot-format.ts). The content of
-// all blobs comes just before the snapshot's trailer, when a reader already knows the entities that they belong to.
+// all blobs comes just before the snapshot's trailer, when a reader already knows the tenants that they belong to.
 // BackupReader checks that a backup is complete without knowing the meaning of its records.
 //
 //   manifest  "INSIBKUP" | version u8 | JSON in UTF-8          first; versions: 1 (this one)
 //   snapshot  header, records …
-//   content   contentId 16 | sha256 32 | sizeBytes u48 | entityId u32 | contentType (u16 length) | key
+//   content   contentId 16 | sha256 32 | sizeBytes u48 | tenantId u32 | contentType (u16 length) | key
 //                                                                     once per blob, followed by the content in pieces
 //   piece     bytes
 //   snapshot  trailer                                                 last
@@ -70,7 +70,7 @@ export interface ContentHead {
   readonly sha256: Uint8Array
   readonly sizeBytes: number
   /** The blob that it belongs to. */
-  readonly entityId: number
+  readonly tenantId: number
   readonly contentType: string
   /** If there are any, they follow the type after a zero byte. */
   readonly headers: string
@@ -84,7 +84,7 @@ const SIZE_BYTES_EXPECTED = 256
 export function encodeContentHead(head: ContentHead): Buffer {
   const writer = new ByteWriter(SIZE_BYTES_EXPECTED).raw(head.contentId).raw(head.sha256).uint48(head.sizeBytes)
   const description = head.headers === '' ? head.contentType : `${head.contentType}\0${head.headers}`
-  writer.uint32(head.entityId).text(description).raw(head.key)
+  writer.uint32(head.tenantId).text(description).raw(head.key)
   return encodeFrame(FRAME_TYPES.content, writer.finish()).bytes
 }
 
@@ -96,7 +96,7 @@ export function decodeContentHead(payload: Buffer): ContentHead {
   try {
     const reader = new ByteReader(payload)
     const content = { contentId: reader.raw(CONTENT_ID_BYTES), sha256: reader.raw(SHA256_BYTES) }
-    const blob = { sizeBytes: reader.uint48(), entityId: reader.uint32() }
+    const blob = { sizeBytes: reader.uint48(), tenantId: reader.uint32() }
     const [contentType = '', headers = ''] = reader.text().split('\0')
     return { ...content, ...blob, contentType, headers, key: reader.rest() }
   } catch (error) {

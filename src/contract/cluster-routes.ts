@@ -1,5 +1,4 @@
 // The routes that root uses to inspect the cluster and change its membership, included in the table in routes.ts.
-import { ADMIN, ROOT, VIEWER } from './entity-routes.ts'
 import type { ErrorCode } from './errors.ts'
 import { BINARY_CONTENT_TYPE, optionalField, requiredField, route } from './route.ts'
 import type { InputOf, RequestField } from './route.ts'
@@ -7,6 +6,7 @@ import { CLUSTER_STATUS, MEMBER, REPLACEMENT_REPORT, STEP_OUTCOME } from './clus
 import type { StepPlan } from './cluster-view.ts'
 import type { ParsedInputOf } from './parsed-input.ts'
 import { boolean, listOf, nullable, object, optional, string } from './shape.ts'
+import { ADMIN, ROOT, VIEWER } from './tenant-routes.ts'
 
 const NODE = requiredField('node_id', 'member', 'The name of the node.')
 const INCARNATION = optionalField(

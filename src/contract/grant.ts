@@ -1,10 +1,10 @@
-// What an API key may do. An entity's own key and its aliases may do everything. All other keys have a grant.
+// What an API key may do. A tenant's own key and its aliases may do everything. All other keys have a grant.
 import { GRANT_PATTERNS_BYTES_MAX, GRANT_PATTERNS_MAX } from './limits.ts'
 
 export const PERMISSIONS = ['read', 'write', 'publish', 'subscribe', 'manage'] as const
 /**
  * `read`: get, list, count and watch keys. `write`: change them. `publish` and `subscribe`: events. `manage`: create, list, rotate and
- * delete the entity's other keys, close its subscriptions, and see its usage and limits.
+ * delete the tenant's other keys, close its subscriptions, and see its usage and limits.
  */
 export type Permission = (typeof PERMISSIONS)[number]
 
@@ -78,7 +78,7 @@ export const isUploadType = (text: string): boolean => /^[a-z\d][\w!#$&^.+-]*\/(
 export interface Grant {
   /** Something is allowed if one of these allows it. */
   readonly rules: readonly Rule[]
-  /** This key's own rate limit. Null if only the entity's limits apply. */
+  /** This key's own rate limit. Null if only the tenant's limits apply. */
   readonly requestsPerSecond: number | null
 }
 

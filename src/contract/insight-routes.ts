@@ -1,6 +1,5 @@
-// The routes that show administrators the entities, the load and the audit log, and tenants their own activity. Included in routes.ts.
+// The routes that show administrators the tenants, the load and the audit log, and tenants their own activity. Included in routes.ts.
 import { QUEUE_TYPES } from './collection-types.ts'
-import { RECORDED_ACCOUNT, ROOT, STORAGE_LIMITS, TENANT_REFERENCE, USAGE, VIEWER } from './entity-routes.ts'
 import { ROLES } from './grant.ts'
 import {
   ACTIVITY_COLLECTIONS_MAX,
@@ -30,9 +29,10 @@ import {
   time,
 } from './shape.ts'
 import type { ValueOf } from './shape.ts'
+import { RECORDED_ACCOUNT, ROOT, STORAGE_LIMITS, TENANT_REFERENCE, USAGE, VIEWER } from './tenant-routes.ts'
 
 const TOKEN = string('insi_…')
-export const ENTITY = object({
+export const TENANT = object({
   token: named('root_api_key', TOKEN),
   name: string('myapp'),
   aliases: listOf(TOKEN),
@@ -44,24 +44,24 @@ export const ENTITY = object({
   createdBy: string('root'),
   /** True if the chart, the configuration or admin/api/ensure has declared it. */
   declared: optional(boolean()),
-  /** What admin/api/ensure has stored, or else empty. Only for declared entities. */
+  /** What admin/api/ensure has stored, or else empty. Only for declared tenants. */
   owner: optional(string('')),
   /** What admin/api/ensure has stored, if anything. */
   serviceAccounts: optional(listOf(RECORDED_ACCOUNT)),
   accountNamespaces: optional(listOf(string('shop'))),
   movedFrom: optional(string('shop')),
-  /** Only for declared entities. Nodes of 0.8.0 leave it out, like the three fields above. */
+  /** Only for declared tenants. Nodes of 0.8.0 leave it out, like the three fields above. */
   unlisted: optional(boolean()),
-  /** Whether the configuration of this node sets any of its limits. Only for declared entities. */
+  /** Whether the configuration of this node sets any of its limits. Only for declared tenants. */
   hasConfiguredLimits: optional(boolean()),
-  /** The databases that are caches for Redis clients. Only for declared entities. */
+  /** The databases that are caches for Redis clients. Only for declared tenants. */
   cacheDatabases: optional(listOf(count(1))),
   /** True if its keys do not work. */
   revoked: optional(boolean()),
-  /** While the entity is being deleted, this is the usage of the remaining data. */
+  /** While the tenant is being deleted, this is the usage of the remaining data. */
   usage: object({ usage: USAGE, limits: named('max_limits', object(STORAGE_LIMITS)) }),
 })
-export type EntityInsight = ValueOf<typeof ENTITY>
+export type EntityInsight = ValueOf<typeof TENANT>
 
 /** Operations per second across the whole cluster, by kind. */
 export const OPERATION_RATES = object({
@@ -80,7 +80,7 @@ export const INSIGHT = {
     path: '/admin/insight/entity',
     reveals: 'keys',
     fields: [requiredField('root_api_key', 'token', TENANT_REFERENCE)],
-    output: object({ entity: ENTITY }),
+    output: object({ entity: TENANT }),
     errors: ['API_KEY_NOT_FOUND', 'KEY_IS_ALIAS', 'ENTITY_AMBIGUOUS'],
     meaning: 'Looks up a tenant. Operator keys get the IDs of its API keys instead of the keys.',
   }),
@@ -89,7 +89,7 @@ export const INSIGHT = {
     path: '/admin/insight/entities',
     reveals: 'keys',
     fields: [OFFSET, { ...COUNT, meaning: 'Maximum number to return. 0 or absent returns all, at most 10000.' }],
-    output: object({ entities: nullableList(ENTITY), nextOffset: nullable(count(10_000)) }),
+    output: object({ entities: nullableList(TENANT), nextOffset: nullable(count(10_000)) }),
     meaning:
       'Lists all tenants except root, sorted by key UUID. `entities` is null if there are none. `next_offset` is null if there are no more. A ' +
       'deleted tenant stays in the list with the status `deleting` and its remaining usage until all of its data is gone.',
@@ -99,7 +99,7 @@ export const INSIGHT = {
     path: '/admin/insight/entity_by_alias',
     reveals: 'keys',
     fields: [requiredField('alias', 'token', 'The alias to look up, or its ID.')],
-    output: object({ entity: ENTITY }),
+    output: object({ entity: TENANT }),
     errors: ['ALIAS_NOT_FOUND'],
     meaning: 'Looks up the tenant that an alias belongs to.',
   }),
@@ -135,7 +135,7 @@ const AUDIT_RECORD = object({
     object({
       kind: choice('root', 'entity', 'alias', 'key'),
       entity: string('myapp'),
-      /** Empty for keys without a name: the root key, the entity's own key and aliases. For a ServiceAccount, its name. */
+      /** Empty for keys without a name: the root key, the tenant's own key and aliases. For a ServiceAccount, its name. */
       key: string('deployment'),
       keyId: nullable(string('insi_AY7qX3…')),
       /** Only for an operator key. */

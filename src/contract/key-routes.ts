@@ -1,11 +1,11 @@
-// The routes that manage the API keys of entities and operators, included in routes.ts.
-import { ROOT, TENANT_REFERENCE } from './entity-routes.ts'
+// The routes that manage the API keys of tenants and operators, included in routes.ts.
 import { ROLES } from './grant.ts'
 import { GRANT_RULES_MAX, KEY_OVERLAP_MS_DEFAULT, OPERATOR_KEYS_MAX } from './limits.ts'
 import { optionalField, requiredField, route } from './route.ts'
 import type { Permission, GrantSpace } from './grant.ts'
 import { always, boolean, integer, listOf, nullable, object, optional, choice, string, time } from './shape.ts'
 import type { Shape } from './shape.ts'
+import { ROOT, TENANT_REFERENCE } from './tenant-routes.ts'
 
 const GROUP = {
   listener: 'public',
@@ -35,7 +35,7 @@ const RULE_MEMBERS = {
   uploadTypes: optional(TEXTS),
 } as const
 const RULES = listOf(object(RULE_MEMBERS))
-/** What all rules allow together. Null if there is no restriction, as for the entity's own key and its aliases. */
+/** What all rules allow together. Null if there is no restriction, as for the tenant's own key and its aliases. */
 const RIGHTS = {
   permissions: nullable(listOf(string('read'))),
   spaces: nullable(listOf(string('value'))),
@@ -79,7 +79,7 @@ export const RULE = {
   needs: [],
 } as const
 
-export const ENTITY_KEYS = {
+export const TENANT_KEYS = {
   create: route('write', GROUP, {
     name: 'key.create',
     path: '/keys/create',
@@ -187,7 +187,7 @@ export const ENTITY_KEYS = {
   }),
 } as const
 
-export const ENTITY_ROTATE = route('write', ROOT, {
+export const TENANT_ROTATE = route('write', ROOT, {
   name: 'admin.api.rotate',
   countedAs: 'key.rotate',
   path: '/admin/api/rotate',

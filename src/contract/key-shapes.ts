@@ -1,6 +1,6 @@
 // Tells by their text which kind of key a client has. A key that an operator has chosen can be any other text.
 
-/** A key that Insi has generated for an entity, or its ID. Clients show the beginning of such a key, and put it into tokens. */
+/** A key that Insi has generated for a tenant, or its ID. Clients show the beginning of such a key, and put it into tokens. */
 export const GENERATED_KEY = /^insi_/
 /** The last character of a key's ID is its kind. */
 export const OPERATOR_KEY = /^insi_[\w-]{23}[EF]/

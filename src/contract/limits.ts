@@ -1,6 +1,6 @@
 // Fixed limits that several files share, by name. Limits that a deployment can change are in the configuration, and their defaults are here.
 
-/** The limits of an unlimited entity. */
+/** The limits of an unlimited tenant. */
 export const UNLIMITED = {
   diskBytes: null,
   memoryBytes: null,
@@ -35,20 +35,20 @@ const BODY_OVERHEAD_BYTES = 8 * 1024
 /** Limit for the request line and headers together. A percent-encoded key of maximum length takes 96 KiB. */
 export const HEADER_BYTES_MAX = 128 * 1024
 
-/** Limits for request bodies that a node holds in memory before it processes them: in total, and per entity. */
+/** Limits for request bodies that a node holds in memory before it processes them: in total, and per tenant. */
 export const ARRIVING_BYTES_MAX = 128 * 1024 * 1024
-export const ARRIVING_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
+export const ARRIVING_BYTES_PER_TENANT_MAX = 64 * 1024 * 1024
 
-/** Requests of one entity that can wait for their turn, and for how long. */
-export const WAITING_REQUESTS_PER_ENTITY_MAX = 15_000
+/** Requests of one tenant that can wait for their turn, and for how long. */
+export const WAITING_REQUESTS_PER_TENANT_MAX = 15_000
 export const WAITING_MS_MAX = 5_000
 
 /**
- * Limits for responses that a node holds in memory because their clients have not read them yet: in total, and per entity. Small responses do
+ * Limits for responses that a node holds in memory because their clients have not read them yet: in total, and per tenant. Small responses do
  * not count.
  */
 export const UNREAD_BYTES_MAX = 256 * 1024 * 1024
-export const UNREAD_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
+export const UNREAD_BYTES_PER_TENANT_MAX = 64 * 1024 * 1024
 export const SMALL_RESPONSE_BYTES_MAX = 64 * 1024
 
 /** HTTP requests in progress on one connection. */
@@ -83,8 +83,8 @@ export const ITERATE_OFFSET_MAX = 1_000_000_000
 /** Longest name of an API key, in characters after trimming. */
 export const NAME_CHARS_MAX = 128
 
-/** Keys that an entity can have in addition to its own, including aliases. */
-export const KEYS_PER_ENTITY_MAX = 1_000
+/** Keys that a tenant can have in addition to its own, including aliases. */
+export const KEYS_PER_TENANT_MAX = 1_000
 /** They are keys of root, which also needs one for each revoked tenant. */
 export const OPERATOR_KEYS_MAX = 500
 /**
@@ -145,8 +145,8 @@ export const IDEMPOTENCY_AHEAD_MS_MAX = 60 * 1000
 /** Longest TTL: a thousand years. */
 export const TTL_MS_MAX = 1_000 * 365 * 24 * 60 * 60 * 1000
 
-/** Requests to list or count keys that a node processes at a time for one entity. */
-export const PAGES_PER_ENTITY_MAX = 2
+/** Requests to list or count keys that a node processes at a time for one tenant. */
+export const PAGES_PER_TENANT_MAX = 2
 
 /** Length of an API key's ID, which is the beginning of the key. */
 export const KEY_ID_CHARS = 29
@@ -185,8 +185,8 @@ export const LOAD_STEP_MS = 10_000
 /** The time between removals of expired records. Watchers learn about an expiration within a second, unless thousands expire together. */
 export const EXPIRY_POLL_INTERVAL_MS = 250
 
-/** Entities that the purge driver or an insight page reads at a time. */
-export const ENTITIES_PER_PAGE_MAX = 10_000
+/** Tenants that the purge driver or an insight page reads at a time. */
+export const TENANTS_PER_PAGE_MAX = 10_000
 
 /** Largest JSON body of a request with `valueCount` values of at most `valueBytesMax` bytes. */
 export function bodyBytesMax(valueCount: number, valueBytesMax: number): number {
@@ -199,7 +199,7 @@ export const TENANT_ACCOUNTS_MAX = 1_000
 /** How long `join` waits for a node to become a voter. */
 export const JOIN_TIMEOUT_MS = 8_000
 
-/** How long a restore of an entity can go without a sign of progress before the cluster cancels it, and how often the node sends one. */
+/** How long a restore of a tenant can go without a sign of progress before the cluster cancels it, and how often the node sends one. */
 export const RESTORE_SILENCE_MS_MAX = 30_000
 export const RESTORE_SIGN_INTERVAL_MS = 5_000
 
@@ -217,8 +217,8 @@ export const SUBSCRIBER_IN_FLIGHT_BYTES_MAX = 64 * 1024
 
 /** Size of the events that can wait for one subscriber over HTTP. Their number is limited by the configuration. */
 export const SUBSCRIBER_QUEUE_BYTES_MAX = 4 * 1024 * 1024
-/** The same for all of an entity's subscribers on a node. An event that several of them wait for counts once. */
-export const SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX = 64 * 1024 * 1024
+/** The same for all of a tenant's subscribers on a node. An event that several of them wait for counts once. */
+export const SUBSCRIBERS_UNSENT_BYTES_PER_TENANT_MAX = 64 * 1024 * 1024
 
 /** Of one stream over HTTP. Each change is compared with all prefixes of the watches that it wakes. */
 export const STREAM_FILTERS_MAX = { topic: 1_000, prefix: 256, command: 256 }
@@ -351,7 +351,7 @@ export const CAUSE_RUNNING_MS_MIN = 50
 export const ACTIVITY_INTERVAL_MS = 100
 /** Connections to one node that run MONITOR, and how much it shows of an argument. */
 export const MONITORS_MAX = 128
-export const MONITORS_PER_ENTITY_MAX = 8
+export const MONITORS_PER_TENANT_MAX = 8
 export const MONITOR_ARGUMENT_BYTES_MAX = 1024
 /** What all monitors of a tenant together get from one node. */
 export const MONITOR_BYTES_PER_SECOND_MAX = 2 * 1024 * 1024

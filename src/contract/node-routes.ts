@@ -1,7 +1,6 @@
 // The routes for a single node: its log level, the console, probes and metrics. Included in routes.ts.
 import { LOG_LEVELS } from '../base/log.ts'
 import { CLUSTER_STATUS } from './cluster-view.ts'
-import { ROOT, VIEWER } from './entity-routes.ts'
 import { OPERATION_RATES } from './insight-routes.ts'
 import { API_PREFIX, requiredField, route } from './route.ts'
 import type { Route } from './route.ts'
@@ -22,6 +21,7 @@ import {
   time,
 } from './shape.ts'
 import type { ValueOf } from './shape.ts'
+import { ROOT, VIEWER } from './tenant-routes.ts'
 
 const OPS = { listener: 'ops', auth: 'none', keyLimiter: 'none', addressLimiter: 'none' } as const
 

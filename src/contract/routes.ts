@@ -2,25 +2,25 @@
 // route that is not here does not exist.
 import { BLOBS } from './blob-routes.ts'
 import { CLUSTER } from './cluster-routes.ts'
-import { ALIASES, ENTITY_ENSURE, ENTITY_RESTORE, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES } from './entity-routes.ts'
 import { EVENTS } from './event-routes.ts'
 import { INSIGHT, AUDIT, COLLECTIONS, LOADED_ACCOUNTS, MONITOR, TRAFFIC } from './insight-routes.ts'
-import { ENTITY_KEYS, ENTITY_ROTATE, KEY_SECRET_RENEW, OPERATOR_KEYS } from './key-routes.ts'
+import { KEY_SECRET_RENEW, OPERATOR_KEYS, TENANT_KEYS, TENANT_ROTATE } from './key-routes.ts'
 import { CACHE, VALUES } from './key-value-routes.ts'
 import { NODE_ROUTES } from './node-routes.ts'
 import { REDIS, REDIS_LIVE } from './redis-routes.ts'
 import type { Route } from './route.ts'
+import { ALIASES, KEYS, LIMIT_ROUTES, PING, SETTING_ROUTES, TENANT_ENSURE, TENANT_RESTORE } from './tenant-routes.ts'
 import { TRANSACTIONS } from './transaction-routes.ts'
 
-const ENTITY_ROUTES: readonly Route[] = [
+const TENANT_AND_KEY_ROUTES: readonly Route[] = [
   PING,
   LIMIT_ROUTES.own,
   ...Object.values(SETTING_ROUTES),
   ...Object.values(ALIASES),
   ...Object.values(KEYS),
-  ENTITY_ENSURE,
-  ENTITY_RESTORE,
-  ENTITY_ROTATE,
+  TENANT_ENSURE,
+  TENANT_RESTORE,
+  TENANT_ROTATE,
   KEY_SECRET_RENEW,
   ...Object.values(OPERATOR_KEYS),
   LIMIT_ROUTES.get,
@@ -41,8 +41,8 @@ export const ROUTES: readonly Route[] = [
   COLLECTIONS,
   ...Object.values(TRAFFIC),
   MONITOR,
-  ...ENTITY_ROUTES,
-  ...Object.values(ENTITY_KEYS),
+  ...TENANT_AND_KEY_ROUTES,
+  ...Object.values(TENANT_KEYS),
   ...Object.values(CLUSTER),
   ...NODE_ROUTES,
 ]

@@ -20,7 +20,7 @@ export const STREAM_ENDS = {
   stopping: { code: 1012, reason: 'node is stopping' },
   /** The subscriber's queue is full. Clients should subscribe again, starting after the last event they received. */
   tooSlow: { code: 1013, reason: 'too slow: resume since the last event' },
-  /** The entity's data was replaced with a backup. Clients should subscribe again, starting after the last event they received. */
+  /** The tenant's data was replaced with a backup. Clients should subscribe again, starting after the last event they received. */
   restored: { code: 1012, reason: 'entity was restored: resume' },
   /** The node had no free slots, and this key was using the most. */
   seatNeeded: { code: 1013, reason: 'node is full: resume on another node' },
@@ -34,7 +34,7 @@ export const STREAM_ENDS = {
   tokenExpired: { code: ACCESS_ENDED_CODE, reason: 'token expired' },
   /** The ServiceAccount has been removed from its tenant, or has lost a permission. */
   accountRemoved: { code: ACCESS_ENDED_CODE, reason: 'account removed' },
-  /** The watcher was too slow, or the node's state or the entity's data was replaced. Clients should list the entries again, then watch. */
+  /** The watcher was too slow, or the node's state or the tenant's data was replaced. Clients should list the entries again, then watch. */
   changesLost: { code: 4410, reason: 'changes were lost: list again' },
   /** The client sent neither a message nor a pong in time. */
   silent: { code: 4408, reason: 'no pong' },

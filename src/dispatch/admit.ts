@@ -25,7 +25,7 @@ export class SessionAdmission {
       const { rules } = request
       if (rules === null) continue
       requestCounts.countOperation(rules, arrivedMs)
-      requestCounts.entityTraffic.count(connection.caller.entityId, arrivedMs)
+      requestCounts.tenantTraffic.count(connection.caller.tenantId, arrivedMs)
       if (rules.keyLimiter === 'data') dataCount += tokenCountOf(request)
       else if (rules.keyLimiter === 'events') eventCount += tokenCountOf(request)
     }

@@ -31,7 +31,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
       KEY_BYTES,
     )
   // Before the first attempt, so that it misses no change.
-  const waiter = services.waiters.add({ entityId: caller.entityId, places, type: wait.type, group: wait.group })
+  const waiter = services.waiters.add({ tenantId: caller.tenantId, places, type: wait.type, group: wait.group })
   const blocked: NonNullable<typeof connection.blocked> = {
     waiter,
     space: request.context.space,

@@ -87,7 +87,7 @@ export class BriefReads {
       this.#work.leftBytes -= out.sizeBytes
       if (isTrial) return out.take()
       const { deps, tenant } = this.#connection
-      deps.services.keyReads.add(this.#connection.caller.entityId, overlay.tally)
+      deps.services.keyReads.add(this.#connection.caller.tenantId, overlay.tally)
       tenant.hitCount += overlay.tally[context.space].hit
       tenant.missCount += overlay.tally[context.space].miss
       return out.take()
@@ -107,20 +107,20 @@ export class BriefReads {
 
   #answer(question: Question, nowMs: number): Answer {
     const { deps } = this.#connection
-    const { entityId } = this.#connection.caller
+    const { tenantId } = this.#connection.caller
     if (question.type === 'cursor')
       return {
         type: 'cursor',
-        cursor: this.#isTrial ? 0 : deps.questions.remember({ entityId, space: question.space, after: question.key }),
+        cursor: this.#isTrial ? 0 : deps.questions.remember({ tenantId, space: question.space, after: question.key }),
       }
     const scanned = question.type === 'member' ? deps.questions.cursors.use(question.cursor) : undefined
-    if (scanned?.entityId === entityId) return { type: 'member', key: scanned.after }
+    if (scanned?.tenantId === tenantId) return { type: 'member', key: scanned.after }
     const places = question.type === 'records' ? question.places : []
     const [place] = places
     // The primary of the cache only sends the keys that a command names.
     if (place === undefined || (isPageKey(place.key) && this.#entries !== deps.reader)) throw new NoRoom()
     try {
-      const found = foundAt(this.#entries, entityId, place, nowMs)
+      const found = foundAt(this.#entries, tenantId, place, nowMs)
       // A field expires without a new revision.
       if (this.seen && found.isCollection && found.value && isTimed(found.value)) throw new NoRoom()
       if (this.seen && !isPageKey(place.key))
@@ -130,7 +130,7 @@ export class BriefReads {
       return { type: 'records', records: [found] }
     } catch (error) {
       if (error instanceof NotFetched)
-        error.storeKeys.push(...storeKeysAt(deps.reader, entityId, places.slice(1, REPEATED_RECORDS_MAX)))
+        error.storeKeys.push(...storeKeysAt(deps.reader, tenantId, places.slice(1, REPEATED_RECORDS_MAX)))
       throw error
     }
   }

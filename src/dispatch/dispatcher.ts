@@ -301,7 +301,7 @@ export class Dispatcher implements Dispatching {
     if (command.access === null) return this.#reply(first, [])
     const errand = this.#errand
     if (context.space === 'cache' && command.wait !== undefined && isForWorkers(command))
-      this.#connection.deps.services.cachedQueues.note(errand.caller.entityId, context.number)
+      this.#connection.deps.services.cachedQueues.note(errand.caller.tenantId, context.number)
     const wait = waitOf(command, args)
     if (wait !== null) this.#meter.onBlocking(first)
     // The time that a client has blocked is not latency.

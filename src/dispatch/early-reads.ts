@@ -40,7 +40,7 @@ export async function readEarly(connection: RedisConnection, requests: readonly 
     return early
   }
   const { random, reader, services } = connection.deps
-  const { entityId } = connection.caller
+  const { tenantId } = connection.caller
   const written = new Set(requests.filter((one) => !onlyReads(one)).flatMap(idsOf))
   const reads = requests.filter(
     (one) => onlyReads(one) && !hasFlag(one.command, 'depends-on-time') && !idsOf(one).some((id) => written.has(id)),
@@ -48,18 +48,18 @@ export async function readEarly(connection: RedisConnection, requests: readonly 
   const [trials, brief] = [new BriefReads(connection, reader), new BriefReads(connection, reader)]
   const read = async (request: Request): Promise<void> => {
     const [seed, places] = [random.int(SEED_COUNT), placesOfReads([request])]
-    const trial = await readFetched(reader, entityId, () => trials.tryOut(request, seed), places)
+    const trial = await readFetched(reader, tenantId, () => trials.tryOut(request, seed), places)
     if (!Buffer.isBuffer(trial) || trial.length <= REPLY_BYTES_MAX) return
     // Unlike the trial, this counts as a hit, and creates cursors.
     const keep = (): void => {
-      if (services.locks.isLocked(entityId, ['value'])) return
+      if (services.locks.isLocked(tenantId, ['value'])) return
       const seen: Seen[] = (brief.seen = [])
       const reply = brief.run(request, seed)
       if (!Buffer.isBuffer(reply) || early.watched.length + seen.length > WATCHED_COUNT_MAX) return
       early.replies.set(request, reply)
       early.watched.push(...seen)
     }
-    await readFetched(reader, entityId, keep, places)
+    await readFetched(reader, tenantId, keep, places)
   }
   // The job reports what is wrong with a record.
   await Promise.allSettled(reads.slice(0, WATCHED_COUNT_MAX).map(read))

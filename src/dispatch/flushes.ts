@@ -54,12 +54,12 @@ export async function auditFlushes(
   flushedBits: number,
   afterIndex: number,
 ): Promise<void> {
-  const { audit, entityId, kind } = auditedCallerOf(connection)
-  const entity = kind === 'root' ? 'root' : (connection.deps.reader.entity(entityId)?.name ?? null)
+  const { audit, tenantId, kind } = auditedCallerOf(connection)
+  const tenant = kind === 'root' ? 'root' : (connection.deps.reader.tenant(tenantId)?.name ?? null)
   for (const db of databasesInBits(flushedBits))
     await audit?.note({
       action: VALUES_DELETED,
-      entity,
+      entity: tenant,
       target: '',
       details: { db, after_revision: afterIndex || null },
     })

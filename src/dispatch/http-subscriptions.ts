@@ -50,7 +50,7 @@ class SubscriptionClient extends RequestClient {
 
   override send(out: ReplyWriter): undefined {
     if (!this.#stream.writable) return void out.take()
-    this.#outbox.add(this.session.caller.entityId, out, true)
+    this.#outbox.add(this.session.caller.tenantId, out, true)
     this.#outbox.release()
   }
 

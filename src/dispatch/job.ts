@@ -77,7 +77,7 @@ async function scriptPartOf({ caller, connection }: Errand, { args, command, con
   if (keyCount < 0) throw new RedisError("ERR Number of keys can't be negative")
   if (3 + keyCount > args.length) throw new RedisError("ERR Number of keys can't be greater than number of args")
   const [, source = NO_BYTES] = args
-  const hash = command.script === 'hash' ? hashOf(source) : questions.addScript(caller.entityId, source)
+  const hash = command.script === 'hash' ? hashOf(source) : questions.addScript(caller.tenantId, source)
   const text = await questions.scriptOf(caller, hash)
   if (text === undefined) throw new RedisError('NOSCRIPT No matching script.')
   return {

@@ -64,7 +64,7 @@ async function tryOut(connection: RedisConnection, reads: readonly Request[]): P
   }
   await Promise.all(
     reads.slice(0, TRIALS_PER_TURN).map((read) =>
-      readFetched(deps.reader, caller.entityId, () => measure(read), placesOfReads([read]))
+      readFetched(deps.reader, caller.tenantId, () => measure(read), placesOfReads([read]))
         // On its own, the read reports what is wrong with its record.
         .catch(() => replySizes.set(read, Infinity)),
     ),
@@ -83,7 +83,7 @@ function costOf(connection: RedisConnection, read: Request): { replyBytes: numbe
   }
   let replyBytes = 0
   for (const { key, rangeIn, space, withValue } of read.plan.operations as readonly UpdateOperation[]) {
-    const record = withValue ? deps.reader.get(space, caller.entityId, key, 0, true) : undefined
+    const record = withValue ? deps.reader.get(space, caller.tenantId, key, 0, true) : undefined
     const sizeBytes = record?.collection?.sizeBytes ?? record?.value.length ?? 0
     const [start, end] = rangeIn?.(sizeBytes) ?? [0, sizeBytes]
     replyBytes += end - start

@@ -119,7 +119,7 @@ export class Meter {
     const hasListed = command.list !== undefined && !this.#connection.transaction.isOpen
     const runningMs = hasListed ? nowMs - this.#admittedMs : (report?.runningMs ?? 0)
     if (report?.runningMs && connection.isLoggedIn)
-      deps.services.shares.add(connection.caller.entityId, report.runningMs * UNITS.runningMs, nowMs)
+      deps.services.shares.add(connection.caller.tenantId, report.runningMs * UNITS.runningMs, nowMs)
     const isSlow = durationMs >= SLOW_REQUEST_MS_MIN
     const mayBeCause = isSlow && runningMs > 0
     if (error !== undefined || mayBeCause || !this.#isLikeLast(request, isSlow)) this.end()

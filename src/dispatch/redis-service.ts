@@ -64,7 +64,7 @@ export function connectionDepsOf(deps: RedisDeps, { jobs, questions }: RedisServ
     startedMs: deps.clock.monotonicMs(),
     nextId: () => (lastId += 1),
   }
-  questions.subscriptionsOf = (entityId) => Array.from(all.tenants.connectionsOf(entityId), (one) => one.subscriptions)
+  questions.subscriptionsOf = (tenantId) => Array.from(all.tenants.connectionsOf(tenantId), (one) => one.subscriptions)
   answerAboutClients(all)
   return all
 }

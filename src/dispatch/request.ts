@@ -65,7 +65,7 @@ export function contextOf(connection: RedisConnection, number = connection.datab
     valueBytesMax: config.limits.redisValueSizeBytesMax,
     cacheTtlMs: config.cache.standardTtlMs,
     hasReplicas: () => connection.deps.replicator.channel.voters.count > 1,
-    receiverCount: (topic) => services.events.hub.countFor(connection.caller.entityId, topic, effort),
+    receiverCount: (topic) => services.events.hub.countFor(connection.caller.tenantId, topic, effort),
   })
   return connection.isSubscriber ? { ...context, isSubscriber: true } : context
 }

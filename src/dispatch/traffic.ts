@@ -34,14 +34,14 @@ export function noteTraffic(
   const { owner } = connection
   if (owner === null || request.error !== null) return
   const { feeds, hotKeys } = connection.deps.services.traffic
-  if (needsDatabase(request.command.access)) sample(hotKeys.samplerOf(owner.entityId, nowMs), request)
-  if (!feeds.isWanted(owner.entityId) || UNSHOWN.test(request.command.fullName)) return
+  if (needsDatabase(request.command.access)) sample(hotKeys.samplerOf(owner.tenantId, nowMs), request)
+  if (!feeds.isWanted(owner.tenantId) || UNSHOWN.test(request.command.fullName)) return
   const { command, context } = request
   const { address, client, database, name } = connection
   // Live views have a name, but no address.
   const sender = { db: (command.access === null ? database : context).number, address: address || name }
-  feeds.add(owner.entityId, { ...sender, port: client.remoteAddress.port }, withoutSecrets(request), contentOf(command))
-  if (report !== undefined) feeds.addCalls(owner.entityId, report)
+  feeds.add(owner.tenantId, { ...sender, port: client.remoteAddress.port }, withoutSecrets(request), contentOf(command))
+  if (report !== undefined) feeds.addCalls(owner.tenantId, report)
 }
 
 function sample(sampler: KeySampler, request: Request): void {
@@ -95,7 +95,7 @@ export function subjectOfCommand({ caller, deps }: RedisConnection, request: Req
     return subjectOf(context, command.keys[0] === 0 ? stored && nameOf(stored) : args[command.keys[0]])
   }
   const script = command.script === 'hash' ? hashOf(source) : digest('sha1', source)
-  const text = command.script === 'hash' ? deps.questions.knownScriptOf(caller.entityId, script) : source
+  const text = command.script === 'hash' ? deps.questions.knownScriptOf(caller.tenantId, script) : source
   const comment = FIRST_COMMENT.exec(text?.toString('utf8', 0, SCRIPT_START_BYTES) ?? '')?.[1]
   return {
     ...subjectOf(context, keyCountOf(args) > 0 ? args[FIRST_SCRIPT_KEY] : undefined),

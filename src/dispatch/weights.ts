@@ -25,13 +25,13 @@ export function tokenCountOf({ args, command, places, plan }: Request): number {
 
 export function ratePerSecondOf({ caller, deps }: RedisConnection): number {
   const own = caller.grants.map(({ requestsPerSecond }) => requestsPerSecond ?? Infinity)
-  return Math.min(...own, deps.reader.entity(caller.entityId)?.limits.dataRequestsPerSecond ?? Infinity)
+  return Math.min(...own, deps.reader.tenant(caller.tenantId)?.limits.dataRequestsPerSecond ?? Infinity)
 }
 
 /** Whether all data commands or all events are refused. */
 export function hasZeroRate(connection: RedisConnection): boolean {
   const { caller, deps } = connection
-  return ratePerSecondOf(connection) === 0 || deps.reader.entity(caller.entityId)?.limits.eventRequestsPerSecond === 0
+  return ratePerSecondOf(connection) === 0 || deps.reader.tenant(caller.tenantId)?.limits.eventRequestsPerSecond === 0
 }
 
 /** Undefined if the commands use no data. */

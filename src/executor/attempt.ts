@@ -19,7 +19,7 @@ import type { Caller } from '../services/requests/caller.ts'
 import type { StoreOperation } from '../services/requests/operation-commands.ts'
 import type { Changes, LargeCommits, OpenCommit } from '../services/values/large-commits.ts'
 import { fitsIntoMargin, isQuotaCode } from '../services/values/quota-margin.ts'
-import type { EntityId, Space } from '../state/commands/commands.ts'
+import type { Space, TenantId } from '../state/commands/commands.ts'
 import { WAIT_MS_MAX, fetchIfCold, waitedMsOf } from '../state/fetching.ts'
 import type { Entries, Frozen } from '../state/state-reader.ts'
 import { HalfApplied } from '../state/tables/lock-table.ts'
@@ -93,7 +93,7 @@ export class Attempt {
     this.#lock = lock
     // In a snapshot, no key expires while the job runs.
     for (const space of lock?.spaces ?? [])
-      this.#snapshots?.set(space, Promise.resolve(deps.reader.freeze(space, caller.entityId)))
+      this.#snapshots?.set(space, Promise.resolve(deps.reader.freeze(space, caller.tenantId)))
     this.#nowMs = deps.services.clock.nowMs()
     this.#startIndex = deps.reader.appliedIndex
   }
@@ -101,19 +101,19 @@ export class Attempt {
   async run(requests: readonly SeededWork[], allowance: Allowance): Promise<Effects> {
     const { ceiling } = allowance
     const { reader } = this.#deps
-    const { entityId } = this.#caller
-    const splitRevisionIn = (space: Space): number => reader.locksIn(space).committed(entityId).splitRevision
+    const { tenantId } = this.#caller
+    const splitRevisionIn = (space: Space): number => reader.locksIn(space).committed(tenantId).splitRevision
     const before = { value: splitRevisionIn('value'), cache: splitRevisionIn('cache') }
     try {
       const effects = await this.#run(requests, allowance)
       // An earlier leader's commit can write a head before its pages, which its revision then does not guard.
       for (const space of this.#snapshots === null ? BOTH_SPACES : []) {
         const isTorn =
-          reader.locksIn(space).phaseOf(entityId) === 'applying' || splitRevisionIn(space) !== before[space]
+          reader.locksIn(space).phaseOf(tenantId) === 'applying' || splitRevisionIn(space) !== before[space]
         if (isTorn && effects.reads.some((one) => one.space === space)) throw new HalfApplied()
       }
       if (effects.flushed.length === 0) return effects
-      const flush = (this.#flush = new Flush(reader, entityId, effects, this.#nowMs))
+      const flush = (this.#flush = new Flush(reader, tenantId, effects, this.#nowMs))
       const removals = ceiling.isLarge ? [] : await flush.removals(ceiling)
       // Only a large commit changes both spaces with an entry that can also have an audit record.
       const needsLock = flush.spaces.size > 1 && requests[0]?.auditOrigin !== '' && allowance.canLock
@@ -128,13 +128,13 @@ export class Attempt {
     const { ceiling, jobCountMax, time } = allowance
     const { config, random, reader, replicator } = this.#deps
     const batch: Batch = {
-      entityId: this.#caller.entityId,
+      tenantId: this.#caller.tenantId,
       nowMs: this.#nowMs,
       excessMs: replicator.timeExcessMs,
       valueBytesMax: config.limits.redisValueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
-      notifyBits: this.#deps.reader.entity(this.#caller.entityId)?.notifyBits ?? 0,
-      isProtected: this.#deps.reader.entity(this.#caller.entityId)?.isProtected === true,
+      notifyBits: this.#deps.reader.tenant(this.#caller.tenantId)?.notifyBits ?? 0,
+      isProtected: this.#deps.reader.tenant(this.#caller.tenantId)?.isProtected === true,
       hasReplicas: this.#deps.replicator.channel.voters.count > 1,
       jobCountMax,
       isBrief: time?.isBrief === true,
@@ -147,7 +147,7 @@ export class Attempt {
     }
     const find = (place: Place): Found | undefined => this.#findAtOnce(place)
     const pause = (): Promise<void> => new Promise((resolve) => replicator.channel.schedule(resolve))
-    const fetched = fetchIfCold(reader, batch.entityId, () => requests.flatMap(({ hints }) => hints))
+    const fetched = fetchIfCold(reader, batch.tenantId, () => requests.flatMap(({ hints }) => hints))
     if (fetched !== undefined) await fetched
     const { coldReads } = reader
     // Only threads measure the time of signed tokens.
@@ -160,7 +160,7 @@ export class Attempt {
     const { reader, services } = this.#deps
     if (place.space === 'cache' && !services.cacheGroup.isLeading) return undefined
     try {
-      return foundAt(reader, this.#caller.entityId, place, this.#nowMs)
+      return foundAt(reader, this.#caller.tenantId, place, this.#nowMs)
     } catch {
       // It has to fail the batch, not a command. That happens when a thread asks for the record.
       return undefined
@@ -186,7 +186,7 @@ export class Attempt {
       }
     }
     const effects = await engine
-      .run(batchFormat.encode({ ...batch, records }), answer, pool, time, batch.entityId)
+      .run(batchFormat.encode({ ...batch, records }), answer, pool, time, batch.tenantId)
       .catch(asError)
     // Not earlier, because nodes on the same machine would slow down the start of this thread.
     if (engine.prepare !== undefined && pool.endsWith('-writers')) {
@@ -206,7 +206,7 @@ export class Attempt {
   ): Promise<boolean> {
     const { changes, events, notices, reads, staged } = effects
     const { services } = this.#deps
-    const { entityId } = this.#caller
+    const { tenantId } = this.#caller
     const spaces = new Set([...reads, ...changes].map(({ space }) => space))
     const isWanted = this.#leading?.isWanted
     if (this.#snapshots === null) for (const space of spaces) this.#leading?.require(space)
@@ -218,7 +218,7 @@ export class Attempt {
     if (changes.length + events.length + notices.length === 0 && spaces.size < 2) {
       if (this.#snapshots !== null) return true
       const isSame = ({ key, revision, space }: Effects['reads'][number], entries: Entries): boolean =>
-        (entries.get(space, entityId, key, services.clock.nowMs(), true)?.revision ?? 0) === revision
+        (entries.get(space, tenantId, key, services.clock.nowMs(), true)?.revision ?? 0) === revision
       const holds = await services.transactions.read(this.#caller, reads, (_, entries) =>
         reads.every((one) => isSame(one, entries)),
       )
@@ -304,7 +304,7 @@ export class Attempt {
     const prefixes = this.#flush?.prefixes ?? []
     if (!request?.auditOrigin || prefixes.length === 0) return commit(this.#caller)
     const origin = JSON.parse(request.auditOrigin) as AuditTrail['origin']
-    const { noteOthers, trail } = this.#deps.services.audit.ofFlush(this.#caller.entityId, origin, prefixes)
+    const { noteOthers, trail } = this.#deps.services.audit.ofFlush(this.#caller.tenantId, origin, prefixes)
     if (!(await commit(isInLog ? { ...this.#caller, audit: trail } : this.#caller))) return false
     await noteOthers(isInLog)
     return true
@@ -331,7 +331,7 @@ export class Attempt {
     store: (isFree: (space: Space) => boolean) => Promise<boolean>,
   ): Promise<boolean> {
     const { reader, services } = this.#deps
-    const { entityId } = this.#caller
+    const { tenantId } = this.#caller
     const addedBytes = this.#withoutFlushed(effects.addedBytes)
     // Otherwise, a producer could use the room that a worker frees above the quota, until the margin is gone.
     const isOneKind = otherCount === 0 || workerCount + otherCount === 1
@@ -340,28 +340,28 @@ export class Attempt {
       const isAtQuota = error instanceof InsiError && isQuotaCode(error.code)
       if (!isAtQuota || !isOneKind || space === undefined || other !== undefined) throw error
       const sent = Buffer.concat(requests.map(({ jobs }) => jobs.subarray(-PEER_MESSAGE_SIZE_BYTES_MAX)))
-      const find = (where: Space, key: Buffer) => reader.get(where, entityId, key, services.clock.nowMs(), true)
+      const find = (where: Space, key: Buffer) => reader.get(where, tenantId, key, services.clock.nowMs(), true)
       const isWork = otherCount === 0 || isWorkersWrite(changes, { sent: latin1Of(sent), find })
-      if (isWork && fitsIntoMargin(reader, entityId, space, addedBytes[space])) return store(() => true)
+      if (isWork && fitsIntoMargin(reader, tenantId, space, addedBytes[space])) return store(() => true)
       throw error
     })
   }
 
   async #answer(question: Question): Promise<Answer> {
     if (question.type === 'records') return { type: 'records', records: await this.#fetch(question.places) }
-    const { entityId } = this.#caller
+    const { tenantId } = this.#caller
     const { questions, services } = this.#deps
     if (question.type === 'around') {
       const snapshot = await must(this.#snapshotOf(question.space), 'it reads a snapshot')
-      return { type: 'around', range: await snapshot.around(entityId, question.key) }
+      return { type: 'around', range: await snapshot.around(tenantId, question.key) }
     }
     if (question.type === 'receivers')
-      return { type: 'receivers', count: services.events.hub.countFor(entityId, question.topic, this.#countEffort) }
+      return { type: 'receivers', count: services.events.hub.countFor(tenantId, question.topic, this.#countEffort) }
     if (question.type === 'cursor')
-      return { type: 'cursor', cursor: questions.remember({ entityId, space: question.space, after: question.key }) }
+      return { type: 'cursor', cursor: questions.remember({ tenantId, space: question.space, after: question.key }) }
     if (question.type === 'member') {
       const bookmark = await questions.bookmarkOf(question.cursor)
-      if (bookmark?.entityId !== entityId) throw new RedisError(OLD_CURSOR)
+      if (bookmark?.tenantId !== tenantId) throw new RedisError(OLD_CURSOR)
       return { type: 'member', key: bookmark.after }
     }
     const { database, grants } = question
@@ -390,7 +390,7 @@ export class Attempt {
     const places = all.slice(0, READ_COUNT_MAX)
     const [first] = places
     if (first === undefined) return []
-    const fetched = fetchIfCold(reader, this.#caller.entityId, () => places)
+    const fetched = fetchIfCold(reader, this.#caller.tenantId, () => places)
     if (fetched !== undefined) await fetched
     const snapshot = this.#snapshotOf(first.space)
     if (snapshot !== undefined)
@@ -409,7 +409,7 @@ export class Attempt {
     const beforeMs = waitedMsOf(coldReads)
     let sizeBytes = 0
     for (const place of places) {
-      const found = foundAt(entries, this.#caller.entityId, place, this.#nowMs)
+      const found = foundAt(entries, this.#caller.tenantId, place, this.#nowMs)
       records.push(found)
       sizeBytes += found.value?.length ?? 0
       if (sizeBytes > READ_BYTES_MAX || waitedMsOf(coldReads) - beforeMs > WAIT_MS_MAX) break
@@ -418,14 +418,14 @@ export class Attempt {
   }
 }
 
-export function foundAt(entries: Entries, entityId: EntityId, { key, space }: Place, nowMs: number): Found {
+export function foundAt(entries: Entries, tenantId: TenantId, { key, space }: Place, nowMs: number): Found {
   try {
     const {
       collection,
       expiresAtMs = 0,
       revision = 0,
       value = null,
-    } = entries.get(space, entityId, key, nowMs, true) ?? {}
+    } = entries.get(space, tenantId, key, nowMs, true) ?? {}
     return { space, key, revision, value, expiresAtMs, isLost: false, isCollection: collection !== undefined }
   } catch (error) {
     if (!(error instanceof InsiError) || error.code !== 'VALUE_LOST') throw error

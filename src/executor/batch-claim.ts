@@ -6,24 +6,24 @@ import { insiError } from '../contract/errors.ts'
 import type { RedisDeps } from '../redis/nodes/deps.ts'
 import { CLAIM_PAUSE_MS_MAX } from '../services/requests/proposer.ts'
 import { placeId } from '../state/claims.ts'
-import type { EntityId, Space } from '../state/commands/commands.ts'
+import type { Space, TenantId } from '../state/commands/commands.ts'
 import type { Place } from './formats.ts'
 
 export interface ClaimDeps extends Pick<RedisDeps, 'clock' | 'replicator' | 'services'> {
-  /** Until when an entity has no claim in some spaces, so that writes that had to wait can pass. In monotonic time. */
+  /** Until when a tenant has no claim in some spaces, so that writes that had to wait can pass. In monotonic time. */
   readonly freeUntilMs: RecentMap<string, number>
-  /** The entities and spaces that have a batch. */
+  /** The tenants and spaces that have a batch. */
   readonly ownedIds: Set<string>
 }
 
-/** The batch has to run again while the entity has no other one. */
+/** The batch has to run again while the tenant has no other one. */
 export class NeedsBothSpaces extends Error {}
 
 export class BatchClaim {
   /** Those in which it can claim keys. Commits of the executor ignore claims, so no other batch may change these. */
   readonly spaces: readonly Space[]
   readonly #deps: ClaimDeps
-  readonly #entityId: EntityId
+  readonly #tenantId: TenantId
   readonly #term: number
   /** Null until something is claimed. */
   #sinceMs: number | null = null
@@ -31,10 +31,10 @@ export class BatchClaim {
   #settled: Set<Space> | null = null
   #isEnded = false
 
-  constructor(deps: ClaimDeps, entityId: EntityId, term: number, spaces: readonly Space[]) {
+  constructor(deps: ClaimDeps, tenantId: TenantId, term: number, spaces: readonly Space[]) {
     this.spaces = spaces
     this.#deps = deps
-    this.#entityId = entityId
+    this.#tenantId = tenantId
     this.#term = term
     for (const id of this.#ownedIds) {
       assert(!deps.ownedIds.has(id), 'an entity has one writing batch in each space')
@@ -68,7 +68,7 @@ export class BatchClaim {
     for (const space of spaces) await this.settle(space)
   }
 
-  /** Resolves when no other write can change the entity's keys in this space. */
+  /** Resolves when no other write can change the tenant's keys in this space. */
   async claimAll(space: Space): Promise<void> {
     this.require(space)
     if (this.#settled === null) await this.#begin(null)
@@ -82,7 +82,7 @@ export class BatchClaim {
     const { cacheGroup, proposer } = this.#deps.services
     // Mixed writes change the cache after the log.
     if (!(await proposer.writeBarrier(this.isWanted))) throw insiError('OVERLOADED', 'The disks are full')
-    if (space === 'cache') await cacheGroup.settle(this.#entityId)
+    if (space === 'cache') await cacheGroup.settle(this.#tenantId)
   }
 
   end(): void {
@@ -91,7 +91,7 @@ export class BatchClaim {
     for (const id of this.#ownedIds) this.#deps.ownedIds.delete(id)
     if (
       this.#sinceMs === null ||
-      !this.spaces.map((space) => services.claims.end(this.#entityId, space)).includes(true)
+      !this.spaces.map((space) => services.claims.end(this.#tenantId, space)).includes(true)
     )
       return
     const nowMs = clock.monotonicMs()
@@ -99,11 +99,11 @@ export class BatchClaim {
   }
 
   get #ownedIds(): string[] {
-    return this.spaces.map((space) => `${this.#entityId} ${space}`)
+    return this.spaces.map((space) => `${this.#tenantId} ${space}`)
   }
 
   get #id(): string {
-    return `${this.#entityId} ${this.spaces.join()}`
+    return `${this.#tenantId} ${this.spaces.join()}`
   }
 
   async #begin(placeIds: ReadonlySet<string> | null): Promise<void> {
@@ -113,6 +113,6 @@ export class BatchClaim {
     // The script may have run out of time.
     if (this.#isEnded) throw insiError('OVERLOADED', 'The script has already ended')
     this.#sinceMs ??= clock.monotonicMs()
-    for (const space of this.spaces) services.claims.begin(this.#entityId, space, placeIds)
+    for (const space of this.spaces) services.claims.begin(this.#tenantId, space, placeIds)
   }
 }

@@ -28,7 +28,7 @@ import { ceilingOf } from './ceiling.ts'
 const JOBS_PER_BATCH_MAX = 512
 /** Keys can also expire under a claim. */
 const ATTEMPTS_MAX = 100
-const ENTITIES_MAX = 10_000
+const TENANTS_MAX = 10_000
 const ONE_AT_A_TIME = { runningMax: 1, waitingMax: Number.POSITIVE_INFINITY }
 const NOT_RUN: Ending = { type: 'not-run' }
 
@@ -64,7 +64,7 @@ export class BatchRunner {
   readonly #owners = { value: new Turns(ONE_AT_A_TIME), cache: new Turns(ONE_AT_A_TIME) }
 
   constructor(deps: RunnerDeps, receipts: Receipts, isTurnTaken: (one: Pending) => boolean) {
-    this.#deps = { ...deps, freeUntilMs: new RecentMap(ENTITIES_MAX), ownedIds: new Set() }
+    this.#deps = { ...deps, freeUntilMs: new RecentMap(TENANTS_MAX), ownedIds: new Set() }
     this.#receipts = receipts
     this.#isTurnTaken = isTurnTaken
   }
@@ -79,8 +79,8 @@ export class BatchRunner {
   /** Waits for the spaces one after the other, always in the same order. */
   async #asOwner(batch: Batch, state: RequestState, [space, ...others]: readonly Space[]): Promise<BatchResult> {
     const [{ isLocal, request }] = batch
-    if (space !== undefined) return this.#owners[space].run(request.entityId, () => this.#asOwner(batch, state, others))
-    const claim = isLocal ? null : new BatchClaim(this.#deps, request.entityId, request.term, state.spaces)
+    if (space !== undefined) return this.#owners[space].run(request.tenantId, () => this.#asOwner(batch, state, others))
+    const claim = isLocal ? null : new BatchClaim(this.#deps, request.tenantId, request.term, state.spaces)
     const run: Run = { batch, state, claim, endings: new Map(), runningMs: 0, commitMs: 0 }
     const ending = await this.#attempts(run).catch((error: unknown) => this.#endingAfter(run, error))
     claim?.end()
@@ -98,7 +98,7 @@ export class BatchRunner {
     if (error instanceof NeedsBothSpaces) return { type: 'needs-both-spaces' }
     if (error instanceof HalfApplied)
       return this.#deps.services.locks
-        .untilFree(batch[0].request.entityId, BOTH_SPACES)
+        .untilFree(batch[0].request.tenantId, BOTH_SPACES)
         .then(() => ({ type: 'half-applied' }), failed)
     // A script that has run out of time may only have been paused with its node.
     return failed(claim?.isWanted() === false && error instanceof RedisError ? insiError('NO_LEADER') : error)
@@ -107,12 +107,12 @@ export class BatchRunner {
   async #attempts(run: Run): Promise<Ending> {
     const { batch, claim, endings, state } = run
     const [first] = batch
-    const { entityId, space } = first.request
+    const { tenantId, space } = first.request
     const { keyReads, locks } = this.#deps.services
     if (claim?.isWanted() === false) throw insiError('NO_LEADER')
     if (batch.some((one) => one.request.isRepeated)) await claim?.settle(space)
     // A receipt only counts once its commit has been applied.
-    if (locks.isLocked(entityId, [space])) await locks.untilFree(entityId, [space])
+    if (locks.isLocked(tenantId, [space])) await locks.untilFree(tenantId, [space])
     let jobCountMax = state.shares === 'nothing' ? 1 : JOBS_PER_BATCH_MAX
     for (let count = 1; count <= ATTEMPTS_MAX; count += 1) {
       const open = this.#stillOpen(run)
@@ -141,7 +141,7 @@ export class BatchRunner {
       const ranMs = this.#deps.clock.monotonicMs()
       if (await attempt.commit(effects, open, receiptsOf)) {
         run.commitMs = this.#deps.clock.monotonicMs() - ranMs
-        keyReads.addOfJobs(entityId, effects.tally)
+        keyReads.addOfJobs(tenantId, effects.tally)
         for (const { changed, one, outcomes } of ran)
           endings.set(one, {
             type: 'committed',
@@ -204,7 +204,7 @@ export class BatchRunner {
     run.batch[0].reports = effects.reports[0]
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
     const outcome = kept(must(effects.outcomes[0]?.[0], 'it has run'))
-    this.#deps.services.keyReads.addOfJobs(one.request.entityId, effects.tally)
+    this.#deps.services.keyReads.addOfJobs(one.request.tenantId, effects.tally)
     const isCommitted = await (lock === null
       ? attempt.commit(effects, [one], () => [])
       : attempt.commitInParts(effects, one, ceiling, this.#receipts.ofLargeJob(one.request, outcome)))
@@ -221,8 +221,8 @@ const withChanged = (outcome: Buffer, revision: number, changed: NonNullable<Out
   changed.length === 0 ? outcome : outcomeFormat.encode({ ...outcomeFormat.decode(outcome), revision, changed })
 
 /** The sender has checked the token. Each job has its own grants. */
-function callerOf({ entityId, keyUuid }: JobsRequest): Caller {
+function callerOf({ tenantId, keyUuid }: JobsRequest): Caller {
   const presentedKeyUuid = keyUuid ?? ''
   const kind = keyUuid === null ? 'root' : 'alias'
-  return { kind, entityId, keyUuid: presentedKeyUuid, presentedKeyUuid, scope: '', grants: [], endsAtMs: null }
+  return { kind, tenantId, keyUuid: presentedKeyUuid, presentedKeyUuid, scope: '', grants: [], endsAtMs: null }
 }

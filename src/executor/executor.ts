@@ -1,4 +1,4 @@
-// Runs the scripts and transactions of each entity in order, on the leader. This file decides which requests run next. A request is only in
+// Runs the scripts and transactions of each tenant in order, on the leader. This file decides which requests run next. A request is only in
 // its queue while it can run, so it holds up no others during a cooldown or while it waits for its turn.
 //
 //   request --> receipts.ts: answered before? --> pause or turn --> queue --> batch-runner.ts --> request-state.ts --> answer
@@ -42,7 +42,7 @@ export class Executor {
   readonly #runner: BatchRunner
   readonly #turns: LargeTurns
   readonly #pace: TokenPace
-  /** By entity and pool. Only contains those that have or expect requests. */
+  /** By tenant and pool. Only contains those that have or expect requests. */
   readonly #queues = new Map<string, { readonly queue: Queued[]; readonly lanes: ReturningLanes }>()
 
   constructor(deps: ExecutorDeps) {
@@ -55,7 +55,7 @@ export class Executor {
     deps.replicator.channel.respond('jobs', async (request, address) => {
       const failed = { type: 'jobs', outcomes: [], isAlone: false, reports: null, keepsTexts: false } as const
       try {
-        const work = withAllTexts(workOf(request), request.entityId, texts)
+        const work = withAllTexts(workOf(request), request.tenantId, texts)
         if (work === null) return { ...failed, errorCode: MISSING_TEXT }
         const answer = await this.run(request, address, work)
         if (answer === 'forgotten') return { ...failed, errorCode: answer }
@@ -104,7 +104,7 @@ export class Executor {
   }
 
   async #serve(one: Pending): Promise<void> {
-    const { entityId, space } = one.request
+    const { tenantId, space } = one.request
     const mustPause = (): boolean =>
       this.#pace.isCoolingDown(one) || (one.state?.turn !== 'none' && this.#isHeldBack(one))
     while (one.state !== null) {
@@ -113,7 +113,7 @@ export class Executor {
       else
         await this.#turns.run(
           one,
-          () => this.#deps.services.locks.untilFree(entityId, [space]),
+          () => this.#deps.services.locks.untilFree(tenantId, [space]),
           async () => (mustPause() ? undefined : this.#inQueue(one, 'held')),
         )
     }
@@ -136,11 +136,11 @@ export class Executor {
   /** Resolves when it has left the queue. */
   #inQueue(one: Pending, turn: RequestState['turn']): Promise<void> {
     if (turn === 'held') one.state = { ...must(one.state, 'it has no answer yet'), turn }
-    const id = `${one.request.entityId} ${poolOf(one)}`
+    const id = `${one.request.tenantId} ${poolOf(one)}`
     const { lanes, queue } = this.#queues.get(id) ?? {}
     return new Promise((leave) => {
       if (queue === undefined) void this.#runQueue(id, [{ one, turn, leave }])
-      // Other entities may be waiting for its turn.
+      // Other tenants may be waiting for its turn.
       else queue[turn === 'held' ? 'unshift' : 'push']({ one, turn, leave })
       lanes?.onQueued()
     })
@@ -165,7 +165,7 @@ export class Executor {
     this.#queues.delete(id)
   }
 
-  /** Signed tokens pay for their time in a thread. A large job also delays its entity while it commits. Resolves with `commitMs`. */
+  /** Signed tokens pay for their time in a thread. A large job also delays its tenant while it commits. Resolves with `commitMs`. */
   async #runBatch(batch: Batch, queue: readonly Queued[]): Promise<number> {
     const [first] = batch
     const { state, time } = first

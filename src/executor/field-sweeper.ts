@@ -1,5 +1,5 @@
 // Removes the expired fields of hashes. Only the executor can change trees, so the leader sends it a job for each hash that the state's index
-// names. Each entity has its own pace, so that one with a backlog or a lock delays no other.
+// names. Each tenant has its own pace, so that one with a backlog or a lock delays no other.
 import type { Timer } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
 import { latin1Of } from '../base/latin1.ts'
@@ -8,7 +8,7 @@ import { EXPIRY_POLL_INTERVAL_MS } from '../contract/limits.ts'
 import type { RedisDeps } from '../redis/nodes/deps.ts'
 import { isUnavailable } from '../redis/protocol/errors.ts'
 import type { Caller } from '../services/requests/caller.ts'
-import type { EntityId } from '../state/commands/commands.ts'
+import type { TenantId } from '../state/commands/commands.ts'
 import { databaseOfKey, nameOf } from '../state/database-keys.ts'
 import type { DueHash, StateReader } from '../state/state-reader.ts'
 import { UNWANTED } from './formats.ts'
@@ -29,8 +29,8 @@ export class FieldSweeper {
   readonly #deps: SweeperDeps
   readonly #jobs: JobSender
   readonly #timer: Timer
-  /** The entities that are being swept, in the replicated state and in the cache in memory. */
-  readonly #busy = { state: new Set<EntityId>(), cache: new Set<EntityId>() }
+  /** The tenants that are being swept, in the replicated state and in the cache in memory. */
+  readonly #busy = { state: new Set<TenantId>(), cache: new Set<TenantId>() }
   /** By the marker of the hash. */
   readonly #pauses = new RecentMap<string, { readonly ms: number; readonly untilMs: number }>(
     PAUSED_BYTES_MAX,
@@ -58,41 +58,41 @@ export class FieldSweeper {
     if (reader.isCacheInMemory && services.cacheGroup.isLeading) this.#begin(reader.cache, this.#busy.cache)
   }
 
-  #begin(source: StateReader, busy: Set<EntityId>): void {
+  #begin(source: StateReader, busy: Set<TenantId>): void {
     const { reader, services } = this.#deps
-    for (const entityId of source.entitiesWithExpiredFields(services.clock.nowMs())) {
-      if (busy.has(entityId) || reader.entity(entityId)?.status !== 'active') continue
-      busy.add(entityId)
+    for (const tenantId of source.tenantsWithExpiredFields(services.clock.nowMs())) {
+      if (busy.has(tenantId) || reader.tenant(tenantId)?.status !== 'active') continue
+      busy.add(tenantId)
       // A snapshot can close the store. What is left stays in the index.
-      void this.#sweep(source, entityId)
+      void this.#sweep(source, tenantId)
         .catch(() => {})
-        .finally(() => busy.delete(entityId))
+        .finally(() => busy.delete(tenantId))
     }
   }
 
   /** Goes through all due hashes before it returns to one, so that a large or damaged one delays no other. */
-  async #sweep(source: StateReader, entityId: EntityId): Promise<void> {
+  async #sweep(source: StateReader, tenantId: TenantId): Promise<void> {
     for (let hasRemoved = true; hasRemoved;) {
       hasRemoved = false
       const nowMs = this.#deps.services.clock.nowMs()
       for (let after: Buffer | undefined; this.#isWanted();) {
-        const due = await source.dueHashes({ entityId, after: after ?? null, limit: HASHES_AT_ONCE_MAX }, nowMs)
+        const due = await source.dueHashes({ tenantId, after: after ?? null, limit: HASHES_AT_ONCE_MAX }, nowMs)
         if (due.length === 0) break
-        const results = await Promise.all(due.map((one) => this.#removeSome(entityId, one)))
+        const results = await Promise.all(due.map((one) => this.#removeSome(tenantId, one)))
         hasRemoved ||= results.includes(true)
         after = due.at(-1)?.marker
       }
     }
   }
 
-  async #removeSome(entityId: EntityId, { key, marker, space }: DueHash): Promise<boolean> {
+  async #removeSome(tenantId: TenantId, { key, marker, space }: DueHash): Promise<boolean> {
     const { clock } = this.#deps
     const id = latin1Of(marker)
     const pause = this.#pauses.get(id)
     if (pause !== undefined && clock.monotonicMs() < pause.untilMs) return false
     const caller: Caller = {
       kind: 'root',
-      entityId,
+      tenantId,
       keyUuid: '',
       presentedKeyUuid: '',
       scope: '',

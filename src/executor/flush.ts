@@ -1,7 +1,7 @@
 // Finds the keys that a job's flush removes. A thread only names their prefixes, so there can be any number of them.
 import type { Space } from '../contract/limits.ts'
 import { placeId } from '../state/claims.ts'
-import type { EntityId } from '../state/commands/commands.ts'
+import type { TenantId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { CommitParts, workBytesOf } from './commit-parts.ts'
 import type { ChangedRecord } from './effects.ts'
@@ -9,21 +9,21 @@ import type { Effects, Place, Ceiling } from './formats.ts'
 
 const REMOVAL = { isDeleted: true, value: null, expiresAtMs: 0, isCollection: false, keepsPages: false, patch: null }
 
-/** Only valid while the entity's keys are claimed or locked. */
+/** Only valid while the tenant's keys are claimed or locked. */
 export class Flush {
   /** How much room the removals make. */
   readonly freedBytes = { value: 0, cache: 0 }
   readonly #reader: StateReader
-  readonly #entityId: EntityId
+  readonly #tenantId: TenantId
   readonly #effects: Effects
   readonly #nowMs: number
   readonly #afterIndex: number
   /** By prefix. Only contains those that have keys. */
   readonly #counts = new Map<Place, number>()
 
-  constructor(reader: StateReader, entityId: EntityId, effects: Effects, nowMs: number) {
+  constructor(reader: StateReader, tenantId: TenantId, effects: Effects, nowMs: number) {
     this.#reader = reader
-    this.#entityId = entityId
+    this.#tenantId = tenantId
     this.#effects = effects
     this.#nowMs = nowMs
     this.#afterIndex = reader.appliedIndex
@@ -70,7 +70,7 @@ export class Flush {
     const changed = new Set(this.#effects.rewritten.map(({ key, space }) => placeId(space, key)))
     for (const prefix of prefixes) {
       const { space } = prefix
-      const keySet = { space, entityId: this.#entityId, prefix: prefix.key }
+      const keySet = { space, tenantId: this.#tenantId, prefix: prefix.key }
       for await (const all of this.#reader.sizes(keySet, this.#nowMs)) {
         const found = changed.size === 0 ? all : all.filter(({ key }) => !changed.has(placeId(space, key)))
         if (found.length > 0) this.#counts.set(prefix, (this.#counts.get(prefix) ?? 0) + found.length)

@@ -366,7 +366,7 @@ export type Ceiling = ValueOf<typeof ceiling>
 export const batchFormat = payloadOf(
   'a batch',
   struct({
-    entityId: uint,
+    tenantId: uint,
     nowMs: double,
     excessMs: double,
     valueBytesMax: uint,
@@ -508,7 +508,7 @@ export interface Engine {
     answer: (question: Buffer) => Promise<Buffer>,
     pool?: Pool,
     time?: TokenTime,
-    entityId?: number,
+    tenantId?: number,
   ): Promise<Buffer>
   /** Makes sure from now on that a batch of writers does not have to wait for a start. */
   prepare?(): void

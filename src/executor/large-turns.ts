@@ -1,12 +1,12 @@
-// Limits how many large and huge jobs a node runs at a time. Entities take turns, and writers only wait for readers if memory is short.
+// Limits how many large and huge jobs a node runs at a time. Tenants take turns, and writers only wait for readers if memory is short.
 import type { LargeJob, NodeMemory } from '../services/admission/memory/node-memory.ts'
 import { Turns } from '../services/requests/turns.ts'
 import { ENTRY_CEILING } from './ceiling.ts'
 import type { Pending } from './pending-request.ts'
 
 const turnsOf = (runningMax: number) => ({
-  /** Only one job of an entity waits for the turn of the node. */
-  ofEntity: new Turns({ runningMax: 1, waitingMax: Infinity }),
+  /** Only one job of a tenant waits for the turn of the node. */
+  ofTenant: new Turns({ runningMax: 1, waitingMax: Infinity }),
   ofNode: new Turns({ runningMax, waitingMax: Infinity }),
 })
 
@@ -28,28 +28,28 @@ export class LargeTurns {
   }
 
   isFree(one: Pending): boolean {
-    const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
-    return ofEntity.isFree(entityLine) && ofNode.isFree(nodeLine) && this.#deps.nodeMemory.isFree(this.#jobOf(one))
+    const { tenantLine, nodeLine, ofTenant, ofNode } = this.#linesOf(one)
+    return ofTenant.isFree(tenantLine) && ofNode.isFree(nodeLine) && this.#deps.nodeMemory.isFree(this.#jobOf(one))
   }
 
   /** `untilReady` waits for anything else that the job needs, so that it does not leave its turn unused. */
   run(one: Pending, untilReady: () => Promise<void>, work: () => Promise<void>): Promise<void> {
-    const { entityLine, nodeLine, ofEntity, ofNode } = this.#linesOf(one)
+    const { tenantLine, nodeLine, ofTenant, ofNode } = this.#linesOf(one)
     // Memory comes last, so that a job that has it waits for no turn. It takes its locks only then, so no job waits for one without memory.
     const withMemory = (): Promise<void> => this.#deps.nodeMemory.run(this.#jobOf(one), work)
-    return ofEntity.run(entityLine, () => untilReady().then(() => ofNode.run(nodeLine, withMemory)))
+    return ofTenant.run(tenantLine, () => untilReady().then(() => ofNode.run(nodeLine, withMemory)))
   }
 
-  #jobOf({ request: { entityId }, state }: Pending): LargeJob {
+  #jobOf({ request: { tenantId }, state }: Pending): LargeJob {
     const bytesMax = state?.size === 'huge' ? this.#deps.commandBytesMax : ENTRY_CEILING.memoryBytesMax
-    return { entityId, sizeBytes: COPY_COUNT * bytesMax }
+    return { tenantId, sizeBytes: COPY_COUNT * bytesMax }
   }
 
   #linesOf({ isReader, request, state }: Pending) {
     const nodeLine = Number(isReader)
     return {
       ...(state?.size === 'huge' ? this.#huge : this.#large),
-      entityLine: 2 * request.entityId + nodeLine,
+      tenantLine: 2 * request.tenantId + nodeLine,
       nodeLine,
     }
   }

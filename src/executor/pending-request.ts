@@ -33,7 +33,7 @@ export interface Pending extends Work {
   queueRunningMs: number
 }
 
-/** They are of the same entity and API key. The state of the first one applies to all. */
+/** They are of the same tenant and API key. The state of the first one applies to all. */
 export type Batch = readonly [Pending, ...Pending[]]
 
 /** Values and the cache do not wait for each other, and callers that may write do not wait for the others. */

@@ -88,11 +88,11 @@ export class Receipts {
 
   /** What the state knows about earlier attempts. Null if none has been applied. */
   recall(request: JobsRequest): Ending | null {
-    const { entityId, isRepeated, laneId, sequence, space } = request
+    const { tenantId, isRepeated, laneId, sequence, space } = request
     const { reader } = this.#deps
     let isForgotten = false
     for (const state of space === 'cache' ? [reader, reader.cache] : [reader]) {
-      const known = state.recall(entityId, laneId)
+      const known = state.recall(tenantId, laneId)
       const { epoch = 0, value = NO_BYTES } = typeof known === 'object' && known.result.ok ? known.result : {}
       // The cache may not have sent it to all copies yet, and only a repeated request has waited for that.
       if (epoch === sequence && isRepeated)
@@ -103,7 +103,7 @@ export class Receipts {
       isForgotten ||= epoch >= sequence || (isRepeated && known === 'forgotten')
     }
     if (!isForgotten) return null
-    const { isDecided, name } = reader.locksIn(space).committed(entityId)
+    const { isDecided, name } = reader.locksIn(space).committed(tenantId)
     const isOwnLock = isDecided && name === nameOfRequest(request)
     return isRepeated && isOwnLock ? { type: 'committed', outcomes: [UNKNOWN] } : { type: 'forgotten' }
   }
@@ -159,7 +159,7 @@ export class Receipts {
   /** The receipt of a large job may have had no room for its reply. */
   async #withStagedReply(request: JobsRequest, result: Result): Promise<Result> {
     if (result === 'forgotten' || !UNKNOWN.equals(result.outcomes[0] ?? NO_BYTES)) return result
-    const pieces = await this.#deps.services.largeCommits.replyOf(request.entityId, nameOfRequest(request))
+    const pieces = await this.#deps.services.largeCommits.replyOf(request.tenantId, nameOfRequest(request))
     return pieces.length === 0 ? result : { ...result, outcomes: this.offer(request, pieces).outcomes }
   }
 }

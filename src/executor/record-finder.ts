@@ -31,15 +31,15 @@ export class RecordFinder {
 
   /** Undefined if the node has to be asked, also if the record is damaged, because the node has to find that out itself. */
   find(space: Space, key: Buffer): Found | undefined {
-    const { entityId, nowMs } = this.#batch
+    const { tenantId, nowMs } = this.#batch
     const isServed = this.serves(space)
     if (
       !isServed &&
-      ((this.#singleCount += 1) <= SINGLE_COUNT_MAX || this.#ranges?.load(space, entityId, key) !== true)
+      ((this.#singleCount += 1) <= SINGLE_COUNT_MAX || this.#ranges?.load(space, tenantId, key) !== true)
     )
       return undefined
     try {
-      const record = isServed ? this.#readValue?.(entityId, key, nowMs) : this.#ranges?.get(space, entityId, key, nowMs)
+      const record = isServed ? this.#readValue?.(tenantId, key, nowMs) : this.#ranges?.get(space, tenantId, key, nowMs)
       const { isCollection = false, isLost = false, payload = null, revision = 0 } = record ?? {}
       const expiresAtMs = record === undefined ? 0 : ownExpiryOf(record)
       return isLost ? undefined : { space, key, revision, value: payload, expiresAtMs, isLost, isCollection }

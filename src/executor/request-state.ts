@@ -25,7 +25,7 @@ export interface RequestState {
   readonly size: JobSize
   /** What its first job shares a commit with: other requests, the jobs of its own request, or nothing. */
   readonly shares: 'batch' | 'request' | 'nothing'
-  /** Those in which no other batch of the entity may run meanwhile. Without any, it reads a snapshot. */
+  /** Those in which no other batch of the tenant may run meanwhile. Without any, it reads a snapshot. */
   readonly spaces: readonly Space[]
   /** Only a job that is not ordinary needs one. */
   readonly turn: 'none' | 'wanted' | 'held'

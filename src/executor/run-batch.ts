@@ -42,7 +42,7 @@ function effectsOf(
   requireMemory?: (sizeBytes: number) => void,
 ): Effects {
   const batch = batchFormat.decode(encoded)
-  lua.use(batch.entityId)
+  lua.use(batch.tenantId)
   lua.replyBytesMax = batch.ceiling.replyBytesMax
   scriptMemory.bytesMax = batch.ceiling.memoryBytesMax
   const overlay: Overlay = new Overlay(

@@ -1,4 +1,4 @@
-// Runs batches in threads, so that an endless script does not block the node. An entity has one batch at a time in each pool.
+// Runs batches in threads, so that an endless script does not block the node. A tenant has one batch at a time in each pool.
 import { MessageChannel, Worker } from 'node:worker_threads'
 import { bufferOf } from '../base/bytes-map.ts'
 import type { Clock, Timer } from '../base/clock.ts'
@@ -147,11 +147,11 @@ export class Threads implements Engine {
   }
 
   /** Rejects with a Shortage if the batch takes too long. */
-  run(...[batch, answer, pool = 'value-writers', time, entityId = 0]: Parameters<Engine['run']>): Promise<Buffer> {
+  run(...[batch, answer, pool = 'value-writers', time, tenantId = 0]: Parameters<Engine['run']>): Promise<Buffer> {
     if (time?.isBrief === false && time.usedMs >= this.#msMax) return Promise.reject(takesTooLong(this.#msMax, true))
     const turns = this.#turns.get(pool) ?? new ThreadTurns(this.#clock)
     this.#turns.set(pool, turns)
-    return turns.run(entityId, (charge) =>
+    return turns.run(tenantId, (charge) =>
       this.#withStore((store) => this.#runNow(store, charge, batch, answer, pool, time)),
     )
   }

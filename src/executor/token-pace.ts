@@ -1,4 +1,4 @@
-// Limits the share of an entity's time that signed tokens can take. Anyone who opens a page can get one, and can often get a new one at will.
+// Limits the share of a tenant's time that signed tokens can take. Anyone who opens a page can get one, and can often get a new one at will.
 //
 // The jobs of tokens first run as brief ones, in shared batches. A job that needs more is undone, and runs again as a slow one. Each kind has
 // its own cooldown, so slow jobs do not hold up brief ones.
@@ -12,12 +12,12 @@ const COOLDOWN_FACTOR = 3
 const BRIEF_MS = 50
 /** Any more time was spent waiting for others, or deleting data. */
 const CHARGED_MS_MAX = 30_000
-const ENTITIES_MAX = 10_000
+const TENANTS_MAX = 10_000
 
 export class TokenPace {
   readonly #clock: Clock
   /** When each cooldown ends, in monotonic time. */
-  readonly #endsAtMs = new RecentMap<string, number>(ENTITIES_MAX)
+  readonly #endsAtMs = new RecentMap<string, number>(TENANTS_MAX)
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -36,4 +36,4 @@ export class TokenPace {
   }
 }
 
-const groupOf = ({ isReader, request, time }: Pending): string => `${request.entityId} ${isReader} ${time?.isBrief}`
+const groupOf = ({ isReader, request, time }: Pending): string => `${request.tenantId} ${isReader} ${time?.isBrief}`

@@ -7,11 +7,11 @@ import type { Authenticator } from '../services/access/authenticator.ts'
 import type { ConsoleSession } from '../services/access/console-sessions.ts'
 import type { HttpDeps, Middleware, RequestContext } from './context.ts'
 
-/** Replaces the API key `session` with the one in the cookie. Root can add the key of an entity, as in `session:insi_…`, to act for it. Only the console can use public routes on other listeners. */
+/** Replaces the API key `session` with the one in the cookie. Root can add the key of a tenant, as in `session:insi_…`, to act for it. Only the console can use public routes on other listeners. */
 export function useSession({ services }: HttpDeps, listener: Listener): Middleware {
   return async (ctx, next) => {
     const { headers } = ctx.req
-    const [start, entityKey] = headers.authorization?.split(':') ?? []
+    const [start, tenantKey] = headers.authorization?.split(':') ?? []
     const isFromConsole = start === CONSOLE_API_KEY
     if (!isFromConsole && listener !== 'public' && ctx.state.endpoint?.route.listener === 'public') {
       throw insiError('ROUTE_NOT_FOUND')
@@ -20,9 +20,9 @@ export function useSession({ services }: HttpDeps, listener: Listener): Middlewa
       const cookie = sessionCookieOf(ctx)
       const session = cookie === undefined ? undefined : await services.consoleSessions.open(cookie)
       ctx.state.session =
-        session === undefined || entityKey === undefined
+        session === undefined || tenantKey === undefined
           ? (session ?? null)
-          : await forEntity(services.authenticator, session, entityKey)
+          : await forTenant(services.authenticator, session, tenantKey)
       if (ctx.state.session !== null)
         headers.authorization = `Basic ${Buffer.from(`:${ctx.state.session.apiKey}`).toString('base64')}`
     }
@@ -30,8 +30,8 @@ export function useSession({ services }: HttpDeps, listener: Listener): Middlewa
   }
 }
 
-/** Root can look at the data of each entity. */
-async function forEntity(
+/** Root can look at the data of each tenant. */
+async function forTenant(
   authenticator: Authenticator,
   session: ConsoleSession,
   apiKey: string,

@@ -24,7 +24,7 @@ export interface HttpDeps
   readonly nodeId: string
   readonly logLevel: LogLevelControl
   readonly services: Services
-  readonly metrics: Pick<Metrics, 'onArrived' | 'onRequest' | 'service' | 'contentType' | 'text' | 'entitiesText'>
+  readonly metrics: Pick<Metrics, 'onArrived' | 'onRequest' | 'service' | 'contentType' | 'text' | 'tenantsText'>
   /** If null, the public and private listeners do not use TLS. */
   readonly tls: TlsMaterial | null
   readonly runtimeVersion: string

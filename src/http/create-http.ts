@@ -20,12 +20,12 @@ import { activityHandlers } from './routes/activity.ts'
 import { blobHandlers } from './routes/blobs.ts'
 import { clusterHandlers } from './routes/cluster.ts'
 import { consoleHandlers } from './routes/console.ts'
-import { entityHandlers } from './routes/entities.ts'
 import { eventHandlers } from './routes/events.ts'
 import { dataHandlers } from './routes/key-values.ts'
 import { liveHandlers } from './routes/live.ts'
 import { nodeHandlers } from './routes/node.ts'
 import { redisHandlers } from './routes/redis.ts'
+import { tenantHandlers } from './routes/tenants.ts'
 import { transactionHandlers } from './routes/transactions.ts'
 import { HttpServer } from './server.ts'
 
@@ -52,7 +52,7 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     ...redisHandlers(deps, trustedProxies),
     ...liveHandlers(deps),
     ...activityHandlers(deps, trustedProxies),
-    ...entityHandlers(deps),
+    ...tenantHandlers(deps),
     ...clusterHandlers(deps),
     ...eventHandlers(deps),
     ...consoleHandlers(deps),
@@ -68,8 +68,8 @@ export function createHttp(deps: HttpDeps): HttpListeners {
       term: () => deps.replicator.term,
       appliedIndex: () => deps.reader.appliedIndex,
       cacheRevision: () => deps.reader.revisionIn('cache'),
-      isCache: ({ entityId }, db) =>
-        ((deps.reader.entity(entityId)?.cacheBits ?? DEFAULT_CACHE_BITS) & (1 << db)) !== 0,
+      isCache: ({ tenantId }, db) =>
+        ((deps.reader.tenant(tenantId)?.cacheBits ?? DEFAULT_CACHE_BITS) & (1 << db)) !== 0,
       date: dateHeader(deps.services.clock),
       streamRetryMs: () => STREAM_RETRY_MS_MIN + deps.random.int(STREAM_RETRY_SPREAD_MS),
       valueSizeBytesMax: deps.config.limits.valueSizeBytesMax,

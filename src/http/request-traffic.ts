@@ -47,12 +47,12 @@ export function noteTraffic(ctx: RequestContext, deps: AppDeps, caller: Caller, 
   const operations = operationsOf(route, ctx.state.input)
   if (operations.length === 0) return
   const { feeds, hotKeys } = deps.services.traffic
-  const sampler = hotKeys.samplerOf(caller.entityId, nowMs)
+  const sampler = hotKeys.samplerOf(caller.tenantId, nowMs)
   for (const one of operations) {
     const { key } = one
     if (key && sampler.wants()) sampler.add(databaseOfKey(spaceOf(route, one), key), nameOf(key), isWrite(route, one))
   }
-  if (!feeds.isWanted(caller.entityId)) return
+  if (!feeds.isWanted(caller.tenantId)) return
   const address = clientAddressOf(ctx, deps.trustedProxies)
   for (const one of operations) {
     const { database, name } = placeOf(ctx, route, one)
@@ -63,7 +63,7 @@ export function noteTraffic(ctx: RequestContext, deps: AppDeps, caller: Caller, 
       typeof content === 'bigint' ? String(content) : content,
     ].flat()
     const sender = { db: database.number, address, port: 0 }
-    feeds.add(caller.entityId, sender, args, one.topic === undefined ? 'keys' : 'messages')
+    feeds.add(caller.tenantId, sender, args, one.topic === undefined ? 'keys' : 'messages')
   }
 }
 

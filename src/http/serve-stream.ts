@@ -70,13 +70,13 @@ function keepUntilClosed(
   connection: EventEmitter,
   held: HeldBytes,
   streams: StreamClients,
-  { entityId }: Caller,
+  { tenantId }: Caller,
   client: StreamClient,
 ): void {
-  streams.add(entityId, client)
+  streams.add(tenantId, client)
   connection.once('close', () => {
     held.release()
-    streams.delete(entityId, client)
+    streams.delete(tenantId, client)
   })
 }
 

@@ -298,7 +298,7 @@ export const STORAGE_SERIES = seriesTable({
   insi_disk_size_bytes: { help: 'Size of the file system of the data directory.' },
 })
 
-/** The usage and activity of all entities together. None of them has an entity label. */
+/** The usage and activity of all tenants together. None of them has the label `entity`. */
 export const TENANT_SERIES = seriesTable({
   insi_event_subscribers: { unit: 'count', help: 'Event subscribers connected to this node.' },
   insi_event_applied_total: { unit: 'count', help: 'Published events applied by this node. The same on every node.' },
@@ -395,8 +395,8 @@ export const SERIES = {
 
 export type SeriesName = keyof typeof SERIES
 
-/** Served separately on /metrics/entities. Each metric lists only a few entities, see `metrics.entitiesTop`. */
-export const ENTITY_SERIES = seriesTable({
+/** Served separately on /metrics/entities. Each metric lists only a few tenants, see `metrics.entitiesTop`. */
+export const PER_TENANT_SERIES = seriesTable({
   insi_entity_info: {
     unit: 'none',
     labels: ['entity', 'name'],

@@ -41,7 +41,7 @@ export type Readings = { readonly [Name in SeriesName]?: Reading }
 /** Current values, read on each scrape. */
 export interface MetricsSources {
   node(): Promise<Readings>
-  /** The metrics of individual entities. */
+  /** The metrics of individual tenants. */
   entities(): Promise<Samples>
 }
 
@@ -107,7 +107,7 @@ export class Metrics {
     this.#routes.onRequest(route, status, durationMs)
   }
 
-  /** All metrics except those of individual entities, in the Prometheus text format. Its size is limited, however many entities there are. */
+  /** All metrics except those of individual tenants, in the Prometheus text format. Its size is limited, however many tenants there are. */
   async text(): Promise<string> {
     this.replica.takeOver()
     this.#series.gauge('insi_http_requests_in_flight').set(this.#inFlightCount)
@@ -121,8 +121,8 @@ export class Metrics {
     )
   }
 
-  /** Served separately. The number of lines does not depend on the number of entities. */
-  async entitiesText(): Promise<string> {
+  /** Served separately. The number of lines does not depend on the number of tenants. */
+  async tenantsText(): Promise<string> {
     return this.#sources === null ? '' : metricsText(await this.#sources.entities())
   }
 }

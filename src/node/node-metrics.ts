@@ -51,12 +51,12 @@ export function metricsSources(parts: NodeParts): MetricsSources {
       ...(await tenantReadings(parts)),
       ...(await diskReadings(parts)),
     }),
-    entities: () => entitySamples(parts.services, parts.state.reader),
+    entities: () => tenantSamples(parts.services, parts.state.reader),
   }
 }
 
-/** The entities that use the most, and those that send the most requests to this node. `other` is the total of all others. */
-export async function entitySamples(
+/** The tenants that use the most, and those that send the most requests to this node. `other` is the total of all others. */
+export async function tenantSamples(
   {
     clock,
     collections,
@@ -65,18 +65,18 @@ export async function entitySamples(
     shares,
     usage,
   }: Pick<Services, 'shares' | 'clock' | 'collections' | 'keyReads' | 'operations' | 'usage'>,
-  reader: Pick<StateReader, 'entity' | 'usage'>,
+  reader: Pick<StateReader, 'tenant' | 'usage'>,
 ): Promise<Samples> {
-  const traffic = operations.traffic.busiest(usage.topCountMax).flatMap(({ entityId, rejected, requests }) => {
-    const entity = reader.entity(entityId)
-    return entity === undefined ? [] : [{ ...entity, requests, rejected }]
+  const traffic = operations.traffic.busiest(usage.topCountMax).flatMap(({ tenantId, rejected, requests }) => {
+    const tenant = reader.tenant(tenantId)
+    return tenant === undefined ? [] : [{ ...tenant, requests, rejected }]
   })
   const work = shares
     .own()
     .slice(0, usage.topCountMax)
     .flatMap((one) => {
-      const entity = reader.entity(one.entityId)
-      return entity === undefined ? [] : [{ ...entity, ...one }]
+      const tenant = reader.tenant(one.tenantId)
+      return tenant === undefined ? [] : [{ ...tenant, ...one }]
     })
   const totals = await usage.totals()
   const { top } = totals
@@ -84,10 +84,10 @@ export async function entitySamples(
     [...top, ...traffic, ...work, { keyUuid: 'other', name: 'other' }].map((one) => [one.keyUuid, one.name]),
   )
   const all = [...top, { keyUuid: 'other', ...totals.others() }]
-  const listed = new Map([...top, ...traffic].map(({ entityId, keyUuid }) => [entityId, keyUuid]))
+  const listed = new Map([...top, ...traffic].map(({ tenantId, keyUuid }) => [tenantId, keyUuid]))
   const longest = await collections.sample([...listed.keys()], LONGEST_COUNT)
   return {
-    insi_entity_info: [...names].map(([entity, name]) => [{ entity, name }, 1]),
+    insi_entity_info: [...names].map(([tenant, name]) => [{ entity: tenant, name }, 1]),
     insi_entity_work: work.map((one) => [{ entity: one.keyUuid }, one.perSecond]),
     insi_entity_waiting_requests: work.map((one) => [{ entity: one.keyUuid }, one.waitingCount]),
     insi_entity_disk_bytes: all.map((one) => [{ entity: one.keyUuid }, one.diskBytes]),
@@ -96,15 +96,15 @@ export async function entitySamples(
     insi_entity_subscribers: all.map((one) => [{ entity: one.keyUuid }, one.subscribers]),
     insi_entity_requests_total: traffic.map((one) => [{ entity: one.keyUuid }, one.requests]),
     insi_entity_rate_limited_total: traffic.map((one) => [{ entity: one.keyUuid }, one.rejected]),
-    insi_entity_cache_reads_total: traffic.flatMap(({ entityId, keyUuid }) =>
-      Object.entries(keyReads.ofCache(entityId)).map(([result, count]) => [{ entity: keyUuid, result }, count]),
+    insi_entity_cache_reads_total: traffic.flatMap(({ tenantId, keyUuid }) =>
+      Object.entries(keyReads.ofCache(tenantId)).map(([result, count]) => [{ entity: keyUuid, result }, count]),
     ),
-    insi_entity_cache_evictions_total: traffic.map(({ entityId, keyUuid }) => [
+    insi_entity_cache_evictions_total: traffic.map(({ tenantId, keyUuid }) => [
       { entity: keyUuid },
-      reader.usage(entityId, clock.nowMs()).evictions,
+      reader.usage(tenantId, clock.nowMs()).evictions,
     ]),
-    insi_entity_collection_members: [...listed.values()].flatMap((entity, at) =>
-      lengthSamples(entity, longest[at] ?? []),
+    insi_entity_collection_members: [...listed.values()].flatMap((tenant, at) =>
+      lengthSamples(tenant, longest[at] ?? []),
     ),
     insi_entity_quota_usage_ratio: top.flatMap(({ keyUuid, ratios }) =>
       QUOTA_RESOURCES.map((resource) => [{ entity: keyUuid, resource }, ratios[resource]]),
@@ -112,14 +112,15 @@ export async function entitySamples(
   }
 }
 
-function lengthSamples(entity: string, longest: readonly MeasuredKey[]) {
+function lengthSamples(tenant: string, longest: readonly MeasuredKey[]) {
   const isQueue = ({ isConsumed, type }: MeasuredKey): boolean => type === 'list' || (type === 'zset' && isConsumed)
   const growing = longest
     .slice(LONGEST_COUNT)
     .filter(({ growthPerMinute }) => (growthPerMinute ?? 0) > 0)
     .sort((one, other) => Number(isQueue(other)) - Number(isQueue(one)))
   const samples = [...longest.slice(0, LONGEST_COUNT), ...growing.slice(0, GROWING_COUNT)].map(
-    ({ db, members, name, type }) => [{ entity, db: String(db), key: keyLabelOf(name), type }, members] as const,
+    ({ db, members, name, type }) =>
+      [{ entity: tenant, db: String(db), key: keyLabelOf(name), type }, members] as const,
   )
   // Two keys can have the same labels, for example in both spaces of a database.
   const texts = samples.map(([labels]) => JSON.stringify(labels))

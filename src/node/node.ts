@@ -56,7 +56,7 @@ import type { HealthService } from '../services/monitoring/health.ts'
 import { createServices } from '../services/services.ts'
 import type { Services } from '../services/services.ts'
 import { COMMAND_VERSION, encodeCommand } from '../state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../state/commands/commands.ts'
 import { fairPause } from '../state/fair-pause.ts'
 import { STATE_HASH_INTERVAL } from '../state/state-hash.ts'
 import type { StateMachine } from '../state/state-machine.ts'
@@ -554,7 +554,7 @@ function replicaOptions(
       .map(([peerId, peer]) => ({ nodeId: peerId, raftAddress: formatAddress(peer.raftAdvertise) })),
     mayBootstrap: nodeId === config.defaultLeader,
     // Root's databases are durable, like those of a new tenant.
-    firstCommand: encodeCommand({ type: 'settings.set', timeMs: 0, entityId: ROOT_ENTITY_ID, cacheBits: 0 }),
+    firstCommand: encodeCommand({ type: 'settings.set', timeMs: 0, tenantId: ROOT_TENANT_ID, cacheBits: 0 }),
     stateHashIntervalEntries: STATE_HASH_INTERVAL,
   }
 }

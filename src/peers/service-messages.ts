@@ -16,9 +16,9 @@ import {
 import type { TaggedValue, ValueOf } from '../base/binary-fields.ts'
 
 const rateSubject = struct({
-  entityId: uint,
+  tenantId: uint,
   rateClass: choice(['data', 'events']),
-  /** Null for the entity. */
+  /** Null for the tenant. */
   keyUuid: nullable(string),
 })
 
@@ -50,7 +50,7 @@ const readyContent = struct({
 })
 
 const unfinishedUpload = struct({
-  /** Identifies it among those of the entity. Ends with the ID that the client chose. */
+  /** Identifies it among those of the tenant. Ends with the ID that the client chose. */
   upload: string,
   key: bytes,
   receivedBytes: uint,
@@ -84,14 +84,14 @@ export const SERVICE_REQUESTS = {
    * into a blob and therefore needs its `content`. Ends any request that is still sending part of the upload. With `isOver`, the node can
    * forget the upload or, if there is a `commitId`, only that request.
    */
-  'upload-find': struct({ entityId: uint, upload: string, commitId: nullable(string), isOver: boolean }),
+  'upload-find': struct({ tenantId: uint, upload: string, commitId: nullable(string), isOver: boolean }),
   /** Ask a member which requests it has served, and which problems it has. See services/monitoring/node-reports.ts. */
   requests: struct({}),
   problems: struct({}),
   /** See redis/nodes/questions.ts. */
   redis: struct({ json: string }),
-  /** Asks a member for the unfinished uploads of an entity. */
-  uploads: struct({ entityId: uint }),
+  /** Asks a member for the unfinished uploads of a tenant. */
+  uploads: struct({ tenantId: uint }),
   /** No longer used. It stays, because a message's position is its code. */
   'cache-write': struct({ command: bytes }),
   /** Asks the leader how far the cache's copy on this node must be to contain every acknowledged write. */
@@ -117,14 +117,14 @@ export const SERVICE_REQUESTS = {
   'cache-fetch': struct({ term: uint }),
   /** Tells the leader which entries were read on a member, so that others are evicted first. */
   'cache-used': struct({ keys: list(bytes) }),
-  /** Asks a member which entities its configuration declares. */
+  /** Asks a member which tenants its configuration declares. */
   declarations: struct({}),
   /** Asks the leader of `term` for a read lease for the copy `runId`. */
   'cache-lease': struct({ term: uint, runId: uint }),
   /** Asks the leader to read the cache for a member whose copy is behind. See cache/forwarded-reads.ts. */
   'cache-query': struct({
     kind: choice(['get', 'listKeys', 'list', 'count', 'groups']),
-    entityId: uint,
+    tenantId: uint,
     keys: list(bytes),
     prefix: bytes,
     after: nullable(bytes),
@@ -155,7 +155,7 @@ export const SERVICE_REQUESTS = {
     sequence: uint,
     term: uint,
     isRepeated: boolean,
-    entityId: uint,
+    tenantId: uint,
     keyUuid: nullable(string),
     space: choice(['value', 'cache']),
     work: bytes,
@@ -171,7 +171,7 @@ export const SERVICE_REQUESTS = {
   /** Tells a member that load may make the sender pause. See services/admission/strain.ts. */
   strained: struct({}),
   /** Adds `data` to a member's upload if that ends at `offset`. Without data, only asks. See services/files/part-relay.ts. */
-  'upload-piece': struct({ entityId: uint, upload: string, offset: uint, size: uint, data: bytes }),
+  'upload-piece': struct({ tenantId: uint, upload: string, offset: uint, size: uint, data: bytes }),
   /** Asks a voter how long its disk typically needs. See services/admission/commit-time.ts. */
   'sync-time': struct({}),
   /** Asks a member about its copy of the cache. See cache/replication/copy-guard.ts. */
@@ -187,7 +187,7 @@ export const SERVICE_RESPONSES = {
   /** One grant for each demand, in the same order. Empty if the node is not the leader. */
   tokens: struct({ grants: list(tokenGrant) }),
   /** `rates`: in the order of OPERATION_KINDS. `entities`: the ones with the most requests. */
-  operations: struct({ rates: list(double), entities: list(struct({ entityId: uint, perSecond: double })) }),
+  operations: struct({ rates: list(double), entities: list(struct({ tenantId: uint, perSecond: double })) }),
   /** The member that has caught up. A different incarnation of the node could respond at the same address. */
   'catch-up': struct({ memberId: string }),
   /** `availableBytes`: what the node has so far, or all of it if `isWhole`. */
@@ -254,7 +254,7 @@ export const SERVICE_RESPONSES = {
   'credit-recall': struct({ owed: uint }),
   work: struct({
     entities: list(
-      struct({ entityId: uint, perSecond: double, idleMs: double, busyLineCount: uint, waitingCount: uint }),
+      struct({ tenantId: uint, perSecond: double, idleMs: double, busyLineCount: uint, waitingCount: uint }),
     ),
   }),
   strained: struct({}),
@@ -282,7 +282,7 @@ export const SERVICE_RESPONSES = {
   archived: struct({ index: nullable(uint) }),
 }
 
-/** What has a rate limit: an entity, or one of its API keys. The limit of a key applies to all of its requests together. */
+/** What has a rate limit: a tenant, or one of its API keys. The limit of a key applies to all of its requests together. */
 export type RateSubject = ValueOf<typeof rateSubject>
 /** The kind of request that a token bucket limits. */
 export type RateClass = RateSubject['rateClass']

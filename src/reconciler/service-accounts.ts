@@ -40,7 +40,7 @@ type Signer = Pick<ServiceAccountsConfig, 'issuer' | 'keys'>
 const NO_SIGNER: Signer = { issuer: 'unknown', keys: [] }
 
 interface Hooks extends Pick<Listener, 'tell'> {
-  readonly tenants: Pick<Tenants, 'entityOf' | 'isRefused' | 'mayLackRecord'>
+  readonly tenants: Pick<Tenants, 'tenantOf' | 'isRefused' | 'mayLackRecord'>
 }
 
 export class ServiceAccounts extends SideLoop<Observation> {
@@ -118,7 +118,7 @@ export class ServiceAccounts extends SideLoop<Observation> {
     for (const tenant of tenantsIn(files)) {
       const { name, serviceAccounts: named = [] } = tenant
       const { accounts, owner } = this.#admitted(tenant, before)
-      const isAdmitted = covers(accounts, named) && known.entityOf(tenant) !== undefined
+      const isAdmitted = covers(accounts, named) && known.tenantOf(tenant) !== undefined
       if (!isAdmitted && !known.isRefused(tenant)) waiting.push(name)
       if (accounts.length === 0) continue
       tenants[name] = accounts
@@ -149,13 +149,13 @@ export class ServiceAccounts extends SideLoop<Observation> {
    */
   #admitted(tenant: Tenant, before: ServiceAccountsConfig | undefined) {
     const { name, serviceAccounts: named = [] } = tenant
-    const entity = this.#hooks.tenants.entityOf(tenant)
-    if (entity?.serviceAccounts)
-      return { accounts: keptAccounts(entity.serviceAccounts, named), owner: ownerEntryOf(entity) }
+    const stored = this.#hooks.tenants.tenantOf(tenant)
+    if (stored?.serviceAccounts)
+      return { accounts: keptAccounts(stored.serviceAccounts, named), owner: ownerEntryOf(stored) }
     const entry = entryOf(before?.owners, name) ?? ''
     const ids = idsIn(entry)
-    const isSameData = entity === undefined || (ids === null ? entity.owner === entry : hasId(entity, ids))
-    const owner = entity === undefined ? entry : ownerEntryOf(entity)
+    const isSameData = stored === undefined || (ids === null ? stored.owner === entry : hasId(stored, ids))
+    const owner = stored === undefined ? entry : ownerEntryOf(stored)
     return { accounts: isSameData ? keptAccounts(entryOf(before?.tenants, name) ?? [], named) : [], owner }
   }
 

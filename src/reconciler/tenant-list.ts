@@ -1,5 +1,5 @@
 // The tenants that the chart lists, and the content of their Secrets. Has no side effects.
-import type { EntityDeclaration } from '../client/entities.ts'
+import type { EntityDeclaration } from '../client/tenants.ts'
 import type { TenantReport } from '../contract/cluster-view.ts'
 import type { ServiceAccountsFile } from '../contract/service-accounts.ts'
 import type { SecretName } from './kube.ts'
@@ -12,7 +12,7 @@ export interface Tenant extends Omit<
   'accountNamespaces' | 'apiKey' | 'knownKey' | 'movedFrom' | 'owner' | 'serviceAccounts' | 'unlisted'
 > {
   readonly name: string
-  /** Where the chosen key is. Null revokes a chosen key. If it is absent, the entity's keys are left alone. */
+  /** Where the chosen key is. Null revokes a chosen key. If it is absent, the tenant's keys are left alone. */
   readonly keyFrom?: (SecretName & { readonly key: string }) | null
   /** The Secret to fill for the application. `takeFrom` is another release that may have filled it before. */
   readonly secret?: SecretName & { readonly takeFrom?: string }

@@ -1,4 +1,4 @@
-// Decides who may have a tenant's data, and which release may write its Secret. The answer is stored with the entity, so it is part of
+// Decides who may have a tenant's data, and which release may write its Secret. The answer is stored with the tenant, so it is part of
 // backups. Has no side effects.
 //
 //   owner:  release,namespace[,namespace]          release:  <StatefulSet>.<its namespace>
@@ -54,11 +54,11 @@ export function foreignSecret(release: string, { name, secret }: Tenant, owner: 
 }
 
 /** Why the tenant's data must not go to the namespaces in the values, or null. */
-export function foreignData(release: string, tenant: Tenant, entity: Ownership = {}): string | null {
+export function foreignData(release: string, tenant: Tenant, stored: Ownership = {}): string | null {
   const { movedFrom = '', name } = tenant
   // A namespace can remain one of the accounts' after a move, so the same value must not allow a second one.
-  const isUsedUp = movedFrom === entity.movedFrom && teamsOf(entity).length > 0
-  const found = [strangerBySecrets(release, tenant, entity), strangerByAccounts(release, tenant, entity)].find(
+  const isUsedUp = movedFrom === stored.movedFrom && teamsOf(stored).length > 0
+  const found = [strangerBySecrets(release, tenant, stored), strangerByAccounts(release, tenant, stored)].find(
     (one) => one !== null && (isUsedUp || !one.owners.includes(movedFrom)),
   )
   if (!found) return null
@@ -90,18 +90,18 @@ function homeOf({ owner = '' }: Ownership): string | undefined {
 }
 
 /** The namespaces that own the data through their accounts. */
-const teamsOf = (entity: Ownership): readonly string[] =>
-  homeOf(entity) === undefined ? [] : (entity.accountNamespaces ?? [])
+const teamsOf = (stored: Ownership): readonly string[] =>
+  homeOf(stored) === undefined ? [] : (stored.accountNamespaces ?? [])
 
 /** A listed tenant can change its accounts as long as one of its namespaces stays. One that was removed from the values can gain none. */
-function strangerByAccounts(release: string, tenant: Tenant, entity: Ownership): Stranger | null {
-  const [home, own] = [homeOf(entity), namespaceOf(release)]
+function strangerByAccounts(release: string, tenant: Tenant, stored: Ownership): Stranger | null {
+  const [home, own] = [homeOf(stored), namespaceOf(release)]
   if (home === undefined || ownerOf(release, tenant).split(',')[1] !== own) return null
-  const [had, wanted] = [teamsOf(entity), namespacesOfAccounts(tenant)]
+  const [had, wanted] = [teamsOf(stored), namespacesOfAccounts(tenant)]
   // What belonged to the namespace of a release follows it into another one.
   const isAmong = (owners: readonly string[], one: string) =>
     owners.includes(one) || (one === own && owners.includes(home))
-  if (entity.unlisted === true) {
+  if (stored.unlisted === true) {
     // Without accounts, the data belongs to the namespace of the Secret.
     const owners = had.length > 0 ? had : [home]
     const stranger = (wanted.length > 0 ? wanted : [own]).find((one) => !isAmong(owners, one))
@@ -112,14 +112,14 @@ function strangerByAccounts(release: string, tenant: Tenant, entity: Ownership):
   return { owners: had, stranger }
 }
 
-function strangerBySecrets(release: string, tenant: Tenant, entity: Ownership): Stranger | null {
-  const [, first, ...others] = (entity.owner ?? '').split(',')
+function strangerBySecrets(release: string, tenant: Tenant, stored: Ownership): Stranger | null {
+  const [, first, ...others] = (stored.owner ?? '').split(',')
   if (first === undefined) return null
   // What belonged to the namespace of a release follows it into another one.
-  const allowed = [first, ...others, ...(homeOf(entity) === undefined ? [] : [namespaceOf(release)])]
+  const allowed = [first, ...others, ...(homeOf(stored) === undefined ? [] : [namespaceOf(release)])]
   const wanted = ownerOf(release, tenant).split(',').slice(1)
   const stranger = wanted.find((one) => !allowed.includes(one))
   if (stranger === undefined) return null
-  const teams = teamsOf(entity)
+  const teams = teamsOf(stored)
   return { owners: teams.includes(stranger) ? [first, ...teams] : [...teams, first], stranger }
 }

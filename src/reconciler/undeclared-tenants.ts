@@ -7,11 +7,11 @@ import type { TenantList } from './tenant-list.ts'
 export const NAMES_MAX = 50
 
 /** Names can repeat, so a tenant that only has the name of a listed one counts too. */
-export function undeclaredText(entities: readonly EntityInsight[], list: TenantList | null): string {
+export function undeclaredText(records: readonly EntityInsight[], list: TenantList | null): string {
   const { deleted = [], tenants = [] } = list ?? {}
   const listedNames = new Set([...tenants.map(({ name }) => name), ...deleted])
   const listedIds = new Set(tenants.map(({ id }) => id?.toLowerCase()))
-  const names = entities
+  const names = records
     .filter(({ declared, keyUuid, name }) => !listedIds.has(keyUuid) && !(declared === true && listedNames.has(name)))
     .map(({ name }) => name)
     .toSorted()

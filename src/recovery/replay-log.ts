@@ -174,10 +174,10 @@ async function* pagesOf(folder: ReplayPlan['folder'], segments: readonly LogObje
 /** Finishes the large commits that were decided, as a new leader would. A backup leaves out the others. */
 export async function finishCommits(state: StateMachine): Promise<void> {
   const { locks } = state.loaded.tables
-  for (const entityId of locks.entityIds()) {
-    while (locks.get(entityId).phase === 'applying') {
-      const { id, space } = locks.get(entityId)
-      const data = encodeCommand({ type: 'commit.step', timeMs: state.timeMs, entityId, id, space })
+  for (const tenantId of locks.tenantIds()) {
+    while (locks.get(tenantId).phase === 'applying') {
+      const { id, space } = locks.get(tenantId)
+      const data = encodeCommand({ type: 'commit.step', timeMs: state.timeMs, tenantId, id, space })
       const [result] = await state.apply([
         { index: state.appliedIndex + 1, term: state.appliedTerm, kind: 'command', data },
       ])

@@ -8,8 +8,8 @@ import { openDirectory } from '../archive/location.ts'
 import { surveyPlace } from '../archive/restoring/bootstrap.ts'
 import { NO_EVIDENCE, decideStart } from '../archive/restoring/start-decision.ts'
 import { delay, systemClock } from '../base/clock.ts'
-import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
-import type { EntityId } from '../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../state/commands/commands.ts'
+import type { TenantId } from '../state/commands/commands.ts'
 import type { StateMachine } from '../state/state-machine.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { openState } from './node-files.ts'
@@ -28,7 +28,7 @@ export interface RestoredContent extends RestoredFiles {
 }
 
 const READ_CHUNK_BYTES = 2 ** 20
-const ENTITIES_A_PAGE = 1_000
+const TENANTS_A_PAGE = 1_000
 const EVENTS_A_PAGE = 1_000
 
 /**
@@ -137,7 +137,7 @@ async function readAll(state: StateMachine, signal: AbortSignal, onProgress: Scr
 }
 
 async function countContent(reader: StateReader): Promise<Omit<RestoredContent, keyof RestoredFiles>> {
-  const ids = entityIds(reader)
+  const ids = tenantIds(reader)
   const total = { entities: ids.length - 1, values: 0, cacheEntries: 0, events: 0 }
   const everything = Buffer.alloc(0)
   for (const id of ids) {
@@ -148,19 +148,19 @@ async function countContent(reader: StateReader): Promise<Omit<RestoredContent, 
   return total
 }
 
-function entityIds(reader: StateReader): EntityId[] {
-  const ids = [ROOT_ENTITY_ID]
+function tenantIds(reader: StateReader): TenantId[] {
+  const ids = [ROOT_TENANT_ID]
   for (;;) {
-    const page = reader.listEntities(ids.length - 1, ENTITIES_A_PAGE)
+    const page = reader.listTenants(ids.length - 1, TENANTS_A_PAGE)
     if (page.length === 0) return ids
-    ids.push(...page.map(({ entityId }) => entityId))
+    ids.push(...page.map(({ tenantId }) => tenantId))
   }
 }
 
-function eventCount(reader: StateReader, entityId: EntityId): number {
+function eventCount(reader: StateReader, tenantId: TenantId): number {
   let count = 0
   for (let after = 0; ;) {
-    const page = reader.events(entityId, after, EVENTS_A_PAGE)
+    const page = reader.events(tenantId, after, EVENTS_A_PAGE)
     const last = page.at(-1)
     if (last === undefined) return count
     count += page.length

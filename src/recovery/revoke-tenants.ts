@@ -6,10 +6,10 @@ import { InsiError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { systemRandom } from '../base/random.ts'
 import type { TenantReport } from '../contract/cluster-view.ts'
-import { noteOf, notingCommand } from '../services/access/entity-notes.ts'
 import { operatorKeysOf } from '../services/access/operator-keys.ts'
 import { revokingCommands } from '../services/access/revoking-commands.ts'
 import { openCodec } from '../services/access/sealed-secrets.ts'
+import { noteOf, notingCommand } from '../services/access/tenant-notes.ts'
 import { keyIdOf, parseToken, tokenDigest } from '../services/access/tokens.ts'
 import type { TokenCodec } from '../services/access/tokens.ts'
 import { auditRecordsOf } from '../services/monitoring/audit.ts'
@@ -17,11 +17,11 @@ import { encodeAuditNote } from '../services/requests/audit-note.ts'
 import type { AuditChange } from '../services/requests/audit-note.ts'
 import { planOf } from '../state/apply/declarations.ts'
 import { encodeCommand } from '../state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../state/commands/commands.ts'
 import type { Command, CommandOf } from '../state/commands/commands.ts'
 import type { StateMachine } from '../state/state-machine.ts'
-import type { EntityRecord, StateReader } from '../state/state-reader.ts'
-import { DECLARED_KEY_NAME, isChosen } from '../state/tables/entity-table.ts'
+import type { StateReader, TenantRecord } from '../state/state-reader.ts'
+import { DECLARED_KEY_NAME, isChosen } from '../state/tables/tenant-table.ts'
 import { openState } from './node-files.ts'
 import { keyChanges } from './replaced-keys.ts'
 import type { KeyChanges, Keys, KnownKey } from './replaced-keys.ts'
@@ -30,7 +30,9 @@ const PLACEHOLDER_UUID = '00000000-0000-4000-8000-000000000001'
 /** No token has this digest. */
 const NO_DIGEST = tokenDigest('').fill(0)
 
-export interface TenantKeys extends Keys, Pick<EntityRecord, 'createdAtMs' | 'entityId' | 'name'> {
+export interface TenantKeys extends Keys, Pick<TenantRecord, 'createdAtMs' | 'name'> {
+  /** Stored under this name, in replacement.json. */
+  readonly entityId: TenantRecord['tenantId']
   readonly isRevoked: boolean
 }
 
@@ -62,14 +64,14 @@ export function tenantKeysOf(reader: StateReader): TenantKeys[] {
       ? [{ keyUuid, digest: base64(key.tokenDigest), createdAtMs: key.createdAtMs, expiresAtMs: key.expiresAtMs }]
       : []
   }
-  return reader.listEntities(0, Infinity).flatMap(({ createdAtMs, entityId, keyUuid, name, otherKeyUuids, status }) => {
+  return reader.listTenants(0, Infinity).flatMap(({ createdAtMs, tenantId, keyUuid, name, otherKeyUuids, status }) => {
     const [own] = status === 'active' ? keyOf(keyUuid) : []
     return own
       ? {
           createdAtMs,
-          entityId,
+          entityId: tenantId,
           name,
-          isRevoked: reader.isRevoked(entityId),
+          isRevoked: reader.isRevoked(tenantId),
           own,
           others: otherKeyUuids.flatMap(keyOf),
         }
@@ -88,7 +90,7 @@ export async function revokeTenants(
   const state = await openState(directory)
   try {
     const { listedNames, revoked, unknownTenants } = compare(state.reader, witnessReport)
-    for (const entity of revoked) await revoke(state, entity, nodeId)
+    for (const tenant of revoked) await revoke(state, tenant, nodeId)
     if (later !== undefined) await revokeKeys(state, later, listedNames, nodeId)
     if (later?.tenants !== undefined) await revokeOperators(state, later, nodeId)
     return { index: state.appliedIndex, unknownTenants }
@@ -100,24 +102,24 @@ export async function revokeTenants(
 /** Finds each tenant as the reconciler would. */
 function compare(reader: StateReader, witnessReport: TenantReport) {
   const { deletedTenants = [], filledTenants, revokedTenants, tenantIds = [] } = witnessReport
-  const byId = new Map<string, EntityRecord>()
+  const byId = new Map<string, TenantRecord>()
   for (const [name = '', id = ''] of tenantIds.map((pair) => pair.split('='))) {
     const key = reader.key(id.toLowerCase())
-    const entity = key && reader.entity(key.entityId)
-    if (entity?.status === 'active' && entity.keyUuid === key?.keyUuid) byId.set(name, entity)
+    const tenant = key && reader.tenant(key.tenantId)
+    if (tenant?.status === 'active' && tenant.keyUuid === key?.keyUuid) byId.set(name, tenant)
   }
-  const renamed = new Set([...byId.values()].map(({ entityId }) => entityId))
-  const entityOf = (name: string): EntityRecord | undefined => {
-    const declared = reader.entitiesNamed(name).find(({ keyUuid }) => reader.key(keyUuid)?.name === DECLARED_KEY_NAME)
+  const renamed = new Set([...byId.values()].map(({ tenantId }) => tenantId))
+  const tenantOf = (name: string): TenantRecord | undefined => {
+    const declared = reader.tenantsNamed(name).find(({ keyUuid }) => reader.key(keyUuid)?.name === DECLARED_KEY_NAME)
     if (!deletedTenants.includes(name)) return declared ?? byId.get(name)
-    if (declared === undefined || renamed.has(declared.entityId)) return undefined
+    if (declared === undefined || renamed.has(declared.tenantId)) return undefined
     const isFromChart = noteOf({ clock: systemClock, reader }, declared).owner !== ''
     return isFromChart ? declared : undefined
   }
   return {
-    listedNames: new Map([...byId].map(([name, { entityId }]) => [entityId, name])),
-    revoked: revokedTenants.flatMap((name) => entityOf(name) ?? []),
-    unknownTenants: filledTenants.filter((name) => reader.entitiesNamed(name).length === 0 && !byId.has(name)),
+    listedNames: new Map([...byId].map(([name, { tenantId }]) => [tenantId, name])),
+    revoked: revokedTenants.flatMap((name) => tenantOf(name) ?? []),
+    unknownTenants: filledTenants.filter((name) => reader.tenantsNamed(name).length === 0 && !byId.has(name)),
   }
 }
 
@@ -136,11 +138,11 @@ async function revokeKeys(
     for (const { details } of await auditRecordsOf(reader, ['key.rotate', 'entity.delete']))
       endedIds.add(details['key_id'])
   const tenants = tenantKeysOf(reader).map((tenant) => {
-    const entity = must(reader.entity(tenant.entityId), 'it was just listed')
+    const record = must(reader.tenant(tenant.entityId), 'it was just listed')
     const listedName = listedNames.get(tenant.entityId)
-    const start = `${listedName ?? entity.name}=${noteOf({ clock: systemClock, reader }, entity).owner}=`
+    const start = `${listedName ?? record.name}=${noteOf({ clock: systemClock, reader }, record).owner}=`
     const token = later.inSecrets.find((one) => one.startsWith(start))?.slice(start.length)
-    return { tenant, entity, listedName, token, bySecret: changesBySecret(reader, entity, token, codec, endedIds) }
+    return { tenant, record, listedName, token, bySecret: changesBySecret(reader, record, token, codec, endedIds) }
   })
   const holders = Map.groupBy(later.inSecrets, (one) => parseToken(one.slice(one.lastIndexOf('=') + 1))?.keyUuid)
   const isAmbiguous = (keyUuid: string): boolean =>
@@ -151,20 +153,20 @@ async function revokeKeys(
     const token = codec?.make({ kind: 'entity', keyUuid })
     return { keyUuid, digest: base64(token === undefined ? NO_DIGEST : tokenDigest(token)), overlapMs: 0 }
   }
-  for (const { bySecret, entity, listedName, tenant, token } of tenants) {
+  for (const { bySecret, record, listedName, tenant, token } of tenants) {
     // Restoring a single tenant changes its ID, and renaming it changes its name.
     const same = byCreation
       .get(tenant.createdAtMs)
       ?.find(
-        ({ entityId, name, own }) =>
-          entityId === tenant.entityId || name === tenant.name || own.keyUuid === tenant.own.keyUuid,
+        ({ entityId: tenantId, name, own }) =>
+          tenantId === tenant.entityId || name === tenant.name || own.keyUuid === tenant.own.keyUuid,
       )
-    if (same?.isRevoked) await revoke(state, entity, nodeId)
+    if (same?.isRevoked) await revoke(state, record, nodeId)
     const timeMs = Math.max(systemClock.nowMs(), state.timeMs)
     let changes = same ? keyChanges(tenant, same, later.forkMs, timeMs, later.isToTime) : bySecret
     // A key does not say which tenant it belongs to.
     if (!same && changes.rotation !== undefined && isAmbiguous(changes.rotation.keyUuid))
-      changes = { ...changes, rotation: withNewKey(entity.name, 'the Secret of another tenant has the same key') }
+      changes = { ...changes, rotation: withNewKey(record.name, 'the Secret of another tenant has the same key') }
     const isDeleted = !same && later.tenants !== undefined && tenant.createdAtMs <= later.forkMs
     if (isDeleted) {
       const isInSecret = ({ digest }: KnownKey): boolean => token !== undefined && digest === base64(tokenDigest(token))
@@ -173,12 +175,12 @@ async function revokeKeys(
       changes = {
         ...changes,
         deleted,
-        ...(!hasKey && { rotation: withNewKey(entity.name, 'the replaced cluster no longer had it') }),
+        ...(!hasKey && { rotation: withNewKey(record.name, 'the replaced cluster no longer had it') }),
       }
     }
     if (listedName !== undefined && changes.rotation && reader.key(changes.rotation.keyUuid) === undefined)
-      await declare(state, entity, listedName, nodeId)
-    await changeKeys(state, entity, changes, timeMs, nodeId)
+      await declare(state, record, listedName, nodeId)
+    await changeKeys(state, record, changes, timeMs, nodeId)
   }
 }
 
@@ -189,23 +191,23 @@ async function revokeOperators(
   nodeId: string,
 ): Promise<void> {
   for (const key of operatorKeysOf(state.reader).filter(({ keyUuid }) => !operatorKeyUuids.includes(keyUuid))) {
-    const { entityId, keyUuid, name, role } = key
+    const { tenantId, keyUuid, name, role } = key
     const change = { action: 'operator.revoke', entity: null, target: name, details: { key_id: keyIdOf(key), role } }
-    await apply(state, [{ type: 'key.delete', timeMs: systemClock.nowMs(), entityId, keyUuid }], change, nodeId)
+    await apply(state, [{ type: 'key.delete', timeMs: systemClock.nowMs(), tenantId, keyUuid }], change, nodeId)
   }
 }
 
 /** A rotation changes the tenant's ID, so the reconciler must be able to find it by its name afterward. */
-async function declare(state: StateMachine, entity: EntityRecord, name: string, nodeId: string): Promise<void> {
-  const { entityId, keyUuid, limits, scopeUuid } = entity
+async function declare(state: StateMachine, tenant: TenantRecord, name: string, nodeId: string): Promise<void> {
+  const { tenantId, keyUuid, limits, scopeUuid } = tenant
   const wanted = { name, id: keyUuid, limits: {} }
   if (planOf(state.reader, { ...wanted, chosenDigest: undefined }).type !== 'update') return
   const unused = { keyUuid, scopeUuid, defaultLimits: limits, tokenDigest: NO_DIGEST }
-  const common = { timeMs: systemClock.nowMs(), entityId: ROOT_ENTITY_ID }
+  const common = { timeMs: systemClock.nowMs(), tenantId: ROOT_TENANT_ID }
   // The revocation and the owner are stored under the tenant's name, so they must follow it.
-  const isRevoked = state.reader.isRevoked(entityId)
-  const note = noteOf({ clock: systemClock, reader: state.reader }, entity)
-  const renamed = { ...entity, name }
+  const isRevoked = state.reader.isRevoked(tenantId)
+  const note = noteOf({ clock: systemClock, reader: state.reader }, tenant)
+  const renamed = { ...tenant, name }
   await applyAll(state, [{ type: 'entity.declare', ...common, ...wanted, ...unused, chosen: { type: 'keep' } }], name)
   await applyAll(state, [notingCommand(renamed, note, common.timeMs)], name)
   if (isRevoked) await revoke(state, renamed, nodeId)
@@ -214,7 +216,7 @@ async function declare(state: StateMachine, entity: EntityRecord, name: string, 
 /** A team can write anything into its Secret, and a Secret can be outdated. `endedIds` are keys that the restored data has revoked. */
 function changesBySecret(
   reader: StateReader,
-  entity: EntityRecord,
+  tenant: TenantRecord,
   token: string | undefined,
   codec: TokenCodec | undefined,
   endedIds: ReadonlySet<unknown>,
@@ -224,7 +226,7 @@ function changesBySecret(
   // The reconciler declares the chosen key again.
   if (key === undefined)
     return {
-      deleted: entity.otherKeyUuids.filter((keyUuid) => isChosen(must(reader.key(keyUuid), 'a listed key exists'))),
+      deleted: tenant.otherKeyUuids.filter((keyUuid) => isChosen(must(reader.key(keyUuid), 'a listed key exists'))),
     }
   const isForged = codec?.isAuthentic(token) === false
   if (isForged || key.kind !== 'entity' || endedIds.has(keyIdOf(key))) return { deleted: [] }
@@ -233,18 +235,18 @@ function changesBySecret(
 
 async function changeKeys(
   state: StateMachine,
-  entity: EntityRecord,
+  tenant: TenantRecord,
   { deleted, expiring = [], rotation }: KeyChanges,
   timeMs: number,
   nodeId: string,
 ): Promise<void> {
-  const common = { timeMs, entityId: entity.entityId }
+  const common = { timeMs, tenantId: tenant.tenantId }
   // Only a rotation shortens the life of a key. Its real successor is unknown, so a placeholder is created and deleted.
   const shortening = expiring.flatMap((key): Command[] => [
     { type: 'key.rotate', ...common, ...key, newKeyUuid: PLACEHOLDER_UUID, tokenDigest: NO_DIGEST },
     { type: 'key.delete', ...common, keyUuid: PLACEHOLDER_UUID },
   ])
-  if (shortening.length > 0) await applyAll(state, shortening, entity.name)
+  if (shortening.length > 0) await applyAll(state, shortening, tenant.name)
   const commands: CommandOf<'key.delete' | 'key.rotate'>[] = deleted.map((keyUuid) => ({
     type: 'key.delete',
     ...common,
@@ -255,7 +257,7 @@ async function changeKeys(
     commands.push({
       type: 'key.rotate',
       ...common,
-      keyUuid: entity.keyUuid,
+      keyUuid: tenant.keyUuid,
       newKeyUuid,
       overlapMs,
       tokenDigest: Buffer.from(digest, 'base64'),
@@ -266,19 +268,19 @@ async function changeKeys(
     await apply(
       state,
       [command],
-      { action: command.type, entity: entity.name, target, details: { key_id: target } },
+      { action: command.type, entity: tenant.name, target, details: { key_id: target } },
       nodeId,
     )
   }
 }
 
-async function revoke(state: StateMachine, entity: EntityRecord, nodeId: string): Promise<void> {
-  if (state.reader.isRevoked(entity.entityId)) return
-  const { creation, deletions } = revokingCommands(state.reader, entity, systemClock.nowMs())
+async function revoke(state: StateMachine, tenant: TenantRecord, nodeId: string): Promise<void> {
+  if (state.reader.isRevoked(tenant.tenantId)) return
+  const { creation, deletions } = revokingCommands(state.reader, tenant, systemClock.nowMs())
   await apply(
     state,
     [...deletions, creation],
-    { action: 'entity.revoke', entity: entity.name, target: null, details: {} },
+    { action: 'entity.revoke', entity: tenant.name, target: null, details: {} },
     nodeId,
   )
 }
@@ -291,7 +293,7 @@ async function apply(
   nodeId: string,
 ): Promise<void> {
   const note = encodeAuditNote({ ...change, by: null, address: null, requestId: null, nodeId })
-  const record: Command = { type: 'audit.note', timeMs: systemClock.nowMs(), entityId: ROOT_ENTITY_ID, note }
+  const record: Command = { type: 'audit.note', timeMs: systemClock.nowMs(), tenantId: ROOT_TENANT_ID, note }
   await applyAll(state, [...commands, record], change.entity)
 }
 

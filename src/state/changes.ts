@@ -1,9 +1,9 @@
 // The changes made by applying entries. Subscribers, watchers and open streams are notified of them.
-import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, tenantIdOfKey } from '../storage/keyspace.ts'
 import { isHeadOfPieces, ownExpiryOf, summaryOf } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
-import type { EntityId, Space } from './commands/commands.ts'
+import type { Space, TenantId } from './commands/commands.ts'
 import type { RecordSource } from './string-pieces.ts'
 import { StringVersion } from './string-versions.ts'
 import type { StringVersions } from './string-versions.ts'
@@ -12,7 +12,7 @@ import type { AuditRecord } from './tables/audit-table.ts'
 export type Change =
   | {
       readonly type: 'event'
-      readonly entityId: EntityId
+      readonly tenantId: TenantId
       readonly eventId: number
       readonly topic: string
       /** JSON text. */
@@ -21,7 +21,7 @@ export type Change =
     }
   | {
       readonly type: 'write'
-      readonly entityId: EntityId
+      readonly tenantId: TenantId
       readonly space: Space
       readonly key: Buffer
       /** Log index of the write. Keys written together have the same revision. */
@@ -37,7 +37,7 @@ export type Change =
     }
   | {
       readonly type: 'blob'
-      readonly entityId: EntityId
+      readonly tenantId: TenantId
       /** Empty for root. */
       readonly scopeUuid: string
       readonly key: Buffer
@@ -51,24 +51,24 @@ export type Change =
   /** For keyspace notifications. See key-events.ts. */
   | {
       readonly type: 'notice'
-      readonly entityId: EntityId
+      readonly tenantId: TenantId
       readonly space: Space
       readonly key: Buffer
       readonly event: string
     }
-  /** The writes of the entity in this batch include a part of a large command, whose other parts have other revisions. */
-  | { readonly type: 'split'; readonly entityId: EntityId }
-  /** All subscription slots of the entity were revoked. */
-  | { readonly type: 'shake'; readonly entityId: EntityId; readonly epoch: number }
-  /** One key was deleted, or the whole entity with all of its keys. */
+  /** The writes of the tenant in this batch include a part of a large command, whose other parts have other revisions. */
+  | { readonly type: 'split'; readonly tenantId: TenantId }
+  /** All subscription slots of the tenant were revoked. */
+  | { readonly type: 'shake'; readonly tenantId: TenantId; readonly epoch: number }
+  /** One key was deleted, or the whole tenant with all of its keys. */
   | {
       readonly type: 'key-deleted'
-      readonly entityId: EntityId
+      readonly tenantId: TenantId
       readonly keyUuid: string
-      readonly isWholeEntity: boolean
+      readonly isWholeTenant: boolean
     }
-  /** A restored entity became visible. If it replaced another one, all of that entity's keys now belong to it. */
-  | { readonly type: 'entity-restored'; readonly entityId: EntityId; readonly replacedId: EntityId | null }
+  /** A restored tenant became visible. If it replaced another one, all of that tenant's keys now belong to it. */
+  | { readonly type: 'entity-restored'; readonly tenantId: TenantId; readonly replacedId: TenantId | null }
   /** The audit log has a new record. It is incomplete while the deletion it describes is still in progress. */
   | { readonly type: 'audit'; readonly record: AuditRecord; readonly isComplete: boolean }
   /** The state was replaced by a snapshot. Changes up to `index` that have not been reported yet never will be. */
@@ -87,7 +87,7 @@ export function writeChangeOf(
 ): WriteChange {
   const change: WriteChange = {
     type: 'write',
-    entityId: entityIdOfKey(storeKey),
+    tenantId: tenantIdOfKey(storeKey),
     space: storeKey[0] === PREFIXES.cache ? 'cache' : 'value',
     key: storeKey.subarray(DATA_KEY_OFFSET),
     revision,

@@ -4,15 +4,15 @@ import { latin1Of } from '../base/latin1.ts'
 import { decodeCommand } from './commands/command-codec.ts'
 import { isRead } from './commands/command-needs.ts'
 import { directOf, operationsIn } from './commands/commands.ts'
-import type { Command, EntityId, Space } from './commands/commands.ts'
+import type { Command, Space, TenantId } from './commands/commands.ts'
 import { isOperation } from './commands/operation-codec.ts'
 
-/** Identifies a key among those of its entity. No byte has the character that marks the cache. Maps find a joined string more slowly. */
+/** Identifies a key among those of its tenant. No byte has the character that marks the cache. Maps find a joined string more slowly. */
 export const placeId = (space: Space, key: Uint8Array): string =>
   space === 'value' ? latin1Of(key) : `\u0100${latin1Of(key)}`
 
 export interface Claim {
-  /** See placeId(). Null for all keys of the entity in the space. */
+  /** See placeId(). Null for all keys of the tenant in the space. */
   readonly placeIds: ReadonlySet<string> | null
   /** Whether a write has had to wait for it. */
   isFelt: boolean
@@ -20,18 +20,18 @@ export interface Claim {
 }
 
 export class Claims {
-  readonly #claims = { value: new Map<EntityId, Claim>(), cache: new Map<EntityId, Claim>() }
+  readonly #claims = { value: new Map<TenantId, Claim>(), cache: new Map<TenantId, Claim>() }
 
-  /** Replaces the entity's claim in a space. Writes that have already passed are still applied. */
-  begin(entityId: EntityId, space: Space, placeIds: Claim['placeIds']): void {
-    const claim = this.#claims[space].get(entityId) ?? { isFelt: false, ended: Promise.withResolvers<void>() }
-    this.#claims[space].set(entityId, { ...claim, placeIds })
+  /** Replaces the tenant's claim in a space. Writes that have already passed are still applied. */
+  begin(tenantId: TenantId, space: Space, placeIds: Claim['placeIds']): void {
+    const claim = this.#claims[space].get(tenantId) ?? { isFelt: false, ended: Promise.withResolvers<void>() }
+    this.#claims[space].set(tenantId, { ...claim, placeIds })
   }
 
   /** Returns whether a write has had to wait. */
-  end(entityId: EntityId, space: Space): boolean {
-    const claim = this.#claims[space].get(entityId)
-    this.#claims[space].delete(entityId)
+  end(tenantId: TenantId, space: Space): boolean {
+    const claim = this.#claims[space].get(tenantId)
+    this.#claims[space].delete(tenantId)
     claim?.ended.resolve()
     return claim?.isFelt === true
   }
@@ -43,7 +43,7 @@ export class Claims {
     if (command === undefined) return undefined
     const direct = directOf(command)
     for (const space of ['value', 'cache'] as const) {
-      const claim = 'entityId' in direct ? this.#claims[space].get(direct.entityId) : undefined
+      const claim = 'tenantId' in direct ? this.#claims[space].get(direct.tenantId) : undefined
       if (claim === undefined || !mayChange(command, space, claim)) continue
       claim.isFelt = true
       return claim.ended.promise

@@ -2,10 +2,10 @@
 // Rounds grow with the number of new records that have a TTL, so that the removal keeps up with clients.
 import { delay } from '../base/clock.ts'
 import type { Clock } from '../base/clock.ts'
-import type { Command, CommandResult, EntityId } from './commands/commands.ts'
+import type { Command, CommandResult, TenantId } from './commands/commands.ts'
 import type { StateMachine } from './state-machine.ts'
 
-/** Shared between all entities that have expired records. */
+/** Shared between all tenants that have expired records. */
 const RECORDS_PER_ROUND_MIN = 128
 const RECORDS_PER_ROUND_MAX = 2_000
 const RECORDS_PER_COMMAND_MIN = 16
@@ -22,17 +22,17 @@ export class ExpiryRounds {
     this.#state = state
   }
 
-  /** Removes a few records of each entity, so that one entity's backlog does not delay the others. Resolves with true if that was all for now. */
-  async run(entityIds: readonly EntityId[], submit: (command: Command) => Promise<CommandResult>): Promise<boolean> {
+  /** Removes a few records of each tenant, so that one tenant's backlog does not delay the others. Resolves with true if that was all for now. */
+  async run(tenantIds: readonly TenantId[], submit: (command: Command) => Promise<CommandResult>): Promise<boolean> {
     const clock = this.#clock
     const startMs = clock.monotonicMs()
     const count = Math.min(RECORDS_PER_ROUND_MAX, RECORDS_PER_ROUND_MIN + 2 * this.#takeAdded())
-    const countMax = Math.max(RECORDS_PER_COMMAND_MIN, Math.floor(count / entityIds.length))
+    const countMax = Math.max(RECORDS_PER_COMMAND_MIN, Math.floor(count / tenantIds.length))
     let isDone = true
-    for (let from = 0; from < entityIds.length; from += COMMANDS_AT_ONCE_MAX) {
-      const sweeps = entityIds
+    for (let from = 0; from < tenantIds.length; from += COMMANDS_AT_ONCE_MAX) {
+      const sweeps = tenantIds
         .slice(from, from + COMMANDS_AT_ONCE_MAX)
-        .map((entityId) => submit({ type: 'expiry.sweep', timeMs: clock.nowMs(), entityId, countMax }))
+        .map((tenantId) => submit({ type: 'expiry.sweep', timeMs: clock.nowMs(), tenantId, countMax }))
       for (const one of await Promise.all(sweeps)) isDone &&= !one.ok || one.done === true || one.removedCount === 0
     }
     const pauseMs = Math.min(PAUSE_MS_MAX, clock.monotonicMs() - startMs)

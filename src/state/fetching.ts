@@ -6,7 +6,7 @@ import { dataKey } from '../storage/keyspace.ts'
 import { prefixOf } from './apply/records.ts'
 import { decodeCommand } from './commands/command-codec.ts'
 import { directOf, operationsIn } from './commands/commands.ts'
-import type { Command, EntityId, Space } from './commands/commands.ts'
+import type { Command, Space, TenantId } from './commands/commands.ts'
 import type { StateReader } from './state-reader.ts'
 
 export { NotFetched, WAIT_MS_MAX, waitedMsOf, withoutWaiting } from '../storage/cold-reads.ts'
@@ -23,10 +23,10 @@ interface Place {
   readonly key: Uint8Array
 }
 
-export const storeKeysAt = (reader: StateReader, entityId: EntityId, places: readonly Place[]): Buffer[] =>
+export const storeKeysAt = (reader: StateReader, tenantId: TenantId, places: readonly Place[]): Buffer[] =>
   places
     .filter(({ space }) => space === 'value' || !reader.isCacheInMemory)
-    .map(({ key, space }) => dataKey(prefixOf(space), entityId, key))
+    .map(({ key, space }) => dataKey(prefixOf(space), tenantId, key))
 
 const distinct = <Key extends Uint8Array>(keys: readonly Key[]): Key[] => [
   ...new Map(keys.map((key) => [latin1Of(key), key])).values(),
@@ -37,14 +37,14 @@ export class Fetching {
   /** Store keys, with one character for each byte. */
   readonly fetched = new Set<string>()
   readonly #reader: StateReader
-  readonly #entityId: EntityId
+  readonly #tenantId: TenantId
   readonly #named: readonly Buffer[]
   #sizeBytesMax = FIRST_FETCHED_BYTES_MAX
 
-  constructor(reader: StateReader, entityId: EntityId, places: readonly Place[]) {
+  constructor(reader: StateReader, tenantId: TenantId, places: readonly Place[]) {
     this.#reader = reader
-    this.#entityId = entityId
-    this.#named = distinct(storeKeysAt(reader, entityId, places))
+    this.#tenantId = tenantId
+    this.#named = distinct(storeKeysAt(reader, tenantId, places))
   }
 
   /** Fetches `missed`, and then as many of the places as fit. A read that has missed a whole string also gets the pieces of the others. */
@@ -55,7 +55,7 @@ export class Fetching {
       if (storeKeys.length > PIECES_AT_ONCE_MAX) break
       if (!isNew(head)) storeKeys.push(...this.#reader.piecesOf(head).filter(isNew))
     }
-    const done = await this.#reader.coldReads?.fetch(storeKeys, this.#entityId, this.#sizeBytesMax)
+    const done = await this.#reader.coldReads?.fetch(storeKeys, this.#tenantId, this.#sizeBytesMax)
     this.#sizeBytesMax *= 2
     for (const storeKey of done ?? storeKeys) this.fetched.add(latin1Of(storeKey))
   }
@@ -64,7 +64,7 @@ export class Fetching {
 /** Calls `work`, which has no effects, until it has found all its records in memory. It will probably read `places`. */
 export async function readFetched<Result>(
   reader: StateReader,
-  entityId: EntityId,
+  tenantId: TenantId,
   work: (reader: StateReader) => Result,
   places: readonly Place[] = [],
 ): Promise<Result> {
@@ -74,14 +74,14 @@ export async function readFetched<Result>(
       return withoutWaiting(work, reader, fetching?.fetched)
     } catch (error) {
       if (!(error instanceof NotFetched)) throw error
-      await (fetching ??= new Fetching(reader, entityId, places)).fetch(error)
+      await (fetching ??= new Fetching(reader, tenantId, places)).fetch(error)
     }
   }
 }
 
 /** Undefined if the store is warm. */
-export function fetchIfCold(reader: StateReader, entityId: EntityId, places: () => readonly Place[]) {
-  return reader.coldReads?.isCold === true ? new Fetching(reader, entityId, places()).fetch() : undefined
+export function fetchIfCold(reader: StateReader, tenantId: TenantId, places: () => readonly Place[]) {
+  return reader.coldReads?.isCold === true ? new Fetching(reader, tenantId, places()).fetch() : undefined
 }
 
 /** The records that the first entries name, until there are `countMax`. */
@@ -97,10 +97,10 @@ export function storeKeysIn(entries: readonly Entry[], countMax: number): Buffer
 
 function storeKeysOf(command: Command): Buffer[] {
   const direct = directOf(command)
-  if (!('entityId' in direct)) return []
+  if (!('tenantId' in direct)) return []
   const parts = [...('compare' in direct ? direct.compare : []), ...(operationsIn(direct) ?? [direct])]
   return parts.flatMap((part) => {
     const namesRecord = 'key' in part && 'space' in part && part.type !== 'kv.receipt' && part.type !== 'kv.notice'
-    return namesRecord ? dataKey(prefixOf(part.space), direct.entityId, part.key) : []
+    return namesRecord ? dataKey(prefixOf(part.space), direct.tenantId, part.key) : []
   })
 }

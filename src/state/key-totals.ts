@@ -9,7 +9,7 @@ import type { StoreEntry, StoreIterator, StoreSnapshot } from '../storage/ordere
 import { decodeRecord } from '../storage/record.ts'
 import { prefixOf } from './apply/records.ts'
 import { ownExpiryOf } from './collection-records.ts'
-import type { EntityId, Space } from './commands/commands.ts'
+import type { Space, TenantId } from './commands/commands.ts'
 import { DATABASE_COUNT, MARK, storedPrefixesOf } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
@@ -34,39 +34,39 @@ export interface TotalOptions extends Pick<KeySet, 'prefix' | 'signal'> {
   readonly readsRecords?: boolean
 }
 
-/** The totals of an entity in a space, as of a snapshot. */
+/** The totals of a tenant in a space, as of a snapshot. */
 export class KeyTotals {
   readonly #state: LoadedState
   readonly #snapshot: StoreSnapshot
-  readonly #owner: { readonly space: Space; readonly entityId: EntityId }
+  readonly #owner: { readonly space: Space; readonly tenantId: TenantId }
   readonly #changes: ReadonlyMap<Section, Tally | undefined>
   /** No key expires before this. */
   readonly #soonestMs: number
   readonly #timeMs: number
 
   /** `snapshot` must have just been taken. */
-  constructor(state: LoadedState, snapshot: StoreSnapshot, space: Space, entityId: EntityId) {
+  constructor(state: LoadedState, snapshot: StoreSnapshot, space: Space, tenantId: TenantId) {
     const { applied, tables } = state
     const point = snapshot.get(APPLIED_KEY)
     // The store can show a batch before the tables do.
     const isAhead = point !== undefined && decodeAppliedPoint(point).index > applied.index
     this.#state = state
     this.#snapshot = snapshot
-    this.#owner = { space, entityId }
-    this.#changes = tables.keyCounts.changesIn(entityId, space, isAhead)
-    this.#soonestMs = tables.knowsExpiry ? tables.expiry.soonestMs(entityId) : 0
+    this.#owner = { space, tenantId }
+    this.#changes = tables.keyCounts.changesIn(tenantId, space, isAhead)
+    this.#soonestMs = tables.knowsExpiry ? tables.expiry.soonestMs(tenantId) : 0
     this.#timeMs = applied.timeMs
   }
 
-  covers(space: Space, entityId: EntityId): boolean {
-    return space === this.#owner.space && entityId === this.#owner.entityId
+  covers(space: Space, tenantId: TenantId): boolean {
+    return space === this.#owner.space && tenantId === this.#owner.tenantId
   }
 
   /** The keys that have not expired. The snapshot can be closed right after the call. A first count continues if `signal` aborts. */
   async of({ prefix, signal, readsRecords = false }: TotalOptions, nowMs: number): Promise<Tally> {
     signal?.throwIfAborted()
-    const { entityId, space } = this.#owner
-    const section = sectionOf(dataKey(prefixOf(space), entityId, prefix))
+    const { tenantId, space } = this.#owner
+    const section = sectionOf(dataKey(prefixOf(space), tenantId, prefix))
     if (section === undefined) return NO_KEYS
     const stored = this.#state.notedCounts?.get(this.#snapshot, section) ?? this.#countQuickly(section, prefix)
     const aborted = Promise.withResolvers<never>()
@@ -99,7 +99,7 @@ export class KeyTotals {
   async #expiredIn(section: Section, atMs: number, readsRecords: boolean): Promise<Tally> {
     if (this.#soonestMs > atMs) return NO_KEYS
     const { store } = this.#state
-    const range = expiringBetween(this.#owner.entityId, this.#soonestMs, atMs)
+    const range = expiringBetween(this.#owner.tenantId, this.#soonestMs, atMs)
     let tally = NO_KEYS
     for await (const markers of batchesFrom(
       this.#snapshot.iterate(range),
@@ -134,27 +134,27 @@ export function addToTallies(tallies: Map<Section, Tally>, record: StoreEntry): 
   if (section !== undefined) tallies.set(section, withRecord(tallies.get(section) ?? NO_KEYS, record))
 }
 
-const sectionAt = (space: Space, entityId: EntityId, prefix: Buffer): Section =>
-  must(sectionOf(dataKey(prefixOf(space), entityId, prefix)), 'the prefix has a total')
+const sectionAt = (space: Space, tenantId: TenantId, prefix: Buffer): Section =>
+  must(sectionOf(dataKey(prefixOf(space), tenantId, prefix)), 'the prefix has a total')
 
 const isKnown = ({ notedCounts, store, tables }: LoadedState, section: Section): boolean =>
   tables.keyCounts.isCounted(section) || notedCounts?.get(store, section) !== undefined
 
 /** Counts the sections that have no note, one after the other. It does not rest while a request is waiting for a count. */
 export async function countMissing(state: LoadedState, rest: Rest): Promise<void> {
-  const { entities, keyCounts } = state.tables
+  const { tenants, keyCounts } = state.tables
   const { background } = keyCounts
   const restIfUnwanted: Rest = async () => (background.waitingCount > 0 ? undefined : rest())
   background.isRunning = true
   try {
-    for (let entityId = 0; entityId < (state.notedCounts?.firstEntityId ?? 0); entityId += 1) {
-      if (entities.committedEntity(entityId) === undefined) continue
+    for (let tenantId = 0; tenantId < (state.notedCounts?.firstTenantId ?? 0); tenantId += 1) {
+      if (tenants.committedTenant(tenantId) === undefined) continue
       for (const space of BOTH_SPACES) {
         for (const prefix of PREFIXES_WITH_TOTAL) {
-          const section = sectionAt(space, entityId, prefix)
+          const section = sectionAt(space, tenantId, prefix)
           if (isKnown(state, section)) continue
           const snapshot = state.store.snapshot()
-          const counted = new KeyTotals(state, snapshot, space, entityId).count(section, prefix, restIfUnwanted)
+          const counted = new KeyTotals(state, snapshot, space, tenantId).count(section, prefix, restIfUnwanted)
           await Promise.all([counted, snapshot.close()])
         }
       }
@@ -166,7 +166,7 @@ export async function countMissing(state: LoadedState, rest: Rest): Promise<void
 }
 
 /** Whether countMissing() is running, and has not finished a database yet. */
-export function isBeingCounted(state: LoadedState, database: Database, entityId: EntityId): boolean {
-  const isMissing = (prefix: Buffer): boolean => !isKnown(state, sectionAt(database.space, entityId, prefix))
+export function isBeingCounted(state: LoadedState, database: Database, tenantId: TenantId): boolean {
+  const isMissing = (prefix: Buffer): boolean => !isKnown(state, sectionAt(database.space, tenantId, prefix))
   return state.tables.keyCounts.background.isRunning && storedPrefixesOf(database, ALL).some(isMissing)
 }

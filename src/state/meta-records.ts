@@ -7,8 +7,8 @@ import { InsiError } from '../base/errors.ts'
 import type { Member, SnapshotMeta } from '../raft/types.ts'
 import { metaKey } from '../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../storage/record.ts'
-import { ROOT_ENTITY_ID } from './commands/commands.ts'
-import type { EntityId } from './commands/commands.ts'
+import { ROOT_TENANT_ID } from './commands/commands.ts'
+import type { TenantId } from './commands/commands.ts'
 import {
   countedList,
   payloadOf,
@@ -37,8 +37,8 @@ export interface AppliedPoint {
   readonly contentSum: number
   /** The newest time of any command. */
   readonly timeMs: number
-  readonly nextEntityId: number
-  /** Event IDs are shared by all entities and increase by one. */
+  readonly nextTenantId: number
+  /** Event IDs are shared by all tenants and increase by one. */
   readonly nextEventId: number
   /** Applies to the whole state. See formats.ts. */
   readonly format: number
@@ -51,7 +51,7 @@ export const INITIAL_POINT: AppliedPoint = {
   stateHash: 0,
   contentSum: 0,
   timeMs: 0,
-  nextEntityId: ROOT_ENTITY_ID + 1,
+  nextTenantId: ROOT_TENANT_ID + 1,
   nextEventId: 1,
   format: FORMATS.plain.format,
 }
@@ -64,7 +64,7 @@ export function encodeAppliedPoint(point: AppliedPoint): Buffer {
     .uint32(point.stateHash)
     .uint32(point.contentSum)
     .uint48(point.timeMs)
-    .uint32(point.nextEntityId)
+    .uint32(point.nextTenantId)
     .safeInteger(point.nextEventId)
     .finish()
   return encodeRecord(APPLIED_KEY, point.index, 0, payload)
@@ -94,7 +94,7 @@ export function decodeAppliedPoint(record: Buffer): AppliedPoint {
     stateHash: reader.uint32(),
     contentSum: reader.uint32(),
     timeMs: reader.uint48(),
-    nextEntityId: reader.uint32(),
+    nextTenantId: reader.uint32(),
     nextEventId: version === 1 ? nextEventIdInVersion1(index) : reader.safeInteger(),
     format: Math.max(version, FORMATS.plain.format),
   }
@@ -150,8 +150,8 @@ const SKIPPED_IDS_MIN = 2 ** 32
 /** No cluster publishes more than one event per microsecond, so an ID derived from the time is greater than all existing ones. */
 const IDS_PER_MS = 1_000
 
-const lostEvents = struct({ after: safeInteger, through: safeInteger, nextEntityId: uint32 })
-/** Events with after < id <= through are lost. This only affects entities that existed then, whose IDs are below `nextEntityId`. */
+const lostEvents = struct({ after: safeInteger, through: safeInteger, nextTenantId: uint32 })
+/** Events with after < id <= through are lost. This only affects tenants that existed then, whose IDs are below `nextTenantId`. */
 export type LostEvents = ValueOf<typeof lostEvents>
 
 const lossesPayload = payloadOf('the lost events', countedList(uint8, lostEvents))
@@ -173,8 +173,8 @@ export function withRestore(earlier: readonly LostEvents[], lost: LostEvents): L
 }
 
 /** The first loss after `position`. */
-export function nextLoss(losses: readonly LostEvents[], entityId: EntityId, position: number): LostEvents | undefined {
-  return losses.find((lost) => position < lost.through && entityId < lost.nextEntityId)
+export function nextLoss(losses: readonly LostEvents[], tenantId: TenantId, position: number): LostEvents | undefined {
+  return losses.find((lost) => position < lost.through && tenantId < lost.nextTenantId)
 }
 
 export function encodeLostEvents(losses: readonly LostEvents[], index: number): Buffer {

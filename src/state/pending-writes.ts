@@ -27,7 +27,7 @@ const ACCESS_BYTES = 8 * 1024
 /** How much work a batch does before it can yield to the rest of the node. This takes 2 to 5 ms. */
 export const UNPAUSED_BYTES_MAX = 2 * 1024 * 1024
 
-/** Used instead of an entity ID, so that the state machine takes turns with the entities when records are fetched. */
+/** Used instead of a tenant ID, so that the state machine takes turns with the tenants when records are fetched. */
 const FETCHING_OWNER = -1
 
 /**

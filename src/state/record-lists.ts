@@ -1,4 +1,4 @@
-// Lists and counts the values, cache entries and blobs of an entity, and adds up their sizes.
+// Lists and counts the values, cache entries and blobs of a tenant, and adds up their sizes.
 import { must } from '../base/assert.ts'
 import { isExpired } from '../base/expiry.ts'
 import { isQueueType } from '../contract/collection-types.ts'
@@ -28,7 +28,7 @@ import {
 } from './collection-records.ts'
 import type { CollectionSummary } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
-import type { EntityId, Space } from './commands/commands.ts'
+import type { Space, TenantId } from './commands/commands.ts'
 import { TEXT_END_BYTE, isMarked, nameOf } from './database-keys.ts'
 import type { LoadedState } from './loaded-state.ts'
 import { scanPieces } from './string-pieces.ts'
@@ -60,10 +60,10 @@ export interface Abortable {
   readonly signal?: AbortSignal | undefined
 }
 
-/** The keys of an entity with a prefix. */
+/** The keys of a tenant with a prefix. */
 export interface KeySet extends Abortable {
   readonly space: Space | 'blob'
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   /** Empty means all keys that are stored as text. See database-keys.ts. */
   readonly prefix: Uint8Array
   /** Only keys after this one, or before it if the order is reversed. It must have the prefix. */
@@ -119,7 +119,7 @@ export interface GroupOptions extends KeySet {
   readonly groupsBytesMax: number
 }
 
-/** Keys that have not expired, without the entity's prefix. */
+/** Keys that have not expired, without the tenant's prefix. */
 export async function listLiveKeys(state: LoadedState, options: IterateOptions, nowMs: number): Promise<Buffer[]> {
   const keys: Buffer[] = []
   const { sizeBytesMax = Number.POSITIVE_INFINITY } = options
@@ -148,11 +148,11 @@ export interface DueHash {
 /** The first hashes with fields that have expired at `nowMs`, or those that follow the marker `after`. */
 export async function listDueHashes(
   { store, tables }: LoadedState,
-  { after, entityId, limit }: Pick<IterateOptions, 'after' | 'entityId' | 'limit'>,
+  { after, tenantId, limit }: Pick<IterateOptions, 'after' | 'tenantId' | 'limit'>,
   nowMs: number,
 ): Promise<DueHash[]> {
-  const firstAt = (ms: number): Buffer => fieldExpiryKey(ms, dataKey(PREFIXES.value, entityId, Buffer.alloc(0)))
-  const start = after ? Buffer.concat([after, Buffer.of(0)]) : firstAt(tables.fieldExpiry.readableLeastMs(entityId))
+  const firstAt = (ms: number): Buffer => fieldExpiryKey(ms, dataKey(PREFIXES.value, tenantId, Buffer.alloc(0)))
+  const start = after ? Buffer.concat([after, Buffer.of(0)]) : firstAt(tables.fieldExpiry.readableLeastMs(tenantId))
   const iterator = store.iterate({ start, end: firstAt(Math.floor(nowMs) + 1), keysOnly: true })
   try {
     return (await iterator.next(limit, STEP_SIZE_BYTES_MAX)).map(({ key: marker }) => {
@@ -250,10 +250,10 @@ export interface QueueHead {
 /** The lists, sorted sets and streams among the next records of all databases, even if they have expired. `next` is null at the end. */
 export async function readQueueHeads(
   { store }: LoadedState,
-  options: { space: Space; entityId: EntityId; after: Buffer | null; countMax: number },
+  options: { space: Space; tenantId: TenantId; after: Buffer | null; countMax: number },
 ): Promise<{ heads: QueueHead[]; recordCount: number; next: Buffer | null }> {
-  const { after, countMax, entityId, space } = options
-  const keyOf = (...parts: Buffer[]): Buffer => dataKey(prefixOf(space), entityId, Buffer.concat(parts))
+  const { after, countMax, tenantId, space } = options
+  const keyOf = (...parts: Buffer[]): Buffer => dataKey(prefixOf(space), tenantId, Buffer.concat(parts))
   const iterator = store.scan({ start: after === null ? keyOf() : keyOf(after, Buffer.of(0)), end: keyOf(PAGE_MARK) })
   let entries
   try {
@@ -346,8 +346,8 @@ async function eachLiveKey(
 }
 
 /** The part of the expiry index with the records that expire from `sinceMs` through `untilMs`. */
-export function expiringBetween(entityId: EntityId, sinceMs: number, untilMs: number): RangeOptions {
-  const firstAt = (ms: number): Buffer => expiryKey(ms, dataKey(PREFIXES.value, entityId, Buffer.alloc(0)))
+export function expiringBetween(tenantId: TenantId, sinceMs: number, untilMs: number): RangeOptions {
+  const firstAt = (ms: number): Buffer => expiryKey(ms, dataKey(PREFIXES.value, tenantId, Buffer.alloc(0)))
   return { start: firstAt(sinceMs), end: firstAt(Math.floor(untilMs) + 1), keysOnly: true }
 }
 
@@ -360,12 +360,12 @@ async function openKeys(
 ): Promise<{ readonly iterator: StoreIterator; readonly keysOnly: boolean }> {
   const range = { ...rangeAfterCursor(keySet), reverse: keySet.reverse === true }
   if (isFrozen === true || tables.knowsExpiry) {
-    const keysOnly = isFrozen !== true && tables.expiry.soonestMs(keySet.entityId) > atMs
+    const keysOnly = isFrozen !== true && tables.expiry.soonestMs(keySet.tenantId) > atMs
     const options = { ...range, keysOnly }
     return { iterator: countMax > BRIEF_COUNT_MAX ? store.scan(options) : store.iterate(options), keysOnly }
   }
   const snapshot = store.snapshot()
-  const markers = snapshot.iterate(expiringBetween(keySet.entityId, 0, atMs))
+  const markers = snapshot.iterate(expiringBetween(keySet.tenantId, 0, atMs))
   try {
     const keysOnly = (await markers.skip(1)) === 0
     return { iterator: snapshot.iterate({ ...range, keysOnly }), keysOnly }
@@ -376,16 +376,16 @@ async function openKeys(
 
 export function rangeAfterCursor({
   space,
-  entityId,
+  tenantId,
   prefix,
   after = null,
   reverse = false,
 }: KeySet & { reverse?: boolean }): RangeOptions {
-  const range = dataRange(prefixOf(space), entityId, prefix)
+  const range = dataRange(prefixOf(space), tenantId, prefix)
   const whole =
-    prefix.length > 0 ? range : limitEnd(range, dataKey(prefixOf(space), entityId, Buffer.of(TEXT_END_BYTE)))
+    prefix.length > 0 ? range : limitEnd(range, dataKey(prefixOf(space), tenantId, Buffer.of(TEXT_END_BYTE)))
   if (after === null) return whole
-  const cursor = dataKey(prefixOf(space), entityId, after)
+  const cursor = dataKey(prefixOf(space), tenantId, after)
   return reverse ? limitEnd(whole, cursor) : limitStart(whole, Buffer.concat([cursor, Buffer.of(0)]))
 }
 

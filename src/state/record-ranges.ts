@@ -3,11 +3,11 @@ import sortedBtree from 'sorted-btree'
 import { bytes, double, list, struct } from '../base/binary-fields.ts'
 import { isExpired } from '../base/expiry.ts'
 import { latin1Of } from '../base/latin1.ts'
-import { dataKey, entityRange } from '../storage/keyspace.ts'
+import { dataKey, tenantRange } from '../storage/keyspace.ts'
 import { decodeRecord } from '../storage/record.ts'
 import type { RecordContent } from '../storage/record.ts'
 import { prefixOf } from './apply/records.ts'
-import type { EntityId, Space } from './commands/commands.ts'
+import type { Space, TenantId } from './commands/commands.ts'
 import { payloadOf } from './commands/fixed-size-fields.ts'
 import type { LoadedState } from './loaded-state.ts'
 
@@ -27,10 +27,10 @@ const rangeFormat = payloadOf(
 export async function readAround(
   { applied, store }: LoadedState,
   space: Space,
-  entityId: EntityId,
+  tenantId: TenantId,
   key: Uint8Array,
 ): Promise<Buffer> {
-  const [{ end, start }, middle] = [entityRange(prefixOf(space), entityId), dataKey(prefixOf(space), entityId, key)]
+  const [{ end, start }, middle] = [tenantRange(prefixOf(space), tenantId), dataKey(prefixOf(space), tenantId, key)]
   const sides = [
     { start, end: middle, reverse: true },
     { start: middle, end },
@@ -64,8 +64,8 @@ export class RecordRanges {
   }
 
   /** Returns false if the keys are so scattered that single records are faster. */
-  load(space: Space, entityId: EntityId, key: Buffer): boolean {
-    const id = latin1Of(dataKey(prefixOf(space), entityId, key))
+  load(space: Space, tenantId: TenantId, key: Buffer): boolean {
+    const id = latin1Of(dataKey(prefixOf(space), tenantId, key))
     if (id <= (this.#ranges.getPairOrNextLower(id)?.[1] ?? '')) {
       this.#savedCount += 1
       return true
@@ -91,8 +91,8 @@ export class RecordRanges {
   }
 
   /** Call this right after load(). Undefined if the key is missing or has expired. Throws if the record is damaged. */
-  get(space: Space, entityId: EntityId, key: Buffer, nowMs: number): RecordContent | undefined {
-    const storeKey = dataKey(prefixOf(space), entityId, key)
+  get(space: Space, tenantId: TenantId, key: Buffer, nowMs: number): RecordContent | undefined {
+    const storeKey = dataKey(prefixOf(space), tenantId, key)
     const text = this.#records.get(latin1Of(storeKey))
     const record = text === undefined ? undefined : decodeRecord(storeKey, Buffer.from(text, 'latin1'))
     return record && !isExpired(record.expiresAtMs, Math.max(nowMs, this.#timesMs[space])) ? record : undefined

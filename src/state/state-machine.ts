@@ -105,7 +105,7 @@ export class StateMachine {
     return !store.hasLongReads && (await store.compact(rest))
   }
 
-  /** Size of the keys and values of all entities. */
+  /** Size of the keys and values of all tenants. */
   get contentBytes(): number {
     let sizeBytes = 0
     for (const { diskBytes, memoryBytes } of this.#state.tables.usage.committedRows())
@@ -155,7 +155,7 @@ export class StateMachine {
   refuseForRoom(data: Uint8Array, refused: 'growth' | 'all'): CommandResult | undefined {
     if (this.gate?.isEssential(data) === true) return undefined
     const command = decodeCommand(data)
-    // Otherwise, the entity would stay locked.
+    // Otherwise, the tenant would stay locked.
     if (command?.type === 'commit.end' || command?.type === 'commit.step') return undefined
     if (refused === 'growth' && (command === undefined || !addsData(command, this.reader))) return undefined
     return rejected('DISK_FULL')
@@ -238,9 +238,9 @@ export class StateMachine {
     const { store, tables, applied, checkpoints, notedCounts } = this.#state
     const writes = new PendingWrites(store, applied.stateHash, applied.contentSum, this.pause)
     writes.onRead = () => (this.slowReadCount += 1)
-    const { index, timeMs, nextEntityId, nextEventId, format } = applied
+    const { index, timeMs, nextTenantId, nextEventId, format } = applied
     const changes = new ChangeCollector(this.listener)
-    const ids = { nextEntityId, nextEventId, format }
+    const ids = { nextTenantId, nextEventId, format }
     const counts = { evictionCount: 0, readBytes: 0 }
     const tx: MutableEntryContext = { writes, tables, changes, index, timeMs, ...ids, ...counts, isCacheFull }
     let { term } = applied
@@ -284,7 +284,7 @@ export class StateMachine {
       stateHash: writes.hash,
       contentSum: writes.contentSum,
       timeMs: tx.timeMs,
-      nextEntityId: tx.nextEntityId,
+      nextTenantId: tx.nextTenantId,
       nextEventId: tx.nextEventId,
       format: tx.format,
     }

@@ -15,7 +15,7 @@ import { isHeadOfPieces, ownExpiryOf, summaryOf } from './collection-records.ts'
 import { blobPayload } from './commands/blob-codec.ts'
 import type { BlobRecord } from './commands/blob-codec.ts'
 import { onceKeyOf } from './commands/command-codec.ts'
-import type { CommandResult, EntityId, Space } from './commands/commands.ts'
+import type { CommandResult, Space, TenantId } from './commands/commands.ts'
 import { DEFAULT_CACHE_BITS, databaseIn, storedPrefixesOf } from './database-keys.ts'
 import type { Database } from './database-keys.ts'
 import { commandVersionOf } from './formats.ts'
@@ -46,27 +46,27 @@ import type {
 import { readAround } from './record-ranges.ts'
 import { pieceStoreKeysOf, readPieces } from './string-pieces.ts'
 import type { AuditRecord } from './tables/audit-table.ts'
-import type { EntityRecord, KeyRecord } from './tables/entity-table.ts'
 import { NO_KEYS, combined } from './tables/key-counts.ts'
 import type { Tally } from './tables/key-counts.ts'
 import { HalfApplied } from './tables/lock-table.ts'
 import type { LockTable } from './tables/lock-table.ts'
 import { refusalOfNewKey, rememberedPayload } from './tables/result-table.ts'
 import type { RememberedResult } from './tables/result-table.ts'
-import { quotaCountAt } from './tables/small-entity-tables.ts'
-import type { SubscribersRow } from './tables/small-entity-tables.ts'
+import { quotaCountAt } from './tables/small-tenant-tables.ts'
+import type { SubscribersRow } from './tables/small-tenant-tables.ts'
+import type { KeyRecord, TenantRecord } from './tables/tenant-table.ts'
 
-export type { EntityRecord, KeyKind, KeyRecord } from './tables/entity-table.ts'
+export type { TenantRecord, KeyKind, KeyRecord } from './tables/tenant-table.ts'
 export type { EventWindow, StoredEvent } from './apply/events.ts'
 export type * from './record-lists.ts'
 
-export interface EntityUsage {
+export interface TenantUsage {
   readonly diskBytes: number
   readonly memoryBytes: number
   /** Events that count toward the limit: those in the current window of EVENT_QUOTA_WINDOW_MS. */
   readonly events: number
   readonly subscribers: number
-  /** Number of cache entries that have been evicted since the entity was created. */
+  /** Number of cache entries that have been evicted since the tenant was created. */
   readonly evictions: number
 }
 
@@ -74,7 +74,7 @@ export interface StoredBlob extends BlobRecord {
   readonly key: Buffer
 }
 
-/** An entity's new requests remove its old results. Only results that remain for this long need a separate command. */
+/** A tenant's new requests remove its old results. Only results that remain for this long need a separate command. */
 const RESULTS_LEFT_MS = 60_000
 
 /** Where this node finds cache entries at the moment. */
@@ -88,7 +88,7 @@ export type Lists = Pick<StateReader, 'count' | 'groups' | 'list' | 'listKeys'>
 
 export type Frozen = Entries &
   Lists & {
-    readonly around: (entityId: EntityId, key: Uint8Array) => Promise<Buffer>
+    readonly around: (tenantId: TenantId, key: Uint8Array) => Promise<Buffer>
     readonly close: () => Promise<void>
   }
 
@@ -116,10 +116,10 @@ export class StateReader {
     return this.#memory?.residence.isInMemory === true
   }
 
-  /** Entities that have cache entries but no longer exist. */
-  get departedEntities(): EntityId[] {
-    const { entities, usage } = this.#current().tables
-    return usage.entityIds().filter((entityId) => entities.entity(entityId)?.status === 'deleting')
+  /** Tenants that have cache entries but no longer exist. */
+  get departedTenants(): TenantId[] {
+    const { tenants, usage } = this.#current().tables
+    return usage.tenantIds().filter((tenantId) => tenants.tenant(tenantId)?.status === 'deleting')
   }
 
   /** The reader for the cache. */
@@ -127,8 +127,8 @@ export class StateReader {
     return this.#memory?.residence.isInMemory === true ? this.#memory.reader : this
   }
 
-  /** The keys of a space as they are now. Only valid for this entity, and only if no large commit of it is half applied. Close it soon. */
-  freeze(space: Space, entityId: EntityId): Frozen {
+  /** The keys of a space as they are now. Only valid for this tenant, and only if no large commit of it is half applied. Close it soon. */
+  freeze(space: Space, tenantId: TenantId): Frozen {
     const source = this.#readerOf(space)
     const state = source.#current()
     const snapshot = state.store.snapshot()
@@ -138,21 +138,21 @@ export class StateReader {
       if (source.#current() === state) source.#onFailure(error)
     }
     const reader = new StateReader(() => frozen, onFailure)
-    reader.#frozenTotals = new KeyTotals(state, snapshot, space, entityId)
+    reader.#frozenTotals = new KeyTotals(state, snapshot, space, tenantId)
     return Object.assign(reader, {
-      around: (owner: EntityId, key: Uint8Array) => readAround(frozen, space, owner, key),
+      around: (owner: TenantId, key: Uint8Array) => readAround(frozen, space, owner, key),
       close: () => snapshot.close(),
     })
   }
 
   /** How far the large commits in a space are. */
-  locksIn(space: Space): Pick<LockTable, 'committed' | 'entityIds' | 'phaseOf'> {
+  locksIn(space: Space): Pick<LockTable, 'committed' | 'tenantIds' | 'phaseOf'> {
     return this.#readerOf(space).#current().tables.locks
   }
 
   /** Undefined if it has been removed. */
-  staged(space: Space, entityId: EntityId, number: number): Buffer | undefined {
-    const key = stagedKey(entityId, number)
+  staged(space: Space, tenantId: TenantId, number: number): Buffer | undefined {
+    const key = stagedKey(tenantId, number)
     const record = this.#readerOf(space).#current().store.get(key)
     return record && decodeRecord(key, record).payload
   }
@@ -206,17 +206,17 @@ export class StateReader {
     return this.cache === this ? timeMs : Math.max(timeMs, this.cache.timeMs)
   }
 
-  /** Entities that may have old request results, or records that have expired at `nowMs` but have not been removed yet. */
-  expiredEntities(nowMs: number): EntityId[] {
+  /** Tenants that may have old request results, or records that have expired at `nowMs` but have not been removed yet. */
+  expiredTenants(nowMs: number): TenantId[] {
     const { expiry, resultExpiry } = this.#current().tables
-    const due = expiry.dueEntities(nowMs)
-    const forgetful = resultExpiry.dueEntities(nowMs - RESULTS_LEFT_MS)
+    const due = expiry.dueTenants(nowMs)
+    const forgetful = resultExpiry.dueTenants(nowMs - RESULTS_LEFT_MS)
     return forgetful.length === 0 ? due : [...new Set([...due, ...forgetful])]
   }
 
-  /** Entities that may have hash fields that have expired at `nowMs` but have not been removed yet. */
-  entitiesWithExpiredFields(nowMs: number): EntityId[] {
-    return this.#current().tables.fieldExpiry.dueEntities(nowMs)
+  /** Tenants that may have hash fields that have expired at `nowMs` but have not been removed yet. */
+  tenantsWithExpiredFields(nowMs: number): TenantId[] {
+    return this.#current().tables.fieldExpiry.dueTenants(nowMs)
   }
 
   dueHashes(options: Parameters<typeof listDueHashes>[1], nowMs: number): Promise<DueHash[]> {
@@ -226,51 +226,51 @@ export class StateReader {
   /** Whether the replicated state has the result of an encoded command, which was applied before the cache moved into memory. */
   remembers(data: Uint8Array): boolean {
     const key = onceKeyOf(data)
-    return key !== null && this.#current().store.get(resultKey(key.entityId, key.idempotencyKey)) !== undefined
+    return key !== null && this.#current().store.get(resultKey(key.tenantId, key.idempotencyKey)) !== undefined
   }
 
-  /** Whether the result of the entity's request with this idempotency key is remembered. */
-  hasResult(entityId: EntityId, idempotencyKey: Uint8Array): boolean {
+  /** Whether the result of the tenant's request with this idempotency key is remembered. */
+  hasResult(tenantId: TenantId, idempotencyKey: Uint8Array): boolean {
     const isKnown = (reader: StateReader): boolean =>
-      reader.#current().store.get(resultKey(entityId, idempotencyKey)) !== undefined
+      reader.#current().store.get(resultKey(tenantId, idempotencyKey)) !== undefined
     return isKnown(this) || isKnown(this.cache)
   }
 
   /** The remembered result of a request. Undefined if it has certainly not been applied. */
-  recall(entityId: EntityId, idempotencyKey: Uint8Array): RememberedResult | 'forgotten' | undefined {
+  recall(tenantId: TenantId, idempotencyKey: Uint8Array): RememberedResult | 'forgotten' | undefined {
     const { store, tables } = this.#current()
-    const key = resultKey(entityId, idempotencyKey)
+    const key = resultKey(tenantId, idempotencyKey)
     const record = store.get(key)
     if (record !== undefined) return rememberedPayload.decode(decodeRecord(key, record).payload)
-    return createdAtMsOfResult(key) <= tables.resultMemory.committed(entityId).forgottenThroughMs
+    return createdAtMsOfResult(key) <= tables.resultMemory.committed(tenantId).forgottenThroughMs
       ? 'forgotten'
       : undefined
   }
 
   /** The result of a mixed write with the records that it has found, if this node still has it. Only valid if recall() finds it too. */
-  wholeResult(entityId: EntityId, idempotencyKey: Uint8Array): CommandResult | undefined {
-    return this.#current().tables.resultMemory.whole.get(entityId, idempotencyKey)
+  wholeResult(tenantId: TenantId, idempotencyKey: Uint8Array): CommandResult | undefined {
+    return this.#current().tables.resultMemory.whole.get(tenantId, idempotencyKey)
   }
 
-  /** Whether the data of an entity may soon be replaced with that of a backup. */
+  /** Whether the data of a tenant may soon be replaced with that of a backup. */
   get isRestoring(): boolean {
-    return this.#current().tables.entities.hasCommittedRestore
+    return this.#current().tables.tenants.hasCommittedRestore
   }
 
   /** Why a request with an unknown idempotency key would be rejected at `nowMs`. Undefined if it would be applied. */
   refusalOfIdempotencyKey(
-    entityId: EntityId,
+    tenantId: TenantId,
     idempotencyKey: Uint8Array,
     nowMs: number,
   ): ReturnType<typeof refusalOfNewKey> {
     const { applied, tables } = this.#current()
     const { resultMemory } = tables
-    const key = resultKey(entityId, idempotencyKey)
+    const key = resultKey(tenantId, idempotencyKey)
     const timeMs = Math.max(nowMs, applied.timeMs)
-    return refusalOfNewKey(key, timeMs, resultMemory.committed(entityId), resultMemory.entityBytesMax)
+    return refusalOfNewKey(key, timeMs, resultMemory.committed(tenantId), resultMemory.tenantBytesMax)
   }
 
-  /** Number of cache entries across all entities, including expired ones not removed yet. Null until counted after a start. */
+  /** Number of cache entries across all tenants, including expired ones not removed yet. Null until counted after a start. */
   get cacheEntryCount(): number | null {
     return this.cache.#current().tables.cacheCount.committed
   }
@@ -279,19 +279,19 @@ export class StateReader {
    * The record, or undefined if it does not exist or has expired at `nowMs`. Throws InsiError VALUE_LOST, or RECORD_CORRUPT if its checksum
    * is wrong. With `asStored`, a string in pieces is not put together, and looks like a long string.
    */
-  get(space: Space, entityId: EntityId, key: Uint8Array, nowMs: number, asStored = false): StoredRecord | undefined {
+  get(space: Space, tenantId: TenantId, key: Uint8Array, nowMs: number, asStored = false): StoredRecord | undefined {
     const reader = this.#readerOf(space)
     try {
-      return reader.#get(space, entityId, key, nowMs, asStored)
+      return reader.#get(space, tenantId, key, nowMs, asStored)
     } catch (error) {
       return reader.#fail(error)
     }
   }
 
-  #get(space: Space, entityId: EntityId, key: Uint8Array, nowMs: number, asStored: boolean): StoredRecord | undefined {
+  #get(space: Space, tenantId: TenantId, key: Uint8Array, nowMs: number, asStored: boolean): StoredRecord | undefined {
     const { store, applied } = this.#current()
-    if (isHalfApplied(this.#current(), entityId)) throw new HalfApplied()
-    const storeKey = dataKey(prefixOf(space), entityId, key)
+    if (isHalfApplied(this.#current(), tenantId)) throw new HalfApplied()
+    const storeKey = dataKey(prefixOf(space), tenantId, key)
     const bytes = store.get(storeKey)
     if (bytes === undefined) return undefined
     this.#current().tables.useOrder?.touch(storeKey)
@@ -322,8 +322,8 @@ export class StateReader {
   }
 
   /** Undefined if there is none. Throws InsiError RECORD_CORRUPT. */
-  blob(entityId: EntityId, key: Uint8Array): (StoredBlob & { readonly revision: number }) | undefined {
-    const storeKey = dataKey(PREFIXES.blob, entityId, key)
+  blob(tenantId: TenantId, key: Uint8Array): (StoredBlob & { readonly revision: number }) | undefined {
+    const storeKey = dataKey(PREFIXES.blob, tenantId, key)
     const bytes = this.#current().store.get(storeKey)
     try {
       const record = bytes && decodeRecord(storeKey, bytes)
@@ -335,24 +335,24 @@ export class StateReader {
 
   /** Leaves out those that do not exist. */
   async blobsAt(
-    entityId: EntityId,
+    tenantId: TenantId,
     keys: readonly Uint8Array[],
   ): Promise<(StoredBlob & { readonly revision: number })[]> {
-    const storeKeys = keys.map((key) => dataKey(PREFIXES.blob, entityId, key))
-    await readAhead(this.#current().store, storeKeys, entityId)
-    return keys.flatMap((key) => this.blob(entityId, key) ?? [])
+    const storeKeys = keys.map((key) => dataKey(PREFIXES.blob, tenantId, key))
+    await readAhead(this.#current().store, storeKeys, tenantId)
+    return keys.flatMap((key) => this.blob(tenantId, key) ?? [])
   }
 
   /** The first blobs after the key `after`, in byte order. At most `countMax`, and only empty if there are no more. */
-  async blobs(entityId: EntityId, after: Uint8Array, countMax: number): Promise<StoredBlob[]> {
-    const options = { space: 'blob', entityId, prefix: Buffer.alloc(0), after, offset: 0, limit: countMax } as const
+  async blobs(tenantId: TenantId, after: Uint8Array, countMax: number): Promise<StoredBlob[]> {
+    const options = { space: 'blob', tenantId, prefix: Buffer.alloc(0), after, offset: 0, limit: countMax } as const
     const keys = await listLiveKeys(this.#current(), options, 0)
-    const found = await this.blobsAt(entityId, keys)
+    const found = await this.blobsAt(tenantId, keys)
     const last = keys.at(-1)
-    return found.length > 0 || last === undefined ? found : this.blobs(entityId, last, countMax)
+    return found.length > 0 || last === undefined ? found : this.blobs(tenantId, last, countMax)
   }
 
-  /** Keys with the prefix that have not expired, in byte order, without the entity's prefix. */
+  /** Keys with the prefix that have not expired, in byte order, without the tenant's prefix. */
   listKeys(options: IterateOptions, nowMs: number): Promise<Buffer[]> {
     return this.#readerOf(options.space).#readWhole(options, (state) => listLiveKeys(state, options, nowMs))
   }
@@ -371,14 +371,14 @@ export class StateReader {
   /** Number of keys with the prefix that have not expired. */
   async count(
     space: Space,
-    entityId: EntityId,
+    tenantId: TenantId,
     prefix: Uint8Array,
     nowMs: number,
     signal?: AbortSignal,
   ): Promise<number> {
-    if (hasTotal(prefix)) return (await this.#total(space, entityId, { prefix, signal }, nowMs)).keyCount
-    return this.#readerOf(space).#readWhole({ space, entityId }, (state) =>
-      countLiveKeys(state, { space, entityId, prefix, signal }, nowMs),
+    if (hasTotal(prefix)) return (await this.#total(space, tenantId, { prefix, signal }, nowMs)).keyCount
+    return this.#readerOf(space).#readWhole({ space, tenantId }, (state) =>
+      countLiveKeys(state, { space, tenantId, prefix, signal }, nowMs),
     )
   }
 
@@ -389,34 +389,34 @@ export class StateReader {
   }
 
   /** Whether the size of a database is not known until countMissing() has reached it. */
-  isBeingCounted(database: Database, entityId: EntityId): boolean {
-    return isBeingCounted(this.#readerOf(database.space).#current(), database, entityId)
+  isBeingCounted(database: Database, tenantId: TenantId): boolean {
+    return isBeingCounted(this.#readerOf(database.space).#current(), database, tenantId)
   }
 
   /** How many keys of a database have a TTL of their own, and the sum of these TTLs. */
-  async ttls(database: Database, entityId: EntityId, nowMs: number): Promise<{ count: number; sumMs: number }> {
+  async ttls(database: Database, tenantId: TenantId, nowMs: number): Promise<{ count: number; sumMs: number }> {
     let tally = NO_KEYS
     for (const prefix of storedPrefixesOf(database, Buffer.alloc(0)))
-      tally = combined(tally, await this.#total(database.space, entityId, { prefix, readsRecords: true }, nowMs), 1)
+      tally = combined(tally, await this.#total(database.space, tenantId, { prefix, readsRecords: true }, nowMs), 1)
     const count = Math.max(0, tally.ttlCount)
     return { count, sumMs: Math.max(0, Number(tally.expirySumMs - BigInt(count) * BigInt(Math.floor(nowMs)))) }
   }
 
-  #total(space: Space, entityId: EntityId, options: TotalOptions, nowMs: number): Promise<Tally> {
+  #total(space: Space, tenantId: TenantId, options: TotalOptions, nowMs: number): Promise<Tally> {
     const reader = this.#readerOf(space)
     const read = (state: LoadedState): Promise<Tally> => {
       if (this.#frozenTotals !== null) {
-        assert(this.#frozenTotals.covers(space, entityId), 'a snapshot is used for its own entity and space')
+        assert(this.#frozenTotals.covers(space, tenantId), 'a snapshot is used for its own entity and space')
         return this.#frozenTotals.of(options, nowMs)
       }
       const snapshot = state.store.snapshot()
       try {
-        return new KeyTotals(state, snapshot, space, entityId).of(options, nowMs)
+        return new KeyTotals(state, snapshot, space, tenantId).of(options, nowMs)
       } finally {
         void snapshot.close()
       }
     }
-    return reader.#readWhole({ space, entityId }, read).catch((error: unknown) => reader.#fail(error))
+    return reader.#readWhole({ space, tenantId }, read).catch((error: unknown) => reader.#fail(error))
   }
 
   /** See readSizes(). Only valid while nothing changes these keys. */
@@ -455,16 +455,16 @@ export class StateReader {
 
   /** Restarts the read if a snapshot replaces the state in the meantime, because that closes the old store. */
   async #readWhole<Result>(
-    { entityId, space }: Pick<IterateOptions, 'entityId' | 'space'>,
+    { tenantId, space }: Pick<IterateOptions, 'tenantId' | 'space'>,
     readAny: (state: LoadedState) => Promise<Result>,
   ): Promise<Result> {
     const read = async (state: LoadedState): Promise<Result> => {
       if (space === 'blob' || state.isFrozen) return readAny(state)
-      if (isHalfApplied(state, entityId)) throw new HalfApplied()
-      const { splitRevision } = state.tables.locks.get(entityId)
+      if (isHalfApplied(state, tenantId)) throw new HalfApplied()
+      const { splitRevision } = state.tables.locks.get(tenantId)
       const result = await readAny(state)
       // A scan can take its snapshot later.
-      if (state.tables.locks.get(entityId).splitRevision !== splitRevision) throw new HalfApplied()
+      if (state.tables.locks.get(tenantId).splitRevision !== splitRevision) throw new HalfApplied()
       return result
     }
     const state = this.#current()
@@ -476,49 +476,49 @@ export class StateReader {
     }
   }
 
-  /** Always returns a record for root. An entity that is being deleted has the status 'deleting' until its data is gone. */
-  entity(entityId: EntityId): EntityRecord | undefined {
-    return this.#current().tables.entities.committedEntity(entityId)
+  /** Always returns a record for root. A tenant that is being deleted has the status 'deleting' until its data is gone. */
+  tenant(tenantId: TenantId): TenantRecord | undefined {
+    return this.#current().tables.tenants.committedTenant(tenantId)
   }
 
-  /** What Redis clients of the entity get when they select this number. */
-  databaseOf(entityId: EntityId, number: number): Database {
-    return databaseIn(this.entity(entityId)?.cacheBits ?? DEFAULT_CACHE_BITS, number)
+  /** What Redis clients of the tenant get when they select this number. */
+  databaseOf(tenantId: TenantId, number: number): Database {
+    return databaseIn(this.tenant(tenantId)?.cacheBits ?? DEFAULT_CACHE_BITS, number)
   }
 
-  /** Undefined while its entity is being deleted or restored, because the key must not be accepted then. */
+  /** Undefined while its tenant is being deleted or restored, because the key must not be accepted then. */
   key(keyUuid: string): KeyRecord | undefined {
-    return this.#current().tables.entities.committedKey(keyUuid)
+    return this.#current().tables.tenants.committedKey(keyUuid)
   }
 
-  /** Whether the entity's keys must not be accepted, although they exist. */
-  isRevoked(entityId: EntityId): boolean {
-    return this.#current().tables.entities.isRevoked(entityId)
+  /** Whether the tenant's keys must not be accepted, although they exist. */
+  isRevoked(tenantId: TenantId): boolean {
+    return this.#current().tables.tenants.isRevoked(tenantId)
   }
 
-  /** Like key(), but also undefined while its entity is revoked. */
+  /** Like key(), but also undefined while its tenant is revoked. */
   usableKey(keyUuid: string): KeyRecord | undefined {
     const key = this.key(keyUuid)
-    return key === undefined || this.isRevoked(key.entityId) ? undefined : key
+    return key === undefined || this.isRevoked(key.tenantId) ? undefined : key
   }
 
-  /** The active entities with this name. */
-  entitiesNamed(name: string): EntityRecord[] {
-    return this.#current().tables.entities.committedEntitiesNamed(name)
+  /** The active tenants with this name. */
+  tenantsNamed(name: string): TenantRecord[] {
+    return this.#current().tables.tenants.committedTenantsNamed(name)
   }
 
   /** The key that an operator has chosen, by the digest of its text. */
   chosenKey(digest: Uint8Array): KeyRecord | undefined {
-    return this.#current().tables.entities.committedChosenKey(digest)
+    return this.#current().tables.tenants.committedChosenKey(digest)
   }
 
   get hasChosenKeys(): boolean {
-    return this.#current().tables.entities.hasChosenKeys
+    return this.#current().tables.tenants.hasChosenKeys
   }
 
   /** Keys that have expired at `nowMs` but have not been deleted yet. */
   expiredKeys(nowMs: number): KeyRecord[] {
-    return this.#current().tables.entities.expiredKeys(nowMs)
+    return this.#current().tables.tenants.expiredKeys(nowMs)
   }
 
   /** The encrypted secret from which tokens are derived (see services/access/token-secret.ts). Undefined until there is a key. */
@@ -537,13 +537,13 @@ export class StateReader {
   }
 
   /** Whether the user of a console session has signed out. */
-  hasSessionEnded(entityId: EntityId, sessionId: Uint8Array): boolean {
-    return this.#current().tables.endedSessions.hasEnded(entityId, sessionId)
+  hasSessionEnded(tenantId: TenantId, sessionId: Uint8Array): boolean {
+    return this.#current().tables.endedSessions.hasEnded(tenantId, sessionId)
   }
 
-  /** All entities except root, sorted by key UUID. */
-  listEntities(offset: number, limit: number): EntityRecord[] {
-    return this.#current().tables.entities.list(offset, limit)
+  /** All tenants except root, sorted by key UUID. */
+  listTenants(offset: number, limit: number): TenantRecord[] {
+    return this.#current().tables.tenants.list(offset, limit)
   }
 
   /** Number of damaged values and cache entries whose keys have not been written or deleted since. */
@@ -552,59 +552,59 @@ export class StateReader {
   }
 
   /** `nowMs` determines which events still count. Its default and minimum is the state's time. */
-  usage(entityId: EntityId, nowMs = 0): EntityUsage {
+  usage(tenantId: TenantId, nowMs = 0): TenantUsage {
     const { tables, applied } = this.#current()
-    const { diskBytes } = tables.usage.committed(entityId)
-    const { memoryBytes, evictions } = this.cache.#current().tables.usage.committed(entityId)
-    const events = quotaCountAt(tables.eventWindows.committed(entityId), Math.max(nowMs, applied.timeMs))
-    return { diskBytes, memoryBytes, events, subscribers: tables.subscribers.committed(entityId).total, evictions }
+    const { diskBytes } = tables.usage.committed(tenantId)
+    const { memoryBytes, evictions } = this.cache.#current().tables.usage.committed(tenantId)
+    const events = quotaCountAt(tables.eventWindows.committed(tenantId), Math.max(nowMs, applied.timeMs))
+    return { diskBytes, memoryBytes, events, subscribers: tables.subscribers.committed(tenantId).total, evictions }
   }
 
   /** How many expired keys this node has removed. All nodes remove the same values, but only the primary removes cache entries. */
-  expiredCounts(entityId: EntityId): Record<Space, number> {
-    const countIn = (reader: StateReader): number => reader.#current().tables.expiredCounts.of(entityId)
+  expiredCounts(tenantId: TenantId): Record<Space, number> {
+    const countIn = (reader: StateReader): number => reader.#current().tables.expiredCounts.of(tenantId)
     return { value: countIn(this), cache: this.cache === this ? 0 : countIn(this.cache) }
   }
 
   /** Stored events after `afterEventId`, in order. At most `countMax`, with about `sizeBytesMax` bytes of data. Only empty at the end. */
   events(
-    entityId: EntityId,
+    tenantId: TenantId,
     afterEventId: number,
     countMax: number,
     sizeBytesMax = Number.POSITIVE_INFINITY,
   ): StoredEvent[] {
-    return storedEvents(this.#current(), entityId, afterEventId, countMax, sizeBytesMax)
+    return storedEvents(this.#current(), tenantId, afterEventId, countMax, sizeBytesMax)
   }
 
   /** The ID of the newest stored event from `throughMs` or earlier. 0 if there is none. */
-  lastEventThrough(entityId: EntityId, throughMs: number): number {
-    return lastEventThrough(this.#current(), entityId, throughMs)
+  lastEventThrough(tenantId: TenantId, throughMs: number): number {
+    return lastEventThrough(this.#current(), tenantId, throughMs)
   }
 
-  /** Leaves out deleted entities, which lose all their events anyway. */
-  entitiesWithEventsThrough(throughMs: number): EntityId[] {
+  /** Leaves out deleted tenants, which lose all their events anyway. */
+  tenantsWithEventsThrough(throughMs: number): TenantId[] {
     const { eventWindows } = this.#current().tables
-    const isDue = (entityId: EntityId): boolean => hasExpired(eventWindows.committed(entityId), throughMs)
-    return eventWindows.entityIds().filter((one) => isDue(one) && this.entity(one)?.status !== 'deleting')
+    const isDue = (tenantId: TenantId): boolean => hasExpired(eventWindows.committed(tenantId), throughMs)
+    return eventWindows.tenantIds().filter((one) => isDue(one) && this.tenant(one)?.status !== 'deleting')
   }
 
-  eventWindow(entityId: EntityId): EventWindow {
-    return storedWindow(this.#current(), entityId)
+  eventWindow(tenantId: TenantId): EventWindow {
+    return storedWindow(this.#current(), tenantId)
   }
 
   /** The first gap that a subscriber at `position` has not been notified of. */
-  eventLoss(entityId: EntityId, position: number): LostEvents | undefined {
-    return nextLoss(this.#current().lostEvents, entityId, position)
+  eventLoss(tenantId: TenantId, position: number): LostEvents | undefined {
+    return nextLoss(this.#current().lostEvents, tenantId, position)
   }
 
-  subscriberCounts(entityId: EntityId): Omit<SubscribersRow, 'epoch'> {
-    const { total, byMember } = this.#current().tables.subscribers.committed(entityId)
+  subscriberCounts(tenantId: TenantId): Omit<SubscribersRow, 'epoch'> {
+    const { total, byMember } = this.#current().tables.subscribers.committed(tenantId)
     return { total, byMember }
   }
 
   /** Slots acquired in an earlier epoch are invalid. */
-  subscriptionEpoch(entityId: EntityId): number {
-    return this.#current().tables.subscribers.committed(entityId).epoch
+  subscriptionEpoch(tenantId: TenantId): number {
+    return this.#current().tables.subscribers.committed(tenantId).epoch
   }
 
   /** All members that have slots. If a member is no longer in the cluster, its slots must be freed with an empty report. */
@@ -616,7 +616,7 @@ export class StateReader {
     return [...memberIds].sort()
   }
 
-  /** Number of slots that a member has across all entities. */
+  /** Number of slots that a member has across all tenants. */
   slotsOf(memberId: string): number {
     let count = 0
     for (const { byMember } of this.#current().tables.subscribers.committedRows()) count += byMember.get(memberId) ?? 0
@@ -624,5 +624,5 @@ export class StateReader {
   }
 }
 
-const isHalfApplied = ({ isFrozen, tables }: LoadedState, entityId: EntityId): boolean =>
-  !isFrozen && tables.locks.phaseOf(entityId) === 'applying'
+const isHalfApplied = ({ isFrozen, tables }: LoadedState, tenantId: TenantId): boolean =>
+  !isFrozen && tables.locks.phaseOf(tenantId) === 'applying'

@@ -23,47 +23,47 @@ export function keyCountKey(section: number | null): Buffer {
 export const PREFIXES = {
   /** name (ASCII): the applied point, the installed snapshot and lost events. */
   meta: 0x01,
-  /** entityId u32 */
+  /** tenantId u32 */
   entity: 0x02,
   /** keyUuid (UTF-8) */
   apiKey: 0x03,
-  /** entityId u32 */
+  /** tenantId u32 */
   usage: 0x04,
-  /** entityId u32: which events are stored, and the event quota. */
+  /** tenantId u32: which events are stored, and the event quota. */
   eventWindow: 0x05,
-  /** entityId u32 */
+  /** tenantId u32 */
   subscribers: 0x06,
-  /** entityId u32: their number. */
+  /** tenantId u32: their number. */
   lostValues: 0x07,
   /** Nothing: the secret from which tokens are derived. */
   keySecret: 0x08,
-  /** entityId u32: a summary of the remembered results. */
+  /** tenantId u32: a summary of the remembered results. */
   resultMemory: 0x09,
-  /** entityId u32: ended console sessions. */
+  /** tenantId u32: ended console sessions. */
   endedSessions: 0x0a,
-  /** entityId u32: how far the latest large commit is. */
+  /** tenantId u32: how far the latest large commit is. */
   lock: 0x0b,
-  /** entityId u32 | key bytes */
+  /** tenantId u32 | key bytes */
   value: 0x10,
-  /** entityId u32 | key bytes */
+  /** tenantId u32 | key bytes */
   cache: 0x11,
-  /** entityId u32 | expiresAtMs u48 | space u8 | key bytes: empty, for each value or cache entry with a TTL. */
+  /** tenantId u32 | expiresAtMs u48 | space u8 | key bytes: empty, for each value or cache entry with a TTL. */
   expiry: 0x12,
-  /** entityId u32 | revision u48 | key bytes: empty, for each cache entry that can be evicted. */
+  /** tenantId u32 | revision u48 | key bytes: empty, for each cache entry that can be evicted. */
   eviction: 0x13,
-  /** entityId u32 | key bytes: a blob without its content. */
+  /** tenantId u32 | key bytes: a blob without its content. */
   blob: 0x14,
   /** id 16: what a mixed write will do to cache entries. Only in the cache in memory. */
   hold: 0x15,
-  /** entityId u32 | number u32: a part of a large commit, or of its reply. */
+  /** tenantId u32 | number u32: a part of a large commit, or of its reply. */
   staged: 0x17,
   /** The same as for `expiry`: empty, for each hash with a field that expires before its record does. */
   fieldExpiry: 0x19,
-  /** entityId u32 | number u48 */
+  /** tenantId u32 | number u48 */
   event: 0x20,
-  /** entityId u32 | idempotency key 16: a remembered result, in the order in which the keys were created. */
+  /** tenantId u32 | idempotency key 16: a remembered result, in the order in which the keys were created. */
   result: 0x21,
-  /** revision u48 | entityId u32 | isBulk u8: a record of the audit log, with the entity that caused it. */
+  /** revision u48 | tenantId u32 | isBulk u8: a record of the audit log, with the tenant that caused it. */
   audit: 0x22,
 } as const
 
@@ -85,7 +85,7 @@ export function byPrefix<Rule>(rules: ForEachKind<Rule>): ReadonlyMap<number | u
 /** There is only one record with this prefix. */
 export const KEY_SECRET_KEY = Buffer.of(PREFIXES.keySecret)
 
-/** The prefixes that are followed by an entity ID and a key. */
+/** The prefixes that are followed by a tenant ID and a key. */
 export type DataPrefix = typeof PREFIXES.value | typeof PREFIXES.cache | typeof PREFIXES.blob
 
 /** Offset of the caller's own key in the key of a value, cache entry or blob. */
@@ -104,8 +104,8 @@ export interface KeyRange {
   readonly end: Buffer
 }
 
-// The keys of the records that exist once for each entity.
-export const entityKey = keyWithId(PREFIXES.entity)
+// The keys of the records that exist once for each tenant.
+export const tenantKey = keyWithId(PREFIXES.entity)
 export const usageKey = keyWithId(PREFIXES.usage)
 export const eventWindowKey = keyWithId(PREFIXES.eventWindow)
 export const subscribersKey = keyWithId(PREFIXES.subscribers)
@@ -114,7 +114,7 @@ export const resultMemoryKey = keyWithId(PREFIXES.resultMemory)
 export const endedSessionsKey = keyWithId(PREFIXES.endedSessions)
 export const lockKey = keyWithId(PREFIXES.lock)
 
-// All remembered results of an entity, and its ranges in the indexes.
+// All remembered results of a tenant, and its ranges in the indexes.
 export const resultRange = rangeWithId(PREFIXES.result)
 export const expiryRange = rangeWithId(PREFIXES.expiry)
 export const fieldExpiryRange = rangeWithId(PREFIXES.fieldExpiry)
@@ -132,24 +132,24 @@ export function holdKey(id: Uint8Array): Buffer {
   return Buffer.concat([Buffer.of(PREFIXES.hold), id])
 }
 
-export function stagedKey(entityId: number, number: number): Buffer {
-  const bytes = Buffer.concat([idKey(PREFIXES.staged, entityId)], DATA_KEY_OFFSET + 4)
+export function stagedKey(tenantId: number, number: number): Buffer {
+  const bytes = Buffer.concat([idKey(PREFIXES.staged, tenantId)], DATA_KEY_OFFSET + 4)
   bytes.writeUInt32BE(number, DATA_KEY_OFFSET)
   return bytes
 }
 
-/** The events of an entity are numbered consecutively. */
-export function eventKey(entityId: number, number: number): Buffer {
+/** The events of a tenant are numbered consecutively. */
+export function eventKey(tenantId: number, number: number): Buffer {
   const bytes = Buffer.allocUnsafe(11)
   bytes[0] = PREFIXES.event
-  bytes.writeUInt32BE(entityId, 1)
+  bytes.writeUInt32BE(tenantId, 1)
   bytes.writeUIntBE(number, 5, 6)
   return bytes
 }
 
 /** The remembered result of a request. `idempotencyKey` is a UUID version 7. */
-export function resultKey(entityId: number, idempotencyKey: Uint8Array): Buffer {
-  return Buffer.concat([idKey(PREFIXES.result, entityId), idempotencyKey])
+export function resultKey(tenantId: number, idempotencyKey: Uint8Array): Buffer {
+  return Buffer.concat([idKey(PREFIXES.result, tenantId), idempotencyKey])
 }
 
 /** The creation time of a remembered result's idempotency key. */
@@ -166,12 +166,12 @@ export function auditKey(revision: number, source: number): Buffer {
   return bytes
 }
 
-/** A number that identifies an entity and whether its action is a bulk deletion. */
-export function auditSource(entityId: number, isBulk: boolean): number {
-  return entityId * 256 + (isBulk ? 1 : 0)
+/** A number that identifies a tenant and whether its action is a bulk deletion. */
+export function auditSource(tenantId: number, isBulk: boolean): number {
+  return tenantId * 256 + (isBulk ? 1 : 0)
 }
 
-export function entityIdOfAuditSource(source: number): number {
+export function tenantIdOfAuditSource(source: number): number {
   return Math.floor(source / 256)
 }
 
@@ -185,16 +185,16 @@ export function auditRange(revision: number): KeyRange {
   return { start: Buffer.of(PREFIXES.audit), end: auditKey(revision, 0) }
 }
 
-export function dataKey(prefix: DataPrefix, entityId: number, key: Uint8Array): Buffer {
+export function dataKey(prefix: DataPrefix, tenantId: number, key: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(DATA_KEY_OFFSET + key.length)
   bytes[0] = prefix
-  bytes.writeUInt32BE(entityId, 1)
+  bytes.writeUInt32BE(tenantId, 1)
   bytes.set(key, DATA_KEY_OFFSET)
   return bytes
 }
 
-/** The entity ID of any key that starts with a prefix and an entity ID. */
-export function entityIdOfKey(key: Buffer): number {
+/** The tenant ID of any key that starts with a prefix and a tenant ID. */
+export function tenantIdOfKey(key: Buffer): number {
   return key.readUInt32BE(1)
 }
 
@@ -242,7 +242,7 @@ export function evictionKey(revision: number, storeKey: Uint8Array): Buffer {
 /** The store key of the cache entry in an eviction key. */
 export function storeKeyOfEviction(key: Buffer): Buffer {
   assert(key.length >= EVICTION_KEY_OFFSET && key[0] === PREFIXES.eviction, 'not an eviction key')
-  return dataKey(PREFIXES.cache, entityIdOfKey(key), key.subarray(EVICTION_KEY_OFFSET))
+  return dataKey(PREFIXES.cache, tenantIdOfKey(key), key.subarray(EVICTION_KEY_OFFSET))
 }
 
 /** All keys that start with the byte `prefix`. */
@@ -255,9 +255,9 @@ export function wholeRange(): KeyRange {
   return { start: Buffer.of(STORE_PREFIX + 1), end: Buffer.of(0xff) }
 }
 
-/** The keys of an entity that start with `keyPrefix`. */
-export function dataRange(prefix: DataPrefix, entityId: number, keyPrefix: Uint8Array): KeyRange {
-  return rangeOfPrefix(dataKey(prefix, entityId, keyPrefix))
+/** The keys of a tenant that start with `keyPrefix`. */
+export function dataRange(prefix: DataPrefix, tenantId: number, keyPrefix: Uint8Array): KeyRange {
+  return rangeOfPrefix(dataKey(prefix, tenantId, keyPrefix))
 }
 
 /** All keys that start with `start`. The end is the smallest key that is greater than all of them. */
@@ -270,17 +270,17 @@ function rangeOfPrefix(start: Buffer): KeyRange {
   return { start, end }
 }
 
-/** The keys of an entity, if they have its ID after the prefix. */
-export function entityRange(prefix: number, entityId: number): KeyRange {
-  return rangeOfPrefix(idKey(prefix, entityId))
+/** The keys of a tenant, if they have its ID after the prefix. */
+export function tenantRange(prefix: number, tenantId: number): KeyRange {
+  return rangeOfPrefix(idKey(prefix, tenantId))
 }
 
-function rangeWithId(prefix: number): (entityId: number) => KeyRange {
-  return (entityId) => entityRange(prefix, entityId)
+function rangeWithId(prefix: number): (tenantId: number) => KeyRange {
+  return (tenantId) => tenantRange(prefix, tenantId)
 }
 
-function keyWithId(prefix: number): (entityId: number) => Buffer {
-  return (entityId) => idKey(prefix, entityId)
+function keyWithId(prefix: number): (tenantId: number) => Buffer {
+  return (tenantId) => idKey(prefix, tenantId)
 }
 
 function idKey(prefix: number, id: number): Buffer {

@@ -5,7 +5,7 @@ import { bufferOf } from '../base/bytes-map.ts'
 import { InsiError } from '../base/errors.ts'
 import { copyOf } from '../base/kept-bytes.ts'
 import { latin1Of } from '../base/latin1.ts'
-import { PREFIXES, entityIdOfKey, expiryKey, isExpiryKey, isWritableKey } from './keyspace.ts'
+import { PREFIXES, expiryKey, isExpiryKey, isWritableKey, tenantIdOfKey } from './keyspace.ts'
 import type {
   OrderedStore,
   RangeOptions,
@@ -45,8 +45,8 @@ class MemoryStore implements OrderedStore {
   /** The memory for cache entries, their expirations and remembered results. */
   sizeBytes = 0
   resultsBytes = 0
-  /** The memory for the cache entries of each entity, with their expirations. */
-  readonly entityBytes = new Map<number, number>()
+  /** The memory for the cache entries of each tenant, with their expirations. */
+  readonly tenantBytes = new Map<number, number>()
   /** What the last batch has written. */
   lastOps: readonly WriteOp[] = []
 
@@ -90,10 +90,10 @@ class MemoryStore implements OrderedStore {
       this.resultsBytes += deltaBytes
       return
     }
-    const entityId = entityIdOfKey(bufferOf(key))
-    const sizeBytes = (this.entityBytes.get(entityId) ?? 0) + deltaBytes
-    if (sizeBytes > 0) this.entityBytes.set(entityId, sizeBytes)
-    else this.entityBytes.delete(entityId)
+    const tenantId = tenantIdOfKey(bufferOf(key))
+    const sizeBytes = (this.tenantBytes.get(tenantId) ?? 0) + deltaBytes
+    if (sizeBytes > 0) this.tenantBytes.set(tenantId, sizeBytes)
+    else this.tenantBytes.delete(tenantId)
   }
 
   /** Cheap, because the tree only copies the nodes that change afterward. */
@@ -198,7 +198,7 @@ class TreeIterator implements StoreIterator {
   }
 }
 
-/** The memory that a record needs. 0 for those that clients cannot multiply, because there is one for each entity. */
+/** The memory that a record needs. 0 for those that clients cannot multiply, because there is one for each tenant. */
 function memoryOf(key: Uint8Array, value: { readonly length: number } | undefined): number {
   if (value === undefined) return 0
   // The order of use has a second copy of the key.
@@ -253,11 +253,11 @@ export class ReplaceableMemoryStore implements ReplaceableStore {
     return this.#replacement?.sizeBytes ?? 0
   }
 
-  /** The entity whose cache entries need the most memory. Undefined if there are none. */
-  largestEntityId(isIncluded: (entityId: number) => boolean): number | undefined {
+  /** The tenant whose cache entries need the most memory. Undefined if there are none. */
+  largestTenantId(isIncluded: (tenantId: number) => boolean): number | undefined {
     let [largest, largestBytes]: [number | undefined, number] = [undefined, 0]
-    for (const [entityId, sizeBytes] of this.#current.entityBytes) {
-      if (sizeBytes > largestBytes && isIncluded(entityId)) [largest, largestBytes] = [entityId, sizeBytes]
+    for (const [tenantId, sizeBytes] of this.#current.tenantBytes) {
+      if (sizeBytes > largestBytes && isIncluded(tenantId)) [largest, largestBytes] = [tenantId, sizeBytes]
     }
     return largest
   }

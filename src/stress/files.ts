@@ -1,9 +1,9 @@
-// Uploads, replaces and downloads the files of an entity, and checks that each has the content of its latest upload.
+// Uploads, replaces and downloads the files of a tenant, and checks that each has the content of its latest upload.
 import { buffer } from 'node:stream/consumers'
-import type { TenantContext } from './entities.ts'
 import { violation } from './guarantees.ts'
 import type { RecordedOperation, Violation } from './guarantees.ts'
 import type { Due } from './sender.ts'
+import type { TenantContext } from './tenants.ts'
 
 const FILES_PER_TENANT = 8
 

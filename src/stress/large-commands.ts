@@ -2,9 +2,9 @@
 // behave like a single counter.
 import { delay } from '../base/clock.ts'
 import { CounterHistory } from './counter-history.ts'
-import { createEntity } from './entities.ts'
-import type { RunContext } from './entities.ts'
 import { violation } from './guarantees.ts'
+import { createTenant } from './tenants.ts'
+import type { RunContext } from './tenants.ts'
 
 const KEY_COUNT = 4_200
 const READS_PER_WRITE = 10
@@ -47,7 +47,7 @@ export async function probeLargeCommands(context: RunContext, signal: AbortSigna
   }
   let apiKey: string | null = null
   while (!signal.aborted) {
-    apiKey ??= await createEntity(context, 'large')
+    apiKey ??= await createTenant(context, 'large')
     if (apiKey === null) continue
     const write = send(apiKey, true)
     for (let count = 0; count < READS_PER_WRITE && !signal.aborted; count++) {

@@ -1,10 +1,10 @@
 // Checks a value and a cache entry that transactions always set to the same number, which only grows. If they are atomic and isolated, the
 // two behave like one key: once a response has shown a number in either, no later read finds a lower one in either.
 import { RealTimeOrder } from '../check/real-time-order.ts'
-import { STORE_NAMES } from './entities.ts'
-import type { StoreName } from './entities.ts'
 import { violation } from './guarantees.ts'
 import type { RecordedOperation, Violation } from './guarantees.ts'
+import { STORE_NAMES } from './tenants.ts'
+import type { StoreName } from './tenants.ts'
 
 /** The numbers that a response has shown. 0 means that the key was missing. */
 export type Halves = Partial<Record<StoreName, number>>

@@ -1,10 +1,10 @@
-// Changes a value and a cache entry of an entity in one transaction, and reads them in the meantime and right afterward.
+// Changes a value and a cache entry of a tenant in one transaction, and reads them in the meantime and right afterward.
 import type { AdminClient } from '../client/admin-client.ts'
-import { CACHE_TTL_MS } from './entities.ts'
-import type { StoreName, TenantContext } from './entities.ts'
 import { PairHistory } from './pair-history.ts'
 import type { Halves } from './pair-history.ts'
 import type { Due } from './sender.ts'
+import { CACHE_TTL_MS } from './tenants.ts'
+import type { StoreName, TenantContext } from './tenants.ts'
 
 const KEY = 'pair'
 const GET_VALUE = { op: 'get', key: KEY } as const

@@ -1,16 +1,16 @@
-// Checks quotas and rate limits while the load runs, using separate entities.
+// Checks quotas and rate limits while the load runs, using separate tenants.
 import { delay } from '../base/clock.ts'
 import { RateExcess } from '../check/rate-excess.ts'
-import { createEntity, deleteEntity } from './entities.ts'
-import type { RunContext } from './entities.ts'
 import { violation } from './guarantees.ts'
 import type { RecordedOperation } from './guarantees.ts'
+import { createTenant, deleteTenant } from './tenants.ts'
+import type { RunContext } from './tenants.ts'
 
 const QUOTA_BYTES = 20_000
 const QUOTA_VALUE_BYTES_MAX = 4_000
 const QUOTA_PAUSE_MS = 3_000
 
-/** Of the entity that probeRates() gets. */
+/** Of the tenant that probeRates() gets. */
 export const RATE_LIMIT = 10
 /** Each loop sends a request every `RATE_PAUSE_MS`. Together, they send four times the limit. */
 const RATE_LOOPS = 2
@@ -18,7 +18,7 @@ const RATE_PAUSE_MS = 50
 /** While the leader is slow or changing, all nodes together may allow twice as much. See "Rate limits" in docs/architecture/limits.md. */
 const RATE_TOLERANCE = 2
 
-/** Fills new entities up to their quota. Each write must be accepted if it fits, and rejected if it does not. */
+/** Fills new tenants up to their quota. Each write must be accepted if it fits, and rejected if it does not. */
 export async function probeQuotas(context: RunContext, signal: AbortSignal): Promise<void> {
   const { clock } = context.sender
   while (!signal.aborted) {
@@ -29,7 +29,7 @@ export async function probeQuotas(context: RunContext, signal: AbortSignal): Pro
 
 async function fillOnce(context: RunContext): Promise<void> {
   const { sender, random } = context
-  const apiKey = await createEntity(context, 'quota', { diskBytes: QUOTA_BYTES })
+  const apiKey = await createTenant(context, 'quota', { diskBytes: QUOTA_BYTES })
   if (apiKey === null) return
   const writes: RecordedOperation[] = []
   let usedBytes = 0
@@ -55,10 +55,10 @@ async function fillOnce(context: RunContext): Promise<void> {
     if (!isAccepted || !fits) break
     usedBytes += sizeBytes
   }
-  await deleteEntity(context, apiKey)
+  await deleteTenant(context, apiKey)
 }
 
-/** Exceeds an entity's rate limit. In any t seconds, at most limit · t + limit requests can be allowed, or twice that during faults. */
+/** Exceeds a tenant's rate limit. In any t seconds, at most limit · t + limit requests can be allowed, or twice that during faults. */
 export async function probeRates({ sender }: RunContext, apiKey: string, signal: AbortSignal): Promise<void> {
   const { clock, scorecard } = sender
   const limit = RATE_TOLERANCE * RATE_LIMIT

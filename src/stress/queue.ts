@@ -1,10 +1,10 @@
-// Uses a list and a sorted set as a queue while the load runs, in a separate entity.
+// Uses a list and a sorted set as a queue while the load runs, in a separate tenant.
 import { delay } from '../base/clock.ts'
 import type { Reply } from '../client/redis-client.ts'
-import type { RunContext } from './entities.ts'
 import { violation } from './guarantees.ts'
 import { PADDING, QUEUE_LENGTH, QueueHistory, numberOf } from './queue-history.ts'
 import type { Contents } from './queue-history.ts'
+import type { RunContext } from './tenants.ts'
 
 const LOOPS = 2
 const PAUSE_MS = 300

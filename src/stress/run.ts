@@ -1,4 +1,4 @@
-// One run of fwit-t: starts the cluster, creates the entities, runs the load, checks everything that is stored, and cleans up.
+// One run of fwit-t: starts the cluster, creates the tenants, runs the load, checks everything that is stored, and cleans up.
 import { setMaxListeners } from 'node:events'
 import { Readable } from 'node:stream'
 import { must } from '../base/assert.ts'
@@ -6,16 +6,14 @@ import type { Clock } from '../base/clock.ts'
 import { delay } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import { RealTimeOrder } from '../check/real-time-order.ts'
-import type { LimitChanges } from '../client/entities.ts'
 import { ClientError } from '../client/errors.ts'
+import type { LimitChanges } from '../client/tenants.ts'
 import type { ClusterStatus } from '../contract/cluster-view.ts'
 import { Tenant } from './tenant.ts'
 import { Sender } from './sender.ts'
 import type { TestedCluster } from './sender.ts'
 import { Chaos } from './chaos.ts'
 import { ValueTexts, keyWeights, weightedChoice, runLoad } from './load.ts'
-import { createEntity, deleteEntities } from './entities.ts'
-import type { RunContext } from './entities.ts'
 import { violation, Scorecard } from './guarantees.ts'
 import type { RecordedOperation } from './guarantees.ts'
 import { probeLargeCommands } from './large-commands.ts'
@@ -24,6 +22,8 @@ import type { MeasuredKind } from './measurements.ts'
 import { RATE_LIMIT, probeQuotas, probeRates } from './probes.ts'
 import { Queue } from './queue.ts'
 import { TemporaryCluster } from './temporary-cluster.ts'
+import { createTenant, deleteTenants } from './tenants.ts'
+import type { RunContext } from './tenants.ts'
 
 export interface RunOptions {
   /** Null: start a temporary cluster with `clusterSize` nodes. */
@@ -64,7 +64,7 @@ const TARGET_TIMEOUT_MS = 5_000
 const POLL_MS = 200
 const STATUS_TIMEOUT_MS = 1_000
 const SECOND_MS = 1_000
-/** For creating and checking entities. */
+/** For creating and checking tenants. */
 const A_FEW_AT_A_TIME = { concurrency: 8 }
 
 export class StressRun {
@@ -110,11 +110,11 @@ export class StressRun {
       await this.#begin(context, ending)
       if (!ending.aborted) await this.#test(context, { ending, leaving })
     } finally {
-      const hasEntities = this.phase !== 'starting'
+      const hasTenants = this.phase !== 'starting'
       this.phase = 'cleaning'
       context.sender.close()
       if (this.#cluster !== null) await this.#cluster.destroy()
-      else if (hasEntities) await this.#deleteEntities(target)
+      else if (hasTenants) await this.#deleteTenants(target)
       this.phase = 'done'
     }
   }
@@ -182,8 +182,8 @@ export class StressRun {
     const { clock } = this.#parts
     this.phase = 'creating'
     const tenants = await this.#createTenants(context)
-    const queue = new Queue(context, context.sender.hasRedis ? await requireEntity(context, 'queue') : null)
-    const rateKey = await requireEntity(context, 'rate', { dataRequestsPerSecond: RATE_LIMIT })
+    const queue = new Queue(context, context.sender.hasRedis ? await requireTenant(context, 'queue') : null)
+    const rateKey = await requireTenant(context, 'rate', { dataRequestsPerSecond: RATE_LIMIT })
     const subscribed = new AbortController()
     setMaxListeners(0, subscribed.signal)
     const subscribers = tenants.map(({ topic }) => topic.subscribe(subscribed.signal))
@@ -220,7 +220,7 @@ export class StressRun {
     }
     const names = Array.from({ length: entityCount }, (_, at) => `tenant-${at + 1}`)
     const create = async (name: string): Promise<Tenant> =>
-      new Tenant({ ...shared, name, apiKey: await requireEntity(context, name) })
+      new Tenant({ ...shared, name, apiKey: await requireTenant(context, name) })
     return Readable.from(names).map(create, A_FEW_AT_A_TIME).toArray()
   }
 
@@ -278,17 +278,17 @@ export class StressRun {
     this.scorecard.broken(violation('recovery', message))
   }
 
-  async #deleteEntities(target: TestedCluster): Promise<void> {
+  async #deleteTenants(target: TestedCluster): Promise<void> {
     const context = this.#connect(target)
-    if (!(await deleteEntities(context))) {
+    if (!(await deleteTenants(context))) {
       this.remains = `Some tenants could not be deleted. Their names start with ${this.#prefix}`
     }
     context.sender.close()
   }
 }
 
-async function requireEntity(context: RunContext, name: string, limits?: LimitChanges): Promise<string> {
-  const apiKey = await createEntity(context, name, limits)
+async function requireTenant(context: RunContext, name: string, limits?: LimitChanges): Promise<string> {
+  const apiKey = await createTenant(context, name, limits)
   if (apiKey === null) throw new SetupError('Could not create a tenant: the cluster did not respond')
   return apiKey
 }

@@ -223,7 +223,7 @@ function failureOf({ cause, message }: Error, { command, url }: RedisCall, isSen
     return fail(command[0] === 'GET' ? 'CONNECTION_LOST' : 'OUTCOME_UNKNOWN')
   }
   if (isErrorReply(cause, 'loading', 'tryAgain')) return fail('NO_LEADER')
-  // The entities under load have no quotas, so only a full disk rejects their writes.
+  // The tenants under load have no quotas, so only a full disk rejects their writes.
   if (isErrorReply(cause, 'noRoom')) return fail('DISK_FULL')
   return fail(isErrorReply(cause, 'outcomeUnknown') ? 'OUTCOME_UNKNOWN' : 'UNEXPECTED_ANSWER')
 }

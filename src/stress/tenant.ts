@@ -1,11 +1,9 @@
-// An entity under load: runs operations on its keys and events, and passes each response to the checkers.
+// A tenant under load: runs operations on its keys and events, and passes each response to the checkers.
 import { delay } from '../base/clock.ts'
 import type { AdminClient } from '../client/admin-client.ts'
 import type { Reply } from '../client/redis-client.ts'
 import type { StoredValue } from '../client/stored-entry.ts'
 import { CounterHistory } from './counter-history.ts'
-import { CACHE_TTL_MS, STORE_NAMES } from './entities.ts'
-import type { StoreName, TenantContext } from './entities.ts'
 import { Files } from './files.ts'
 import { violation } from './guarantees.ts'
 import type { RecordedOperation, PromiseName, Violation } from './guarantees.ts'
@@ -13,6 +11,8 @@ import { KeyHistory } from './key-history.ts'
 import type { ReadResult, KeyCall } from './key-history.ts'
 import { Pair } from './pair.ts'
 import type { Due } from './sender.ts'
+import { CACHE_TTL_MS, STORE_NAMES } from './tenants.ts'
+import type { StoreName, TenantContext } from './tenants.ts'
 import { Topic } from './topic.ts'
 
 const INCREMENT_MAX = 9

@@ -4,8 +4,8 @@ import type { Timer } from '../base/clock.ts'
 import type { InsiEvent, Subscription } from '../client/events.ts'
 import type { Due } from './sender.ts'
 import { EventHistory } from './event-history.ts'
-import type { TenantContext } from './entities.ts'
 import type { Violation } from './guarantees.ts'
+import type { TenantContext } from './tenants.ts'
 
 /**
  * If the subscriber is this far behind, no more events are published. They would fill the memory, and the cluster could delete them before

@@ -1,7 +1,7 @@
 // Finds problems in a query of an alert or a dashboard, as far as the catalog of series allows.
 import { Registry, collectDefaultMetrics } from 'prom-client'
 import { RECONCILER_SERIES } from '../../src/metrics/reconciler-metrics.ts'
-import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
+import { PER_TENANT_SERIES, SERIES } from '../../src/metrics/catalog.ts'
 import type { Series } from '../../src/metrics/series.ts'
 
 /** Labels that Prometheus and its operator add to every series. */
@@ -38,7 +38,7 @@ function knownSeries(): Map<string, KnownSeries> {
   const known = new Map(OTHERS.map(([name, labels]): [string, KnownSeries] => [name, { kind: 'any', labels }]))
   for (const [name, { labels, type }] of Object.entries<Series>({
     ...SERIES,
-    ...ENTITY_SERIES,
+    ...PER_TENANT_SERIES,
     ...RECONCILER_SERIES,
   })) {
     addSeries(known, name, type, labels)

@@ -194,7 +194,7 @@ describe('a part that is passed to the node with the earlier parts', () => {
     expect(refused.headers.get('X-Disk-Usage-Limit')).toBe('10000')
   })
 
-  test('is not added for another entity, or for a token that may not upload the type of the file', async () => {
+  test('is not added for another tenant, or for a token that may not upload the type of the file', async () => {
     await append('node0', 'passed', 0)
     expect(await (await append('node2', 'passed', 4_000, headers())).json()).toEqual({ received_bytes: 0 })
     await cluster.call('node2', '/db/api/v1/blob/cancel', { body: { key: 'passed' } })

@@ -63,18 +63,18 @@ test('it also keeps them while its nodes are killed, paused and disconnected', a
   expect(await readdir(directory)).toEqual([])
 })
 
-test('Ctrl-C ends the test of an existing cluster with a summary, and leaves no entities behind', async () => {
+test('Ctrl-C ends the test of an existing cluster with a summary, and leaves no tenants behind', async () => {
   const cluster = await ProcessCluster.running(1, { hasRedis: true })
   try {
     const { privatePort, publicPort, redisPort } = cluster.node('node0')
     const urls = ['--target', `http://127.0.0.1:${publicPort}`, '--private', `http://127.0.0.1:${privatePort}`]
     const redis = ['--redis', `redis://127.0.0.1:${redisPort}`]
     const { child, summary } = start(...urls, ...redis, '--key', cluster.rootKey, '--duration', '10m')
-    const entities = async (): Promise<readonly { readonly status: string }[]> => {
+    const tenants = async (): Promise<readonly { readonly status: string }[]> => {
       const answer = await cluster.call('node0', '/db/api/v1/admin/insight/entities', { private: true })
       return (answer.json() as { entities: { status: string }[] | null }).entities ?? []
     }
-    await eventually('the load has started', async () => ((await entities()).length > 5 ? true : undefined))
+    await eventually('the load has started', async () => ((await tenants()).length > 5 ? true : undefined))
     await eventually('Redis clients have changed keys and counters', async () => {
       const { text } = await cluster.call('node0', '/metrics', { private: true })
       const hasSent = (command: string): boolean => new RegExp(`command="${command}",result="ok"} [1-9]`).test(text)
@@ -83,7 +83,7 @@ test('Ctrl-C ends the test of an existing cluster with a summary, and leaves no 
     child.kill('SIGINT')
     expect(await summary).toMatchObject({ kept: true, violations: [] })
     expect(await exitCode(child)).toBe(0)
-    expect((await entities()).filter(({ status }) => status === 'active')).toEqual([])
+    expect((await tenants()).filter(({ status }) => status === 'active')).toEqual([])
   } finally {
     await cluster.destroy()
   }

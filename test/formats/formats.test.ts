@@ -7,7 +7,7 @@ import { systemRandom } from '../../src/base/random.ts'
 import { PREVIOUS_RELEASE } from '../../src/config/previous-release.ts'
 import { markOutdatedLog } from '../../src/recovery/legacy/outdated-log.ts'
 import { NodeIdentity } from '../../src/replication/identity/identity.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { PREFIXES, dataKey, expiryKey } from '../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../src/storage/leveldb/replaceable-level-store.ts'
@@ -143,7 +143,7 @@ test.each(THOROUGH)('%s: a repair keeps everything that is intact', async (commi
   await unpack(cluster, home, 'stopped')
   const stores = await ReplaceableLevelStore.open(cluster.dataOf('node0', 'state'))
   // An entry of the expiration index that no key has.
-  const key = expiryKey(1, dataKey(PREFIXES.value, ROOT_ENTITY_ID, Buffer.from('x')))
+  const key = expiryKey(1, dataKey(PREFIXES.value, ROOT_TENANT_ID, Buffer.from('x')))
   await stores.current().batch([{ type: 'put', key, value: Buffer.alloc(0) }], { sync: true })
   await stores.close()
   expect(await cluster.insid('repair', '--as', 'node0', '--confirm', 'node0')).toMatchObject({ code: 0 })

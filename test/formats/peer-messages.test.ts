@@ -12,6 +12,11 @@ import type { SentMessage } from './peer-messages.ts'
 
 const FILES = await readdir(import.meta.dirname, { recursive: true })
 
+/** The names of fields are not sent, so they can change. */
+const CURRENT_NAMES: Record<string, string> = { entityId: 'tenantId' }
+const withCurrentNames = (text: string): string =>
+  text.replaceAll(/(?<=")\w+(?=":)/g, (name) => CURRENT_NAMES[name] ?? name)
+
 test.each(FILES.filter((name) => name.endsWith('executor-messages.json')))('%s', async (file) => {
   expectExecutorMessages(JSON.parse(await readFile(path.join(import.meta.dirname, file), 'utf8')) as ExecutorMessages)
 })
@@ -21,7 +26,7 @@ test.each(FILES.filter((name) => name.endsWith('peer-messages.json')))('%s', asy
   expect(sent.length).toBeGreaterThan(20)
   for (const { bytes, kind, text } of sent) {
     const message = must(decodePeerMessage(Buffer.from(bytes, 'hex')), kind)
-    expect([kind, JSON.parse(stableText(message))]).toMatchObject([kind, JSON.parse(text)])
+    expect([kind, JSON.parse(stableText(message))]).toMatchObject([kind, JSON.parse(withCurrentNames(text))])
     // A field that was added since must have the value that is not written.
     expect([kind, Buffer.from(encodePeerMessage(message)).toString('hex')]).toEqual([kind, bytes])
   }

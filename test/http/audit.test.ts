@@ -189,7 +189,7 @@ test('so does a backup, which contains its own record', async () => {
 
 test('no audited route is missing here', () => {
   const audited = ROUTES.filter((route) => route.audited === true).map(({ name }) => name)
-  // entity-restore.test.ts has a backup, and checks its record.
+  // tenant-restore.test.ts has a backup, and checks its record.
   expect(audited.filter((name) => !tried.has(name))).toEqual(['admin.entity.restore'])
 })
 
@@ -215,7 +215,7 @@ test('a repeated request has one record, and rejected ones and reads have none',
   expect((await page()).records.length).toBe(before + 1)
 })
 
-test('pages are newest first, and filters for entity, action and age can be combined', async () => {
+test('pages are newest first, and filters for tenant, action and age can be combined', async () => {
   const owner = await node.createKey('filtered')
   for (const name of ['one', 'two', 'three']) await call('key.create', owner, { name, permissions: ['read'] })
   const first = await page({ entity: 'filtered', action: 'key', limit: 2 })

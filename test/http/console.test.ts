@@ -116,17 +116,17 @@ test.each([
   }
 })
 
-test('root can act for an entity, but only while the session of root lasts', async () => {
-  const forEntity = { authorization: `session:${key}` }
+test('root can act for a tenant, but only while the session of root lasts', async () => {
+  const forTenant = { authorization: `session:${key}` }
   const cookie = await signIn(ROOT_KEY)
-  expect((await ask(cookie, '/db/api/v1/keys/own', forEntity)).json()).toMatchObject({ entity: 'the pet shop' })
+  expect((await ask(cookie, '/db/api/v1/keys/own', forTenant)).json()).toMatchObject({ entity: 'the pet shop' })
   const other = await node.createKey('another tenant')
-  expect((await ask(await signIn(other), '/db/api/v1/keys/own', forEntity)).status).toBe(401)
-  expect((await ask('', '/db/api/v1/keys/own', forEntity)).status).toBe(401)
+  expect((await ask(await signIn(other), '/db/api/v1/keys/own', forTenant)).status).toBe(401)
+  expect((await ask('', '/db/api/v1/keys/own', forTenant)).status).toBe(401)
   const [pair = ''] = cookie.split(';')
   const signOut = { headers: { authorization: 'session', cookie: pair }, method: 'DELETE' }
   expect((await node.call('private', SESSION, signOut)).status).toBe(204)
-  expect((await ask(cookie, '/db/api/v1/keys/own', forEntity)).status).toBe(401)
+  expect((await ask(cookie, '/db/api/v1/keys/own', forTenant)).status).toBe(401)
 })
 
 test('only the console can use the data on the private listener', async () => {

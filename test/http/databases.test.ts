@@ -144,7 +144,7 @@ test('the audit log shows the database and the prefix of a deletion', async () =
   expect(text).toContain('"db":3')
 })
 
-test('a restored entity has all databases', async () => {
+test('a restored tenant has all databases', async () => {
   const { key } = await root.entities.create('saved')
   const stores = (of: string) => [root.withKey(of).values, root.withKey(of).cache]
   await Promise.all(stores(key).map((store) => fill(store, 3)))

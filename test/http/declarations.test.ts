@@ -1,4 +1,4 @@
-// Declared entities and chosen keys on one node: admin/api/ensure, and every way to use such a key.
+// Declared tenants and chosen keys on one node: admin/api/ensure, and every way to use such a key.
 import { createHmac } from 'node:crypto'
 import type { AdminClient } from '../../src/client/admin-client.ts'
 import { parseConfig } from '../../src/config/load.ts'
@@ -28,8 +28,8 @@ async function stop(): Promise<void> {
 beforeEach(() => start())
 afterEach(stop)
 
-/** The name of the key's entity, or the code of the error. */
-const entityOf = (key: string): Promise<unknown> =>
+/** The name of the key's tenant, or the code of the error. */
+const tenantOf = (key: string): Promise<unknown> =>
   root
     .withKey(key)
     .keys.own()
@@ -51,13 +51,13 @@ test('repeating a declaration returns the same key, and writes nothing', async (
   expect(limits).toMatchObject({ diskBytes: 5_000, memoryBytes: 7, subscribers: null, eventsPerDay: 250_000_000 })
 })
 
-test('concurrent declarations create one entity', async () => {
+test('concurrent declarations create one tenant', async () => {
   const all = await Promise.all(Array.from({ length: 8 }, () => root.entities.ensure('shop')))
   expect(new Set(all.map(({ key }) => key)).size).toBe(1)
   expect(all.filter(({ outcome }) => outcome === 'created')).toHaveLength(1)
 })
 
-test('an entity that was created in another way is only taken over by its ID', async () => {
+test('a tenant that was created in another way is only taken over by its ID', async () => {
   const { key } = await root.entities.create('shop')
   const { keyUuid: id } = await root.insight.entity(key)
   await expect(root.entities.ensure('shop')).rejects.toMatchObject(refusal('ENTITY_NOT_DECLARED', id))
@@ -71,10 +71,10 @@ test('an entity that was created in another way is only taken over by its ID', a
   await root.entities.ensure('blog')
   await expect(root.entities.ensure('blog', { id })).rejects.toMatchObject(refusal('ENTITY_AMBIGUOUS'))
   await root.entities.ensure('store', { id })
-  expect(await entityOf(key)).toBe('store')
+  expect(await tenantOf(key)).toBe('store')
 })
 
-test('an entity stays declared when its own key is rotated, also with the former ID', async () => {
+test('a tenant stays declared when its own key is rotated, also with the former ID', async () => {
   const { id, key } = await root.entities.ensure('shop', {})
   const rotated = await root.withKey(key).keys.rotate(key, { overlapMs: 0 })
   expect(await root.entities.ensure('shop', { id })).toMatchObject({ key: rotated.key, outcome: 'unchanged' })
@@ -109,7 +109,7 @@ test('a replaced chosen key works until its overlap ends, or until it is deleted
   const choose = (apiKey: string | null, keyOverlapMs = 3_600_000) =>
     root.entities.ensure('shop', { apiKey, keyOverlapMs })
   const valid = async () =>
-    (await Promise.all(['a', 'b', 'c', 'd'].map(async (key) => ((await entityOf(key)) === 'shop' ? key : '')))).join('')
+    (await Promise.all(['a', 'b', 'c', 'd'].map(async (key) => ((await tenantOf(key)) === 'shop' ? key : '')))).join('')
   await choose('a')
   const redis = await node.connect('a')
   for (const key of ['b', 'c', 'd', 'a']) await choose(key)
@@ -143,25 +143,25 @@ test('changing a chosen key without an overlap revokes the old one, also on open
   const redis = await node.connect('one')
   expect(await root.entities.ensure('shop')).toMatchObject({ key: generated, outcome: 'unchanged' })
   await root.entities.ensure('shop', { apiKey: 'two' })
-  expect(await Promise.all(['one', 'two', generated].map(entityOf))).toEqual(['AUTHENTICATION_FAILED', 'shop', 'shop'])
+  expect(await Promise.all(['one', 'two', generated].map(tenantOf))).toEqual(['AUTHENTICATION_FAILED', 'shop', 'shop'])
   expect(await redis.send('GET', 'k')).toBeInstanceOf(Error)
   await root.entities.ensure('shop', { apiKey: 'one' })
-  expect(await entityOf('one')).toBe('shop')
+  expect(await tenantOf('one')).toBe('shop')
   await root.entities.ensure('shop', { apiKey: null })
-  expect(await entityOf('one')).toBe('AUTHENTICATION_FAILED')
+  expect(await tenantOf('one')).toBe('AUTHENTICATION_FAILED')
 })
 
 test('the line break at the end of a file is not part of a key', async () => {
   expect(await root.entities.ensure('shop', { apiKey: 'one\r\n' })).toMatchObject({ key: 'one' })
-  expect(await Promise.all(['one', 'one\n'].map(entityOf))).toEqual(['shop', 'shop'])
+  expect(await Promise.all(['one', 'one\n'].map(tenantOf))).toEqual(['shop', 'shop'])
 })
 
-test('the ID of a chosen key does not delete its entity, and a key is not taken for an ID', async () => {
+test('the ID of a chosen key does not delete its tenant, and a key is not taken for an ID', async () => {
   await root.entities.ensure('shop', { apiKey: STRONG })
   const [, chosen] = await root.withKey(STRONG).keys.list()
   await expect(root.entities.delete(chosen!.id)).rejects.toMatchObject(refusal('INVALID_TARGET_KEY', 'chosen key'))
   await expect(root.entities.ensure('shop', { id: STRONG })).rejects.toMatchObject(refusal('INVALID_FIELD'))
-  expect(await entityOf(STRONG)).toBe('shop')
+  expect(await tenantOf(STRONG)).toBe('shop')
 })
 
 test('a node that may have missed the first chosen key does not refuse it', async () => {
@@ -169,13 +169,13 @@ test('a node that may have missed the first chosen key does not refuse it', asyn
   expect((await node.http.call('public', '/db/api/v1/ping', { token: STRONG })).status).toBe(503)
 })
 
-test('two entities cannot share a key, until one is deleted', async () => {
+test('two tenants cannot share a key, until one is deleted', async () => {
   await root.entities.ensure('shop', { apiKey: 'one' })
   const other = () => root.entities.ensure('blog', { apiKey: 'one' })
   await expect(other()).rejects.toMatchObject(refusal('CHOSEN_KEY_IN_USE', 'shop'))
   await root.entities.delete('one')
   expect(await other()).toMatchObject({ outcome: 'created' })
-  expect(await entityOf('one')).toBe('blog')
+  expect(await tenantOf('one')).toBe('blog')
   expect(await root.entities.ensure('shop')).toMatchObject({ outcome: 'created' })
 })
 
@@ -201,15 +201,15 @@ test('tokens and links of a chosen key are not signed with its text, and end wit
   const { key: signer } = (await signingKeyFor(STRONG)).json() as { readonly key: string }
   const [header, claims, signature] = token.split('.')
   expect(createHmac('sha256', signer).update(`${header}.${claims}`).digest('base64url')).toBe(signature)
-  expect([await entityOf(token), await (await fetch(link)).text()]).toEqual(['shop', 'picture'])
+  expect([await tenantOf(token), await (await fetch(link)).text()]).toEqual(['shop', 'picture'])
   for (const other of [token, generated, ROOT_KEY]) expect((await signingKeyFor(other)).status).toBe(403)
   await root.entities.ensure('shop', { apiKey: null })
   await root.entities.ensure('shop', { apiKey: STRONG })
-  for (const ended of [token, signer]) expect(await entityOf(ended)).toBe('AUTHENTICATION_FAILED')
+  for (const ended of [token, signer]) expect(await tenantOf(ended)).toBe('AUTHENTICATION_FAILED')
   expect((await fetch(link)).status).toBe(401)
 })
 
-test('a chosen key is in no link, and cannot be rotated or deleted by its entity', async () => {
+test('a chosen key is in no link, and cannot be rotated or deleted by its tenant', async () => {
   const apiKey = 'with.two.dots'
   await root.entities.ensure('shop', { apiKey })
   const { keys } = root.withKey(apiKey)
@@ -242,16 +242,16 @@ test('after a restore with another instance secret, a known key is returned and 
   await loseTokenSecret(node.http)
   for (const knownKey of [other, `${key.slice(0, 30)}${'A'.repeat(key.length - 30)}`])
     expect([key, knownKey]).not.toContain((await root.entities.ensure('shop', { knownKey })).key)
-  expect(await entityOf(token)).toBe('AUTHENTICATION_FAILED')
+  expect(await tenantOf(token)).toBe('AUTHENTICATION_FAILED')
   expect((await root.entities.ensure('shop', { knownKey: key })).key).toBe(key)
   const { appliedIndex } = node.http.state.reader
-  expect([await entityOf(token), (await root.entities.ensure('shop')).key]).toEqual(['shop', key])
+  expect([await tenantOf(token), (await root.entities.ensure('shop')).key]).toEqual(['shop', key])
   expect(node.http.state.reader.appliedIndex).toBe(appliedIndex)
   await root.withKey(key).keys.rotate(key, { overlapMs: 0 })
-  expect(await Promise.all([key, token].map(entityOf))).toEqual(['AUTHENTICATION_FAILED', 'AUTHENTICATION_FAILED'])
+  expect(await Promise.all([key, token].map(tenantOf))).toEqual(['AUTHENTICATION_FAILED', 'AUTHENTICATION_FAILED'])
 })
 
-test("an owner is not among root's keys, and does not pass to a new entity with the name", async () => {
+test("an owner is not among root's keys, and does not pass to a new tenant with the name", async () => {
   const { key } = await root.entities.ensure('shop', { owner: 'team' })
   const redis = await node.connect(ROOT_KEY)
   expect([await root.values.iterate(''), await root.values.databases(''), await redis.send('KEYS', '*')]).toEqual([
@@ -265,7 +265,7 @@ test("an owner is not among root's keys, and does not pass to a new entity with 
   expect(await root.insight.entity((await root.entities.ensure('shop')).key)).toMatchObject({ owner: '' })
 })
 
-test('while an entity is revoked, none of its keys, tokens and connections work', async () => {
+test('while a tenant is revoked, none of its keys, tokens and connections work', async () => {
   const { key } = await root.entities.ensure('shop')
   const { key: other } = await root.entities.ensure('blog')
   await root.entities.ensure('shop', { apiKey: STRONG })
@@ -285,11 +285,11 @@ test('while an entity is revoked, none of its keys, tokens and connections work'
     .catch((error: unknown) => error)
   expect(await root.entities.ensure('shop', { revoked: true })).toMatchObject({ outcome: 'updated' })
   await root.entities.ensure('shop')
-  expect(await Promise.all([other, ...all].map(entityOf))).toEqual(['blog', ...all.map(() => 'AUTHENTICATION_FAILED')])
+  expect(await Promise.all([other, ...all].map(tenantOf))).toEqual(['blog', ...all.map(() => 'AUTHENTICATION_FAILED')])
   expect(await watched).toBeInstanceOf(Error)
   expect(await redis.send('GET', 'k').catch(() => 'closed')).not.toBe('v')
   await root.entities.ensure('shop', { revoked: false })
-  expect([await values.get('k'), ...(await Promise.all(all.map(entityOf)))]).toEqual(['v', ...all.map(() => 'shop')])
+  expect([await values.get('k'), ...(await Promise.all(all.map(tenantOf)))]).toEqual(['v', ...all.map(() => 'shop')])
   const { records } = await root.insight.audit({ limit: 2 })
   expect(records.map(({ action }) => action)).toEqual(['entity.reinstate', 'entity.revoke'])
 })
@@ -307,17 +307,17 @@ test('ServiceAccounts must be valid and few enough, and they follow a new name',
 test('a new name ends no revocation, and keeps the owner', async () => {
   const { id, key } = await root.entities.ensure('shop', { owner: 'team', revoked: true })
   await expect(root.entities.ensure('store', { id })).rejects.toMatchObject(refusal('PERMISSION_DENIED', 'revoked'))
-  expect(await entityOf(key)).toBe('AUTHENTICATION_FAILED')
+  expect(await tenantOf(key)).toBe('AUTHENTICATION_FAILED')
   await root.entities.ensure('shop', { revoked: false })
   await root.entities.ensure('store', { id })
   expect(await root.insight.entity(key)).toMatchObject({ name: 'store', owner: 'team' })
 })
 
-test('the first request with a key of the configuration waits for its entity', async () => {
+test('the first request with a key of the configuration waits for its tenant', async () => {
   await stop()
   await start('defaultApiKey: mine')
   expect(await (await node.connect('mine')).send('SET', 'k', 'v')).toBe('OK')
-  expect(await Promise.all(['mine', 'other'].map(entityOf))).toEqual(['default', 'AUTHENTICATION_FAILED'])
+  expect(await Promise.all(['mine', 'other'].map(tenantOf))).toEqual(['default', 'AUTHENTICATION_FAILED'])
   await expect(root.entities.ensure('default', { apiKey: null })).rejects.toMatchObject(refusal('PERMISSION_DENIED'))
   expect(await root.entities.ensure('default')).toMatchObject({ outcome: 'unchanged' })
 })
@@ -326,14 +326,14 @@ test('a refused declaration is a problem of the node, which stays ready', async 
   await stop()
   await start('entities: { shop: { apiKey: mine }, blog: }')
   await root.entities.create('shop')
-  expect(await entityOf('mine')).toBe('AUTHENTICATION_FAILED')
+  expect(await tenantOf('mine')).toBe('AUTHENTICATION_FAILED')
   const { health } = node.http.services
   expect(health.problems()).toMatchObject([{ runbook: 'InsiDeclarationRefused', text: expect.stringMatching(/^1 /) }])
   expect(health.readiness().ready).toBe(true)
   expect(await root.entities.ensure('blog')).toMatchObject({ outcome: 'unchanged' })
 })
 
-test('the configuration declares the caches of an entity, which cannot choose others then', async () => {
+test('the configuration declares the caches of a tenant, which cannot choose others then', async () => {
   await stop()
   await start('entities: { argo: { apiKey: mine, cacheDatabases: [0] } }')
   const { settings } = root.withKey('mine')

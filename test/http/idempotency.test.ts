@@ -153,11 +153,11 @@ test('what a request has created or deleted is reported again when it is repeate
   const created = await repeat('keys/create', { name: 'page', permissions: ['read'], ttl_ms: 60_000 })
   const rotated = await repeat('keys/rotate', { key: (created.json() as { id: string }).id, overlap_ms: 0 })
   await repeat('keys/delete', { key: (rotated.json() as { id: string }).id })
-  const entity = (await repeat('admin/api/create', { key_name: 'b' }, ROOT_KEY)).json() as { readonly key: string }
-  const second = (await repeat('alias/set', {}, entity.key)).json() as { readonly alias: string }
+  const record = (await repeat('admin/api/create', { key_name: 'b' }, ROOT_KEY)).json() as { readonly key: string }
+  const second = (await repeat('alias/set', {}, record.key)).json() as { readonly alias: string }
   await repeat('admin/api/delete', { key: second.alias }, ROOT_KEY)
-  await repeat('admin/limits/set', { api_key: entity.key, limits: { subscribers: 1 } }, ROOT_KEY)
-  await repeat('admin/api/delete', { key: entity.key }, ROOT_KEY)
+  await repeat('admin/limits/set', { api_key: record.key, limits: { subscribers: 1 } }, ROOT_KEY)
+  await repeat('admin/api/delete', { key: record.key }, ROOT_KEY)
 })
 
 test('a repeated range deletion continues where the first one stopped, and spares keys that were created after it', async () => {

@@ -1,9 +1,9 @@
 // Requests that never complete, or that take much longer to read than to send, must not affect others.
 import net from 'node:net'
 import {
-  ARRIVING_BYTES_PER_ENTITY_MAX,
+  ARRIVING_BYTES_PER_TENANT_MAX,
   BATCH_COMMANDS_MAX,
-  UNREAD_BYTES_PER_ENTITY_MAX,
+  UNREAD_BYTES_PER_TENANT_MAX,
 } from '../../src/contract/limits.ts'
 import { SMALL_BODY_BYTES_MAX } from '../../src/http/middleware/body.ts'
 import type { LogFields } from '../../src/base/log.ts'
@@ -56,11 +56,11 @@ test('a key whose request bodies never end is refused at its limit, while anothe
   node = await HttpNode.start({ config: SMALLEST })
   const [greedy, other] = [await node.createKey(), await node.createKey()]
   const head = `POST /db/api/v1/set HTTP/1.1\r\nHost: x\r\nAuthorization: ${greedy}\r\nContent-Length: ${6 * MIB}\r\n\r\n`
-  const count = Math.ceil((1.25 * ARRIVING_BYTES_PER_ENTITY_MAX) / (6 * MIB))
+  const count = Math.ceil((1.25 * ARRIVING_BYTES_PER_TENANT_MAX) / (6 * MIB))
   const body = Buffer.alloc(6 * MIB - 1, 'x')
   const parts = Array.from({ length: count }, () => sendPart(head, body))
   const held = (): number => parts.filter(({ received }) => received === '').length
-  await eventually('some are refused', () => (held() * 6 * MIB <= ARRIVING_BYTES_PER_ENTITY_MAX ? true : undefined))
+  await eventually('some are refused', () => (held() * 6 * MIB <= ARRIVING_BYTES_PER_TENANT_MAX ? true : undefined))
   expect(parts.some(({ received }) => received.includes('503'))).toBe(true)
   expect(await isServed(other)).toBe(true)
   for (const { socket } of parts) socket.destroy()
@@ -103,7 +103,7 @@ test('a key that requests more than it reads is refused at its limit', async () 
   const greedy = await node.createKey()
   const body = { key: 'k', value: 'x'.repeat(MIB) }
   expect((await node.call('public', '/db/api/v1/set', { token: greedy, body })).status).toBe(200)
-  const count = (1.25 * UNREAD_BYTES_PER_ENTITY_MAX) / MIB
+  const count = (1.25 * UNREAD_BYTES_PER_TENANT_MAX) / MIB
   const request = `GET /db/api/v1/get?key=k HTTP/1.1\r\nHost: x\r\nAuthorization: ${greedy}\r\n\r\n`
   const { socket } = sendPart(request.repeat(count))
   const refused = /insi_http_requests_total\{route="value.get",status="5xx"\} [1-9]/

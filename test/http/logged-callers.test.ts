@@ -7,7 +7,7 @@ import { ROUTES } from '../../src/contract/routes.ts'
 import { ACCESS_LINES_PER_SECOND_MAX } from '../../src/http/middleware/observe.ts'
 import { createLog } from '../../src/logging/pino-log.ts'
 import { decodeCommand } from '../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_KEY } from '../support/nodes/http-node.ts'
 import type { Answer } from '../support/nodes/http-node.ts'
@@ -115,12 +115,12 @@ describe('with a node', () => {
     const propose = node.http.replicator.propose.bind(node.http.replicator)
     node.http.replicator.propose = (data) => {
       for (let one = decodeCommand(data); one !== undefined && 'command' in one; one = one.command)
-        if (one.type === 'audited') accounts.push(one.entityId)
+        if (one.type === 'audited') accounts.push(one.tenantId)
       return propose(data)
     }
     for (const [name, who] of Object.entries({ a: key, b: await sessionOf(ROOT_KEY, `session:${key}`) }))
       await call('key.create', who, { name, permissions: ['read'] })
-    expect(accounts).toEqual([(await authenticator.authenticate(key)).entityId, ROOT_ENTITY_ID])
+    expect(accounts).toEqual([(await authenticator.authenticate(key)).tenantId, ROOT_TENANT_ID])
   })
 
   test('a token is told from its API key through both doors, and records are logged at any level', async () => {

@@ -53,7 +53,7 @@ test.each(FORMATS.slice(0, 2 * runCount(LOG_LEVELS.length)))(
   async (level, format) => {
     const { log, text } = await logAt(level, format)
     const node = await HttpNode.start({ log, logLevel: log })
-    // The audit log contains the names of entities and API keys.
+    // The audit log contains the names of tenants and API keys.
     const token = await node.createKey('name')
     const alias = (
       (await node.call('public', '/db/api/v1/alias/set', { token, method: 'POST' })).json() as { alias: string }
@@ -82,17 +82,17 @@ test.each(FORMATS.slice(0, 2 * runCount(LOG_LEVELS.length)))(
   },
 )
 
-test('a line identifies the request and its entity, so that the caller can be told what happened', async () => {
+test('a line identifies the request and its tenant, so that the caller can be told what happened', async () => {
   const { lines, node } = await startAt('info')
   const token = await node.createKey()
   const answer = await node.call('public', '/db/api/v1/get?key=a', { token, headers: { 'x-request-id': 'mine-1' } })
   expect(answer.status).toBe(404)
   const line = lines().find(({ requestId }) => requestId === 'mine-1')
   expect(line).toMatchObject({ level: 'info', method: 'GET', path: '/db/api/v1/get', status: 404, client: '127.0.0.1' })
-  const entities = (await node.call('private', '/db/api/v1/admin/insight/entities', { token: ROOT_KEY })).json() as {
+  const tenants = (await node.call('private', '/db/api/v1/admin/insight/entities', { token: ROOT_KEY })).json() as {
     readonly entities: readonly { readonly key_uuid: string }[]
   }
-  expect(line?.entity).toBe(entities.entities[0]?.key_uuid)
+  expect(line?.entity).toBe(tenants.entities[0]?.key_uuid)
   expect(lines().find(({ path }) => path?.includes('insight') === true)?.entity).toBe('root')
   await node.stop()
 })

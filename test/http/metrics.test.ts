@@ -1,6 +1,6 @@
 import { busyTenants } from '../../src/client/monitoring.ts'
 import { ROUTES } from '../../src/contract/routes.ts'
-import { ENTITY_SERIES, SERIES } from '../../src/metrics/catalog.ts'
+import { PER_TENANT_SERIES, SERIES } from '../../src/metrics/catalog.ts'
 import { COMMANDS } from '../../src/redis/commands/table.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
@@ -14,7 +14,7 @@ const SERIES_MAX = 2_200
 /** For the series of Node.js, which depend on its handles and on the kinds of garbage collection that have run. */
 const RUNTIME_SERIES_MAX = 150
 const TENANTS = 100
-const SHOW_ENTITIES = 'metrics: { entities: true, entitiesTop: 3 }'
+const SHOW_TENANTS = 'metrics: { entities: true, entitiesTop: 3 }'
 
 const seriesLines = (text: string): string[] => text.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
 const ownSeries = (text: string): string[] => seriesLines(text).filter((line) => line.startsWith('insi_'))
@@ -82,15 +82,15 @@ test('tenants that are close to a quota are named, once for each name, and only 
   )
 })
 
-test('series of individual entities have their own endpoint, which is disabled by default', async () => {
+test('series of individual tenants have their own endpoint, which is disabled by default', async () => {
   const node = await HttpNode.start()
   expect((await node.call('ops', '/metrics/entities')).status).toBe(404)
   expect((await node.call('private', '/metrics/entities', { token: ROOT_KEY })).status).toBe(404)
   await node.stop()
 })
 
-test('the entities endpoint shows the heaviest users, sums up the rest, and contains no tokens', async () => {
-  const { node, tokens } = await busyNode(SHOW_ENTITIES)
+test('the tenants endpoint shows the heaviest users, sums up the rest, and contains no tokens', async () => {
+  const { node, tokens } = await busyNode(SHOW_TENANTS)
   const [first = '', second = ''] = tokens
   await node.call('public', '/db/api/v1/set', { token: second, body: { key: 'k', value: 'x'.repeat(5_000) } })
   await node.call('public', '/db/api/v1/set', { token: first, body: { key: 'k', value: 'x'.repeat(9_000) } })
@@ -98,7 +98,7 @@ test('the entities endpoint shows the heaviest users, sums up the rest, and cont
     await node.call('public', '/db/api/v1/set', { token, body: { key: 'k', value: 'xyz' } })
   }
   const { text } = await node.call('ops', '/metrics/entities')
-  for (const [name, { type }] of Object.entries(ENTITY_SERIES)) expect(text).toContain(`# TYPE ${name} ${type}\n`)
+  for (const [name, { type }] of Object.entries(PER_TENANT_SERIES)) expect(text).toContain(`# TYPE ${name} ${type}\n`)
   const bytes = seriesLines(text).filter((line) => line.startsWith('insi_entity_disk_bytes'))
   expect(bytes).toHaveLength(4)
   expect(bytes[0]).toMatch(/^insi_entity_disk_bytes\{entity="[0-9a-f-]{36}"\} 9001$/)
@@ -109,21 +109,21 @@ test('the entities endpoint shows the heaviest users, sums up the rest, and cont
   await node.stop()
 })
 
-test('the entities endpoint contains the names of the entities, whatever characters they contain', async () => {
-  const node = await HttpNode.start({ config: SHOW_ENTITIES })
+test('the tenants endpoint contains the names of the tenants, whatever characters they contain', async () => {
+  const node = await HttpNode.start({ config: SHOW_TENANTS })
   node.metrics.readFrom(metricsSourcesOf(node))
   await node.createKey(String.raw`"Tea" \o/`)
   const { text } = await node.call('ops', '/metrics/entities')
-  const [, entity = ''] = /^insi_entity_disk_bytes\{entity="([^"]+)"/m.exec(text) ?? []
+  const [, tenant = ''] = /^insi_entity_disk_bytes\{entity="([^"]+)"/m.exec(text) ?? []
   expect(seriesLines(text).filter((line) => line.startsWith('insi_entity_info'))).toEqual([
-    String.raw`insi_entity_info{entity="${entity}",name="\"Tea\" \\o/"} 1`,
+    String.raw`insi_entity_info{entity="${tenant}",name="\"Tea\" \\o/"} 1`,
     'insi_entity_info{entity="other",name="other"} 1',
   ])
   await node.stop()
 })
 
 test('a tenant that floods the node is listed first, although it stores nothing', async () => {
-  const node = await HttpNode.start({ config: `${SHOW_ENTITIES}\nentityDefaults: { dataRequestsPerSecond: 10 }` })
+  const node = await HttpNode.start({ config: `${SHOW_TENANTS}\nentityDefaults: { dataRequestsPerSecond: 10 }` })
   node.metrics.readFrom(metricsSourcesOf(node))
   const quiet = await node.createKey('quiet')
   await node.call('public', '/db/api/v1/set', { token: quiet, body: { key: 'k', value: 'x'.repeat(5_000) } })
@@ -143,8 +143,8 @@ test('a tenant that floods the node is listed first, although it stores nothing'
 })
 
 test('a scrape reads only some of the tenants in each turn of the event loop', async () => {
-  const { node } = await busyNode(SHOW_ENTITIES)
-  await Promise.all(Array.from({ length: 1_500 }, (_, at) => node.services.entities.create(`more ${at}`)))
+  const { node } = await busyNode(SHOW_TENANTS)
+  await Promise.all(Array.from({ length: 1_500 }, (_, at) => node.services.tenants.create(`more ${at}`)))
   const { reader } = node.state
   const usage = reader.usage.bind(reader)
   const countsByTurn = [0]
@@ -160,18 +160,18 @@ test('a scrape reads only some of the tenants in each turn of the event loop', a
   await node.stop()
 })
 
-test('only refusals and nearly full quotas identify an entity, and no series is in both lists', () => {
+test('only refusals and nearly full quotas identify a tenant, and no series is in both lists', () => {
   for (const [name, { labels }] of Object.entries(SERIES)) {
     expect([name, labels.filter((label: string) => ['entity', 'key', 'token', 'tenant'].includes(label))]).toEqual([
       name,
       ['insi_refusals_total', 'insi_near_quota_usage_ratio'].includes(name) ? ['tenant'] : [],
     ])
-    expect(Object.hasOwn(ENTITY_SERIES, name)).toBe(false)
+    expect(Object.hasOwn(PER_TENANT_SERIES, name)).toBe(false)
   }
 })
 
 test('a tenant with one large write is ranked above one with more requests', async () => {
-  const node = await HttpNode.start({ config: SHOW_ENTITIES })
+  const node = await HttpNode.start({ config: SHOW_TENANTS })
   node.metrics.readFrom(metricsSourcesOf(node))
   const [small, large] = [await node.createKey('small'), await node.createKey('large')]
   for (let count = 0; count < 20; count += 1) await node.call('public', '/db/api/v1/get?key=k', { token: small })

@@ -3,7 +3,7 @@ import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 
 const PAGE = { origin: 'https://evil.example', 'sec-fetch-site': 'cross-site' }
 const REBOUND = { host: 'evil.example:8081', origin: 'http://evil.example:8081' }
-const ENTITIES = '/db/api/v1/admin/insight/entities'
+const TENANTS = '/db/api/v1/admin/insight/entities'
 
 let node: HttpNode
 const start = async (config: string): Promise<void> => {
@@ -14,8 +14,8 @@ afterEach(() => node.stop())
 type Headers = Readonly<Record<string, string>>
 const setWith = async (token: string, headers: Headers, listener: 'public' | 'private' = 'public'): Promise<number> =>
   (await node.call(listener, '/db/api/v1/set', { token, headers, body: { key: 'k', value: 'v' } })).status
-const entitiesFor = async (headers: Headers): Promise<number> =>
-  (await node.call('private', ENTITIES, { token: ROOT_KEY, headers })).status
+const tenantsFor = async (headers: Headers): Promise<number> =>
+  (await node.call('private', TENANTS, { token: ROOT_KEY, headers })).status
 
 test('a page can use the root key only from an origin in allowedOrigins', async () => {
   await start('')
@@ -31,7 +31,7 @@ test('a page can use the root key only from an origin in allowedOrigins', async 
 test('the private listener refuses pages of other sites and names that are not its own', async () => {
   await start('')
   for (const headers of [PAGE, REBOUND, { host: 'evil.example' }, { host: '127.0.0.1.evil.example:8081' }]) {
-    expect(await entitiesFor(headers)).toBe(403)
+    expect(await tenantsFor(headers)).toBe(403)
     expect((await node.call('private', '/', { headers })).status).toBe(403)
   }
 })
@@ -47,8 +47,8 @@ test.each([
   'insi.data.svc.cluster.local',
 ])('the private listener can be reached as %s', async (host) => {
   await start('')
-  expect(await entitiesFor({ host })).toBe(200)
-  expect(await entitiesFor({ host, origin: `http://${host}` })).toBe(200)
+  expect(await tenantsFor({ host })).toBe(200)
+  expect(await tenantsFor({ host, origin: `http://${host}` })).toBe(200)
 })
 
 test('probes and scrapes can use any name', async () => {
@@ -60,6 +60,6 @@ test('probes and scrapes can use any name', async () => {
 
 test('a trusted proxy decides which names reach the private listener', async () => {
   await start('trustedProxies: [127.0.0.1]')
-  expect(await entitiesFor({ host: 'admin.example.com', origin: 'https://admin.example.com' })).toBe(200)
-  expect(await entitiesFor({ origin: 'https://admin.example.com', 'sec-fetch-site': 'same-origin' })).toBe(200)
+  expect(await tenantsFor({ host: 'admin.example.com', origin: 'https://admin.example.com' })).toBe(200)
+  expect(await tenantsFor({ origin: 'https://admin.example.com', 'sec-fetch-site': 'same-origin' })).toBe(200)
 })

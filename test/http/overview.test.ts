@@ -1,7 +1,7 @@
 // The overview of the cluster, and what its nodes have served.
 import { OVERVIEW } from '../../src/contract/node-routes.ts'
 import { publicOverviewOf } from '../../src/services/monitoring/public-views.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 import { metricsSourcesOf } from '../support/nodes/metrics-sources.ts'
 import { SingleNodeAdmin } from '../support/nodes/single-node-admin.ts'
@@ -48,7 +48,7 @@ test('the overview shows members, rates and the heaviest users, without tokens',
     history: [],
   })
   for (const token of tokens) expect(answer.text).not.toContain(token)
-  const usage = node.state.reader.usage(ROOT_ENTITY_ID)
+  const usage = node.state.reader.usage(ROOT_TENANT_ID)
   expect(usage.diskBytes).toBe(0)
 })
 
@@ -106,7 +106,7 @@ test('the overview and the metrics name a slow node and the cause, and the node 
   expect(node.services.health.readiness().ready).toBe(true)
 })
 
-test('a slow write is listed with its entity and phases, without its value', async () => {
+test('a slow write is listed with its tenant and phases, without its value', async () => {
   const token = await node.createKey('shop')
   const propose = node.replicator.propose.bind(node.replicator)
   node.replicator.propose = (command) => {

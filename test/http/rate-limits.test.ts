@@ -81,19 +81,19 @@ test('the operations of a batch or txn count like single requests, and a batch a
   expect(await statuses(2, () => get(token))).toEqual([404, 429])
 })
 
-test('a key can have a lower limit of its own, which counts all its requests and does not use up that of its entity', async () => {
+test('a key can have a lower limit of its own, which counts all its requests and does not use up that of its tenant', async () => {
   await start()
-  const entity = await node.createKey()
-  await limit(entity, { rate_per_second_data_limit: 10 })
+  const tenant = await node.createKey()
+  await limit(tenant, { rate_per_second_data_limit: 10 })
   const body = { name: 'page', permissions: ['read', 'publish'], requests_per_second: 2 }
-  const { key } = (await node.call('public', '/db/api/v1/keys/create', { token: entity, body })).json() as {
+  const { key } = (await node.call('public', '/db/api/v1/keys/create', { token: tenant, body })).json() as {
     key: string
   }
   expect([(await get(key)).status, (await publish(key)).status]).toEqual([404, 200])
   const refused = await get(key)
   expect([refused.status, refused.headers['x-ratelimit-limit']]).toEqual([429, '2'])
   expect(await statuses(20, () => get(key))).toEqual(Array(20).fill(429))
-  expect(await statuses(10, () => get(entity))).toEqual([...Array(9).fill(404), 429])
+  expect(await statuses(10, () => get(tenant))).toEqual([...Array(9).fill(404), 429])
 })
 
 test('events have a separate limit, and routes for neither data nor events have none', async () => {

@@ -310,7 +310,7 @@ test('a dry run with a misspelled flag changes no member', async () => {
   expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('Did you mean \\"plan\\"?')])
 })
 
-test('the restore of an entity with a misspelled parameter replaces nothing', async () => {
+test('the restore of a tenant with a misspelled parameter replaces nothing', async () => {
   const answer = await sendAsRoot('admin/entity/restore?entity=test&name=copy', 'backup')
   expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('Unknown parameter \\"name')])
 })

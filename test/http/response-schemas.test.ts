@@ -126,7 +126,7 @@ test('so do the cluster routes', async () => {
 
 test('no route is missing', () => {
   const names = ROUTES.filter(({ output }) => output !== undefined).map(({ name }) => name)
-  // Their bodies are files. See resumable-uploads.test.ts and entity-restore.test.ts.
+  // Their bodies are files. See resumable-uploads.test.ts and tenant-restore.test.ts.
   const elsewhere = ['admin.overview', 'blob.append', 'admin.entity.restore']
   expect(names.filter((name) => !tried.has(name) && !elsewhere.includes(name))).toEqual([])
 })

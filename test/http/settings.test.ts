@@ -3,7 +3,7 @@ import { connect } from '../../src/client/client.ts'
 import type { InsiClient } from '../../src/client/client.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
 import { configOf } from '../support/nodes/config-of.ts'
 import { HttpNode, ROOT_KEY } from '../support/nodes/http-node.ts'
 
@@ -19,8 +19,8 @@ afterEach(async () => {
   await node.stop()
 })
 
-const cachesOf = (entityId: number): number[] =>
-  [0, 1, 2, 15].filter((number) => node.state.reader.databaseOf(entityId, number).space === 'cache')
+const cachesOf = (tenantId: number): number[] =>
+  [0, 1, 2, 15].filter((number) => node.state.reader.databaseOf(tenantId, number).space === 'cache')
 
 test('a tenant chooses its caches, and its data stays where it is', async () => {
   const shop = root.withKey(await node.createKey('shop'))
@@ -29,10 +29,10 @@ test('a tenant chooses its caches, and its data stays where it is', async () => 
   expect(await shop.settings.get()).toEqual({ cacheDatabases: [1] })
   await shop.settings.set({ cacheDatabases: [15, 1] })
   expect(await shop.settings.get()).toEqual({ cacheDatabases: [1, 15] })
-  expect([cachesOf(1), cachesOf(ROOT_ENTITY_ID)]).toEqual([[1, 15], [1]])
+  expect([cachesOf(1), cachesOf(ROOT_TENANT_ID)]).toEqual([[1, 15], [1]])
   expect([await shop.values.get('key'), await shop.cache.get('key')]).toEqual(['durable', 'cached'])
   await root.settings.set({ cacheDatabases: [] })
-  expect(cachesOf(ROOT_ENTITY_ID)).toEqual([])
+  expect(cachesOf(ROOT_TENANT_ID)).toEqual([])
 })
 
 test('the setting needs the permission to manage', async () => {
@@ -52,14 +52,14 @@ test('a declaration changes the setting only if it has one', async () => {
   expect(cachesOf(1)).toEqual([2])
 })
 
-test('an entity that is restored as a new one has the setting of the backup', async () => {
+test('a tenant that is restored as a new one has the setting of the backup', async () => {
   await root.entities.ensure('harbor', { cacheDatabases: [2], flushProtection: true })
   await node.replicator.propose(
-    encodeCommand({ type: 'settings.change', timeMs: 0, entityId: 1, isProtected: null, notifyBits: 2 ** 31 }),
+    encodeCommand({ type: 'settings.change', timeMs: 0, tenantId: 1, isProtected: null, notifyBits: 2 ** 31 }),
   )
   await root.entities.ensure('harbor', { apiKey: 'chosen' })
   await node.replicator.propose(
-    encodeCommand({ type: 'settings.tokens', timeMs: 0, entityId: 1, hasStrictTokens: true }),
+    encodeCommand({ type: 'settings.tokens', timeMs: 0, tenantId: 1, hasStrictTokens: true }),
   )
   const saved = await fetch(`${urlOf('private')}${API_PREFIX}/cluster/backup`, { headers: { Authorization: ROOT_KEY } })
   const request = { token: ROOT_KEY, method: 'PUT', body: Buffer.from(await saved.arrayBuffer()) }
@@ -69,11 +69,11 @@ test('an entity that is restored as a new one has the setting of the backup', as
     cacheDatabases: [2],
     flushProtection: true,
   })
-  expect(node.state.reader.entitiesNamed('copy')).toMatchObject([{ notifyBits: 2 ** 31, hasStrictTokens: true }])
+  expect(node.state.reader.tenantsNamed('copy')).toMatchObject([{ notifyBits: 2 ** 31, hasStrictTokens: true }])
 
   // In place, the live tenant keeps its own settings.
   expect((await node.call('private', `${API_PREFIX}/admin/entity/restore?entity=harbor`, request)).status).toBe(200)
-  expect(node.state.reader.entitiesNamed('harbor')).toMatchObject([{ hasStrictTokens: true }])
+  expect(node.state.reader.tenantsNamed('harbor')).toMatchObject([{ hasStrictTokens: true }])
 })
 
 test('strict tokens can be asked for, but not turned off', async () => {

@@ -233,7 +233,7 @@ test('cache entries expire after the default TTL, values never do', async () => 
 test('counting stops when the client disconnects', async () => {
   const client = new AbortController()
   const ended = Promise.withResolvers<unknown>()
-  const restore = replaceMethod(node.state.reader, 'count', () => (_space, _entityId, _prefix, _nowMs, signal) => {
+  const restore = replaceMethod(node.state.reader, 'count', () => (_space, _tenantId, _prefix, _nowMs, signal) => {
     client.abort()
     return new Promise((_, reject) => {
       signal?.addEventListener('abort', () => {

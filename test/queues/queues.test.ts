@@ -12,7 +12,7 @@ const KILL_COUNT = Number(process.env['LEADER_KILLS'] ?? 2)
 const HOME = 'node0'
 
 let cluster: ProcessCluster
-/** Each framework has its own entity. */
+/** Each framework has its own tenant. */
 let urls: Record<'bullmq' | 'celery' | 'sidekiq', string>
 let workers: readonly ExampleProgram[] = []
 let start: ReturnType<typeof starterFor>

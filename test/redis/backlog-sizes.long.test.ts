@@ -33,8 +33,8 @@ describe.each([0, 1])('in database %d', (number) => {
   })
   const lines = (...all: string[]) => client.sendAll(all.map((one) => one.split(' ')))
   const usedBytes = async (): Promise<number> => {
-    const { entityId } = await node.http.services.authenticator.authenticate(key)
-    return node.http.parts.reader.usage(entityId)[number === 0 ? 'diskBytes' : 'memoryBytes']
+    const { tenantId } = await node.http.services.authenticator.authenticate(key)
+    return node.http.parts.reader.usage(tenantId)[number === 0 ? 'diskBytes' : 'memoryBytes']
   }
   const limit = (limits: object) =>
     node.http.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body: { api_key: key, limits } })
@@ -115,8 +115,8 @@ describe.each([0, 1])('in database %d', (number) => {
     '%s: a long member is not written again for its neighbor, and leaves nothing behind',
     async (add, beside, read, remove) => {
       const { reader } = node.http.parts
-      const { entityId } = await node.http.services.authenticator.authenticate(key)
-      const lastCommit = (): number => reader.locksIn(number === 0 ? 'value' : 'cache').committed(entityId).id
+      const { tenantId } = await node.http.services.authenticator.authenticate(key)
+      const lastCommit = (): number => reader.locksIn(number === 0 ? 'value' : 'cache').committed(tenantId).id
       await client.send(...add.split(' ').slice(0, -1), LONG)
       const before = lastCommit()
       await client.line(beside)

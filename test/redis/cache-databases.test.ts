@@ -4,7 +4,7 @@ import type { AdminClient } from '../../src/client/admin-client.ts'
 import { insiError } from '../../src/contract/errors.ts'
 import { API_PREFIX } from '../../src/contract/route.ts'
 import { tokenDigest } from '../../src/services/access/tokens.ts'
-import { DeclaredEntities } from '../../src/services/tenants/declared-entities.ts'
+import { DeclaredTenants } from '../../src/services/tenants/declared-tenants.ts'
 import { FINGERPRINT_BYTES, decodeCommand } from '../../src/state/commands/command-codec.ts'
 import { directOf } from '../../src/state/commands/commands.ts'
 import { connectAdmin } from '../support/admin-client.ts'
@@ -67,11 +67,11 @@ describe('a new tenant', () => {
     'cannot be used if %s fails, until the leader finishes it',
     async (type) => {
       intercept(type, () => Promise.reject(insiError('NO_LEADER')))
-      await expect(node.http.services.entities.create('shop')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+      await expect(node.http.services.tenants.create('shop')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
       const key = (await root.insight.entities()).entities[0]?.token ?? ''
       await expect(cachesOf(key)).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
       // A follower can still see it like this when its creation is answered.
-      expect(node.http.services.entities.countOthersNamed('shop', key)).toBe(0)
+      expect(node.http.services.tenants.countOthersNamed('shop', key)).toBe(0)
       node.http.services.purgeDriver.start()
       expect(await eventually('it is finished', () => cachesOf(key).catch(() => undefined))).toEqual([])
     },
@@ -86,10 +86,10 @@ describe('a new tenant', () => {
   test('keeps a cache that it has chosen when its creation is repeated', async () => {
     const key = Buffer.alloc(16, 7)
     key.writeUIntBE(Date.now(), 0, 6)
-    const requester = { entityId: 0, idempotency: { key, fingerprint: Buffer.alloc(FINGERPRINT_BYTES) } }
-    const token = await node.http.services.entities.create('shop', requester)
+    const requester = { tenantId: 0, idempotency: { key, fingerprint: Buffer.alloc(FINGERPRINT_BYTES) } }
+    const token = await node.http.services.tenants.create('shop', requester)
     await choose(token, [1])
-    expect(await node.http.services.entities.create('shop', requester)).toBe(token)
+    expect(await node.http.services.tenants.create('shop', requester)).toBe(token)
     expect(await cachesOf(token)).toEqual([1])
   })
 
@@ -188,7 +188,7 @@ describe('a change of the setting', () => {
     await inDatabase(key, 1, ['SET', 'session', 'kept'])
     const { entities } = configOf('entities: { shop: { cacheDatabases: [], apiKey: new, flushProtection: true } }')
     const { audit, declarations } = node.http.services
-    const declared = new DeclaredEntities({ ...node.http.servicesDeps, audit, declarations }, entities)
+    const declared = new DeclaredTenants({ ...node.http.servicesDeps, audit, declarations }, entities)
     await declared.awaitKey(tokenDigest('new'))
     expect(await root.withKey('new').settings.get()).toEqual({ cacheDatabases: [1], flushProtection: true })
     expect(declared.refusedCount).toBe(1)

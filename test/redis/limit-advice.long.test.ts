@@ -191,11 +191,11 @@ test('strangers, and limits from which clients recover, are not problems at once
   const { clock, refusals } = node.http.services
   expect(await (await node.connect(null)).send('AUTH', 'x'.repeat(20_000))).toBeInstanceOf(Error)
   refusals.note(null, 'body', 'ping')
-  refusals.note({ entityId: 1 }, 'unsentEvents', 'stream')
+  refusals.note({ tenantId: 1 }, 'unsentEvents', 'stream')
   expect(refusals.recent.map(({ reason }) => reason)).toEqual(['protocol', 'size', 'capacity'])
   expect(refusals.problems()).toEqual([])
   const laterMs = clock.nowMs() + 60_000
   clock.nowMs = () => laterMs
-  refusals.note({ entityId: 1 }, 'unsentEvents', 'stream')
+  refusals.note({ tenantId: 1 }, 'unsentEvents', 'stream')
   expect(refusals.problems()).toMatchObject([{ text: containing('the events that wait for a subscriber') }])
 })

@@ -1,4 +1,4 @@
-// What Redis clients see when their entity has used up its share of the memory.
+// What Redis clients see when their tenant has used up its share of the memory.
 import type { HeldBytes, Lifetime } from '../../src/services/admission/memory/byte-budget.ts'
 import { eventually } from '../support/eventually.ts'
 import type { RedisClient } from '../support/connections/redis-client.ts'
@@ -29,7 +29,7 @@ test('small commands still work, in a pipeline too', async () => {
   expect(await client.sendAll(MANY_KEYS.map((key) => ['INCR', key]))).toEqual(MANY_KEYS.map((_, at) => at + 1))
 })
 
-test('a large command waits, while other entities are served', async () => {
+test('a large command waits, while other tenants are served', async () => {
   const held = await useUp('brief')
   const waiting = client.sendAll([['EXISTS', ...MANY_KEYS], ['PING']])
   expect(await (await node.connect()).send('EXISTS', ...MANY_KEYS)).toBe(0)

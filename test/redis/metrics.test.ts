@@ -33,7 +33,7 @@ afterEach(() => node.stop())
 /** The sum of all series that match the pattern. */
 async function sumOf(pattern: string): Promise<number> {
   const { metrics } = node.http
-  const text = (await metrics.text()) + (await metrics.entitiesText())
+  const text = (await metrics.text()) + (await metrics.tenantsText())
   return [...text.matchAll(new RegExp(`^${pattern}\\S* (\\S+)$`, 'gm'))].reduce((sum, [, one]) => sum + Number(one), 0)
 }
 
@@ -211,9 +211,9 @@ describe('the latency of the service', () => {
 
   test("excludes requests that have waited for their tenant's large command", async () => {
     const { authenticator, locks } = node.http.services
-    const { entityId } = await authenticator.authenticate(token)
+    const { tenantId } = await authenticator.authenticate(token)
     const neighbor = await node.connect()
-    afterCommits(() => locks.excusing(entityId, Promise.resolve((nowMs += 100))))
+    afterCommits(() => locks.excusing(tenantId, Promise.resolve((nowMs += 100))))
     await set()
     await client.line('SET a 1')
     await neighbor.line('SET a 1')
@@ -365,11 +365,11 @@ test('a refusal is counted once, whichever way it arrives, and the log and the o
 test('the number of series for refusals is limited, and they end', async () => {
   await start()
   const { clock, refusals } = node.http.services
-  for (let entityId = 2; entityId < 27; entityId += 1) {
-    await node.http.createKey(`"tenant" ${entityId}`)
-    refusals.note({ entityId }, 'dataRate', 'value.get')
+  for (let tenantId = 2; tenantId < 27; tenantId += 1) {
+    await node.http.createKey(`"tenant" ${tenantId}`)
+    refusals.note({ tenantId }, 'dataRate', 'value.get')
   }
-  refusals.note({ entityId: 1 }, 'disk', 'value.set')
+  refusals.note({ tenantId: 1 }, 'disk', 'value.set')
   expect([
     refusals.recent.length,
     await sumOf('insi_refusals_total.*others'),

@@ -137,10 +137,10 @@ describe.each([0, 1])('in database %d', (number) => {
 
 test('a cursor outlasts the scans of another tenant, and long scans of its own', async () => {
   const { questions } = node.service
-  const remember = (entityId: number): number =>
-    questions.remember({ entityId, space: 'value', after: Buffer.from('a') })
+  const remember = (tenantId: number): number =>
+    questions.remember({ tenantId, space: 'value', after: Buffer.from('a') })
   const cursor = remember(1)
   for (let count = 0; count < 30_000; count += 1) remember(2)
   for (let count = 0; count < 30_000; count += 1) await questions.bookmarkOf(remember(1))
-  expect(await questions.bookmarkOf(cursor)).toMatchObject({ entityId: 1 })
+  expect(await questions.bookmarkOf(cursor)).toMatchObject({ tenantId: 1 })
 })

@@ -107,10 +107,10 @@ describe('a client that reads nothing until it has written everything', () => {
     const { memory } = node.http.services
     const [first, second] = [new ConnectionMemory(memory), new ConnectionMemory(memory)]
     const isHeldEarly = first.holdReplies(1)
-    first.logIn({ entityId: 1 })
-    second.logIn({ entityId: 2 })
+    first.logIn({ tenantId: 1 })
+    second.logIn({ tenantId: 2 })
     const areHeld = [first, second].map((one) => one.holdReplies(40 * 1024 * 1024))
-    const isMoved = second.logIn({ entityId: 1 })
+    const isMoved = second.logIn({ tenantId: 1 })
     for (const one of [first, second]) one.release()
     expect([isHeldEarly, areHeld, isMoved]).toEqual([false, [true, true], false])
   })

@@ -23,7 +23,7 @@ beforeEach(async () => {
 })
 
 const post = (path: string, body: unknown) => node.http.call('public', `/db/api/v1/${path}`, { token, body })
-/** A further key of the entity, with fewer permissions. */
+/** A further key of the tenant, with fewer permissions. */
 async function restrictedKey(grant: object): Promise<string> {
   const created = await post('keys/create', {
     name: 'app',

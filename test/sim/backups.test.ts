@@ -66,7 +66,7 @@ test('a backup on a follower holds back the large commits of the leader, but onl
   const commitsOf = (role: string) => must(cluster.pick(role).services, 'it runs').largeCommits
   expect(commitsOf('leader').isHeldBack).toBe(false)
 
-  void commitsOf('follower').makeWayFor(ROOT_CALLER.entityId)
+  void commitsOf('follower').makeWayFor(ROOT_CALLER.tenantId)
   await cluster.until('the leader holds them back', () => commitsOf('leader').isHeldBack)
   await cluster.until('they can begin again', () => !commitsOf('leader').isHeldBack)
 })

@@ -3,7 +3,7 @@
 import { must } from '../../src/base/assert.ts'
 import { delay } from '../../src/base/clock.ts'
 import { contentNameOf } from '../../src/services/files/blob-storage.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import type { SimNode } from './world/sim-node.ts'
@@ -85,8 +85,8 @@ class BlobRun {
     for (const { services } of this.cluster.nodes) {
       const { staged } = must(services, 'the node is running').blobs
       const cancel = async (): Promise<void> => {
-        const uploads = await staged.unfinished(ROOT_ENTITY_ID)
-        await Promise.all(uploads.map(({ key }) => staged.cancel(ROOT_ENTITY_ID, Buffer.from(key), null)))
+        const uploads = await staged.unfinished(ROOT_TENANT_ID)
+        await Promise.all(uploads.map(({ key }) => staged.cancel(ROOT_TENANT_ID, Buffer.from(key), null)))
       }
       // Another node may have been faster.
       cancel().catch(() => {})
@@ -150,13 +150,13 @@ class BlobRun {
 }
 
 function has(node: SimNode, key: string, content: Buffer): boolean {
-  const blob = node.state?.inner.reader.blob(ROOT_ENTITY_ID, Buffer.from(key))
+  const blob = node.state?.inner.reader.blob(ROOT_TENANT_ID, Buffer.from(key))
   return blob !== undefined && node.disk.blobFiles.contents.get(contentNameOf(blob.contentId))?.equals(content) === true
 }
 
 /** Whether a node stores only the content of blobs that are in its state. */
 async function isTidy(node: SimNode): Promise<boolean> {
-  const blobs = (await node.state?.inner.reader.blobs(ROOT_ENTITY_ID, Buffer.alloc(0), 10_000)) ?? []
+  const blobs = (await node.state?.inner.reader.blobs(ROOT_TENANT_ID, Buffer.alloc(0), 10_000)) ?? []
   return node.disk.blobFiles.contents.size === blobs.length
 }
 

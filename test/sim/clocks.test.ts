@@ -1,6 +1,6 @@
 // Tests nodes with wrong wall clocks. The cluster time follows the majority, so a single wrong clock must not make data expire.
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
 import { PlainCluster } from './plain-cluster.ts'
 import type { SimNode } from './world/sim-node.ts'
 import { sampled } from '../support/run-count.ts'
@@ -12,7 +12,7 @@ const KEY = Buffer.from('lock')
 /** Sets a key through `node`, and retries until that succeeds. */
 async function set(cluster: PlainCluster, node: SimNode, ttlMs: number, key = KEY): Promise<void> {
   let isDone = false
-  const on = { timeMs: node.nowMs, space: 'value', entityId: ROOT_ENTITY_ID, key } as const
+  const on = { timeMs: node.nowMs, space: 'value', tenantId: ROOT_TENANT_ID, key } as const
   const attempt = (): void => {
     const bytes = encodeCommand({ type: 'kv.set', ...on, value: key, ttlMs })
     node.replica?.propose(bytes).then(
@@ -26,7 +26,7 @@ async function set(cluster: PlainCluster, node: SimNode, ttlMs: number, key = KE
 
 /** Returns for each node whether a read would find the key. */
 const found = ({ nodes }: PlainCluster): boolean[] =>
-  nodes.map((node) => node.state?.reader.get('value', ROOT_ENTITY_ID, KEY, node.nowMs) !== undefined)
+  nodes.map((node) => node.state?.reader.get('value', ROOT_TENANT_ID, KEY, node.nowMs) !== undefined)
 
 async function start(skewsMs: readonly number[]): Promise<PlainCluster> {
   const cluster = new PlainCluster(1, 3)

@@ -12,7 +12,7 @@ async function start(seed: number) {
   async function tenant(role: string, connectionCount: number) {
     const seen = { token: '', durationsMs: [] as number[], replies: new Set<string>() }
     const node = cluster.pick(role)
-    void node.services?.entities.create('tenant').then((token) => (seen.token = token))
+    void node.services?.tenants.create('tenant').then((token) => (seen.token = token))
     await cluster.until('the tenant exists', () => seen.token !== '')
     for (let at = 0; at < connectionCount; at += 1) {
       let sentMs = cluster.clock.monotonicMs()

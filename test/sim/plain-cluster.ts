@@ -3,7 +3,7 @@ import { must } from '../../src/base/assert.ts'
 import { THRESHOLDS } from '../../src/executor/ceiling.ts'
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../src/state/state-hash.ts'
 import { CommittedLog } from './checks/committed-log.ts'
 import { SimClock } from './world/sim-clock.ts'
@@ -107,7 +107,7 @@ export class PlainCluster {
   /** Proposes a write through a random node. */
   write(): void {
     const key = Buffer.from(`k${this.#writeCount++}`)
-    const command = { type: 'kv.set' as const, space: 'value' as const, entityId: ROOT_ENTITY_ID, ttlMs: 0 }
+    const command = { type: 'kv.set' as const, space: 'value' as const, tenantId: ROOT_TENANT_ID, ttlMs: 0 }
     const bytes = encodeCommand({ ...command, key, value: key, timeMs: this.#writeCount })
     this.#random
       .pick(this.nodes)

@@ -64,9 +64,9 @@ export const PLANTED_CACHE_BUGS: readonly PlantedBug[] = [
     activate: () =>
       replaceMethod(UseOrder.prototype, 'oldest', (oldest) => {
         let first: string | undefined
-        return function keepFirst(this: UseOrder, entityId, kept) {
-          first ??= oldest.call(this, entityId, kept)
-          return oldest.call(this, entityId, new Set([...kept, first ?? '']))
+        return function keepFirst(this: UseOrder, tenantId, kept) {
+          first ??= oldest.call(this, tenantId, kept)
+          return oldest.call(this, tenantId, new Set([...kept, first ?? '']))
         }
       }),
   },

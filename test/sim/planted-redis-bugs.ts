@@ -24,9 +24,9 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
     symptom: /all lines are empty/,
     activate: () =>
       replaceMethod(WorkLines.prototype, 'enter', (enter) => {
-        return function enterTwice(this: WorkLines, entityId, kind, ...rest) {
-          void enter.call(this, entityId, kind, 1 / 16)
-          return enter.call(this, entityId, kind, ...rest)
+        return function enterTwice(this: WorkLines, tenantId, kind, ...rest) {
+          void enter.call(this, tenantId, kind, 1 / 16)
+          return enter.call(this, tenantId, kind, ...rest)
         }
       }),
   },

@@ -8,10 +8,10 @@ import { EventHub } from '../../src/services/streams/events/hub.ts'
 import type { EventSink } from '../../src/services/streams/events/subscriber.ts'
 import { SubscriptionSlots } from '../../src/services/streams/events/subscription-slots.ts'
 import { decodeCommand, encodeCommand } from '../../src/state/commands/command-codec.ts'
-import { EntityTable } from '../../src/state/tables/entity-table.ts'
 import { PendingWrites } from '../../src/state/pending-writes.ts'
 import { StateMachine } from '../../src/state/state-machine.ts'
 import { StateReader } from '../../src/state/state-reader.ts'
+import { TenantTable } from '../../src/state/tables/tenant-table.ts'
 import { UsageTable } from '../../src/state/tables/usage.ts'
 import { PREFIXES, prefixRange } from '../../src/storage/keyspace.ts'
 import { replaceMethod } from './replace-method.ts'
@@ -67,8 +67,8 @@ const USAGE_NOT_GIVEN_BACK: PlantedBug = {
   seed: 3,
   activate: () =>
     replaceMethod(UsageTable.prototype, 'charge', (original) => {
-      return function chargeOnly(this: UsageTable, tx, entityId, space, deltaBytes) {
-        if (deltaBytes > 0) original.call(this, tx, entityId, space, deltaBytes)
+      return function chargeOnly(this: UsageTable, tx, tenantId, space, deltaBytes) {
+        if (deltaBytes > 0) original.call(this, tx, tenantId, space, deltaBytes)
       }
     }),
 }
@@ -76,7 +76,7 @@ const USAGE_NOT_GIVEN_BACK: PlantedBug = {
 const KEY_LEFT_BEHIND: PlantedBug = {
   name: 'API key of a deleted entity not deleted',
   seed: 3,
-  activate: () => replaceMethod(EntityTable.prototype, 'deleteKey', () => () => undefined),
+  activate: () => replaceMethod(TenantTable.prototype, 'deleteKey', () => () => undefined),
 }
 
 /** A watcher that reconnects does not receive the first change that it missed. */

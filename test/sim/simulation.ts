@@ -171,11 +171,11 @@ class Simulation {
     const hasSkew = random.chance(0.5)
     for (const node of this.#nodes) {
       if (!hasSkew) node.clockSkewMs = 0
-      node.onCacheLost = (entityId) => {
-        this.#trace.reach(entityId === 'all' ? 'cache lost' : 'held entries lost')
-        const affected = this.#applications.filter(({ tenant }) => entityId === 'all' || tenant.is(entityId))
+      node.onCacheLost = (tenantId) => {
+        this.#trace.reach(tenantId === 'all' ? 'cache lost' : 'held entries lost')
+        const affected = this.#applications.filter(({ tenant }) => tenantId === 'all' || tenant.is(tenantId))
         for (const { tenant } of affected) tenant.cacheLossesMs.push(this.#clock.monotonicMs())
-        if (entityId === 'all') this.#report(findNeedlessLoss(node, this.#nodes))
+        if (tenantId === 'all') this.#report(findNeedlessLoss(node, this.#nodes))
         // The workload sends idempotency keys that are about to expire. Those of applications only do so if the cluster's clock jumps.
         else if (!hasSkew && affected.length > 0)
           this.#report(`${node.nodeId} has forgotten the result of a mixed write`)
@@ -288,7 +288,7 @@ class Simulation {
     await this.#until(`${what} succeeds`, CONVERGE_MS_MAX, () => hasSucceeded)
   }
 
-  /** Waits until subscribers and watchers have caught up, slots are counted correctly, and deleted entities are gone. */
+  /** Waits until subscribers and watchers have caught up, slots are counted correctly, and deleted tenants are gone. */
   async #rest(): Promise<void> {
     const { history } = this.#committed
     let [checkedAt, unrest] = [0, this.#streams.unrest(history)]

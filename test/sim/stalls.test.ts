@@ -17,9 +17,9 @@ async function start(syncMs: number, nodeCount = 1) {
   await cluster.formed()
   const node = cluster.pick(nodeCount === 1 ? 'leader' : 'follower')
   const services = must(node.services ?? undefined, 'it runs')
-  const { entities, limits, refusals } = services
+  const { tenants, limits, refusals } = services
   let token = ''
-  void entities.create('tenant').then(async (created) => {
+  void tenants.create('tenant').then(async (created) => {
     await limits.set(created, UNLIMITED)
     await chooseCache(services, created)
     token = created

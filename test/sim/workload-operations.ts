@@ -1,5 +1,5 @@
-// Generates random operations on one entity, also for txn and batch.
-import type { Compare, EntityId, OperationCommand, Space } from '../../src/state/commands/commands.ts'
+// Generates random operations on one tenant, also for txn and batch.
+import type { Compare, OperationCommand, Space, TenantId } from '../../src/state/commands/commands.ts'
 import type { UpdateChange, UpdateCondition } from '../../src/state/commands/update-codec.ts'
 import type { SimRandom } from './world/sim-random.ts'
 
@@ -22,9 +22,9 @@ export interface Seen {
   readonly value: string | null
 }
 
-/** The entity and the time for which operations are generated. */
+/** The tenant and the time for which operations are generated. */
 export interface Target {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly timeMs: number
 }
 
@@ -36,7 +36,7 @@ export interface Retention {
 export class OperationSource {
   readonly #random: SimRandom
   readonly #retention: Retention
-  /** The keys have the form `space entityId key`. */
+  /** The keys have the form `space tenantId key`. */
   readonly #seen = new Map<string, Seen>()
   #nextValue = 1
 
@@ -48,8 +48,8 @@ export class OperationSource {
     }
   }
 
-  saw(space: Space, entityId: EntityId, key: string, seen: Seen): void {
-    this.#seen.set(`${space} ${entityId} ${key}`, seen)
+  saw(space: Space, tenantId: TenantId, key: string, seen: Seen): void {
+    this.#seen.set(`${space} ${tenantId} ${key}`, seen)
   }
 
   space(): Space {
@@ -87,17 +87,17 @@ export class OperationSource {
     return this.#set('kv.set', target, space, key)
   }
 
-  publish({ entityId, timeMs }: Target): OperationCommand {
+  publish({ tenantId, timeMs }: Target): OperationCommand {
     const padding = this.#random.chance(0.2) ? '.'.repeat(400) : ''
     const data = Buffer.from(JSON.stringify(`e${this.#nextValue++}${padding}`))
-    return { type: 'event.publish', timeMs, entityId, topic: this.#random.pick(TOPICS), data, ...this.#retention }
+    return { type: 'event.publish', timeMs, tenantId, topic: this.#random.pick(TOPICS), data, ...this.#retention }
   }
 
-  compare({ entityId }: Target): Compare {
+  compare({ tenantId }: Target): Compare {
     const space = this.space()
     const name = this.#random.pick(KEYS)
     const key = Buffer.from(name)
-    const seen = this.#seen.get(`${space} ${entityId} ${name}`)
+    const seen = this.#seen.get(`${space} ${tenantId} ${name}`)
     const draw = this.#random.int(4)
     if (draw === 0 || seen === undefined) return { type: 'missing', space, key }
     if (draw === 1) return { type: 'exists', space, key }
@@ -125,7 +125,7 @@ export class OperationSource {
 
   /** Expects the value that a client has last seen, so it only sometimes succeeds. */
   #cas(target: Target, space: Space, key: string): OperationCommand {
-    const seen = this.#seen.get(`${space} ${target.entityId} ${key}`)
+    const seen = this.#seen.get(`${space} ${target.tenantId} ${key}`)
     const command = { ...this.#written(target, space, key), newValue: this.value() }
     if (this.#random.chance(0.5)) return { type: 'kv.cas-revision', ...command, revision: seen?.revision ?? 0 }
     return { type: 'kv.cas', ...command, oldValue: Buffer.from(seen?.value ?? 'none', 'latin1') }
@@ -144,7 +144,7 @@ export class OperationSource {
       { type: 'add', value: number },
     ]
     const change = this.#random.pick(changes)
-    const seen = this.#seen.get(`${space} ${target.entityId} ${key}`)
+    const seen = this.#seen.get(`${space} ${target.tenantId} ${key}`)
     const conditions: readonly UpdateCondition[] = [
       ...CONDITIONS.map((type) => ({ type })),
       { type: 'equal', value: Buffer.from(seen?.value ?? 'none', 'latin1') },
@@ -188,6 +188,6 @@ export class OperationSource {
   }
 }
 
-function on({ entityId, timeMs }: Target, space: Space, key: string) {
-  return { space, entityId, timeMs, key: Buffer.from(key) }
+function on({ tenantId, timeMs }: Target, space: Space, key: string) {
+  return { space, tenantId, timeMs, key: Buffer.from(key) }
 }

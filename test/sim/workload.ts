@@ -4,15 +4,15 @@ import { ANY_UPLOAD } from '../../src/contract/grant.ts'
 import { IDEMPOTENCY_WINDOW_MS } from '../../src/contract/limits.ts'
 import type { Caller } from '../../src/services/requests/caller.ts'
 import { SESSION_ID_BYTES } from '../../src/state/commands/command-kinds.ts'
-import { ROOT_ENTITY_ID, directOf } from '../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID, directOf } from '../../src/state/commands/commands.ts'
 import type {
   AuditedCommand,
   Command,
   CommandOf,
   CommandResult,
   DirectCommand,
-  EntityId,
   OnceCommand,
+  TenantId,
 } from '../../src/state/commands/commands.ts'
 import { ROOT_CALLER } from '../support/nodes/root-caller.ts'
 import { OperationSource } from './workload-operations.ts'
@@ -27,7 +27,7 @@ export type Work =
   | { readonly type: 'read'; readonly name: string; readonly request: ReadRequest }
 
 interface Tenant {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly keyUuid: string
   readonly scopeUuid: string
   readonly otherKeyUuids: string[]
@@ -75,34 +75,34 @@ export class Workload {
   /** `timeMs`: the time of the command. It must be different for each command in a run, so that each command is unique. */
   next(timeMs: number): Work {
     const draw = this.#random.int(1_000)
-    const target = { entityId: this.#entityId(), timeMs }
-    if (draw < 390) return this.#read(target.entityId, draw < 290)
+    const target = { tenantId: this.#tenantId(), timeMs }
+    if (draw < 390) return this.#read(target.tenantId, draw < 290)
     const direct = this.#command(draw, target)
     const recorded = AUDITED.has(direct.type) ? audited(direct) : direct
     const command = this.#asAlias(direct, this.#random.chance(ONCE_RATE) ? this.#once(recorded) : recorded)
     const key = 'key' in command ? ` ${Buffer.from(command.key).toString()}` : ''
-    const of = 'entityId' in command ? ` of ${command.entityId}` : ''
+    const of = 'tenantId' in command ? ` of ${command.tenantId}` : ''
     return { type: 'write', name: `${command.type}${key}${of}`, command }
   }
 
   set(key: string, timeMs: number): Work {
-    const command = this.#source.set({ entityId: ROOT_ENTITY_ID, timeMs }, 'value', key)
+    const command = this.#source.set({ tenantId: ROOT_TENANT_ID, timeMs }, 'value', key)
     return { type: 'write', name: `kv.set ${key}`, command }
   }
 
   get(key: string): Work {
-    return named({ type: 'get', space: 'value', entityId: ROOT_ENTITY_ID, key })
+    return named({ type: 'get', space: 'value', tenantId: ROOT_TENANT_ID, key })
   }
 
   /** Returns an API key for a subscriber or watcher. */
   caller(): Caller {
     const tenant = this.#random.chance(0.5) ? this.#pick(this.#tenants) : undefined
     if (tenant === undefined) return ROOT_CALLER
-    const { entityId, keyUuid, scopeUuid: scope } = tenant
+    const { tenantId, keyUuid, scopeUuid: scope } = tenant
     const alias = this.#random.chance(0.4) ? this.#pick(tenant.otherKeyUuids) : undefined
     if (alias === undefined)
-      return { ...ROOT_CALLER, kind: 'entity', entityId, keyUuid, presentedKeyUuid: keyUuid, scope }
-    return { ...ROOT_CALLER, kind: 'alias', entityId, keyUuid, presentedKeyUuid: alias, scope }
+      return { ...ROOT_CALLER, kind: 'entity', tenantId, keyUuid, presentedKeyUuid: keyUuid, scope }
+    return { ...ROOT_CALLER, kind: 'alias', tenantId, keyUuid, presentedKeyUuid: alias, scope }
   }
 
   /** Call this when a write was acknowledged. */
@@ -112,32 +112,32 @@ export class Workload {
     const { revision } = result
     const restored = this.#restores.acknowledged(command, result)
     if (restored !== undefined) {
-      const replaced = this.#tenants.find(({ entityId }) => entityId === restored.replacedId)
+      const replaced = this.#tenants.find(({ tenantId }) => tenantId === restored.replacedId)
       this.#tenants = this.#tenants.filter((one) => one !== replaced)
       if (replaced !== undefined) this.#deleted = [...this.#deleted, replaced].slice(-2)
       const keys = replaced ?? { keyUuid: restored.keyUuid, otherKeyUuids: [], lastingKeyUuids: new Set<string>() }
       const { otherKeyUuids, ...own } = keys
-      const { entityId, scopeUuid } = restored
-      this.#tenants.push({ ...own, otherKeyUuids: [...otherKeyUuids], entityId, scopeUuid })
+      const { tenantId, scopeUuid } = restored
+      this.#tenants.push({ ...own, otherKeyUuids: [...otherKeyUuids], tenantId, scopeUuid })
     } else if (command.type === 'entity.create') {
       const { keyUuid, scopeUuid } = command
       this.#tenants.push({
-        entityId: result.entityId ?? 0,
+        tenantId: result.entityId ?? 0,
         keyUuid,
         scopeUuid,
         otherKeyUuids: [],
         lastingKeyUuids: new Set(),
       })
     } else if (command.type === 'key.create') {
-      const tenant = this.#tenants.find(({ entityId }) => entityId === command.entityId)
+      const tenant = this.#tenants.find(({ tenantId }) => tenantId === command.tenantId)
       tenant?.otherKeyUuids.push(command.keyUuid)
       if (command.ttlMs === 0) tenant?.lastingKeyUuids.add(command.keyUuid)
     } else if (command.type === 'key.rotate') {
-      const tenant = this.#tenants.find(({ entityId }) => entityId === command.entityId)
-      // Even if this replaces the entity's own key, the new one is treated like any other key here.
+      const tenant = this.#tenants.find(({ tenantId }) => tenantId === command.tenantId)
+      // Even if this replaces the tenant's own key, the new one is treated like any other key here.
       tenant?.otherKeyUuids.push(command.newKeyUuid)
     } else if (command.type === 'key.delete') {
-      const aliases = this.#tenants.find(({ entityId }) => entityId === command.entityId)?.otherKeyUuids ?? []
+      const aliases = this.#tenants.find(({ tenantId }) => tenantId === command.tenantId)?.otherKeyUuids ?? []
       if (aliases.includes(command.keyUuid)) aliases.splice(aliases.indexOf(command.keyUuid), 1)
       this.#deletedAlias = command.keyUuid
     } else if ('space' in command && 'key' in command) {
@@ -145,22 +145,22 @@ export class Workload {
       const value = written ?? result.value
       const text = value === undefined ? null : Buffer.from(value).toString('latin1')
       const key = Buffer.from(command.key).toString('latin1')
-      this.#source.saw(command.space, command.entityId, key, { revision, value: text })
+      this.#source.saw(command.space, command.tenantId, key, { revision, value: text })
     }
   }
 
-  observed({ type, space, entityId, key }: ReadRequest, { text }: Observation): void {
+  observed({ type, space, tenantId, key }: ReadRequest, { text }: Observation): void {
     const found = /^[^=]+=(.*)@(\d+)!\d+$/s.exec(text)
     if (type !== 'get' || found === null) return
-    this.#source.saw(space, entityId, key, { revision: Number(found[2]), value: found[1] ?? '' })
+    this.#source.saw(space, tenantId, key, { revision: Number(found[2]), value: found[1] ?? '' })
   }
 
   /** Sometimes sends a command with an alias of the tenant, which may have been deleted. */
   #asAlias(direct: DirectCommand, command: DirectCommand | AuditedCommand | OnceCommand): Command {
-    const entityId = 'entityId' in direct ? direct.entityId : ROOT_ENTITY_ID
-    const aliases = this.#tenants.find((tenant) => tenant.entityId === entityId)?.otherKeyUuids ?? []
+    const tenantId = 'tenantId' in direct ? direct.tenantId : ROOT_TENANT_ID
+    const aliases = this.#tenants.find((tenant) => tenant.tenantId === tenantId)?.otherKeyUuids ?? []
     const keyUuid = this.#random.chance(0.1) ? this.#deletedAlias : this.#pick(aliases)
-    if (keyUuid === undefined || entityId === ROOT_ENTITY_ID || this.#random.chance(0.5)) return command
+    if (keyUuid === undefined || tenantId === ROOT_TENANT_ID || this.#random.chance(0.5)) return command
     return { type: 'key.act', timeMs: command.timeMs, keyUuid, command }
   }
 
@@ -170,13 +170,13 @@ export class Workload {
     const age = this.#random.pick([0, 0, 50, IDEMPOTENCY_WINDOW_MS - 1_000])
     const idempotencyKey = Buffer.from(this.#random.uuid().replaceAll('-', ''), 'hex')
     idempotencyKey.writeUIntBE(Math.max(0, timeMs - age), 0, 6)
-    const isOfTenant = 'entityId' in command && !command.type.startsWith('restore.')
-    const entityId = isOfTenant ? command.entityId : ROOT_ENTITY_ID
-    return { type: 'once', timeMs, entityId, idempotencyKey, fingerprint: idempotencyKey, command }
+    const isOfTenant = 'tenantId' in command && !command.type.startsWith('restore.')
+    const tenantId = isOfTenant ? command.tenantId : ROOT_TENANT_ID
+    return { type: 'once', timeMs, tenantId, idempotencyKey, fingerprint: idempotencyKey, command }
   }
 
-  #read(entityId: EntityId, ofOneKey: boolean): Work {
-    const on = { space: 'value', entityId } as const
+  #read(tenantId: TenantId, ofOneKey: boolean): Work {
+    const on = { space: 'value', tenantId } as const
     if (ofOneKey) return named({ type: 'get', ...on, key: this.#source.key() })
     const many = { ...on, key: this.#random.pick(PREFIXES) }
     const limit = this.#random.between(1, 8)
@@ -189,7 +189,7 @@ export class Workload {
 
   #command(draw: number, target: Target): DirectCommand {
     if (draw < 860) return this.#source.operation(target)
-    const { entityId, timeMs } = target
+    const { tenantId, timeMs } = target
     if (draw < 925) {
       const compare = Array.from({ length: this.#random.int(3) }, () => this.#source.compare(target))
       const branches = { then: this.#source.list(target, 1, 3), else: this.#source.list(target, 0, 2) }
@@ -205,51 +205,51 @@ export class Workload {
     if (draw < 970) {
       const prefix = Buffer.from(this.#random.pick(PREFIXES))
       const countMax = this.#random.chance(0.3) ? 2 : 1_000
-      return { type: 'kv.delete-range', timeMs, space: this.#source.space(), entityId, prefix, countMax }
+      return { type: 'kv.delete-range', timeMs, space: this.#source.space(), tenantId, prefix, countMax }
     }
     return this.#tenancy(timeMs)
   }
 
   /** Commands that change neither data nor who can use it. */
-  #upkeep({ entityId, timeMs }: Target): DirectCommand {
+  #upkeep({ tenantId, timeMs }: Target): DirectCommand {
     const sessionId = Buffer.from(this.#random.bytes(SESSION_ID_BYTES))
     sessionId.writeUIntBE(timeMs, 0, 6)
     return this.#random.pick([
-      { type: 'settings.set', timeMs, entityId, cacheBits: this.#random.int(16) },
-      { type: 'settings.change', timeMs, entityId, isProtected: this.#random.chance(0.5), notifyBits: null },
-      { type: 'settings.tokens', timeMs, entityId, hasStrictTokens: this.#random.chance(0.5) },
+      { type: 'settings.set', timeMs, tenantId, cacheBits: this.#random.int(16) },
+      { type: 'settings.change', timeMs, tenantId, isProtected: this.#random.chance(0.5), notifyBits: null },
+      { type: 'settings.tokens', timeMs, tenantId, hasStrictTokens: this.#random.chance(0.5) },
       { type: 'keys.used', timeMs, keyUuids: [this.#random.uuid(), ...this.#tenants.map(({ keyUuid }) => keyUuid)] },
-      { type: 'session.end', timeMs, entityId: ROOT_ENTITY_ID, sessionId },
+      { type: 'session.end', timeMs, tenantId: ROOT_TENANT_ID, sessionId },
     ])
   }
 
   /** Creates or deletes a tenant or an alias, or changes the limits of a tenant. */
   #tenancy(timeMs: number): DirectCommand {
     const tenant = this.#pick(this.#tenants)
-    if (this.#random.chance(RESTORE_RATE)) return this.#restores.next(timeMs, tenant?.entityId)
+    if (this.#random.chance(RESTORE_RATE)) return this.#restores.next(timeMs, tenant?.tenantId)
     if (tenant === undefined || (this.#tenants.length < TENANTS_MAX && this.#random.chance(0.5))) {
       return this.#createTenant(timeMs)
     }
-    const { entityId, keyUuid } = tenant
+    const { tenantId, keyUuid } = tenant
     if (this.#random.chance(DECLARATION_RATE)) return this.#declare(timeMs, keyUuid)
     const draw = this.#random.int(10)
-    if (draw < 4) return this.#createKey({ timeMs, entityId })
+    if (draw < 4) return this.#createKey({ timeMs, tenantId })
     if (draw < 5) {
       const newKeyUuid = this.#random.uuid()
       const old = this.#pick([keyUuid, ...tenant.otherKeyUuids]) ?? keyUuid
       const overlapMs = this.#random.pick([0, 5, 500])
       tenant.lastingKeyUuids.delete(old)
       const tokenDigest = Buffer.from(newKeyUuid)
-      return { type: 'key.rotate', timeMs, entityId, keyUuid: old, newKeyUuid, tokenDigest, overlapMs }
+      return { type: 'key.rotate', timeMs, tenantId, keyUuid: old, newKeyUuid, tokenDigest, overlapMs }
     }
     if (draw < 6) {
-      return { type: 'key.delete', timeMs, entityId, keyUuid: this.#pick([...tenant.lastingKeyUuids]) ?? keyUuid }
+      return { type: 'key.delete', timeMs, tenantId, keyUuid: this.#pick([...tenant.lastingKeyUuids]) ?? keyUuid }
     }
     if (draw < 7)
-      return { type: 'limits.set', timeMs, entityId, limits: { diskBytes: this.#random.pick([200, 5_000]) } }
+      return { type: 'limits.set', timeMs, tenantId, limits: { diskBytes: this.#random.pick([200, 5_000]) } }
     if (draw < 8 && timeMs % 2 === 0) return { type: 'audit.sweep', timeMs, beforeMs: timeMs - 500, countMax: 2 }
-    if (draw < 8 && timeMs % 4 === 1) return { type: 'event.sweep', timeMs, entityId, retainMs: 200, countMax: 2 }
-    if (draw < 8) return { type: 'subscription.shake', timeMs, entityId }
+    if (draw < 8 && timeMs % 4 === 1) return { type: 'event.sweep', timeMs, tenantId, retainMs: 200, countMax: 2 }
+    if (draw < 8) return { type: 'subscription.shake', timeMs, tenantId }
     this.#tenants = this.#tenants.filter((one) => one !== tenant)
     this.#deleted = [...this.#deleted, tenant].slice(-2)
     return { type: 'entity.delete', timeMs, keyUuid }
@@ -325,10 +325,10 @@ export class Workload {
     }
   }
 
-  #entityId(): EntityId {
-    if (!this.#random.chance(TENANT_RATE)) return ROOT_ENTITY_ID
+  #tenantId(): TenantId {
+    if (!this.#random.chance(TENANT_RATE)) return ROOT_TENANT_ID
     const deleted = this.#random.chance(0.1) ? this.#pick(this.#deleted) : undefined
-    return (deleted ?? this.#pick(this.#tenants))?.entityId ?? ROOT_ENTITY_ID
+    return (deleted ?? this.#pick(this.#tenants))?.tenantId ?? ROOT_TENANT_ID
   }
 
   #pick<T>(items: readonly T[]): T | undefined {
@@ -337,11 +337,11 @@ export class Workload {
 }
 
 function audited(command: DirectCommand): AuditedCommand {
-  const entityId = 'entityId' in command ? command.entityId : ROOT_ENTITY_ID
+  const tenantId = 'tenantId' in command ? command.tenantId : ROOT_TENANT_ID
   const note = Buffer.from(JSON.stringify({ action: command.type, nodeId: 'n0', by: null, details: {} }))
-  return { type: 'audited', timeMs: command.timeMs, entityId, note, continues: 0, command }
+  return { type: 'audited', timeMs: command.timeMs, tenantId, note, continues: 0, command }
 }
 
 function named(request: ReadRequest): Work {
-  return { type: 'read', name: `${request.type} ${request.space} ${request.key} of ${request.entityId}`, request }
+  return { type: 'read', name: `${request.type} ${request.space} ${request.key} of ${request.tenantId}`, request }
 }

@@ -26,7 +26,7 @@ async function first<Of>(items: AsyncIterable<Of>): Promise<Of | undefined> {
 
 const isNumber = async (result: Promise<unknown>): Promise<boolean> => typeof (await result) === 'number'
 const file = async ({ insi, key }: Scene) => (await insi.blobs.get(key)) as Exports.StoredFile
-const newEntity = async ({ root }: Scene): Promise<string> => (await root.entities.create('other')).key
+const newTenant = async ({ root }: Scene): Promise<string> => (await root.entities.create('other')).key
 
 /** Reads the change that follows the start of a watch, and closes it. */
 async function watched({ insi, key }: Scene, watch: Exports.Watch) {
@@ -258,7 +258,7 @@ export const METHODS: Readonly<Record<string, Method>> = {
     true,
   ],
   'LimitsClient.set': [
-    async (scene) => scene.root.limits.set(await newEntity(scene), { subscribers: 1 }, scene.options),
+    async (scene) => scene.root.limits.set(await newTenant(scene), { subscribers: 1 }, scene.options),
     null,
   ],
   'SettingsClient.get': [async ({ insi, options }) => (await insi.settings.get(options)).cacheDatabases.length, 1],
@@ -272,10 +272,10 @@ export const METHODS: Readonly<Record<string, Method>> = {
     'created',
   ],
   'Entities.rotate': [
-    async (scene) => (await scene.root.entities.rotate(await newEntity(scene), {}, scene.options)).otherKeys,
+    async (scene) => (await scene.root.entities.rotate(await newTenant(scene), {}, scene.options)).otherKeys,
     [],
   ],
-  'Entities.delete': [async (scene) => scene.root.entities.delete(await newEntity(scene), scene.options), null],
+  'Entities.delete': [async (scene) => scene.root.entities.delete(await newTenant(scene), scene.options), null],
 }
 
 export interface Cluster {

@@ -90,7 +90,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
     type: type('tokens'),
     demands: fc.array(
       fc.record({
-        entityId: uint,
+        tenantId: uint,
         rateClass: fc.constantFrom('data' as const, 'events' as const),
         keyUuid: fc.option(id, { nil: null }),
         waiting: uint,
@@ -107,14 +107,14 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: type('blob-drop'), contentId: text }),
   fc.record({
     type: type('upload-find'),
-    entityId: uint,
+    tenantId: uint,
     upload: text,
     commitId: fc.option(text, { nil: null }),
     isOver: fc.boolean(),
   }),
   fc.record({ type: type('requests') }),
   fc.record({ type: type('problems') }),
-  fc.record({ type: type('uploads'), entityId: uint }),
+  fc.record({ type: type('uploads'), tenantId: uint }),
   fc.record({ type: type('redis'), json: text }),
   fc.record({ type: type('cache-write'), command: bytes }),
   fc.record({ type: type('cache-read') }),
@@ -144,7 +144,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({
     type: type('cache-query'),
     kind: fc.constantFrom('get' as const, 'listKeys' as const, 'list' as const, 'count' as const, 'groups' as const),
-    entityId: uint,
+    tenantId: uint,
     keys: fc.array(fewBytes, { maxLength: 3 }),
     prefix: fewBytes,
     after: fc.option(fewBytes, { nil: null }),
@@ -169,7 +169,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
     sequence: uint,
     term: uint,
     isRepeated: fc.boolean(),
-    entityId: uint,
+    tenantId: uint,
     keyUuid: fc.option(text, { nil: null }),
     space: fc.constantFrom('value' as const, 'cache' as const),
     work: bytes,
@@ -179,11 +179,11 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({ type: type('work') }),
   fc.record({ type: type('strained') }),
   fc.record({ type: type('sync-time') }),
-  fc.record({ type: type('upload-piece'), entityId: uint, upload: text, offset: uint, size: uint, data: bytes }),
+  fc.record({ type: type('upload-piece'), tenantId: uint, upload: text, offset: uint, size: uint, data: bytes }),
   fc.record({
     type: type('credit-recall'),
     subject: fc.record({
-      entityId: uint,
+      tenantId: uint,
       rateClass: fc.constantFrom('data' as const, 'events' as const),
       keyUuid: fc.option(text),
     }),
@@ -218,7 +218,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({
     type: type('operations'),
     rates: fc.array(double, { maxLength: 8 }),
-    entities: fc.array(fc.record({ entityId: uint, perSecond: double }), { maxLength: 3 }),
+    entities: fc.array(fc.record({ tenantId: uint, perSecond: double }), { maxLength: 3 }),
   }),
   fc.record({ type: type('catch-up'), memberId: id }),
   fc.record({
@@ -319,7 +319,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({
     type: type('work'),
     entities: fc.array(
-      fc.record({ entityId: uint, perSecond: uint, idleMs: uint, busyLineCount: uint, waitingCount: uint }),
+      fc.record({ tenantId: uint, perSecond: uint, idleMs: uint, busyLineCount: uint, waitingCount: uint }),
     ),
   }),
 )

@@ -18,9 +18,9 @@ const HALF_DONE_MS = 100
 const BUGS: Readonly<Record<string, () => void>> = {
   'no-checks': () => answerRedisFromCopy(() => true),
   'no-lease': () =>
-    answerRedisFromCopy((group, { entityId }, keys) => {
+    answerRedisFromCopy((group, { tenantId }, keys) => {
       const restore = replaceMethod(ReadLease.prototype, 'isHeld', () => () => true)
-      const isCurrent = group.isCurrent(entityId, keys)
+      const isCurrent = group.isCurrent(tenantId, keys)
       restore()
       return isCurrent
     }),

@@ -1,4 +1,4 @@
-// Imports a real Valkey, exports it, imports that into another entity, and compares the result with the original.
+// Imports a real Valkey, exports it, imports that into another tenant, and compares the result with the original.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'

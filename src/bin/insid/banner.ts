@@ -19,7 +19,7 @@ export interface BannerContext {
   /** The server uses its own certificate, so curl must not verify it. */
   readonly skipVerify: boolean
   readonly hasConsole: boolean
-  /** The configuration has the key of an entity. */
+  /** The configuration has the key of a tenant. */
   readonly hasChosenKey: boolean
 }
 

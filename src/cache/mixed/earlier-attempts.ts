@@ -26,15 +26,15 @@ export async function earlierResultOf(
   id: Buffer,
   { afterIndex, look, primary, reader }: Search,
 ): Promise<CommandResult | 'forgotten' | undefined> {
-  const { entityId } = directOf(command) as BatchCommand
-  const known = reader.recall(entityId, id)
+  const { tenantId } = directOf(command) as BatchCommand
+  const known = reader.recall(tenantId, id)
   if (known === undefined || known === 'forgotten') return known
   const steps: TxnSteps = {
     isRepeated: true,
     tryCached: () => Promise.reject(new Forgotten()),
     look,
     decide: async (part) => {
-      const result = findsRecords(part) ? reader.wholeResult(entityId, id) : known.result
+      const result = findsRecords(part) ? reader.wholeResult(tenantId, id) : known.result
       if (result === undefined) throw new Forgotten()
       return result
     },

@@ -72,16 +72,19 @@ export async function resumeHold(
   hold: Hold,
   isOverwritten: boolean,
 ): Promise<void> {
-  const { entityId, fingerprint, idempotencyKey } = hold.receipt
+  const { tenantId, fingerprint, idempotencyKey } = hold.receipt
   const [ifTrue, ifFalse] = [hold.ifTrue, hold.ifFalse].map((one) =>
     must(decodeCommand(one), 'a hold has commands'),
   ) as [Command, Command]
-  const known = reader.recall(entityId, idempotencyKey)
+  const known = reader.recall(tenantId, idempotencyKey)
   if (known === undefined || (known !== 'forgotten' && Buffer.compare(known.fingerprint, fingerprint) !== 0)) {
     return dropHold(primary, id)
   }
   if (known === 'forgotten' && hold.keys.length > 0)
-    log.warn({ entityId }, 'cache entries are deleted, because the result of a write to them is no longer remembered')
+    log.warn(
+      { entityId: tenantId },
+      'cache entries are deleted, because the result of a write to them is no longer remembered',
+    )
   // The state does not remember large results.
   if (isOverwritten || known === 'forgotten' || (!known.result.ok && known.result.code === 'IDEMPOTENCY_KEY_EXPIRED')) {
     await deleteEntries(primary, id, [ifTrue, ifFalse])
@@ -92,17 +95,17 @@ export async function resumeHold(
 /** Ends a hold, and deletes the entries that the commands would write. */
 async function deleteEntries(primary: CachePrimary, id: Uint8Array, commands: readonly Command[]): Promise<void> {
   const directs = commands.map(directOf)
-  const { entityId } = directs[0] as Extract<Command, { type: 'batch' }>
+  const { tenantId } = directs[0] as Extract<Command, { type: 'batch' }>
   const keys = directs
     .flatMap((direct) => operationsIn(direct) ?? [])
     .flatMap((one) => {
       if (!('key' in one) || isRead(one)) return []
       return one.type === 'kv.copy' ? [one.key, one.target] : [one.key]
     })
-  const deletions = keys.map((key) => ({ type: 'kv.delete', timeMs: 0, space: 'cache', entityId, key }) as const)
+  const deletions = keys.map((key) => ({ type: 'kv.delete', timeMs: 0, space: 'cache', tenantId, key }) as const)
   while (deletions.length > 0) {
     const some = deletions.splice(0, BATCH_COMMANDS_MAX)
-    const result = await applyDecided(primary, { type: 'batch', timeMs: 0, entityId, commands: some }, true)
+    const result = await applyDecided(primary, { type: 'batch', timeMs: 0, tenantId, commands: some }, true)
     // One command can only remove a limited amount of data.
     const isLeft = (one: CommandResult | undefined): boolean => one?.ok === false && one.code === 'TOO_MUCH_STORED_DATA'
     if (result.ok) deletions.push(...some.filter((_, at) => at > 0 && isLeft(result.results?.[at])))

@@ -9,7 +9,7 @@ const holdFields = struct({
   /** The store keys of the entries. */
   keys: list(bytes),
   /** The log remembers the result of the other part under this idempotency key. */
-  receipt: struct({ entityId: uint, idempotencyKey: bytes, fingerprint: bytes }),
+  receipt: struct({ tenantId: uint, idempotencyKey: bytes, fingerprint: bytes }),
   /** The encoded commands for the cache if the comparisons are true, and if not. */
   ifTrue: bytes,
   ifFalse: bytes,

@@ -12,7 +12,7 @@ import { refusalOfHead } from '../../state/collection-records.ts'
 import { FINGERPRINT_BYTES, encodeCommand, onceKeyOf } from '../../state/commands/command-codec.ts'
 import { cacheEntriesUsedBy, isRead } from '../../state/commands/command-needs.ts'
 import { LOCKED, SEND_AGAIN, accepted, directOf, operationsIn, rejected } from '../../state/commands/commands.ts'
-import type { BatchCommand, Command, CommandResult, EntityId, OnceCommand } from '../../state/commands/commands.ts'
+import type { BatchCommand, Command, CommandResult, OnceCommand, TenantId } from '../../state/commands/commands.ts'
 import type { CacheState } from '../cache-state.ts'
 import type { TrackedWrite } from '../forwarded-writes.ts'
 import type { CacheParts } from '../parts.ts'
@@ -47,8 +47,8 @@ export class MixedCommands {
   /** Of repeated writes, by their ID. A rejection can leave no receipt, and an earlier attempt can still arrive. */
   readonly #rejections = new RecentMap<string, CommandResult>(REJECTIONS_MAX)
   /** Ends when a write no longer has a hold. */
-  readonly #running = new Map<Promise<void>, EntityId>()
-  readonly #paused = new Set<EntityId>()
+  readonly #running = new Map<Promise<void>, TenantId>()
+  readonly #paused = new Set<TenantId>()
 
   constructor(deps: MixedDeps) {
     this.#deps = deps
@@ -59,19 +59,19 @@ export class MixedCommands {
     await Promise.all(ids.map((id) => this.#resume(primary, Buffer.from(id, 'latin1'))))
   }
 
-  /** Runs `work` while the entity has no holds. */
-  async without<Result>(entityId: EntityId, work: () => Promise<Result>): Promise<Result> {
-    this.#paused.add(entityId)
+  /** Runs `work` while the tenant has no holds. */
+  async without<Result>(tenantId: TenantId, work: () => Promise<Result>): Promise<Result> {
+    this.#paused.add(tenantId)
     try {
-      await Promise.all([...this.#running].flatMap(([ended, owner]) => (owner === entityId ? [ended] : [])))
+      await Promise.all([...this.#running].flatMap(([ended, owner]) => (owner === tenantId ? [ended] : [])))
       return await work()
     } finally {
-      this.#paused.delete(entityId)
+      this.#paused.delete(tenantId)
     }
   }
 
-  #isLocked({ entityId }: BatchCommand, space: Space): boolean {
-    return this.#paused.has(entityId) || this.#deps.reader.locksIn(space).phaseOf(entityId) !== 'free'
+  #isLocked({ tenantId }: BatchCommand, space: Space): boolean {
+    return this.#paused.has(tenantId) || this.#deps.reader.locksIn(space).phaseOf(tenantId) !== 'free'
   }
 
   /** Runs a write that is never sent again. */
@@ -131,7 +131,7 @@ export class MixedCommands {
       if (!isEnded) await this.#resume(primary, id)
     }
     const ended = primary.holding(cacheEntriesUsedBy(direct), work).catch(answer.reject)
-    this.#running.set(ended, (direct as BatchCommand).entityId)
+    this.#running.set(ended, (direct as BatchCommand).tenantId)
     void ended.then(() => this.#running.delete(ended))
     return answer.promise
   }
@@ -149,7 +149,7 @@ export class MixedCommands {
     const isFinished = machine.reader.remembers(encoded)
     // The cache forgets idempotency keys sooner than the replicated state, and must reject one before anything has changed.
     const once = isRepeated || isFinished ? null : onceKeyOf(encoded)
-    const refusal = once && machine.reader.refusalOfIdempotencyKey(once.entityId, once.idempotencyKey, clock.nowMs())
+    const refusal = once && machine.reader.refusalOfIdempotencyKey(once.tenantId, once.idempotencyKey, clock.nowMs())
     if (refusal) return rejected(refusal)
     const changeState = async (part: Command) =>
       (await replicator.propose(encodeCommand(part), isWanted)) as CommandResult
@@ -253,14 +253,14 @@ export class MixedCommands {
 
   #readNow(batch: BatchCommand): CommandResult {
     if (this.#isLocked(batch, 'value') || this.#isLocked(batch, 'cache')) return LOCKED
-    const { commands, entityId } = batch
+    const { commands, tenantId } = batch
     const { clock, reader } = this.#deps
     const nowMs = clock.nowMs()
     let readBytes = 0
     const results = commands.map((one) => {
       if (!('key' in one) || readBytes >= READ_BYTES_PER_REQUEST_MAX) return rejected('TOO_MUCH_STORED_DATA')
       try {
-        const { collection, value } = reader.get(one.space, entityId, one.key, nowMs) ?? {}
+        const { collection, value } = reader.get(one.space, tenantId, one.key, nowMs) ?? {}
         if (collection !== undefined) return rejected(refusalOfHead(collection))
         readBytes += value?.length ?? 0
         return accepted(reader.revisionIn(one.space), value && { value })
@@ -291,8 +291,8 @@ function endingOf(command: Command, { timeMs }: Holding): Command {
 function withReceipt(command: Command, id: Buffer): { readonly command: Command; readonly receipt: OnceCommand } {
   const inner = command.type === 'key.act' ? command.command : command
   if (inner.type === 'once') return { command, receipt: inner }
-  const { entityId } = directOf(inner) as BatchCommand
-  const own = { entityId, idempotencyKey: id, fingerprint: Buffer.alloc(FINGERPRINT_BYTES) }
+  const { tenantId } = directOf(inner) as BatchCommand
+  const own = { tenantId, idempotencyKey: id, fingerprint: Buffer.alloc(FINGERPRINT_BYTES) }
   const receipt = { type: 'once', timeMs: command.timeMs, ...own, command: inner } as const
   return { command: command.type === 'key.act' ? { ...command, command: receipt } : receipt, receipt }
 }

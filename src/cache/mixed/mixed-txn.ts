@@ -90,8 +90,8 @@ export function isAtomic(command: Command): boolean {
 /** Atomic operations that only run if all comparisons are true are a txn. */
 function txnOf(direct: GuardedCommand | TxnCommand): TxnCommand {
   if (direct.type === 'txn') return direct
-  const { commands, compare, entityId, timeMs } = direct
-  return { type: 'txn', timeMs, entityId, compare, then: commands, else: [] }
+  const { commands, compare, tenantId, timeMs } = direct
+  return { type: 'txn', timeMs, tenantId, compare, then: commands, else: [] }
 }
 
 function withoutOnce(command: Command): Command {
@@ -102,10 +102,10 @@ function withoutOnce(command: Command): Command {
 /** Runs a command whose operations are independent. */
 export async function runMixedBatch(command: Command, steps: TxnSteps): Promise<CommandResult> {
   const direct = directOf(command) as BatchCommand | GuardedCommand
-  const { commands, entityId, timeMs } = direct
+  const { commands, tenantId, timeMs } = direct
   const compare = 'compare' in direct ? direct.compare : []
   const cachedCompare = compare.filter(isCached)
-  const cachedTxn: TxnCommand = { type: 'txn', timeMs, entityId, compare: cachedCompare, then: [], else: [] }
+  const cachedTxn: TxnCommand = { type: 'txn', timeMs, tenantId, compare: cachedCompare, then: [], else: [] }
   const succeeded = steps.isRepeated || cachedCompare.length === 0 || (await steps.tryCached(cachedTxn)).succeeded
   if (typeof succeeded !== 'boolean') return succeeded
   const partOf = (left: readonly Compare[], included: readonly OperationCommand[]): Command =>

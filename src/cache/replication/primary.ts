@@ -65,7 +65,7 @@ const ANSWER_MS_MAX = 5_000
 const POLL_MS = 250
 /** What other members may still need, as a share of the memory for the cache. */
 const RETAINED_SHARE_MAX = 0.25
-/** The same for the remembered results of all entities. */
+/** The same for the remembered results of all tenants. */
 const RESULTS_SHARE_MAX = 0.25
 
 export interface CachePrimaryDeps
@@ -192,18 +192,18 @@ export class CachePrimary {
     return !this.#deps.evicts && this.#overshootBytes > 0
   }
 
-  /** Makes the entity that uses the most memory give some up if the cache is too large. `trimmed`: the result of the previous attempt. */
+  /** Makes the tenant that uses the most memory give some up if the cache is too large. `trimmed`: the result of the previous attempt. */
   #makeRoom(trimmed: CommandResult | undefined): void {
     const { clock, evicts, sizeBytesMax, stores } = this.#deps
     const isOver = this.#overshootBytes > 0 && evicts
     const { locks } = this.#deps.machine.loaded.tables
-    // Others only pay for an entity with a large commit if the cache cannot wait for its end.
+    // Others only pay for a tenant with a large commit if the cache cannot wait for its end.
     const canWait = this.#overshootBytes < sizeBytesMax * LOCKED_OVERSHOOT_SHARE_MAX
-    const entityId = isOver ? stores.largestEntityId((one) => canWait || !locks.isLocked(one)) : undefined
-    if (entityId === undefined || locks.isLocked(entityId) || (trimmed?.ok === true && trimmed.removedCount === 0))
+    const tenantId = isOver ? stores.largestTenantId((one) => canWait || !locks.isLocked(one)) : undefined
+    if (tenantId === undefined || locks.isLocked(tenantId) || (trimmed?.ok === true && trimmed.removedCount === 0))
       return
     const sizeBytes = this.#overshootBytes + Math.ceil(sizeBytesMax * ROOM_SHARE)
-    const target = { timeMs: clock.nowMs(), entityId, sizeBytes }
+    const target = { timeMs: clock.nowMs(), tenantId, sizeBytes }
     const command = encodeCommand({ type: 'cache.trim', ...target })
     const ignore = (): void => {}
     const sinceMs = clock.monotonicMs()

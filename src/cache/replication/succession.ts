@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { CACHE_LEASE_WAIT_MS } from '../../contract/limits.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { Command } from '../../state/commands/commands.ts'
 import { ExpiryRounds } from '../../state/expiry-rounds.ts'
 import type { CacheState } from '../cache-state.ts'
@@ -47,7 +47,7 @@ export class CacheSuccession {
   readonly mixed: MixedCommands
   /** When this node last found that the cache was lost. 0 if it never has. */
   emptiedAtMs = 0
-  /** When the primary first saw that each entity was gone. */
+  /** When the primary first saw that each tenant was gone. */
   #departedMs = new Map<number, number>()
   #primary: CachePrimary | null = null
   /** False while the replicated state has old entries, because a rollback to the release that wrote them would show them. */
@@ -164,7 +164,7 @@ export class CacheSuccession {
     while (isCurrent()) {
       let waitMs = POLL_MS
       try {
-        // Restores and deletions of entities go on where they have begun.
+        // Restores and deletions of tenants go on where they have begun.
         this.#isTooLarge = !evicts && storedCache.sizeBytes > sizeBytesMax
         const isRefused = clock.monotonicMs() < this.#isRefusedUntilMs
         this.#isHeldBack = (storedCache.hasPassing || this.#isTooLarge || isRefused) && storedCache.inSyncIds === null
@@ -277,8 +277,8 @@ export class CacheSuccession {
       await machine.restart({ ...this.#startOf(term), timeMs }, async ({ tables, tx }) => {
         // The results of requests are lost as well, and a late retry must not bring an old entry back.
         const row = { sizeBytes: 0, forgottenThroughMs: timeMs }
-        for (const { entityId } of [{ entityId: ROOT_ENTITY_ID }, ...reader.listEntities(0, Infinity)])
-          if (recorded.length > 0) tables.resultMemory.set(tx, entityId, row)
+        for (const { tenantId } of [{ tenantId: ROOT_TENANT_ID }, ...reader.listTenants(0, Infinity)])
+          if (recorded.length > 0) tables.resultMemory.set(tx, tenantId, row)
         return true
       })
       if (!isCurrent()) return null
@@ -325,7 +325,7 @@ export class CacheSuccession {
     return { index: timeMs * REVISIONS_PER_MS, term, timeMs }
   }
 
-  /** Removes what is not needed: entries that are now in memory, expired ones, and those of deleted entities. */
+  /** Removes what is not needed: entries that are now in memory, expired ones, and those of deleted tenants. */
   async #clean(epoch: number): Promise<void> {
     const { clock, log, replicator } = this.#deps
     while (this.#primary !== null && replicator.channel.leadership.epoch === epoch) {
@@ -345,21 +345,21 @@ export class CacheSuccession {
     }
   }
 
-  /** Removes a few entries of each entity in turn, so that one with many does not delay the others. Resolves with true if that was all. */
+  /** Removes a few entries of each tenant in turn, so that one with many does not delay the others. Resolves with true if that was all. */
   async #sweep(primary: CachePrimary): Promise<boolean> {
     const { clock, machine } = this.#deps
     const timeMs = clock.nowMs()
     const limits = { timeMs, countMax: CLEANED_COUNT }
     const nowMs = clock.monotonicMs()
-    this.#departedMs = new Map(machine.reader.departedEntities.map((one) => [one, this.#departedMs.get(one) ?? nowMs]))
-    // A node with an older lease may not know yet that the entity is gone, and would report its entries as missing.
+    this.#departedMs = new Map(machine.reader.departedTenants.map((one) => [one, this.#departedMs.get(one) ?? nowMs]))
+    // A node with an older lease may not know yet that the tenant is gone, and would report its entries as missing.
     const departed = [...this.#departedMs].flatMap(([one, sinceMs]) =>
       nowMs - sinceMs > CACHE_LEASE_WAIT_MS ? one : [],
     )
     const submit = (command: Command) => primary.propose(encodeCommand(command))
-    let isDone = await this.#rounds.run(machine.reader.expiredEntities(timeMs), submit)
-    for (const entityId of departed) {
-      const result = await submit({ type: 'entity.purge', entityId, ...limits })
+    let isDone = await this.#rounds.run(machine.reader.expiredTenants(timeMs), submit)
+    for (const tenantId of departed) {
+      const result = await submit({ type: 'entity.purge', tenantId, ...limits })
       isDone &&= !result.ok || result.done !== false || result.removedCount === 0
     }
     return isDone

@@ -1,4 +1,4 @@
-// The commands for backups: make one of the whole cluster without downtime, list and delete them, and restore an entity from one.
+// The commands for backups: make one of the whole cluster without downtime, list and delete them, and restore a tenant from one.
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import type { Writable } from 'node:stream'
@@ -30,9 +30,9 @@ import { Insight } from '../../client/insight.ts'
 import { SKIPPED_INDEXES_MIN } from '../../contract/backup-stream.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { CLUSTER } from '../../contract/cluster-routes.ts'
-import { ENTITY_RESTORE } from '../../contract/entity-routes.ts'
-import type { RestoredEntity } from '../../contract/entity-routes.ts'
 import { OVERVIEW } from '../../contract/node-routes.ts'
+import { TENANT_RESTORE } from '../../contract/tenant-routes.ts'
+import type { RestoredTenant } from '../../contract/tenant-routes.ts'
 import { integerFlag, textFlag } from '../arguments.ts'
 import { CommandFailure, argument, confirm, invalidArgument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
@@ -355,9 +355,9 @@ export async function restoreFromBackup(context: CommandContext): Promise<void> 
   await restoreFrom(context, source)
 }
 
-/** Returns the name of the restored entity. */
+/** Returns the name of the restored tenant. */
 export async function restoreFrom(context: CommandContext, source: Source): Promise<string> {
-  const [entity, as] = [argument(context, 0), textFlag(context, 'as')]
+  const [tenant, as] = [argument(context, 0), textFlag(context, 'as')]
   const signal = context.interruption()
   let sentBytes = 0
   const stream = async function* (): AsyncGenerator<Uint8Array> {
@@ -372,12 +372,12 @@ export async function restoreFrom(context: CommandContext, source: Source): Prom
     () => `${(sentBytes / BYTES_PER_MIB).toFixed(1)} MiB of the backup processed`,
     () =>
       new Cluster(context.http()).restoreEntity(
-        entity,
+        tenant,
         { size: null, isRepeatable: source.name !== STDIO, stream },
         { signal, as, into: textFlag(context, 'into') },
       ),
   )
-  context.result(restoredLines(restored, context.output.isTerminal), ENTITY_RESTORE.output.toWire(restored))
+  context.result(restoredLines(restored, context.output.isTerminal), TENANT_RESTORE.output.toWire(restored))
   if (restored.warning !== undefined) context.output.complain({ text: `Warning: ${restored.warning}`, color: 'yellow' })
   return restored.name
 }
@@ -386,19 +386,19 @@ export async function restoreFrom(context: CommandContext, source: Source): Prom
 export async function confirmRestore(context: CommandContext, replacement: string): Promise<void> {
   const { flags, input } = context
   if (textFlag(context, 'as') !== undefined || flags.yes === true) return
-  const [entity, isPiped] = [argument(context, 0), argument(context, 1) === STDIO]
+  const [tenant, isPiped] = [argument(context, 0), argument(context, 1) === STDIO]
   if (!input.isTerminal || isPiped) {
     // `kubectl exec -i` hangs if its input is not read.
     if (isPiped && !input.isTerminal)
       await finished(Readable.from(input.chunks(AbortSignal.timeout(DISCARD_MS_MAX))).resume()).catch(() => {})
     throw new CommandFailure([
-      `Error: this would replace the data of ${entity}. To confirm, add --yes. To keep it, add --as NEW-NAME.`,
+      `Error: this would replace the data of ${tenant}. To confirm, add --yes. To keep it, add --as NEW-NAME.`,
     ])
   }
-  await confirm(context, `This replaces the data of ${entity} with ${replacement}.`, NOT_RESTORED)
+  await confirm(context, `This replaces the data of ${tenant} with ${replacement}.`, NOT_RESTORED)
 }
 
-function restoredLines(restored: RestoredEntity, isTerminal: boolean): Line[] {
+function restoredLines(restored: RestoredTenant, isTerminal: boolean): Line[] {
   const { cacheEntries, diskBytes, exceedsLimits, files, key, lostFiles, lostValues, memoryBytes, name, values } =
     restored
   const caution = (isNeeded: boolean, text: string): Line[] => (isNeeded ? [{ text, color: 'yellow' }] : [])

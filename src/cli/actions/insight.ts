@@ -1,13 +1,13 @@
-// admin ops, admin insight, api limits and api set-limits: shows what entities use, and changes their limits.
-import { LimitsClient } from '../../client/entities.ts'
+// admin ops, admin insight, api limits and api set-limits: shows what tenants use, and changes their limits.
 import { Insight } from '../../client/insight.ts'
 import { declaredLimitsText, sizeText } from '../../client/monitoring.ts'
-import { USAGE_AND_LIMITS, limitWarnings } from '../../contract/entity-routes.ts'
-import type { Limits, UsageAndLimits } from '../../contract/entity-routes.ts'
-import { ENTITY, INSIGHT } from '../../contract/insight-routes.ts'
+import { LimitsClient } from '../../client/tenants.ts'
+import { INSIGHT, TENANT } from '../../contract/insight-routes.ts'
 import type { EntityInsight } from '../../contract/insight-routes.ts'
 import { GENERATED_KEY } from '../../contract/key-shapes.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
+import { USAGE_AND_LIMITS, limitWarnings } from '../../contract/tenant-routes.ts'
+import type { Limits, UsageAndLimits } from '../../contract/tenant-routes.ts'
 import { pageOf } from '../arguments.ts'
 import { readPages } from '../pages.ts'
 import { bytesText, singleLine, tableLines } from '../columns.ts'
@@ -50,10 +50,10 @@ export async function operations(context: CommandContext): Promise<void> {
   context.result([{ text: 'Operations Per Second:', color: 'cyan' }, ...lines], rates)
 }
 
-export async function entity(context: CommandContext): Promise<void> {
+export async function tenant(context: CommandContext): Promise<void> {
   const found = await new Insight(context.http()).entity(argument(context, 0))
   if (wantsKeyOnly(context)) context.result([wholeKey(found.token)], { key: found.token })
-  else showEntity(context, shownOf(context, found))
+  else showTenant(context, shownOf(context, found))
 }
 
 export const hidesKeys = ({ flags }: CommandContext): boolean => flags['no-keys'] === true
@@ -76,10 +76,10 @@ export function wholeKey(key: string): string {
 }
 
 export async function entityByAlias(context: CommandContext): Promise<void> {
-  showEntity(context, await new Insight(context.http()).entityByAlias(argument(context, 0)))
+  showTenant(context, await new Insight(context.http()).entityByAlias(argument(context, 0)))
 }
 
-export async function entities(context: CommandContext): Promise<void> {
+export async function tenants(context: CommandContext): Promise<void> {
   const isTable = (context.output.isTerminal || hidesKeys(context)) && context.format === 'table'
   const { offset = 0, limit } = pageOf(context.args)
   const insight = new Insight(context.http())
@@ -92,9 +92,9 @@ export async function entities(context: CommandContext): Promise<void> {
     const more = found.nextOffset === null ? [] : [`There are more. To see them, add the offset ${found.nextOffset}.`]
     return context.result([...tenantTable(found.entities), ...more], null)
   }
-  const lines = found.entities.flatMap((one, at) => [...(at === 0 ? [] : [SEPARATOR]), ...entityLines(context, one)])
+  const lines = found.entities.flatMap((one, at) => [...(at === 0 ? [] : [SEPARATOR]), ...tenantLines(context, one)])
   context.result(orRemark(lines, 'No entities found.'), {
-    entities: found.entities.map((one) => ENTITY.toWire(shownOf(context, one))),
+    entities: found.entities.map((one) => TENANT.toWire(shownOf(context, one))),
     next_offset: found.nextOffset,
   })
   if (found.nextOffset !== null) context.inform('There are more tenants', { offset: found.nextOffset })
@@ -131,14 +131,14 @@ function tenantTable(all: readonly EntityInsight[]): Line[] {
   )
 }
 
-function showEntity(context: CommandContext, found: EntityInsight): void {
-  context.result(entityLines(context, found), INSIGHT.entity.output.toWire({ entity: found }))
+function showTenant(context: CommandContext, found: EntityInsight): void {
+  context.result(tenantLines(context, found), INSIGHT.entity.output.toWire({ entity: found }))
 }
 
-function entityLines({ output }: CommandContext, found: EntityInsight): Line[] {
+function tenantLines({ output }: CommandContext, found: EntityInsight): Line[] {
   // Others may see the screen, and the ID of a key is enough for commands that refer to it. Scripts get the key.
   const shown = (token: string): string => (output.isTerminal ? token.slice(0, KEY_ID_CHARS) : token)
-  const { usage } = ENTITY.toWire(found) as { readonly usage: Readonly<Record<'usage' | 'max_limits', WireCounters>> }
+  const { usage } = TENANT.toWire(found) as { readonly usage: Readonly<Record<'usage' | 'max_limits', WireCounters>> }
   const sizeOf = (bytes: number): string => bytesText(output, bytes)
   const labels = output.isTerminal ? TERMINAL_LABELS : COUNTER_LABELS
   const aliases: Line[] =
@@ -203,9 +203,9 @@ export async function showLimits(context: CommandContext): Promise<void> {
 export async function setLimits(context: CommandContext): Promise<void> {
   const limits = limitFlags(context)
   await new LimitsClient(context.http()).set(argument(context, 0), limits)
-  const entity = await new Insight(context.http()).entity(argument(context, 0)).catch(() => null)
-  for (const warning of limitWarnings(limits, entity?.usage.usage)) context.output.warn(warning)
-  const undoing = entity === null ? undefined : declaredLimitsText(entity, singleLine(entity.name))
+  const tenant = await new Insight(context.http()).entity(argument(context, 0)).catch(() => null)
+  for (const warning of limitWarnings(limits, tenant?.usage.usage)) context.output.warn(warning)
+  const undoing = tenant === null ? undefined : declaredLimitsText(tenant, singleLine(tenant.name))
   if (undoing !== undefined) context.output.complain({ text: `Warning: ${undoing}`, color: 'yellow' })
   succeed(context)
 }

@@ -174,15 +174,17 @@ async function hasAllChanges(context: CommandContext, archived: number, wanted: 
   return rest?.after === archived && rest.through >= wanted && isQuiet(rest)
 }
 
-async function showWayBack(context: CommandContext, entity: string, place: string): Promise<void> {
-  const page = await new Insight(context.http()).audit({ entity, action: 'entity.restore', limit: 1 }).catch(() => null)
+async function showWayBack(context: CommandContext, tenant: string, place: string): Promise<void> {
+  const page = await new Insight(context.http())
+    .audit({ entity: tenant, action: 'entity.restore', limit: 1 })
+    .catch(() => null)
   const words = [
     textFlag(context, 'into') ?? argument(context, 0),
     place,
     '--before',
     String(page?.records[0]?.id ?? 'ID'),
     '--as',
-    `${entity}-replaced`,
+    `${tenant}-replaced`,
   ]
   const text =
     'Later writes were replaced, and counters such as job IDs will repeat. To get those writes as a new tenant:'

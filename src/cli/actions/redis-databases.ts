@@ -1,4 +1,4 @@
-// The databases of an entity as Redis commands reach them over HTTP. Each number is either durable or a cache.
+// The databases of a tenant as Redis commands reach them over HTTP. Each number is either durable or a cache.
 import { messageOf } from '../../base/errors.ts'
 import { ClientError, TooLargeReply, isErrorReply, isTooLargeForProxy } from '../../client/errors.ts'
 import { runRedis } from '../../client/redis.ts'

@@ -1,6 +1,6 @@
 // ping, root-key, completion, help, version.
 import type { PingAnswer } from '../../client/client.ts'
-import { PING } from '../../contract/entity-routes.ts'
+import { PING } from '../../contract/tenant-routes.ts'
 import { argument, invalidArgument } from '../command.ts'
 import type { CommandContext } from '../command.ts'
 import { SHELLS, completionScript } from '../completion.ts'

@@ -1,9 +1,9 @@
 // Ends the access to a tenant: replaces its API keys, or deletes it.
-import { Entities } from '../../client/entities.ts'
 import { ClientError } from '../../client/errors.ts'
 import { Insight } from '../../client/insight.ts'
 import { sizeText } from '../../client/monitoring.ts'
-import { ENTITY_ROTATE } from '../../contract/key-routes.ts'
+import { Entities } from '../../client/tenants.ts'
+import { TENANT_ROTATE } from '../../contract/key-routes.ts'
 import { GENERATED_KEY } from '../../contract/key-shapes.ts'
 import { textFlag } from '../arguments.ts'
 import { listLines, singleLine } from '../columns.ts'
@@ -27,7 +27,7 @@ export async function rotateTenant(context: CommandContext): Promise<void> {
     ...listLines(output, ['FOR', hidesKeys(context) ? 'NEW KEY ID' : 'NEW API KEY'], rows),
     ...(output.isTerminal ? [`The old keys ${end}.`] : []),
   ]
-  context.result(lines, ENTITY_ROTATE.output.toWire({ ...rotated, key, otherKeys }))
+  context.result(lines, TENANT_ROTATE.output.toWire({ ...rotated, key, otherKeys }))
   if (!output.isTerminal) context.inform(`The old keys ${end}`)
   if (hidesKeys(context) && otherKeys.length > 0)
     output.warn(

@@ -68,7 +68,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
       'export INSI_API_KEY=$(insic tenant ensure myapp --key-only)': 'the same API key every time',
       'insic tenant ensure shop --disk 2GiB --key-file shop.key': 'with a quota and an API key of your choice',
     },
-    load: async () => (await import('../actions/keys.ts')).ensureEntity,
+    load: async () => (await import('../actions/keys.ts')).ensureTenant,
   },
   'tenant list': {
     formerName: 'admin insight entities',
@@ -83,7 +83,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     flagsAround: true,
     failure: 'Getting entities failed',
     examples: { 'insic --root tenant list --no-keys': 'a table, sorted by name' },
-    load: async () => (await import('../actions/insight.ts')).entities,
+    load: async () => (await import('../actions/insight.ts')).tenants,
   },
   'tenant show': {
     formerName: 'admin insight entity',
@@ -94,7 +94,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     flagsAround: true,
     failure: 'Getting the entity failed',
     examples: { 'insic --root tenant show shop --no-keys': 'its name, quotas and usage' },
-    load: async () => (await import('../actions/insight.ts')).entity,
+    load: async () => (await import('../actions/insight.ts')).tenant,
   },
   'tenant limits': {
     formerName: 'api limits',
@@ -326,7 +326,7 @@ export const REPLACED_COMMANDS = commandsOf('root', {
       'insic admin create-key myapp': 'with ./cluster.yaml',
       'export INSI_API_KEY=$(insic admin create-key myapp --key-only)': 'use the new API key in this shell',
     },
-    load: async () => (await import('../actions/keys.ts')).addEntity,
+    load: async () => (await import('../actions/keys.ts')).addTenant,
   },
   'api add': {
     summary: 'Create a tenant, like admin create-key.',
@@ -335,7 +335,7 @@ export const REPLACED_COMMANDS = commandsOf('root', {
     examples: {
       'insic --root api add myapp': 'to see the API key again, run insic --root tenant show myapp --key-only',
     },
-    load: async () => (await import('../actions/keys.ts')).addEntity,
+    load: async () => (await import('../actions/keys.ts')).addTenant,
   },
   'alias add': {
     summary: 'Create another API key for your tenant. It shares the same data and quotas.',

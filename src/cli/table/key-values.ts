@@ -1,4 +1,4 @@
-// The commands for an entity's data: values, the cache, transactions and locks. The cache has the same commands as values except `bump`.
+// The commands for a tenant's data: values, the cache, transactions and locks. The cache has the same commands as values except `bump`.
 import { commandsOf, failureText, parameter } from '../command.ts'
 import type { CliCommand, CommandDefinition, Run } from '../command.ts'
 import { flag } from '../flags.ts'

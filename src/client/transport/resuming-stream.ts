@@ -109,7 +109,7 @@ export abstract class ResumingStream<Frame> implements AsyncIterable<Frame> {
         const { done, value } = await this.#connection.messages.next()
         let frame: Frame | undefined
         if (done === true) {
-          // A purge means that someone deliberately closed the entity's subscriptions.
+          // A purge means that someone deliberately closed the tenant's subscriptions.
           if (this.#reconnectForMs === 0 || value.code === PURGED_CODE) return this.#ending.resolve(value)
           this.closing.signal.throwIfAborted()
           frame = await this.#reconnect(value)

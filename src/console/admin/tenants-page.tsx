@@ -1,12 +1,12 @@
 // Lists tenants with their usage. Root and admins also manage them here.
 import { useState } from 'preact/hooks'
-import type { CreatedEntity } from '../../client/entities.ts'
+import type { CreatedEntity } from '../../client/tenants.ts'
 import type { EntityInsight } from '../../contract/insight-routes.ts'
 import { sizeText, declaredLimitsText } from '../../client/monitoring.ts'
 import { KEY_ID_CHARS } from '../../contract/limits.ts'
-import { KEYS, LIMIT_ROUTES, limitWarnings } from '../../contract/entity-routes.ts'
-import type { RestoredEntity } from '../../contract/entity-routes.ts'
 import { ClientError } from '../../client/errors.ts'
+import { KEYS, LIMIT_ROUTES, limitWarnings } from '../../contract/tenant-routes.ts'
+import type { RestoredTenant } from '../../contract/tenant-routes.ts'
 import { linkTo, open, replace, useView } from '../address.ts'
 import { nameText, number, time } from '../format.ts'
 import {
@@ -47,7 +47,7 @@ export function TenantsPage({ identity }: PageProps) {
   const { error, reload, value: page } = useLoaded((signal) => insi.insight.entities({ limit: 0, signal }), [])
   const [shownCount, setShownCount] = useState(PAGE_TENANTS)
   const found = (page?.entities ?? []).filter(({ name }) => name.toLowerCase().includes(find.toLowerCase()))
-  const entities = found.toSorted((one, other) => compare(one, other, sort))
+  const tenants = found.toSorted((one, other) => compare(one, other, sort))
   const byName = Map.groupBy(found, ({ name }) => name)
   const [created, setCreated] = useState<CreatedEntity | null>(null)
   const create = async (field: (name: string) => string): Promise<void> => {
@@ -90,14 +90,14 @@ export function TenantsPage({ identity }: PageProps) {
         </p>
       )}
       <Problem error={error} />
-      {entities.length > 0 ? (
+      {tenants.length > 0 ? (
         <Table label="Tenants" columns={['Name', ...RESOURCES.map(([, title]) => title)]} hasActions hasCards>
-          {entities.slice(0, shownCount).map((entity) => (
-            <EntityRow
+          {tenants.slice(0, shownCount).map((tenant) => (
+            <TenantRow
               identity={identity}
-              key={entity.keyUuid}
-              entity={entity}
-              sharesName={byName.get(entity.name)?.length !== 1}
+              key={tenant.keyUuid}
+              entity={tenant}
+              sharesName={byName.get(tenant.name)?.length !== 1}
               onChange={reload}
             />
           ))}
@@ -109,7 +109,7 @@ export function TenantsPage({ identity }: PageProps) {
           <p>Each app or customer gets its own data, API keys and quotas.</p>
         </Empty>
       )}
-      {entities.length > shownCount ? (
+      {tenants.length > shownCount ? (
         <Button label="Show more" class="secondary" onClick={() => setShownCount(shownCount + PAGE_TENANTS)} />
       ) : null}
     </>
@@ -123,17 +123,17 @@ function compare(one: EntityInsight, other: EntityInsight, sort: string): number
   return other.usage.usage[resource] - one.usage.usage[resource]
 }
 
-interface EntityProps {
+interface TenantProps {
   readonly entity: EntityInsight
   readonly onChange: () => void
 }
 
-function EntityRow({
+function TenantRow({
   entity,
   identity,
   onChange,
   sharesName,
-}: EntityProps & PageProps & { readonly sharesName: boolean }) {
+}: TenantProps & PageProps & { readonly sharesName: boolean }) {
   const isRoot = identity.kind === 'root'
   const { createdBy, name, status, token, usage } = entity
   return (
@@ -184,7 +184,7 @@ function EntityRow({
   )
 }
 
-function Limits({ entity, onChange }: EntityProps) {
+function Limits({ entity, onChange }: TenantProps) {
   const { name, token, usage } = entity
   const undoing = declaredLimitsText(entity, nameText(name))
   const save = async (field: (name: string) => string): Promise<void> => {
@@ -208,7 +208,7 @@ function Limits({ entity, onChange }: EntityProps) {
   )
 }
 
-function Deletion({ entity: { name, token }, onChange }: EntityProps) {
+function Deletion({ entity: { name, token }, onChange }: TenantProps) {
   const remove = async (field: (name: string) => string): Promise<void> => {
     if (field('name') !== name) throw new Error("This is not the tenant's name.")
     await insi.entities.delete(token)
@@ -242,10 +242,10 @@ const CONFIRM = "Everything written since the backup will be lost. To confirm, e
 const NOT_IN_BACKUP =
   'The backup does not contain this tenant, or its API key has been rotated since then. Restore it as a new tenant instead.'
 
-function Restore({ entity: { keyUuid, name }, onChange }: EntityProps) {
+function Restore({ entity: { keyUuid, name }, onChange }: TenantProps) {
   const [backup, setBackup] = useState<File | null>(null)
   const [isInPlace, setInPlace] = useState(false)
-  const [restored, setRestored] = useState<RestoredEntity | null>(null)
+  const [restored, setRestored] = useState<RestoredTenant | null>(null)
   const restore = async (field: (name: string) => string): Promise<void> => {
     if (backup === null) return
     if (isInPlace && field('name') !== name) throw new Error("This is not the tenant's name.")
@@ -314,7 +314,7 @@ function Progress() {
   return <p role="status">Keep this page open. Restored so far: {sizeText(restoredBytes)}</p>
 }
 
-function Result({ onClose, restored }: { readonly restored: RestoredEntity; readonly onClose: () => void }) {
+function Result({ onClose, restored }: { readonly restored: RestoredTenant; readonly onClose: () => void }) {
   const { exceedsLimits, key, name, warning } = restored
   const lostCount = restored.lostValues + restored.lostFiles
   return (

@@ -126,14 +126,14 @@ class SharedReads {
   readonly #caller: Caller
   readonly #db: number
 
-  constructor(deps: ConnectionDeps, { entityId, scope }: Caller, { db, isRaw }: LiveRequest) {
+  constructor(deps: ConnectionDeps, { tenantId, scope }: Caller, { db, isRaw }: LiveRequest) {
     this.isRaw = isRaw
     this.#deps = deps
     this.#db = db
     // It has no key, so that it outlasts that of the first page, and shares no request with the commands of a key. Like those of a token,
     // its slow commands do not hold up the tenant's backend.
-    const unrestricted = { kind: 'root', grants: [], endsAtMs: null, tokenId: `live ${entityId}` } as const
-    this.#caller = { ...unrestricted, entityId, keyUuid: '', presentedKeyUuid: '', scope }
+    const unrestricted = { kind: 'root', grants: [], endsAtMs: null, tokenId: `live ${tenantId}` } as const
+    this.#caller = { ...unrestricted, tenantId, keyUuid: '', presentedKeyUuid: '', scope }
   }
 
   ofCommand(command: TableEntry, args: Args): LiveSource['read'] {
@@ -156,7 +156,7 @@ class SharedReads {
         const range = { position: from, countMax, hasAnchor }
         const found = await this.#readRange(key, rangeFrom(key, range), signal)
         if (typeof found === 'string') return failureOf(found)
-        const step = found && stepFrom(range, { ...found, entityId: this.#caller.entityId })
+        const step = found && stepFrom(range, { ...found, tenantId: this.#caller.tenantId })
         const sizeBytes = step?.entries.reduce((sum, { reply }) => sum + reply.length, 0) ?? 0
         if (step === null || sizeBytes > LIVE_RESULT_BYTES_MAX) {
           if (countMax === 1 && !hasAnchor) return this.#tooLarge()
@@ -180,9 +180,9 @@ class SharedReads {
   }
 
   #peakLengthOf(key: Buffer, untilRevision: number): number {
-    const { entityId } = this.#caller
-    const database = this.#deps.reader.databaseOf(entityId, this.#db)
-    return this.#deps.services.watches.peakLengthOf(entityId, database.space, storedKeyOf(database, key), untilRevision)
+    const { tenantId } = this.#caller
+    const database = this.#deps.reader.databaseOf(tenantId, this.#db)
+    return this.#deps.services.watches.peakLengthOf(tenantId, database.space, storedKeyOf(database, key), untilRevision)
   }
 
   /** Resolves with the text of an error, or with null if the range is too large. */

@@ -4,7 +4,7 @@
 // entries were trimmed too. A stream has no identity, so MARK describes it well enough to tell it from another one with the same name.
 import { hash } from 'node:crypto'
 import { ID_MAX, PART_BITS, idOf, textOfId } from '../../redis/commands/streams/stream.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { ConvertedEntry } from './reply-json.ts'
 
 /** A mark has this shape too. */
@@ -32,7 +32,7 @@ interface Range {
 }
 
 interface Found {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly entries: readonly ConvertedEntry[]
   /** Null without a stream. */
   readonly facts: StreamFacts | null
@@ -127,12 +127,12 @@ function canBecome(before: Mark, now: Mark, mayLackAnchor: boolean): boolean {
   return now.goneCount === before.goneCount ? now.firstMs === before.firstMs : now.firstMs >= before.firstMs
 }
 
-function markOf({ entityId, entries, facts }: Found, id: string): Mark {
+function markOf({ tenantId, entries, facts }: Found, id: string): Mark {
   const { length = 0, 'entries-added': addedCount = 0, 'recorded-first-entry-id': firstId = '0-0' } = facts ?? {}
   const anchor = entries.find((one) => one.id === id)
   return {
     goneCount: addedCount - length,
-    tenant: digitsOf(String(entityId), TENANT_DIGITS),
+    tenant: digitsOf(String(tenantId), TENANT_DIGITS),
     anchor: anchor === undefined ? '' : digitsOf(anchor.reply, ANCHOR_DIGITS),
     firstMs: Math.min(Number(idOf(firstId) >> PART_BITS), FIRST_MS_MAX),
   }

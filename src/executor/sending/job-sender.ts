@@ -89,7 +89,7 @@ export class JobSender {
       const { caller } = one
       const space = this.#spaceOf(one)
       // A signed token can have fewer permissions than its key.
-      const name = `${space} ${caller.entityId} ${caller.presentedKeyUuid} ${isPaced(caller)} ${mayWriteKeys(caller)}`
+      const name = `${space} ${caller.tenantId} ${caller.presentedKeyUuid} ${isPaced(caller)} ${mayWriteKeys(caller)}`
       const queue = this.#lanes.get(name)
       if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [one])
       else if (queue.length < JOBS_PER_LANE_MAX) queue.push(one)
@@ -98,7 +98,7 @@ export class JobSender {
   }
 
   #spaceOf({ caller, job }: Submitted): Space {
-    return this.#deps.reader.databaseOf(caller.entityId, job.number).space
+    return this.#deps.reader.databaseOf(caller.tenantId, job.number).space
   }
 
   /** Runs a job that changes nothing on this node. */
@@ -152,17 +152,17 @@ export class JobSender {
     }
   }
 
-  /** The slow jobs of an entity's tokens wait here instead of on the leader, so that tokens take turns, and clients can give up. */
+  /** The slow jobs of a tenant's tokens wait here instead of on the leader, so that tokens take turns, and clients can give up. */
   #inSlowTurn<Result>(
     { afterLongWait, caller, client }: Submitted,
     destination: 'here' | 'leader',
     work: () => Promise<Result>,
   ): Promise<Result> {
-    const { entityId, tokenId } = caller
+    const { tenantId, tokenId } = caller
     if (!isPaced(caller)) return work()
     // The turns and cooldowns of tokens are not measured.
     if (client !== undefined) client.tenantRunningMs = Infinity
-    const [own, shared] = [`${destination} ${tokenId}`, `${destination} ${entityId} ${mayWriteKeys(caller)}`]
+    const [own, shared] = [`${destination} ${tokenId}`, `${destination} ${tenantId} ${mayWriteKeys(caller)}`]
     const mustWait = !this.#slowTurns.isFree(own) || !this.#slowTurns.isFree(shared)
     return this.#slowTurns.run(own, () =>
       this.#slowTurns.run(shared, () => {
@@ -290,7 +290,7 @@ export class JobSender {
       return send(this.#requestOf(lane, all, { jobs: Buffer.concat(pieces), parcelId: 0, parcelBytes: 0 }))
     const { id } = parcels.offer(pieces, LARGE_COMMAND_WAIT_MS_MAX)
     const request = this.#requestOf(lane, all, { jobs: Buffer.alloc(0), parcelId: id, parcelBytes })
-    return services.locks.excusing(request.entityId, send(request)).finally(() => parcels.confirm(null, id))
+    return services.locks.excusing(request.tenantId, send(request)).finally(() => parcels.confirm(null, id))
   }
 
   #requestOf(
@@ -299,7 +299,7 @@ export class JobSender {
     content: Pick<Work, 'jobs' | 'parcelBytes' | 'parcelId'>,
   ): JobsRequest {
     const { auditOrigin = '', caller } = must(all[0], 'a request has a job')
-    const { endsAtMs, entityId, kind, presentedKeyUuid } = caller
+    const { endsAtMs, tenantId, kind, presentedKeyUuid } = caller
     const { clock, services } = this.#deps
     const hints = new Map<string, Place>()
     for (const one of all)
@@ -317,13 +317,13 @@ export class JobSender {
         endsAtMs === null || lane.isShared ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
       wantsChanged: all.some(({ onSent }) => onSent !== undefined),
       wantsReports: true,
-      wantsCalls: services.traffic.feeds.isWanted(entityId),
+      wantsCalls: services.traffic.feeds.isWanted(tenantId),
       textHashes: null,
       ...content,
     })
     this.#sequence += 1
     const name = { laneId: this.#idOf(lane.name ?? ''), sequence: this.#sequence, term: 0, isRepeated: false }
-    return { ...name, entityId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space: lane.space, work }
+    return { ...name, tenantId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space: lane.space, work }
   }
 
   #idOf(lane: string): Buffer {

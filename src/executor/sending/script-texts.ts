@@ -40,11 +40,11 @@ export class SentTexts {
 const isLong = ({ length }: Buffer): boolean => length >= TEXT_BYTES_MIN
 
 /** For the leader. Null if a text is missing. */
-export function withAllTexts(work: Work, entityId: number, kept: LoadedScripts): Work | null {
+export function withAllTexts(work: Work, tenantId: number, kept: LoadedScripts): Work | null {
   const { jobs, textHashes } = work
   if (textHashes === null) return work
   const { texts, withTexts } = textsIn(jobs)
-  const all = texts.map((text, at) => (textHashes[at] ? kept.get(entityId, textHashes[at]) : text))
-  for (const text of texts) if (isLong(text)) kept.add(entityId, text)
+  const all = texts.map((text, at) => (textHashes[at] ? kept.get(tenantId, textHashes[at]) : text))
+  for (const text of texts) if (isLong(text)) kept.add(tenantId, text)
   return all.every((text) => text !== undefined) ? { ...work, jobs: withTexts(all) } : null
 }

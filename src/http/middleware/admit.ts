@@ -6,7 +6,7 @@ import { rateLimited } from '../../services/admission/tokens.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../../services/admission/work.ts'
 import type { WorkKind } from '../../services/admission/work.ts'
 import type { Caller } from '../../services/requests/caller.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { AppDeps, HttpDeps, Middleware, RequestContext, RequestState } from '../context.ts'
 import { memoryOfRequest } from '../request-memory.ts'
 import { presentedToken } from './authenticate.ts'
@@ -43,7 +43,7 @@ export function admitCaller({ services: { requestCounts } }: HttpDeps): Middlewa
   const takeToken = ({ caller, endpoint, startedMs, ticket, trace }: RequestState): Promise<void> | undefined => {
     if (caller === null || endpoint === null || endpoint.route.keyLimiter === 'none') return undefined
     trace?.enter('limiter')
-    requestCounts.entityTraffic.count(caller.entityId, startedMs)
+    requestCounts.tenantTraffic.count(caller.tenantId, startedMs)
     return WITH_OPERATIONS.has(endpoint.route) ? undefined : ticket.takeTokens(endpoint.route.keyLimiter, 1)
   }
   return async (ctx, next) => {
@@ -115,5 +115,5 @@ function enterLine({ state }: RequestContext, kind: WorkKind, units: number): Pr
 const unitsOfBody = ({ body, valueCount }: RequestState): number =>
   body.length * UNITS.receivedByte + valueCount * UNITS.jsonValue
 
-const isOperators = ({ entityId }: Caller, route?: Route): boolean =>
-  entityId === ROOT_ENTITY_ID && (route?.listener !== 'public' || route.role !== undefined)
+const isOperators = ({ tenantId }: Caller, route?: Route): boolean =>
+  tenantId === ROOT_TENANT_ID && (route?.listener !== 'public' || route.role !== undefined)

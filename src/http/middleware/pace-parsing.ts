@@ -2,7 +2,7 @@
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Turns } from '../../services/requests/turns.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
 
@@ -13,7 +13,7 @@ export function paceParsing({ clock }: HttpDeps): Middleware {
   const paced = parsePacer(clock)
   return (ctx, next) => {
     if (ctx.state.body.length <= SMALL_BODY_BYTES_MAX || ctx.state.caller === null) return parse(ctx, next)
-    return paced(async () => parse(ctx, next), ctx.state.caller.entityId)
+    return paced(async () => parse(ctx, next), ctx.state.caller.tenantId)
   }
 }
 
@@ -33,7 +33,7 @@ const PAUSE_MS_MAX = 50
  * Parsing a large body blocks the event loop. Large bodies are therefore parsed one at a time, each followed by an equally long pause. This
  * leaves at least half of the time for other requests. Only the part of `work` before its first `await` counts as parsing.
  */
-export function parsePacer(clock: Clock): (work: () => Promise<void>, entityId?: EntityId) => Promise<void> {
+export function parsePacer(clock: Clock): (work: () => Promise<void>, tenantId?: TenantId) => Promise<void> {
   let latest = Promise.resolve()
   let nextMs = 0
   const turns = new Turns({ runningMax: 1, waitingMax: Infinity })
@@ -41,7 +41,7 @@ export function parsePacer(clock: Clock): (work: () => Promise<void>, entityId?:
     const waitMs = nextMs - clock.monotonicMs()
     return waitMs > 0 ? delay(clock, waitMs) : new Promise((resolve) => setImmediate(resolve))
   }
-  return async (work, entityId = 0) => {
+  return async (work, tenantId = 0) => {
     const parseNext = (): { done: Promise<void> } => {
       const startedMs = clock.monotonicMs()
       const done = work()
@@ -50,7 +50,7 @@ export function parsePacer(clock: Clock): (work: () => Promise<void>, entityId?:
       return { done }
     }
     // Tenants take turns, because a batch has not waited in a line yet.
-    const { done } = await turns.run(entityId, () => (latest = latest.then(pause)).then(parseNext))
+    const { done } = await turns.run(tenantId, () => (latest = latest.then(pause)).then(parseNext))
     return done
   }
 }

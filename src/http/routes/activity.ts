@@ -33,7 +33,7 @@ export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): H
     requireEverything(caller)
     return new Promise((resolve, reject) => {
       const pause = (): Promise<void> => (resolve(), delay(deps.clock, ACTIVITY_INTERVAL_MS))
-      turns.run(`${caller.entityId} ${report}`, pause).catch(reject)
+      turns.run(`${caller.tenantId} ${report}`, pause).catch(reject)
     })
   }
   const reportsFor = (caller: Caller, report: string) => begin(caller, report).then(() => deps.activityOf(caller))

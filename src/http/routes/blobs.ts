@@ -84,13 +84,13 @@ export function blobHandlers(deps: HttpDeps): Handlers {
     }),
     ...placing(BLOBS.move, (caller, key, place) => blobs.move(caller, key, place)),
     ...routeHandler(BLOBS.uploads, async ({ prefix }, { caller }) => {
-      const uploads = await blobs.staged.unfinished(caller.entityId, prefix)
+      const uploads = await blobs.staged.unfinished(caller.tenantId, prefix)
       return uploads.map((one) => {
         const { key, receivedBytes, sizeBytes: size } = one
         return { key: Buffer.from(key).toString(), upload: idOfClient(one), receivedBytes, size }
       })
     }),
-    ...routeHandler(BLOBS.cancel, ({ key, upload }, { caller }) => blobs.staged.cancel(caller.entityId, key, upload)),
+    ...routeHandler(BLOBS.cancel, ({ key, upload }, { caller }) => blobs.staged.cancel(caller.tenantId, key, upload)),
     [BLOBS.get.name]: (ctx) => download(ctx, deps),
     [BLOBS.delete.name]: async (ctx) => {
       const caller = writerOf(ctx, BLOBS.delete)

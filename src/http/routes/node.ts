@@ -52,7 +52,7 @@ export function nodeHandlers(deps: HttpDeps): Handlers {
     'ops.metrics': async (ctx) => sendText(ctx, 200, await metrics.text(), metrics.contentType),
     'ops.metricsEntities': async (ctx) => {
       if (!config.metrics.entities) throw insiError('ROUTE_NOT_FOUND')
-      sendText(ctx, 200, await metrics.entitiesText(), metrics.contentType)
+      sendText(ctx, 200, await metrics.tenantsText(), metrics.contentType)
     },
     'ops.version': (ctx) =>
       sendJson(ctx, JSON.stringify(VERSION.output.toWire({ name: 'insi', version, node: runtimeVersion }))),

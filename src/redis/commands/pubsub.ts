@@ -131,7 +131,7 @@ async function unsubscribe(
 }
 
 const countsOf = ({ caller, deps }: RedisConnection): Promise<ChannelCounts> =>
-  deps.questions.channelCounts(caller.entityId)
+  deps.questions.channelCounts(caller.tenantId)
 
 const maySee = ({ caller, deps }: RedisConnection, topic: string): boolean =>
   mayReceive(caller, topic) && !revealsKey(topic, caller, deps.reader)

@@ -64,6 +64,6 @@ async function forget({ caller, deps, out }: RedisConnection, [, , mode, more]: 
   if (more !== undefined || !['', 'ASYNC', 'SYNC'].includes(word(mode)))
     fail('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
   requireAllKeys(caller, 'write')
-  await deps.questions.forgetScripts(caller.entityId)
+  await deps.questions.forgetScripts(caller.tenantId)
   out.status('OK')
 }

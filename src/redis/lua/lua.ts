@@ -71,8 +71,8 @@ export class Lua {
   #run = NO_COMMAND
   /** Of the protocol, as the script has chosen it with redis.setresp(). */
   #version: 2 | 3 = 2
-  #entityId = 0
-  /** By the entity and the text. */
+  #tenantId = 0
+  /** By the tenant and the text. */
   readonly #compiled = new RecentMap<string, Compiled>(
     COMPILED_KIB_MAX,
     (id, one) => 1 + (id.length + ('code' in one ? one.code.length : one.data.length + one.heap.length)) / 1024,
@@ -144,10 +144,10 @@ export class Lua {
     return this.#stack.state
   }
 
-  /** Call this before the scripts of an entity. Deletes what those of another one have left in memory. */
-  use(entityId: number): void {
-    if (entityId === this.#entityId) return
-    this.#entityId = entityId
+  /** Call this before the scripts of a tenant. Deletes what those of another one have left in memory. */
+  use(tenantId: number): void {
+    if (tenantId === this.#tenantId) return
+    this.#tenantId = tenantId
     this.#stack.recentTexts.clear()
     this.#bytes.fill(0, this.#heapStart + this.#initial.heap.length)
   }
@@ -234,7 +234,7 @@ export class Lua {
   #codeOf(text: Uint8Array): Compiled | { readonly failure: string } {
     const known = this.#codes.get(text)
     if (known !== undefined) return known
-    const id = `${this.#entityId} ${latin1Of(text)}`
+    const id = `${this.#tenantId} ${latin1Of(text)}`
     let compiled = this.#compiled.get(id)
     if (compiled === undefined) {
       const code = this.#compile(text)

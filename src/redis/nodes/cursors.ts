@@ -1,7 +1,7 @@
 // Remembers where scans continue. When there are too many cursors, the tenant with the most loses some, first those that it has used.
 import { must } from '../../base/assert.ts'
 import { kept } from '../../base/kept-bytes.ts'
-import type { EntityId, Space } from '../../state/commands/commands.ts'
+import type { Space, TenantId } from '../../state/commands/commands.ts'
 
 const CURSORS_MAX = 10_000
 /** A cursor after a longer key counts several times. */
@@ -11,7 +11,7 @@ const KEPT_SHARE = 0.9
 
 /** A scan continues after this key. */
 export interface ScanBookmark {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly space: Space
   readonly after: Buffer
 }
@@ -20,14 +20,14 @@ const weightOf = ({ after }: ScanBookmark): number => Math.ceil((after.length + 
 
 export class Cursors {
   readonly #bookmarks = new Map<number, ScanBookmark>()
-  readonly #tenants = new Map<EntityId, { readonly used: Set<number>; readonly unused: Set<number>; weight: number }>()
+  readonly #tenants = new Map<TenantId, { readonly used: Set<number>; readonly unused: Set<number>; weight: number }>()
   #weight = 0
 
   add(cursor: number, bookmark: ScanBookmark): void {
     if (this.#bookmarks.has(cursor)) return
     while (this.#weight >= CURSORS_MAX) this.#forgetSome()
-    const own = this.#tenants.get(bookmark.entityId) ?? { used: new Set(), unused: new Set(), weight: 0 }
-    this.#tenants.set(bookmark.entityId, own)
+    const own = this.#tenants.get(bookmark.tenantId) ?? { used: new Set(), unused: new Set(), weight: 0 }
+    this.#tenants.set(bookmark.tenantId, own)
     this.#bookmarks.set(cursor, { ...bookmark, after: kept(bookmark.after) })
     own.unused.add(cursor)
     own.weight += weightOf(bookmark)
@@ -36,13 +36,13 @@ export class Cursors {
 
   use(cursor: number): ScanBookmark | undefined {
     const bookmark = this.#bookmarks.get(cursor)
-    const own = bookmark && this.#tenants.get(bookmark.entityId)
+    const own = bookmark && this.#tenants.get(bookmark.tenantId)
     if (own?.unused.delete(cursor) === true) own.used.add(cursor)
     return bookmark
   }
 
   #forgetSome(): void {
-    const [entityId, own] = this.#tenants.entries().reduce((most, one) => (one[1].weight > most[1].weight ? one : most))
+    const [tenantId, own] = this.#tenants.entries().reduce((most, one) => (one[1].weight > most[1].weight ? one : most))
     const keptWeight = KEPT_SHARE * own.weight
     for (const cursors of [own.used, own.unused]) {
       for (const cursor of cursors) {
@@ -54,6 +54,6 @@ export class Cursors {
         this.#weight -= weight
       }
     }
-    if (own.weight === 0) this.#tenants.delete(entityId)
+    if (own.weight === 0) this.#tenants.delete(tenantId)
   }
 }

@@ -1,6 +1,6 @@
 // What the nodes ask each other: where a SCAN continues, which scripts were loaded, and what a tenant's clients are doing.
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../../base/peer-message-size.ts'
-import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { WAITING_REQUESTS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import {
   anything,
   boolean,
@@ -19,14 +19,14 @@ import type { PeerChannel } from '../../peers/replicator.ts'
 import { hasAllKeys } from '../../services/access/grants.ts'
 import type { Caller } from '../../services/requests/caller.ts'
 import { Turns } from '../../services/requests/turns.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { Pace } from '../protocol/pace.ts'
 import { Cursors } from './cursors.ts'
 import type { ScanBookmark } from './cursors.ts'
 import type { RedisDeps } from './deps.ts'
 import { LoadedScripts } from './loaded-scripts.ts'
 
-type ScriptUser = Pick<Caller, 'entityId' | 'grants'>
+type ScriptUser = Pick<Caller, 'tenantId' | 'grants'>
 
 const ANSWER_WAIT_MS = 1_000
 const ANSWER_BYTES_MAX = PEER_MESSAGE_SIZE_BYTES_MAX - 1024
@@ -48,10 +48,10 @@ interface Subscribed {
   readonly patterns: ReadonlyMap<string, unknown>
 }
 
-const ENTITY_ID = named('entityId', integer())
-const ABOUT = object({ entityId: ENTITY_ID, details: anything })
+const TENANT_ID = named('entityId', integer())
+const ABOUT = object({ tenantId: TENANT_ID, details: anything })
 const about = <Answer>(answer: Shape<Answer>) => ({ asked: ABOUT, answer })
-export const ABOUT_NO_TENANT = { entityId: 0, details: {} }
+export const ABOUT_NO_TENANT = { tenantId: 0, details: {} }
 
 /**
  * The shapes of each question and of its answer. The name of the first four is their first member. The others are sent with their name in
@@ -60,7 +60,7 @@ export const ABOUT_NO_TENANT = { entityId: 0, details: {} }
 const QUESTIONS = {
   cursor: {
     asked: object({ cursor: integer() }),
-    answer: object({ entityId: ENTITY_ID, space: choice('value', 'cache'), after: string() }),
+    answer: object({ tenantId: TENANT_ID, space: choice('value', 'cache'), after: string() }),
   },
   channelsOf: {
     asked: object({ channelsOf: named('channelsOf', integer()) }),
@@ -71,7 +71,7 @@ const QUESTIONS = {
       patterns: listOf(string()),
     }),
   },
-  script: { asked: object({ script: string(), entityId: ENTITY_ID }), answer: string() },
+  script: { asked: object({ script: string(), tenantId: TENANT_ID }), answer: string() },
   forgetScriptsOf: { asked: object({ forgetScriptsOf: named('forgetScriptsOf', integer()) }), answer: anything },
   threads: about(anything),
   sentinel: about(
@@ -116,12 +116,12 @@ export class ClusterQuestions {
   readonly #pace = new Pace(() => new Promise((resolve) => this.#channel.schedule(resolve)))
   readonly cursors = new Cursors()
   /** Replaced once the node can have connections. */
-  subscriptionsOf = (_entityId: EntityId): readonly Subscribed[] => []
+  subscriptionsOf = (_tenantId: TenantId): readonly Subscribed[] => []
   /** By the name of a question. They return JSON. */
   readonly #answerers = new Map<string, (sent: unknown) => Promise<string>>()
   #announcedMs = -Infinity
-  /** For questions whose answers contain all channels or connections of an entity. */
-  readonly longAnswers = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  /** For questions whose answers contain all channels or connections of a tenant. */
+  readonly longAnswers = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
 
   constructor(deps: QuestionsDeps) {
     this.#deps = deps
@@ -138,11 +138,11 @@ export class ClusterQuestions {
     this.#answerers.set('channelsOf', (sent) =>
       this.#ownChannelsJson(QUESTIONS.channelsOf.asked.fromWire(sent).channelsOf),
     )
-    this.answer('script', ({ entityId, script }) => this.knownScriptOf(entityId, script)?.toString('base64'))
+    this.answer('script', ({ tenantId, script }) => this.knownScriptOf(tenantId, script)?.toString('base64'))
     this.answer('forgetScriptsOf', ({ forgetScriptsOf }) => this.#forgetOwnScripts(forgetScriptsOf))
     this.answer(
       'isLoaded',
-      ({ details, entityId }) => typeof details === 'string' && this.#loaded.get(entityId, details) !== undefined,
+      ({ details, tenantId }) => typeof details === 'string' && this.#loaded.get(tenantId, details) !== undefined,
     )
     this.answer('hasTests', () => true)
     this.answer('cursor', ({ cursor }) => {
@@ -173,51 +173,51 @@ export class ClusterQuestions {
   }
 
   /** Returns the hash by which every node finds the script while this one is running. */
-  addScript(entityId: EntityId, text: Buffer): string {
-    return this.#evaluated.add(entityId, text, this.#loaded)
+  addScript(tenantId: TenantId, text: Buffer): string {
+    return this.#evaluated.add(tenantId, text, this.#loaded)
   }
 
   /** The same for SCRIPT LOAD. Whoever may not flush the loaded scripts cannot push them out either. */
   loadScript(caller: ScriptUser, text: Buffer): string {
-    const { entityId } = caller
-    if (!hasAllKeys(caller, 'write') && !this.#loaded.hasSpareRoom(entityId, text))
-      return this.addScript(entityId, text)
-    const hash = this.#loaded.add(entityId, text)
-    this.#evaluated.delete(entityId, hash)
+    const { tenantId } = caller
+    if (!hasAllKeys(caller, 'write') && !this.#loaded.hasSpareRoom(tenantId, text))
+      return this.addScript(tenantId, text)
+    const hash = this.#loaded.add(tenantId, text)
+    this.#evaluated.delete(tenantId, hash)
     return hash
   }
 
   /** Undefined if this node does not know the script. */
-  knownScriptOf(entityId: EntityId, hash: string): Buffer | undefined {
-    return this.#loaded.get(entityId, hash) ?? this.#evaluated.get(entityId, hash)
+  knownScriptOf(tenantId: TenantId, hash: string): Buffer | undefined {
+    return this.#loaded.get(tenantId, hash) ?? this.#evaluated.get(tenantId, hash)
   }
 
   /** Undefined if no node knows the script. */
   async scriptOf(caller: ScriptUser, hash: string): Promise<Buffer | undefined> {
-    const { entityId } = caller
-    const own = this.knownScriptOf(entityId, hash)
+    const { tenantId } = caller
+    const own = this.knownScriptOf(tenantId, hash)
     if (own !== undefined) return own
-    const knowing = (await this.askOthers('script', { script: hash, entityId })).filter(
+    const knowing = (await this.askOthers('script', { script: hash, tenantId })).filter(
       ({ answer }) => answer !== undefined,
     )
     const found = knowing[0]?.answer
     if (found === undefined) return undefined
     const areLoaded = await Promise.all(
-      knowing.map(({ address }) => this.ask(address, 'isLoaded', { entityId, details: hash })),
+      knowing.map(({ address }) => this.ask(address, 'isLoaded', { tenantId, details: hash })),
     )
     // A silent node's clients may rely on the script.
     if (areLoaded.some((one) => one !== false)) this.loadScript(caller, Buffer.from(found, 'base64'))
-    else this.addScript(entityId, Buffer.from(found, 'base64'))
-    return this.knownScriptOf(entityId, hash)
+    else this.addScript(tenantId, Buffer.from(found, 'base64'))
+    return this.knownScriptOf(tenantId, hash)
   }
 
-  #forgetOwnScripts(entityId: EntityId): void {
-    for (const scripts of [this.#loaded, this.#evaluated]) scripts.forget(entityId)
+  #forgetOwnScripts(tenantId: TenantId): void {
+    for (const scripts of [this.#loaded, this.#evaluated]) scripts.forget(tenantId)
   }
 
-  async forgetScripts(entityId: EntityId): Promise<void> {
-    this.#forgetOwnScripts(entityId)
-    await this.askOthers('forgetScriptsOf', { forgetScriptsOf: entityId })
+  async forgetScripts(tenantId: TenantId): Promise<void> {
+    this.#forgetOwnScripts(tenantId)
+    await this.askOthers('forgetScriptsOf', { forgetScriptsOf: tenantId })
   }
 
   /** Tells the other nodes that batches need a thread, because any of them can be the next leader. Call it as often as you like. */
@@ -229,20 +229,20 @@ export class ClusterQuestions {
   }
 
   /** Of all nodes that respond in time. */
-  channelCounts(entityId: EntityId): Promise<ChannelCounts> {
-    return this.longAnswers.run(entityId, () => this.#channelCounts(entityId))
+  channelCounts(tenantId: TenantId): Promise<ChannelCounts> {
+    return this.longAnswers.run(tenantId, () => this.#channelCounts(tenantId))
   }
 
   /** Of the scripts that this node knows. */
-  scriptUsageOf(entityId: EntityId): ReturnType<LoadedScripts['usageOf']> {
-    const loaded = this.#loaded.usageOf(entityId)
-    const evaluated = this.#evaluated.usageOf(entityId)
+  scriptUsageOf(tenantId: TenantId): ReturnType<LoadedScripts['usageOf']> {
+    const loaded = this.#loaded.usageOf(tenantId)
+    const evaluated = this.#evaluated.usageOf(tenantId)
     return { count: loaded.count + evaluated.count, sizeBytes: loaded.sizeBytes + evaluated.sizeBytes }
   }
 
-  async #channelCounts(entityId: EntityId): Promise<ChannelCounts> {
-    const { channels, patterns } = await this.#ownChannels(entityId)
-    for (const other of await this.answersOfOthers('channelsOf', { channelsOf: entityId })) {
+  async #channelCounts(tenantId: TenantId): Promise<ChannelCounts> {
+    const { channels, patterns } = await this.#ownChannels(tenantId)
+    for (const other of await this.answersOfOthers('channelsOf', { channelsOf: tenantId })) {
       const counts = Object(other.channels) as Readonly<Record<string, unknown>>
       await this.#pace.each(Object.keys(counts), (name) => {
         const added = counts[name]
@@ -253,10 +253,10 @@ export class ClusterQuestions {
     return { channels, patternCount: patterns.size }
   }
 
-  async #ownChannels(entityId: EntityId) {
+  async #ownChannels(tenantId: TenantId) {
     const channels = new Map<string, number>()
     const patterns = new Set<string>()
-    for (const one of this.subscriptionsOf(entityId)) {
+    for (const one of this.subscriptionsOf(tenantId)) {
       await this.#pace.each(one.patterns.keys(), (name) => patterns.add(name))
       for (const names of [one.channels, one.shards])
         await this.#pace.each(names.keys(), (name) => channels.set(name, (channels.get(name) ?? 0) + 1))
@@ -265,8 +265,8 @@ export class ClusterQuestions {
   }
 
   /** The answer to `channelsOf`. */
-  async #ownChannelsJson(entityId: EntityId): Promise<string> {
-    const { channels, patterns } = await this.#ownChannels(entityId)
+  async #ownChannelsJson(tenantId: TenantId): Promise<string> {
+    const { channels, patterns } = await this.#ownChannels(tenantId)
     const counts: string[] = []
     const names: string[] = []
     await this.#pace.each(channels.keys(), (name) => counts.push(`${JSON.stringify(name)}:${channels.get(name)}`))

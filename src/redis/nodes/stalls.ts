@@ -2,7 +2,7 @@
 // A socket does not tell a client that has moved from one that needs no replies, so the nodes tell each other who uses Sentinel.
 import { RecentMap } from '../../base/recent-map.ts'
 import { WAITING_MS_MAX } from '../../contract/limits.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { RedisDeps } from './deps.ts'
 import type { ClusterQuestions } from './questions.ts'
 
@@ -17,13 +17,13 @@ const TELL_AGAIN_MS = 10_000
 interface Client {
   readonly address: string
   readonly library: { readonly name: string }
-  readonly owner: { readonly entityId: EntityId } | null
+  readonly owner: { readonly tenantId: TenantId } | null
   readonly startedMs: number
 }
 
 /** The same for a program's connections to a sentinel and to its master. Frameworks add their own names to that of the library. */
 const programOf = ({ address, library, owner }: Client): string =>
-  `${owner?.entityId} ${address} ${/^[a-z]{0,16}/i.exec(library.name)?.[0]}`
+  `${owner?.tenantId} ${address} ${/^[a-z]{0,16}/i.exec(library.name)?.[0]}`
 
 type StallDeps = Pick<RedisDeps, 'clock' | 'replicator'>
 
@@ -56,7 +56,7 @@ export class Stalls {
     this.#sentinelPrograms.set(program, true)
     if (nowMs - (this.#toldAtMs.get(`${nodeId} ${program}`) ?? -Infinity) < TELL_AGAIN_MS) return
     this.#toldAtMs.set(`${nodeId} ${program}`, nowMs)
-    void this.#questions.askOthers('sentinelClient', { entityId: 0, details: { program } })
+    void this.#questions.askOthers('sentinelClient', { tenantId: 0, details: { program } })
   }
 
   /** Whether it is a Sentinel client that was connected before a stall, which has ended within the last `lastMs`. */

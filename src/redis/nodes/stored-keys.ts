@@ -30,13 +30,13 @@ export function storedKeysIn(
   snapshot?: Frozen,
 ) {
   const store = database.space === 'value' ? services.values : services.cache
-  const owner = { space: database.space, entityId: caller.entityId }
+  const owner = { space: database.space, tenantId: caller.tenantId }
   const list = (request: Parameters<typeof readKeyPage>[2]) =>
     snapshot
       ? readKeyPage(snapshot, owner, request, services.clock.nowMs())
       : store.list(caller, request, 'linearizable')
   const count = (prefix: Buffer): Promise<number> =>
-    snapshot?.count(owner.space, owner.entityId, prefix, services.clock.nowMs()) ??
+    snapshot?.count(owner.space, owner.tenantId, prefix, services.clock.nowMs()) ??
     store.count(caller, prefix, 'linearizable')
   const pick = (prefix: Buffer, keyCount: number, random: Random): Promise<Buffer | undefined> =>
     snapshot
@@ -46,8 +46,8 @@ export function storedKeysIn(
 }
 
 /** What each number means for the caller's tenant. */
-export const databasesOf = ({ reader }: Pick<RedisDeps, 'reader'>, { entityId }: Caller): Database[] =>
-  Array.from({ length: DATABASE_COUNT }, (_, number) => reader.databaseOf(entityId, number))
+export const databasesOf = ({ reader }: Pick<RedisDeps, 'reader'>, { tenantId }: Caller): Database[] =>
+  Array.from({ length: DATABASE_COUNT }, (_, number) => reader.databaseOf(tenantId, number))
 
 /** All keys here are stored keys. */
 interface Page {
@@ -109,10 +109,10 @@ export async function scanPage(
   { cursor, limit, pattern }: PageOptions & { readonly cursor: number },
 ): Promise<Page & { readonly cursor: number; readonly after: Buffer }> {
   const { caller, database, questions } = lists
-  const owner = { entityId: caller.entityId, space: database.space }
+  const owner = { tenantId: caller.tenantId, space: database.space }
   const bookmark = cursor === 0 ? undefined : await questions.bookmarkOf(cursor)
   const isOwn =
-    bookmark?.entityId === owner.entityId &&
+    bookmark?.tenantId === owner.tenantId &&
     bookmark.space === owner.space &&
     databaseOfKey(bookmark.space, bookmark.after).number === database.number
   if (cursor !== 0 && !isOwn) throw new RedisError(OLD_CURSOR)

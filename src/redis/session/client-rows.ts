@@ -3,20 +3,20 @@ import { formatAddress } from '../../base/address.ts'
 import type { ConnectedClient } from '../../contract/insight-routes.ts'
 import { shortText } from '../../services/monitoring/shortened-names.ts'
 import type { StreamClient } from '../../services/monitoring/stream-clients.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { ConnectionDeps, RedisConnection } from './connection.ts'
 
 type Row = Omit<ConnectedClient, 'node'>
 
 /** Those that were active last. */
-export function clientRowsOf({ clock, services, tenants }: ConnectionDeps, entityId: EntityId, limit: number) {
+export function clientRowsOf({ clock, services, tenants }: ConnectionDeps, tenantId: TenantId, limit: number) {
   const nowMs = clock.monotonicMs()
   const secondsSince = (ms: number): number => Math.floor((nowMs - ms) / 1_000)
   // A request with Redis commands also has a session for a moment.
-  const connections = [...tenants.connectionsOf(entityId)].filter(
+  const connections = [...tenants.connectionsOf(tenantId)].filter(
     (one) => one.client.canSendMore || one.subscriptions.count > 0 || one.monitor !== null,
   )
-  const streams = services.traffic.streams.of(entityId)
+  const streams = services.traffic.streams.of(tenantId)
   const latest = connections.sort((one, other) => other.activeMs - one.activeMs).slice(0, limit)
   const clients = [
     ...latest.map((one) => rowOfConnection(one, secondsSince)),

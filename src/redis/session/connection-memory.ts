@@ -1,4 +1,4 @@
-// Counts the memory that a connection holds toward its entity. See services/admission/memory/client-memory.ts.
+// Counts the memory that a connection holds toward its tenant. See services/admission/memory/client-memory.ts.
 import { BRIEF_KEYS_MAX, SMALL_RESPONSE_BYTES_MAX } from '../../contract/limits.ts'
 import type { HeldBytes, Owner } from '../../services/admission/memory/byte-budget.ts'
 import { outOfClientMemory } from '../../services/admission/memory/client-memory.ts'
@@ -24,7 +24,7 @@ export const memoryOfCommand = (argumentCount: number): number =>
 export const memoryOfCopies = (args: readonly Buffer[]): number =>
   args.reduce((sum, { length }) => sum + length, memoryOfCommand(args.length))
 
-/** How much of its entity's room a connection's commands may fill. */
+/** How much of its tenant's room a connection's commands may fill. */
 export type CommandShare = 'half' | 'all'
 
 export class ConnectionMemory {
@@ -82,7 +82,7 @@ export class ConnectionMemory {
     return this.#all.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
   }
 
-  /** Counts everything toward this entity from now on. Returns false, and changes nothing, if it has no room for another connection. */
+  /** Counts everything toward this tenant from now on. Returns false, and changes nothing, if it has no room for another connection. */
   logIn(owner: Owner): boolean {
     const trial = this.#memory.requests.begin(owner, 'lasting')
     const replies = this.#memory.unread.begin(owner, 'lasting')
@@ -97,7 +97,7 @@ export class ConnectionMemory {
     return true
   }
 
-  /** Returns false if there is no room, or no entity whose room it could be. */
+  /** Returns false if there is no room, or no tenant whose room it could be. */
   holdReplies(sizeBytes: number): boolean {
     return this.#isLoggedIn && this.heldReplies.add(sizeBytes)
   }

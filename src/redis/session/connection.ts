@@ -56,7 +56,7 @@ export interface ConnectionDeps extends RedisDeps {
   readonly tenants: Tenants<RedisConnection>
   readonly backlogs: Backlogs
   /** The running MONITOR commands, with their tenants. */
-  readonly monitors: Map<object, Caller['entityId']>
+  readonly monitors: Map<object, Caller['tenantId']>
   /** When the node has started, in monotonic time. */
   readonly startedMs: number
   readonly nextId: () => number
@@ -250,7 +250,7 @@ export class RedisConnection {
   }
 
   databaseOf(number: number): Database {
-    return this.deps.reader.databaseOf(this.#caller?.entityId ?? 0, number)
+    return this.deps.reader.databaseOf(this.#caller?.tenantId ?? 0, number)
   }
 
   select(number: number): void {
@@ -314,10 +314,10 @@ export class RedisConnection {
       throw new RedisError(reason === undefined ? WRONG_PASS : `${WRONG_PASS} ${reason}`)
     }
     const isSame = this.#caller !== null && isRenewal(caller, this.#caller)
-    // They would continue to receive the events of the old key's entity, with the permissions of the new key.
+    // They would continue to receive the events of the old key's tenant, with the permissions of the new key.
     if (this.subscriptions.count > 0 && !isSame)
       throw new RedisError('ERR unsubscribe before you log in with another key or other permissions')
-    if (caller.entityId !== this.#caller?.entityId) this.#enter(caller)
+    if (caller.tenantId !== this.#caller?.tenantId) this.#enter(caller)
     // What it tracks depends on the permissions of the previous key.
     if ((this.tracker !== null || this.invalidations.isUsed) && !isSame) this.finish()
     this.#setCaller(caller)
@@ -340,16 +340,16 @@ export class RedisConnection {
     const refusal = this.client.enter(caller)
     if (refusal === null) return
     this.quit()
-    this.deps.tenants.countRejected(caller.entityId)
+    this.deps.tenants.countRejected(caller.tenantId)
     throw refusal
   }
 
   #setCaller(caller: Caller): Caller {
-    if (caller.entityId !== this.#caller?.entityId) {
+    if (caller.tenantId !== this.#caller?.tenantId) {
       // What it has cached belongs to the previous tenant.
       if (this.tracker !== null) this.finish()
       this.#leaveTenant()
-      if (!this.isClosed) this.tenant = this.deps.tenants.enter(caller.entityId, this)
+      if (!this.isClosed) this.tenant = this.deps.tenants.enter(caller.tenantId, this)
     }
     this.#caller = this.ticket.caller = caller
     return caller
@@ -369,7 +369,7 @@ export class RedisConnection {
     this.#countTraffic()
     this.monitor?.stop()
     this.endTracking()
-    if (this.#caller !== null) this.deps.tenants.leave(this.#caller.entityId, this)
+    if (this.#caller !== null) this.deps.tenants.leave(this.#caller.tenantId, this)
     this.tenant = NO_TENANT
   }
 
@@ -529,7 +529,7 @@ export class RedisConnection {
     const message = new ReplyWriter()
     message.version = this.out.version
     write(message)
-    if (message.sizeBytes > 0) outbox.add(this.#caller?.entityId ?? -1, message)
+    if (message.sizeBytes > 0) outbox.add(this.#caller?.tenantId ?? -1, message)
   }
 
   /** For a client that reads its messages from `stream`. */

@@ -25,7 +25,7 @@ export function databaseNumberIn(name: string): number | null {
 /** Whether a channel has the name of a key that the caller may not read. */
 export function revealsKey(topic: string, caller: Caller, reader: StateReader): boolean {
   const [, number, name] = /^__keyspace@(\d+)__:(.*)/s.exec(latin1OfTopic(topic)) ?? []
-  return name !== undefined && !mayRead(caller, { name, ...reader.databaseOf(caller.entityId, Number(number)) })
+  return name !== undefined && !mayRead(caller, { name, ...reader.databaseOf(caller.tenantId, Number(number)) })
 }
 
 export function* notificationsOf(

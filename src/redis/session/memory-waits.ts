@@ -84,6 +84,6 @@ export class MemoryWaits {
     if (this.#heldBackSinceMs === null) return false
     const { deps, owner, tenant } = this.#session
     const sinceMs = Math.max(this.#heldBackSinceMs, tenant.queuedUntilMs[memory])
-    return deps.services.deadlines.leftMs(owner?.entityId ?? null, sinceMs) <= 0
+    return deps.services.deadlines.leftMs(owner?.tenantId ?? null, sinceMs) <= 0
   }
 }

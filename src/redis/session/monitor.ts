@@ -1,6 +1,6 @@
 // Sends a connection the commands of its tenant. It keeps asking each node for the latest ones (see services/monitoring/command-feeds.ts).
 import { delay } from '../../base/clock.ts'
-import { MONITORS_MAX, MONITORS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { MONITORS_MAX, MONITORS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import { mayReadEverything, requireEverything } from '../../services/access/grants.ts'
 import { monitorLine, withoutArguments } from '../../services/monitoring/command-feeds.ts'
 import type { Content, FeedLine, FeedPage, FeedPosition } from '../../services/monitoring/command-feeds.ts'
@@ -18,8 +18,8 @@ export async function startMonitor(connection: RedisConnection): Promise<void> {
   requireEverything(caller)
   if (connection.monitor !== null || connection.isClosed) return
   const { monitors } = connection.deps
-  const ownCount = [...monitors.values()].filter((entityId) => entityId === caller.entityId).length
-  if (ownCount >= MONITORS_PER_ENTITY_MAX || monitors.size >= MONITORS_MAX)
+  const ownCount = [...monitors.values()].filter((tenantId) => tenantId === caller.tenantId).length
+  if (ownCount >= MONITORS_PER_TENANT_MAX || monitors.size >= MONITORS_MAX)
     throw new RedisError('ERR too many clients are running MONITOR', { limit: 'monitors' })
   connection.holdMessages()
   await new Monitor(connection).start()
@@ -27,7 +27,7 @@ export async function startMonitor(connection: RedisConnection): Promise<void> {
 
 class Monitor {
   readonly #connection: RedisConnection
-  readonly #entityId: number
+  readonly #tenantId: number
   readonly #nodes: ReturnType<typeof clientsOf>
   /** The nodes that are being asked, by their addresses. This one has none. */
   readonly #followed = new Set<string | null>()
@@ -36,7 +36,7 @@ class Monitor {
 
   constructor(connection: RedisConnection) {
     this.#connection = connection
-    this.#entityId = connection.caller.entityId
+    this.#tenantId = connection.caller.tenantId
     this.#nodes = clientsOf(connection)
   }
 
@@ -49,7 +49,7 @@ class Monitor {
       () => (services.leaving.state === 'released' ? connection.finish() : void this.#followNewNodes()),
       { unref: true },
     )
-    monitors.set(this, this.#entityId)
+    monitors.set(this, this.#tenantId)
     connection.monitor = {
       stop: () => {
         checks.cancel()
@@ -103,7 +103,7 @@ class Monitor {
     await this.#pauseAfterReply
     const caller = await connection.currentCaller().catch(() => null)
     if (!connection.deps.monitors.has(this)) return
-    if (caller?.entityId !== this.#entityId || !mayReadEverything(caller)) {
+    if (caller?.tenantId !== this.#tenantId || !mayReadEverything(caller)) {
       connection.monitor?.stop()
       return connection.finish()
     }

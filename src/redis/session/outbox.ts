@@ -8,7 +8,7 @@ import { CATCH_UP_CHECKS } from '../../services/admission/memory/byte-budget.ts'
 import type { HeldBytes } from '../../services/admission/memory/byte-budget.ts'
 import type { ClientMemory } from '../../services/admission/memory/client-memory.ts'
 import type { LimitKey } from '../../services/monitoring/limit-list.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { COPIED_BYTES_MAX } from '../protocol/reply-writer.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 
@@ -31,7 +31,7 @@ interface Chunk {
 
 /** What the clients of one tenant are waiting for. */
 interface Backlog {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly held: HeldBytes
   /** With the check at which each fell behind. */
   readonly outboxes: Map<Outbox, number>
@@ -42,7 +42,7 @@ interface Backlog {
 /** Keeps the outboxes of a node within their memory. */
 export class Backlogs {
   readonly #memory: ClientMemory['messages']
-  readonly #all = new Map<EntityId, Backlog>()
+  readonly #all = new Map<TenantId, Backlog>()
   /** The last check at which the client that is furthest behind still had time. */
   #sparedAt = -1
 
@@ -50,20 +50,20 @@ export class Backlogs {
     this.#memory = memory.messages
   }
 
-  enter(entityId: EntityId, outbox: Outbox): Backlog {
-    const backlog = this.#all.get(entityId) ?? {
-      entityId,
-      held: this.#memory.begin({ entityId }),
+  enter(tenantId: TenantId, outbox: Outbox): Backlog {
+    const backlog = this.#all.get(tenantId) ?? {
+      tenantId,
+      held: this.#memory.begin({ tenantId }),
       outboxes: new Map(),
       holders: new Map(),
     }
-    this.#all.set(entityId, backlog)
+    this.#all.set(tenantId, backlog)
     backlog.outboxes.set(outbox, this.#memory.checkCount)
     return backlog
   }
 
-  leave({ entityId, outboxes }: Backlog, outbox: Outbox): void {
-    if (outboxes.delete(outbox) && outboxes.size === 0) this.#all.delete(entityId)
+  leave({ tenantId, outboxes }: Backlog, outbox: Outbox): void {
+    if (outboxes.delete(outbox) && outboxes.size === 0) this.#all.delete(tenantId)
   }
 
   /** If memory is short, disconnects the clients that are furthest behind, of the tenant that holds the most. */
@@ -121,7 +121,7 @@ export class Outbox {
   }
 
   /** Takes everything from `out`. A reply is never held. */
-  add(entityId: EntityId, out: ReplyWriter, isReply = false): void {
+  add(tenantId: TenantId, out: ReplyWriter, isReply = false): void {
     const queue = (isReply ? null : this.#held) ?? this.#chunks
     if (queue === this.#chunks && this.#writes.length === 0 && out.sizeBytes <= COPIED_BYTES_MAX) {
       this.#writes.push(NOTHING_KEPT)
@@ -129,7 +129,7 @@ export class Outbox {
       return
     }
     if (this.behindBytes + out.sizeBytes > UNSENT_MESSAGES_BYTES_MAX) return this.drop('unreadMessages')
-    const backlog = (this.#backlog ??= this.#backlogs.enter(entityId, this))
+    const backlog = (this.#backlog ??= this.#backlogs.enter(tenantId, this))
     this.behindBytes += out.sizeBytes
     for (const part of out.takeParts()) {
       if (part.length <= COPIED_BYTES_MAX) this.#copy(part, queue, backlog)

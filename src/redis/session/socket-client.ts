@@ -88,7 +88,7 @@ export class SocketClient implements SessionClient {
   enter(caller: Caller): Error | null {
     const { deps, id, memory } = this.session
     const room = deps.services.rooms.redis
-    const hasRoom = deps.tenants.hasRoom(caller.entityId, room)
+    const hasRoom = deps.tenants.hasRoom(caller.tenantId, room)
     if (hasRoom && memory.logIn(caller)) return null
     const cause = hasRoom ? 'requestMemory' : room.refusal(clientsMaxIn(room))
     deps.services.refusals.note(caller, cause, 'connection', `redis-${id}`)
@@ -193,7 +193,7 @@ export class SocketClient implements SessionClient {
     // A subscriber that is behind gets its small replies in line, so that it remains known how far behind it is.
     const isInLine = outbox?.isWaiting === true && session.subscriptions.count > 0 && !session.hasQuit
     if (isInLine && out.sizeBytes <= SMALL_RESPONSE_BYTES_MAX) {
-      outbox.add(session.caller.entityId, out, true)
+      outbox.add(session.caller.tenantId, out, true)
       addMessages?.()
       return undefined
     }

@@ -1,4 +1,4 @@
-// The channels and patterns of a connection. All of them together are one subscriber of the entity's events.
+// The channels and patterns of a connection. All of them together are one subscriber of the tenant's events.
 import { must } from '../../base/assert.ts'
 import { insiError } from '../../contract/errors.ts'
 import { REDIS_EVENT_EFFORT_MAX, REDIS_SUBSCRIPTIONS_MAX, UNSENT_MESSAGES_BYTES_MAX } from '../../contract/limits.ts'
@@ -106,7 +106,7 @@ export class Subscriptions {
     await pace.each(topics, (topic) => {
       if (mayBeAboutKeys(topic, kind === 'psubscribe')) this.#endNotices ??= this.#hearNotices(caller)
       if (kind === 'psubscribe') {
-        const clue = this.#patterns.add(topic, (one) => events.hub.countWithClue(caller.entityId, one))
+        const clue = this.#patterns.add(topic, (one) => events.hub.countWithClue(caller.tenantId, one))
         if (clue !== undefined) events.hub.addClue(subscriber, clue)
       } else {
         const filter = { topic, pattern: null }
@@ -181,8 +181,8 @@ export class Subscriptions {
 
   #hearNotices(caller: Caller): () => void {
     const { keyNotices, onEnd, reader, send } = this.#options
-    const notifyBits = (): number => reader.entity(caller.entityId)?.notifyBits ?? 0
-    return keyNotices.listen(caller.entityId, {
+    const notifyBits = (): number => reader.tenant(caller.tenantId)?.notifyBits ?? 0
+    return keyNotices.listen(caller.tenantId, {
       onChanges: (changes) =>
         send((out) => {
           for (const [topic, message] of notificationsOf(changes, caller, notifyBits())) {
@@ -193,7 +193,7 @@ export class Subscriptions {
       onMissed: (space) => {
         const isAffected = (name: string): boolean => {
           const number = databaseNumberIn(name)
-          if (number !== null) return reader.databaseOf(caller.entityId, number).space === space
+          if (number !== null) return reader.databaseOf(caller.tenantId, number).space === space
           return mayBeAboutKeys(name, true) && databasesOf({ reader }, caller).some((one) => one.space === space)
         }
         if (notifyBits() !== 0 && [this.channels, this.patterns].some((all) => all.keys().some(isAffected))) onEnd()

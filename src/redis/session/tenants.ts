@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import type { ListenerRoom } from '../../services/admission/connections/connection-room.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { CommandStats } from './command-stats.ts'
 import type { Figures } from './command-stats.ts'
 import type { TrackedKeys } from './tracked-keys.ts'
@@ -91,8 +91,8 @@ export class Tenant<Connection> {
 }
 
 export class Tenants<Connection extends { readonly id: number }> {
-  readonly #connected = new Map<EntityId, Tenant<Connection>>()
-  readonly #idle = new RecentMap<EntityId, Tenant<Connection>>(
+  readonly #connected = new Map<TenantId, Tenant<Connection>>()
+  readonly #idle = new RecentMap<TenantId, Tenant<Connection>>(
     IDLE_TENANTS_MAX,
     (_, { stats }) => 1 + Math.floor(stats.size / STATS_PER_TENANT),
   )
@@ -100,12 +100,12 @@ export class Tenants<Connection extends { readonly id: number }> {
   /** Connections that were refused before they could say whose they are. */
   rejectedCount = 0
 
-  get(entityId: EntityId): Tenant<Connection> | undefined {
-    return this.#connected.get(entityId) ?? this.#idle.get(entityId)
+  get(tenantId: TenantId): Tenant<Connection> | undefined {
+    return this.#connected.get(tenantId) ?? this.#idle.get(tenantId)
   }
 
-  connectionsOf(entityId: EntityId): Iterable<Connection> {
-    return this.#connected.get(entityId)?.connections.values() ?? []
+  connectionsOf(tenantId: TenantId): Iterable<Connection> {
+    return this.#connected.get(tenantId)?.connections.values() ?? []
   }
 
   /** Call this once a second. */
@@ -119,31 +119,31 @@ export class Tenants<Connection extends { readonly id: number }> {
   }
 
   /** Whether the tenant may have another of the listener's connections. */
-  hasRoom(entityId: EntityId, room: ListenerRoom): boolean {
-    return (this.#connected.get(entityId)?.connections.size ?? 0) < clientsMaxIn(room)
+  hasRoom(tenantId: TenantId, room: ListenerRoom): boolean {
+    return (this.#connected.get(tenantId)?.connections.size ?? 0) < clientsMaxIn(room)
   }
 
-  countRejected(entityId: EntityId): void {
-    const tenant = this.get(entityId) ?? new Tenant()
+  countRejected(tenantId: TenantId): void {
+    const tenant = this.get(tenantId) ?? new Tenant()
     tenant.rejectedCount += 1
-    if (tenant.connections.size === 0) this.#idle.set(entityId, tenant)
+    if (tenant.connections.size === 0) this.#idle.set(tenantId, tenant)
   }
 
-  enter(entityId: EntityId, connection: Connection): Tenant<Connection> {
-    const tenant = this.get(entityId) ?? new Tenant()
-    this.#idle.delete(entityId)
-    this.#connected.set(entityId, tenant)
+  enter(tenantId: TenantId, connection: Connection): Tenant<Connection> {
+    const tenant = this.get(tenantId) ?? new Tenant()
+    this.#idle.delete(tenantId)
+    this.#connected.set(tenantId, tenant)
     tenant.connections.set(connection.id, connection)
     tenant.connectionCount += 1
     return tenant
   }
 
-  leave(entityId: EntityId, connection: Connection): void {
-    const tenant = this.#connected.get(entityId)
+  leave(tenantId: TenantId, connection: Connection): void {
+    const tenant = this.#connected.get(tenantId)
     if (tenant?.connections.delete(connection.id) !== true || tenant.connections.size > 0) return
     tenant.commandsPerSecond = tenant.inputBytesPerSecond = tenant.outputBytesPerSecond = 0
     ;[tenant.sampledInputBytes, tenant.sampledOutputBytes] = [tenant.inputBytes, tenant.outputBytes]
-    this.#connected.delete(entityId)
-    this.#idle.set(entityId, tenant)
+    this.#connected.delete(tenantId)
+    this.#idle.set(tenantId, tenant)
   }
 }

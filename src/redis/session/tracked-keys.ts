@@ -2,7 +2,7 @@
 import type { HeldBytes } from '../../services/admission/memory/byte-budget.ts'
 import type { Services } from '../../services/services.ts'
 import type { KeyChange, KeyListener } from '../../services/streams/changes/key-feed.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { OwnWrites } from './own-writes.ts'
 
 const NAME_BYTES = 256
@@ -21,22 +21,22 @@ export interface KeyReader extends Pick<KeyListener, 'onMissed'> {
 
 export class TrackedKeys {
   readonly #services: Services
-  readonly #entityId: EntityId
+  readonly #tenantId: TenantId
   readonly #held: HeldBytes
   readonly #namesOf = new Map<KeyReader, Set<string>>()
   readonly #readersOf = new Map<string, Set<KeyReader>>()
   #endFeed: (() => void) | undefined
 
-  constructor(services: Services, entityId: EntityId) {
+  constructor(services: Services, tenantId: TenantId) {
     this.#services = services
-    this.#entityId = entityId
-    this.#held = services.memory.keys.begin({ entityId }, 'lasting')
+    this.#tenantId = tenantId
+    this.#held = services.memory.keys.begin({ tenantId }, 'lasting')
   }
 
   /** Returns a function that ends it. */
   join(reader: KeyReader): () => void {
     this.#namesOf.set(reader, new Set())
-    this.#endFeed ??= this.#services.keyWrites.listen(this.#entityId, {
+    this.#endFeed ??= this.#services.keyWrites.listen(this.#tenantId, {
       onChanges: (changes) => this.#drop(changes),
       onMissed: (space) => this.#namesOf.keys().forEach((one) => one.onMissed(space)),
     })

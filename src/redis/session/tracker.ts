@@ -65,8 +65,8 @@ export class Tracker {
     this.#keys = keys
     // A name that waits takes the place of a tracked one, which has needed more room.
     this.#held = deps.services.memory.keys.begin(caller, this.#isBroadcast ? 'brief' : 'lasting')
-    this.#cacheBits = deps.reader.entity(caller.entityId)?.cacheBits
-    this.#leave = this.#isBroadcast ? deps.services.keyWrites.listen(caller.entityId, this) : keys.join(this)
+    this.#cacheBits = deps.reader.tenant(caller.tenantId)?.cacheBits
+    this.#leave = this.#isBroadcast ? deps.services.keyWrites.listen(caller.tenantId, this) : keys.join(this)
   }
 
   get #isBroadcast(): boolean {
@@ -77,7 +77,7 @@ export class Tracker {
   get ownWrites(): OwnWrites | undefined {
     if (!this.options.flags.has('noloop')) return undefined
     const { caller, deps } = this.#connection
-    const isFeedBehind = (): boolean => deps.services.keyWrites.hasWaiting(caller.entityId)
+    const isFeedBehind = (): boolean => deps.services.keyWrites.hasWaiting(caller.tenantId)
     return (this.#ownWrites ??= new OwnWrites(deps.services.memory.keys.begin(caller), isFeedBehind, (changes) => {
       for (const { name } of changes) if (this.#isBroadcast || this.#keys.take(name, this)) this.invalidate(name)
       this.send()
@@ -120,7 +120,7 @@ export class Tracker {
     await readGate.enter(caller, 'linearizable', spaces, []).catch(() => this.forgetAll())
     if (this.options.flags.has('noloop')) return
     if (cacheGroup.isBehind) this.onMissed('cache')
-    await keyWrites.passed(caller.entityId)
+    await keyWrites.passed(caller.tenantId)
     // That delivery may have begun before the writes.
     await this.#sent
     if (this.#pending?.size !== 0) this.#sendEarly()
@@ -173,7 +173,7 @@ export class Tracker {
   check(): void {
     const { caller, deps } = this.#connection
     const { leader } = deps.replicator.channel.leadership
-    const cacheBits = deps.reader.entity(caller.entityId)?.cacheBits
+    const cacheBits = deps.reader.tenant(caller.tenantId)?.cacheBits
     if (leader === 'none' || cacheBits !== this.#cacheBits) this.forgetAll()
     else if (deps.services.cacheGroup.isBehind) this.onMissed('cache')
     this.#cacheBits = cacheBits

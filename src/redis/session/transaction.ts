@@ -64,7 +64,7 @@ export class Transaction {
 
   async watch(caller: Caller, space: Space, keys: readonly Buffer[], pace: Pace): Promise<void> {
     const { clock, missingKeys, readGate, transactions } = this.#services
-    const { entityId } = caller
+    const { tenantId } = caller
     if (this.watched.length + keys.length > GUARDED_COMMANDS_MAX)
       throw new RedisError(`ERR a connection can watch at most ${GUARDED_COMMANDS_MAX} keys`, { limit: 'watchedKeys' })
     const places = this.#kept(keys).map((key) => ({ space, key }))
@@ -74,14 +74,14 @@ export class Transaction {
       await pace.pause()
       await transactions.read(caller, part, (_, entries) => {
         const watched = part.map(({ key }) => {
-          const record = entries.get(space, entityId, key, clock.nowMs(), true)
+          const record = entries.get(space, tenantId, key, clock.nowMs(), true)
           return { key, revision: record?.revision, sizeBytes: record?.value.length ?? 0 }
         })
         for (const { key, revision, sizeBytes } of watched) {
           readGate.count(caller, sizeBytes)
           this.watched.push({ space, key, revision: revision ?? 0 })
           if (revision !== undefined) continue
-          const missing = { entityId, space, key, asOf: entries.revisionIn(space), isChanged: false }
+          const missing = { tenantId, space, key, asOf: entries.revisionIn(space), isChanged: false }
           this.#missing.push(missing)
           missingKeys.add(missing)
         }

@@ -67,8 +67,8 @@ export class ApiKeyKeeper {
     // A new leader uses its own clock until it knows the cluster's time, so only the state's time counts.
     if (reader.expiredKeys(clock.nowMs()).length > 0) await proposer.writeBarrier()
     const expired = reader.expiredKeys(reader.timeMs).slice(0, KEYS_PER_ROUND_MAX)
-    for (const { entityId, keyUuid } of expired) {
-      await proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), entityId, keyUuid })
+    for (const { tenantId, keyUuid } of expired) {
+      await proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), tenantId, keyUuid })
     }
     if ((await secret.reseal()) || this.#hasWarned) return
     this.#hasWarned = true

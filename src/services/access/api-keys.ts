@@ -1,4 +1,4 @@
-// Creates, lists, rotates and deletes the API keys of an entity, including its aliases.
+// Creates, lists, rotates and deletes the API keys of a tenant, including its aliases.
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/errors.ts'
 import { expiryOf } from '../../base/expiry.ts'
@@ -6,12 +6,12 @@ import { expiryText } from '../../base/time-excess.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SPACES, isSimple } from '../../contract/grant.ts'
 import type { AskedRule, Grant, Permission, Role, Rule } from '../../contract/grant.ts'
-import type { ENTITY_KEYS } from '../../contract/key-routes.ts'
+import type { TENANT_KEYS } from '../../contract/key-routes.ts'
 import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
-import type { EntityRecord, KeyRecord, StateReader } from '../../state/state-reader.ts'
-import { isChosen, isCurrentChosen } from '../../state/tables/entity-table.ts'
+import type { KeyRecord, StateReader, TenantRecord } from '../../state/state-reader.ts'
+import { isChosen, isCurrentChosen } from '../../state/tables/tenant-table.ts'
 import type { Caller } from '../requests/caller.ts'
 import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import { rejectionError } from '../requests/proposer.ts'
@@ -37,9 +37,9 @@ const LISTED_KEY_BYTES = 1024
 const DELETION_ROUNDS_MAX = 6
 
 type AskedGrant = Omit<Grant, 'rules'> & { readonly rules: readonly AskedRule[] }
-type NewKey = OutputOf<typeof ENTITY_KEYS.create>
+type NewKey = OutputOf<typeof TENANT_KEYS.create>
 
-/** Requires the entity's own API key, or one with permission to manage them. */
+/** Requires the tenant's own API key, or one with permission to manage them. */
 export function createApiKeys(deps: ApiKeyParts) {
   const { clock, authenticator, proposer, random, reader, readGate, replicator, revocations, secret } = deps
 
@@ -65,11 +65,11 @@ export function createApiKeys(deps: ApiKeyParts) {
     },
 
     /** What the caller may do. */
-    own({ entityId, grants, kind, presentedKeyUuid, role }: Caller): OutputOf<typeof ENTITY_KEYS.own> {
+    own({ tenantId, grants, kind, presentedKeyUuid, role }: Caller): OutputOf<typeof TENANT_KEYS.own> {
       if (role !== undefined)
         return { kind, role, entity: reader.key(presentedKeyUuid)?.name ?? '', ...rightsOf(grants) }
-      const entity = kind === 'root' ? 'root' : (reader.entity(entityId)?.name ?? '')
-      return { kind, entity, ...rightsOf(grants) }
+      const tenant = kind === 'root' ? 'root' : (reader.tenant(tenantId)?.name ?? '')
+      return { kind, entity: tenant, ...rightsOf(grants) }
     },
 
     /** The generated text of the caller's chosen key. Tokens that are signed with it reveal nothing about the chosen text. */
@@ -83,12 +83,12 @@ export function createApiKeys(deps: ApiKeyParts) {
       return { id: keyIdOf(key), key: (await secret.needed()).make(key) }
     },
 
-    /** The keys of the entity that the caller may change: its own first, then the others from oldest to newest. */
-    async list(caller: Caller, consistency: Consistency): Promise<OutputOf<typeof ENTITY_KEYS.list>> {
+    /** The keys of the tenant that the caller may change: its own first, then the others from oldest to newest. */
+    async list(caller: Caller, consistency: Consistency): Promise<OutputOf<typeof TENANT_KEYS.list>> {
       requireManager(caller)
       return readGate.read(caller, consistency, ['value'], () => {
-        const entity = reader.entity(caller.entityId)
-        const records = (entity?.otherKeyUuids ?? []).flatMap((keyUuid) => reader.key(keyUuid) ?? [])
+        const tenant = reader.tenant(caller.tenantId)
+        const records = (tenant?.otherKeyUuids ?? []).flatMap((keyUuid) => reader.key(keyUuid) ?? [])
         const own = reader.key(caller.keyUuid)
         const ordered = [...(own === undefined ? [] : [own]), ...records.sort((a, b) => a.createdAtMs - b.createdAtMs)]
         readGate.count(caller, ordered.length * LISTED_KEY_BYTES)
@@ -120,7 +120,7 @@ export function createApiKeys(deps: ApiKeyParts) {
       await proposer.applyFor(caller, {
         type: 'key.rotate',
         timeMs: clock.nowMs(),
-        entityId: caller.entityId,
+        tenantId: caller.tenantId,
         keyUuid: old.keyUuid,
         newKeyUuid: content.keyUuid,
         tokenDigest: tokenDigest(key),
@@ -147,14 +147,14 @@ export function createApiKeys(deps: ApiKeyParts) {
   }
 }
 
-/** Aliases are API keys without restrictions. They share the data and limits of their entity. */
+/** Aliases are API keys without restrictions. They share the data and limits of their tenant. */
 export function createAliases(deps: ApiKeyParts) {
   const { authenticator, reader, readGate, replicator, secret } = deps
 
   function own(caller: Caller, token: string): KeyRecord {
     const { key } = authenticator.resolveIfKnown(token) ?? {}
     if (key?.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND')
-    if (key.entityId !== caller.entityId) throw insiError('ALIAS_NOT_OWNED')
+    if (key.tenantId !== caller.tenantId) throw insiError('ALIAS_NOT_OWNED')
     return key
   }
 
@@ -174,27 +174,27 @@ export function createAliases(deps: ApiKeyParts) {
       await deleteKey(deps, caller, keyUuid)
     },
 
-    /** All aliases of the caller's entity in byte order. Empty for root. */
+    /** All aliases of the caller's tenant in byte order. Empty for root. */
     async list(caller: Caller, consistency: Consistency): Promise<string[]> {
       await readGate.enter(caller, consistency)
       if (caller.kind === 'root') return []
       const codec = await secret.needed()
       readGate.requireAccess(caller)
-      const entity = reader.entity(caller.entityId)
-      if (entity === undefined) return []
+      const tenant = reader.tenant(caller.tenantId)
+      if (tenant === undefined) return []
       // A key that has been replaced must not learn an alias that outlasts it.
       const endOf = (keyUuid: string): number => reader.key(keyUuid)?.expiresAtMs || Infinity
-      const otherKeyUuids = entity.otherKeyUuids.filter((one) => endOf(one) <= endOf(caller.presentedKeyUuid))
-      return aliasTokens(secret, codec, { ...entity, otherKeyUuids }, reader)
+      const otherKeyUuids = tenant.otherKeyUuids.filter((one) => endOf(one) <= endOf(caller.presentedKeyUuid))
+      return aliasTokens(secret, codec, { ...tenant, otherKeyUuids }, reader)
     },
   }
 }
 
-/** The tokens of an entity's aliases, in byte order. `codec` is the result of secret.needed(). */
+/** The tokens of a tenant's aliases, in byte order. `codec` is the result of secret.needed(). */
 export function aliasTokens(
   secret: TokenSecret,
   codec: TokenCodec,
-  { otherKeyUuids }: EntityRecord,
+  { otherKeyUuids }: TenantRecord,
   reader: StateReader,
 ): string[] {
   return otherKeyUuids
@@ -206,7 +206,7 @@ export function aliasTokens(
 
 /** The keys with permissions that have this name, and that the caller may change. */
 function keysNamed(reader: StateReader, caller: Caller, name: string): KeyRecord[] {
-  return (reader.entity(caller.entityId)?.otherKeyUuids ?? [])
+  return (reader.tenant(caller.tenantId)?.otherKeyUuids ?? [])
     .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
     .filter((key) => key.kind === 'key' && key.name === name && mayChange(caller, key))
 }
@@ -249,9 +249,9 @@ async function deleteNamed(deps: ApiKeyParts, caller: Caller, name: string): Pro
   await revocations.settle()
 }
 
-/** Returns `key` if it belongs to the caller's entity and may do no more than the caller. */
+/** Returns `key` if it belongs to the caller's tenant and may do no more than the caller. */
 function changeable(caller: Caller, key: KeyRecord, isDeclared: (key: KeyRecord) => boolean): KeyRecord {
-  if (key.entityId !== caller.entityId) throw insiError('API_KEY_NOT_FOUND')
+  if (key.tenantId !== caller.tenantId) throw insiError('API_KEY_NOT_FOUND')
   if (!mayChange(caller, key)) throw insiError('PERMISSION_DENIED', 'A key cannot change one that has more access')
   if (isDeclared(key))
     throw insiError(
@@ -265,7 +265,7 @@ function mayChange(caller: Caller, { grant }: KeyRecord): boolean {
   return caller.grants.length === 0 || (grant !== null && mayGrant(caller, grant))
 }
 
-/** Creates another key of the caller's entity. Without a grant, it is an alias. With TTL 0, it never expires. */
+/** Creates another key of the caller's tenant. Without a grant, it is an alias. With TTL 0, it never expires. */
 export async function createKey(
   { clock, authenticator, proposer, random, reader, replicator, secret }: ApiKeyParts,
   caller: Caller,
@@ -283,7 +283,7 @@ export async function createKey(
   await proposer.applyFor(caller, {
     type: 'key.create',
     timeMs: clock.nowMs(),
-    entityId: caller.entityId,
+    tenantId: caller.tenantId,
     keyUuid,
     tokenDigest: tokenDigest(key),
     name,
@@ -307,7 +307,7 @@ function submitDeletion(
   const key = reader.key(keyUuid)
   if (key !== undefined) requireNotSuccessor(reader, caller, key)
   return deleteWithReplaced(reader, caller, keyUuid, (step, one) =>
-    proposer.submitFor(step, { type: 'key.delete', timeMs: clock.nowMs(), entityId: caller.entityId, keyUuid: one }),
+    proposer.submitFor(step, { type: 'key.delete', timeMs: clock.nowMs(), tenantId: caller.tenantId, keyUuid: one }),
   )
 }
 
@@ -320,7 +320,7 @@ function requireManager({ kind }: Caller): void {
 }
 
 /** What a key, or a token and its key, allow. With several rules, `keyPrefixes` are those that can be read, if any. */
-function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof ENTITY_KEYS.own>, 'kind' | 'entity'> {
+function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof TENANT_KEYS.own>, 'kind' | 'entity'> {
   if (first === undefined) return { permissions: null, spaces: null, keyPrefixes: null, topics: null }
   const rules = others.reduce((common, grant) => commonRules(common, grant.rules), first.rules)
   const having = (...permissions: readonly Permission[]): readonly Rule[] => {
@@ -336,7 +336,7 @@ function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof EN
   }
 }
 
-export function described(record: KeyRecord, excessMs: number): OutputOf<typeof ENTITY_KEYS.list>['keys'][number] {
+export function described(record: KeyRecord, excessMs: number): OutputOf<typeof TENANT_KEYS.list>['keys'][number] {
   const { createdAtMs, expiresAtMs, grant, kind, lastUsedAtMs, name } = record
   return {
     id: keyIdOf(record),

@@ -12,9 +12,9 @@ import { CHOSEN_KEY_BYTES_MAX, SIGNED_TOKEN_CHARS_MAX } from '../../contract/lim
 import { rootKeyOf } from '../../contract/root-key.ts'
 import { CONSOLE_API_KEY } from '../../contract/route.ts'
 import { hasId } from '../../contract/service-accounts.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
-import { DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { KeyRecord, TenantRecord } from '../../state/state-reader.ts'
+import { DECLARED_KEY_NAME, GUESSABLE_KEY_NAME, isChosen } from '../../state/tables/tenant-table.ts'
 import type { Parts } from '../parts.ts'
 import { LINK_REFUSED, accountText, endOfAccount } from '../requests/caller.ts'
 import type { Account, Caller } from '../requests/caller.ts'
@@ -39,7 +39,7 @@ const TOKEN_CHARS_PER_ENTRY = 400
 interface AuthenticatorDeps extends Parts<'clock' | 'reader' | 'replicator'> {
   /** This node's clock. */
   readonly localClock: Clock
-  /** See tenants/declared-entities.ts. */
+  /** See tenants/declared-tenants.ts. */
   readonly declared: { declares(digest: Buffer): boolean; awaitKey(digest: Buffer): Promise<void> }
   readonly lease: AuthorizationLease
   readonly serviceAccounts: ServiceAccounts
@@ -69,10 +69,10 @@ interface CheckedToken {
   readonly isChosen: boolean
 }
 
-/** A key and its entity. */
+/** A key and its tenant. */
 export interface ResolvedApiKey {
   readonly key: KeyRecord
-  readonly entity: EntityRecord
+  readonly tenant: TenantRecord
 }
 
 const NO_GRANTS: readonly Grant[] = []
@@ -96,7 +96,7 @@ export class Authenticator {
     this.#rootKey = Buffer.from(rootKeyOf(instanceSecret), 'utf8')
     this.#rootCaller = {
       kind: 'root',
-      entityId: ROOT_ENTITY_ID,
+      tenantId: ROOT_TENANT_ID,
       keyUuid: rootPrefix,
       presentedKeyUuid: rootPrefix,
       scope: rootPrefix,
@@ -210,8 +210,8 @@ export class Authenticator {
     const { reader } = this.#deps
     if (this.isRootKey(text) || GENERATED_KEY.test(text) || this.#chosen(text)) return text
     const byUuid = KEY_UUID.test(text) ? reader.key(text.toLowerCase()) : undefined
-    if (byUuid !== undefined && reader.entity(byUuid.entityId)?.keyUuid === byUuid.keyUuid) return keyIdOf(byUuid)
-    const ids = reader.entitiesNamed(text.trim()).map(({ keyUuid }) => keyIdOf({ kind: 'entity', keyUuid }))
+    if (byUuid !== undefined && reader.tenant(byUuid.tenantId)?.keyUuid === byUuid.keyUuid) return keyIdOf(byUuid)
+    const ids = reader.tenantsNamed(text.trim()).map(({ keyUuid }) => keyIdOf({ kind: 'entity', keyUuid }))
     if (ids.length > 1)
       throw insiError(
         'ENTITY_AMBIGUOUS',
@@ -220,7 +220,7 @@ export class Authenticator {
     return ids[0] ?? text
   }
 
-  /** The key and entity that a request is about. Fails like identify(), and also if they have been deleted. */
+  /** The key and tenant that a request is about. Fails like identify(), and also if they have been deleted. */
   resolve(tokenOrId: string): ResolvedApiKey {
     const resolved = this.#lookUp(this.identify(tokenOrId))
     if (resolved === undefined || roleOf(resolved.key) !== undefined) throw insiError('API_KEY_NOT_FOUND')
@@ -300,19 +300,19 @@ export class Authenticator {
     return this.authenticateAccount(account)
   }
 
-  /** The caller is like that of a token which the entity's own key has signed. */
+  /** The caller is like that of a token which the tenant's own key has signed. */
   #accountCallerOf(account: Account): Caller | undefined {
     const { reader } = this.#deps
     const { grants, hasEnded, name, tenant, tenantIds } = account
     if (hasEnded) throw refusedAccount(name, endOfAccount(account))
-    // Names are not unique, but only one entity with a name can be declared.
-    const entity = reader.entitiesNamed(tenant).find((one) => reader.usableKey(one.keyUuid)?.name === DECLARED_KEY_NAME)
-    if (entity === undefined || (tenantIds !== null && !hasId(entity, tenantIds))) return undefined
-    const { entityId, keyUuid, scopeUuid: scope } = entity
+    // Names are not unique, but only one tenant with a name can be declared.
+    const record = reader.tenantsNamed(tenant).find((one) => reader.usableKey(one.keyUuid)?.name === DECLARED_KEY_NAME)
+    if (record === undefined || (tenantIds !== null && !hasId(record, tenantIds))) return undefined
+    const { tenantId, keyUuid, scopeUuid: scope } = record
     const presentedKeyUuid = keyUuid
     return {
       kind: 'entity',
-      entityId,
+      tenantId,
       keyUuid,
       presentedKeyUuid,
       scope,
@@ -334,9 +334,9 @@ export class Authenticator {
 
   #callerOf({ content, signed }: CheckedToken): Caller | undefined {
     const resolved = this.#lookUp(content)
-    if (resolved === undefined || this.#deps.reader.isRevoked(resolved.entity.entityId)) return undefined
-    const { entity, key } = resolved
-    const role = entity.entityId === ROOT_ENTITY_ID ? roleOf(key) : undefined
+    if (resolved === undefined || this.#deps.reader.isRevoked(resolved.tenant.tenantId)) return undefined
+    const { tenant, key } = resolved
+    const role = tenant.tenantId === ROOT_TENANT_ID ? roleOf(key) : undefined
     if (role !== undefined && signed !== null) throw refusedToken('An operator key cannot sign tokens')
     if (this.#isReachable && key.name === GUESSABLE_KEY_NAME && isChosen(key)) {
       const reason = 'It is easy to guess, so it only works while no other machine can connect. Choose another one.'
@@ -348,10 +348,10 @@ export class Authenticator {
     this.#deps.onUse(key)
     return {
       kind: content.kind,
-      entityId: entity.entityId,
-      keyUuid: entity.keyUuid,
+      tenantId: tenant.tenantId,
+      keyUuid: tenant.keyUuid,
       presentedKeyUuid: content.keyUuid,
-      scope: entity.scopeUuid,
+      scope: tenant.scopeUuid,
       grants: key.grant === null && signed === null ? NO_GRANTS : [key.grant ?? [], signed?.grants ?? []].flat(),
       endsAtMs: leftMs === null ? null : clock.monotonicMs() + leftMs,
       ...(role !== undefined && { role }),
@@ -364,8 +364,8 @@ export class Authenticator {
     const key = this.#deps.reader.key(keyUuid)
     if (key === undefined || key.kind !== kind) return undefined
     if (key.expiresAtMs !== 0 && isExpired(key.expiresAtMs, this.#deps.clock.nowMs())) return undefined
-    const entity = this.#deps.reader.entity(key.entityId)
-    return entity?.status === 'active' ? { key, entity } : undefined
+    const tenant = this.#deps.reader.tenant(key.tenantId)
+    return tenant?.status === 'active' ? { key, tenant } : undefined
   }
 
   #remembered(token: string): CheckedToken | undefined {

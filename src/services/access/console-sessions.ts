@@ -68,8 +68,8 @@ export function createConsoleSessions({
         const { apiKey, exp = 0, jti = '' } = payload
         const sessionId = Buffer.from(jti, 'base64url')
         if (sessionId.length !== SESSION_ID_BYTES) return undefined
-        const isOver = ({ entityId }: Caller): boolean =>
-          clock.nowMs() >= exp * MS_PER_SECOND || reader.hasSessionEnded(entityId, sessionId)
+        const isOver = ({ tenantId }: Caller): boolean =>
+          clock.nowMs() >= exp * MS_PER_SECOND || reader.hasSessionEnded(tenantId, sessionId)
         return { apiKey: String(apiKey), sessionId, isOver }
       } catch {
         return undefined
@@ -83,7 +83,7 @@ export function createConsoleSessions({
     async end({ apiKey, isOver, sessionId }: ConsoleSession): Promise<void> {
       const caller = await callerOf(apiKey)
       if (caller === undefined || isOver(caller)) return
-      await proposer.submit({ type: 'session.end', timeMs: clock.nowMs(), entityId: caller.entityId, sessionId })
+      await proposer.submit({ type: 'session.end', timeMs: clock.nowMs(), tenantId: caller.tenantId, sessionId })
       await revocations.settle()
     },
   }

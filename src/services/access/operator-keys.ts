@@ -6,7 +6,7 @@ import type { Role } from '../../contract/grant.ts'
 import { isIssued } from '../../contract/key-shapes.ts'
 import { OPERATOR_KEYS_MAX } from '../../contract/limits.ts'
 import type { Consistency } from '../../contract/route.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { KeyRecord, StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../requests/caller.ts'
 import { isRepeated, stepOf } from '../requests/idempotency.ts'
@@ -17,7 +17,7 @@ import { keyIdOf, roleOf } from './tokens.ts'
 
 /** Oldest first. */
 export function operatorKeysOf(reader: StateReader): (KeyRecord & { readonly role: Role })[] {
-  return (reader.entity(ROOT_ENTITY_ID)?.otherKeyUuids ?? [])
+  return (reader.tenant(ROOT_TENANT_ID)?.otherKeyUuids ?? [])
     .flatMap((keyUuid) => {
       const [key, role] = [reader.key(keyUuid), roleOf({ keyUuid })]
       return key && role ? { ...key, role } : []

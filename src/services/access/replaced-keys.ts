@@ -54,7 +54,7 @@ export function requireNotSuccessor(reader: StateReader, caller: Caller, target:
 function isSuccessor(reader: StateReader, ownKeyUuid: string, target: KeyRecord): boolean {
   const own = reader.key(ownKeyUuid)
   if (own === undefined || own.keyUuid === target.keyUuid || !isReplaced(own)) return false
-  const { keyUuid = '', otherKeyUuids = [] } = reader.entity(own.entityId) ?? {}
+  const { keyUuid = '', otherKeyUuids = [] } = reader.tenant(own.tenantId) ?? {}
   // A successor has the same name, and a rotation of all keys begins with the tenant's own.
   const rotationsMs = [keyUuid, ...otherKeyUuids]
     .flatMap((one) => reader.key(one) ?? [])
@@ -84,7 +84,7 @@ export async function deleteWithReplaced<Of extends Requester & { readonly prese
   const key = isRepeated(requester, reader) ? undefined : reader.key(keyUuid)
   if (key === undefined) return remove(requester, keyUuid)
   const { presentedKeyUuid = '' } = requester
-  const replaced = (reader.entity(key.entityId)?.otherKeyUuids ?? [])
+  const replaced = (reader.tenant(key.tenantId)?.otherKeyUuids ?? [])
     .filter((one) => one !== keyUuid && one !== presentedKeyUuid)
     .flatMap((one) => reader.key(one) ?? [])
     .filter((other) => endsWith(key, other) && !isSuccessor(reader, presentedKeyUuid, other))

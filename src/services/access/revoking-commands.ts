@@ -1,8 +1,8 @@
-// The commands that revoke an entity. See revocationOf().
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+// The commands that revoke a tenant. See revocationOf().
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { CommandOf } from '../../state/commands/commands.ts'
-import type { EntityRecord, StateReader } from '../../state/state-reader.ts'
-import { revocationOf } from '../../state/tables/entity-table.ts'
+import type { StateReader, TenantRecord } from '../../state/state-reader.ts'
+import { revocationOf } from '../../state/tables/tenant-table.ts'
 import { roleOf } from './tokens.ts'
 
 export const NO_RIGHTS = {
@@ -10,19 +10,19 @@ export const NO_RIGHTS = {
   requestsPerSecond: null,
 }
 
-/** Root can only have so many keys, so `deletions` remove those of deleted entities to make room. */
+/** Root can only have so many keys, so `deletions` remove those of deleted tenants to make room. */
 export function revokingCommands(
-  reader: Pick<StateReader, 'entitiesNamed' | 'entity' | 'key'>,
-  entity: EntityRecord,
+  reader: Pick<StateReader, 'tenantsNamed' | 'tenant' | 'key'>,
+  tenant: TenantRecord,
   timeMs: number,
 ): { readonly deletions: readonly CommandOf<'key.delete'>[]; readonly creation: CommandOf<'key.create'> } {
-  const root = { timeMs, entityId: ROOT_ENTITY_ID }
-  const unneeded = (reader.entity(ROOT_ENTITY_ID)?.otherKeyUuids ?? []).filter((keyUuid) => {
+  const root = { timeMs, tenantId: ROOT_TENANT_ID }
+  const unneeded = (reader.tenant(ROOT_TENANT_ID)?.otherKeyUuids ?? []).filter((keyUuid) => {
     const key = reader.key(keyUuid)
     return (
       key?.kind === 'key' &&
       roleOf(key) === undefined &&
-      !reader.entitiesNamed(key.name).some((one) => revocationOf(one) === keyUuid)
+      !reader.tenantsNamed(key.name).some((one) => revocationOf(one) === keyUuid)
     )
   })
   return {
@@ -30,8 +30,8 @@ export function revokingCommands(
     creation: {
       type: 'key.create',
       ...root,
-      keyUuid: revocationOf(entity),
-      name: entity.name,
+      keyUuid: revocationOf(tenant),
+      name: tenant.name,
       grant: NO_RIGHTS,
       tokenDigest: Buffer.alloc(0),
       ttlMs: 0,

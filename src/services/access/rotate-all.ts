@@ -2,11 +2,11 @@
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
-import type { ENTITY_ROTATE } from '../../contract/key-routes.ts'
-import { KEYS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import type { TENANT_ROTATE } from '../../contract/key-routes.ts'
+import { KEYS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import type { OutputOf } from '../../contract/route.ts'
 import type { KeyRecord } from '../../state/state-reader.ts'
-import { isCurrentChosen } from '../../state/tables/entity-table.ts'
+import { isCurrentChosen } from '../../state/tables/tenant-table.ts'
 import { isRepeated, newUuid, once, stepOf } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import type { ApiKeyParts } from './api-key-parts.ts'
@@ -15,7 +15,7 @@ import { tokenDigest } from './tokens.ts'
 
 /** Whoever has an old key can create others until it is replaced. The next round finds those. */
 const ROUNDS_MAX = 6
-const STEPS_MAX = ROUNDS_MAX * (2 * KEYS_PER_ENTITY_MAX + 1)
+const STEPS_MAX = ROUNDS_MAX * (2 * KEYS_PER_TENANT_MAX + 1)
 
 const isLastingAlias = (key: KeyRecord): boolean => key.kind === 'alias' && !isReplaced(key) && !isPlaceholder(key)
 
@@ -27,20 +27,20 @@ export async function rotateAll(
   root: Requester,
   tenant: string,
   overlapMs: number,
-): Promise<OutputOf<typeof ENTITY_ROTATE>> {
+): Promise<OutputOf<typeof TENANT_ROTATE>> {
   const codec = await secret.needed()
   await replicator.readBarrier()
   const uuidOf = (purpose: Purpose, step: number): string => newUuid(root, `${purpose} ${step}`, random)
   const isRepeat = isRepeated(root, reader)
   const first = isRepeat ? reader.key(uuidOf('key', 0)) : undefined
   if (isRepeat && first === undefined) throw insiError('IDEMPOTENCY_KEY_EXPIRED')
-  const { entityId } = first ?? authenticator.resolve(authenticator.tenantKeyOf(tenant)).entity
+  const { tenantId } = first ?? authenticator.resolve(authenticator.tenantKeyOf(tenant)).tenant
   const earlier = (purpose: Purpose) =>
     new Set(Array.from({ length: isRepeat ? STEPS_MAX : 0 }, (_, step) => uuidOf(purpose, step)))
   // Only a rotation can shorten an overlap, so a key that already has a successor gets an unused one.
   const created = { key: earlier('key'), unused: earlier('unused') }
   const allKeys = (): KeyRecord[] => {
-    const { keyUuid = '', otherKeyUuids = [] } = reader.entity(entityId) ?? {}
+    const { keyUuid = '', otherKeyUuids = [] } = reader.tenant(tenantId) ?? {}
     return [keyUuid, ...otherKeyUuids].flatMap((one) => reader.key(one) ?? [])
   }
   const oldKeys = (round: number): KeyRecord[] =>
@@ -49,12 +49,12 @@ export async function rotateAll(
       return (key.expiresAtMs || Infinity) > reader.timeMs + (round === 0 && !isReplaced(key) ? 0 : overlapMs)
     })
 
-  const hasRoomFor = (count: number): boolean => allKeys().length - 1 + count <= KEYS_PER_ENTITY_MAX
-  const remove = (keyUuid: string) => proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), entityId, keyUuid })
+  const hasRoomFor = (count: number): boolean => allKeys().length - 1 + count <= KEYS_PER_TENANT_MAX
+  const remove = (keyUuid: string) => proposer.submit({ type: 'key.delete', timeMs: clock.nowMs(), tenantId, keyUuid })
 
   function newKey({ kind }: KeyRecord, purpose: Purpose, step: number) {
     const keyUuid = uuidOf(purpose, step)
-    const fields = { timeMs: clock.nowMs(), entityId, keyUuid }
+    const fields = { timeMs: clock.nowMs(), tenantId, keyUuid }
     if (purpose !== 'placeholder') created[purpose].add(keyUuid)
     const isHidden = kind === 'alias' && purpose !== 'key'
     return { ...fields, tokenDigest: isHidden ? PLACEHOLDER_DIGEST : tokenDigest(codec.make({ kind, keyUuid })) }
@@ -129,7 +129,7 @@ export async function rotateAll(
   const [current, ...others] = allKeys()
   if (current === undefined) throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
   return {
-    name: reader.entity(entityId)?.name ?? '',
+    name: reader.tenant(tenantId)?.name ?? '',
     key: codec.make(current),
     otherKeys: others
       .filter((key) => created.key.has(key.keyUuid) && !isReplaced(key))

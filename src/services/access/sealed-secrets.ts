@@ -7,7 +7,7 @@
 // The former secrets are a value of root.
 import { createCipheriv, createDecipheriv, hash, hkdfSync } from 'node:crypto'
 import type { Random } from '../../base/random.ts'
-import { NOTE_MARK } from './entity-notes.ts'
+import { NOTE_MARK } from './tenant-notes.ts'
 import { TokenCodec } from './tokens.ts'
 
 const CIPHER = 'aes-256-gcm'

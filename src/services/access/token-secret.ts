@@ -11,11 +11,9 @@
 import { timingSafeEqual } from 'node:crypto'
 import { HintedError } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from '../parts.ts'
-import { changeNote, noteAt, noteOf } from './entity-notes.ts'
-import type { NotedKey } from './entity-notes.ts'
 import {
   formerKeyOf,
   isSealedWith,
@@ -29,6 +27,8 @@ import {
   unseal,
 } from './sealed-secrets.ts'
 import type { FormerSecret, Secret } from './sealed-secrets.ts'
+import { changeNote, noteAt, noteOf } from './tenant-notes.ts'
+import type { NotedKey } from './tenant-notes.ts'
 import { TokenCodec, tokenDigest } from './tokens.ts'
 import type { TokenContent } from './tokens.ts'
 
@@ -97,7 +97,7 @@ export class TokenSecret {
     const untilMs = Math.floor(Math.max(clock.nowMs(), reader.timeMs))
     const next = newSecret(random)
     const value = sealFormer([{ ...current, untilMs }, ...former], next, random)
-    const target = { space: 'value', entityId: ROOT_ENTITY_ID, key: formerKeyOf(next) } as const
+    const target = { space: 'value', tenantId: ROOT_TENANT_ID, key: formerKeyOf(next) } as const
     await proposer.apply({ type: 'kv.set', timeMs: clock.nowMs(), ...target, value, ttlMs: 0 })
     if (!(await this.#replace(sealed, next))) throw keepsChanging()
   }
@@ -137,19 +137,19 @@ export class TokenSecret {
   }
 
   /**
-   * Makes sure that a genuine token of the entity's own key can sign tokens now, and stays valid with the next secret. That takes a note
+   * Makes sure that a genuine token of the tenant's own key can sign tokens now, and stays valid with the next secret. That takes a note
    * only if the secret has changed since the key was created.
    */
-  async keep(codec: TokenCodec, entity: EntityRecord, token: string): Promise<void> {
-    const { keyUuid } = entity
+  async keep(codec: TokenCodec, tenant: TenantRecord, token: string): Promise<void> {
+    const { keyUuid } = tenant
     const { random, reader } = this.#deps
     const content = { kind: 'entity', keyUuid } as const
     const canRecreate = codec.make(content) === token || this.tokensOf(content).some((one) => one === token)
     if (canRecreate && this.#hasDigest(token, content)) return
     const digest = notedDigestOf(token)
-    const others = noteOf(this.#deps, entity).keys.filter((one) => one.digest !== digest && reader.key(one.keyUuid))
+    const others = noteOf(this.#deps, tenant).keys.filter((one) => one.digest !== digest && reader.key(one.keyUuid))
     const sealed = seal(Buffer.from(token), codec.sealKey, random).toString('base64')
-    await changeNote(this.#deps, entity, { keys: [...others, { keyUuid, digest, sealed }] })
+    await changeNote(this.#deps, tenant, { keys: [...others, { keyUuid, digest, sealed }] })
   }
 
   /** Decrypts them only when they have changed. */
@@ -200,7 +200,7 @@ export class TokenSecret {
   #notesOf({ keyUuid }: TokenContent): NotedKey[] {
     const { reader } = this.#deps
     const key = reader.key(keyUuid)
-    const entity = key?.kind === 'entity' ? reader.entity(key.entityId) : undefined
-    return entity === undefined ? [] : noteOf(this.#deps, entity).keys.filter((one) => one.keyUuid === keyUuid)
+    const tenant = key?.kind === 'entity' ? reader.tenant(key.tenantId) : undefined
+    return tenant === undefined ? [] : noteOf(this.#deps, tenant).keys.filter((one) => one.keyUuid === keyUuid)
   }
 }

@@ -3,7 +3,7 @@ import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { SESSION_CHECK_INTERVAL_MS, WAITING_MS_MAX } from '../../contract/limits.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
 /** A client that closes its side sooner has not given up, and may still read its reply. This outlasts a pause for a CPU quota. */
@@ -57,14 +57,14 @@ export class LineLoad {
 export class Deadlines {
   readonly nodeLoad: NodeLoad
   readonly #clock: Clock
-  readonly #excusedUntilMs: (entityId: EntityId) => number
+  readonly #excusedUntilMs: (tenantId: TenantId) => number
   /** When work of each tenant was last dropped because its client had given up. */
-  readonly #droppedMs = new RecentMap<EntityId, number>(TENANTS_MAX)
+  readonly #droppedMs = new RecentMap<TenantId, number>(TENANTS_MAX)
   /** How many clients of each tenant wait for tokens. */
-  readonly #rateLimitedCounts = new Map<EntityId, number>()
+  readonly #rateLimitedCounts = new Map<TenantId, number>()
 
   /** Waiting up to `excusedUntilMs` does not count, because the tenant's own large command has caused it. */
-  constructor(clock: Clock, excusedUntilMs: (entityId: EntityId) => number, loopIdleMs = () => clock.monotonicMs()) {
+  constructor(clock: Clock, excusedUntilMs: (tenantId: TenantId) => number, loopIdleMs = () => clock.monotonicMs()) {
     this.nodeLoad = new NodeLoad(loopIdleMs)
     this.#clock = clock
     this.#excusedUntilMs = excusedUntilMs
@@ -79,36 +79,36 @@ export class Deadlines {
     return isTooLate
   }
 
-  isOverloaded(entityId: EntityId, nowMs: number): boolean {
-    return nowMs - (this.#droppedMs.get(entityId) ?? -Infinity) < OVERLOADED_MS
+  isOverloaded(tenantId: TenantId, nowMs: number): boolean {
+    return nowMs - (this.#droppedMs.get(tenantId) ?? -Infinity) < OVERLOADED_MS
   }
 
   /** How much longer work may wait before it is refused. Null is a client without a key. */
-  leftMs(entityId: EntityId | null, sinceMs: number): number {
-    const startMs = entityId === null ? sinceMs : Math.max(sinceMs, this.#excusedUntilMs(entityId))
+  leftMs(tenantId: TenantId | null, sinceMs: number): number {
+    const startMs = tenantId === null ? sinceMs : Math.max(sinceMs, this.#excusedUntilMs(tenantId))
     return startMs + WAITING_MS_MAX - this.#clock.monotonicMs()
   }
 
   /** Waits before a client asks a rate limit again. The more clients wait, the longer, so that they do not keep the node busy. */
-  async backOff(entityId: EntityId, retryAfterMs: number, bucketFillMs: number): Promise<void> {
-    const count = this.#rateLimitedCounts.get(entityId) ?? 0
+  async backOff(tenantId: TenantId, retryAfterMs: number, bucketFillMs: number): Promise<void> {
+    const count = this.#rateLimitedCounts.get(tenantId) ?? 0
     const crowdMs = Math.min(count / ASKING.countPerMs, ASKING.burstPartMax * bucketFillMs)
-    this.#rateLimitedCounts.set(entityId, count + 1)
+    this.#rateLimitedCounts.set(tenantId, count + 1)
     await delay(this.#clock, Math.min(Math.max(1, retryAfterMs, crowdMs), SESSION_CHECK_INTERVAL_MS))
-    const remainingCount = (this.#rateLimitedCounts.get(entityId) ?? 1) - 1
-    if (remainingCount === 0) this.#rateLimitedCounts.delete(entityId)
-    else this.#rateLimitedCounts.set(entityId, remainingCount)
+    const remainingCount = (this.#rateLimitedCounts.get(tenantId) ?? 1) - 1
+    if (remainingCount === 0) this.#rateLimitedCounts.delete(tenantId)
+    else this.#rateLimitedCounts.set(tenantId, remainingCount)
   }
 
   /** For work that begins to wait now. The result says whether it has waited too long. */
-  readonly startFor = (entityId: EntityId): (() => boolean) => {
+  readonly startFor = (tenantId: TenantId): (() => boolean) => {
     const sinceMs = this.#clock.monotonicMs()
-    return () => this.leftMs(entityId, sinceMs) < 0
+    return () => this.leftMs(tenantId, sinceMs) < 0
   }
 
   /** Whether work must leave its line without running. `newest` is the last in that line. */
   isLate(
-    entityId: EntityId,
+    tenantId: TenantId,
     { client, sinceMs }: WaitingWork,
     newest: WaitingWork | undefined,
     nowMs: number,
@@ -116,11 +116,11 @@ export class Deadlines {
     if (client === undefined) return false
     const { canBeRefused, isGone } = client
     let waitMsMax = canBeRefused ? WAITING_MS_MAX : Infinity
-    if (isGone && this.isOverloaded(entityId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
+    if (isGone && this.isOverloaded(tenantId, nowMs)) waitMsMax = GONE_MS_MAX.overloaded
     else if (hasGivenUp(client) && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX.usual
-    if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(entityId) <= waitMsMax) return false
+    if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(tenantId) <= waitMsMax) return false
     if (hasGivenUp(client)) {
-      this.#droppedMs.set(entityId, nowMs)
+      this.#droppedMs.set(tenantId, nowMs)
       this.nodeLoad.noteOutcome(true, nowMs)
     }
     return true

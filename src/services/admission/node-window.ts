@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.ts'
 /** One tenant counts as at most this part of the window, because its writes may wait for its own scripts or locks. */
 const PART_MAX = 1 / 2
 
-export class NodeWindow<Line extends { readonly entityId: number }> {
+export class NodeWindow<Line extends { readonly tenantId: number }> {
   readonly #unitsMax: () => number
   readonly #wake: (line: Line) => void
   /** In the order in which they get a place. */
@@ -35,10 +35,10 @@ export class NodeWindow<Line extends { readonly entityId: number }> {
   take(line: Line, wantedUnits: number, nowMs: number): () => void {
     const byTenant = this.#unitsByTenant
     const add = (change: number): void => {
-      const ownUnits = (byTenant.get(line.entityId) ?? 0) + change
+      const ownUnits = (byTenant.get(line.tenantId) ?? 0) + change
       assert(ownUnits >= 0, 'a tenant frees only the places that it has taken')
-      if (ownUnits === 0) byTenant.delete(line.entityId)
-      else byTenant.set(line.entityId, ownUnits)
+      if (ownUnits === 0) byTenant.delete(line.tenantId)
+      else byTenant.set(line.tenantId, ownUnits)
     }
     let units = Math.ceil(wantedUnits)
     add(units)

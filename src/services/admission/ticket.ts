@@ -94,7 +94,7 @@ export class Ticket implements Client, Yielding {
 
   /** Resolves when it is worth asking a rate limit again. */
   backOff({ burst, limit, retryAfterMs }: RateDenial): Promise<void> {
-    return this.#admission.deadlines.backOff(this.#caller.entityId, retryAfterMs, fillMsOf(burst, limit))
+    return this.#admission.deadlines.backOff(this.#caller.tenantId, retryAfterMs, fillMsOf(burst, limit))
   }
 
   get hasEntered(): boolean {
@@ -112,7 +112,7 @@ export class Ticket implements Client, Yielding {
 
   #enter(kind: WorkKind, client: Client): Promise<void> | undefined {
     assert(this.#place === undefined && !this.#isClosed, 'an open ticket has at most one place')
-    const place = this.#admission.lines.enter(this.#caller.entityId, kind, this.#units, client)
+    const place = this.#admission.lines.enter(this.#caller.tenantId, kind, this.#units, client)
     if (!(place instanceof Promise)) return this.#keep(place)
     return place.then(
       (given) => {

@@ -2,7 +2,7 @@
 import { insiError } from '../../contract/errors.ts'
 import type { Route } from '../../contract/route.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { Caller } from '../requests/caller.ts'
 import type { AddressLimiter } from './rates/addresses.ts'
 import type { RateDenial, RateLimiter, RateVerdict } from './rates/limiter.ts'
@@ -15,7 +15,7 @@ export type Pause = (denial: RateDenial) => Promise<void>
 
 export interface TokensDeps {
   readonly addresses: AddressLimiter
-  readonly traffic: { countRejected(entityId: EntityId): void }
+  readonly traffic: { countRejected(tenantId: TenantId): void }
   readonly rates: RateLimiter
 }
 
@@ -37,21 +37,21 @@ export class Tokens {
     return addresses.admit(address, addressLimiter)
   }
 
-  /** Whether the limits of the key and of its entity, counted across all nodes, allow `count` operations now. See RateLimiter.admit(). */
+  /** Whether the limits of the key and of its tenant, counted across all nodes, allow `count` operations now. See RateLimiter.admit(). */
   limitKey(caller: Caller, rateClass: RateClass, count: number): Verdict {
     const { rates } = this.#deps
-    const entity = { entityId: caller.entityId, rateClass, keyUuid: null }
-    if (caller.grants.every(({ requestsPerSecond }) => requestsPerSecond === null)) return rates.admit(entity, count)
-    // The key's own limit comes first, so that requests beyond it do not count toward the entity's limit.
-    const own = Promise.resolve(rates.admit({ ...entity, keyUuid: caller.presentedKeyUuid }, count))
-    return own.then((denial) => denial ?? rates.admit(entity, count))
+    const tenant = { tenantId: caller.tenantId, rateClass, keyUuid: null }
+    if (caller.grants.every(({ requestsPerSecond }) => requestsPerSecond === null)) return rates.admit(tenant, count)
+    // The key's own limit comes first, so that requests beyond it do not count toward the tenant's limit.
+    const own = Promise.resolve(rates.admit({ ...tenant, keyUuid: caller.presentedKeyUuid }, count))
+    return own.then((denial) => denial ?? rates.admit(tenant, count))
   }
 
   /** Throws RATE_LIMITED, or INVALID_FIELD if the limit never allows that many events at once. */
   takeOrRefuse(caller: Caller, rateClass: RateClass, count: number): Promise<void> | undefined {
     const settle = (denial: RateVerdict): undefined => {
       if (denial === null) return
-      this.#deps.traffic.countRejected(caller.entityId)
+      this.#deps.traffic.countRejected(caller.tenantId)
       const { burst, limit } = denial
       if (rateClass === 'data' || limit === 0 || count <= burst) throw rateLimited(denial, { rateClass })
       const message = `The request publishes ${count} events at once, but the limit of the key is ${limit} per second`

@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { CommitTime } from './commit-time.ts'
 import { LineLoad, NEWEST_PER_OLDEST } from './deadlines.ts'
 import type { Client, Deadlines, WaitingWork } from './deadlines.ts'
@@ -68,7 +68,7 @@ interface Waiting extends WaitingWork, PromiseWithResolvers<PlaceInLine> {
 class WorkLine {
   readonly waiting = new Fifo<Waiting>()
   readonly load = new LineLoad()
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly isForJobs: boolean
   /** Only for large writes. */
   nodeWindow: NodeWindow<WorkLine> | undefined
@@ -82,16 +82,16 @@ class WorkLine {
   /** How much work it has taken from `waiting`. */
   takenCount = 0
 
-  constructor(entityId: EntityId, kind: WorkKind, windowUnits: number) {
-    this.entityId = entityId
+  constructor(tenantId: TenantId, kind: WorkKind, windowUnits: number) {
+    this.tenantId = tenantId
     this.isForJobs = JOB_KINDS.has(kind)
     this.windowUnits = windowUnits
   }
 }
 
 /** Each combination of these has a separate line. */
-const lineId = (entityId: EntityId, kind: WorkKind, isLarge: boolean, canRefuse: boolean): number =>
-  4 * (entityId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + 2 * Number(isLarge) + Number(canRefuse)
+const lineId = (tenantId: TenantId, kind: WorkKind, isLarge: boolean, canRefuse: boolean): number =>
+  4 * (tenantId * WORK_KINDS.length + WORK_KINDS.indexOf(kind)) + 2 * Number(isLarge) + Number(canRefuse)
 
 export class WorkLines {
   readonly #deps: WorkLinesDeps
@@ -121,20 +121,20 @@ export class WorkLines {
   }
 
   /** Returns a promise only if the work has to wait. That rejects with OVERLOADED if the work waits too long. */
-  enter(entityId: EntityId, kind: WorkKind, units: number, client?: Client): PlaceInLine | Promise<PlaceInLine> {
+  enter(tenantId: TenantId, kind: WorkKind, units: number, client?: Client): PlaceInLine | Promise<PlaceInLine> {
     const nowMs = this.#deps.clock.monotonicMs()
     const isLarge = units > SMALL_UNITS_MAX
     const canRefuse = client?.canBeRefused === true
-    const number = lineId(entityId, kind, isLarge, canRefuse)
+    const number = lineId(tenantId, kind, isLarge, canRefuse)
     // The executor lets the API keys of a tenant take turns, so their jobs must not wait for each other here.
     const id = JOB_KINDS.has(kind) ? `${number} ${client?.caller?.presentedKeyUuid}` : number
-    const line = this.#lines.get(id) ?? this.#open(id, entityId, kind, nowMs)
+    const line = this.#lines.get(id) ?? this.#open(id, tenantId, kind, nowMs)
     if (isLarge) line.nodeWindow = this.#nodeWindows.get(kind)
     if (line.waiting.length === 0 && this.#hasRoom(line, units, nowMs))
       return this.#begin(line, units, { client, sinceMs: nowMs }, nowMs)
     const { promise, reject, resolve } = Promise.withResolvers<PlaceInLine>()
     line.waiting.push({ promise, reject, resolve, units, sinceMs: nowMs, client })
-    const share = this.#deps.shares.of(entityId)
+    const share = this.#deps.shares.of(tenantId)
     share.waitingCount += 1
     if (line.waiting.length > 1) return promise
     share.busyLineCount += 1
@@ -153,13 +153,13 @@ export class WorkLines {
     return !this.hasBacklog && this.#placeCount === 0 && this.#nodeWindows.values().every(({ isEmpty }) => isEmpty)
   }
 
-  #open(id: number | string, entityId: EntityId, kind: WorkKind, nowMs: number): WorkLine {
+  #open(id: number | string, tenantId: TenantId, kind: WorkKind, nowMs: number): WorkLine {
     if (nowMs - this.#tidiedMs > IDLE_MS_MAX) {
       this.#tidiedMs = nowMs
       for (const [one, { load, waiting }] of this.#lines)
         if (waiting.length === 0 && nowMs - load.progressMs > IDLE_MS_MAX) this.#lines.delete(one)
     }
-    const line = new WorkLine(entityId, kind, Math.min(this.#deps.windowUnitsMax, FIRST_UNITS_PER_MS * this.#commitMs))
+    const line = new WorkLine(tenantId, kind, Math.min(this.#deps.windowUnitsMax, FIRST_UNITS_PER_MS * this.#commitMs))
     this.#lines.set(id, line)
     return line
   }
@@ -177,13 +177,13 @@ export class WorkLines {
   }
 
   /** Beside other tenants, the busy lines of one divide its allowance, so that more nodes or kinds of work gain it nothing. */
-  #shareOf({ entityId }: WorkLine, nowMs: number): typeof SHARED {
+  #shareOf({ tenantId }: WorkLine, nowMs: number): typeof SHARED {
     const { channel, deadlines, shares } = this.#deps
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
     // A small window would take the crowd's delay for its own backlog, and serve too little to end the overload.
     if (deadlines.nodeLoad.isCrowded(nowMs)) return ALMOST_ALONE
-    const { busyLineCount, remoteBusyLineCount } = shares.of(entityId)
+    const { busyLineCount, remoteBusyLineCount } = shares.of(tenantId)
     const backlogUnits = SHARED.backlogUnits * (channel.leadership.leader === 'self' ? 1 : FOLLOWER_FACTOR)
     const partOf = (count: number): number => Math.max(ALLOWANCE_PART_MIN, 1 / Math.max(1, count))
     return {
@@ -203,14 +203,14 @@ export class WorkLines {
 
   #begin(line: WorkLine, knownUnits: number, work: WaitingWork, startMs: number): PlaceInLine {
     const { clock, deadlines, shares } = this.#deps
-    const { entityId, running } = line
+    const { tenantId, running } = line
     // Sixteenths can be added and subtracted without rounding errors.
     let units = Math.ceil(16 * (knownUnits + line.moreUnits)) / 16
     if (running.units === 0) line.load.progressMs = startMs
     this.#placeCount += Math.sign(units)
     running.units += units
     line.turnUnits += units
-    shares.add(entityId, knownUnits, startMs)
+    shares.add(tenantId, knownUnits, startMs)
     if (line.turnUnits >= this.#shareOf(line, startMs).turnUnits / 2) this.#requestTurn(line)
     const free = line.nodeWindow?.take(line, units, startMs)
     const leave = (): void => {
@@ -224,7 +224,7 @@ export class WorkLines {
     const end = (moreUnits = 0): void => {
       const nowMs = clock.monotonicMs()
       const awaitedMs = units > 0 && running.units === units ? nowMs - startMs : 0
-      if (units + moreUnits > 0) shares.add(entityId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
+      if (units + moreUnits > 0) shares.add(tenantId, moreUnits + awaitedMs * UNITS.awaitedMs, nowMs)
       if (units === 0) return
       free?.()
       const isTooLate = deadlines.noteEnd(line.load, work, startMs, nowMs)
@@ -271,7 +271,7 @@ export class WorkLines {
       while (line.waiting.first && this.#hasRoom(line, line.waiting.first.units, nowMs)) {
         line.takenCount += 1
         const isOldestDue = line.takenCount % (NEWEST_PER_OLDEST + 1) === 0
-        const isNewest = !isOldestDue && this.#deps.deadlines.isOverloaded(line.entityId, nowMs)
+        const isNewest = !isOldestDue && this.#deps.deadlines.isOverloaded(line.tenantId, nowMs)
         const next = this.#take(line, isNewest)
         if (this.#isLate(line, next, nowMs)) next.reject(WAITED_TOO_LONG)
         else next.resolve(this.#begin(line, next.units, next, nowMs))
@@ -282,7 +282,7 @@ export class WorkLines {
 
   #take(line: WorkLine, isNewest = false): Waiting {
     const next = (isNewest ? line.waiting.pop() : line.waiting.shift()) as Waiting
-    const share = this.#deps.shares.of(line.entityId)
+    const share = this.#deps.shares.of(line.tenantId)
     share.waitingCount -= 1
     if (line.waiting.length > 0) return next
     share.busyLineCount -= 1
@@ -293,7 +293,7 @@ export class WorkLines {
   }
 
   #isLate(line: WorkLine, work: WaitingWork, nowMs: number): boolean {
-    return this.#deps.deadlines.isLate(line.entityId, work, line.waiting.newest(), nowMs)
+    return this.#deps.deadlines.isLate(line.tenantId, work, line.waiting.newest(), nowMs)
   }
 
   /** Runs regularly while work waits. Empties the windows that have stalled, and gives each busy line a turn. */

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { ServiceResponseTo } from '../../peers/service-messages.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 
 /** A tenant counts as active for this long after its last work. */
 export const ACTIVE_MS = 3_000
@@ -47,8 +47,8 @@ class Share {
 export class WorkShares {
   readonly #clock: Clock
   readonly #channel: PeerChannel
-  readonly #shares = new Map<EntityId, Share>()
-  #latest = { entityId: NO_TENANT, atMs: -Infinity }
+  readonly #shares = new Map<TenantId, Share>()
+  #latest = { tenantId: NO_TENANT, atMs: -Infinity }
   /** When a tenant other than the latest was last active. */
   #otherActiveMs = -Infinity
   #askedMs = -Infinity
@@ -74,16 +74,16 @@ export class WorkShares {
     return this.neighborsAt(nowMs) === 'active'
   }
 
-  of(entityId: EntityId): Share {
-    let share = this.#shares.get(entityId)
-    if (share === undefined) this.#shares.set(entityId, (share = new Share()))
+  of(tenantId: TenantId): Share {
+    let share = this.#shares.get(tenantId)
+    if (share === undefined) this.#shares.set(tenantId, (share = new Share()))
     return share
   }
 
-  add(entityId: EntityId, units: number, nowMs = this.#clock.monotonicMs()): void {
-    if (entityId > NO_TENANT) {
-      this.of(entityId).add(units, nowMs)
-      this.#noteActive(entityId, nowMs)
+  add(tenantId: TenantId, units: number, nowMs = this.#clock.monotonicMs()): void {
+    if (tenantId > NO_TENANT) {
+      this.of(tenantId).add(units, nowMs)
+      this.#noteActive(tenantId, nowMs)
     }
     this.totalUnits += units
     if (this.totalUnits - this.#askedUnits < ASK_UNITS_MIN || nowMs - this.#askedMs < ASK_INTERVAL_MS) return
@@ -95,9 +95,9 @@ export class WorkShares {
   /** The tenants with the most work on this node. */
   own(): WorkReport[] {
     const nowMs = this.#clock.monotonicMs()
-    const all = [...this.#shares].map(([entityId, share]) => {
+    const all = [...this.#shares].map(([tenantId, share]) => {
       const { activeMs, busyLineCount, waitingCount } = share
-      return { entityId, perSecond: share.perSecondAt(nowMs), idleMs: nowMs - activeMs, busyLineCount, waitingCount }
+      return { tenantId, perSecond: share.perSecondAt(nowMs), idleMs: nowMs - activeMs, busyLineCount, waitingCount }
     })
     return all
       .filter(({ idleMs, perSecond }) => idleMs < FORGET_MS && perSecond > 0)
@@ -114,7 +114,7 @@ export class WorkShares {
   async #ofOthers() {
     const ask = async (address: string) => {
       const reports = (await this.#channel.ask(address, { type: 'work' }, ASK_INTERVAL_MS))?.entities
-      for (const { entityId, idleMs } of reports ?? []) this.#noteActive(entityId, this.#clock.monotonicMs() - idleMs)
+      for (const { tenantId, idleMs } of reports ?? []) this.#noteActive(tenantId, this.#clock.monotonicMs() - idleMs)
       return reports
     }
     const all = await Promise.all(this.#channel.otherAddresses().map(ask))
@@ -124,25 +124,25 @@ export class WorkShares {
   async #refreshNeighbors(nowMs: number): Promise<void> {
     const { reports } = await this.#ofOthers()
     this.#heardMs = nowMs
-    const rates = new Map<EntityId, number>()
-    for (const [entityId, share] of this.#shares) {
+    const rates = new Map<TenantId, number>()
+    for (const [tenantId, share] of this.#shares) {
       share.remoteBusyLineCount = 0
-      if (nowMs - share.activeMs < IDLE_MS_MIN || share.busyLineCount > 0) rates.set(entityId, share.perSecondAt(nowMs))
-      if (share.waitingCount === 0 && nowMs - share.activeMs > FORGET_MS) this.#shares.delete(entityId)
+      if (nowMs - share.activeMs < IDLE_MS_MIN || share.busyLineCount > 0) rates.set(tenantId, share.perSecondAt(nowMs))
+      if (share.waitingCount === 0 && nowMs - share.activeMs > FORGET_MS) this.#shares.delete(tenantId)
     }
-    for (const { busyLineCount, entityId, idleMs, perSecond } of reports) {
-      this.of(entityId).remoteBusyLineCount += busyLineCount
-      if (idleMs < IDLE_MS_MIN || busyLineCount > 0) rates.set(entityId, (rates.get(entityId) ?? 0) + perSecond)
+    for (const { busyLineCount, tenantId, idleMs, perSecond } of reports) {
+      this.of(tenantId).remoteBusyLineCount += busyLineCount
+      if (idleMs < IDLE_MS_MIN || busyLineCount > 0) rates.set(tenantId, (rates.get(tenantId) ?? 0) + perSecond)
     }
     const [, ...others] = [...rates.values()].sort((a, b) => b - a)
     this.#areNeighborsIdle = others.reduce((sum, one) => sum + one, 0) < IDLE_UNITS_PER_SECOND_MAX
   }
 
-  #noteActive(entityId: EntityId, atMs: number): void {
+  #noteActive(tenantId: TenantId, atMs: number): void {
     const latest = this.#latest
-    if (entityId !== latest.entityId) this.#otherActiveMs = Math.max(this.#otherActiveMs, Math.min(atMs, latest.atMs))
+    if (tenantId !== latest.tenantId) this.#otherActiveMs = Math.max(this.#otherActiveMs, Math.min(atMs, latest.atMs))
     if (atMs < latest.atMs) return
-    latest.entityId = entityId
+    latest.tenantId = tenantId
     latest.atMs = atMs
   }
 }

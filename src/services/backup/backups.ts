@@ -7,7 +7,7 @@ import type { BackupManifest, Span } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
 import { spanAt } from '../../archive/formats/spans.ts'
 import type { Consistency } from '../../contract/route.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { SnapshotBlob, StreamedSnapshot } from '../../state/snapshots/streamed-snapshot.ts'
 import type { BlobService } from '../files/blobs.ts'
 import { SourceFailed } from '../files/content-exchange.ts'
@@ -40,7 +40,7 @@ export interface BackupServiceDeps extends CommonParts {
     openSnapshot(
       kind: BackupKind,
       barrier: () => Promise<void>,
-      waitFor: (entityId: EntityId) => Promise<void>,
+      waitFor: (tenantId: TenantId) => Promise<void>,
     ): Promise<StreamedSnapshot>
   }
   readonly blobs: Pick<BlobService, 'contentOf' | 'keepContent'>
@@ -115,9 +115,9 @@ export class BackupService {
         signal.throwIfAborted()
       }
       releaseContent = blobs.keepContent(endForRoom)
-      const snapshot = await snapshots.openSnapshot(kind, barrier, async (entityId) => {
+      const snapshot = await snapshots.openSnapshot(kind, barrier, async (tenantId) => {
         client?.onWait()
-        await largeCommits.makeWayFor(entityId)
+        await largeCommits.makeWayFor(tenantId)
         for (const one of [signal, client?.signal]) one?.throwIfAborted()
       })
       if (kind === 'base') releaseLog = replicator.keepLogForArchiver?.(snapshot.index)

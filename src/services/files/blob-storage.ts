@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { BLOB_READ_BYTES } from '../../contract/limits.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { StateReader, StoredBlob } from '../../state/state-reader.ts'
 import type { CommonParts } from '../parts.ts'
 
@@ -96,21 +96,21 @@ export async function sha256Of(
 const PAGE_COUNT = 200
 
 interface OwnedBlob {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   /** Empty for root. */
   readonly scopeUuid: string
   readonly blob: StoredBlob
 }
 
-/** Includes blobs of entities that are being deleted. Blobs that are created or moved in the meantime may be missing. */
+/** Includes blobs of tenants that are being deleted. Blobs that are created or moved in the meantime may be missing. */
 export async function* allBlobs(reader: StateReader): AsyncGenerator<OwnedBlob> {
-  const root = reader.entity(ROOT_ENTITY_ID)
-  const entities = reader.listEntities(0, Number.POSITIVE_INFINITY)
-  for (const { entityId, scopeUuid } of root === undefined ? entities : [root, ...entities]) {
+  const root = reader.tenant(ROOT_TENANT_ID)
+  const tenants = reader.listTenants(0, Number.POSITIVE_INFINITY)
+  for (const { tenantId, scopeUuid } of root === undefined ? tenants : [root, ...tenants]) {
     let after: Uint8Array | undefined = Buffer.alloc(0)
     while (after !== undefined) {
-      const page: StoredBlob[] = await reader.blobs(entityId, after, PAGE_COUNT)
-      for (const blob of page) yield { entityId, scopeUuid, blob }
+      const page: StoredBlob[] = await reader.blobs(tenantId, after, PAGE_COUNT)
+      for (const blob of page) yield { tenantId, scopeUuid, blob }
       after = page.at(-1)?.key
     }
   }
@@ -119,9 +119,9 @@ export async function* allBlobs(reader: StateReader): AsyncGenerator<OwnedBlob> 
 /** False if the blob has been replaced, moved or deleted in the meantime. */
 export function isCurrent(
   reader: StateReader,
-  entityId: EntityId,
+  tenantId: TenantId,
   { contentId, key }: Pick<StoredBlob, 'contentId' | 'key'>,
 ): boolean {
-  const current = reader.blob(entityId, key)
+  const current = reader.blob(tenantId, key)
   return current !== undefined && contentNameOf(current.contentId) === contentNameOf(contentId)
 }

@@ -3,16 +3,16 @@ import { createHash } from 'node:crypto'
 import { peek } from '../../base/peek.ts'
 import { insiError } from '../../contract/errors.ts'
 import {
-  PAGES_PER_ENTITY_MAX,
-  WAITING_REQUESTS_PER_ENTITY_MAX,
-  BLOB_READ_BYTES,
   BLOB_CROWDED_BYTES,
+  BLOB_READ_BYTES,
+  PAGES_PER_TENANT_MAX,
+  WAITING_REQUESTS_PER_TENANT_MAX,
 } from '../../contract/limits.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { Change } from '../../state/changes.ts'
 import type { BlobExpectation } from '../../state/commands/blob-codec.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { readFetched } from '../../state/fetching.ts'
 import type { GroupsPage, StoredBlob } from '../../state/state-reader.ts'
 import { requireUpload } from '../access/grants.ts'
@@ -40,7 +40,7 @@ const DELETE_RANGE_FILES_PER_STEP = 100
 const DELETE_RANGE_STEPS_MAX = 100
 
 /** A blob's content and its owner. */
-type OwnedContent = Pick<StoredBlob, 'contentId' | 'key' | 'sizeBytes'> & { readonly entityId: EntityId }
+type OwnedContent = Pick<StoredBlob, 'contentId' | 'key' | 'sizeBytes'> & { readonly tenantId: TenantId }
 
 /** What can differ between a blob and its copy. */
 type Presentation = Pick<StoredBlob, 'contentType' | 'headers'>
@@ -50,9 +50,9 @@ export class BlobService {
   readonly #deps: BlobDeps
   readonly #stopping = new AbortController()
   #scrubbing: Promise<void> | undefined
-  readonly #pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
-  /** Many range deletions of one entity must not fill the queue of writes. */
-  readonly #deletions = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  readonly #pages = new Turns({ runningMax: PAGES_PER_TENANT_MAX, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  /** Many range deletions of one tenant must not fill the queue of writes. */
+  readonly #deletions = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
   /** Content whose blob is being searched for. A search misses a blob that is moved in the meantime. */
   readonly #searches = new Set<{ readonly contentId: Buffer; isFound: boolean }>()
 
@@ -145,10 +145,10 @@ export class BlobService {
   /** The metadata of a blob. Rejects with KEY_NOT_FOUND. */
   async find(caller: Caller, key: Buffer, consistency: Consistency): Promise<StoredBlob> {
     await this.#deps.readGate.enter(caller, consistency)
-    const blob = await readFetched(this.#deps.reader, caller.entityId, (reader) => {
+    const blob = await readFetched(this.#deps.reader, caller.tenantId, (reader) => {
       // Its blobs may have been removed in the meantime.
       if (consistency !== 'local') this.#deps.readGate.requireAccess(caller)
-      return reader.blob(caller.entityId, key)
+      return reader.blob(caller.tenantId, key)
     })
     if (blob === undefined) throw insiError('KEY_NOT_FOUND')
     return blob
@@ -165,7 +165,7 @@ export class BlobService {
     send: (chunks: AsyncIterable<Buffer>) => Promise<void>,
   ): Promise<boolean> {
     return this.#deps.transfers.run(caller, 'download', async () => {
-      const owned = { ...blob, entityId: caller.entityId }
+      const owned = { ...blob, tenantId: caller.tenantId }
       const chunks = await this.#open(owned, start, end)
       if (chunks !== null) await send(this.#whileKeyExists(caller, chunks))
       else if (this.#isCurrent(owned)) throw insiError('BLOB_UNAVAILABLE')
@@ -222,16 +222,16 @@ export class BlobService {
     const { channel, exchange, files, transfers } = this.#deps
     const { isCrowded } = transfers
     const name = contentNameOf(blob.contentId)
-    const content = await transfers.read(blob.entityId, 0, () => files.open(name))
+    const content = await transfers.read(blob.tenantId, 0, () => files.open(name))
     const isWhole = content?.sizeBytes === blob.sizeBytes
     let isWanted = false
     try {
       for (let at = start; at < end;) {
         const blockBytes = isCrowded() ? BLOB_CROWDED_BYTES : BLOB_READ_BYTES
         const blockEnd = isWhole ? Math.min(end, at - (at % blockBytes) + blockBytes) : end
-        await transfers.admit(blob.entityId, blockEnd - at)
+        await transfers.admit(blob.tenantId, blockEnd - at)
         const block = isWhole
-          ? await transfers.read(blob.entityId, at - start, content.read.bind(content, at, blockEnd - at))
+          ? await transfers.read(blob.tenantId, at - start, content.read.bind(content, at, blockEnd - at))
           : null
         if (block === null) {
           if (!isWanted) this.#repair(blob)
@@ -247,16 +247,16 @@ export class BlobService {
 
   /** The copy of a blob that was replaced or deleted may be gone, which is not a problem. */
   #repair(blob: OwnedContent): void {
-    if (this.#isCurrent(blob)) this.#deps.repair.want(blob.entityId, Buffer.from(blob.key))
+    if (this.#isCurrent(blob)) this.#deps.repair.want(blob.tenantId, Buffer.from(blob.key))
   }
 
   #isCurrent(blob: OwnedContent): boolean {
-    return isCurrent(this.#deps.reader, blob.entityId, blob)
+    return isCurrent(this.#deps.reader, blob.tenantId, blob)
   }
 
   /** The content with this ID, even if its blob was just deleted. Ends early if it is gone for good. */
   async *contentWithId(name: string, sizeBytes: number): AsyncGenerator<Buffer> {
-    const content = { contentId: Buffer.from(name, 'hex'), sizeBytes, entityId: ROOT_ENTITY_ID, key: Buffer.alloc(0) }
+    const content = { contentId: Buffer.from(name, 'hex'), sizeBytes, tenantId: ROOT_TENANT_ID, key: Buffer.alloc(0) }
     try {
       yield* this.#chunksOf(content, 0, sizeBytes)
     } catch (error) {
@@ -317,7 +317,7 @@ export class BlobService {
         requireUpload(caller, { key: place.key, contentType, sizeBytes: blob.sizeBytes })
         await upload.check(place)
         upload.expect(blob.sizeBytes)
-        await upload.receive(this.contentOf({ ...blob, entityId: caller.entityId }))
+        await upload.receive(this.contentOf({ ...blob, tenantId: caller.tenantId }))
         return await upload.commit({ ...place, contentType, headers }, true)
       } catch (error) {
         // An earlier attempt may have been applied in the meantime.
@@ -330,36 +330,36 @@ export class BlobService {
   /** Rejects with KEY_NOT_FOUND, BLOB_EXISTS or BLOB_CHANGED. */
   async move(caller: Caller, key: Buffer, place: Pick<UploadTarget, 'expected' | 'key'>): Promise<number> {
     const { clock, proposer } = this.#deps
-    const { entityId } = caller
+    const { tenantId } = caller
     let contentId: Uint8Array | null = null
     // The rules for uploads apply to the new key, so only the file that was checked may be moved.
     if (caller.grants.length > 0) {
       const isRepeated = await isRepeatedUpload(this.#deps, caller)
-      const blob = isRepeated ? undefined : this.#deps.reader.blob(entityId, key)
+      const blob = isRepeated ? undefined : this.#deps.reader.blob(tenantId, key)
       if (blob !== undefined) requireUpload(caller, { ...blob, key: place.key })
       contentId = (blob ?? NO_CONTENT).contentId
     }
-    const command = { type: 'blob.move', timeMs: clock.nowMs(), entityId, key, contentId } as const
+    const command = { type: 'blob.move', timeMs: clock.nowMs(), tenantId, key, contentId } as const
     return (await proposer.applyFor(caller, { ...command, target: place.key, expected: place.expected })).revision
   }
 
   /** Rejects with KEY_NOT_FOUND or BLOB_CHANGED. */
   async delete(caller: Caller, key: Buffer, expected: BlobExpectation): Promise<number> {
     const { clock, proposer } = this.#deps
-    const { entityId } = caller
-    const command = { type: 'blob.delete', timeMs: clock.nowMs(), entityId, key, expected } as const
+    const { tenantId } = caller
+    const command = { type: 'blob.delete', timeMs: clock.nowMs(), tenantId, key, expected } as const
     return (await proposer.applyFor(caller, command)).revision
   }
 
   /** Deletes the blobs with the prefix that existed when the request was first applied. If a step fails, the previous ones are not undone. */
   async deleteRange(caller: Caller, prefix: Buffer): Promise<{ removed: number; done: boolean; revision: number }> {
     const { clock, proposer } = this.#deps
-    const { entityId } = caller
+    const { tenantId } = caller
     // Only this command, which changes nothing visible, has the idempotency key. A retry gets the same revision, and so keeps newer blobs.
     const start = await proposer.applyFor(caller, {
       type: 'expiry.sweep',
       timeMs: clock.nowMs(),
-      entityId,
+      tenantId,
       countMax: 1,
     })
     const { idempotency: _, ...sender } = caller
@@ -371,7 +371,7 @@ export class BlobService {
       const older = blobs.filter(({ revision }) => revision < start.revision)
       const settled = await Promise.allSettled(
         older.map(async ({ key, sha256: expected }) => {
-          const command = { type: 'blob.delete', timeMs: clock.nowMs(), entityId, key, expected } as const
+          const command = { type: 'blob.delete', timeMs: clock.nowMs(), tenantId, key, expected } as const
           const result = await proposer.submitFor(sender, command)
           if (result.ok) {
             outcome.removed += 1
@@ -387,7 +387,7 @@ export class BlobService {
     }
     try {
       for (let step = 0; step < DELETE_RANGE_STEPS_MAX && !outcome.done; step += 1)
-        await this.#deletions.run(entityId, deleteSome)
+        await this.#deletions.run(tenantId, deleteSome)
     } catch (error) {
       // Such an error would say that nothing was changed.
       if (outcome.removed === 0 || !isCertainlyUnchanged(error)) throw error
@@ -411,7 +411,7 @@ export class BlobService {
       const { keys, nextOffset } = await readKeyPage(reader, owner, request, clock.nowMs())
       const hasMore = nextOffset !== null || keys.length === request.limit
       // A blob can be deleted while the keys are being listed.
-      const blobs = await reader.blobsAt(owner.entityId, keys)
+      const blobs = await reader.blobsAt(owner.tenantId, keys)
       return { blobs, next: hasMore ? (keys.at(-1) ?? null) : null }
     })
   }
@@ -430,13 +430,13 @@ export class BlobService {
   async #inTurn<Page>(
     caller: Caller,
     consistency: Consistency,
-    read: (owner: { space: 'blob'; entityId: EntityId }) => Promise<Page>,
+    read: (owner: { space: 'blob'; tenantId: TenantId }) => Promise<Page>,
   ): Promise<Page> {
-    const { entityId } = caller
-    return this.#pages.run(entityId, async () => {
-      // Only now, because the entity's data could be replaced while the request waits for its turn.
+    const { tenantId } = caller
+    return this.#pages.run(tenantId, async () => {
+      // Only now, because the tenant's data could be replaced while the request waits for its turn.
       await this.#deps.readGate.enter(caller, consistency)
-      return read({ space: 'blob', entityId })
+      return read({ space: 'blob', tenantId })
     })
   }
 }

@@ -4,7 +4,7 @@ import { must } from '../../base/assert.ts'
 import { delay } from '../../base/clock.ts'
 import { BLOB_CROWDED_BYTES, BLOB_PIECE_TIMEOUT_MS, BLOB_POLL_MS } from '../../contract/limits.ts'
 import type { ServiceRequestOf, ServiceResponseTo } from '../../peers/service-messages.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import { NO_TENANT } from '../admission/work-shares.ts'
 import { UNITS } from '../admission/work.ts'
 import type { Parts } from '../parts.ts'
@@ -90,7 +90,7 @@ export class ContentExchange {
       while (underWay.length < countMax && next < availableBytes) {
         const length = Math.min(pieceBytes, availableBytes - next)
         const request = { contentId, offset: next, length }
-        const piece = this.#pieces.run(ROOT_ENTITY_ID, () => this.#piece(address, request))
+        const piece = this.#pieces.run(ROOT_TENANT_ID, () => this.#piece(address, request))
         // Errors are thrown when this piece is awaited.
         piece.catch(() => {})
         underWay.push(piece)

@@ -7,7 +7,7 @@ import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
 import { BLOB_COMMIT_MS_MAX } from '../../contract/limits.ts'
 import type { Change } from '../../state/changes.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
 import { allBlobs, isCurrent, contentNameOf } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
@@ -67,7 +67,7 @@ export class ContentKeeper {
 
   constructor(deps: ContentKeeperDeps) {
     this.#deps = deps
-    deps.repair.onObtained = (entityId, blob) => this.#showObtained(entityId, blob)
+    deps.repair.onObtained = (tenantId, blob) => this.#showObtained(tenantId, blob)
     deps.repair.onMore = () => {
       this.#isCompared = false
       this.#sweepAtMs = Number.NEGATIVE_INFINITY
@@ -96,7 +96,7 @@ export class ContentKeeper {
     for (const change of changes) {
       if (change.type === 'installed') this.#missedChanges()
       if (change.type !== 'blob') continue
-      const place = placeOf(change.entityId, change.key)
+      const place = placeOf(change.tenantId, change.key)
       if (change.contentId === null) {
         if (change.previousId !== null) this.#deletions.set(place, this.#deps.clock.monotonicMs())
       } else {
@@ -110,8 +110,8 @@ export class ContentKeeper {
   }
 
   /** True if this process saw the key's blob being deleted a moment ago. */
-  isReserved(entityId: EntityId, key: Uint8Array): boolean {
-    const deletedAtMs = this.#deletions.get(placeOf(entityId, key))
+  isReserved(tenantId: TenantId, key: Uint8Array): boolean {
+    const deletedAtMs = this.#deletions.get(placeOf(tenantId, key))
     return deletedAtMs !== undefined && this.#deps.clock.monotonicMs() < deletedAtMs + BLOB_KEY_RESERVED_MS
   }
 
@@ -179,16 +179,16 @@ export class ContentKeeper {
     this.#sweepAtMs = Number.NEGATIVE_INFINITY
   }
 
-  #follow({ contentId, entityId, key, previousId, scopeUuid }: Extract<Change, { type: 'blob' }>): void {
+  #follow({ contentId, tenantId, key, previousId, scopeUuid }: Extract<Change, { type: 'blob' }>): void {
     const { files, repair } = this.#deps
     const sizeBytes = key.length + CHANGE_BYTES
     this.#waitingBytes += sizeBytes
     this.#do(async () => {
       this.#waitingBytes -= sizeBytes
-      repair.forget(entityId, key)
+      repair.forget(tenantId, key)
       if (contentId === null || !(await this.#show(contentId, scopeUuid, key))) {
         await files.hide(this.#scopeOf(scopeUuid), key)
-        if (contentId !== null) repair.want(entityId, key)
+        if (contentId !== null) repair.want(tenantId, key)
       }
       if (previousId === null || (contentId !== null && contentNameOf(previousId) === contentNameOf(contentId))) return
       await this.#removeOld(previousId)
@@ -214,14 +214,14 @@ export class ContentKeeper {
   }
 
   /** The blob may have changed while its content was being copied. */
-  #showObtained(entityId: EntityId, blob: StoredBlob): void {
+  #showObtained(tenantId: TenantId, blob: StoredBlob): void {
     const { clock, reader } = this.#deps
     this.#do(async () => {
       // If it was moved, its content is still in use. Only a search of all blobs can tell.
-      if (!isCurrent(reader, entityId, blob)) {
+      if (!isCurrent(reader, tenantId, blob)) {
         const delayMs = this.#delaysUntilMs - clock.monotonicMs()
         this.hold(contentNameOf(blob.contentId), delayMs > 0 ? clock.nowMs() + Math.max(delayMs, REMOVAL_DELAY_MS) : 0)
-      } else await this.#show(blob.contentId, reader.entity(entityId)?.scopeUuid ?? '', blob.key)
+      } else await this.#show(blob.contentId, reader.tenant(tenantId)?.scopeUuid ?? '', blob.key)
     })
   }
 
@@ -288,8 +288,8 @@ export class ContentKeeper {
       candidates = []
     }
     await this.#findUnclaimed(candidates)
-    for await (const { blob, entityId, scopeUuid } of allBlobs(this.#deps.reader)) {
-      if (!(await this.#show(blob.contentId, scopeUuid, blob.key))) repair.want(entityId, blob.key)
+    for await (const { blob, tenantId, scopeUuid } of allBlobs(this.#deps.reader)) {
+      if (!(await this.#show(blob.contentId, scopeUuid, blob.key))) repair.want(tenantId, blob.key)
     }
     await files.removeDeadNames()
     if (!this.#isUpToDate) return
@@ -344,6 +344,6 @@ export class ContentKeeper {
 }
 
 /** A hash, because many long keys would need too much memory. */
-function placeOf(entityId: EntityId, key: Uint8Array): string {
-  return `${entityId} ${createHash('sha256').update(key).digest('base64')}`
+function placeOf(tenantId: TenantId, key: Uint8Array): string {
+  return `${tenantId} ${createHash('sha256').update(key).digest('base64')}`
 }

@@ -6,7 +6,7 @@ import type { Timer } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { kept } from '../../base/kept-bytes.ts'
 import { BLOB_FETCH_RETRY_MS, SCRUB_FIRST_PAUSE_MS_MAX, SCRUB_PAUSE_MS } from '../../contract/limits.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { StoredBlob } from '../../state/state-reader.ts'
 import { allBlobs, isCurrent, contentNameOf, sha256Of } from './blob-storage.ts'
 import type { BlobNode } from './blob-storage.ts'
@@ -28,7 +28,7 @@ export interface ContentRepairDeps extends BlobNode {
 }
 
 interface Wanted {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly key: Buffer
   readonly attempts: number
 }
@@ -41,7 +41,7 @@ export class ContentRepair {
   readonly #delayed = new Map<string, { readonly timer: Timer; readonly attempts: number }>()
   #isStopped = false
   /** Called when content has arrived. */
-  onObtained: (entityId: EntityId, blob: StoredBlob) => void = () => {}
+  onObtained: (tenantId: TenantId, blob: StoredBlob) => void = () => {}
   /** Called if some blobs did not fit and there is room for them now. */
   onMore: () => void = () => {}
   #hasMore = false
@@ -67,17 +67,17 @@ export class ContentRepair {
   }
 
   /** Requests the blob's missing or damaged content. */
-  want(entityId: EntityId, key: Buffer, attempts = 0): void {
-    const name = nameIn(entityId, key)
+  want(tenantId: TenantId, key: Buffer, attempts = 0): void {
+    const name = nameIn(tenantId, key)
     this.#endDelay(name)
     if (this.#wanted.size >= WANTED_MAX && !this.#wanted.has(name)) this.#hasMore = true
-    else this.#wanted.set(name, { entityId, key: kept(key), attempts })
+    else this.#wanted.set(name, { tenantId, key: kept(key), attempts })
     this.#next()
   }
 
   /** The blob has been deleted or replaced. */
-  forget(entityId: EntityId, key: Buffer): void {
-    this.#endDelay(nameIn(entityId, key))
+  forget(tenantId: TenantId, key: Buffer): void {
+    this.#endDelay(nameIn(tenantId, key))
   }
 
   #endDelay(name: string): void {
@@ -101,25 +101,25 @@ export class ContentRepair {
     this.onMore()
   }
 
-  async #obtain({ attempts, entityId, key }: Wanted): Promise<void> {
+  async #obtain({ attempts, tenantId, key }: Wanted): Promise<void> {
     const { channel, clock, fetcher, reader, replicator } = this.#deps
-    const blob = reader.blob(entityId, key)
+    const blob = reader.blob(tenantId, key)
     if (blob === undefined) return
     const sha256 = await fetcher.fetch(contentNameOf(blob.contentId), channel.otherAddresses(), blob.sha256)
     // The state may be closed by now.
     if (this.#isStopped) return
-    const name = nameIn(entityId, key)
+    const name = nameIn(tenantId, key)
     // Every failed download requests the content again.
     this.#endDelay(name)
     if (sha256?.equals(blob.sha256) === true) {
-      this.onObtained(entityId, blob)
+      this.onObtained(tenantId, blob)
       return
     }
-    if (reader.blob(entityId, key) === undefined) return
+    if (reader.blob(tenantId, key) === undefined) return
     // While this node's disk is almost full, it copies nothing. The other nodes may still have the content.
     const isRefused = replicator.status().diskRoom !== 'ample'
     const delayMs = BLOB_FETCH_RETRY_MS * 2 ** (isRefused ? ATTEMPTS_MAX : Math.min(attempts, ATTEMPTS_MAX))
-    const timer = clock.after(delayMs, () => this.want(entityId, key, isRefused ? attempts : attempts + 1), {
+    const timer = clock.after(delayMs, () => this.want(tenantId, key, isRefused ? attempts : attempts + 1), {
       unref: true,
     })
     this.#delayed.set(name, { timer, attempts })
@@ -127,8 +127,8 @@ export class ContentRepair {
 }
 
 /** A hash, because thousands of long keys would fill the heap. */
-function nameIn(entityId: EntityId, key: Buffer): string {
-  return `${entityId} ${hash('sha256', key, 'base64')}`
+function nameIn(tenantId: TenantId, key: Buffer): string {
+  return `${tenantId} ${hash('sha256', key, 'base64')}`
 }
 
 /** Checks the SHA-256 of all content regularly, slowly enough not to disturb requests, until `signal` aborts. Then rejects. */
@@ -151,12 +151,12 @@ export async function scrubContent(
 ): Promise<void> {
   const { clock, files, log, reader } = deps
   const pause = (readBytes: number) => delay(clock, (MS_PER_SECOND * readBytes) / BLOB_SCRUB_BYTES_PER_SECOND, signal)
-  for await (const { blob, entityId } of allBlobs(reader)) {
+  for await (const { blob, tenantId } of allBlobs(reader)) {
     await files.restoreChecksums(contentNameOf(blob.contentId), blob.sha256, pause)
     // The blob may have been replaced while its content was being read.
-    if ((await isIntact(deps, blob, pause)) || !isCurrent(reader, entityId, blob)) continue
+    if ((await isIntact(deps, blob, pause)) || !isCurrent(reader, tenantId, blob)) continue
     log.error({ contentId: contentNameOf(blob.contentId) }, "a blob's content is damaged or missing on this node")
-    repair.want(entityId, blob.key)
+    repair.want(tenantId, blob.key)
   }
 }
 

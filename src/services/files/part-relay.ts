@@ -45,9 +45,9 @@ export class PartRelay {
     let { offset } = place
     let receivedBytes = offset
     for await (const data of this.#piecesOf(chunks)) {
-      await transfers.admit(place.entityId, data.length)
+      await transfers.admit(place.tenantId, data.length)
       const request = { type: 'upload-piece', ...place, offset, data } as const
-      const answer = await this.#pieces.run(place.entityId, () => channel.ask(address, request, PIECE_TIMEOUT_MS))
+      const answer = await this.#pieces.run(place.tenantId, () => channel.ask(address, request, PIECE_TIMEOUT_MS))
       const refusal = answer?.refusal ?? null
       if (refusal !== null && isErrorCode(refusal.code))
         throw insiError(refusal.code, refusal.message, JSON.parse(refusal.details) as ErrorDetails)

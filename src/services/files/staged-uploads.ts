@@ -11,15 +11,15 @@ import { InsiError } from '../../base/errors.ts'
 import { kept as keptBytes, keptText } from '../../base/kept-bytes.ts'
 import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
 import {
-  IDEMPOTENCY_WINDOW_MS,
   BLOB_PIECE_TIMEOUT_MS,
   BLOB_READ_BYTES,
   BLOB_SILENCE_MS_MAX,
-  PAGES_PER_ENTITY_MAX,
-  WAITING_REQUESTS_PER_ENTITY_MAX,
+  IDEMPOTENCY_WINDOW_MS,
+  PAGES_PER_TENANT_MAX,
+  WAITING_REQUESTS_PER_TENANT_MAX,
 } from '../../contract/limits.ts'
 import type { ReadyContent, ServiceResponseTo, UnfinishedUpload } from '../../peers/service-messages.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { requireUpload } from '../access/grants.ts'
 import type { Caller } from '../requests/caller.ts'
 import { isRepeated } from '../requests/idempotency.ts'
@@ -61,7 +61,7 @@ interface Kept extends KeptUpload, Pick<Staged, 'contentType' | 'id' | 'sizeByte
   /** Absent in earlier releases. */
   readonly headers?: string
   readonly repeatedBytes?: number | null
-  readonly caller: Pick<Caller, 'entityId' | 'keyUuid' | 'kind' | 'presentedKeyUuid' | 'scope'>
+  readonly caller: Pick<Caller, 'tenantId' | 'keyUuid' | 'kind' | 'presentedKeyUuid' | 'scope'>
 }
 
 interface Staged {
@@ -107,13 +107,13 @@ export class StagedUploads {
   readonly #relay: PartRelay
   readonly #staged = new Map<string, Staged>()
   /** A list can take up several MiB. */
-  readonly #lists = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  readonly #lists = new Turns({ runningMax: PAGES_PER_TENANT_MAX, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
 
   constructor(deps: BlobDeps) {
     this.#deps = deps
     this.#relay = new PartRelay(deps)
-    deps.channel.respond('upload-piece', async ({ data, entityId, ...place }) => {
-      const staged = this.#staged.get(idOf(entityId, place.upload))
+    deps.channel.respond('upload-piece', async ({ data, tenantId, ...place }) => {
+      const staged = this.#staged.get(idOf(tenantId, place.upload))
       const answer = { type: 'upload-piece', contentType: staged?.contentType ?? '', refusal: null } as const
       if (staged === undefined || data.length === 0)
         return { ...answer, receivedBytes: staged?.upload.receivedBytes ?? null }
@@ -125,8 +125,8 @@ export class StagedUploads {
         return { ...answer, receivedBytes: null, refusal: { code, message, details: JSON.stringify(details) } }
       }
     })
-    deps.channel.respond('upload-find', async ({ entityId, isOver, upload, commitId }) => {
-      const staged = this.#staged.get(idOf(entityId, upload))
+    deps.channel.respond('upload-find', async ({ tenantId, isOver, upload, commitId }) => {
+      const staged = this.#staged.get(idOf(tenantId, upload))
       if (staged === undefined) return { type: 'upload-find', contentId: '', receivedBytes: 0, content: null }
       const receivedBytes = await pause(staged)
       if (isOver && commitId !== null) this.#release(staged, commitId)
@@ -134,7 +134,7 @@ export class StagedUploads {
       const content = isOver || commitId === null ? null : await this.#use(staged, commitId).catch(() => null)
       return { type: 'upload-find', contentId: staged.upload.contentName, receivedBytes, content }
     })
-    deps.channel.respond('uploads', ({ entityId }) => ({ type: 'uploads', uploads: this.#unfinishedHere(entityId) }))
+    deps.channel.respond('uploads', ({ tenantId }) => ({ type: 'uploads', uploads: this.#unfinishedHere(tenantId) }))
     for (const kept of deps.files.kept as readonly Kept[]) this.#resume(kept)
   }
 
@@ -167,23 +167,23 @@ export class StagedUploads {
     }
     staged.timer?.cancel()
     this.#staged.delete(id)
-    const { entityId, keyUuid, kind, presentedKeyUuid, scope } = staged.caller
-    const caller = { entityId, keyUuid, kind, presentedKeyUuid, scope }
+    const { tenantId, keyUuid, kind, presentedKeyUuid, scope } = staged.caller
+    const caller = { tenantId, keyUuid, kind, presentedKeyUuid, scope }
     const facts = { id, caller, contentType, headers, sizeBytes, repeatedBytes: staged.repeatedBytes }
     return { ...facts, key: key.toString('base64'), ...(await upload.keep()) }
   }
 
-  /** The entity's uploads that no request has used yet, on all nodes, in the order of their keys. */
-  unfinished(entityId: EntityId, prefix: Uint8Array = Buffer.alloc(0)): Promise<readonly UnfinishedUpload[]> {
-    return this.#lists.run(entityId, () => this.#unfinished(entityId, prefix))
+  /** The tenant's uploads that no request has used yet, on all nodes, in the order of their keys. */
+  unfinished(tenantId: TenantId, prefix: Uint8Array = Buffer.alloc(0)): Promise<readonly UnfinishedUpload[]> {
+    return this.#lists.run(tenantId, () => this.#unfinished(tenantId, prefix))
   }
 
-  async #unfinished(entityId: EntityId, prefix: Uint8Array): Promise<readonly UnfinishedUpload[]> {
+  async #unfinished(tenantId: TenantId, prefix: Uint8Array): Promise<readonly UnfinishedUpload[]> {
     const { channel } = this.#deps
     const answers = await Promise.all(
-      channel.otherAddresses().map((one) => channel.ask(one, { type: 'uploads', entityId }, BLOB_PIECE_TIMEOUT_MS)),
+      channel.otherAddresses().map((one) => channel.ask(one, { type: 'uploads', tenantId }, BLOB_PIECE_TIMEOUT_MS)),
     )
-    const all = [...this.#unfinishedHere(entityId), ...answers.flatMap((answer) => answer?.uploads ?? [])]
+    const all = [...this.#unfinishedHere(tenantId), ...answers.flatMap((answer) => answer?.uploads ?? [])]
     // Several nodes can have parts of the same upload. The longest one counts.
     const longest = new Map(
       all.toSorted((one, other) => one.receivedBytes - other.receivedBytes).map((one) => [one.upload, one]),
@@ -193,39 +193,39 @@ export class StagedUploads {
       .toSorted((one, other) => Buffer.compare(one.key, other.key))
   }
 
-  #unfinishedHere(entityId: EntityId): readonly UnfinishedUpload[] {
+  #unfinishedHere(tenantId: TenantId): readonly UnfinishedUpload[] {
     return [...this.#staged.values()]
-      .filter(({ caller, commitId }) => caller.entityId === entityId && commitId === null)
+      .filter(({ caller, commitId }) => caller.tenantId === tenantId && commitId === null)
       .map(({ id, key, sizeBytes, upload: { receivedBytes } }) => {
         return { upload: id.slice(id.indexOf(' ') + 1), key, receivedBytes, sizeBytes }
       })
   }
 
-  /** Removes the entity's unfinished uploads to a key, or only those with this ID. Rejects with KEY_NOT_FOUND if there are none. */
-  async cancel(entityId: EntityId, key: Buffer, id: string | null): Promise<void> {
-    const canceled = (await this.unfinished(entityId, key)).filter(
+  /** Removes the tenant's unfinished uploads to a key, or only those with this ID. Rejects with KEY_NOT_FOUND if there are none. */
+  async cancel(tenantId: TenantId, key: Buffer, id: string | null): Promise<void> {
+    const canceled = (await this.unfinished(tenantId, key)).filter(
       (one) => key.equals(one.key) && (id === null || idOfClient(one) === id),
     )
     if (canceled.length === 0) throw insiError('KEY_NOT_FOUND', 'There is no such upload')
     for (const { upload } of canceled) {
-      const staged = this.#staged.get(idOf(entityId, upload))
+      const staged = this.#staged.get(idOf(tenantId, upload))
       if (staged !== undefined) await this.#end(staged)
-      await this.#tellOthers({ entityId, upload, commitId: null })
+      await this.#tellOthers({ tenantId, upload, commitId: null })
     }
   }
 
   /** How much of an upload has arrived. Ends a request that is still sending, because a client only asks if it has lost its connection. */
   async receivedBytes(caller: Caller, id: string, key: Buffer): Promise<number> {
-    const { entityId } = caller
+    const { tenantId } = caller
     const upload = ownUpload(caller, id, key)
-    const staged = this.#staged.get(idOf(entityId, upload))
+    const staged = this.#staged.get(idOf(tenantId, upload))
     if (staged !== undefined) return pause(staged)
-    return longestOf(await this.#askOthers(entityId, upload, null))?.receivedBytes ?? 0
+    return longestOf(await this.#askOthers(tenantId, upload, null))?.receivedBytes ?? 0
   }
 
   /** Rejects like append() if a file of this size could not be stored. */
   async check(caller: Caller, id: string, target: FilePart['target'], sizeBytes: number): Promise<void> {
-    const staged = this.#staged.get(idOf(caller.entityId, ownUpload(caller, id, target.key)))
+    const staged = this.#staged.get(idOf(caller.tenantId, ownUpload(caller, id, target.key)))
     await requireRoom(staged?.upload ?? new Upload(this.#deps, caller), target, sizeBytes)
   }
 
@@ -237,18 +237,18 @@ export class StagedUploads {
     const { offset, size, lengthBytes = size - offset, target } = sent
     if (sent.isChecked === true) {
       await this.check(caller, sent.upload, target, size)
-      const arriving = { entityId: caller.entityId, key: target.key, chunks: upTo(sent.chunks, size - offset) }
+      const arriving = { tenantId: caller.tenantId, key: target.key, chunks: upTo(sent.chunks, size - offset) }
       return withWholePart(this.#deps, arriving, (chunks) => this.append(caller, { ...sent, chunks, isChecked: false }))
     }
     const part = { ...sent, upload: ownUpload(caller, sent.upload, target.key) }
-    const ownBytes = this.#staged.get(idOf(caller.entityId, part.upload))?.upload.receivedBytes ?? 0
-    const place = { entityId: caller.entityId, upload: part.upload, offset, size }
+    const ownBytes = this.#staged.get(idOf(caller.tenantId, part.upload))?.upload.receivedBytes ?? 0
+    const place = { tenantId: caller.tenantId, upload: part.upload, offset, size }
     const holder = lengthBytes > 0 && (ownBytes === 0 || offset > ownBytes) ? await this.#relay.find(place) : null
     // If another node has the earlier parts, pass this one on. Copy them here instead only if they are smaller than this part, and this
     // node has none of them yet.
     if (holder !== null && (lengthBytes <= holder.receivedBytes || ownBytes > 0))
       return this.#passOn(caller, sent, holder)
-    const staged = this.#staged.get(idOf(caller.entityId, part.upload)) ?? this.#begin(caller, part)
+    const staged = this.#staged.get(idOf(caller.tenantId, part.upload)) ?? this.#begin(caller, part)
     // The file keeps the type and the headers of its first part.
     requireUpload(caller, { key: staged.key, contentType: staged.contentType, sizeBytes: part.size })
     return this.#add(staged, { ...part, takesOver: holder !== null || offset > 0 })
@@ -259,7 +259,7 @@ export class StagedUploads {
     { chunks, offset, size, target, upload: id }: FilePart,
     found: { readonly address: string; readonly contentType: string },
   ): Promise<number> {
-    const own = { entityId: caller.entityId, upload: ownUpload(caller, id, target.key) }
+    const own = { tenantId: caller.tenantId, upload: ownUpload(caller, id, target.key) }
     const place = { ...own, offset, size }
     requireUpload(caller, { key: target.key, contentType: found.contentType, sizeBytes: size })
     try {
@@ -299,10 +299,10 @@ export class StagedUploads {
     checkHash: (sha256: Uint8Array) => void = doNothing,
   ): Promise<number> {
     const upload = ownUpload(caller, id, target.key)
-    const { entityId, idempotency } = caller
+    const { tenantId, idempotency } = caller
     const isKnown = await isRepeatedUpload(this.#deps, caller)
-    const staged = this.#staged.get(idOf(entityId, upload))
-    if (!isKnown && target.expected === 'nothing' && this.#deps.keeper.isReserved(entityId, target.key)) {
+    const staged = this.#staged.get(idOf(tenantId, upload))
+    if (!isKnown && target.expected === 'nothing' && this.#deps.keeper.isReserved(tenantId, target.key)) {
       throw insiError('BLOB_JUST_DELETED')
     }
     // The last part may still be on its way to the disk, or the node may have just started.
@@ -323,25 +323,25 @@ export class StagedUploads {
       let released: Promise<void> | undefined
       if (isRejection(error, idempotency !== undefined)) {
         if (staged !== undefined) this.#release(staged, commitId)
-        released = this.#tellOthers({ entityId, upload, commitId })
+        released = this.#tellOthers({ tenantId, upload, commitId })
       }
       if (error instanceof InsiError && WRONG_CONTENT.has(error.code)) {
         if (staged !== undefined) await this.#end(staged)
         await released
-        await this.#tellOthers({ entityId, upload, commitId: null })
+        await this.#tellOthers({ tenantId, upload, commitId: null })
       }
-      throw await this.#withMissing(error, entityId, upload)
+      throw await this.#withMissing(error, tenantId, upload)
     }
     if (staged !== undefined) await this.#end(staged)
     // Other nodes may have all or part of the upload.
-    void this.#tellOthers({ entityId, upload, commitId: null })
+    void this.#tellOthers({ tenantId, upload, commitId: null })
     return revision
   }
 
   /** If a commit has failed because a part of the file is missing, the client needs to know how much. */
-  async #withMissing(error: unknown, entityId: EntityId, upload: string): Promise<unknown> {
+  async #withMissing(error: unknown, tenantId: TenantId, upload: string): Promise<unknown> {
     if (!(error instanceof InsiError && error.code === 'UPLOAD_EXPIRED')) return error
-    const found = (await this.unfinished(entityId)).find((one) => one.upload === upload)
+    const found = (await this.unfinished(tenantId)).find((one) => one.upload === upload)
     if (found === undefined || found.receivedBytes >= found.sizeBytes) return error
     const { receivedBytes, sizeBytes } = found
     return insiError(
@@ -352,12 +352,12 @@ export class StagedUploads {
 
   /** Null if no node has the whole content, or if another request has used it. */
   async #contentFor(caller: Caller, upload: string, commitId: string): Promise<ReadyContent | null> {
-    const staged = this.#staged.get(idOf(caller.entityId, upload))
+    const staged = this.#staged.get(idOf(caller.tenantId, upload))
     // Another node may have continued this node's upload.
     const isHere = staged?.upload.isComplete === true
     const answers = await (isHere
-      ? this.#askOthers(caller.entityId, upload, null, FIND_TIMEOUT_MS)
-      : this.#askOthers(caller.entityId, upload, commitId))
+      ? this.#askOthers(caller.tenantId, upload, null, FIND_TIMEOUT_MS)
+      : this.#askOthers(caller.tenantId, upload, commitId))
     const found = answers.find((one) => one?.content) ?? undefined
     const content = found === undefined && staged !== undefined ? await this.#use(staged, commitId) : found?.content
     if (!content && !isHere && answers.includes(null)) await this.#requireResult(caller)
@@ -404,14 +404,14 @@ export class StagedUploads {
   }
 
   #begin(caller: Caller, { contentType, headers = '', size: sizeBytes, target: { key }, upload }: FilePart): Staged {
-    const { entityId } = caller
+    const { tenantId } = caller
     const all = [...this.#staged.values()]
-    const own = all.filter((one) => one.caller.entityId === entityId)
+    const own = all.filter((one) => one.caller.tenantId === tenantId)
     const { countMax } = this.#deps.transfers
     const [ownCrowd, crowd] = [crowdAmong(own, countMax), crowdAmong(all, Math.floor(NODE_FACTOR * countMax))]
     if (ownCrowd !== null) this.#makeRoom(ownCrowd, 'presentedKeyUuid')
-    else if (crowd !== null) this.#makeRoom(crowd, 'entityId')
-    const id = idOf(entityId, upload)
+    else if (crowd !== null) this.#makeRoom(crowd, 'tenantId')
+    const id = idOf(tenantId, upload)
     return this.#stage({ id, contentType, headers, key, sizeBytes }, caller, new Upload(this.#deps, caller))
   }
 
@@ -440,7 +440,7 @@ export class StagedUploads {
   }
 
   /** Ends the upload that has been idle longest, from the owner with the most uploads. Throws OVERLOADED if none is idle. */
-  #makeRoom(among: readonly Staged[], owner: 'entityId' | 'presentedKeyUuid'): void {
+  #makeRoom(among: readonly Staged[], owner: 'tenantId' | 'presentedKeyUuid'): void {
     const latestMs = this.#deps.clock.monotonicMs() - BLOB_SILENCE_MS_MAX
     const byOwner = Map.groupBy(among, ({ caller }) => caller[owner])
     const countOf = ({ caller }: Staged): number => byOwner.get(caller[owner])?.length ?? 0
@@ -459,7 +459,7 @@ export class StagedUploads {
     staged.idleSinceMs = Number.POSITIVE_INFINITY
     // The key of an upload that is being committed may already have its file.
     if (target !== undefined && staged.commitId === null) await requireRoom(upload, target, size)
-    if (takesOver === true && upload.receivedBytes === 0) await this.#takeOver(caller.entityId, id, upload)
+    if (takesOver === true && upload.receivedBytes === 0) await this.#takeOver(caller.tenantId, id, upload)
     if (!upload.isComplete) staged.sizeBytes = Math.max(staged.sizeBytes, size)
     const knownBytes = upload.receivedBytes
     if (offset > knownBytes) return
@@ -468,7 +468,7 @@ export class StagedUploads {
       for await (const chunk of upTo(untilInterrupted(chunks), size - offset)) {
         const known = chunk.subarray(0, Math.max(0, knownBytes - end))
         if (known.length > 0) {
-          await transfers.admit(caller.entityId, known.length)
+          await transfers.admit(caller.tenantId, known.length)
           if ((await upload.read(end, known.length))?.equals(known) !== true) throw insiError('UPLOAD_CONFLICT')
         }
         end += chunk.length
@@ -488,18 +488,18 @@ export class StagedUploads {
   }
 
   /** Copies what another node has received. */
-  async #takeOver(entityId: EntityId, id: string, upload: Upload): Promise<void> {
-    const found = longestOf(await this.#askOthers(entityId, id, null))
+  async #takeOver(tenantId: TenantId, id: string, upload: Upload): Promise<void> {
+    const found = longestOf(await this.#askOthers(tenantId, id, null))
     if (found === undefined) return
     const { address, contentId, receivedBytes } = found
     await upload.append(untilInterrupted(this.#deps.exchange.read(contentId, [address], { end: receivedBytes })))
     if (upload.receivedBytes === receivedBytes)
-      void this.#tellOthers({ entityId, upload: id, commitId: null }, [address])
+      void this.#tellOthers({ tenantId, upload: id, commitId: null }, [address])
   }
 
   /** Tells other nodes that an upload is over, so that they do not keep it until it expires. With a `commitId`, only that request is over. */
   async #tellOthers(
-    over: { readonly entityId: EntityId; readonly upload: string; readonly commitId: string | null },
+    over: { readonly tenantId: TenantId; readonly upload: string; readonly commitId: string | null },
     addresses = this.#deps.channel.otherAddresses(),
   ): Promise<void> {
     const request = { type: 'upload-find', ...over, isOver: true } as const
@@ -536,13 +536,13 @@ export class StagedUploads {
 
   /** What the other nodes have received. Null for those that do not respond. */
   #askOthers(
-    entityId: EntityId,
+    tenantId: TenantId,
     upload: string,
     commitId: string | null,
     timeoutMs = BLOB_PIECE_TIMEOUT_MS,
   ): Promise<(Found | null)[]> {
     const { channel } = this.#deps
-    const request = { type: 'upload-find', entityId, upload, commitId, isOver: false } as const
+    const request = { type: 'upload-find', tenantId, upload, commitId, isOver: false } as const
     return Promise.all(
       channel.otherAddresses().map(async (address) => {
         const answer = await channel.ask(address, request, timeoutMs)
@@ -609,11 +609,11 @@ function crowdAmong(uploads: readonly Staged[], unfinishedMax: number): readonly
 }
 
 const COMPLETE_FACTOR = 4
-/** All entities together can have this many times the uploads of one. */
+/** All tenants together can have this many times the uploads of one. */
 const NODE_FACTOR = 2
 
-function idOf(entityId: EntityId, upload: string): string {
-  return `${entityId} ${upload}`
+function idOf(tenantId: TenantId, upload: string): string {
+  return `${tenantId} ${upload}`
 }
 
 /**

@@ -2,7 +2,7 @@
 // does not depend on a client, so a slow one delays no other.
 import { LimitError } from '../../base/errors.ts'
 import { BLOB_TRANSFER_BYTES } from '../../contract/limits.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { ByteBudget } from '../admission/memory/byte-budget.ts'
 import type { WorkLines } from '../admission/work-lines.ts'
 import { UNITS } from '../admission/work.ts'
@@ -30,7 +30,7 @@ export class Transfers {
     this.#budget = budget
   }
 
-  /** For one entity, in each direction. */
+  /** For one tenant, in each direction. */
   get countMax(): number {
     return Math.floor(this.#budget.accountBytesMax / BLOB_TRANSFER_BYTES)
   }
@@ -38,14 +38,14 @@ export class Transfers {
   readonly isCrowded = (): boolean => this.#budget.totalBytes > FEW_TRANSFERS_MAX * BLOB_TRANSFER_BYTES
 
   /** Resolves when it is the turn of a piece of a file. */
-  async admit(entityId: EntityId, sizeBytes: number): Promise<void> {
-    const ticket = await this.#lines.enter(entityId, 'file', sizeBytes * UNITS.fileByte)
+  async admit(tenantId: TenantId, sizeBytes: number): Promise<void> {
+    const ticket = await this.#lines.enter(tenantId, 'file', sizeBytes * UNITS.fileByte)
     ticket.end()
   }
 
   /** Reads from the disk for a download that has got `doneBytes`. Small files and beginnings do not wait for the rest of large ones. */
-  read<Result>(entityId: EntityId, doneBytes: number, work: () => Promise<Result>): Promise<Result> {
-    return this.#reading.run(2 * entityId + Number(doneBytes >= BEGINNING_BYTES), work)
+  read<Result>(tenantId: TenantId, doneBytes: number, work: () => Promise<Result>): Promise<Result> {
+    return this.#reading.run(2 * tenantId + Number(doneBytes >= BEGINNING_BYTES), work)
   }
 
   /** Rejects with OVERLOADED. Anyone who has a link can download, so downloads never take the place of uploads. */

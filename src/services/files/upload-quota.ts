@@ -1,7 +1,7 @@
-// Counts content while it arrives, so that an entity cannot fill the disks with uploads that will be rejected. The state machine checks the
+// Counts content while it arrives, so that a tenant cannot fill the disks with uploads that will be rejected. The state machine checks the
 // quota again when an upload is complete.
 import { insiError } from '../../contract/errors.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { BlobNode } from './blob-storage.ts'
 
 export interface UploadQuotaDeps extends BlobNode {
@@ -12,14 +12,14 @@ export interface UploadQuotaDeps extends BlobNode {
 /** Counts the content of one upload. */
 export class ArrivingContent {
   readonly #deps: UploadQuotaDeps
-  readonly #entityId: EntityId
+  readonly #tenantId: TenantId
   /** In latin1. Empty while it is not known, because a file can arrive before its key. */
   #key = ''
   #countedBytes = 0
 
-  constructor(deps: UploadQuotaDeps, entityId: EntityId) {
+  constructor(deps: UploadQuotaDeps, tenantId: TenantId) {
     this.#deps = deps
-    this.#entityId = entityId
+    this.#tenantId = tenantId
   }
 
   /** Call this when the key is known. From then on, the size of the blob that will be replaced is deducted. */
@@ -65,24 +65,24 @@ export class ArrivingContent {
   /** Throws DISK_LIMIT_EXCEEDED {current, limit} if there is no room for `sizeBytes` of this content. */
   #check(sizeBytes: number): void {
     const { clock, reader } = this.#deps
-    const entityId = this.#entityId
-    const limit = reader.entity(entityId)?.limits.diskBytes ?? null
+    const tenantId = this.#tenantId
+    const limit = reader.tenant(tenantId)?.limits.diskBytes ?? null
     if (limit === null) return
-    const current = reader.usage(entityId).diskBytes
+    const current = reader.usage(tenantId).diskBytes
     const arriving = this.#arrivingWith(sizeBytes)
     // This is usually enough, and reading the blobs that are being replaced takes longer.
     if (current + sumOf(arriving.values()) <= limit) return
     const addedFor = (key: string): number => {
-      const replaced = reader.blob(entityId, Buffer.from(key, 'latin1'))
+      const replaced = reader.blob(tenantId, Buffer.from(key, 'latin1'))
       return Math.max(0, (arriving.get(key) ?? 0) - (replaced?.sizeBytes ?? 0))
     }
-    // As in the state machine, an entity above its limit can still replace content with less.
+    // As in the state machine, a tenant above its limit can still replace content with less.
     if (addedFor(this.#key) === 0) return
     const addedBytes = sumOf([...arriving.keys()].map(addedFor))
     if (current + addedBytes <= limit) return
-    // Expired data is removed before it can cause a rejection. All of the entity's data may have expired.
-    if (addedBytes <= limit && reader.expiredEntities(clock.nowMs()).includes(entityId)) return
-    const others = [...this.#deps.arriving].filter((other) => other !== this && other.#entityId === entityId)
+    // Expired data is removed before it can cause a rejection. All of the tenant's data may have expired.
+    if (addedBytes <= limit && reader.expiredTenants(clock.nowMs()).includes(tenantId)) return
+    const others = [...this.#deps.arriving].filter((other) => other !== this && other.#tenantId === tenantId)
     const otherBytes = sumOf(others.map((other) => other.#countedBytes))
     const reason = otherBytes === 0 ? '' : `. Unfinished uploads take ${otherBytes} bytes. Finish or cancel them`
     throw insiError('DISK_LIMIT_EXCEEDED', `Disk usage limit exceeded${reason}`, {
@@ -92,11 +92,11 @@ export class ArrivingContent {
     })
   }
 
-  /** How much is arriving for each key of the entity. Uploads to the same key can only replace its blob once. */
+  /** How much is arriving for each key of the tenant. Uploads to the same key can only replace its blob once. */
   #arrivingWith(sizeBytes: number): Map<string, number> {
     const arriving = new Map([[this.#key, sizeBytes]])
     for (const other of this.#deps.arriving) {
-      if (other === this || other.#entityId !== this.#entityId) continue
+      if (other === this || other.#tenantId !== this.#tenantId) continue
       arriving.set(other.#key, (arriving.get(other.#key) ?? 0) + other.#countedBytes)
     }
     return arriving

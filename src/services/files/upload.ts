@@ -96,7 +96,7 @@ export class Upload {
   constructor(deps: BlobDeps, caller: Caller, kept: KeptUpload | null = null) {
     this.#deps = deps
     this.#caller = caller
-    this.#arriving = new ArrivingContent(deps, caller.entityId)
+    this.#arriving = new ArrivingContent(deps, caller.tenantId)
     this.#contentId = kept === null ? deps.random.bytes(CONTENT_ID_BYTES) : Buffer.from(kept.contentId, 'hex')
     if (kept === null) return
     this.#head = Buffer.from(kept.head, 'base64')
@@ -160,7 +160,7 @@ export class Upload {
   /** Rejects early with BLOB_EXISTS, BLOB_JUST_DELETED or BLOB_CHANGED if commit() would. */
   async check({ expected, key }: Pick<UploadTarget, 'expected' | 'key'>): Promise<void> {
     await this.#deps.readGate.enter(this.#caller, 'linearizable')
-    const refusal = refusalOf(expected, this.#deps.reader.blob(this.#caller.entityId, key))
+    const refusal = refusalOf(expected, this.#deps.reader.blob(this.#caller.tenantId, key))
     if (refusal !== undefined) throw insiError(refusal)
     this.#rejectIfJustDeleted(expected, key)
     this.#arriving.setKey(key)
@@ -193,7 +193,7 @@ export class Upload {
         if (this.#head.length < CONTENT_HEAD_BYTES) {
           this.#head = copyOf(Buffer.concat([this.#head, chunk.subarray(0, CONTENT_HEAD_BYTES - this.#head.length)]))
         }
-        await transfers.admit(this.#caller.entityId, chunk.length)
+        await transfers.admit(this.#caller.tenantId, chunk.length)
         await writer.add(chunk, transfers.isCrowded() ? BLOB_CROWDED_BYTES / 2 : BLOB_WRITE_BYTES)
         if (this.#copies !== null || writer.writtenBytes === 0) continue
         const isFast = sizeBytes - startBytes >= FAST_BYTES * Math.max(1, (clock.monotonicMs() - startMs) / 1000)
@@ -225,7 +225,7 @@ export class Upload {
     const { transfers } = this.#deps
     try {
       if (!transfers.isCrowded()) this.#copies ??= new ContentCopies(this.#deps, this.contentName)
-      const sha256 = await transfers.storing.run(this.#caller.entityId, () => writer.finish(expectedSha256))
+      const sha256 = await transfers.storing.run(this.#caller.tenantId, () => writer.finish(expectedSha256))
       this.#deps.keeper.hold(this.contentName, Number.POSITIVE_INFINITY)
       this.#received = { sha256, sizeBytes: writer.sizeBytes }
       this.#endOffer()
@@ -239,7 +239,7 @@ export class Upload {
   async copied(): Promise<number> {
     if (this.#received === null) throw fileMissing()
     const { sha256 } = this.#received
-    return this.#deps.transfers.storing.run(this.#caller.entityId, async () => {
+    return this.#deps.transfers.storing.run(this.#caller.tenantId, async () => {
       // Nothing would tell the other nodes to stop.
       if (this.#isOver) throw insiError('UPLOAD_EXPIRED')
       this.#copies ??= new ContentCopies(this.#deps, this.contentName)
@@ -270,7 +270,7 @@ export class Upload {
   }
 
   #rejectIfJustDeleted(expected: BlobExpectation, key: Buffer): void {
-    const isReserved = expected === 'nothing' && this.#deps.keeper.isReserved(this.#caller.entityId, key)
+    const isReserved = expected === 'nothing' && this.#deps.keeper.isReserved(this.#caller.tenantId, key)
     if (isReserved) throw insiError('BLOB_JUST_DELETED')
   }
 
@@ -314,7 +314,7 @@ export async function isRepeatedUpload(
   await readGate.enter(caller, 'linearizable')
   if (caller.idempotency === undefined) return false
   if (isRepeated(caller, reader)) return true
-  const refusal = reader.refusalOfIdempotencyKey(caller.entityId, caller.idempotency.key, clock.nowMs())
+  const refusal = reader.refusalOfIdempotencyKey(caller.tenantId, caller.idempotency.key, clock.nowMs())
   if (refusal !== undefined) throw insiError(refusal)
   return false
 }
@@ -360,7 +360,7 @@ export async function putBlob(
 ): Promise<number> {
   const contentType = target.contentType === '' ? content.contentType : target.contentType
   const headers = target.headers ?? content.headers
-  const put = { timeMs: clock.nowMs(), entityId: caller.entityId, ...target, ...content, contentType, headers }
+  const put = { timeMs: clock.nowMs(), tenantId: caller.tenantId, ...target, ...content, contentType, headers }
   return (await proposer.applyFor(caller, { type: headers === '' ? 'blob.put' : 'blob.put-headers', ...put })).revision
 }
 

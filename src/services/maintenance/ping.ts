@@ -1,7 +1,7 @@
 // The response to a ping: information about the node and the caller's key.
 import { durationText } from '../../base/time-text.ts'
-import type { PING } from '../../contract/entity-routes.ts'
 import type { OutputOf } from '../../contract/route.ts'
+import type { PING } from '../../contract/tenant-routes.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
@@ -11,7 +11,7 @@ export function createPing({ clock, reader, replicator }: Parts<'clock' | 'reade
   return (caller: Caller): OutputOf<typeof PING> => {
     const { leader, memberId } = replicator.status()
     return {
-      entity: entityName(caller, reader),
+      entity: tenantName(caller, reader),
       // Web pages do not need to know the cluster's addresses.
       leader: caller.grants.length === 0 || caller.role ? (leader?.raftAddress ?? '') : '',
       // A member ID consists of the node name, a slash and the ID of the data directory.
@@ -22,10 +22,10 @@ export function createPing({ clock, reader, replicator }: Parts<'clock' | 'reade
   }
 }
 
-function entityName({ entityId, kind, presentedKeyUuid, role }: Caller, reader: StateReader): string {
+function tenantName({ tenantId, kind, presentedKeyUuid, role }: Caller, reader: StateReader): string {
   if (kind === 'root') return 'root'
   if (role !== undefined) return `${role}_${normalizedName(reader.key(presentedKeyUuid)?.name ?? '')}`
-  const name = normalizedName(reader.entity(entityId)?.name ?? '')
+  const name = normalizedName(reader.tenant(tenantId)?.name ?? '')
   return kind === 'alias' ? `alias_for_${name}` : name
 }
 

@@ -139,7 +139,7 @@ export class Scrubber {
         if (replicator.status().diskRoom !== 'ample') throw insiError('DISK_FULL', 'The disk is almost full')
         const { checkedBytes } = this.#progress
         this.#update({ checkedBytes: { ...checkedBytes, records: checkedBytes.records + length } })
-        // Once a second, because it adds up all entities.
+        // Once a second, because it adds up all tenants.
         if ((bytesUntilLook -= length) <= 0) {
           bytesUntilLook = this.#recordBytesPerSecond
           if (source.contentBytes < shrunkBytes) this.hurry()

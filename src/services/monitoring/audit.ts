@@ -6,15 +6,15 @@ import { messageOf } from '../../base/errors.ts'
 import { LineBudget } from '../../base/log.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { Repeats } from '../../base/repeats.ts'
-import { LIMIT_CHANGES } from '../../contract/entity-routes.ts'
 import type { AUDIT, AuditEntry } from '../../contract/insight-routes.ts'
 import { ITERATE_LIMIT_DEFAULT, REVISION_MAX } from '../../contract/limits.ts'
 import type { ParsedInputOf } from '../../contract/parsed-input.ts'
 import type { Consistency, OutputOf, Route } from '../../contract/route.ts'
+import { LIMIT_CHANGES } from '../../contract/tenant-routes.ts'
 import { shownKey } from '../../state/apply/records.ts'
 import type { Change, ChangeListener } from '../../state/changes.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { DirectCommand, EntityId, Space } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { DirectCommand, Space, TenantId } from '../../state/commands/commands.ts'
 import { databaseOfKey, databasesInBits, isMarked } from '../../state/database-keys.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { AuditRecord } from '../../state/tables/audit-table.ts'
@@ -45,7 +45,7 @@ interface FlushedPrefix {
 export class AuditService implements ChangeListener {
   readonly #deps: CommonParts
   readonly #tenantLines = new LineBudget(AUDIT_LINES_PER_SECOND_MAX)
-  readonly #revealingLines = new RecentMap<EntityId, LineBudget>(REMEMBERED_TENANTS_MAX)
+  readonly #revealingLines = new RecentMap<TenantId, LineBudget>(REMEMBERED_TENANTS_MAX)
   readonly #polls = new Repeats(POLL_LINE_INTERVAL_MS)
 
   constructor(deps: CommonParts) {
@@ -55,7 +55,7 @@ export class AuditService implements ChangeListener {
   /** Describes the changes of a request. */
   trailOf(caller: Caller, { isRootActing, ...origin }: RequestOrigin): AuditTrail {
     const by = senderOf(caller, isRootActing, this.#deps.reader)
-    return requestTrail(this.#deps, caller.entityId, { ...origin, by })
+    return requestTrail(this.#deps, caller.tenantId, { ...origin, by })
   }
 
   /** Call this before a route with `reveals` answers. It stores nothing, so it needs no quorum and pushes no record out. */
@@ -71,9 +71,9 @@ export class AuditService implements ChangeListener {
       log.info({ route: name, by: withShortIds(by), address, requestId, ...counts }, 'request for all data or API keys')
   }
 
-  #revealingLinesOf({ entityId }: Caller): LineBudget {
-    const budget = this.#revealingLines.get(entityId) ?? new LineBudget(REVEALING_LINES_PER_SECOND_MAX)
-    this.#revealingLines.set(entityId, budget)
+  #revealingLinesOf({ tenantId }: Caller): LineBudget {
+    const budget = this.#revealingLines.get(tenantId) ?? new LineBudget(REVEALING_LINES_PER_SECOND_MAX)
+    this.#revealingLines.set(tenantId, budget)
     return budget
   }
 
@@ -81,14 +81,14 @@ export class AuditService implements ChangeListener {
    * For a flush that another node may have received. `trail` makes the deciding command write the record of the first prefix. `noteOthers`
    * adds the rest afterward, because a command has only one record.
    */
-  ofFlush(entityId: EntityId, origin: AuditTrail['origin'], all: readonly FlushedPrefix[]) {
+  ofFlush(tenantId: TenantId, origin: AuditTrail['origin'], all: readonly FlushedPrefix[]) {
     const changes = all.map(({ afterIndex, prefix, removedCount, space }) => ({
       action: VALUES_DELETED,
-      entity: nameOf(entityId, this.#deps.reader),
+      entity: nameOf(tenantId, this.#deps.reader),
       target: shownKey(prefix),
       details: { db: databaseOfKey(space, prefix).number, removed: removedCount, after_revision: afterIndex },
     }))
-    const trail = requestTrail(this.#deps, entityId, origin)
+    const trail = requestTrail(this.#deps, tenantId, origin)
     return {
       trail: {
         ...trail,
@@ -109,7 +109,7 @@ export class AuditService implements ChangeListener {
   /** Describes the changes that this node makes without a request. */
   ownTrail(address: string | null): AuditTrail {
     const { nodeId } = this.#deps.replicator.status()
-    return requestTrail(this.#deps, ROOT_ENTITY_ID, { by: null, address, requestId: null, nodeId })
+    return requestTrail(this.#deps, ROOT_TENANT_ID, { by: null, address, requestId: null, nodeId })
   }
 
   /** Records that the leader has added or removed a member because a node asked to join. */
@@ -213,9 +213,9 @@ export function withShortIds(fields: Readonly<Record<string, unknown>>): Record<
 }
 
 /** For a later step of a bulk deletion, `continues` is the log index of the first one. */
-function requestTrail(deps: CommonParts, callerId: EntityId, origin: AuditTrail['origin'], continues = 0): AuditTrail {
+function requestTrail(deps: CommonParts, callerId: TenantId, origin: AuditTrail['origin'], continues = 0): AuditTrail {
   // A tenant must not be able to push out what root has done for it.
-  const entityId = origin.by?.kind === 'root' ? ROOT_ENTITY_ID : callerId
+  const tenantId = origin.by?.kind === 'root' ? ROOT_TENANT_ID : callerId
   const noteOf = (change: AuditChange): Buffer =>
     encodeAuditNote({ ...change, ...origin }, deps.replicator.timeExcessMs)
   return {
@@ -223,14 +223,14 @@ function requestTrail(deps: CommonParts, callerId: EntityId, origin: AuditTrail[
     audited(command, details) {
       const change = changeOf(command, deps.reader)
       const note = noteOf({ ...change, details: { ...change.details, ...details } })
-      return { type: 'audited', timeMs: command.timeMs, entityId, note, continues, command }
+      return { type: 'audited', timeMs: command.timeMs, tenantId, note, continues, command }
     },
-    continuing: (revision) => requestTrail(deps, entityId, origin, revision),
+    continuing: (revision) => requestTrail(deps, tenantId, origin, revision),
     async note(change) {
       const { clock, log, proposer } = deps
       const note = noteOf(change)
       try {
-        await proposer.apply({ type: 'audit.note', timeMs: clock.nowMs(), entityId, note })
+        await proposer.apply({ type: 'audit.note', timeMs: clock.nowMs(), tenantId, note })
       } catch (error) {
         log.error({ ...origin, ...change, reason: messageOf(error) }, 'could not record a change in the audit log')
       }
@@ -244,17 +244,17 @@ function senderOf(
   isRootActing: boolean | undefined,
   reader: StateReader,
 ): NonNullable<AuditNote['by']> {
-  const { account, entityId, kind, presentedKeyUuid, role, tokenId } = caller
+  const { account, tenantId, kind, presentedKeyUuid, role, tokenId } = caller
   if (kind === 'root' || isRootActing)
     return { kind: 'root', entity: 'root', key: '', keyId: null, ...(isRootActing && { via: 'console' }) }
   const key = account?.name ?? reader.key(presentedKeyUuid)?.name ?? ''
   const keyId = account !== undefined ? null : keyIdOf({ kind, keyUuid: presentedKeyUuid })
-  return { kind, entity: nameOf(entityId, reader), key, keyId, role, ...(tokenId !== undefined && { via: 'token' }) }
+  return { kind, entity: nameOf(tenantId, reader), key, keyId, role, ...(tokenId !== undefined && { via: 'token' }) }
 }
 
 function changeOf(command: DirectCommand, reader: StateReader): AuditChange {
-  const entity = 'entityId' in command ? nameOf(command.entityId, reader) : null
-  const change = { action: command.type, entity, target: null, details: {} }
+  const tenant = 'tenantId' in command ? nameOf(command.tenantId, reader) : null
+  const change = { action: command.type, entity: tenant, target: null, details: {} }
   if ((command.type === 'key.create' || command.type === 'key.delete') && roleOf(command) !== undefined) {
     const details = { key_id: keyIdOf({ ...command, kind: 'key' }), role: roleOf(command) }
     return command.type === 'key.create'
@@ -321,12 +321,12 @@ function settingsOf(command: DirectCommand): AuditChange['details'] {
   }
 }
 
-/** Deleting a key that its entity has replaced does not delete the entity. */
+/** Deleting a key that its tenant has replaced does not delete the tenant. */
 function deletionOf(keyUuid: string, reader: StateReader): AuditChange {
   const key = reader.key(keyUuid)
-  const entity = key === undefined ? undefined : reader.entity(key.entityId)
-  const action = entity === undefined || entity.keyUuid === keyUuid ? 'entity.delete' : 'key.delete'
-  return { action, entity: entity?.name ?? null, ...keyOf(keyUuid, reader) }
+  const tenant = key === undefined ? undefined : reader.tenant(key.tenantId)
+  const action = tenant === undefined || tenant.keyUuid === keyUuid ? 'entity.delete' : 'key.delete'
+  return { action, entity: tenant?.name ?? null, ...keyOf(keyUuid, reader) }
 }
 
 function keyOf(keyUuid: string, reader: StateReader, more: AuditChange['details'] = {}) {
@@ -335,6 +335,6 @@ function keyOf(keyUuid: string, reader: StateReader, more: AuditChange['details'
   return { target: key === undefined || key.name === '' ? keyId : key.name, details: { key_id: keyId, ...more } }
 }
 
-function nameOf(entityId: EntityId, reader: StateReader): string {
-  return entityId === ROOT_ENTITY_ID ? 'root' : (reader.entity(entityId)?.name ?? '')
+function nameOf(tenantId: TenantId, reader: StateReader): string {
+  return tenantId === ROOT_TENANT_ID ? 'root' : (reader.tenant(tenantId)?.name ?? '')
 }

@@ -1,7 +1,7 @@
 // Warns about tenants that keep a queue in a cache, where its jobs can be evicted or lost.
 import { RecentMap } from '../../base/recent-map.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { Parts } from '../parts.ts'
 
 const QUEUES_MAX = 1_000
@@ -12,7 +12,7 @@ const CURE =
   'Move the queue to a durable database such as 0. Or make its database durable with `insic settings set --cache-databases` or `cacheDatabases`.'
 
 interface Seen {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly number: number
   readonly sinceMs: number
   lastMs: number
@@ -27,32 +27,35 @@ export class CachedQueues {
   }
 
   /** Call this when a worker asks for a job in a database that is a cache. */
-  note(entityId: EntityId, number: number): void {
-    const [id, nowMs] = [`${entityId} ${number}`, this.#deps.clock.nowMs()]
+  note(tenantId: TenantId, number: number): void {
+    const [id, nowMs] = [`${tenantId} ${number}`, this.#deps.clock.nowMs()]
     const known = this.#seen.get(id)
     if (known !== undefined && this.#isCurrent(known)) known.lastMs = nowMs
     else {
-      this.#seen.set(id, { entityId, number, sinceMs: nowMs, lastMs: nowMs })
-      const entity = this.#deps.reader.entity(entityId)?.name
-      this.#deps.log.warn({ entity, database: number, hint: CURE }, 'a queue is in a cache, which can lose its jobs')
+      this.#seen.set(id, { tenantId, number, sinceMs: nowMs, lastMs: nowMs })
+      const tenant = this.#deps.reader.tenant(tenantId)?.name
+      this.#deps.log.warn(
+        { entity: tenant, database: number, hint: CURE },
+        'a queue is in a cache, which can lose its jobs',
+      )
     }
   }
 
   problems(): NodeProblems['problems'] {
     const current = this.#seen.entries().filter(([, one]) => this.#isCurrent(one))
-    return Array.from(current.take(SHOWN_MAX), ([, { entityId, number, sinceMs }]) => ({
+    return Array.from(current.take(SHOWN_MAX), ([, { tenantId, number, sinceMs }]) => ({
       check: 'queues',
-      text: `${this.#deps.reader.entity(entityId)?.name ?? ''} has a queue in database ${number}, which is a cache and can lose its jobs`,
+      text: `${this.#deps.reader.tenant(tenantId)?.name ?? ''} has a queue in database ${number}, which is a cache and can lose its jobs`,
       since: new Date(sinceMs).toISOString(),
       runbook: '',
       cure: CURE,
     }))
   }
 
-  #isCurrent({ entityId, lastMs, number }: Seen): boolean {
+  #isCurrent({ tenantId, lastMs, number }: Seen): boolean {
     const { clock, reader } = this.#deps
     const isCache =
-      reader.entity(entityId)?.status === 'active' && reader.databaseOf(entityId, number).space === 'cache'
+      reader.tenant(tenantId)?.status === 'active' && reader.databaseOf(tenantId, number).space === 'cache'
     return isCache && clock.nowMs() - lastMs < REMEMBERED_MS
   }
 }

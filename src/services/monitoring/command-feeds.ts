@@ -3,7 +3,7 @@
 import { isIPv6 } from 'node:net'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { MONITOR_ARGUMENT_BYTES_MAX, MONITOR_BYTES_PER_SECOND_MAX } from '../../contract/limits.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 
 const UNREAD_MS_MAX = 5_000
 const FEED_BYTES_MAX = 1024 * 1024
@@ -111,27 +111,27 @@ interface Feed {
 
 export class CommandFeeds {
   readonly #clock: Clock
-  readonly #feeds = new Map<EntityId, Feed>()
+  readonly #feeds = new Map<TenantId, Feed>()
   #lastReaderId = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  isWanted(entityId: EntityId): boolean {
-    return this.#feeds.size > 0 && this.#feeds.has(entityId)
+  isWanted(tenantId: TenantId): boolean {
+    return this.#feeds.size > 0 && this.#feeds.has(tenantId)
   }
 
-  add(entityId: EntityId, sender: Sender, args: readonly (Buffer | string)[], content: Content): void {
-    const feed = this.#feeds.get(entityId)
+  add(tenantId: TenantId, sender: Sender, args: readonly (Buffer | string)[], content: Content): void {
+    const feed = this.#feeds.get(tenantId)
     if (feed === undefined) return
     if (feed.allowedBytes <= 0) return void (feed.refusedCount += 1)
     this.#push(feed, monitorLine(this.#clock.nowMs(), sender, args), content)
   }
 
   /** Call this right after add() for the script. Its calls can show any part of its text. */
-  addCalls(entityId: EntityId, { calls, skippedCallCount }: ScriptCalls): void {
-    const feed = this.#feeds.get(entityId)
+  addCalls(tenantId: TenantId, { calls, skippedCallCount }: ScriptCalls): void {
+    const feed = this.#feeds.get(tenantId)
     if (feed === undefined) return
     const time = timeText(this.#clock.nowMs())
     feed.refusedCount += skippedCallCount
@@ -149,10 +149,10 @@ export class CommandFeeds {
   }
 
   /** Without a position, it begins with the next command. */
-  read(entityId: EntityId, after: FeedPosition | undefined): FeedPage {
-    const feed = this.#feeds.get(entityId) ?? this.#begin(entityId)
+  read(tenantId: TenantId, after: FeedPosition | undefined): FeedPage {
+    const feed = this.#feeds.get(tenantId) ?? this.#begin(tenantId)
     feed.end?.cancel()
-    feed.end = this.#clock.after(UNREAD_MS_MAX, () => this.#feeds.delete(entityId), { unref: true })
+    feed.end = this.#clock.after(UNREAD_MS_MAX, () => this.#feeds.delete(tenantId), { unref: true })
     this.#trim(feed)
     const { droppedCount, id, lines, refusedCount } = feed
     const lineCount = droppedCount + lines.length
@@ -166,7 +166,7 @@ export class CommandFeeds {
     }
   }
 
-  #begin(entityId: EntityId): Feed {
+  #begin(tenantId: TenantId): Feed {
     const counts = { droppedCount: 0, refusedCount: 0, sizeBytes: 0, allowedBytes: FEED_BYTES_MAX }
     const feed: Feed = {
       id: this.#clock.nowMs(),
@@ -175,7 +175,7 @@ export class CommandFeeds {
       readers: new Map(),
       ...counts,
     }
-    this.#feeds.set(entityId, feed)
+    this.#feeds.set(tenantId, feed)
     return feed
   }
 

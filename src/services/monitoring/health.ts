@@ -274,7 +274,7 @@ function clock({ clockSkewMs }: ReplicaStatus, excessMs: number): HealthCheck {
   return { name: 'clock', ok: true, text, runbook: 'InsiClockSkew' }
 }
 
-/** The node is still ready, because all other entities can use it. The text has no names, because /readyz needs no key. */
+/** The node is still ready, because all other tenants can use it. The text has no names, because /readyz needs no key. */
 function declarations(count: number): HealthCheck[] {
   const text = `${count} declared ${count === 1 ? 'entity is' : 'entities are'} not as in this node's configuration`
   return count === 0 ? [] : [{ name: 'entities', ok: true, text, runbook: 'InsiDeclarationRefused' }]

@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { keyFields } from '../../contract/encoded-key.ts'
 import type { HotKey } from '../../contract/insight-routes.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { shortName } from './shortened-names.ts'
 
@@ -58,7 +58,7 @@ class SampleRate {
 
 /** What the tenants share for a period. */
 class Period {
-  readonly tenants = new Map<EntityId, KeySampler>()
+  readonly tenants = new Map<TenantId, KeySampler>()
   readonly endMs: number
   #sizeBytes = 0
   #tenantBytesMax = TENANT_BYTES_MAX
@@ -158,18 +158,18 @@ export class HotKeys {
   }
 
   /** `nowMs` is monotonic. Every request has read the clock already. */
-  samplerOf(entityId: EntityId, nowMs: number): KeySampler {
+  samplerOf(tenantId: TenantId, nowMs: number): KeySampler {
     const period = this.#periodAt(nowMs)
-    let sampler = period.tenants.get(entityId)
-    if (sampler === undefined) period.tenants.set(entityId, (sampler = new KeySampler(period, this.#rate, nowMs)))
+    let sampler = period.tenants.get(tenantId)
+    if (sampler === undefined) period.tenants.set(tenantId, (sampler = new KeySampler(period, this.#rate, nowMs)))
     sampler.follow(nowMs)
     return sampler
   }
 
   /** In no particular order. */
-  of(entityId: EntityId): { readonly keys: HotKey[]; readonly windowSeconds: number } {
+  of(tenantId: TenantId): { readonly keys: HotKey[]; readonly windowSeconds: number } {
     const nowMs = this.#clock.monotonicMs()
-    const samplers = [this.#periodAt(nowMs), this.#previous].flatMap((one) => one?.tenants.get(entityId) ?? [])
+    const samplers = [this.#periodAt(nowMs), this.#previous].flatMap((one) => one?.tenants.get(tenantId) ?? [])
     const windowSeconds = Math.max(1, ...samplers.map(({ sinceMs }) => (nowMs - sinceMs) / SECOND_MS))
     const keys = [...new Set(samplers.flatMap((one) => [...one.keys.keys()]))].flatMap((id): HotKey[] => {
       const sum = (name: keyof Uses): number => samplers.reduce((all, one) => all + (one.keys.get(id)?.[name] ?? 0), 0)

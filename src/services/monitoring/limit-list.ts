@@ -10,8 +10,8 @@ import { ERRORS, isErrorCode } from '../../contract/errors.ts'
 import type { ErrorCode, Fault } from '../../contract/errors.ts'
 import * as FIXED from '../../contract/limits.ts'
 import { READ_WAITERS_MAX } from '../../peers/replicator.ts'
-import { ALIASES_PER_ENTITY_MAX } from '../../state/apply/api-keys.ts'
-import type { EntityLimits } from '../../state/commands/commands.ts'
+import { ALIASES_PER_TENANT_MAX } from '../../state/apply/api-keys.ts'
+import type { TenantLimits } from '../../state/commands/commands.ts'
 import { HEAP_BYTES_PER_CONNECTION, HEAP_SHARES } from '../admission/memory/client-memory.ts'
 import type { ClientMemory } from '../admission/memory/client-memory.ts'
 import { WATCH_RING_BYTES_MAX, WATCH_RING_REVISIONS_MAX } from '../streams/changes/change-window.ts'
@@ -46,7 +46,7 @@ export interface LimitFacts {
   readonly cacheBytesMax: number
   readonly nodeBytesMax: number
   /** Those of the tenant. */
-  readonly quotas: EntityLimits
+  readonly quotas: TenantLimits
 }
 
 export type Remedy =
@@ -76,7 +76,7 @@ export interface Limit {
   /** Clients retry or resume by themselves, so it is only a problem if it is reached again after a minute. */
   readonly isPassing?: boolean
   /** For errors that do not name their limit. */
-  readonly isCauseOf?: (failure: Failure, quotas: EntityLimits) => boolean
+  readonly isCauseOf?: (failure: Failure, quotas: TenantLimits) => boolean
 }
 
 const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']
@@ -96,7 +96,7 @@ const error = (code: ErrorCode) => (failure: Failure) => failure.code === code
 
 const rateOf =
   (rateClass: string, quota: 'dataRequestsPerSecond' | 'eventRequestsPerSecond') =>
-  ({ code, details, limit }: Failure, quotas: EntityLimits): boolean =>
+  ({ code, details, limit }: Failure, quotas: TenantLimits): boolean =>
     code === 'RATE_LIMITED'
       ? details?.['rateClass'] === rateClass && details['limit'] === quotas[quota]
       : quotas[quota] === 0 && limit === 'zeroRate'
@@ -342,7 +342,7 @@ export const LIMITS = {
   apiKeys: {
     reason: 'size',
     name: 'limit on the API keys of a tenant',
-    size: () => count(FIXED.KEYS_PER_ENTITY_MAX),
+    size: () => count(FIXED.KEYS_PER_TENANT_MAX),
     remedy: 'none',
     effect: '`KEY_LIMIT_REACHED`. Use signed tokens',
     isCauseOf: error('KEY_LIMIT_REACHED'),
@@ -350,7 +350,7 @@ export const LIMITS = {
   aliases: {
     reason: 'size',
     name: 'limit on the aliases of a tenant',
-    size: () => count(ALIASES_PER_ENTITY_MAX),
+    size: () => count(ALIASES_PER_TENANT_MAX),
     remedy: 'none',
     effect: '`ALIAS_LIMIT_REACHED`. Use API keys',
     isCauseOf: error('ALIAS_LIMIT_REACHED'),
@@ -440,7 +440,7 @@ export const LIMITS = {
   monitors: {
     reason: 'capacity',
     name: 'limit on the clients that run MONITOR',
-    size: () => `${FIXED.MONITORS_PER_ENTITY_MAX} for a tenant and ${FIXED.MONITORS_MAX} in all, on each node`,
+    size: () => `${FIXED.MONITORS_PER_TENANT_MAX} for a tenant and ${FIXED.MONITORS_MAX} in all, on each node`,
     remedy: 'none',
     effect: '`ERR too many clients are running MONITOR`. Those of a tenant share 2 MiB of lines a second',
   },
@@ -472,7 +472,7 @@ export const LIMITS = {
     reason: 'capacity',
     isPassing: true,
     name: 'size limit for what waits for all its subscribers, watches and live views over HTTP',
-    size: () => bytes(FIXED.SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX),
+    size: () => bytes(FIXED.SUBSCRIBERS_UNSENT_BYTES_PER_TENANT_MAX),
     remedy: 'more nodes',
     effect: 'The slowest one is disconnected, and can resume',
   },
@@ -586,7 +586,7 @@ export const LIMITS = {
     reason: 'capacity',
     name: 'limit on the requests and lists that wait for their turn',
     size: () =>
-      `${seconds(FIXED.WAITING_MS_MAX)} for an HTTP request, and less for any request whose client has left. At most ${count(FIXED.WAITING_REQUESTS_PER_ENTITY_MAX)} lists`,
+      `${seconds(FIXED.WAITING_MS_MAX)} for an HTTP request, and less for any request whose client has left. At most ${count(FIXED.WAITING_REQUESTS_PER_TENANT_MAX)} lists`,
     remedy: 'none',
     effect: '`OVERLOADED`',
   },
@@ -668,7 +668,7 @@ const BY_NAME: ReadonlyMap<string | undefined, Limit> = new Map(Object.entries(L
 
 const WITH_OWN_CODE = [...BY_NAME.values()].filter(({ isCauseOf }) => isCauseOf !== undefined)
 
-export const limitOf = (failure: Failure, quotas: EntityLimits): Limit | undefined =>
+export const limitOf = (failure: Failure, quotas: TenantLimits): Limit | undefined =>
   BY_NAME.get(failure.limit) ?? WITH_OWN_CODE.find(({ isCauseOf }) => isCauseOf?.(failure, quotas))
 
 /** The code decides, unless the error names a limit or blames the cluster in its details. */

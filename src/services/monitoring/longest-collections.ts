@@ -1,14 +1,14 @@
-// Finds the longest lists, sorted sets and streams of each entity. Every node applies all writes, so it needs no other node for that. It
-// reads an entity's keys once, and again only when so many of the longest have shrunk that forgotten ones may have moved up.
+// Finds the longest lists, sorted sets and streams of each tenant. Every node applies all writes, so it needs no other node for that. It
+// reads a tenant's keys once, and again only when so many of the longest have shrunk that forgotten ones may have moved up.
 import { delay } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { latin1Of } from '../../base/latin1.ts'
 import { isQueueType } from '../../contract/collection-types.ts'
-import { WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { WAITING_REQUESTS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import type { Consistency } from '../../contract/route.ts'
 import type { Change, WriteChange } from '../../state/changes.ts'
-import type { EntityId, Space } from '../../state/commands/commands.ts'
+import type { Space, TenantId } from '../../state/commands/commands.ts'
 import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Entries } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
@@ -31,7 +31,7 @@ const PAGE_COUNT = 5_000
 /** This takes less than 2% of a processor. */
 const [BACKGROUND_PAGE_COUNT, BACKGROUND_MS] = [1_000, 400]
 const TICKS_PER_SEARCH = 10
-/** Smaller entities are read quickly enough when someone asks. */
+/** Smaller tenants are read quickly enough when someone asks. */
 const BACKGROUND_BYTES_MIN = 4 * 1024 * 1024
 /** If a scan reads more records than this, a request does not wait for another one while it knows the first few. */
 const QUICK_SCAN_COUNT_MAX = 200_000
@@ -39,7 +39,7 @@ const FIRST_FEW = 10
 /** A scrape leaves the rest to the background. */
 const SCRAPE_MS_MAX = 500
 const SAMPLE_COUNT = 100
-const ENTITIES_PER_TURN = 10
+const TENANTS_PER_TURN = 10
 /** Reading a page of a stream takes about as long as sending this much. */
 const RECORD_BYTES = 16 * 1024
 const NO_GROUPS = { groupCount: 0, groups: [] }
@@ -58,7 +58,7 @@ interface CollectionList {
 }
 
 interface Tracked {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly space: Space
   readonly ranking: LengthRanking
   usedMs: number
@@ -76,12 +76,12 @@ type Deps = Parts<'clock' | 'locks' | 'log' | 'readGate' | 'reader'> & { readonl
 
 export class LongestCollections {
   readonly #deps: Deps
-  readonly #tracked = { value: new Map<EntityId, Tracked>(), cache: new Map<EntityId, Tracked>() }
-  /** An entity that is not tracked has written no collection since then. */
+  readonly #tracked = { value: new Map<TenantId, Tracked>(), cache: new Map<TenantId, Tracked>() }
+  /** A tenant that is not tracked has written no collection since then. */
   readonly #sinceMs: Record<Space, number>
   readonly #stores: Record<Space, unknown>
   readonly #background: RegularWork
-  readonly #turns = new Turns({ runningMax: 2, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  readonly #turns = new Turns({ runningMax: 2, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
   #backlog: Tracked[] = []
   #tickCount = 0
   #sizeBytes = 0
@@ -103,20 +103,20 @@ export class LongestCollections {
 
   /** Longest first. */
   list(caller: Caller, options: ListOptions): Promise<CollectionList> {
-    return this.#turns.run(caller.entityId, () => this.#list(caller, options))
+    return this.#turns.run(caller.tenantId, () => this.#list(caller, options))
   }
 
   async #list(caller: Caller, options: ListOptions): Promise<CollectionList> {
     const { clock, locks, readGate } = this.#deps
     const { consistency, limit, readGroups, signal } = options
-    const { entityId } = caller
+    const { tenantId } = caller
     await readGate.enter(caller, consistency, SPACES)
     const lastScans = new Map<Tracked, number>()
     let found
     for (;;) {
       signal.throwIfAborted()
-      await locks.untilFree(entityId, SPACES)
-      found = this.#find(entityId, limit, lastScans)
+      await locks.untilFree(tenantId, SPACES)
+      found = this.#find(tenantId, limit, lastScans)
       const { doubted, sureCount } = found
       if (doubted === null) break
       if (doubted.recordCount > QUICK_SCAN_COUNT_MAX && sureCount >= FIRST_FEW) {
@@ -132,7 +132,7 @@ export class LongestCollections {
       const { space, storedKey } = one
       const groupsIn = (entries: Entries): ConsumerGroups =>
         readGroups(storedKey, (key) => {
-          const record = entries.get(space, entityId, key, clock.nowMs(), true)
+          const record = entries.get(space, tenantId, key, clock.nowMs(), true)
           readGate.count(caller, Math.max(RECORD_BYTES, record?.value.length ?? 0))
           return record
         })
@@ -146,20 +146,20 @@ export class LongestCollections {
   }
 
   /** For a scrape, which cannot wait long. The lengths are right, but collections can be missing until a scan has ended. */
-  async sample(entityIds: readonly EntityId[], sureCountMin: number): Promise<MeasuredKey[][]> {
+  async sample(tenantIds: readonly TenantId[], sureCountMin: number): Promise<MeasuredKey[][]> {
     const { clock } = this.#deps
     const endMs = clock.monotonicMs() + SCRAPE_MS_MAX
     const all = []
-    for (const entityId of entityIds) {
+    for (const tenantId of tenantIds) {
       const lastScans = new Map<Tracked, number>()
       for (;;) {
-        const { doubted } = this.#find(entityId, sureCountMin, lastScans)
+        const { doubted } = this.#find(tenantId, sureCountMin, lastScans)
         if (doubted === null) break
         doubted.isWanted = true
         if (clock.monotonicMs() >= endMs || !(await this.#tryPage(doubted, PAGE_COUNT))) break
       }
-      all.push(this.#find(entityId, SAMPLE_COUNT, lastScans).rows.map((row) => describe(row, clock.nowMs())))
-      if (all.length % ENTITIES_PER_TURN === 0) await delay(clock, 0)
+      all.push(this.#find(tenantId, SAMPLE_COUNT, lastScans).rows.map((row) => describe(row, clock.nowMs())))
+      if (all.length % TENANTS_PER_TURN === 0) await delay(clock, 0)
     }
     return all
   }
@@ -172,9 +172,9 @@ export class LongestCollections {
       if (change.type === 'write') {
         if (change.space === 'value' || source === cacheSource) this.#onWrite(change)
       } else if (change.type === 'entity-restored') {
-        this.#dropEntity(change.entityId)
-        if (change.replacedId !== null) this.#dropEntity(change.replacedId)
-      } else if (change.type === 'key-deleted' && change.isWholeEntity) this.#dropEntity(change.entityId)
+        this.#dropTenant(change.tenantId)
+        if (change.replacedId !== null) this.#dropTenant(change.replacedId)
+      } else if (change.type === 'key-deleted' && change.isWholeTenant) this.#dropTenant(change.tenantId)
     }
   }
 
@@ -189,14 +189,14 @@ export class LongestCollections {
     }
   }
 
-  #onWrite({ collection, entityId, expiresAtMs, key, replacedRevision, space }: WriteChange): void {
+  #onWrite({ collection, tenantId, expiresAtMs, key, replacedRevision, space }: WriteChange): void {
     const isNew = replacedRevision === 0
     const length =
       collection !== undefined && isQueueType(collection.type)
         ? { type: collection.type, members: collection.memberCount, expiresAtMs }
         : null
     if (length === null && isNew) return
-    const tracked = length === null ? this.#tracked[space].get(entityId) : this.#track(entityId, space)
+    const tracked = length === null ? this.#tracked[space].get(tenantId) : this.#track(tenantId, space)
     if (tracked === undefined) return
     const { page, ranking } = tracked
     if (length === null && page === null && !ranking.mayHave(key)) return
@@ -208,10 +208,10 @@ export class LongestCollections {
   }
 
   /** `doubted` has to be scanned before more than `sureCount` rows are certain. `lastScans` limits how often that happens. */
-  #find(entityId: EntityId, limit: number, lastScans: Map<Tracked, number>) {
+  #find(tenantId: TenantId, limit: number, lastScans: Map<Tracked, number>) {
     const { clock } = this.#deps
     this.#forgetReplaced()
-    const both = SPACES.map((space) => this.#track(entityId, space))
+    const both = SPACES.map((space) => this.#track(tenantId, space))
     const nowMs = clock.nowMs()
     const sorted = both
       .flatMap(({ ranking, space }) => ranking.at(nowMs).map((ranked) => ({ ranked, space })))
@@ -239,12 +239,12 @@ export class LongestCollections {
   #readPage(tracked: Tracked, countMax: number): Promise<void> {
     if (tracked.page !== null) return tracked.page.done
     const { clock, reader } = this.#deps
-    const { entityId, ranking, space } = tracked
+    const { tenantId, ranking, space } = tracked
     if (tracked.scan === null) ranking.beginScan()
     const scan = (tracked.scan ??= { after: null, recordCount: 0 })
     const written = new Set<string>()
     const read = async (): Promise<void> => {
-      const { heads, next, recordCount } = await reader.queueHeads({ space, entityId, after: scan.after, countMax })
+      const { heads, next, recordCount } = await reader.queueHeads({ space, tenantId, after: scan.after, countMax })
       if (!this.#isTracked(tracked)) return
       const [beforeBytes, nowMs] = [ranking.sizeBytes, clock.nowMs()]
       for (const head of heads) {
@@ -279,12 +279,12 @@ export class LongestCollections {
     }
   }
 
-  /** Reads large entities that use collections before anyone asks. */
+  /** Reads large tenants that use collections before anyone asks. */
   #scanInBackground(): Promise<unknown> | undefined {
     const isDue = (one: Tracked): boolean => {
       if (!this.#isTracked(one)) return false
       if (one.isWanted || one.scanCount > 0) return one.isWanted
-      const { diskBytes, memoryBytes } = this.#deps.reader.usage(one.entityId)
+      const { diskBytes, memoryBytes } = this.#deps.reader.usage(one.tenantId)
       return (one.space === 'value' ? diskBytes : memoryBytes) >= BACKGROUND_BYTES_MIN
     }
     this.#tickCount += 1
@@ -296,13 +296,13 @@ export class LongestCollections {
     return this.#tryPage(next, BACKGROUND_PAGE_COUNT).then((isRead) => isRead && this.#backlog.push(next))
   }
 
-  #track(entityId: EntityId, space: Space): Tracked {
-    const known = this.#tracked[space].get(entityId)
+  #track(tenantId: TenantId, space: Space): Tracked {
+    const known = this.#tracked[space].get(tenantId)
     if (known !== undefined) return known
     const ranking = new LengthRanking(this.#sinceMs[space])
     const unscanned = { isWanted: false, scanCount: 0, recordCount: 0, scan: null, page: null }
-    const tracked = { entityId, space, ranking, usedMs: Number.MIN_SAFE_INTEGER, ...unscanned }
-    this.#tracked[space].set(entityId, tracked)
+    const tracked = { tenantId, space, ranking, usedMs: Number.MIN_SAFE_INTEGER, ...unscanned }
+    this.#tracked[space].set(tenantId, tracked)
     this.#sizeBytes += RANKING_BYTES
     return tracked
   }
@@ -327,15 +327,15 @@ export class LongestCollections {
   }
 
   #isTracked(one: Tracked): boolean {
-    return this.#tracked[one.space].get(one.entityId) === one
+    return this.#tracked[one.space].get(one.tenantId) === one
   }
 
-  #dropEntity(entityId: EntityId): void {
-    for (const one of SPACES.flatMap((space) => this.#tracked[space].get(entityId) ?? [])) this.#drop(one)
+  #dropTenant(tenantId: TenantId): void {
+    for (const one of SPACES.flatMap((space) => this.#tracked[space].get(tenantId) ?? [])) this.#drop(one)
   }
 
-  #drop({ entityId, ranking, space }: Tracked): void {
-    this.#tracked[space].delete(entityId)
+  #drop({ tenantId, ranking, space }: Tracked): void {
+    this.#tracked[space].delete(tenantId)
     this.#sizeBytes -= RANKING_BYTES + ranking.sizeBytes
   }
 }

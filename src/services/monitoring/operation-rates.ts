@@ -1,11 +1,11 @@
-// Operations per second of the whole cluster, by kind and by entity. Each node counts its own requests, and the node that is
+// Operations per second of the whole cluster, by kind and by tenant. Each node counts its own requests, and the node that is
 // queried adds up the counts of all members that respond in time. Events are applied on every node, so their counts are not added up.
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import type { OperationRates } from '../../contract/insight-routes.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import type { ServiceResponseTo } from '../../peers/service-messages.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { RATE_ENTRIES_MAX } from '../admission/rates/accounts.ts'
 
 /** How long a node waits for the operation rates of other nodes. */
@@ -20,11 +20,11 @@ type OperationsReport = ServiceResponseTo<'operations'>
 /** The load on the whole cluster. */
 export interface ClusterLoad {
   readonly operations: OperationRates
-  /** Requests per second from each node's busiest entities. */
-  readonly entities: ReadonlyMap<EntityId, number>
+  /** Requests per second from each node's busiest tenants. */
+  readonly entities: ReadonlyMap<TenantId, number>
 }
 
-/** How many entities each node reports. */
+/** How many tenants each node reports. */
 const BUSIEST_MAX = 50
 const SLOT_MS = 100
 const SLOTS = 10
@@ -69,7 +69,7 @@ export class OperationsService {
   readonly #clock: Clock
   readonly #channel: PeerChannel
   readonly #counts = new SlidingCounts()
-  readonly traffic: EntityTraffic
+  readonly traffic: TenantTraffic
   /** Addresses that did not respond to the last request. They are still asked, but not waited for until they respond again. */
   #silent = new Set<string>()
   /** Number of published events applied on this node since it started. */
@@ -78,7 +78,7 @@ export class OperationsService {
   constructor(deps: { readonly clock: Clock; readonly channel: PeerChannel }) {
     this.#clock = deps.clock
     this.#channel = deps.channel
-    this.traffic = new EntityTraffic(deps.clock)
+    this.traffic = new TenantTraffic(deps.clock)
     this.#channel.respond('operations', () => this.#own())
   }
 
@@ -103,11 +103,11 @@ export class OperationsService {
     const rates = OPERATION_KINDS.map((kind, at) => {
       return [kind, reports.reduce((sum, one) => sum + (one.rates[at] ?? 0), kind === 'events' ? applied : 0)]
     })
-    const entities = new Map<EntityId, number>()
-    for (const { entityId, perSecond } of reports.flatMap((one) => one.entities)) {
-      entities.set(entityId, (entities.get(entityId) ?? 0) + perSecond)
+    const tenants = new Map<TenantId, number>()
+    for (const { tenantId, perSecond } of reports.flatMap((one) => one.entities)) {
+      tenants.set(tenantId, (tenants.get(tenantId) ?? 0) + perSecond)
     }
-    return { operations: Object.fromEntries(rates) as OperationRates, entities }
+    return { operations: Object.fromEntries(rates) as OperationRates, entities: tenants }
   }
 
   async rates(): Promise<OperationRates> {
@@ -119,7 +119,7 @@ export class OperationsService {
     return {
       type: 'operations',
       rates: OPERATION_KINDS.map((_kind, at) => this.#counts.perSecond(at, nowMs)),
-      entities: this.traffic.busiest(BUSIEST_MAX).map(({ entityId, perSecond }) => ({ entityId, perSecond })),
+      entities: this.traffic.busiest(BUSIEST_MAX).map(({ tenantId, perSecond }) => ({ tenantId, perSecond })),
     }
   }
 
@@ -158,29 +158,29 @@ interface Traffic {
   weighedMs: number
 }
 
-interface EntityLoad {
-  readonly entityId: EntityId
+interface TenantLoad {
+  readonly tenantId: TenantId
   readonly perSecond: number
-  /** Since this node started or last dropped the entity. Includes rejected requests. */
+  /** Since this node started or last dropped the tenant. Includes rejected requests. */
   readonly requests: number
-  /** Rejected because of the entity's rate limit. */
+  /** Rejected because of the tenant's rate limit. */
   readonly rejected: number
 }
 
 /**
- * Counts the requests that this node received from each entity, so that operators can see who causes the load. Entities that have not sent
+ * Counts the requests that this node received from each tenant, so that operators can see who causes the load. Tenants that have not sent
  * requests recently are dropped once there are too many.
  */
-export class EntityTraffic {
+export class TenantTraffic {
   readonly #clock: Clock
-  readonly #entities = new RecentMap<EntityId, Traffic>(RATE_ENTRIES_MAX)
+  readonly #tenants = new RecentMap<TenantId, Traffic>(RATE_ENTRIES_MAX)
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  count(entityId: EntityId, nowMs = this.#clock.monotonicMs()): void {
-    const known = this.#entities.get(entityId)
+  count(tenantId: TenantId, nowMs = this.#clock.monotonicMs()): void {
+    const known = this.#tenants.get(tenantId)
     const traffic = known ?? { requests: 0, rejected: 0, weight: 0, weighedMs: nowMs }
     traffic.requests += 1
     if (nowMs - traffic.weighedMs >= WEIGHING_STEP_MS) {
@@ -188,21 +188,21 @@ export class EntityTraffic {
       traffic.weighedMs = nowMs
     }
     traffic.weight += 1
-    if (known === undefined) this.#entities.set(entityId, traffic)
+    if (known === undefined) this.#tenants.set(tenantId, traffic)
   }
 
   /** Must be called after count() for the same request. */
-  countRejected(entityId: EntityId): void {
-    const traffic = this.#entities.get(entityId)
+  countRejected(tenantId: TenantId): void {
+    const traffic = this.#tenants.get(tenantId)
     if (traffic !== undefined) traffic.rejected += 1
   }
 
-  /** The entities with the most requests per second, in descending order. */
-  busiest(countMax: number): EntityLoad[] {
+  /** The tenants with the most requests per second, in descending order. */
+  busiest(countMax: number): TenantLoad[] {
     const nowMs = this.#clock.monotonicMs()
-    const loads = [...this.#entities.entries()].map(([entityId, traffic]): EntityLoad => {
+    const loads = [...this.#tenants.entries()].map(([tenantId, traffic]): TenantLoad => {
       const perSecond = (weightOf(traffic, nowMs) * Math.LN2 * 1_000) / HALF_LIFE_MS
-      return { entityId, perSecond, requests: traffic.requests, rejected: traffic.rejected }
+      return { tenantId, perSecond, requests: traffic.requests, rejected: traffic.rejected }
     })
     return loads.toSorted((one, other) => other.perSecond - one.perSecond).slice(0, countMax)
   }

@@ -12,9 +12,9 @@ import { CURES } from './health.ts'
 import type { NodeReports } from './node-reports.ts'
 import type { ClusterLoad, OperationsService } from './operation-rates.ts'
 import { silentNodes } from './silent-nodes.ts'
-import type { EntityUse, UsageTotalsService } from './usage-totals.ts'
+import type { TenantUse, UsageTotalsService } from './usage-totals.ts'
 
-/** Less busy entities are listed by size. */
+/** Less busy tenants are listed by size. */
 const BUSY_PER_SECOND_MIN = 0.5
 
 interface OverviewDeps extends Parts<'replicator' | 'shares'> {
@@ -124,27 +124,27 @@ function protectionProblems(report: NodeProblems | undefined): NodeProblems[] {
   ]
 }
 
-/** The entities with the most work come first, because one that floods the cluster may store hardly anything, and send few requests. */
+/** The tenants with the most work come first, because one that floods the cluster may store hardly anything, and send few requests. */
 function busiestFirst(
   usage: UsageTotalsService,
   { entities }: ClusterLoad,
   work: readonly WorkReport[],
-  largest: readonly EntityUse[],
+  largest: readonly TenantUse[],
 ): Overview['entities']['top'] {
   const sumOf = (name: 'perSecond' | 'waitingCount', reports: readonly WorkReport[] = []): number =>
     reports.reduce((sum, report) => sum + report[name], 0)
-  const byEntity = Map.groupBy(work, ({ entityId }) => entityId)
+  const byTenant = Map.groupBy(work, ({ tenantId }) => tenantId)
   const total = Math.max(
     BUSY_PER_SECOND_MIN,
     sumOf(
       'perSecond',
-      work.filter(({ entityId }) => usage.of(entityId) !== undefined),
+      work.filter(({ tenantId }) => usage.of(tenantId) !== undefined),
     ),
   )
-  const busy = [...new Set([...byEntity.keys(), ...entities.keys()])]
-    .flatMap((entityId) => {
-      const [use, reports] = [usage.of(entityId), byEntity.get(entityId)]
-      const [requests, units] = [entities.get(entityId) ?? 0, sumOf('perSecond', reports)]
+  const busy = [...new Set([...byTenant.keys(), ...entities.keys()])]
+    .flatMap((tenantId) => {
+      const [use, reports] = [usage.of(tenantId), byTenant.get(tenantId)]
+      const [requests, units] = [entities.get(tenantId) ?? 0, sumOf('perSecond', reports)]
       const requestsPerSecond = requests < BUSY_PER_SECOND_MIN ? 0 : requests
       if (use === undefined || Math.max(requestsPerSecond, units) < BUSY_PER_SECOND_MIN) return []
       return {

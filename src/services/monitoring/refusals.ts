@@ -1,11 +1,11 @@
 // Says which limit has refused or disconnected a tenant, and how to raise it: to the client, and in the metrics, the log and the problems of
 // the node.
 import { shellQuoted } from '../../base/shell-quoted.ts'
-import { LIMIT_ROUTES } from '../../contract/entity-routes.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
-import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
-import type { EntityRecord } from '../../state/tables/entity-table.ts'
+import { LIMIT_ROUTES } from '../../contract/tenant-routes.ts'
+import { DECLARED_KEY_NAME } from '../../state/tables/tenant-table.ts'
+import type { TenantRecord } from '../../state/tables/tenant-table.ts'
 import { mayUse } from '../access/grants.ts'
 import type { Owner } from '../admission/memory/byte-budget.ts'
 import type { Parts } from '../parts.ts'
@@ -80,27 +80,27 @@ export class Refusals {
 
   /** `text`, followed by the limit, its size and how to raise it. Only `text` if no limit is the cause. */
   explained(text: string, caller: Caller | null, cause: Cause): string {
-    const entity = this.#entityOf(caller)
-    const limit = this.#limitFor(cause, entity)
+    const tenant = this.#tenantOf(caller)
+    const limit = this.#limitFor(cause, tenant)
     if (limit === undefined) return text
     const start = text.replace(/\.$/, '')
     const words = wordsFor(limit)
     if (!mayKnow(caller, limit)) return `${start}. The ${limit.name} ${words.ofLimit}.`
-    const who = entity === undefined ? 'A client' : `Tenant ${JSON.stringify(entity.name)}`
-    const size = this.#sizeOf(limit, cause, entity)
+    const who = tenant === undefined ? 'A client' : `Tenant ${JSON.stringify(tenant.name)}`
+    const size = this.#sizeOf(limit, cause, tenant)
     const what = `${limit.name} (${size})`
     const sentence = limit.isOfCluster ? `The ${what} ${words.ofLimit}` : `${who} ${words.ofTenant} the ${what}`
-    return `${start}. ${sentence}. ${this.#adviceFor(limit, entity)}`
+    return `${start}. ${sentence}. ${this.#adviceFor(limit, tenant)}`
   }
 
   /** Returns false, and does nothing, for an error that is not a refusal. */
   note(owner: Owner, cause: Cause, route: string, requestId?: string): boolean {
-    const entity = this.#entityOf(owner)
-    const limit = this.#limitFor(cause, entity)
+    const tenant = this.#tenantOf(owner)
+    const limit = this.#limitFor(cause, tenant)
     const reason = limit?.reason ?? (typeof cause === 'string' ? undefined : otherReasonOf(cause))
     if (reason === undefined) return false
     const { clock, log } = this.#deps
-    const [name, nowMs] = [entity?.name ?? (owner === null ? NO_TENANT : OTHER_TENANTS), clock.nowMs()]
+    const [name, nowMs] = [tenant?.name ?? (owner === null ? NO_TENANT : OTHER_TENANTS), clock.nowMs()]
     const one = this.#count(name, reason, nowMs)
     const shown = one.limits.get(limit?.name) ?? { sinceMs: nowMs, lastMs: 0, loggedMs: -Infinity, problem: null }
     one.limits.set(limit?.name, shown)
@@ -108,10 +108,10 @@ export class Refusals {
     if (nowMs - shown.loggedMs < LOG_INTERVAL_MS) return true
     shown.loggedMs = nowMs
     const { isProblem = limit !== undefined, runbook = 'InsiTenantRefused', text }: About = REASONS[reason]
-    const size = limit && this.#sizeOf(limit, cause, entity)
+    const size = limit && this.#sizeOf(limit, cause, tenant)
     const because =
       limit === undefined ? text : `${limit.isOfCluster ? 'of' : wordsFor(limit).ofRequests} the ${limit.name}`
-    const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, entity)
+    const hint = limit === undefined ? CURES[runbook] : this.#adviceFor(limit, tenant)
     const problem = `requests of ${one.tenant} were refused, because ${because}${size === undefined ? '' : ` (${size})`}`
     // Anyone can send a bad request, and a limit from which clients recover only matters if they reach it again.
     const isHarmless =
@@ -145,27 +145,27 @@ export class Refusals {
   readonly #isCurrent = ({ lastMs }: { readonly lastMs: number }): boolean =>
     this.#deps.clock.nowMs() - lastMs < SHOWN_MS
 
-  #entityOf(owner: Owner): EntityRecord | undefined {
-    return owner === null ? undefined : this.#deps.reader.entity(owner.entityId)
+  #tenantOf(owner: Owner): TenantRecord | undefined {
+    return owner === null ? undefined : this.#deps.reader.tenant(owner.tenantId)
   }
 
-  #limitFor(cause: Cause, entity: EntityRecord | undefined): Limit | undefined {
+  #limitFor(cause: Cause, tenant: TenantRecord | undefined): Limit | undefined {
     const limit: Limit | undefined =
-      typeof cause === 'string' ? LIMITS[cause] : limitOf(cause, entity?.limits ?? UNLIMITED)
+      typeof cause === 'string' ? LIMITS[cause] : limitOf(cause, tenant?.limits ?? UNLIMITED)
     return limit?.budget !== undefined && this.#deps.memory[limit.budget].hasShrunk ? LIMITS.nodeMemory : limit
   }
 
-  #sizeOf(limit: Limit, cause: Cause, entity: EntityRecord | undefined): string {
+  #sizeOf(limit: Limit, cause: Cause, tenant: TenantRecord | undefined): string {
     if (typeof cause !== 'string') {
       const rate = cause.code === 'RATE_LIMITED' ? cause.details?.['limit'] : undefined
       if (rate !== undefined) return `${rate} a second`
       const [, amount, unit = ''] = STATED_SIZE.exec(cause.text) ?? []
       if (amount !== undefined) return unit === ' bytes' ? bytes(Number(amount)) : amount + unit
     }
-    return limit.size({ ...this.#deps, quotas: entity?.limits ?? UNLIMITED })
+    return limit.size({ ...this.#deps, quotas: tenant?.limits ?? UNLIMITED })
   }
 
-  #adviceFor({ remedy }: Limit, entity: EntityRecord | undefined): string {
+  #adviceFor({ remedy }: Limit, tenant: TenantRecord | undefined): string {
     const { config, isInKubernetes = false, reader } = this.#deps
     const inFile = (option: string): string => `To raise it, set \`${option}\` in cluster.yaml.`
     const inChart = (value: string): string => `To raise it, set the chart value \`${value}\`.`
@@ -181,10 +181,10 @@ export class Refusals {
         : 'To raise it, give the node more memory and a larger heap (`--max-old-space-size`).'
     }
     if ('option' in remedy) return isInKubernetes ? inChart(`config.${remedy.option}`) : inFile(remedy.option)
-    if (entity === undefined || reader.key(entity.keyUuid)?.name !== DECLARED_KEY_NAME)
+    if (tenant === undefined || reader.key(tenant.keyUuid)?.name !== DECLARED_KEY_NAME)
       return `To raise it, run \`insic --root tenant set-limits KEY ${remedy.flag}\`.`
     // The nodes or the reconciler would undo a command.
-    const { name } = entity
+    const { name } = tenant
     const option = `${name}.limits.${remedy.quota}`
     const declared = config.entities.find((one) => one.name === name)
     if (Object.values(declared?.limits ?? {}).some((value) => value !== undefined))

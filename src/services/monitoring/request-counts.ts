@@ -26,7 +26,7 @@ const RULES = new Map(ROUTES.map((route) => [route, { operation: operationKindOf
 export function createRequestCounts(parts: RequestCountsParts) {
   const { audit, clock, load, operations, slowCommands, slowRequests } = parts
   return {
-    entityTraffic: operations.traffic,
+    tenantTraffic: operations.traffic,
 
     /** Counts requests for the operation rates. `arrivedMs` is monotonic. */
     countOperation(route: Route, arrivedMs: number): void {
@@ -48,7 +48,7 @@ export function createRequestCounts(parts: RequestCountsParts) {
       const isOfData = kind === 'reads' || kind === 'writes'
       if (isOfData) slowRequests.note(slow.isRoute ? slow.fullName : slow.fullName.toUpperCase(), request)
       const isListed = !slow.isRoute || (isOfData && !slow.isUnlisted)
-      if (isListed && caller) slowCommands.add(caller.entityId, { ...slow, durationMs, timeMs: clock.nowMs() }, count)
+      if (isListed && caller) slowCommands.add(caller.tenantId, { ...slow, durationMs, timeMs: clock.nowMs() }, count)
     },
   }
 }

@@ -5,7 +5,7 @@ import type { RequestTrace } from '../../base/request-trace.ts'
 import { LOAD_KEPT_MS, LOAD_STEP_MS } from '../../contract/limits.ts'
 import { slownessOf } from '../../contract/node-routes.ts'
 import type { Load, SlowRequest } from '../../contract/node-routes.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { Caller } from '../requests/caller.ts'
 import type { NotedCommand } from './slow-commands.ts'
@@ -123,12 +123,12 @@ export interface DoneRequest extends Pick<SlowRequest, 'status' | 'error' | 'req
 /** Has enough detail to see why a request was slow, but no values or tokens. */
 export class SlowRequests {
   readonly #clock: Clock
-  readonly #reader: Pick<StateReader, 'entity'>
+  readonly #reader: Pick<StateReader, 'tenant'>
   #slowest: readonly SlowRequest[] = []
   /** When old requests were last removed, in monotonic time. */
   #checkedMs = 0
 
-  constructor(deps: { readonly clock: Clock; readonly reader: Pick<StateReader, 'entity'> }) {
+  constructor(deps: { readonly clock: Clock; readonly reader: Pick<StateReader, 'tenant'> }) {
     this.#clock = deps.clock
     this.#reader = deps.reader
   }
@@ -168,8 +168,8 @@ export class SlowRequests {
 
   #nameOf(caller: Caller | null): string | null {
     if (caller === null) return null
-    const isRoot = caller.kind === 'root' && caller.entityId === ROOT_ENTITY_ID
-    return isRoot ? caller.kind : (this.#reader.entity(caller.entityId)?.name ?? null)
+    const isRoot = caller.kind === 'root' && caller.tenantId === ROOT_TENANT_ID
+    return isRoot ? caller.kind : (this.#reader.tenant(caller.tenantId)?.name ?? null)
   }
 }
 

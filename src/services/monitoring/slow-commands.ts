@@ -1,7 +1,7 @@
 // The latest slow Redis commands and HTTP requests of each tenant on this node. Values are never kept.
 import { RecentMap } from '../../base/recent-map.ts'
 import { SLOW_COMMANDS_MAX } from '../../contract/limits.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { Database } from '../../state/database-keys.ts'
 import { shortKeyFields, shortText } from './shortened-names.ts'
 import { causesFirst, groupOf, isCause, merged } from './slow-groups.ts'
@@ -51,36 +51,36 @@ interface Noted {
 const NOTHING: Noted = { commands: [], groups: [] }
 
 export class SlowCommands {
-  readonly #tenants = new RecentMap<EntityId, Noted>(
+  readonly #tenants = new RecentMap<TenantId, Noted>(
     NODE_COMMANDS_MAX,
     (_, one) => one.commands.length + one.groups.length,
   )
 
   /** `count` includes the similar commands that ran with it. */
-  add(entityId: EntityId, command: Omit<NotedCommand, 'id'>, count = 1): void {
-    const { commands, groups } = this.#notedOf(entityId)
+  add(tenantId: TenantId, command: Omit<NotedCommand, 'id'>, count = 1): void {
+    const { commands, groups } = this.#notedOf(tenantId)
     const noted = { ...command, clientName: shortText(command.clientName), id: (commands[0]?.id ?? -1) + 1 }
-    this.#tenants.set(entityId, {
+    this.#tenants.set(tenantId, {
       commands: [noted, ...withRoom(commands)],
       groups: withGroup(groups, groupOf(noted, count)),
     })
   }
 
   /** The newest first. */
-  of(entityId: EntityId): Noted['commands'] {
-    return this.#notedOf(entityId).commands
+  of(tenantId: TenantId): Noted['commands'] {
+    return this.#notedOf(tenantId).commands
   }
 
-  groupsOf(entityId: EntityId): Noted['groups'] {
-    return this.#notedOf(entityId).groups
+  groupsOf(tenantId: TenantId): Noted['groups'] {
+    return this.#notedOf(tenantId).groups
   }
 
-  reset(entityId: EntityId): void {
-    this.#tenants.delete(entityId)
+  reset(tenantId: TenantId): void {
+    this.#tenants.delete(tenantId)
   }
 
-  #notedOf(entityId: EntityId): Noted {
-    return this.#tenants.get(entityId) ?? NOTHING
+  #notedOf(tenantId: TenantId): Noted {
+    return this.#tenants.get(tenantId) ?? NOTHING
   }
 }
 

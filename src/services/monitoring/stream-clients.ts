@@ -1,5 +1,5 @@
 // The subscribers, watches and live views that are connected to this node over HTTP.
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 
 export interface StreamClient {
   /** The name of its route. */
@@ -14,21 +14,21 @@ export interface StreamClient {
 
 export class StreamClients {
   /** With their IDs. */
-  readonly #tenants = new Map<EntityId, Map<StreamClient, number>>()
+  readonly #tenants = new Map<TenantId, Map<StreamClient, number>>()
   #lastId = 0
 
-  add(entityId: EntityId, client: StreamClient): void {
-    const own = this.#tenants.get(entityId) ?? new Map<StreamClient, number>()
-    this.#tenants.set(entityId, own.set(client, (this.#lastId += 1)))
+  add(tenantId: TenantId, client: StreamClient): void {
+    const own = this.#tenants.get(tenantId) ?? new Map<StreamClient, number>()
+    this.#tenants.set(tenantId, own.set(client, (this.#lastId += 1)))
   }
 
-  delete(entityId: EntityId, client: StreamClient): void {
-    const own = this.#tenants.get(entityId)
-    if (own?.delete(client) === true && own.size === 0) this.#tenants.delete(entityId)
+  delete(tenantId: TenantId, client: StreamClient): void {
+    const own = this.#tenants.get(tenantId)
+    if (own?.delete(client) === true && own.size === 0) this.#tenants.delete(tenantId)
   }
 
   /** The oldest first. */
-  of(entityId: EntityId): (readonly [client: StreamClient, id: number])[] {
-    return [...(this.#tenants.get(entityId) ?? [])]
+  of(tenantId: TenantId): (readonly [client: StreamClient, id: number])[] {
+    return [...(this.#tenants.get(tenantId) ?? [])]
   }
 }

@@ -1,4 +1,4 @@
-// The longest lists, sorted sets and streams of an entity in one space, and how they have grown. Writes keep it current. It forgets the
+// The longest lists, sorted sets and streams of a tenant in one space, and how they have grown. Writes keep it current. It forgets the
 // shorter ones and only remembers how long they can be, so it knows when a scan has to find them again.
 import type { QueueHead } from '../../state/record-lists.ts'
 

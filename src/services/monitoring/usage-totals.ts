@@ -1,14 +1,14 @@
-// Total usage of all entities, the entities that use the most, and those that are close to a limit. The entities are read in small steps,
+// Total usage of all tenants, the tenants that use the most, and those that are close to a limit. The tenants are read in small steps,
 // so that other work is not blocked. The result is cached for a few seconds.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
-import type { EntityRecord, EntityUsage, StateReader } from '../../state/state-reader.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
+import type { StateReader, TenantRecord, TenantUsage } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
 
-/** Usage statistics: entities read per turn of the event loop, how long the result is cached, and what counts as close to a limit. */
-const USAGE_SAMPLE_ENTITIES_PER_TURN = 500
+/** Usage statistics: tenants read per turn of the event loop, how long the result is cached, and what counts as close to a limit. */
+const USAGE_SAMPLE_TENANTS_PER_TURN = 500
 const USAGE_SAMPLE_KEPT_MS = 5_000
 const NEAR_QUOTA_RATIO = 0.9
 /** For each resource. */
@@ -17,7 +17,7 @@ const NEAR_QUOTA_NAMES_MAX = 20
 const RESOURCES = ['disk', 'memory', 'events', 'subscribers'] as const
 type Resource = (typeof RESOURCES)[number]
 
-export interface EntityUse extends Pick<EntityRecord, 'entityId' | 'keyUuid' | 'name'>, Omit<EntityUsage, 'evictions'> {
+export interface TenantUse extends Pick<TenantRecord, 'tenantId' | 'keyUuid' | 'name'>, Omit<TenantUsage, 'evictions'> {
   /** Ratio of usage to limit. Null for unlimited resources. */
   readonly ratios: Readonly<Record<Resource, number | null>>
 }
@@ -25,7 +25,7 @@ export interface EntityUse extends Pick<EntityRecord, 'entityId' | 'keyUuid' | '
 export class UsageTotalsService {
   readonly #clock: Clock
   readonly #reader: StateReader
-  /** How many entities are listed individually. */
+  /** How many tenants are listed individually. */
   readonly topCountMax: number
   #sample: { readonly takenMs: number; readonly totals: Promise<UsageTotals> } | null = null
 
@@ -47,21 +47,21 @@ export class UsageTotalsService {
     return totals
   }
 
-  /** The current usage of an entity. Undefined if it does not exist, or is root. */
-  of(entityId: EntityId): EntityUse | undefined {
-    const entity = entityId === ROOT_ENTITY_ID ? undefined : this.#reader.entity(entityId)
-    return entity === undefined ? undefined : useOf(entity, this.#reader.usage(entityId, this.#clock.nowMs()))
+  /** The current usage of a tenant. Undefined if it does not exist, or is root. */
+  of(tenantId: TenantId): TenantUse | undefined {
+    const tenant = tenantId === ROOT_TENANT_ID ? undefined : this.#reader.tenant(tenantId)
+    return tenant === undefined ? undefined : useOf(tenant, this.#reader.usage(tenantId, this.#clock.nowMs()))
   }
 
   async #take(): Promise<UsageTotals> {
     const totals = new UsageTotals()
     const nowMs = this.#clock.nowMs()
-    totals.addUsage(this.#reader.usage(ROOT_ENTITY_ID, nowMs))
-    // If entities are created or deleted in the meantime, the pages can shift, and an entity may be counted twice or not at all.
-    for (let offset = 0; ; offset += USAGE_SAMPLE_ENTITIES_PER_TURN) {
-      const page = this.#reader.listEntities(offset, USAGE_SAMPLE_ENTITIES_PER_TURN)
-      for (const entity of page) totals.add(entity, this.#reader.usage(entity.entityId, nowMs), this.topCountMax)
-      if (page.length < USAGE_SAMPLE_ENTITIES_PER_TURN) return totals
+    totals.addUsage(this.#reader.usage(ROOT_TENANT_ID, nowMs))
+    // If tenants are created or deleted in the meantime, the pages can shift, and a tenant may be counted twice or not at all.
+    for (let offset = 0; ; offset += USAGE_SAMPLE_TENANTS_PER_TURN) {
+      const page = this.#reader.listTenants(offset, USAGE_SAMPLE_TENANTS_PER_TURN)
+      for (const tenant of page) totals.add(tenant, this.#reader.usage(tenant.tenantId, nowMs), this.topCountMax)
+      if (page.length < USAGE_SAMPLE_TENANTS_PER_TURN) return totals
       await delay(this.#clock, 0)
     }
   }
@@ -73,7 +73,7 @@ class UsageTotals {
   /** Includes root. */
   readonly sums = zeros()
   evictions = 0
-  /** The highest ratio of any entity. 0 if no entity has a limit. */
+  /** The highest ratio of any tenant. 0 if no tenant has a limit. */
   readonly ratioMax = zeros()
   readonly nearQuotaCount = zeros()
   /** The names that are closest to a limit, in descending order. */
@@ -83,20 +83,20 @@ class UsageTotals {
     events: [],
     subscribers: [],
   }
-  /** The entities that use the most bytes, in descending order. Never includes root. */
-  readonly top: EntityUse[] = []
+  /** The tenants that use the most bytes, in descending order. Never includes root. */
+  readonly top: TenantUse[] = []
 
-  add(entity: EntityRecord, usage: EntityUsage, topCountMax: number): void {
-    if (entity.status === 'active') this.activeCount += 1
-    else if (entity.status === 'deleting') this.deletingCount += 1
+  add(tenant: TenantRecord, usage: TenantUsage, topCountMax: number): void {
+    if (tenant.status === 'active') this.activeCount += 1
+    else if (tenant.status === 'deleting') this.deletingCount += 1
     this.addUsage(usage)
-    const use = useOf(entity, usage)
+    const use = useOf(tenant, usage)
     for (const resource of RESOURCES) {
       const ratio = use.ratios[resource] ?? 0
       this.ratioMax[resource] = Math.max(this.ratioMax[resource], ratio)
       if (ratio < NEAR_QUOTA_RATIO) continue
       this.nearQuotaCount[resource] += 1
-      // Several entities can have the same name.
+      // Several tenants can have the same name.
       const named = new Map(this.nearQuota[resource])
       named.set(use.name, Math.max(ratio, named.get(use.name) ?? 0))
       this.nearQuota[resource] = [...named].toSorted((one, other) => other[1] - one[1]).slice(0, NEAR_QUOTA_NAMES_MAX)
@@ -104,7 +104,7 @@ class UsageTotals {
     this.#keepIfTop(use, topCountMax)
   }
 
-  addUsage({ diskBytes, events, evictions, memoryBytes, subscribers }: EntityUsage): void {
+  addUsage({ diskBytes, events, evictions, memoryBytes, subscribers }: TenantUsage): void {
     this.sums.disk += diskBytes
     this.sums.memory += memoryBytes
     this.sums.events += events
@@ -112,30 +112,30 @@ class UsageTotals {
     this.evictions += evictions
   }
 
-  /** Total of all entities that are not in `top`, including root. */
-  others(): Pick<EntityUse, 'diskBytes' | 'memoryBytes' | 'events' | 'subscribers'> {
+  /** Total of all tenants that are not in `top`, including root. */
+  others(): Pick<TenantUse, 'diskBytes' | 'memoryBytes' | 'events' | 'subscribers'> {
     const { sums, top } = this
     return {
-      diskBytes: top.reduce((left, entity) => left - entity.diskBytes, sums.disk),
-      memoryBytes: top.reduce((left, entity) => left - entity.memoryBytes, sums.memory),
-      events: top.reduce((left, entity) => left - entity.events, sums.events),
-      subscribers: top.reduce((left, entity) => left - entity.subscribers, sums.subscribers),
+      diskBytes: top.reduce((left, tenant) => left - tenant.diskBytes, sums.disk),
+      memoryBytes: top.reduce((left, tenant) => left - tenant.memoryBytes, sums.memory),
+      events: top.reduce((left, tenant) => left - tenant.events, sums.events),
+      subscribers: top.reduce((left, tenant) => left - tenant.subscribers, sums.subscribers),
     }
   }
 
-  /** Inserts the entity in sorted order if it is one of the largest. Most entities are not, and need only one comparison. */
-  #keepIfTop(entity: EntityUse, countMax: number): void {
+  /** Inserts the tenant in sorted order if it is one of the largest. Most tenants are not, and need only one comparison. */
+  #keepIfTop(tenant: TenantUse, countMax: number): void {
     const { top } = this
     const last = top[countMax - 1]
-    if (countMax === 0 || (last !== undefined && !isAhead(entity, last))) return
+    if (countMax === 0 || (last !== undefined && !isAhead(tenant, last))) return
     let at = top.length
-    for (let before = top[at - 1]; before !== undefined && isAhead(entity, before); before = top[at - 1]) at -= 1
-    top.splice(at, 0, entity)
+    for (let before = top[at - 1]; before !== undefined && isAhead(tenant, before); before = top[at - 1]) at -= 1
+    top.splice(at, 0, tenant)
     if (top.length > countMax) top.pop()
   }
 }
 
-function useOf({ entityId, keyUuid, limits, name }: EntityRecord, usage: EntityUsage): EntityUse {
+function useOf({ tenantId, keyUuid, limits, name }: TenantRecord, usage: TenantUsage): TenantUse {
   const { diskBytes, memoryBytes, events, subscribers } = usage
   const ratios = {
     disk: ratioOf(diskBytes, limits.diskBytes),
@@ -143,10 +143,10 @@ function useOf({ entityId, keyUuid, limits, name }: EntityRecord, usage: EntityU
     events: ratioOf(events, limits.eventsPerDay),
     subscribers: ratioOf(subscribers, limits.subscribers),
   }
-  return { entityId, keyUuid, name, diskBytes, memoryBytes, events, subscribers, ratios }
+  return { tenantId, keyUuid, name, diskBytes, memoryBytes, events, subscribers, ratios }
 }
 
-function isAhead(one: EntityUse, other: EntityUse): boolean {
+function isAhead(one: TenantUse, other: TenantUse): boolean {
   const difference = one.diskBytes + one.memoryBytes - other.diskBytes - other.memoryBytes
   return difference > 0 || (difference === 0 && one.events > other.events)
 }

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Grant, Role } from '../../contract/grant.ts'
 import { ACCOUNT_PREFIX } from '../../contract/service-accounts.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
 import type { Requester } from './idempotency.ts'
 
@@ -16,9 +16,9 @@ export interface Yielding {
 /** A ServiceAccount of Kubernetes. See access/service-accounts.ts. */
 export interface Account {
   readonly name: string
-  /** The name of a declared entity. */
+  /** The name of a declared tenant. */
   readonly tenant: string
-  /** Tell that entity from a later one with its name. */
+  /** Tell that tenant from a later one with its name. */
   readonly tenantIds: readonly string[] | null
   readonly grants: readonly Grant[]
   /** It has been removed or has lost a permission. Its clients have to sign in again. */
@@ -29,11 +29,11 @@ export const LINK_REFUSED = 'A link only opens its file. Use an API key or a tok
 
 export interface Caller extends Requester {
   readonly kind: 'root' | KeyKind
-  /** The entity whose data and limits the request uses. */
-  readonly entityId: EntityId
-  /** The entity's own key, even if another one was used. For root, the configured root prefix. */
+  /** The tenant whose data and limits the request uses. */
+  readonly tenantId: TenantId
+  /** The tenant's own key, even if another one was used. For root, the configured root prefix. */
   readonly keyUuid: string
-  /** The key that was sent with the request, or that signed the token. For a ServiceAccount, the entity's own key. */
+  /** The key that was sent with the request, or that signed the token. For a ServiceAccount, the tenant's own key. */
   readonly presentedKeyUuid: string
   /** Name of the isolated namespace. For root, the configured root prefix. */
   readonly scope: string

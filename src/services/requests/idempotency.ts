@@ -4,8 +4,8 @@ import { hash } from 'node:crypto'
 import { bytesToUuid } from '../../base/random.ts'
 import type { Random } from '../../base/random.ts'
 import { FINGERPRINT_BYTES, IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { AuditedCommand, DirectCommand, EntityId, OnceCommand } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { AuditedCommand, DirectCommand, OnceCommand, TenantId } from '../../state/commands/commands.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 import type { AuditTrail } from './audit-note.ts'
 
@@ -14,7 +14,7 @@ const CREATION_TIME_BYTES = 6
 
 /** Who sends a request, and what identifies it. */
 export interface Requester {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   /** Absent if the request has no idempotency key. */
   readonly idempotency?: Idempotency
   /** Present if the audit log records what the request changes. */
@@ -29,25 +29,25 @@ interface Idempotency {
 }
 
 /** Root without an idempotency key. */
-export const ROOT_REQUESTER: Requester = { entityId: ROOT_ENTITY_ID }
+export const ROOT_REQUESTER: Requester = { tenantId: ROOT_TENANT_ID }
 
 /** Wraps `command` so that it is applied only once if the request has an idempotency key, and recorded if it is audited. */
 export function once(
-  { audit, entityId, idempotency }: Requester,
+  { audit, tenantId, idempotency }: Requester,
   direct: DirectCommand,
 ): DirectCommand | AuditedCommand | OnceCommand {
   const command = audit?.audited(direct) ?? direct
   if (idempotency === undefined || isReadOnly(direct)) return command
   const { fingerprint, key: idempotencyKey } = idempotency
-  return { type: 'once', timeMs: command.timeMs, entityId, idempotencyKey, fingerprint, command }
+  return { type: 'once', timeMs: command.timeMs, tenantId, idempotencyKey, fingerprint, command }
 }
 
 /**
  * Whether an earlier request with the same idempotency key has been applied. If so, any command returns that request's result. Skip checks
  * of the current state, because what the request deleted, for example, no longer exists. Call this after a read barrier.
  */
-export function isRepeated({ entityId, idempotency }: Requester, reader: StateReader): boolean {
-  return idempotency !== undefined && reader.hasResult(entityId, idempotency.key)
+export function isRepeated({ tenantId, idempotency }: Requester, reader: StateReader): boolean {
+  return idempotency !== undefined && reader.hasResult(tenantId, idempotency.key)
 }
 
 /** The requester for one step of a request with several commands. Each is applied only once. The first uses the request's own key. */
@@ -68,9 +68,9 @@ export function requiringSame<Of extends Requester>(requester: Of, content: Uint
 }
 
 /** A UUID for something that the request creates. Repeating the request gives the same UUID, and therefore the same response. */
-export function newUuid({ entityId, idempotency }: Requester, purpose: string, random: Random): string {
+export function newUuid({ tenantId, idempotency }: Requester, purpose: string, random: Random): string {
   if (idempotency === undefined) return random.uuid()
-  const bytes = digestOf(idempotency.key, `${purpose} of ${entityId}`).subarray(0, 16)
+  const bytes = digestOf(idempotency.key, `${purpose} of ${tenantId}`).subarray(0, 16)
   // Version 8: the other bits can have any meaning.
   bytes[6] = 0x80 | ((bytes[6] ?? 0) & 0x0f)
   bytes[8] = 0x80 | ((bytes[8] ?? 0) & 0x3f)

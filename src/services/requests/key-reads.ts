@@ -1,8 +1,8 @@
 // Counts the reads of single keys on this node, whichever protocol or kind of request they arrive in.
 import { RecentMap } from '../../base/recent-map.ts'
-import type { EntityId, Space } from '../../state/commands/commands.ts'
+import type { Space, TenantId } from '../../state/commands/commands.ts'
 
-const ENTITIES_MAX = 20_000
+const TENANTS_MAX = 20_000
 
 const noReads = () => ({ hit: 0, miss: 0 })
 
@@ -13,40 +13,40 @@ export const emptyTally = (): ReadTally => ({ value: noReads(), cache: noReads()
 
 export class KeyReads {
   readonly totals = emptyTally()
-  readonly #cached = new RecentMap<EntityId, ReturnType<typeof noReads>>(ENTITIES_MAX)
-  readonly #inJobs = new RecentMap<EntityId, ReturnType<typeof noReads>>(ENTITIES_MAX)
+  readonly #cached = new RecentMap<TenantId, ReturnType<typeof noReads>>(TENANTS_MAX)
+  readonly #inJobs = new RecentMap<TenantId, ReturnType<typeof noReads>>(TENANTS_MAX)
 
-  count(entityId: EntityId, space: Space, isHit: boolean, readCount = 1): void {
+  count(tenantId: TenantId, space: Space, isHit: boolean, readCount = 1): void {
     if (readCount === 0) return
     const result = isHit ? 'hit' : 'miss'
     this.totals[space][result] += readCount
-    if (space === 'cache') this.ofCache(entityId)[result] += readCount
+    if (space === 'cache') this.ofCache(tenantId)[result] += readCount
   }
 
-  add(entityId: EntityId, { cache, value }: ReadTally): void {
+  add(tenantId: TenantId, { cache, value }: ReadTally): void {
     this.totals.value.hit += value.hit
     this.totals.value.miss += value.miss
-    this.count(entityId, 'cache', true, cache.hit)
-    this.count(entityId, 'cache', false, cache.miss)
+    this.count(tenantId, 'cache', true, cache.hit)
+    this.count(tenantId, 'cache', false, cache.miss)
   }
 
   /** Like add(), for the executor. The connections that have sent the jobs do not learn of their reads. */
-  addOfJobs(entityId: EntityId, tally: ReadTally): void {
-    this.add(entityId, tally)
-    const { hit, miss } = this.ofJobs(entityId)
+  addOfJobs(tenantId: TenantId, tally: ReadTally): void {
+    this.add(tenantId, tally)
+    const { hit, miss } = this.ofJobs(tenantId)
     const { cache, value } = tally
-    this.#inJobs.set(entityId, { hit: hit + value.hit + cache.hit, miss: miss + value.miss + cache.miss })
+    this.#inJobs.set(tenantId, { hit: hit + value.hit + cache.hit, miss: miss + value.miss + cache.miss })
   }
 
-  ofJobs(entityId: EntityId): ReturnType<typeof noReads> {
-    return this.#inJobs.get(entityId) ?? noReads()
+  ofJobs(tenantId: TenantId): ReturnType<typeof noReads> {
+    return this.#inJobs.get(tenantId) ?? noReads()
   }
 
-  /** Starts again at 0 if too many other entities have read since. */
-  ofCache(entityId: EntityId): ReturnType<typeof noReads> {
-    const known = this.#cached.get(entityId)
+  /** Starts again at 0 if too many other tenants have read since. */
+  ofCache(tenantId: TenantId): ReturnType<typeof noReads> {
+    const known = this.#cached.get(tenantId)
     const reads = known ?? noReads()
-    if (known === undefined) this.#cached.set(entityId, reads)
+    if (known === undefined) this.#cached.set(tenantId, reads)
     return reads
   }
 }

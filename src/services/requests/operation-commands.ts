@@ -46,11 +46,11 @@ export function createCommandOf(
   clock: Clock,
   { evict, retainMs, retainSizeBytes, standardTtlMs }: OperationOptions,
 ): TranslateOperation {
-  return ({ entityId }, operation) => {
+  return ({ tenantId }, operation) => {
     const timeMs = clock.nowMs()
     if (operation.op === 'publish') {
       const { data, topic } = operation
-      return { type: 'event.publish', timeMs, entityId, topic, data, retainMs, retainSizeBytes }
+      return { type: 'event.publish', timeMs, tenantId, topic, data, retainMs, retainSizeBytes }
     }
     const { key, space } = operation
     // The most frequent operation is built without spreading, which takes ten times as long.
@@ -59,11 +59,11 @@ export function createCommandOf(
       const ttlMs = operation.ttlMs ?? standardTtlMs[space]
       const command: OperationCommand =
         space === 'cache' && evict
-          ? { type: 'kv.set', timeMs, space, entityId, key, evict, value, ttlMs }
-          : { type: 'kv.set', timeMs, space, entityId, key, value, ttlMs }
+          ? { type: 'kv.set', timeMs, space, tenantId, key, evict, value, ttlMs }
+          : { type: 'kv.set', timeMs, space, tenantId, key, value, ttlMs }
       return operation.op === 'set' ? Object.assign(command, { isStrict: true }) : command
     }
-    const target = { timeMs, space, entityId, key }
+    const target = { timeMs, space, tenantId, key }
     const writeTarget = space === 'cache' && evict ? { ...target, evict } : target
     switch (operation.op) {
       case 'get':
@@ -84,7 +84,7 @@ export function createCommandOf(
           type: 'kv.put',
           timeMs,
           space,
-          entityId,
+          tenantId,
           key,
           value,
           expiresAtMs,

@@ -97,9 +97,9 @@ export class Proposer {
   async #waitForLock(command: Command, sinceMs: number): Promise<void> {
     const { clock, locks } = this.#deps
     const [direct, { cache, state }] = [directOf(command), machinesUsedBy(command)]
-    if (!('entityId' in direct) || clock.monotonicMs() - sinceMs > LARGE_COMMAND_WAIT_MS_MAX) throw new HalfApplied()
+    if (!('tenantId' in direct) || clock.monotonicMs() - sinceMs > LARGE_COMMAND_WAIT_MS_MAX) throw new HalfApplied()
     await delay(clock, LOCKED_PAUSE_MS)
-    await locks.untilFree(direct.entityId, cache && state ? ['value', 'cache'] : [cache ? 'cache' : 'value'])
+    await locks.untilFree(direct.tenantId, cache && state ? ['value', 'cache'] : [cache ? 'cache' : 'value'])
   }
 
   /** For the commits of the executor, whose clients must not be refused. */
@@ -127,8 +127,8 @@ export class Proposer {
     // The first step of a deletion is enough.
     const isNoted = audited === undefined || !result.ok || (result.removedCount ?? 0) === 0 || audited.continues !== 0
     if (isNoted) return result
-    const { entityId, note, timeMs } = audited
-    await replicator.propose(encodeCommand({ type: 'audit.note', timeMs, entityId, note })).catch(() => {
+    const { tenantId, note, timeMs } = audited
+    await replicator.propose(encodeCommand({ type: 'audit.note', timeMs, tenantId, note })).catch(() => {
       // The entries are gone, so no other error would be true.
       throw insiError('OUTCOME_UNKNOWN')
     })
@@ -172,13 +172,13 @@ export class Proposer {
   }
 }
 
-/** Converts a rejection to an error. If the entity does not exist, it must have been deleted since the caller was authenticated. */
+/** Converts a rejection to an error. If the tenant does not exist, it must have been deleted since the caller was authenticated. */
 export function rejectionError(code: RejectionCode, details?: Readonly<Record<string, number>>): Error {
   if (code === 'ENTITY_NOT_FOUND') return insiError('AUTHENTICATION_FAILED', KEY_DELETED)
   return insiError(code, undefined, details)
 }
 
-/** The same for a command about the entity of an API key that an administrator has named. */
+/** The same for a command about the tenant of an API key that an administrator has named. */
 export function rejectionErrorForTarget(code: RejectionCode, details?: Readonly<Record<string, number>>): Error {
   return code === 'ENTITY_NOT_FOUND' ? insiError('API_KEY_NOT_FOUND') : rejectionError(code, details)
 }

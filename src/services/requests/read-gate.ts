@@ -19,7 +19,7 @@ import { Turns } from './turns.ts'
 /** Message if the key was deleted while its request was in progress. */
 export const KEY_DELETED = 'Unauthorized: the API key was deleted.'
 
-/** For each entity. Their answers share the connection to the leader with the log. */
+/** For each tenant. Their answers share the connection to the leader with the log. */
 const FORWARDED_READS_MAX = 16
 /** How many more can wait for their turn, and for how long. */
 const FORWARDED_WAITING_MAX = 15_000
@@ -89,14 +89,14 @@ export class ReadGate {
       else {
         const isForwarded = mayUseLease && cacheGroup.isBehind
         const entries = isForwarded
-          ? await this.#forward(caller, () => this.#forwarded.entries(caller.entityId, keys))
+          ? await this.#forward(caller, () => this.#forwarded.entries(caller.tenantId, keys))
           : null
         if (entries !== null) return work(entries)
         await this.enter(caller, consistency, spaces, keys)
         if (isOnlyValues) series.current = reader.storeOf('value')
       }
-      const isLocked = keys !== undefined && locks.isLocked(caller.entityId, spaces, consistency === 'local')
-      const pause = isLocked ? locks.untilFree(caller.entityId, spaces) : this.#pace.pause(caller.entityId)
+      const isLocked = keys !== undefined && locks.isLocked(caller.tenantId, spaces, consistency === 'local')
+      const pause = isLocked ? locks.untilFree(caller.tenantId, spaces) : this.#pace.pause(caller.tenantId)
       if (pause !== undefined) {
         if (isLocked) series.current = undefined
         await pause
@@ -112,9 +112,9 @@ export class ReadGate {
     }
   }
 
-  #fetchingOf({ entityId }: Caller, spaces: readonly Space[], keys: readonly Uint8Array[]): Fetching {
+  #fetchingOf({ tenantId }: Caller, spaces: readonly Space[], keys: readonly Uint8Array[]): Fetching {
     const places = spaces.flatMap((space) => keys.map((key) => ({ space, key })))
-    return new Fetching(this.#deps.reader, entityId, places)
+    return new Fetching(this.#deps.reader, tenantId, places)
   }
 
   /** Like enter(), and then calls `work`, which reads ranges of keys. */
@@ -131,7 +131,7 @@ export class ReadGate {
     }
     await enter()
     try {
-      if (!this.#deps.locks.isLocked(caller.entityId, [space], consistency === 'local')) return await work(reader)
+      if (!this.#deps.locks.isLocked(caller.tenantId, [space], consistency === 'local')) return await work(reader)
     } catch (error) {
       if (!(error instanceof HalfApplied)) throw error
     }
@@ -148,9 +148,9 @@ export class ReadGate {
     const { locks, reader } = this.#deps
     for (;;) {
       await this.enter(caller, consistency, [space])
-      if (!locks.isLocked(caller.entityId, [space], consistency === 'local'))
-        return reader.freeze(space, caller.entityId)
-      await locks.untilFree(caller.entityId, [space])
+      if (!locks.isLocked(caller.tenantId, [space], consistency === 'local'))
+        return reader.freeze(space, caller.tenantId)
+      await locks.untilFree(caller.tenantId, [space])
     }
   }
 
@@ -158,23 +158,23 @@ export class ReadGate {
   #forward<Result>(caller: Caller, ask: () => Promise<Result>): Promise<Result> {
     const { clock } = this.#deps
     const endMs = clock.monotonicMs() + FORWARDED_WAIT_MS_MAX
-    return this.#forwardings.run(caller.entityId, async () => {
+    return this.#forwardings.run(caller.tenantId, async () => {
       if (clock.monotonicMs() > endMs) throw insiError('READ_TIMEOUT')
       const result = await ask()
-      // Afterward, because the entity may have been deleted or restored before the primary read its entries.
+      // Afterward, because the tenant may have been deleted or restored before the primary read its entries.
       await this.enter(caller, 'linearizable')
       return result
     })
   }
 
-  count({ entityId }: Caller, sizeBytes: number): void {
-    this.#pace.count(entityId, sizeBytes)
+  count({ tenantId }: Caller, sizeBytes: number): void {
+    this.#pace.count(tenantId, sizeBytes)
   }
 
   /**
    * With `linearizable`, resolves when the state contains every write acknowledged before the call. With `local`, resolves immediately,
    * unless the node is replacing damaged data and its state may be incomplete. Rejects with NO_LEADER or READ_TIMEOUT, and with
-   * AUTHENTICATION_FAILED or ENTITY_RESTORED if the caller's key or the data of its entity has disappeared in the meantime.
+   * AUTHENTICATION_FAILED or ENTITY_RESTORED if the caller's key or the data of its tenant has disappeared in the meantime.
    */
   async enter(
     caller: Caller,
@@ -189,7 +189,7 @@ export class ReadGate {
     const usesCache = spaces.includes('cache')
     // The leader's copy of the cache also proves that there is no later leader.
     if (!usesCache || spaces.length > 1 || !cacheGroup.isLeading) await replicator.readBarrier()
-    if (usesCache && !(await cacheGroup.readBarrier({ entityId: caller.entityId, keys })))
+    if (usesCache && !(await cacheGroup.readBarrier({ tenantId: caller.tenantId, keys })))
       await replicator.readBarrier()
     trace?.enter('read')
     // The key was looked up before the barrier. On a follower, its deletion may have been applied during the barrier.
@@ -201,10 +201,10 @@ export class ReadGate {
     const { reader } = this.#deps
     if (caller.kind === 'root') return
     const key = reader.usableKey(caller.presentedKeyUuid)
-    if (key === undefined || reader.entity(key.entityId)?.status !== 'active') {
+    if (key === undefined || reader.tenant(key.tenantId)?.status !== 'active') {
       throw insiError('AUTHENTICATION_FAILED', KEY_DELETED)
     }
-    if (key.entityId !== caller.entityId) throw insiError('ENTITY_RESTORED')
+    if (key.tenantId !== caller.tenantId) throw insiError('ENTITY_RESTORED')
   }
 
   /** Answering all reads of a turn together wakes their clients less often, which costs about half as much. */
@@ -220,8 +220,8 @@ export class ReadGate {
     }))
   }
 
-  #isCurrent({ entityId }: Caller, keys: readonly Uint8Array[]): boolean {
+  #isCurrent({ tenantId }: Caller, keys: readonly Uint8Array[]): boolean {
     const { cacheGroup, replicator } = this.#deps
-    return !replicator.isRepairing && cacheGroup.isCurrent(entityId, keys)
+    return !replicator.isRepairing && cacheGroup.isCurrent(tenantId, keys)
   }
 }

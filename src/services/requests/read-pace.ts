@@ -1,7 +1,7 @@
-// Limits how much each entity reads in one turn of the event loop. Thousands of reads can wait for the same barrier, and would otherwise all
+// Limits how much each tenant reads in one turn of the event loop. Thousands of reads can wait for the same barrier, and would otherwise all
 // have their results in memory before the first response is sent and counted.
 import { Fifo } from '../../base/fifo.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 
 const BYTES_PER_TURN_MAX = 4 * 1024 * 1024
 /** Reads that ask again in one turn. */
@@ -16,35 +16,35 @@ interface Line {
 
 export class ReadPace {
   readonly #schedule: (callback: () => void) => void
-  /** Only contains entities that have read something in this turn, or are waiting. */
-  readonly #lines = new Map<EntityId, Line>()
+  /** Only contains tenants that have read something in this turn, or are waiting. */
+  readonly #lines = new Map<TenantId, Line>()
 
   /** `schedule` calls its callback in a later turn. */
   constructor(schedule: (callback: () => void) => void) {
     this.#schedule = schedule
   }
 
-  /** Undefined if the entity may read now. Otherwise, resolves in a later turn, when it can ask again. */
-  pause(entityId: EntityId): Promise<void> | undefined {
-    const line = this.#lines.get(entityId)
+  /** Undefined if the tenant may read now. Otherwise, resolves in a later turn, when it can ask again. */
+  pause(tenantId: TenantId): Promise<void> | undefined {
+    const line = this.#lines.get(tenantId)
     if (line === undefined || line.readBytes < BYTES_PER_TURN_MAX) return undefined
     return new Promise((resolve) => line.waiting.push(resolve))
   }
 
-  count(entityId: EntityId, sizeBytes: number): void {
+  count(tenantId: TenantId, sizeBytes: number): void {
     if (sizeBytes <= SMALL_BYTES_MAX) return
-    const line = this.#lines.get(entityId)
-    if (line === undefined) this.#beginTurn(entityId, { readBytes: sizeBytes, waiting: new Fifo() })
+    const line = this.#lines.get(tenantId)
+    if (line === undefined) this.#beginTurn(tenantId, { readBytes: sizeBytes, waiting: new Fifo() })
     else line.readBytes += sizeBytes
   }
 
-  #beginTurn(entityId: EntityId, line: Line): void {
-    this.#lines.set(entityId, line)
+  #beginTurn(tenantId: TenantId, line: Line): void {
+    this.#lines.set(tenantId, line)
     this.#schedule(() => {
       line.readBytes = 0
       for (let count = 0; count < WOKEN_COUNT_MAX && line.waiting.length > 0; count += 1) line.waiting.shift()?.()
-      if (line.waiting.length > 0) this.#beginTurn(entityId, line)
-      else this.#lines.delete(entityId)
+      if (line.waiting.length > 0) this.#beginTurn(tenantId, line)
+      else this.#lines.delete(tenantId)
     })
   }
 }

@@ -8,13 +8,13 @@ import type { Caller } from './caller.ts'
 
 /** Why a stream of the caller must not start, or null if it may. Its API key may have been deleted since it was authenticated. */
 export function refusalOfStream(reader: StateReader, caller: Caller): StreamEnd | null {
-  const { account, entityId, kind, presentedKeyUuid } = caller
+  const { account, tenantId, kind, presentedKeyUuid } = caller
   if (kind === 'root') return null
   if (account?.hasEnded === true) return STREAM_ENDS.accountRemoved
   const key = reader.usableKey(presentedKeyUuid)
   if (key === undefined) return STREAM_ENDS.keyDeleted
-  // A restore gives the entity a new ID, and its keys then refer to that ID.
-  return key.entityId === entityId ? null : STREAM_ENDS.restored
+  // A restore gives the tenant a new ID, and its keys then refer to that ID.
+  return key.tenantId === tenantId ? null : STREAM_ENDS.restored
 }
 
 /** Whether the caller's key was deleted or has expired since the caller was authenticated. */

@@ -1,8 +1,8 @@
-// Lets each entity do a limited amount of work at a time. The rest is queued.
+// Lets each tenant do a limited amount of work at a time. The rest is queued.
 import { assert } from '../../base/assert.ts'
 import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 
 interface TurnQueue {
   /** Total weight of the running work. */
@@ -14,15 +14,15 @@ interface TurnLimits<Key> {
   readonly runningMax: number
   readonly waitingMax: number
   /** Called when work arrives. The result says whether it has waited too long since. Default: never. */
-  readonly deadlineOf?: (entityId: Key) => () => boolean
+  readonly deadlineOf?: (tenantId: Key) => () => boolean
 }
 
 const tooManyWaiting = (): Error =>
   new LimitError('waitingRequests', 'OVERLOADED', 'Too many large requests are in progress. Nothing was changed')
 
-export class Turns<Key = EntityId> {
+export class Turns<Key = TenantId> {
   readonly #limits: TurnLimits<Key>
-  /** Only contains entities that have work. */
+  /** Only contains tenants that have work. */
   readonly #queues = new Map<Key, TurnQueue>()
 
   constructor(limits: TurnLimits<Key>) {
@@ -33,12 +33,12 @@ export class Turns<Key = EntityId> {
    * Runs `work` when it is its caller's turn. Work heavier than the limit runs alone. Rejects with OVERLOADED if too many are waiting, or
    * if its turn comes too late. In both cases, `work` does not run.
    */
-  async run<Result>(entityId: Key, work: () => Promise<Result>, requestedWeight = 1): Promise<Result> {
+  async run<Result>(tenantId: Key, work: () => Promise<Result>, requestedWeight = 1): Promise<Result> {
     const { deadlineOf, waitingMax } = this.#limits
     const weight = Math.max(1, requestedWeight)
-    const isLate = deadlineOf?.(entityId)
-    const queue = this.#queues.get(entityId) ?? { running: 0, waiting: new Fifo() }
-    this.#queues.set(entityId, queue)
+    const isLate = deadlineOf?.(tenantId)
+    const queue = this.#queues.get(tenantId) ?? { running: 0, waiting: new Fifo() }
+    this.#queues.set(tenantId, queue)
     if (queue.waiting.length === 0 && this.#fits(queue, weight)) queue.running += weight
     else if (queue.waiting.length >= waitingMax) throw tooManyWaiting()
     else await new Promise<void>((begin) => queue.waiting.push({ weight, begin }))
@@ -48,13 +48,13 @@ export class Turns<Key = EntityId> {
     } finally {
       queue.running -= weight
       assert(queue.running >= 0, 'only work that has begun can end')
-      this.#beginNext(entityId, queue)
+      this.#beginNext(tenantId, queue)
     }
   }
 
   /** Whether work would begin at once. */
-  isFree(entityId: Key): boolean {
-    const queue = this.#queues.get(entityId)
+  isFree(tenantId: Key): boolean {
+    const queue = this.#queues.get(tenantId)
     return queue === undefined || (queue.waiting.length === 0 && this.#fits(queue, 1))
   }
 
@@ -62,7 +62,7 @@ export class Turns<Key = EntityId> {
     return running === 0 || running + weight <= this.#limits.runningMax
   }
 
-  #beginNext(entityId: Key, queue: TurnQueue): void {
+  #beginNext(tenantId: Key, queue: TurnQueue): void {
     for (
       let next = queue.waiting.first;
       next !== undefined && this.#fits(queue, next.weight);
@@ -72,6 +72,6 @@ export class Turns<Key = EntityId> {
       queue.running += next.weight
       next.begin()
     }
-    if (queue.running === 0) this.#queues.delete(entityId)
+    if (queue.running === 0) this.#queues.delete(tenantId)
   }
 }

@@ -1,12 +1,12 @@
 // What an admin's requests for tenants do. The admin sees the API key of a new tenant, so it is never a declared one.
 import { HintedError } from '../../base/errors.ts'
 import type { Config } from '../../config/config.ts'
-import type { ENTITY_ENSURE } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { OutputOf } from '../../contract/route.ts'
+import type { TENANT_ENSURE } from '../../contract/tenant-routes.ts'
 import { planOf } from '../../state/apply/declarations.ts'
-import type { EntityLimits } from '../../state/commands/commands.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
+import type { TenantLimits } from '../../state/commands/commands.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
 import type { ApiKeyParts } from '../access/api-key-parts.ts'
 import { keyIdOf } from '../access/tokens.ts'
 import { isRepeated, once, stepOf } from '../requests/idempotency.ts'
@@ -15,23 +15,23 @@ import { finalKeyUuid } from './creation.ts'
 import type { Creators } from './creators.ts'
 import { declarationOf } from './declarations.ts'
 import type { Declarations, EnsureRequest } from './declarations.ts'
-import type { EntityService } from './entities.ts'
+import type { TenantService } from './tenants.ts'
 
 interface AdminTenantsDeps extends ApiKeyParts {
   readonly creators: Creators
   readonly declarations: Declarations
-  readonly entities: EntityService
+  readonly tenants: TenantService
 }
 
 const OTHER_NAME = 'Choose another name.'
 
 export function createAdminTenants(deps: AdminTenantsDeps, configured: Config['entities']) {
-  const { authenticator, clock, creators, declarations, entities, proposer, reader, replicator } = deps
+  const { authenticator, clock, creators, declarations, tenants, proposer, reader, replicator } = deps
 
   /** Call this after a read barrier. */
-  async function create(name: string, admin: Requester, limits?: Partial<EntityLimits>): Promise<string> {
+  async function create(name: string, admin: Requester, limits?: Partial<TenantLimits>): Promise<string> {
     if (!isRepeated(admin, reader)) {
-      if (reader.entitiesNamed(name).length > 0)
+      if (reader.tenantsNamed(name).length > 0)
         throw new HintedError(
           'PERMISSION_DENIED',
           'A tenant has this name. Only root can create a second one',
@@ -40,11 +40,11 @@ export function createAdminTenants(deps: AdminTenantsDeps, configured: Config['e
       if (configured.some((one) => one.name === name))
         throw new HintedError('PERMISSION_DENIED', 'The configuration of the nodes declares this tenant', OTHER_NAME)
     }
-    return entities.create(name, admin, limits)
+    return tenants.create(name, admin, limits)
   }
 
-  const oldestNamed = (name: string): EntityRecord | undefined =>
-    reader.entitiesNamed(name).toSorted((a, b) => a.createdAtMs - b.createdAtMs || a.entityId - b.entityId)[0]
+  const oldestNamed = (name: string): TenantRecord | undefined =>
+    reader.tenantsNamed(name).toSorted((a, b) => a.createdAtMs - b.createdAtMs || a.tenantId - b.tenantId)[0]
 
   /** Undefined if another request has created a tenant with this name a moment earlier. */
   async function createOnlyOne(wanted: EnsureRequest, admin: Requester) {
@@ -53,18 +53,18 @@ export function createAdminTenants(deps: AdminTenantsDeps, configured: Config['e
     await replicator.readBarrier().catch(() => {
       throw insiError('OUTCOME_UNKNOWN')
     })
-    const { entity } = authenticator.resolveIfKnown(key) ?? {}
-    if (entity === undefined) return undefined
+    const { tenant } = authenticator.resolveIfKnown(key) ?? {}
+    if (tenant === undefined) return undefined
     // The key of an earlier attempt may be in use.
-    if (wasCreated || oldestNamed(wanted.name)?.entityId === entity.entityId) return { key, id: entity.keyUuid }
-    await entities.delete(key, stepOf(admin, 'duplicate'))
+    if (wasCreated || oldestNamed(wanted.name)?.tenantId === tenant.tenantId) return { key, id: tenant.keyUuid }
+    await tenants.delete(key, stepOf(admin, 'duplicate'))
     return undefined
   }
 
-  async function existing(wanted: EnsureRequest): Promise<EntityRecord> {
+  async function existing(wanted: EnsureRequest): Promise<TenantRecord> {
     await creators.catchUp()
     const plan = planOf(reader, declarationOf(wanted))
-    if ('entity' in plan) return plan.entity
+    if ('tenant' in plan) return plan.tenant
     const oldest = oldestNamed(wanted.name)
     if (oldest === undefined) throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
     if (creators.adminOf(oldest) !== undefined) return oldest
@@ -81,7 +81,7 @@ export function createAdminTenants(deps: AdminTenantsDeps, configured: Config['e
       return create(name, admin)
     },
 
-    async ensure(wanted: EnsureRequest, admin: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+    async ensure(wanted: EnsureRequest, admin: Requester): Promise<OutputOf<typeof TENANT_ENSURE>> {
       const { id, limits: _limits, name, ...others } = wanted
       if (id !== null || Object.values(others).some((one) => one !== undefined))
         throw insiError(
@@ -95,11 +95,11 @@ export function createAdminTenants(deps: AdminTenantsDeps, configured: Config['e
       const isNew = !wasUpdated && (isRepeated(admin, reader) || oldestNamed(name) === undefined)
       const created = isNew ? await createOnlyOne(wanted, admin) : undefined
       if (created !== undefined) return { name, ...created, outcome: 'created' }
-      const { entityId, limits: before, ...found } = await existing(wanted)
+      const { tenantId, limits: before, ...found } = await existing(wanted)
       const keyUuid = finalKeyUuid(found.keyUuid)
       const { limits } = declarationOf(wanted)
-      const differs = wasUpdated || Object.entries(limits).some(([one, to]) => before[one as keyof EntityLimits] !== to)
-      if (differs) await proposer.apply(once(updating, { type: 'limits.set', timeMs: clock.nowMs(), entityId, limits }))
+      const differs = wasUpdated || Object.entries(limits).some(([one, to]) => before[one as keyof TenantLimits] !== to)
+      if (differs) await proposer.apply(once(updating, { type: 'limits.set', timeMs: clock.nowMs(), tenantId, limits }))
       return {
         name,
         key: keyIdOf({ kind: 'entity', keyUuid }),

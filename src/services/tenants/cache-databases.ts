@@ -1,7 +1,7 @@
 // Changes which databases of a tenant are caches. Each number has durable keys and cache entries, and Redis clients see only one kind. So a
 // database can only change while they see no key in it.
 import { insiError } from '../../contract/errors.ts'
-import type { CommandOf, EntityId } from '../../state/commands/commands.ts'
+import type { CommandOf, TenantId } from '../../state/commands/commands.ts'
 import { databaseIn, databasesInBits, storedPrefixesOf } from '../../state/database-keys.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { Revocations } from '../access/revocations.ts'
@@ -14,7 +14,7 @@ interface CacheDatabasesDeps extends Parts<'clock' | 'proposer' | 'readGate'> {
 }
 
 export interface CacheChange {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly fromBits: number
   readonly toBits: number
 }
@@ -22,13 +22,13 @@ export interface CacheChange {
 /** The databases with a key that Redis clients would no longer see. */
 async function hiddenBy({ clock, readGate }: CacheDatabasesDeps, change: CacheChange): Promise<Database[]> {
   const hidden = new Set<Database>()
-  const { entityId, fromBits, toBits } = change
+  const { tenantId, fromBits, toBits } = change
   for (const number of databasesInBits(fromBits ^ toBits)) {
     const database = databaseIn(fromBits, number)
     const { space } = database
     for (const prefix of storedPrefixesOf(database, Buffer.alloc(0))) {
-      const keys = await readGate.list(ownerOf(entityId), 'linearizable', space, (lists) =>
-        lists.listKeys({ space, entityId, prefix, offset: 0, limit: 1 }, clock.nowMs()),
+      const keys = await readGate.list(ownerOf(tenantId), 'linearizable', space, (lists) =>
+        lists.listKeys({ space, tenantId, prefix, offset: 0, limit: 1 }, clock.nowMs()),
       )
       if (keys.length > 0) hidden.add(database)
     }
@@ -43,8 +43,8 @@ const insicFor = (isCache: boolean): string => (isCache ? 'insic cache' : 'insic
 const namesOf = (databases: readonly Database[]): string =>
   databases.map(({ number }) => `database ${number}`).join(' and ')
 
-const reversed = ({ entityId, fromBits, toBits }: CacheChange): CacheChange => ({
-  entityId,
+const reversed = ({ tenantId, fromBits, toBits }: CacheChange): CacheChange => ({
+  tenantId,
   fromBits: toBits,
   toBits: fromBits,
 })
@@ -89,7 +89,7 @@ export async function requireNoneHidden(deps: CacheDatabasesDeps, change: CacheC
  */
 export async function confirmChange(deps: CacheDatabasesDeps, change: CacheChange, audit?: AuditTrail): Promise<void> {
   const { clock, proposer, revocations } = deps
-  const { entityId, fromBits, toBits } = change
+  const { tenantId, fromBits, toBits } = change
   await revocations.settle()
   const hidden = await hiddenBy(deps, change).catch(unknownOutcome)
   if (hidden.length === 0) return
@@ -101,7 +101,7 @@ export async function confirmChange(deps: CacheDatabasesDeps, change: CacheChang
       `The setting has changed, but a client wrote to ${namesOf(hidden)} at the same moment, and Redis clients do not see those keys. Get them with \`${exports.join(' && ')}\``,
     )
   }
-  const undo: CommandOf<'settings.set'> = { type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits: fromBits }
+  const undo: CommandOf<'settings.set'> = { type: 'settings.set', timeMs: clock.nowMs(), tenantId, cacheBits: fromBits }
   await proposer.apply(audit?.audited(undo) ?? undo).catch(unknownOutcome)
   await revocations.settle()
   throw notEmpty(hidden, [], toBits)

@@ -1,31 +1,31 @@
-// Creates an entity without cache databases. The command entity.create makes database 1 a cache, so the entity is created with a key that
+// Creates a tenant without cache databases. The command entity.create makes database 1 a cache, so the tenant is created with a key that
 // no token refers to. It gets its real key once it has its settings. If this node fails before that, the leader finishes the creation.
 import { must } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
 import { insiError } from '../../contract/errors.ts'
-import type { CommandOf, EntityId } from '../../state/commands/commands.ts'
+import type { CommandOf, TenantId } from '../../state/commands/commands.ts'
 import type { Parts } from '../parts.ts'
 import { once } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 
-/** Follows the key UUID of an unfinished entity. It is stored, so it must not change. */
+/** Follows the key UUID of an unfinished tenant. It is stored, so it must not change. */
 const UNFINISHED = ' unfinished'
 
 type CreationDeps = Parts<'clock' | 'proposer'>
 
 export const isUnfinished = ({ keyUuid }: { readonly keyUuid: string }): boolean => keyUuid.endsWith(UNFINISHED)
 
-/** The key UUID that an entity has once it is finished. */
+/** The key UUID that a tenant has once it is finished. */
 export const finalKeyUuid = (keyUuid: string): string => keyUuid.replace(UNFINISHED, '')
 
-export async function createEntity(
+export async function createTenant(
   deps: CreationDeps,
   command: CommandOf<'entity.create'>,
   requester: Requester,
 ): Promise<void> {
   const unfinished = { ...command, keyUuid: command.keyUuid + UNFINISHED }
-  const { entityId } = await deps.proposer.apply(once(requester, unfinished))
-  await finishCreation(deps, must(entityId, 'a created entity has an id'), unfinished).catch((error: unknown) => {
+  const { entityId: tenantId } = await deps.proposer.apply(once(requester, unfinished))
+  await finishCreation(deps, must(tenantId, 'a created entity has an id'), unfinished).catch((error: unknown) => {
     throw insiError('OUTCOME_UNKNOWN', messageOf(error))
   })
 }
@@ -33,10 +33,10 @@ export async function createEntity(
 /** Both commands need the unfinished key, so they change nothing if they are repeated or late. */
 export async function finishCreation(
   { clock, proposer }: CreationDeps,
-  entityId: EntityId,
+  tenantId: TenantId,
   { keyUuid, tokenDigest }: { readonly keyUuid: string; readonly tokenDigest: Uint8Array },
 ): Promise<void> {
-  const common = { timeMs: clock.nowMs(), entityId }
+  const common = { timeMs: clock.nowMs(), tenantId }
   const command = { type: 'settings.set', ...common, cacheBits: 0 } as const
   const result = await proposer.submit({ type: 'key.act', timeMs: common.timeMs, keyUuid, command })
   if (!result.ok && result.code === 'ENTITY_NOT_FOUND') return

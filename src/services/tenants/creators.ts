@@ -4,10 +4,10 @@ import { messageOf } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { AuditEntry } from '../../contract/insight-routes.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
-import type { EntityRecord, KeyRecord } from '../../state/state-reader.ts'
-import { DECLARED_KEY_NAME, isChosen } from '../../state/tables/entity-table.ts'
-import { NOTE_MARK, noteAt, noteCommand } from '../access/entity-notes.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
+import type { KeyRecord, TenantRecord } from '../../state/state-reader.ts'
+import { DECLARED_KEY_NAME, isChosen } from '../../state/tables/tenant-table.ts'
+import { NOTE_MARK, noteAt, noteCommand } from '../access/tenant-notes.ts'
 import { parseKeyId } from '../access/tokens.ts'
 import { auditRecordsOf } from '../monitoring/audit.ts'
 import type { CommonParts } from '../parts.ts'
@@ -37,7 +37,7 @@ export class Creators {
   /** The audit log has been read up to this log entry. */
   #lastIndex = 0
   /** The declared tenants that an admin has created. Undefined if they may have changed. */
-  #declaredIds: EntityId[] | undefined
+  #declaredIds: TenantId[] | undefined
   #logged = new Set<string>()
 
   constructor(deps: CommonParts) {
@@ -58,29 +58,29 @@ export class Creators {
   }
 
   /** Undefined if root has created the tenant. */
-  adminOf(entity: EntityRecord): string | undefined {
-    return this.#creationOf(entity)?.admin
+  adminOf(tenant: TenantRecord): string | undefined {
+    return this.#creationOf(tenant)?.admin
   }
 
   /** Undefined unless an admin may still have an API key of the tenant. Only root can end that, because a key can replace itself. */
-  warningOf(entity: EntityRecord): { readonly text: string; readonly cure: string } | undefined {
+  warningOf(tenant: TenantRecord): { readonly text: string; readonly cure: string } | undefined {
     const { clock, reader } = this.#deps
-    const { admin, replaced } = this.#creationOf(entity) ?? {}
+    const { admin, replaced } = this.#creationOf(tenant) ?? {}
     if (admin === undefined) return undefined
     // An old key can create others that end with it.
     const isOld = ({ createdAtMs, expiresAtMs }: KeyRecord): boolean =>
       replaced === undefined || createdAtMs < replaced.atMs || (expiresAtMs || Infinity) <= replaced.untilMs
-    const endsMs = [entity.keyUuid, ...entity.otherKeyUuids]
+    const endsMs = [tenant.keyUuid, ...tenant.otherKeyUuids]
       .flatMap((keyUuid) => reader.key(keyUuid) ?? [])
       .filter((key) => !isChosen(key) && isOld(key))
       .map(({ expiresAtMs }) => expiresAtMs || Infinity)
     const endMs = Math.max(...endsMs)
     if (endMs <= clock.nowMs()) return undefined
     return {
-      text: `The admin ${admin} created the tenant ${entity.name}, and may still have an API key for it`,
+      text: `The admin ${admin} created the tenant ${tenant.name}, and may still have an API key for it`,
       cure:
         endMs === Infinity
-          ? `Replace its generated keys with \`insic --root tenant rotate ${shellQuoted(entity.name)}\`. That also changes its ID, which \`insic --root tenant show ${shellQuoted(entity.name)} --no-keys\` prints as the key UUID.`
+          ? `Replace its generated keys with \`insic --root tenant rotate ${shellQuoted(tenant.name)}\`. That also changes its ID, which \`insic --root tenant show ${shellQuoted(tenant.name)} --no-keys\` prints as the key UUID.`
           : `The old keys stop working at ${new Date(endMs - this.#deps.replicator.timeExcessMs).toISOString()}.`,
     }
   }
@@ -89,12 +89,12 @@ export class Creators {
   async problems(): Promise<NodeProblems['problems']> {
     const { reader } = this.#deps
     await this.catchUp()
-    this.#declaredIds ??= this.#allEntities()
-      .filter((entity) => this.#isDeclared(entity) && this.adminOf(entity) !== undefined)
-      .map(({ entityId }) => entityId)
+    this.#declaredIds ??= this.#allTenants()
+      .filter((tenant) => this.#isDeclared(tenant) && this.adminOf(tenant) !== undefined)
+      .map(({ tenantId }) => tenantId)
     return this.#declaredIds
-      .flatMap((entityId) => reader.entity(entityId) ?? [])
-      .flatMap((entity) => this.warningOf(entity) ?? [])
+      .flatMap((tenantId) => reader.tenant(tenantId) ?? [])
+      .flatMap((tenant) => this.warningOf(tenant) ?? [])
       .slice(0, SHOWN_PROBLEMS_MAX)
       .map((warning) => ({ ...warning, check: 'keys', since: null, runbook: '' }))
   }
@@ -121,7 +121,7 @@ export class Creators {
       const known = this.#creationsAt(createdAtMs)
       if (known.some((one) => one.tenant === tenant)) return
       // A declaration may only have changed a limit.
-      if (action === 'entity.create' || this.#allEntities().some((one) => one.createdAtMs === timeMs))
+      if (action === 'entity.create' || this.#allTenants().some((one) => one.createdAtMs === timeMs))
         this.#unsaved.set(createdAtMs, [...known, { tenant, admin: by.key }])
     } else if (
       by?.kind === 'root' &&
@@ -130,28 +130,27 @@ export class Creators {
       action === 'key.rotate' &&
       parseKeyId(String(details['new_key_id']))?.kind === 'entity'
     ) {
-      const entity = this.#ownerOf(details['new_key_id'])
-      const creation = entity && this.#creationOf(entity)
-      if (entity === undefined || creation === undefined) return
+      const tenant = this.#ownerOf(details['new_key_id'])
+      const creation = tenant && this.#creationOf(tenant)
+      if (tenant === undefined || creation === undefined) return
       const { atMs = timeMs, untilMs = Infinity } = creation.replaced ?? {}
       const replaced = { atMs, untilMs: Math.min(untilMs, timeMs + Number(details['overlap_ms'])) }
       const changed = (one: Creation) => (one.tenant === creation.tenant ? { ...one, replaced } : one)
-      this.#unsaved.set(entity.createdAtMs, this.#creationsAt(entity.createdAtMs).map(changed))
+      this.#unsaved.set(tenant.createdAtMs, this.#creationsAt(tenant.createdAtMs).map(changed))
     }
   }
 
-  #ownerOf(keyId: unknown): EntityRecord | undefined {
+  #ownerOf(keyId: unknown): TenantRecord | undefined {
     const key = this.#deps.reader.key(parseKeyId(String(keyId))?.keyUuid ?? '')
-    return key && this.#deps.reader.entity(key.entityId)
+    return key && this.#deps.reader.tenant(key.tenantId)
   }
 
-  #creationOf(entity: EntityRecord): Creation | undefined {
-    const { createdAtMs, name } = entity
+  #creationOf(record: TenantRecord): Creation | undefined {
+    const { createdAtMs, name } = record
     const all = this.#creationsAt(createdAtMs)
     // Only a declaration can rename a tenant.
     const isRenamed = ({ tenant }: Creation): boolean =>
-      this.#isDeclared(entity) &&
-      !this.#deps.reader.entitiesNamed(tenant).some((one) => one.createdAtMs === createdAtMs)
+      this.#isDeclared(record) && !this.#deps.reader.tenantsNamed(tenant).some((one) => one.createdAtMs === createdAtMs)
     return all.find(({ tenant }) => tenant === name) ?? all.find(isRenamed)
   }
 
@@ -161,11 +160,11 @@ export class Creators {
     )
   }
 
-  #isDeclared({ keyUuid }: EntityRecord): boolean {
+  #isDeclared({ keyUuid }: TenantRecord): boolean {
     return this.#deps.reader.key(keyUuid)?.name === DECLARED_KEY_NAME
   }
 
-  #allEntities(): EntityRecord[] {
-    return this.#deps.reader.listEntities(0, Infinity).filter(({ status }) => status === 'active')
+  #allTenants(): TenantRecord[] {
+    return this.#deps.reader.listTenants(0, Infinity).filter(({ status }) => status === 'active')
   }
 }

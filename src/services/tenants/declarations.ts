@@ -1,23 +1,23 @@
-// Makes sure that an entity exists as it is declared, by a request or by the configuration.
+// Makes sure that a tenant exists as it is declared, by a request or by the configuration.
 import { must } from '../../base/assert.ts'
 import type { InsiError } from '../../base/errors.ts'
 import { chosenKeyFault, isReachable } from '../../config/chosen-key.ts'
 import type { Config } from '../../config/config.ts'
 import { secretWeakness } from '../../config/secret-strength.ts'
-import type { ENTITY_ENSURE, RecordedAccount } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { KEY_UUID } from '../../contract/key-shapes.ts'
 import type { OutputOf } from '../../contract/route.ts'
+import type { RecordedAccount, TENANT_ENSURE } from '../../contract/tenant-routes.ts'
 import { planOf } from '../../state/apply/declarations.ts'
 import type { Declaration, DeclarationPlan } from '../../state/apply/declarations.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
-import type { CommandOf, EntityLimits } from '../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
+import type { CommandOf, TenantLimits } from '../../state/commands/commands.ts'
 import { bitsOfDatabases } from '../../state/database-keys.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
-import { GUESSABLE_KEY_NAME, revocationOf } from '../../state/tables/entity-table.ts'
-import { changeNote, noteOf } from '../access/entity-notes.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
+import { GUESSABLE_KEY_NAME, revocationOf } from '../../state/tables/tenant-table.ts'
 import type { Revocations } from '../access/revocations.ts'
 import { revokingCommands } from '../access/revoking-commands.ts'
+import { changeNote, noteOf } from '../access/tenant-notes.ts'
 import type { TokenSecret } from '../access/token-secret.ts'
 import { parseToken, tokenDigest } from '../access/tokens.ts'
 import type { TokenCodec } from '../access/tokens.ts'
@@ -29,14 +29,14 @@ import type { Creators } from './creators.ts'
 import { recordAccounts } from './recorded-accounts.ts'
 
 /** A declaration as it is written. */
-export interface WantedEntity {
+export interface WantedTenant {
   readonly name: string
-  /** The key UUID of an existing entity. */
+  /** The key UUID of an existing tenant. */
   readonly id: string | null
-  readonly limits: { readonly [Name in keyof EntityLimits]?: number | null | undefined }
+  readonly limits: { readonly [Name in keyof TenantLimits]?: number | null | undefined }
   /** The chosen key. Null revokes it, and undefined leaves it as it is. */
   readonly apiKey: string | null | undefined
-  /** Undefined leaves the setting as it is. A new entity then has none. */
+  /** Undefined leaves the setting as it is. A new tenant then has none. */
   readonly cacheDatabases?: readonly number[] | undefined
   readonly flushProtection?: boolean | undefined
   /** How long the previous chosen key stays valid. */
@@ -44,7 +44,7 @@ export interface WantedEntity {
 }
 
 /** What only a request can declare. Undefined leaves it as it is. */
-export interface EnsureRequest extends WantedEntity {
+export interface EnsureRequest extends WantedTenant {
   readonly revoked?: boolean | undefined
   readonly owner?: string | undefined
   readonly serviceAccounts?: readonly RecordedAccount[] | undefined
@@ -66,7 +66,7 @@ export type Declarations = ReturnType<typeof createDeclarations>
 /** Number of IDs in a message. */
 const SHOWN_IDS_MAX = 5
 
-export function declarationOf(wanted: WantedEntity): Declaration {
+export function declarationOf(wanted: WantedTenant): Declaration {
   const { apiKey, cacheDatabases, flushProtection: isProtected, id, keyOverlapMs: overlapMs, limits, name } = wanted
   const cacheBits = cacheDatabases && bitsOfDatabases(cacheDatabases)
   const chosenDigest = typeof apiKey === 'string' ? tokenDigest(apiKey) : apiKey
@@ -85,7 +85,7 @@ export function declarationOf(wanted: WantedEntity): Declaration {
 export function createDeclarations(deps: DeclarationsDeps, config: Config) {
   const { clock, creators, proposer, random, reader, replicator, revocations, secret } = deps
 
-  function chosenOf(apiKey: WantedEntity['apiKey'], requester: Requester): CommandOf<'entity.declare'>['chosen'] {
+  function chosenOf(apiKey: WantedTenant['apiKey'], requester: Requester): CommandOf<'entity.declare'>['chosen'] {
     if (apiKey === undefined || apiKey === null) return { type: apiKey === null ? 'none' : 'keep' }
     const weakness = secretWeakness(apiKey)
     const fault = chosenKeyFault(apiKey, config) ?? (isReachable(config) ? weakness : null)
@@ -95,12 +95,12 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
   }
 
   /** The nodes would undo such a change within a second. */
-  function requireNotConfigured(wanted: WantedEntity): void {
+  function requireNotConfigured(wanted: WantedTenant): void {
     const { apiKey, limits, name } = wanted
     const entry = config.entities.find((one) => one.name === name)
     if (entry === undefined) return
     const differs = (asked: unknown, set: unknown): boolean => asked !== undefined && set !== undefined && asked !== set
-    const names = Object.keys(limits) as (keyof EntityLimits)[]
+    const names = Object.keys(limits) as (keyof TenantLimits)[]
     const isSame =
       !differs(apiKey, entry.apiKey) &&
       !differs(wanted.flushProtection, entry.flushProtection) &&
@@ -111,16 +111,16 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
   }
 
   /** Its revocation and its note are found by its name. */
-  async function prepareRenaming(entity: EntityRecord, name: string): Promise<void> {
-    if (reader.isRevoked(entity.entityId))
-      throw insiError('PERMISSION_DENIED', `${entity.name} cannot be renamed while it is revoked`)
-    await changeNote(deps, { ...entity, name }, noteOf(deps, entity))
+  async function prepareRenaming(tenant: TenantRecord, name: string): Promise<void> {
+    if (reader.isRevoked(tenant.tenantId))
+      throw insiError('PERMISSION_DENIED', `${tenant.name} cannot be renamed while it is revoked`)
+    await changeNote(deps, { ...tenant, name }, noteOf(deps, tenant))
   }
 
   /** Says that an admin may have an API key of this tenant, if that is so. */
-  async function warningOf(entity: EntityRecord): Promise<string | undefined> {
+  async function warningOf(tenant: TenantRecord): Promise<string | undefined> {
     await creators.catchUp()
-    const warning = creators.warningOf(entity)
+    const warning = creators.warningOf(tenant)
     return warning && `${warning.text}. ${warning.cure}`
   }
 
@@ -129,8 +129,8 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     return errorOf(plan, declaration, other && (await warningOf(other)))
   }
 
-  /** Resolves when this node's state has the change. Rejects with the errors of ENTITY_ENSURE. */
-  async function apply(wanted: WantedEntity, requester: Requester) {
+  /** Resolves when this node's state has the change. Rejects with the errors of TENANT_ENSURE. */
+  async function apply(wanted: WantedTenant, requester: Requester) {
     const declaration = declarationOf(wanted)
     await replicator.readBarrier()
     const plan = planOf(reader, declaration)
@@ -140,16 +140,16 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
         isReachable(config) &&
         declaration.chosenDigest &&
         reader.chosenKey(declaration.chosenDigest)?.name === GUESSABLE_KEY_NAME
-      if (plan.type === 'keep' && isUnusable !== true) return { entity: plan.entity, outcome: 'unchanged' as const }
+      if (plan.type === 'keep' && isUnusable !== true) return { entity: plan.tenant, outcome: 'unchanged' as const }
     }
     const chosen = chosenOf(wanted.apiKey, requester)
     const cacheBits = declaration.cacheBits ?? (plan.type === 'create' ? 0 : null)
     const change =
-      plan.type === 'update' && cacheBits !== null && cacheBits !== plan.entity.cacheBits
-        ? { entityId: plan.entity.entityId, fromBits: plan.entity.cacheBits, toBits: cacheBits }
+      plan.type === 'update' && cacheBits !== null && cacheBits !== plan.tenant.cacheBits
+        ? { tenantId: plan.tenant.tenantId, fromBits: plan.tenant.cacheBits, toBits: cacheBits }
         : null
     if (change !== null) await requireNoneHidden(deps, change)
-    if (plan.type === 'update' && plan.entity.name !== wanted.name) await prepareRenaming(plan.entity, wanted.name)
+    if (plan.type === 'update' && plan.tenant.name !== wanted.name) await prepareRenaming(plan.tenant, wanted.name)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
     const { id, isProtected = null, limits, name, overlapMs = 0 } = declaration
@@ -167,51 +167,51 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
         : insiError(result.code)
     }
     if (change !== null) await confirmChange(deps, change, requester.audit)
-    const entityId = must(result.entityId, 'a declared entity has an ID')
+    const tenantId = must(result.entityId, 'a declared entity has an ID')
     if (
       plan.type === 'update' &&
       cacheBits === null &&
-      entityId !== plan.entity.entityId &&
-      reader.entity(entityId)?.scopeUuid === scopeUuid
+      tenantId !== plan.tenant.tenantId &&
+      reader.tenant(tenantId)?.scopeUuid === scopeUuid
     ) {
-      // The entity was deleted a moment ago, so the command has created a new one.
-      await proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits: 0 })
+      // The tenant was deleted a moment ago, so the command has created a new one.
+      await proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), tenantId, cacheBits: 0 })
       await replicator.readBarrier()
     }
-    const entity = reader.entity(entityId)
-    if (entity?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
+    const tenant = reader.tenant(tenantId)
+    if (tenant?.status !== 'active') throw insiError('OUTCOME_UNKNOWN', 'The tenant was deleted or replaced meanwhile')
     return {
-      entity,
-      outcome: entity.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const),
+      entity: tenant,
+      outcome: tenant.scopeUuid === scopeUuid ? ('created' as const) : ('updated' as const),
     }
   }
 
   /** Resolves with whether this has changed anything. */
-  async function setRevoked(entity: EntityRecord, isRevoked: boolean, { audit }: Requester): Promise<boolean> {
-    if (reader.isRevoked(entity.entityId) === isRevoked) return false
+  async function setRevoked(tenant: TenantRecord, isRevoked: boolean, { audit }: Requester): Promise<boolean> {
+    if (reader.isRevoked(tenant.tenantId) === isRevoked) return false
     const timeMs = clock.nowMs()
     if (isRevoked) {
-      const { creation, deletions } = revokingCommands(reader, entity, timeMs)
+      const { creation, deletions } = revokingCommands(reader, tenant, timeMs)
       for (const deletion of deletions) await proposer.submit(deletion)
       await proposer.apply(creation)
     } else
-      await proposer.submit({ type: 'key.delete', timeMs, entityId: ROOT_ENTITY_ID, keyUuid: revocationOf(entity) })
+      await proposer.submit({ type: 'key.delete', timeMs, tenantId: ROOT_TENANT_ID, keyUuid: revocationOf(tenant) })
     await audit?.note({
       action: isRevoked ? 'entity.revoke' : 'entity.reinstate',
-      entity: entity.name,
+      entity: tenant.name,
       target: null,
       details: {},
     })
     return true
   }
 
-  /** A restore with another instance secret leaves only the digest of the entity's key, so the application's copy is preferred. */
-  async function generatedKey(codec: TokenCodec, entity: EntityRecord, knownKey = ''): Promise<string> {
-    const content = { kind: 'entity', keyUuid: entity.keyUuid } as const
+  /** A restore with another instance secret leaves only the digest of the tenant's key, so the application's copy is preferred. */
+  async function generatedKey(codec: TokenCodec, tenant: TenantRecord, knownKey = ''): Promise<string> {
+    const content = { kind: 'entity', keyUuid: tenant.keyUuid } as const
     const known = parseToken(knownKey)
-    const isValid = known?.kind === 'entity' && known.keyUuid === entity.keyUuid && secret.isGenuine(knownKey, known)
+    const isValid = known?.kind === 'entity' && known.keyUuid === tenant.keyUuid && secret.isGenuine(knownKey, known)
     const key = isValid ? knownKey : secret.issuedToken(codec, content)
-    await secret.keep(codec, entity, key)
+    await secret.keep(codec, tenant, key)
     return key
   }
 
@@ -220,7 +220,7 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     requireNotConfigured,
 
     /** Resolves once every node knows the chosen key and the protection, and none accepts a revoked key. */
-    async ensure(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof ENTITY_ENSURE>> {
+    async ensure(wanted: EnsureRequest, requester: Requester): Promise<OutputOf<typeof TENANT_ENSURE>> {
       if (wanted.id !== null && !KEY_UUID.test(wanted.id)) {
         throw insiError(
           'INVALID_FIELD',

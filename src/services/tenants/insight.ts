@@ -1,21 +1,21 @@
-// Shows root the keys, aliases, usage and limits of entities. Operators only get the IDs of the keys.
+// Shows root the keys, aliases, usage and limits of tenants. Operators only get the IDs of the keys.
 import type { Config } from '../../config/config.ts'
 import { insiError } from '../../contract/errors.ts'
 import type { EntityInsight, INSIGHT } from '../../contract/insight-routes.ts'
-import { ENTITIES_PER_PAGE_MAX, KEY_ID_CHARS } from '../../contract/limits.ts'
+import { KEY_ID_CHARS, TENANTS_PER_PAGE_MAX } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import { databasesInBits } from '../../state/database-keys.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
-import { DECLARED_KEY_NAME } from '../../state/tables/entity-table.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
+import { DECLARED_KEY_NAME } from '../../state/tables/tenant-table.ts'
 import type { ApiKeyParts } from '../access/api-key-parts.ts'
 import { aliasTokens } from '../access/api-keys.ts'
-import { noteOf } from '../access/entity-notes.ts'
-import type { EntityNote } from '../access/entity-notes.ts'
+import { noteOf } from '../access/tenant-notes.ts'
+import type { TenantNote } from '../access/tenant-notes.ts'
 import type { TokenCodec } from '../access/tokens.ts'
 import type { Caller } from '../requests/caller.ts'
 import type { Creators } from './creators.ts'
 
-const shownNote = ({ accountNamespaces = [], accounts, movedFrom = '', owner, unlisted = false }: EntityNote) => ({
+const shownNote = ({ accountNamespaces = [], accounts, movedFrom = '', owner, unlisted = false }: TenantNote) => ({
   owner,
   ...(accounts && { serviceAccounts: accounts }),
   ...(accountNamespaces.length > 0 && { accountNamespaces }),
@@ -35,25 +35,25 @@ export function createInsight(
     await creators.catchUp()
   }
 
-  function insightOf(caller: Caller, entity: EntityRecord, codec: TokenCodec): EntityInsight {
-    const { entityId, keyUuid, name, scopeUuid, status, limits } = entity
+  function insightOf(caller: Caller, tenant: TenantRecord, codec: TokenCodec): EntityInsight {
+    const { tenantId, keyUuid, name, scopeUuid, status, limits } = tenant
     const shown = (token: string): string => (caller.kind === 'root' ? token : token.slice(0, KEY_ID_CHARS))
     return {
       token: shown(secret.issuedToken(codec, { kind: 'entity', keyUuid })),
-      aliases: aliasTokens(secret, codec, entity, reader).map(shown),
+      aliases: aliasTokens(secret, codec, tenant, reader).map(shown),
       name,
       scopeUuid,
       keyUuid,
       status,
-      createdBy: creators.adminOf(entity) ?? 'root',
+      createdBy: creators.adminOf(tenant) ?? 'root',
       ...(reader.key(keyUuid)?.name === DECLARED_KEY_NAME && {
         declared: true,
-        ...shownNote(noteOf({ clock, reader }, entity)),
+        ...shownNote(noteOf({ clock, reader }, tenant)),
         hasConfiguredLimits: withLimits.some((one) => one.name === name),
-        cacheDatabases: databasesInBits(entity.cacheBits),
+        cacheDatabases: databasesInBits(tenant.cacheBits),
       }),
-      ...(reader.isRevoked(entityId) && { revoked: true }),
-      usage: { usage: reader.usage(entityId, clock.nowMs()), limits },
+      ...(reader.isRevoked(tenantId) && { revoked: true }),
+      usage: { usage: reader.usage(tenantId, clock.nowMs()), limits },
     }
   }
 
@@ -64,7 +64,7 @@ export function createInsight(
       const found = authenticator.resolveIfKnown(authenticator.tenantKeyOf(token))
       if (found === undefined) throw insiError('API_KEY_NOT_FOUND')
       if (found.key.kind !== 'entity') throw insiError('KEY_IS_ALIAS')
-      return insightOf(caller, found.entity, await secret.needed())
+      return insightOf(caller, found.tenant, await secret.needed())
     },
 
     /** Rejects with ALIAS_NOT_FOUND, including for keys that are not aliases. */
@@ -72,10 +72,10 @@ export function createInsight(
       await enter(caller, consistency)
       const found = authenticator.resolveIfKnown(token)
       if (found?.key.kind !== 'alias') throw insiError('ALIAS_NOT_FOUND', 'alias not found')
-      return insightOf(caller, found.entity, await secret.needed())
+      return insightOf(caller, found.tenant, await secret.needed())
     },
 
-    /** Entities by key UUID. If `limit` is null, the page has the maximum size. `nextOffset` is null on the last page. */
+    /** Tenants by key UUID. If `limit` is null, the page has the maximum size. `nextOffset` is null on the last page. */
     async entities(
       caller: Caller,
       { limit, offset }: { readonly offset: number | null; readonly limit: number | null },
@@ -83,12 +83,12 @@ export function createInsight(
     ): Promise<OutputOf<typeof INSIGHT.entities>> {
       await enter(caller, consistency)
       const from = offset ?? 0
-      const countMax = Math.min(limit ?? ENTITIES_PER_PAGE_MAX, ENTITIES_PER_PAGE_MAX)
-      const found = reader.listEntities(from, countMax + 1)
+      const countMax = Math.min(limit ?? TENANTS_PER_PAGE_MAX, TENANTS_PER_PAGE_MAX)
+      const found = reader.listTenants(from, countMax + 1)
       if (found.length === 0) return { entities: [], nextOffset: null }
       const codec = await secret.needed()
       return {
-        entities: found.slice(0, countMax).map((entity) => insightOf(caller, entity, codec)),
+        entities: found.slice(0, countMax).map((tenant) => insightOf(caller, tenant, codec)),
         nextOffset: found.length > countMax ? from + countMax : null,
       }
     },

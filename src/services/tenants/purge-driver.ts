@@ -1,12 +1,12 @@
-// Removes the data of deleted entities and of interrupted restores, expired records and events, and old audit records, and finishes
+// Removes the data of deleted tenants and of interrupted restores, expired records and events, and old audit records, and finishes
 // interrupted creations. Only the leader does this. The remaining work is in the replicated state, so it continues after a change of leader.
 import { messageOf } from '../../base/errors.ts'
 import { EXCESS_SAVE_INTERVAL_MS } from '../../base/time-excess.ts'
-import { ENTITIES_PER_PAGE_MAX, EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX } from '../../contract/limits.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import { EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX, TENANTS_PER_PAGE_MAX } from '../../contract/limits.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { ExpiryRounds } from '../../state/expiry-rounds.ts'
 import type { StateMachine } from '../../state/state-machine.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from '../parts.ts'
 import { regularWork } from '../requests/regular-work.ts'
 import type { RegularWork } from '../requests/regular-work.ts'
@@ -18,18 +18,18 @@ export const AUDIT_SWEEP_INTERVAL_MS = 60_000
 const AUDIT_RECORDS_PER_SWEEP = 1_000
 /** Readers skip expired events, so this only decides how long they stay on the disk. */
 export const EVENT_SWEEP_INTERVAL_MS = 60_000
-/** What one purge command should delete at most. The writes of all other entities wait behind it. */
+/** What one purge command should delete at most. The writes of all other tenants wait behind it. */
 const PURGE_RECORDS_PER_COMMAND = 128
 const PURGE_BYTES_PER_COMMAND = 512 * 1024
-/** How often the node checks for entities to purge. */
+/** How often the node checks for tenants to purge. */
 export const PURGE_POLL_INTERVAL_MS = 500
 
 export class PurgeDriver {
   readonly #deps: CommonParts
   readonly #auditRetainMs: number
   readonly #tasks: readonly RegularWork[]
-  /** Deleted entities that still have data. */
-  #deleted: readonly EntityId[] = []
+  /** Deleted tenants that still have data. */
+  #deleted: readonly TenantId[] = []
   /** How many records the next purge command deletes. */
   #countMax = 1
   /** There was nothing to do at this index, so there is no need to check again until it changes. */
@@ -52,17 +52,17 @@ export class PurgeDriver {
       leaderTask(deps, {
         name: 'removal of expired records',
         intervalMs: EXPIRY_POLL_INTERVAL_MS,
-        isDue: () => this.#expiredEntities().length > 0 || this.#isTimeUnsaved(),
+        isDue: () => this.#expiredTenants().length > 0 || this.#isTimeUnsaved(),
         step: async () => {
           if (this.#isTimeUnsaved()) await deps.proposer.writeBarrier()
-          return rounds.run(this.#expiredEntities(), (command) => deps.proposer.submit(command))
+          return rounds.run(this.#expiredTenants(), (command) => deps.proposer.submit(command))
         },
       }),
       leaderTask(deps, {
         name: 'removal of expired events',
         intervalMs: EVENT_SWEEP_INTERVAL_MS,
-        isDue: () => retention.canSweep && retention.dueEntities().length > 0,
-        step: () => retention.sweep(retention.dueEntities()),
+        isDue: () => retention.canSweep && retention.dueTenants().length > 0,
+        step: () => retention.sweep(retention.dueTenants()),
       }),
       leaderTask(deps, {
         name: 'removal of old audit records',
@@ -85,47 +85,47 @@ export class PurgeDriver {
   async #purgeSome(): Promise<boolean> {
     const { clock, log, proposer, reader } = this.#deps
     if (this.#deleted.length === 0) await this.#findUnfinished()
-    const [entityId, ...others] = this.#deleted
-    if (entityId === undefined) return true
-    const [countMax, beforeBytes] = [this.#countMax, reader.usage(entityId).diskBytes]
-    const result = await proposer.submit({ type: 'entity.purge', timeMs: clock.nowMs(), entityId, countMax })
+    const [tenantId, ...others] = this.#deleted
+    if (tenantId === undefined) return true
+    const [countMax, beforeBytes] = [this.#countMax, reader.usage(tenantId).diskBytes]
+    const result = await proposer.submit({ type: 'entity.purge', timeMs: clock.nowMs(), tenantId, countMax })
     if (result.ok && result.done !== true) {
-      this.#countMax = nextCountMax(countMax, beforeBytes - reader.usage(entityId).diskBytes)
+      this.#countMax = nextCountMax(countMax, beforeBytes - reader.usage(tenantId).diskBytes)
       return false
     }
     this.#countMax = 1
-    log.info({ entityId }, 'deleted entity purged')
+    log.info({ entityId: tenantId }, 'deleted entity purged')
     this.#deleted = others
     return others.length === 0
   }
 
-  /** Finds deleted entities, ends abandoned restores, and finishes creations. */
+  /** Finds deleted tenants, ends abandoned restores, and finishes creations. */
   async #findUnfinished(): Promise<void> {
     const { reader } = this.#deps
     const index = reader.appliedIndex
-    const unfinished: EntityRecord[] = []
-    for (let offset = 0, isLast = false; !isLast; offset += ENTITIES_PER_PAGE_MAX) {
-      const page = reader.listEntities(offset, ENTITIES_PER_PAGE_MAX)
+    const unfinished: TenantRecord[] = []
+    for (let offset = 0, isLast = false; !isLast; offset += TENANTS_PER_PAGE_MAX) {
+      const page = reader.listTenants(offset, TENANTS_PER_PAGE_MAX)
       unfinished.push(...page.filter((one) => one.status !== 'active' || isUnfinished(one)))
-      isLast = page.length < ENTITIES_PER_PAGE_MAX
+      isLast = page.length < TENANTS_PER_PAGE_MAX
     }
     if (unfinished.length === 0) this.#idleAtIndex = index
-    this.#deleted = unfinished.filter(({ status }) => status === 'deleting').map(({ entityId }) => entityId)
-    for (const entity of unfinished) {
-      // Only an active entity has a key.
-      const key = reader.key(entity.keyUuid)
-      if (entity.status === 'restoring') await this.#endSilentRestore(entity)
-      else if (key !== undefined) await finishCreation(this.#deps, entity.entityId, key)
+    this.#deleted = unfinished.filter(({ status }) => status === 'deleting').map(({ tenantId }) => tenantId)
+    for (const tenant of unfinished) {
+      // Only an active tenant has a key.
+      const key = reader.key(tenant.keyUuid)
+      if (tenant.status === 'restoring') await this.#endSilentRestore(tenant)
+      else if (key !== undefined) await finishCreation(this.#deps, tenant.tenantId, key)
     }
   }
 
-  /** The node that restores the entity may have died. */
-  async #endSilentRestore({ createdAtMs, entityId }: EntityRecord): Promise<void> {
+  /** The node that restores the tenant may have died. */
+  async #endSilentRestore({ createdAtMs, tenantId }: TenantRecord): Promise<void> {
     const { clock, log, proposer } = this.#deps
     const timeMs = clock.nowMs()
     if (timeMs < createdAtMs + RESTORE_SILENCE_MS_MAX) return
-    await proposer.submit({ type: 'restore.end', timeMs, entityId, ending: { type: 'discard' } })
-    log.warn({ entityId }, 'the restore of an entity was interrupted, so its data will be removed')
+    await proposer.submit({ type: 'restore.end', timeMs, tenantId, ending: { type: 'discard' } })
+    log.warn({ entityId: tenantId }, 'the restore of an entity was interrupted, so its data will be removed')
   }
 
   /** Whether a command is due that only saves the cluster's time. Without it, a restart of an idle cluster would extend all TTLs. */
@@ -136,9 +136,9 @@ export class PurgeDriver {
     return nextPollMs - reader.timeIn('value') > EXCESS_SAVE_INTERVAL_MS
   }
 
-  #expiredEntities(): EntityId[] {
+  #expiredTenants(): TenantId[] {
     const { clock, reader } = this.#deps
-    return reader.expiredEntities(clock.nowMs())
+    return reader.expiredTenants(clock.nowMs())
   }
 
   async #removeOldAudit(): Promise<boolean> {

@@ -1,9 +1,9 @@
 // Keeps the list of a tenant's ServiceAccounts, and records its changes in the audit log. The list itself gives no access.
-import type { RecordedAccount } from '../../contract/entity-routes.ts'
 import { accountNameOf } from '../../contract/service-accounts.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
-import { updateNote } from '../access/entity-notes.ts'
-import type { EntityNote, NoteUpdate } from '../access/entity-notes.ts'
+import type { RecordedAccount } from '../../contract/tenant-routes.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
+import { updateNote } from '../access/tenant-notes.ts'
+import type { NoteUpdate, TenantNote } from '../access/tenant-notes.ts'
 import type { CommonParts } from '../parts.ts'
 import { encodeAuditNote } from '../requests/audit-note.ts'
 import type { AuditTrail } from '../requests/audit-note.ts'
@@ -22,8 +22,8 @@ const byName = (accounts: readonly RecordedAccount[] = []): Map<string, Recorded
  */
 export async function recordAccounts(
   deps: CommonParts,
-  entity: EntityRecord,
-  { accounts, ...more }: Partial<EntityNote> & Required<Pick<EntityNote, 'accounts'>>,
+  tenant: TenantRecord,
+  { accounts, ...more }: Partial<TenantNote> & Required<Pick<TenantNote, 'accounts'>>,
   audit: AuditTrail | undefined,
 ): Promise<boolean> {
   const wanted = byName(accounts)
@@ -31,7 +31,7 @@ export async function recordAccounts(
   const done = new Set<string>()
   for (;;) {
     await deps.replicator.readBarrier()
-    const step = await updateNote(deps, entity, (note): NoteUpdate & { names: string[] } => {
+    const step = await updateNote(deps, tenant, (note): NoteUpdate & { names: string[] } => {
       const all = byName(note.accounts)
       const names = nextNames(all, wanted, done)
       const [first = ''] = names
@@ -45,7 +45,7 @@ export async function recordAccounts(
       if (audit === undefined || names.length === 0) return { change, names }
       const record = {
         action: after === undefined ? 'account.remove' : before === undefined ? 'account.grant' : 'account.change',
-        entity: entity.name,
+        entity: tenant.name,
         target: names.length === 1 ? first : `${names.length} accounts`,
         details: {
           ...(after && { permissions: after.permissions }),

@@ -1,10 +1,10 @@
 // Shows and changes the settings that a tenant chooses for itself.
 import { must } from '../../base/assert.ts'
-import type { Settings } from '../../contract/entity-routes.ts'
 import type { GrantSpace } from '../../contract/grant.ts'
 import type { Consistency } from '../../contract/route.ts'
+import type { Settings } from '../../contract/tenant-routes.ts'
 import { bitsOfDatabases, databasesInBits } from '../../state/database-keys.ts'
-import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/entity-table.ts'
+import { DECLARED_KEY_NAME, DEFAULT_SETTINGS } from '../../state/tables/tenant-table.ts'
 import type { ApiKeyParts } from '../access/api-key-parts.ts'
 import { requireFlushable, requireTenantManager } from '../access/grants.ts'
 import type { Caller } from '../requests/caller.ts'
@@ -17,7 +17,7 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
   return {
     async get(caller: Caller, consistency: Consistency): Promise<Settings> {
       await readGate.enter(caller, consistency)
-      const { cacheBits, isProtected } = reader.entity(caller.entityId) ?? DEFAULT_SETTINGS
+      const { cacheBits, isProtected } = reader.tenant(caller.tenantId) ?? DEFAULT_SETTINGS
       return {
         cacheDatabases: databasesInBits(cacheBits),
         ...(isProtected && { flushProtection: true }),
@@ -25,20 +25,20 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
     },
 
     /** Call this before deleting all keys of a database, or all files. */
-    requireFlushable({ entityId }: Caller, space: GrantSpace): void {
-      requireFlushable(reader.entity(entityId) ?? DEFAULT_SETTINGS, space)
+    requireFlushable({ tenantId }: Caller, space: GrantSpace): void {
+      requireFlushable(reader.tenant(tenantId) ?? DEFAULT_SETTINGS, space)
     },
 
     /** Chooses the keyspace notifications. Applications do that whenever they start, so repeating it needs no permission. */
     async setNotifyBits(caller: Caller, notifyBits: number): Promise<void> {
-      const { entityId } = caller
+      const { tenantId } = caller
       await readGate.enter(caller, 'linearizable')
-      if (reader.entity(entityId)?.notifyBits === notifyBits) return
+      if (reader.tenant(tenantId)?.notifyBits === notifyBits) return
       requireTenantManager(caller)
       await proposer.applyFor(caller, {
         type: 'settings.change',
         timeMs: clock.nowMs(),
-        entityId,
+        tenantId,
         isProtected: null,
         notifyBits,
       })
@@ -48,16 +48,16 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
     /** Resolves once every node uses the new setting. Null leaves it as it is. Rejects with DATABASE_NOT_EMPTY. */
     async set(caller: Caller, cacheDatabases: readonly number[] | null): Promise<void> {
       if (cacheDatabases === null) return
-      const { entityId } = caller
+      const { tenantId } = caller
       await readGate.enter(caller, 'linearizable')
-      const entity = must(reader.entity(entityId), 'the caller has an entity')
-      const change = { entityId, fromBits: entity.cacheBits, toBits: bitsOfDatabases(cacheDatabases) }
+      const tenant = must(reader.tenant(tenantId), 'the caller has an entity')
+      const change = { tenantId, fromBits: tenant.cacheBits, toBits: bitsOfDatabases(cacheDatabases) }
       // An earlier request may have made the change a moment ago.
       if (change.fromBits === change.toBits && !isRepeated(caller, reader)) return revocations.settle()
       requireTenantManager(caller)
-      if (reader.key(entity.keyUuid)?.name === DECLARED_KEY_NAME)
+      if (reader.key(tenant.keyUuid)?.name === DECLARED_KEY_NAME)
         declarations.requireNotConfigured({
-          name: entity.name,
+          name: tenant.name,
           id: null,
           limits: {},
           apiKey: undefined,
@@ -67,7 +67,7 @@ export function createSettings(deps: ApiKeyParts, declarations: Declarations) {
       await proposer.applyFor(caller, {
         type: 'settings.set',
         timeMs: clock.nowMs(),
-        entityId,
+        tenantId,
         cacheBits: change.toBits,
       })
       await confirmChange(deps, change, caller.audit)

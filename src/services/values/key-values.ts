@@ -5,7 +5,7 @@ import type { Random } from '../../base/random.ts'
 import { expiryText } from '../../base/time-excess.ts'
 import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
-import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_ENTITY_MAX, WAITING_REQUESTS_PER_ENTITY_MAX } from '../../contract/limits.ts'
+import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_TENANT_MAX, WAITING_REQUESTS_PER_TENANT_MAX } from '../../contract/limits.ts'
 import type { Consistency, OutputOf } from '../../contract/route.ts'
 import { shownKey, valueLost } from '../../state/apply/records.ts'
 import { VERSION_OF_0_9 } from '../../state/commands/command-codec.ts'
@@ -127,20 +127,20 @@ export function createKeyValues(
   space: Space,
 ) {
   /** Each page being read takes up several MiB, and reading many keys delays other requests. */
-  const pages = new Turns({ runningMax: PAGES_PER_ENTITY_MAX, waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX })
+  const pages = new Turns({ runningMax: PAGES_PER_TENANT_MAX, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
 
-  /** Calls `read` when it is the entity's turn. */
+  /** Calls `read` when it is the tenant's turn. */
   function inTurn<Result>(
     caller: Caller,
     consistency: Consistency,
     read: (lists: Lists, nowMs: number) => Promise<Result>,
   ): Promise<Result> {
-    // The barrier comes later, because the entity's data could be replaced while the request waits for its turn.
-    return pages.run(caller.entityId, () =>
+    // The barrier comes later, because the tenant's data could be replaced while the request waits for its turn.
+    return pages.run(caller.tenantId, () =>
       readGate.list(caller, consistency, space, async (lists) => {
         const startMs = clock.monotonicMs()
         const result = await read(lists, clock.nowMs())
-        shares.add(caller.entityId, (clock.monotonicMs() - startMs) * UNITS.runningMs)
+        shares.add(caller.tenantId, (clock.monotonicMs() - startMs) * UNITS.runningMs)
         return result
       }),
     )
@@ -151,7 +151,7 @@ export function createKeyValues(
       type: 'kv.delete-range',
       timeMs: clock.nowMs(),
       space,
-      entityId: caller.entityId,
+      tenantId: caller.tenantId,
       prefix,
       countMax: DELETE_RANGE_KEYS_PER_STEP,
     })
@@ -170,7 +170,7 @@ export function createKeyValues(
   /** Until all members support `kv.decrement`, 0 is also the floor of a negative number. */
   async function decrement(caller: Caller, { key, value: delta }: RequestOf<'bump'>): Promise<AppliedResult> {
     if (replicator.channel.commandVersion >= VERSION_OF_0_9) {
-      const target = { timeMs: clock.nowMs(), space, entityId: caller.entityId, key }
+      const target = { timeMs: clock.nowMs(), space, tenantId: caller.tenantId, key }
       try {
         return await proposer.applyFor(caller, { type: 'kv.decrement', ...target, ttlMs: 0, delta })
       } catch (error) {
@@ -187,7 +187,7 @@ export function createKeyValues(
         caller,
         'linearizable',
         [space],
-        (entries) => entries.get(space, caller.entityId, key, clock.nowMs())?.revision,
+        (entries) => entries.get(space, caller.tenantId, key, clock.nowMs())?.revision,
         [key],
       )
     },
@@ -199,8 +199,8 @@ export function createKeyValues(
         consistency,
         [space],
         (entries) => {
-          const record = entries.get(space, caller.entityId, key, clock.nowMs())
-          readGate.keyReads.count(caller.entityId, space, record !== undefined)
+          const record = entries.get(space, caller.tenantId, key, clock.nowMs())
+          readGate.keyReads.count(caller.tenantId, space, record !== undefined)
           if (record === undefined) return undefined
           requireString(record)
           readGate.count(caller, record.value.length)
@@ -219,10 +219,10 @@ export function createKeyValues(
       const frozen = await readGate.freeze(caller, consistency, space)
       try {
         const nowMs = clock.nowMs()
-        const record = frozen.get(space, caller.entityId, key, nowMs)
+        const record = frozen.get(space, caller.tenantId, key, nowMs)
         requireString(record)
         if (record.collection === undefined) return record
-        const read = open(record.value, (page) => frozen.get(space, caller.entityId, page, nowMs)?.value ?? null)
+        const read = open(record.value, (page) => frozen.get(space, caller.tenantId, page, nowMs)?.value ?? null)
         const value = Buffer.allocUnsafe(admit(record.collection.memberCount))
         for (let at = 0; at < value.length;) {
           await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
@@ -245,13 +245,13 @@ export function createKeyValues(
 
     /** Keys in byte order, without the scope prefix. */
     async list(caller: Caller, request: ListRequest, consistency: Consistency): Promise<KeyPage> {
-      const owner = { space, entityId: caller.entityId }
+      const owner = { space, tenantId: caller.tenantId }
       return inTurn(caller, consistency, (lists, nowMs) => readKeyPage(lists, owner, request, nowMs))
     },
 
     /** Keys with their values, revisions and expirations. */
     async entries(caller: Caller, request: EntriesRequest, consistency: Consistency): Promise<FoundEntries> {
-      const bounds = { space, entityId: caller.entityId, sizeBytesMax: ENTRIES_PAGE_BYTES_MAX }
+      const bounds = { space, tenantId: caller.tenantId, sizeBytesMax: ENTRIES_PAGE_BYTES_MAX }
       return inTurn(caller, consistency, (lists, nowMs) => lists.list({ ...bounds, ...request }, nowMs))
     },
 
@@ -260,12 +260,12 @@ export function createKeyValues(
      * early once it has read as much as fits into a page.
      */
     firstFields(caller: Caller, { count, read, records, signal }: FieldsRequest): Promise<(Field[] | null)[]> {
-      return pages.run(caller.entityId, async () => {
+      return pages.run(caller.tenantId, async () => {
         const frozen = await readGate.freeze(caller, 'local', space)
         const nowMs = clock.nowMs()
         let [readBytes, pausedAtBytes] = [0, 0]
         const get = (key: Buffer): StoredRecord | undefined => {
-          const record = frozen.get(space, caller.entityId, key, nowMs)
+          const record = frozen.get(space, caller.tenantId, key, nowMs)
           readBytes += record?.value.length ?? 0
           return record
         }
@@ -311,18 +311,18 @@ export function createKeyValues(
 
     /** Number of keys with the prefix. */
     async count(caller: Caller, prefix: Buffer, consistency: Consistency, signal?: AbortSignal): Promise<number> {
-      return inTurn(caller, consistency, (lists, nowMs) => lists.count(space, caller.entityId, prefix, nowMs, signal))
+      return inTurn(caller, consistency, (lists, nowMs) => lists.count(space, caller.tenantId, prefix, nowMs, signal))
     },
 
     /** A random key with the prefix. See pickKey(). */
     async pick(caller: Caller, prefix: Buffer, count: number, random: Random): Promise<Buffer | undefined> {
-      const keySet = { space, entityId: caller.entityId, prefix, count }
+      const keySet = { space, tenantId: caller.tenantId, prefix, count }
       return inTurn(caller, 'linearizable', (lists, nowMs) => pickKey(lists, keySet, random, nowMs))
     },
 
     /** The numbers of the databases in which a name begins with `prefix`. */
     async databases(caller: Caller, prefix: Buffer, consistency: Consistency): Promise<number[]> {
-      const first = { space, entityId: caller.entityId, offset: 0, limit: 1 }
+      const first = { space, tenantId: caller.tenantId, offset: 0, limit: 1 }
       return inTurn(caller, consistency, async (lists, nowMs) => {
         const numbers = new Set<number>()
         for (let number = 0; number < DATABASE_COUNT; number += 1) {
@@ -340,7 +340,7 @@ export function createKeyValues(
       request: Pick<ListRequest, 'after' | 'prefix' | 'signal'>,
       consistency: Consistency,
     ): Promise<GroupsPage> {
-      const owner = { space, entityId: caller.entityId }
+      const owner = { space, tenantId: caller.tenantId }
       return inTurn(caller, consistency, (lists, nowMs) =>
         lists.groups({ ...owner, ...GROUP_BOUNDS, ...request }, nowMs),
       )
@@ -387,12 +387,12 @@ export function createKeyValues(
     async getdel(caller: Caller, request: RequestOf<'delete'>): Promise<{ value: Buffer; revision: number }> {
       const then = (['get', 'delete'] as const).map((op) => commandOf(caller, { op, space, ...request }))
       // Not a batch, which would delete the key even if its value cannot be read.
-      const whole = { timeMs: clock.nowMs(), entityId: caller.entityId }
+      const whole = { timeMs: clock.nowMs(), tenantId: caller.tenantId }
       const result = await proposer.submitFor(caller, { type: 'txn', ...whole, compare: [], then, else: [] })
       if (!result.ok)
         throw result.code === 'VALUE_TOO_LARGE' ? insiError(result.code, ONLY_GET) : rejectionError(result.code)
       const read = result.results?.[0]
-      readGate.keyReads.count(caller.entityId, space, read?.ok === true && read.value !== undefined)
+      readGate.keyReads.count(caller.tenantId, space, read?.ok === true && read.value !== undefined)
       if (read?.ok !== true || read.value === undefined) throw insiError('KEY_NOT_FOUND')
       return { value: read.value, revision: result.revision }
     },
@@ -462,7 +462,7 @@ export function isCertainlyUnchanged(error: unknown): boolean {
 /** The keys of values, cache entries or blobs in byte order, without the scope prefix. */
 export async function readKeyPage(
   lists: Lists,
-  owner: Pick<IterateOptions, 'space' | 'entityId'>,
+  owner: Pick<IterateOptions, 'space' | 'tenantId'>,
   request: ListRequest,
   nowMs: number,
 ): Promise<KeyPage> {

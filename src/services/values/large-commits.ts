@@ -10,7 +10,7 @@ import { insiError } from '../../contract/errors.ts'
 import { BOTH_SPACES } from '../../contract/limits.ts'
 import type { Space } from '../../contract/limits.ts'
 import { encodeCommand } from '../../state/commands/command-codec.ts'
-import type { Command, CommandOf, CommandResult, EntityId } from '../../state/commands/commands.ts'
+import type { Command, CommandOf, CommandResult, TenantId } from '../../state/commands/commands.ts'
 import type { Lock } from '../../state/tables/lock-table.ts'
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
@@ -25,13 +25,13 @@ const ID_COUNT = 2 ** 47
 const REPLY_PIECE_BYTES = 256 * 1024
 /** How long a reply waits for its request to be repeated. */
 const REPLY_KEPT_MS = 30_000
-/** Between two locks of an entity, so that its other requests get through. */
+/** Between two locks of a tenant, so that its other requests get through. */
 const FREE_MS = 4 * LOCKED_PAUSE_MS
 /** No commit begins for this long after a backup has asked for that. */
 const HELD_BACK_MS = 1_000
 const SWEPT_COUNT = 128
 const SWEEPS_MAX = 8
-const ENTITIES_MAX = 10_000
+const TENANTS_MAX = 10_000
 
 /** What a commit changes in one space. */
 export interface Changes extends Pick<
@@ -45,7 +45,7 @@ export interface Changes extends Pick<
 }
 
 interface Commit {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly id: number
   /** The first one decides. */
   readonly spaces: readonly Space[]
@@ -65,12 +65,12 @@ type LargeCommitsDeps = Parts<'clock' | 'locks' | 'log' | 'proposer' | 'random' 
 export class LargeCommits {
   readonly #deps: LargeCommitsDeps
   readonly #upkeep: RegularWork
-  /** One commit of an entity at a time. */
+  /** One commit of a tenant at a time. */
   readonly #turns = new Turns({ runningMax: 1, waitingMax: Infinity })
-  readonly #busy = new Set<EntityId>()
-  readonly #freedAtMs = new RecentMap<EntityId, number>(ENTITIES_MAX)
+  readonly #busy = new Set<TenantId>()
+  readonly #freedAtMs = new RecentMap<TenantId, number>(TENANTS_MAX)
   /** Until when each reply is needed, by the name of its request. */
-  readonly #keptUntilMs = new RecentMap<string, number>(ENTITIES_MAX)
+  readonly #keptUntilMs = new RecentMap<string, number>(TENANTS_MAX)
   /** Replies that had to make way for the next commit before they were delivered. */
   readonly #displaced = new Map<string, readonly Buffer[]>()
   #heldBackUntilMs = -Infinity
@@ -94,13 +94,13 @@ export class LargeCommits {
     return this.#deps.clock.monotonicMs() < this.#heldBackUntilMs
   }
 
-  /** For a backup on any node. Holds back new commits, and waits briefly for the end of an entity's current one. Rejects with NO_LEADER. */
-  async makeWayFor(entityId: EntityId): Promise<void> {
+  /** For a backup on any node. Holds back new commits, and waits briefly for the end of a tenant's current one. Rejects with NO_LEADER. */
+  async makeWayFor(tenantId: TenantId): Promise<void> {
     const { clock, locks, replicator } = this.#deps
     const { address } = replicator.channel.leadership
     if (address === null) this.#holdBack()
     else void replicator.channel.ask(address, { type: 'backup-waits' }, HELD_BACK_MS)
-    await Promise.race([locks.untilFree(entityId, BOTH_SPACES), delay(clock, POLL_MS)])
+    await Promise.race([locks.untilFree(tenantId, BOTH_SPACES), delay(clock, POLL_MS)])
   }
 
   #holdBack(): void {
@@ -114,14 +114,14 @@ export class LargeCommits {
   ): Promise<Result> {
     const { cacheGroup, clock, random, reader } = this.#deps
     const { caller, spaces } = given
-    const { entityId } = caller
+    const { tenantId } = caller
     if (spaces.includes('cache') && !reader.isCacheInMemory)
       throw insiError(cacheGroup.isLeading || cacheGroup.doesNotFit ? 'CACHE_FULL' : 'NO_LEADER')
-    const commit = { ...given, entityId, id: 1 + random.int(ID_COUNT) }
-    return this.#inTurn(entityId, async () => {
+    const commit = { ...given, tenantId, id: 1 + random.int(ID_COUNT) }
+    return this.#inTurn(tenantId, async () => {
       for (const space of spaces) await this.#endEarlier(commit, space, true)
       for (const space of spaces) await this.#sweep(commit, space)
-      await delay(clock, Math.max(0, (this.#freedAtMs.get(entityId) ?? 0) + FREE_MS - clock.monotonicMs()))
+      await delay(clock, Math.max(0, (this.#freedAtMs.get(tenantId) ?? 0) + FREE_MS - clock.monotonicMs()))
       const lock = async (): Promise<void> => {
         for (const space of spaces)
           await this.#apply(commit, {
@@ -132,7 +132,7 @@ export class LargeCommits {
           })
       }
       try {
-        await (spaces.includes('cache') ? cacheGroup.withoutHolds(entityId, lock) : lock())
+        await (spaces.includes('cache') ? cacheGroup.withoutHolds(tenantId, lock) : lock())
         return await work(commit)
       } finally {
         await this.#finish(commit).catch(() => Promise.reject(insiError('OUTCOME_UNKNOWN')))
@@ -199,14 +199,14 @@ export class LargeCommits {
   }
 
   /** The pieces of a request's staged reply. Empty if it is gone. */
-  async replyOf(entityId: EntityId, name: string): Promise<readonly Buffer[]> {
+  async replyOf(tenantId: TenantId, name: string): Promise<readonly Buffer[]> {
     const { reader, replicator } = this.#deps
     for (const space of BOTH_SPACES) {
       const pieces: Buffer[] = []
       for (;;) {
-        const lock = reader.locksIn(space).committed(entityId)
+        const lock = reader.locksIn(space).committed(tenantId)
         const piece =
-          lock.name === name && hasReply(lock) && reader.staged(space, entityId, lock.partCount + pieces.length)
+          lock.name === name && hasReply(lock) && reader.staged(space, tenantId, lock.partCount + pieces.length)
         if (!piece) break
         if (pieces.push(piece) === lock.count - lock.partCount) return pieces
         await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
@@ -228,19 +228,19 @@ export class LargeCommits {
   }
 
   /** Nothing is removed under a lock, but expired data must not be the reason for a rejection. */
-  async #sweep({ entityId, isWanted }: Commit, space: Space): Promise<void> {
+  async #sweep({ tenantId, isWanted }: Commit, space: Space): Promise<void> {
     const { cacheGroup, clock, commandBytesMax, proposer, reader } = this.#deps
     const [kind, state] =
       space === 'value' ? (['diskBytes', reader] as const) : (['memoryBytes', reader.cache] as const)
     const isShort = (): boolean =>
-      reader.usage(entityId)[kind] + commandBytesMax > (reader.entity(entityId)?.limits[kind] ?? Infinity)
+      reader.usage(tenantId)[kind] + commandBytesMax > (reader.tenant(tenantId)?.limits[kind] ?? Infinity)
     const timeMs = clock.nowMs()
     for (
       let count = 0;
-      state.expiredEntities(timeMs).includes(entityId) && (count < SWEEPS_MAX || isShort());
+      state.expiredTenants(timeMs).includes(tenantId) && (count < SWEEPS_MAX || isShort());
       count += 1
     ) {
-      const command = { type: 'expiry.sweep', timeMs, entityId, countMax: SWEPT_COUNT } as const
+      const command = { type: 'expiry.sweep', timeMs, tenantId, countMax: SWEPT_COUNT } as const
       const result = await (space === 'value'
         ? proposer.submit(command, isWanted)
         : cacheGroup.proposeHere(encodeCommand(command)))
@@ -258,7 +258,7 @@ export class LargeCommits {
       if ((result.ok || result.code !== 'KEY_NOT_FOUND') && appliedOf(result).succeeded === true) decided.unshift(space)
     }
     for (const space of decided) await this.#repeat(commit, space, 'commit.step')
-    this.#freedAtMs.set(commit.entityId, clock.monotonicMs())
+    this.#freedAtMs.set(commit.tenantId, clock.monotonicMs())
   }
 
   #endAbandoned(): Promise<void> | undefined {
@@ -271,30 +271,30 @@ export class LargeCommits {
       .flatMap((space) =>
         reader
           .locksIn(space)
-          .entityIds()
-          .map((entityId) => ({ entityId, space })),
+          .tenantIds()
+          .map((tenantId) => ({ tenantId, space })),
       )
-      .filter(({ entityId, space }) => {
-        const { count, next, phase } = reader.locksIn(space).committed(entityId)
-        return !this.#busy.has(entityId) && (phase !== 'free' || next < count)
+      .filter(({ tenantId, space }) => {
+        const { count, next, phase } = reader.locksIn(space).committed(tenantId)
+        return !this.#busy.has(tenantId) && (phase !== 'free' || next < count)
       })
-      .map(({ entityId, space }) =>
-        this.#inTurn(entityId, () => this.#endEarlier({ entityId, isWanted }, space, false)).catch((error: unknown) =>
-          log.info({ entityId, reason: messageOf(error) }, 'the end of a large commit was interrupted'),
+      .map(({ tenantId, space }) =>
+        this.#inTurn(tenantId, () => this.#endEarlier({ tenantId, isWanted }, space, false)).catch((error: unknown) =>
+          log.info({ entityId: tenantId, reason: messageOf(error) }, 'the end of a large commit was interrupted'),
         ),
       )
     return Promise.all(ends).then(() => {})
   }
 
-  /** Ends the entity's latest commit in a space, and removes what it has staged. */
-  async #endEarlier(owner: Pick<Commit, 'entityId' | 'isWanted'>, space: Space, isInTheWay: boolean): Promise<void> {
-    const current = (): Lock => this.#deps.reader.locksIn(space).committed(owner.entityId)
+  /** Ends the tenant's latest commit in a space, and removes what it has staged. */
+  async #endEarlier(owner: Pick<Commit, 'tenantId' | 'isWanted'>, space: Space, isInTheWay: boolean): Promise<void> {
+    const current = (): Lock => this.#deps.reader.locksIn(space).committed(owner.tenantId)
     const { id, isMixed, name, phase } = current()
     const commit = { ...owner, id, spaces: isMixed ? BOTH_SPACES : [space] }
     if (phase !== 'free') await this.#finish(commit)
     if (hasReply(current()) && this.#isAwaited(name)) {
       if (!isInTheWay) return
-      this.#displaced.set(name, await this.replyOf(owner.entityId, name))
+      this.#displaced.set(name, await this.replyOf(owner.tenantId, name))
     }
     if (current().next < current().count) await this.#repeat(commit, space, 'commit.clear')
   }
@@ -306,10 +306,10 @@ export class LargeCommits {
     return nowMs < untilMs
   }
 
-  #inTurn<Result>(entityId: EntityId, work: () => Promise<Result>): Promise<Result> {
-    return this.#turns.run(entityId, () => {
-      this.#busy.add(entityId)
-      return work().finally(() => this.#busy.delete(entityId))
+  #inTurn<Result>(tenantId: TenantId, work: () => Promise<Result>): Promise<Result> {
+    return this.#turns.run(tenantId, () => {
+      this.#busy.add(tenantId)
+      return work().finally(() => this.#busy.delete(tenantId))
     })
   }
 
@@ -321,8 +321,8 @@ export class LargeCommits {
     return appliedOf(await this.#deps.proposer.submit(command, isWanted))
   }
 
-  #target({ entityId, id }: Commit, space: Space) {
-    return { timeMs: this.#deps.clock.nowMs(), space, entityId, id }
+  #target({ tenantId, id }: Commit, space: Space) {
+    return { timeMs: this.#deps.clock.nowMs(), space, tenantId, id }
   }
 }
 

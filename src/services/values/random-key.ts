@@ -24,7 +24,7 @@ type List = (options: Pick<IterateOptions, 'after' | 'limit' | 'prefix' | 'rever
 /** `count` is the number of keys with the prefix. Undefined if there is none. */
 export async function pickKey(
   lists: Pick<Lists, 'listKeys'>,
-  { count, prefix, ...owner }: Pick<IterateOptions, 'entityId' | 'prefix' | 'space'> & { readonly count: number },
+  { count, prefix, ...owner }: Pick<IterateOptions, 'tenantId' | 'prefix' | 'space'> & { readonly count: number },
   random: Random,
   nowMs: number,
 ): Promise<Buffer | undefined> {

@@ -45,7 +45,7 @@ export class SharedCommits {
   #groupFor(caller: Caller, open: Map<Account | string, Group>): Group {
     const id = caller.account ?? caller.presentedKeyUuid
     const known = open.get(id)
-    if (known?.caller.entityId === caller.entityId && known.waiting.length < BATCH_COMMANDS_MAX) return known
+    if (known?.caller.tenantId === caller.tenantId && known.waiting.length < BATCH_COMMANDS_MAX) return known
     const group: Group = { caller, waiting: [] }
     open.set(id, group)
     whenGathered(this.#deps.clock, this.#deps.replicator.channel, group.waiting, () => {
@@ -59,7 +59,7 @@ export class SharedCommits {
     const { proposer } = this.#deps
     const commands = waiting.map(({ command }) => command)
     const timeMs = commands.at(-1)?.timeMs ?? 0
-    const batch = { type: 'batch', timeMs, entityId: caller.entityId, commands } as const
+    const batch = { type: 'batch', timeMs, tenantId: caller.tenantId, commands } as const
     // If each write rejoined its line, those that had their places would wait for those that had none.
     const ticket = { leave: () => waiting.forEach((one) => one.caller.ticket?.leave()), rejoin: () => undefined }
     const whole =

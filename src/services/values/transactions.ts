@@ -10,7 +10,7 @@ import {
   GUARDED_COMMANDS_MAX,
   OPERATIONS_BYTES_MAX,
   READ_BYTES_PER_REQUEST_MAX,
-  WAITING_REQUESTS_PER_ENTITY_MAX,
+  WAITING_REQUESTS_PER_TENANT_MAX,
 } from '../../contract/limits.ts'
 import type { ParsedInputOf } from '../../contract/parsed-input.ts'
 import type { TRANSACTIONS } from '../../contract/transaction-routes.ts'
@@ -73,7 +73,7 @@ type ReadRecord = (wanted: Wanted) => CommandResult
 
 /** The first attempt may have no lease yet. */
 const MIXED_READ_ATTEMPTS_MAX = 2
-/** For each entity. Their results share the connection to the leader with the log. */
+/** For each tenant. Their results share the connection to the leader with the log. */
 const LEADER_READS_MAX = 2
 type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 
@@ -87,7 +87,7 @@ export class TransactionService {
     this.shared = new SharedCommits(deps)
     this.#leaderReads = new Turns({
       runningMax: LEADER_READS_MAX,
-      waitingMax: WAITING_REQUESTS_PER_ENTITY_MAX,
+      waitingMax: WAITING_REQUESTS_PER_TENANT_MAX,
       deadlineOf: deps.deadlines.startFor,
     })
   }
@@ -100,7 +100,7 @@ export class TransactionService {
     if (operations.every((operation) => operation.op === 'get')) return this.#readAll(caller, operations)
     const commands = this.#commandsOf(caller, operations)
     checkSize(commands)
-    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
+    const whole = { timeMs: this.#deps.clock.nowMs(), tenantId: caller.tenantId }
     const result = await this.#submit(caller, { type: 'batch', ...whole, commands })
     if (!result.ok) throw rejectionError(result.code, result.details)
     return must(result.results, 'a batch returns the results of its operations')
@@ -112,22 +112,22 @@ export class TransactionService {
     if (cached.length === 0 || cached.length === gets.length)
       return this.read(caller, gets, (read) => readEach(gets, read))
     for (let attempt = 0; attempt < MIXED_READ_ATTEMPTS_MAX && !this.#deps.cacheGroup.isBehind; attempt += 1) {
-      const results = await this.#deps.cacheGroup.readWithValues(caller.entityId, cached, (isOneState) =>
+      const results = await this.#deps.cacheGroup.readWithValues(caller.tenantId, cached, (isOneState) =>
         this.read(caller, gets, (read) => (isOneState() ? readEach(gets, read) : null)),
       )
       if (results !== null) return results
     }
-    return this.#leaderReads.run(caller.entityId, () => this.#readOnLeader(caller, gets))
+    return this.#leaderReads.run(caller.tenantId, () => this.#readOnLeader(caller, gets))
   }
 
   /** The leader can make writes of the entries wait, so this also works if there is always one in progress. */
   async #readOnLeader(caller: Caller, gets: readonly Get[]): Promise<readonly CommandResult[]> {
     const { clock, proposer, readGate } = this.#deps
-    const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands: this.#commandsOf(caller, gets) }
+    const whole = { timeMs: clock.nowMs(), tenantId: caller.tenantId, commands: this.#commandsOf(caller, gets) }
     const result = await proposer.submit({ type: 'batch', ...whole }).catch((error: unknown) => {
       throw error instanceof InsiError && error.code === 'OUTCOME_UNKNOWN' ? insiError('READ_TIMEOUT') : error
     })
-    // The entity may have been deleted or restored before the read.
+    // The tenant may have been deleted or restored before the read.
     await readGate.enter(caller, 'linearizable')
     this.#countReads(caller, whole.commands, result)
     if (!result.ok) throw rejectionError(result.code, result.details)
@@ -150,7 +150,7 @@ export class TransactionService {
       return { succeeded: true, results }
     }
     checkSize(commands, compare)
-    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId, commands }
+    const whole = { timeMs: this.#deps.clock.nowMs(), tenantId: caller.tenantId, commands }
     const result = await this.#submit(
       caller,
       isAtomic || commands.length > BATCH_COMMANDS_MAX
@@ -175,7 +175,7 @@ export class TransactionService {
     const { clock, commandOf, proposer } = this.#deps
     const commands = operations.map((operation) => commandOf(caller, operation))
     checkSize(commands, compare)
-    const whole = { timeMs: clock.nowMs(), entityId: caller.entityId, commands, compare }
+    const whole = { timeMs: clock.nowMs(), tenantId: caller.tenantId, commands, compare }
     const command = { type: 'guarded', ...whole, isAtomic: true } as const
     const result = await proposer.submitFor(caller, command, isWanted)
     if (result.ok && result.succeeded !== true) return null
@@ -208,7 +208,7 @@ export class TransactionService {
         const result = work(({ key, rangeIn, space, withValue }) => {
           const revision = entries.revisionIn(space)
           try {
-            const record = entries.get(space, caller.entityId, key, nowMs, !withValue || rangeIn !== undefined)
+            const record = entries.get(space, caller.tenantId, key, nowMs, !withValue || rangeIn !== undefined)
             tally[space][record === undefined ? 'miss' : 'hit'] += 1
             if (record === undefined) return { ok: true, revision, succeeded: true }
             const { collection, expiresAtMs, value } = record
@@ -218,7 +218,7 @@ export class TransactionService {
               if (rangeIn === undefined || !isHeadOfPieces(value)) return rejected(refusalOfHead(collection))
               const { id, sizeBytes } = decodePieces(value)
               const pieceAt = (number: number) =>
-                entries.get(space, caller.entityId, pieceKeyOf(id, number), nowMs)?.value
+                entries.get(space, caller.tenantId, pieceKeyOf(id, number), nowMs)?.value
               const part = joinPieces(sizeBytes, pieceAt, ...rangeIn(sizeBytes))
               readBytes += part?.length ?? 0
               return part
@@ -234,7 +234,7 @@ export class TransactionService {
             throw error
           }
         }, entries)
-        readGate.keyReads.add(caller.entityId, tally)
+        readGate.keyReads.add(caller.tenantId, tally)
         readGate.count(caller, readBytes)
         return result
       },
@@ -256,7 +256,7 @@ export class TransactionService {
     const thenCommands = this.#commandsOf(caller, branches.then)
     const elseCommands = this.#commandsOf(caller, branches.else)
     checkSize([...thenCommands, ...elseCommands], compare)
-    const whole = { timeMs: this.#deps.clock.nowMs(), entityId: caller.entityId }
+    const whole = { timeMs: this.#deps.clock.nowMs(), tenantId: caller.tenantId }
     const command = { type: 'txn', ...whole, compare, then: thenCommands, else: elseCommands } as const
     const result = await this.#submit(caller, command)
     if (!result.ok) throw rejectedTxn(result, rejectionText(result.code))
@@ -276,12 +276,12 @@ export class TransactionService {
   }
 
   /** Counts the reads that were part of a commit. */
-  #countReads({ entityId }: Caller, commands: readonly OperationCommand[], result: CommandResult): void {
+  #countReads({ tenantId }: Caller, commands: readonly OperationCommand[], result: CommandResult): void {
     if (!result.ok) return
     commands.forEach((command, at) => {
       const one = result.results?.[at]
       if (one?.ok !== true || !isRead(command) || !('space' in command)) return
-      this.#deps.readGate.keyReads.count(entityId, command.space, (one.value ?? one.record) !== undefined)
+      this.#deps.readGate.keyReads.count(tenantId, command.space, (one.value ?? one.record) !== undefined)
     })
   }
 

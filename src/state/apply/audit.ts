@@ -5,7 +5,7 @@ import { PREFIXES, auditKey, auditRange, auditSource, parseAuditKey, prefixRange
 import { batchesOf } from '../../storage/ordered-store.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
-import { ROOT_ENTITY_ID, accepted } from '../commands/commands.ts'
+import { ROOT_TENANT_ID, accepted } from '../commands/commands.ts'
 import type { AuditedCommand, CommandOf, CommandResult } from '../commands/commands.ts'
 import type { LoadedState } from '../loaded-state.ts'
 import { auditPayload } from '../tables/audit-table.ts'
@@ -70,13 +70,13 @@ export function oldestAuditMs({ store, tables }: LoadedState): number | null {
 
 /** The record of a restore, which becomes part of the restored state at `revision`. */
 export function restoredAuditEntry(revision: number, timeMs: number, note: Uint8Array): StoreEntry {
-  const key = auditKey(revision, auditSource(ROOT_ENTITY_ID, false))
+  const key = auditKey(revision, auditSource(ROOT_TENANT_ID, false))
   return { key, value: encodeRecord(key, revision, 0, auditPayload.encode({ timeMs, removedCount: 0, note })) }
 }
 
 /** Adds to the record of an earlier step of the same request. Returns false if there is none. */
-function extend(tx: EntryContext, { continues, entityId }: AuditedCommand, removedCount: number): boolean {
-  const key = auditKey(continues, auditSource(entityId, true))
+function extend(tx: EntryContext, { continues, tenantId }: AuditedCommand, removedCount: number): boolean {
+  const key = auditKey(continues, auditSource(tenantId, true))
   const raw = continues === 0 ? undefined : tx.writes.get(key)
   if (raw === undefined) return false
   const record = decoded({ key, value: raw })
@@ -87,12 +87,12 @@ function extend(tx: EntryContext, { continues, entityId }: AuditedCommand, remov
 
 function append(
   tx: EntryContext,
-  { entityId, note }: Pick<AuditedCommand, 'entityId' | 'note'>,
+  { tenantId, note }: Pick<AuditedCommand, 'tenantId' | 'note'>,
   { isBulk, isComplete, removedCount } = { isBulk: false, isComplete: true, removedCount: 0 },
 ): void {
   const { audit } = tx.tables
   for (let { surplus } = audit; surplus !== undefined; { surplus } = audit) remove(tx, surplus)
-  const key = auditKey(tx.index, auditSource(entityId, isBulk))
+  const key = auditKey(tx.index, auditSource(tenantId, isBulk))
   const record = { timeMs: tx.timeMs, removedCount, note }
   tx.writes.put(key, encodeRecord(key, tx.index, 0, auditPayload.encode(record)), undefined)
   audit.add(key)

@@ -1,11 +1,11 @@
 // Blob records. The size of the content counts as disk usage. Keys do not.
 import { must } from '../../base/assert.ts'
-import { DATA_KEY_OFFSET, PREFIXES, dataKey, entityIdOfKey } from '../../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, dataKey, tenantIdOfKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
 import type { BlobExpectation, BlobRecord } from '../commands/blob-codec.ts'
 import { accepted, rejected } from '../commands/commands.ts'
-import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
 import { QUOTAS, blobRecordBytesOf, quotaRejection } from '../tables/usage.ts'
 import type { EntryContext } from './entry-context.ts'
 
@@ -13,22 +13,22 @@ import type { EntryContext } from './entry-context.ts'
 const FREE_RECORD_BYTES = 1024 * 1024
 
 export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put' | 'blob.put-headers'>): CommandResult {
-  const { deadlineMs, entityId, expected, key, sizeBytes } = command
-  const entity = tx.tables.entities.entity(entityId)
-  // Only a restore can write to an entity that is being restored.
-  if (entity === undefined || entity.status === 'deleting') return rejected('ENTITY_NOT_FOUND')
+  const { deadlineMs, tenantId, expected, key, sizeBytes } = command
+  const tenant = tx.tables.tenants.tenant(tenantId)
+  // Only a restore can write to a tenant that is being restored.
+  if (tenant === undefined || tenant.status === 'deleting') return rejected('ENTITY_NOT_FOUND')
   // Nodes may have removed the content already.
   if (tx.timeMs > deadlineMs) return rejected('UPLOAD_EXPIRED')
-  const storeKey = dataKey(PREFIXES.blob, entityId, key)
+  const storeKey = dataKey(PREFIXES.blob, tenantId, key)
   const previous = blobAt(tx, storeKey)
   const refusal = refusalOf(expected, previous)
   if (refusal !== undefined) return rejected(refusal)
   const { usage } = tx.tables
   const deltaBytes = sizeBytes - (previous?.sizeBytes ?? 0)
-  const rejection = quotaRejection(entity.limits, QUOTAS.blob, usage.bytesIn(entityId, QUOTAS.blob), deltaBytes)
+  const rejection = quotaRejection(tenant.limits, QUOTAS.blob, usage.bytesIn(tenantId, QUOTAS.blob), deltaBytes)
   if (rejection !== undefined) return rejection
   const blob = { headers: '', ...command, uploadedAtMs: tx.timeMs }
-  const excess = recordRejection(tx, entityId, recordBytesOf(storeKey, blob) - recordBytesOf(storeKey, previous))
+  const excess = recordRejection(tx, tenantId, recordBytesOf(storeKey, blob) - recordBytesOf(storeKey, previous))
   if (excess !== undefined) return excess
   replace(tx, storeKey, blob, previous)
   addChange(tx, storeKey, blob, previous)
@@ -36,17 +36,17 @@ export function applyBlobPut(tx: EntryContext, command: CommandOf<'blob.put' | '
 }
 
 export function applyBlobMove(tx: EntryContext, command: CommandOf<'blob.move'>): CommandResult {
-  const { contentId, entityId, expected } = command
-  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
-  const from = dataKey(PREFIXES.blob, entityId, command.key)
-  const to = dataKey(PREFIXES.blob, entityId, command.target)
+  const { contentId, tenantId, expected } = command
+  if (tx.tables.tenants.activeTenant(tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const from = dataKey(PREFIXES.blob, tenantId, command.key)
+  const to = dataKey(PREFIXES.blob, tenantId, command.target)
   const [source, previous] = [blobAt(tx, from), blobAt(tx, to)]
   if (source === undefined) return rejected('KEY_NOT_FOUND')
   if (contentId !== null && !Buffer.from(contentId).equals(source.contentId)) return rejected('BLOB_CHANGED')
   const refusal = refusalOf(expected, previous)
   if (refusal !== undefined) return rejected(refusal)
   if (from.equals(to)) return accepted(tx.index)
-  const excess = recordRejection(tx, entityId, to.length - from.length - recordBytesOf(to, previous))
+  const excess = recordRejection(tx, tenantId, to.length - from.length - recordBytesOf(to, previous))
   if (excess !== undefined) return excess
   // With its old time, caches would keep the file that it replaces.
   const blob = { ...source, uploadedAtMs: tx.timeMs }
@@ -60,10 +60,10 @@ export function applyBlobMove(tx: EntryContext, command: CommandOf<'blob.move'>)
 
 export function applyBlobDelete(
   tx: EntryContext,
-  { entityId, expected, key }: CommandOf<'blob.delete'>,
+  { tenantId, expected, key }: CommandOf<'blob.delete'>,
 ): CommandResult {
-  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
-  const storeKey = dataKey(PREFIXES.blob, entityId, key)
+  if (tx.tables.tenants.activeTenant(tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const storeKey = dataKey(PREFIXES.blob, tenantId, key)
   const blob = blobAt(tx, storeKey)
   if (blob === undefined) return rejected('KEY_NOT_FOUND')
   const refusal = refusalOf(expected, blob)
@@ -87,10 +87,10 @@ function blobAt(tx: EntryContext, storeKey: Buffer): BlobRecord | undefined {
 const recordBytesOf = (storeKey: Buffer, blob: BlobRecord | undefined): number =>
   blob === undefined ? 0 : blobRecordBytesOf(storeKey.subarray(DATA_KEY_OFFSET), blob.headers)
 
-/** Without this, an entity could store any amount of data in the keys of empty files. */
-function recordRejection({ tables }: EntryContext, entityId: EntityId, deltaBytes: number): CommandResult | undefined {
-  const limit = tables.entities.entity(entityId)?.limits.diskBytes ?? null
-  const current = tables.usage.get(entityId).blobRecordBytes
+/** Without this, a tenant could store any amount of data in the keys of empty files. */
+function recordRejection({ tables }: EntryContext, tenantId: TenantId, deltaBytes: number): CommandResult | undefined {
+  const limit = tables.tenants.tenant(tenantId)?.limits.diskBytes ?? null
+  const current = tables.usage.get(tenantId).blobRecordBytes
   if (limit === null || deltaBytes <= 0 || current + deltaBytes <= Math.max(limit, FREE_RECORD_BYTES)) return undefined
   return rejected('DISK_LIMIT_EXCEEDED', { current, limit })
 }
@@ -102,14 +102,14 @@ function replace(
   blob: BlobRecord | undefined,
   previous: BlobRecord | undefined,
 ): void {
-  const [entityId, raw] = [entityIdOfKey(storeKey), tx.writes.get(storeKey)]
+  const [tenantId, raw] = [tenantIdOfKey(storeKey), tx.writes.get(storeKey)]
   const recordBytes = recordBytesOf(storeKey, blob) - recordBytesOf(storeKey, previous)
   const contentBytes = (blob?.sizeBytes ?? 0) - (previous?.sizeBytes ?? 0)
   // The state's hash depends on the order of these steps.
   if (blob === undefined) tx.writes.delete(storeKey, must(raw, 'the blob has a record'))
-  if (recordBytes !== 0) tx.tables.usage.countBlob(tx, entityId, recordBytes)
+  if (recordBytes !== 0) tx.tables.usage.countBlob(tx, tenantId, recordBytes)
   if (blob !== undefined) tx.writes.put(storeKey, encodeRecord(storeKey, tx.index, 0, blobPayload.encode(blob)), raw)
-  if (contentBytes !== 0) tx.tables.usage.charge(tx, entityId, QUOTAS.blob, contentBytes)
+  if (contentBytes !== 0) tx.tables.usage.charge(tx, tenantId, QUOTAS.blob, contentBytes)
 }
 
 /** Why a command that expects this must be rejected. Undefined if it is accepted. */
@@ -129,12 +129,12 @@ function addChange(
   blob: BlobRecord | null,
   previous: BlobRecord | undefined,
 ): void {
-  const entityId = entityIdOfKey(storeKey)
-  const { scopeUuid } = must(tx.tables.entities.entity(entityId), 'a blob belongs to an entity')
+  const tenantId = tenantIdOfKey(storeKey)
+  const { scopeUuid } = must(tx.tables.tenants.tenant(tenantId), 'a blob belongs to an entity')
   const key = storeKey.subarray(DATA_KEY_OFFSET)
   tx.changes.add({
     type: 'blob',
-    entityId,
+    tenantId,
     scopeUuid,
     key,
     revision: tx.index,

@@ -9,7 +9,7 @@ export interface EntryContext extends EntryWrites {
   readonly changes: ChangeCollector
   /** The state's time: the newest time of all commands so far. */
   readonly timeMs: number
-  nextEntityId: number
+  nextTenantId: number
   nextEventId: number
   format: number
   /** Number of cache entries evicted by this log entry so far. */

@@ -25,20 +25,11 @@ import {
 } from './api-keys.ts'
 import { applyAuditNote, applyAuditSweep, applyAudited } from './audit.ts'
 import { applyBlobDelete, applyBlobMove, applyBlobPut } from './blobs.ts'
-import { applyEntityDeclare } from './declarations.ts'
-import {
-  applyEntityCreate,
-  applyEntityDelete,
-  applyEntityPurge,
-  applyLimitsSet,
-  applySettingsChange,
-  applySettingsSet,
-  applyStrictTokens,
-} from './entities.ts'
+import { applyTenantDeclare } from './declarations.ts'
 import type { EntryContext, MutableEntryContext } from './entry-context.ts'
 import { applyCacheTrim } from './eviction.ts'
 import { applyEventSweep } from './events.ts'
-import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, entityShortOfRoom, sweepExpired } from './expiry-sweep.ts'
+import { ROOM_SWEEP_COUNT_MAX, applyExpirySweep, sweepExpired, tenantShortOfRoom } from './expiry-sweep.ts'
 import { applyHoldBegin, applyHoldEnd } from './holds.ts'
 import { applyDeleteRange } from './key-values.ts'
 import { applyCommitLock, applyCommitStep, isLockedOut } from './large-commits.ts'
@@ -50,6 +41,15 @@ import {
   applySubscriptionReport,
   applySubscriptionShake,
 } from './subscribers.ts'
+import {
+  applyLimitsSet,
+  applySettingsChange,
+  applySettingsSet,
+  applyStrictTokens,
+  applyTenantCreate,
+  applyTenantDelete,
+  applyTenantPurge,
+} from './tenants.ts'
 import { applyBatch, applyGuarded, applyOperation, applyTxn } from './transactions.ts'
 
 /** Returns a promise only if the store has to be searched. Most commands are applied synchronously. */
@@ -63,10 +63,10 @@ export function applyCommand(tx: MutableEntryContext, data: Uint8Array): Command
   tx.writes.fold(tx.timeMs)
   tx.format = Math.max(tx.format, formatOfCommands(data[0] ?? 0))
   if (data[0] === OUTDATED_COMMAND_VERSION) return applyOutdated(tx, command, evaluate)
-  const entityId = entityShortOfRoom(tx, command, data.length)
-  if (entityId === undefined) return evaluate(tx, command)
-  return sweepExpired(tx, entityId, ROOM_SWEEP_COUNT_MAX).then(() => {
-    if (entityShortOfRoom(tx, command, data.length) !== undefined) return rejected(SEND_AGAIN)
+  const tenantId = tenantShortOfRoom(tx, command, data.length)
+  if (tenantId === undefined) return evaluate(tx, command)
+  return sweepExpired(tx, tenantId, ROOM_SWEEP_COUNT_MAX).then(() => {
+    if (tenantShortOfRoom(tx, command, data.length) !== undefined) return rejected(SEND_AGAIN)
     // The command must not be rejected because of the size of the removed records.
     tx.writes.beginEntry(tx.index)
     return evaluate(tx, command)
@@ -87,7 +87,7 @@ function evaluate(tx: EntryContext, command: Command): CommandResult | Promise<C
   switch (command.type) {
     case 'key.act':
       if (isKeyGone(tx, command.keyUuid)) return rejected('ENTITY_NOT_FOUND')
-      return isEntityReplaced(tx, command) ? rejected('ENTITY_RESTORED') : evaluate(tx, command.command)
+      return isTenantReplaced(tx, command) ? rejected('ENTITY_RESTORED') : evaluate(tx, command.command)
     case 'once':
       return applyOnce(tx, command, () => tx.tables.resultMemory.whole.note(command, evaluate(tx, command.command)))
     case 'audited':
@@ -110,12 +110,12 @@ const IMPLEMENTATIONS: { readonly [Type in OtherCommand['type']]: Implementation
   'subscription.release': applySubscriptionRelease,
   'subscription.report': applySubscriptionReport,
   'subscription.shake': applySubscriptionShake,
-  'entity.create': applyEntityCreate,
-  'entity.declare': applyEntityDeclare,
-  'entity.declare-settings': applyEntityDeclare,
-  'entity.declare-all': applyEntityDeclare,
-  'entity.delete': applyEntityDelete,
-  'entity.purge': applyEntityPurge,
+  'entity.create': applyTenantCreate,
+  'entity.declare': applyTenantDeclare,
+  'entity.declare-settings': applyTenantDeclare,
+  'entity.declare-all': applyTenantDeclare,
+  'entity.delete': applyTenantDelete,
+  'entity.purge': applyTenantPurge,
   'expiry.sweep': applyExpirySweep,
   'event.sweep': applyEventSweep,
   'field-ttls.allow': (tx) => accepted(tx.index),
@@ -157,8 +157,8 @@ function evaluateDirect(tx: EntryContext, command: DirectCommand): CommandResult
   return apply(tx, command)
 }
 
-/** Whether a restore has replaced the key's entity since the request arrived. If so, the command would change the old data. */
-function isEntityReplaced(tx: EntryContext, { command, keyUuid }: KeyActCommand): boolean {
+/** Whether a restore has replaced the key's tenant since the request arrived. If so, the command would change the old data. */
+function isTenantReplaced(tx: EntryContext, { command, keyUuid }: KeyActCommand): boolean {
   const direct = directOf(command)
-  return 'entityId' in direct && direct.entityId !== tx.tables.entities.key(keyUuid)?.entityId
+  return 'tenantId' in direct && direct.tenantId !== tx.tables.tenants.key(keyUuid)?.tenantId
 }

@@ -1,4 +1,4 @@
-// Publishes events and stores the newest ones of each entity, so that subscribers can resume.
+// Publishes events and stores the newest ones of each tenant, so that subscribers can resume.
 //
 //   event record  version u8 | eventId i64 | timeMs u48 | topic text | data (the rest)
 import { assert, must } from '../../base/assert.ts'
@@ -7,10 +7,10 @@ import { WAIT_MS_MAX, waitedMsOf } from '../../storage/cold-reads.ts'
 import { eventKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { accepted, rejected } from '../commands/commands.ts'
-import type { CommandOf, CommandResult, EntityId, EventPublishCommand } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, EventPublishCommand, TenantId } from '../commands/commands.ts'
 import type { LoadedState } from '../loaded-state.ts'
-import { quotaCountAt } from '../tables/small-entity-tables.ts'
-import type { EventWindowRow } from '../tables/small-entity-tables.ts'
+import { quotaCountAt } from '../tables/small-tenant-tables.ts'
+import type { EventWindowRow } from '../tables/small-tenant-tables.ts'
 import type { EntryContext } from './entry-context.ts'
 
 const EVENT_VERSION = 1
@@ -27,7 +27,7 @@ export interface StoredEvent {
   readonly timeMs: number
 }
 
-/** The range of an entity's stored events: trimmedThrough < eventId <= lastEventId. Both are 0 if there have never been any. */
+/** The range of a tenant's stored events: trimmedThrough < eventId <= lastEventId. Both are 0 if there have never been any. */
 export interface EventWindow {
   /** The newest event that has been removed. */
   readonly trimmedThrough: number
@@ -39,11 +39,11 @@ type MutableRow = { -readonly [Member in keyof EventWindowRow]: EventWindowRow[M
 
 /** `isFree`: the quota has already been checked. */
 export function applyEventPublish(tx: EntryContext, command: EventPublishCommand, isFree = false): CommandResult {
-  const { entityId, topic, data } = command
-  const entity = tx.tables.entities.activeEntity(entityId)
-  if (entity === undefined) return rejected('ENTITY_NOT_FOUND')
-  const row: MutableRow = { ...tx.tables.eventWindows.get(entityId) }
-  const limit = entity.limits.eventsPerDay
+  const { tenantId, topic, data } = command
+  const tenant = tx.tables.tenants.activeTenant(tenantId)
+  if (tenant === undefined) return rejected('ENTITY_NOT_FOUND')
+  const row: MutableRow = { ...tx.tables.eventWindows.get(tenantId) }
+  const limit = tenant.limits.eventsPerDay
   const current = quotaCountAt(row, tx.timeMs)
   if (!isFree && limit !== null && current >= limit) return rejected('EVENTS_LIMIT_EXCEEDED', { current, limit })
   if (current === 0) row.quotaStartMs = tx.timeMs
@@ -54,22 +54,22 @@ export function applyEventPublish(tx: EntryContext, command: EventPublishCommand
   append(tx, row, command, eventId)
   trim(tx, row, command)
   tx.writes.fold(row.quotaCount >>> 0)
-  tx.tables.eventWindows.set(tx, entityId, row)
-  tx.changes.add({ type: 'event', entityId, eventId, topic, data, timeMs: tx.timeMs })
+  tx.tables.eventWindows.set(tx, tenantId, row)
+  tx.changes.add({ type: 'event', tenantId, eventId, topic, data, timeMs: tx.timeMs })
   return accepted(tx.index, { eventId })
 }
 
 /** The result has `removedCount`. */
 export function applyEventSweep(
   tx: EntryContext,
-  { countMax, entityId, retainMs }: CommandOf<'event.sweep'>,
+  { countMax, tenantId, retainMs }: CommandOf<'event.sweep'>,
 ): CommandResult {
-  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
-  const row: MutableRow = { ...tx.tables.eventWindows.get(entityId) }
+  if (tx.tables.tenants.activeTenant(tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const row: MutableRow = { ...tx.tables.eventWindows.get(tenantId) }
   let removedCount = 0
   for (; removedCount < countMax && hasExpired(row, tx.timeMs - retainMs) && !tx.writes.isEntryFull; removedCount += 1)
-    removeOldest(tx, row, entityId)
-  if (removedCount > 0) tx.tables.eventWindows.set(tx, entityId, row)
+    removeOldest(tx, row, tenantId)
+  if (removedCount > 0) tx.tables.eventWindows.set(tx, tenantId, row)
   return accepted(tx.index, { removedCount })
 }
 
@@ -82,33 +82,33 @@ export function hasExpired({ firstNumber, nextNumber, oldestTimeMs }: EventWindo
  * The events that readers can still find. A batch that removes events becomes visible in the store before it becomes visible in the tables,
  * and this function returns what will be left. To detect gaps reliably, readers must call it after reading the events.
  */
-export function storedWindow({ lostEvents, store, tables }: LoadedState, entityId: EntityId): EventWindow {
-  const { firstNumber, nextNumber, trimmedThrough, ...window } = tables.eventWindows.committed(entityId)
+export function storedWindow({ lostEvents, store, tables }: LoadedState, tenantId: TenantId): EventWindow {
+  const { firstNumber, nextNumber, trimmedThrough, ...window } = tables.eventWindows.committed(tenantId)
   // A new subscriber does not need to know about events that were lost in an earlier restore.
-  const lostThrough = lostEvents.findLast(({ nextEntityId }) => entityId < nextEntityId)?.through ?? 0
+  const lostThrough = lostEvents.findLast(({ nextTenantId }) => tenantId < nextTenantId)?.through ?? 0
   const lastEventId = Math.max(window.lastEventId, lostThrough)
-  const isOldestGone = firstNumber < nextNumber && store.get(eventKey(entityId, firstNumber)) === undefined
+  const isOldestGone = firstNumber < nextNumber && store.get(eventKey(tenantId, firstNumber)) === undefined
   if (!isOldestGone) return { trimmedThrough, lastEventId }
-  return { trimmedThrough: tables.eventWindows.get(entityId).trimmedThrough, lastEventId }
+  return { trimmedThrough: tables.eventWindows.get(tenantId).trimmedThrough, lastEventId }
 }
 
 /** The stored events after `afterEventId`, as seen by readers. */
 export function storedEvents(
   state: LoadedState,
-  entityId: EntityId,
+  tenantId: TenantId,
   afterEventId: number,
   countMax: number,
   sizeBytesMax: number,
 ): StoredEvent[] {
   const { store, tables } = state
-  const { nextNumber } = tables.eventWindows.committed(entityId)
-  const low = firstNumberAfter(state, entityId, ({ eventId }) => eventId <= afterEventId)
+  const { nextNumber } = tables.eventWindows.committed(tenantId)
+  const low = firstNumberAfter(state, tenantId, ({ eventId }) => eventId <= afterEventId)
   const events: StoredEvent[] = []
   const beforeMs = waitedMsOf(store.coldReads)
   let sizeBytes = 0
   for (let number = low; number < nextNumber && events.length < countMax && sizeBytes < sizeBytesMax; number += 1) {
     if (events.length > 0 && waitedMsOf(store.coldReads) - beforeMs > WAIT_MS_MAX) break
-    const event = eventAt(state, entityId, number)
+    const event = eventAt(state, tenantId, number)
     if (event === undefined) continue
     events.push(event)
     sizeBytes += event.data.length
@@ -117,18 +117,18 @@ export function storedEvents(
 }
 
 /** The ID of the newest stored event from `throughMs` or earlier, as seen by readers. 0 if there is none. */
-export function lastEventThrough(state: LoadedState, entityId: EntityId, throughMs: number): number {
-  if (!hasExpired(state.tables.eventWindows.committed(entityId), throughMs)) return 0
-  const number = firstNumberAfter(state, entityId, ({ timeMs }) => timeMs <= throughMs)
-  return eventAt(state, entityId, number - 1)?.eventId ?? 0
+export function lastEventThrough(state: LoadedState, tenantId: TenantId, throughMs: number): number {
+  if (!hasExpired(state.tables.eventWindows.committed(tenantId), throughMs)) return 0
+  const number = firstNumberAfter(state, tenantId, ({ timeMs }) => timeMs <= throughMs)
+  return eventAt(state, tenantId, number - 1)?.eventId ?? 0
 }
 
 /** The number of the first event after those that are earlier. IDs and times both rise with the numbers. */
-function firstNumberAfter(state: LoadedState, entityId: EntityId, isEarlier: (event: StoredEvent) => boolean): number {
-  let { firstNumber: low, nextNumber: high } = state.tables.eventWindows.committed(entityId)
+function firstNumberAfter(state: LoadedState, tenantId: TenantId, isEarlier: (event: StoredEvent) => boolean): number {
+  let { firstNumber: low, nextNumber: high } = state.tables.eventWindows.committed(tenantId)
   while (low < high) {
     const middle = Math.floor((low + high) / 2)
-    const event = eventAt(state, entityId, middle)
+    const event = eventAt(state, tenantId, middle)
     if (event === undefined || isEarlier(event)) low = middle + 1
     else high = middle
   }
@@ -136,8 +136,8 @@ function firstNumberAfter(state: LoadedState, entityId: EntityId, isEarlier: (ev
 }
 
 /** An event can be missing if a batch has removed it but is not visible to readers yet. Such events are the oldest. */
-function eventAt({ store }: LoadedState, entityId: EntityId, number: number): StoredEvent | undefined {
-  const key = eventKey(entityId, number)
+function eventAt({ store }: LoadedState, tenantId: TenantId, number: number): StoredEvent | undefined {
+  const key = eventKey(tenantId, number)
   const bytes = store.get(key)
   return bytes === undefined ? undefined : decodeEventPayload(decodeRecord(key, bytes).payload)
 }
@@ -145,10 +145,10 @@ function eventAt({ store }: LoadedState, entityId: EntityId, number: number): St
 function append(
   tx: EntryContext,
   row: MutableRow,
-  { entityId, topic, data }: EventPublishCommand,
+  { tenantId, topic, data }: EventPublishCommand,
   eventId: number,
 ): void {
-  const key = eventKey(entityId, row.nextNumber)
+  const key = eventKey(tenantId, row.nextNumber)
   const payload = new ByteWriter(EVENT_OVERHEAD_BYTES + topic.length + data.length)
     .uint8(EVENT_VERSION)
     .safeInteger(eventId)
@@ -168,30 +168,30 @@ function append(
  * full window from growing, because every event has at least EVENT_OVERHEAD_BYTES.
  */
 function trim(tx: EntryContext, row: MutableRow, command: EventPublishCommand): void {
-  const { entityId, retainMs, retainSizeBytes } = command
+  const { tenantId, retainMs, retainSizeBytes } = command
   let remaining = TRIM_COUNT + Math.ceil((command.topic.length * 3 + command.data.length) / EVENT_OVERHEAD_BYTES)
   while (
     remaining > 0 &&
     row.firstNumber < row.nextNumber &&
     (row.sizeBytes > retainSizeBytes || hasExpired(row, tx.timeMs - retainMs))
   ) {
-    removeOldest(tx, row, entityId)
+    removeOldest(tx, row, tenantId)
     remaining -= 1
   }
 }
 
-function removeOldest(tx: EntryContext, row: MutableRow, entityId: EntityId): void {
-  const { key, raw, payload } = storedAt(tx, entityId, row.firstNumber)
+function removeOldest(tx: EntryContext, row: MutableRow, tenantId: TenantId): void {
+  const { key, raw, payload } = storedAt(tx, tenantId, row.firstNumber)
   tx.writes.delete(key, raw)
   row.trimmedThrough = decodeEventPayload(payload).eventId
   row.sizeBytes -= sizeOfEvent(payload)
   row.firstNumber += 1
   if (row.firstNumber < row.nextNumber)
-    row.oldestTimeMs = decodeEventPayload(storedAt(tx, entityId, row.firstNumber).payload).timeMs
+    row.oldestTimeMs = decodeEventPayload(storedAt(tx, tenantId, row.firstNumber).payload).timeMs
 }
 
-function storedAt(tx: EntryContext, entityId: EntityId, number: number) {
-  const key = eventKey(entityId, number)
+function storedAt(tx: EntryContext, tenantId: TenantId, number: number) {
+  const key = eventKey(tenantId, number)
   const raw = must(tx.writes.get(key), 'the events of the window are stored')
   return { key, raw, payload: decodeRecord(key, raw).payload }
 }

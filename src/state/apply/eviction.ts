@@ -1,11 +1,11 @@
-// Evicts the oldest cache entries of an entity that has reached its memory limit.
+// Evicts the oldest cache entries of a tenant that has reached its memory limit.
 import { InsiError } from '../../base/errors.ts'
 import { storeKeyOfEviction } from '../../storage/keyspace.ts'
 import { memoryOfEntry } from '../../storage/memory-store.ts'
 import { decodeHead, pagesKeyOf } from '../collection-records.ts'
 import type { UsedEntries } from '../commands/command-needs.ts'
 import { SEND_AGAIN, accepted, rejected } from '../commands/commands.ts'
-import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
+import type { CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
 import type { MarkerWindow } from '../tables/marker-window.ts'
 import type { EntryContext } from './entry-context.ts'
 import { removePages } from './expiry-sweep.ts'
@@ -21,11 +21,11 @@ const EVICTION_COUNT_MAX = 4096
  */
 export async function evictFor(
   tx: EntryContext,
-  entityId: EntityId,
+  tenantId: TenantId,
   used: UsedEntries,
   attempt: () => CommandResult,
 ): Promise<CommandResult> {
-  const oldest = new OldestEntries(tx, entityId, used)
+  const oldest = new OldestEntries(tx, tenantId, used)
   let result = attempt()
   while (isOverMemoryLimit(result)) {
     const isEnough = tx.evictionCount >= EVICTION_COUNT_MAX || tx.writes.isEntryFull
@@ -41,8 +41,8 @@ export async function evictFor(
  * Evicts as many entries as a txn that was rolled back, so that there is more room when it is sent again. Returns false if there is nothing
  * else to evict.
  */
-export async function evictAgain(tx: EntryContext, entityId: EntityId, used: UsedEntries): Promise<boolean> {
-  const oldest = new OldestEntries(tx, entityId, used)
+export async function evictAgain(tx: EntryContext, tenantId: TenantId, used: UsedEntries): Promise<boolean> {
+  const oldest = new OldestEntries(tx, tenantId, used)
   const countBefore = tx.evictionCount
   while (tx.evictionCount < 2 * countBefore && (await oldest.evict()));
   oldest.end()
@@ -51,10 +51,10 @@ export async function evictAgain(tx: EntryContext, entityId: EntityId, used: Use
 
 export async function applyCacheTrim(
   tx: EntryContext,
-  { entityId, sizeBytes }: CommandOf<'cache.trim'>,
+  { tenantId, sizeBytes }: CommandOf<'cache.trim'>,
 ): Promise<CommandResult> {
-  if (tx.tables.locks.isLocked(entityId)) return accepted(tx.index, { removedCount: 0 })
-  const oldest = new OldestEntries(tx, entityId, new Set())
+  if (tx.tables.locks.isLocked(tenantId)) return accepted(tx.index, { removedCount: 0 })
+  const oldest = new OldestEntries(tx, tenantId, new Set())
   while (oldest.freedBytes < sizeBytes && tx.evictionCount < EVICTION_COUNT_MAX && !tx.writes.isEntryFull) {
     if (!(await oldest.evict())) break
   }
@@ -69,7 +69,7 @@ export function isOverMemoryLimit(result: CommandResult): result is Extract<Comm
 /** The entries that can be evicted. Call end() after the last eviction. */
 class OldestEntries {
   readonly #tx: EntryContext
-  readonly #entityId: EntityId
+  readonly #tenantId: TenantId
   readonly #used: UsedEntries
   readonly #window: MarkerWindow
   /** Keys of used entries in the eviction index. They are taken out of the window, so that each is only found once. */
@@ -77,11 +77,11 @@ class OldestEntries {
   /** The memory of the evicted entries. */
   freedBytes = 0
 
-  constructor(tx: EntryContext, entityId: EntityId, used: UsedEntries) {
+  constructor(tx: EntryContext, tenantId: TenantId, used: UsedEntries) {
     this.#tx = tx
-    this.#entityId = entityId
+    this.#tenantId = tenantId
     this.#used = used
-    this.#window = tx.tables.evictionWindows.open(entityId)
+    this.#window = tx.tables.evictionWindows.open(tenantId)
   }
 
   /** Returns false if there is nothing left to evict. */
@@ -103,8 +103,8 @@ class OldestEntries {
       this.#tx.evictionCount += await removePages(this.#tx, pagesKey, EVICTION_COUNT_MAX)
       this.freedBytes += decodeHead(cell.stored.payload).pagesBytes
     }
-    const row = usage.get(this.#entityId)
-    usage.set(this.#tx, this.#entityId, { ...row, evictions: row.evictions + 1 })
+    const row = usage.get(this.#tenantId)
+    usage.set(this.#tx, this.#tenantId, { ...row, evictions: row.evictions + 1 })
     return true
   }
 
@@ -116,7 +116,7 @@ class OldestEntries {
   async #find(): Promise<Buffer | undefined> {
     const { useOrder } = this.#tx.tables
     if (useOrder !== null) {
-      const text = useOrder.oldest(this.#entityId, this.#used)
+      const text = useOrder.oldest(this.#tenantId, this.#used)
       return text === undefined ? undefined : Buffer.from(text, 'latin1')
     }
     for (;;) {

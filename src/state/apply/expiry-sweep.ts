@@ -1,15 +1,15 @@
-// Removes expired records. Each command removes a limited number of them from one entity, so that entities do not delay each other.
+// Removes expired records. Each command removes a limited number of them from one tenant, so that tenants do not delay each other.
 import { SUM_CHARS_MAX } from '../../base/decimals.ts'
 import { InsiError } from '../../base/errors.ts'
 import { parseExpiryKey } from '../../storage/keyspace.ts'
 import { isRemovedPages, pagesKeyOf } from '../collection-records.ts'
 import { accepted, directOf, isBlobPut, operationsIn } from '../commands/commands.ts'
-import type { Command, CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
-import { removeRange } from './entities.ts'
+import type { Command, CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
 import type { EntryContext } from './entry-context.ts'
 import { forgetResults } from './once.ts'
 import { removeRecord, cellAt } from './records.ts'
 import { fetchPieces } from './string-parts.ts'
+import { removeRange } from './tenants.ts'
 
 /** Maximum number of expired records that one log entry removes to make space. */
 export const ROOM_SWEEP_COUNT_MAX = 4_096
@@ -29,40 +29,40 @@ const STORING: ReadonlySet<Command['type']> = new Set([
   'blob.put-headers',
 ])
 
-/** Also forgets old request results. The command's own result has `done` if the entity has no more expired records. */
+/** Also forgets old request results. The command's own result has `done` if the tenant has no more expired records. */
 export async function applyExpirySweep(
   tx: EntryContext,
-  { entityId, countMax }: CommandOf<'expiry.sweep'>,
+  { tenantId, countMax }: CommandOf<'expiry.sweep'>,
 ): Promise<CommandResult> {
   const { expiry, resultExpiry } = tx.tables
   // Nothing is removed under a lock, but `done` still needs the exact time of the next expiration.
-  const sweptCount = await sweepExpired(tx, entityId, tx.tables.locks.isLocked(entityId) ? 0 : countMax)
-  const removedCount = sweptCount + (await forgetResults(tx, entityId, countMax - sweptCount))
-  const isDue = expiry.isDue(entityId, tx.timeMs) || resultExpiry.isDue(entityId, tx.timeMs)
-  return accepted(tx.index, { removedCount, done: !isDue || (removedCount === 0 && isRestoring(tx, entityId)) })
+  const sweptCount = await sweepExpired(tx, tenantId, tx.tables.locks.isLocked(tenantId) ? 0 : countMax)
+  const removedCount = sweptCount + (await forgetResults(tx, tenantId, countMax - sweptCount))
+  const isDue = expiry.isDue(tenantId, tx.timeMs) || resultExpiry.isDue(tenantId, tx.timeMs)
+  return accepted(tx.index, { removedCount, done: !isDue || (removedCount === 0 && isRestoring(tx, tenantId)) })
 }
 
-const isRestoring = ({ tables }: EntryContext, entityId: EntityId): boolean =>
-  tables.entities.entity(entityId)?.status === 'restoring'
+const isRestoring = ({ tables }: EntryContext, tenantId: TenantId): boolean =>
+  tables.tenants.tenant(tenantId)?.status === 'restoring'
 
 /**
- * The entity whose expired records must be removed first, because `command` may need their space. Undefined if there is none. This ensures
+ * The tenant whose expired records must be removed first, because `command` may need their space. Undefined if there is none. This ensures
  * that expired data never causes a rejection or an eviction. `sizeBytes` is the size of the encoded command.
  */
-export function entityShortOfRoom(tx: EntryContext, command: Command, sizeBytes: number): EntityId | undefined {
+export function tenantShortOfRoom(tx: EntryContext, command: Command, sizeBytes: number): TenantId | undefined {
   const direct = directOf(command)
-  if (!('entityId' in direct) || !tx.tables.expiry.isDue(direct.entityId, tx.timeMs)) return undefined
-  if (tx.tables.locks.isLocked(direct.entityId)) return undefined
-  // Waiting for the mixed write would hold up all other writes of the entity.
-  if (!mayStore(direct) || isHeld(tx, tx.tables.expiry.least(direct.entityId))) return undefined
-  const { entityId } = direct
-  const limits = tx.tables.entities.activeEntity(entityId)?.limits
-  const usage = tx.tables.usage.get(entityId)
+  if (!('tenantId' in direct) || !tx.tables.expiry.isDue(direct.tenantId, tx.timeMs)) return undefined
+  if (tx.tables.locks.isLocked(direct.tenantId)) return undefined
+  // Waiting for the mixed write would hold up all other writes of the tenant.
+  if (!mayStore(direct) || isHeld(tx, tx.tables.expiry.least(direct.tenantId))) return undefined
+  const { tenantId } = direct
+  const limits = tx.tables.tenants.activeTenant(tenantId)?.limits
+  const usage = tx.tables.usage.get(tenantId)
   const addedBytes = isBlobPut(direct) ? direct.sizeBytes : sizeBytes + expandedBytes(direct)
   const mayExceed = (usedBytes: number, limit: number | null = null): boolean =>
     limit !== null && usedBytes + addedBytes > limit
   const isShort = mayExceed(usage.diskBytes, limits?.diskBytes) || mayExceed(usage.memoryBytes, limits?.memoryBytes)
-  return isShort ? entityId : undefined
+  return isShort ? tenantId : undefined
 }
 
 /** Whether a key of the expiry index names an entry that a mixed write has seen before it expired. */
@@ -86,21 +86,21 @@ function expandedBytes(command: Command): number {
   return command.change.type === 'splice' ? command.change.offset : command.change.type === 'add' ? SUM_CHARS_MAX : 0
 }
 
-/** Removes expired records of an entity, starting with those that expired first. Stops at one that a mixed write still needs. Returns their number. */
-export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMax: number): Promise<number> {
+/** Removes expired records of a tenant, starting with those that expired first. Stops at one that a mixed write still needs. Returns their number. */
+export async function sweepExpired(tx: EntryContext, tenantId: TenantId, countMax: number): Promise<number> {
   const { expiry } = tx.tables
   let removed = 0
   const nextKeys = (): Buffer[] =>
     expiry
-      .first(entityId, countMax - removed)
+      .first(tenantId, countMax - removed)
       .map(parseExpiryKey)
       .flatMap(({ expiresAtMs, storeKey }) => (expiresAtMs <= tx.timeMs ? storeKey : []))
   await tx.writes.expect(nextKeys)
-  while (expiry.isDue(entityId, tx.timeMs)) {
-    const key = expiry.least(entityId)
+  while (expiry.isDue(tenantId, tx.timeMs)) {
+    const key = expiry.least(tenantId)
     // Refill before checking the limits. Otherwise, the outcome would depend on how much of the index a replica has cached.
     if (key === undefined) {
-      await expiry.refill(entityId, tx.writes, 2 * removed)
+      await expiry.refill(tenantId, tx.writes, 2 * removed)
       await tx.writes.expect(nextKeys)
       continue
     }
@@ -111,7 +111,7 @@ export async function sweepExpired(tx: EntryContext, entityId: EntityId, countMa
       throw new InsiError('STATE_CORRUPT', 'The expiry index refers to a record that does not exist.')
     }
     // Its pages may still be arriving.
-    if (isRestoring(tx, entityId) && pagesKeyOf(storeKey, cell.stored) !== null) break
+    if (isRestoring(tx, tenantId) && pagesKeyOf(storeKey, cell.stored) !== null) break
     if (isRemovedPages(storeKey)) {
       removed += await removePages(tx, storeKey, countMax - removed)
       if (removed >= countMax || tx.writes.isEntryFull) break

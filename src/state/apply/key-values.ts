@@ -26,7 +26,6 @@ import type {
   CommandOf,
   CommandResult,
   CopyCommand,
-  EntityLimits,
   ExpireCommand,
   FoundRecord,
   KvCommand,
@@ -35,6 +34,7 @@ import type {
   PutCommand,
   ReceiptCommand,
   RejectionCode,
+  TenantLimits,
   UpdateCommand,
 } from '../commands/commands.ts'
 import type { Put } from '../commands/update-codec.ts'
@@ -44,7 +44,6 @@ import { eventsOfMove, eventsOfUpdate } from '../key-events.ts'
 import type { KeyEvent } from '../key-events.ts'
 import { WHOLE_STRING_BYTES_MAX } from '../string-pieces.ts'
 import { quotaRejection } from '../tables/usage.ts'
-import { removeRange } from './entities.ts'
 import type { EntryContext } from './entry-context.ts'
 import { evictFor, isOverMemoryLimit } from './eviction.ts'
 import { notify } from './notices.ts'
@@ -62,6 +61,7 @@ import {
 } from './records.ts'
 import type { Cell, RecordWrite } from './records.ts'
 import { fetchParts, fetchPieces, wholeRecord, writeParts } from './string-parts.ts'
+import { removeRange } from './tenants.ts'
 import { bumped, changedSizeBytes, isNegative, needsString, updated } from './updated.ts'
 
 /** Returns a promise only if it has to fetch or evict. Never evicts those in `used`, by default the one that is being written. */
@@ -70,14 +70,14 @@ export function applyKv(
   command: KvCommand,
   used?: UsedEntries,
 ): CommandResult | Promise<CommandResult> {
-  const entity = tx.tables.entities.activeEntity(command.entityId)
-  if (entity === undefined) return rejected('ENTITY_NOT_FOUND')
+  const tenant = tx.tables.tenants.activeTenant(command.tenantId)
+  if (tenant === undefined) return rejected('ENTITY_NOT_FOUND')
   if (command.type === 'kv.receipt') return applyReceipt(tx, command)
   if (command.type === 'kv.notice') return applyNotice(tx, command)
-  const cell = cellOf(tx, command.space, command.entityId, command.key)
+  const cell = cellOf(tx, command.space, command.tenantId, command.key)
   const fetched = fetchPiecesFor(tx, cell, command)
-  if (fetched === undefined) return applyOrEvict(tx, cell, entity.limits, command, used)
-  return fetched.then(() => applyOrEvict(tx, cell, entity.limits, command, used))
+  if (fetched === undefined) return applyOrEvict(tx, cell, tenant.limits, command, used)
+  return fetched.then(() => applyOrEvict(tx, cell, tenant.limits, command, used))
 }
 
 type CellCommand = Exclude<KvCommand, NoticeCommand | ReceiptCommand>
@@ -109,7 +109,7 @@ function rangesUsedBy(command: CellCommand, sizeBytes: number): PatchCommand['ra
 function applyOrEvict(
   tx: EntryContext,
   cell: Cell,
-  limits: EntityLimits,
+  limits: TenantLimits,
   command: CellCommand,
   used: UsedEntries | undefined,
 ): CommandResult | Promise<CommandResult> {
@@ -118,8 +118,8 @@ function applyOrEvict(
   if (!mayEvict) return result
   const record = liveRecord(tx, cell)
   if (!canEverFit(limits, command, record === undefined ? 0 : valueBytesOf(record))) return result
-  const kept = used ?? entriesUsedBy(command.entityId, [command])
-  return evictFor(tx, command.entityId, kept, () => applyToCell(tx, cell, limits, command))
+  const kept = used ?? entriesUsedBy(command.tenantId, [command])
+  return evictFor(tx, command.tenantId, kept, () => applyToCell(tx, cell, limits, command))
 }
 
 /** Commands that depend on the current value or keep it. */
@@ -141,7 +141,7 @@ const FOR_LONG_STRINGS: Partial<Record<KvCommand['type'], RejectionCode>> = {
   'kv.get': 'VALUE_TOO_LARGE',
 }
 
-function applyToCell(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CellCommand): CommandResult {
+function applyToCell(tx: EntryContext, cell: Cell, limits: TenantLimits, command: CellCommand): CommandResult {
   const needsBytes = command.type in FOR_LONG_STRINGS
   const record = needsBytes ? wholeRecord(tx, cell) : liveRecord(tx, cell)
   if (record?.isLost === true && NEEDS_VALUE.has(command.type)) return rejected('VALUE_LOST')
@@ -214,10 +214,10 @@ export async function applyDeleteRange(
   tx: EntryContext,
   command: CommandOf<'kv.delete-range'>,
 ): Promise<CommandResult> {
-  const { space, entityId, prefix, countMax } = command
-  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
-  const range = dataRange(prefixOf(space), entityId, prefix)
-  const marked = dataRange(prefixOf(space), entityId, Buffer.of(MARK))
+  const { space, tenantId, prefix, countMax } = command
+  if (tx.tables.tenants.activeTenant(tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const range = dataRange(prefixOf(space), tenantId, prefix)
+  const marked = dataRange(prefixOf(space), tenantId, Buffer.of(MARK))
   // An empty prefix leaves out only the marked keys, so that it removes the same as in the releases that have none.
   const parts =
     prefix.length > 0
@@ -242,7 +242,7 @@ export async function applyDeleteRange(
 function applyCas(
   tx: EntryContext,
   cell: Cell,
-  limits: EntityLimits,
+  limits: TenantLimits,
   command: CasCommand,
   record: RecordContent | undefined,
 ): CommandResult {
@@ -254,7 +254,7 @@ function applyCas(
 function applyCasRevision(
   tx: EntryContext,
   cell: Cell,
-  limits: EntityLimits,
+  limits: TenantLimits,
   command: CasRevisionCommand,
 ): CommandResult {
   const current = liveRecord(tx, cell)?.revision ?? 0
@@ -263,7 +263,7 @@ function applyCasRevision(
 }
 
 /** The record remains evictable if it was before. */
-function applyExpire(tx: EntryContext, cell: Cell, limits: EntityLimits, command: ExpireCommand): CommandResult {
+function applyExpire(tx: EntryContext, cell: Cell, limits: TenantLimits, command: ExpireCommand): CommandResult {
   const record = liveRecord(tx, cell)
   if (record === undefined) return rejected('KEY_NOT_FOUND')
   const expiresAtMs = expiryOf(command.ttlMs, tx.timeMs)
@@ -291,7 +291,7 @@ function unchanged(tx: EntryContext, cell: Cell, record: RecordContent) {
 export function applyPut(
   tx: EntryContext,
   cell: Cell,
-  limits: EntityLimits,
+  limits: TenantLimits,
   command: Omit<Put, 'isFree'> & Pick<PutCommand, 'evict'>,
 ): CommandResult {
   const { evict = false, expiresAtMs, isCollection, keepsPages, value } = command
@@ -308,7 +308,7 @@ export function applyPut(
   return accepted(tx.index)
 }
 
-function applyPatch(tx: EntryContext, cell: Cell, limits: EntityLimits, command: PatchCommand): CommandResult {
+function applyPatch(tx: EntryContext, cell: Cell, limits: TenantLimits, command: PatchCommand): CommandResult {
   const { evict = false, expiresAtMs } = command
   return writeParts(tx, cell, command, { limits, expiresAtMs, evict }) ?? accepted(tx.index)
 }
@@ -317,7 +317,7 @@ function applyPatch(tx: EntryContext, cell: Cell, limits: EntityLimits, command:
 function applyBump(
   tx: EntryContext,
   cell: Cell,
-  limits: EntityLimits,
+  limits: TenantLimits,
   command: Omit<BumpCommand, 'type'>,
   record: RecordContent | undefined,
 ): CommandResult {
@@ -334,7 +334,7 @@ function applyBump(
 function write(
   tx: EntryContext,
   cell: Cell,
-  limits: EntityLimits,
+  limits: TenantLimits,
   { ttlMs, evict = false }: { readonly ttlMs: number; readonly evict?: boolean },
   value: Uint8Array,
 ): CommandResult {
@@ -346,7 +346,7 @@ function write(
 }
 
 /** Whether the record would fit if the cache were empty. If not, nothing is evicted for it. `currentBytes` is the size of its value. */
-function canEverFit(limits: EntityLimits, command: KvCommand, currentBytes: number): boolean {
+function canEverFit(limits: TenantLimits, command: KvCommand, currentBytes: number): boolean {
   const { key } = command
   if (limits.memoryBytes === null) return true
   if (command.type !== 'kv.copy') return key.length + valueSizeBytes(command, currentBytes) <= limits.memoryBytes
@@ -361,7 +361,7 @@ function valueSizeBytes(command: KvCommand, currentBytes: number): number {
   return 'value' in command ? (command.value?.length ?? 0) : 0
 }
 
-function applyUpdate(tx: EntryContext, cell: Cell, limits: EntityLimits, command: UpdateCommand): CommandResult {
+function applyUpdate(tx: EntryContext, cell: Cell, limits: TenantLimits, command: UpdateCommand): CommandResult {
   const { withValue } = command
   const partial = applyPartial(tx, cell, limits, command)
   if (partial !== undefined) return partial
@@ -396,7 +396,7 @@ function partialRangesOf(command: UpdateCommand, sizeBytes: number): PatchComman
 function applyPartial(
   tx: EntryContext,
   cell: Cell,
-  limits: EntityLimits,
+  limits: TenantLimits,
   command: UpdateCommand,
 ): CommandResult | undefined {
   const { change, evict = false } = command
@@ -415,11 +415,11 @@ function applyPartial(
   return accepted(tx.index, { succeeded: true, record: found })
 }
 
-function applyCopy(tx: EntryContext, cell: Cell, limits: EntityLimits, command: CopyCommand): CommandResult {
-  const { entityId, isMove, isNew, key, space, target } = command
+function applyCopy(tx: EntryContext, cell: Cell, limits: TenantLimits, command: CopyCommand): CommandResult {
+  const { tenantId, isMove, isNew, key, space, target } = command
   const source = isMove ? liveRecord(tx, cell) : wholeRecord(tx, cell)
   if (source?.isLost === true) return rejected('VALUE_LOST')
-  const to = cellOf(tx, space, entityId, target)
+  const to = cellOf(tx, space, tenantId, target)
   if (source === undefined || (isNew && liveRecord(tx, to) !== undefined)) {
     return accepted(tx.index, { succeeded: false })
   }
@@ -430,7 +430,7 @@ function applyCopy(tx: EntryContext, cell: Cell, limits: EntityLimits, command: 
   if (!isMove) return store(tx, to, ['copy_to'], { ...write, limits }) ?? accepted(tx.index, { succeeded: true })
   // Only a longer key takes up more space, unless there is a record to replace. The value is never stored twice.
   const addedBytes = to.stored === undefined ? target.length - key.length : 0
-  const rejection = quotaRejection(limits, space, tx.tables.usage.bytesIn(entityId, space), addedBytes)
+  const rejection = quotaRejection(limits, space, tx.tables.usage.bytesIn(tenantId, space), addedBytes)
   if (rejection !== undefined) return rejection
   writeRecord(tx, to, { ...write, limits: UNLIMITED })
   removeRecord(tx, cell, true)

@@ -7,7 +7,7 @@ import { NOTICE_PREFIX } from '../../storage/keyspace.ts'
 import { writeChangeOf } from '../changes.ts'
 import type { Change } from '../changes.ts'
 import { isPage } from '../collection-records.ts'
-import type { EntityId } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import { isNotified } from '../key-events.ts'
 import type { EntryContext } from './entry-context.ts'
 
@@ -15,10 +15,10 @@ const HEAD_BYTES = 32
 
 export function notify(
   tx: EntryContext,
-  { entityId, storeKey }: { readonly entityId: EntityId; readonly storeKey: Buffer },
+  { tenantId, storeKey }: { readonly tenantId: TenantId; readonly storeKey: Buffer },
   event: string,
 ): void {
-  if (!isNotified(tx.tables.entities.activeEntity(entityId)?.notifyBits ?? 0, event) || isPage(storeKey)) return
+  if (!isNotified(tx.tables.tenants.activeTenant(tenantId)?.notifyBits ?? 0, event) || isPage(storeKey)) return
   tx.changes.add(noticeOf(event, storeKey))
   if (tx.tables.useOrder === null) return
   const writer = new ByteWriter(HEAD_BYTES + storeKey.length).uint8(NOTICE_PREFIX).uint32(tx.changes.count)
@@ -32,6 +32,6 @@ export function noticeIn(deletedKey: Buffer): Change {
 }
 
 function noticeOf(event: string, storeKey: Buffer): Change {
-  const { entityId, key, space } = writeChangeOf(storeKey, 0, null)
-  return { type: 'notice', entityId, space, key, event }
+  const { tenantId, key, space } = writeChangeOf(storeKey, 0, null)
+  return { type: 'notice', tenantId, space, key, event }
 }

@@ -6,15 +6,15 @@
 //        now - IDEMPOTENCY_WINDOW_MS, or the newest              now + IDEMPOTENCY_AHEAD_MS_MAX
 //        key that was forgotten to free up space
 //
-// Results are sorted by the creation time of their key. The oldest are forgotten first, when their window is over or when an entity has too
+// Results are sorted by the creation time of their key. The oldest are forgotten first, when their window is over or when a tenant has too
 // many.
 import { must } from '../../base/assert.ts'
-import { createdAtMsOfResult, entityIdOfKey, resultKey } from '../../storage/keyspace.ts'
+import { createdAtMsOfResult, resultKey, tenantIdOfKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { FINGERPRINT_BYTES } from '../commands/command-codec.ts'
 import { copiesValues } from '../commands/command-needs.ts'
 import { SEND_AGAIN, accepted, directOf, rejected } from '../commands/commands.ts'
-import type { CommandResult, EntityId, OnceCommand, ReceiptCommand } from '../commands/commands.ts'
+import type { CommandResult, OnceCommand, ReceiptCommand, TenantId } from '../commands/commands.ts'
 import { RESULT_EXPIRY, refusalOfNewKey, rememberedPayload, sizeOfResult } from '../tables/result-table.ts'
 import type { RememberedResult } from '../tables/result-table.ts'
 import type { EntryContext } from './entry-context.ts'
@@ -35,16 +35,16 @@ export function applyOnce(
   command: OnceCommand,
   apply: () => CommandResult | Promise<CommandResult>,
 ): CommandResult | Promise<CommandResult> {
-  const { entityId, fingerprint, idempotencyKey } = command
-  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
-  const key = resultKey(entityId, idempotencyKey)
+  const { tenantId, fingerprint, idempotencyKey } = command
+  if (tx.tables.tenants.activeTenant(tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  const key = resultKey(tenantId, idempotencyKey)
   const known = recall(tx, key)
   if (known !== undefined) {
     const isSame = Buffer.compare(known.fingerprint, fingerprint) === 0
     return isSame ? known.result : rejected('IDEMPOTENCY_KEY_REUSED')
   }
   const { resultMemory } = tx.tables
-  const refusal = refusalOfNewKey(key, tx.timeMs, resultMemory.get(entityId), resultMemory.entityBytesMax)
+  const refusal = refusalOfNewKey(key, tx.timeMs, resultMemory.get(tenantId), resultMemory.tenantBytesMax)
   if (refusal !== undefined) return rejected(refusal)
   const finish = (result: CommandResult): CommandResult | Promise<CommandResult> => {
     // It can succeed later.
@@ -52,7 +52,7 @@ export function applyOnce(
     const isTooLarge =
       result.ok && tx.readBytes > IDEMPOTENCY_COPIED_BYTES_MAX && copiesValues(directOf(command), result.succeeded)
     remember(tx, key, { fingerprint, result: isTooLarge ? rejected('IDEMPOTENCY_KEY_EXPIRED') : result })
-    return afterForgetting(tx, entityId, 1, result)
+    return afterForgetting(tx, tenantId, 1, result)
   }
   const result = apply()
   return result instanceof Promise ? result.then(finish) : finish(result)
@@ -61,17 +61,17 @@ export function applyOnce(
 /** Removes old results to make up for `addedCount` new ones. */
 export function afterForgetting(
   tx: EntryContext,
-  entityId: EntityId,
+  tenantId: TenantId,
   addedCount: number,
   result: CommandResult,
 ): CommandResult | Promise<CommandResult> {
-  if (addedCount === 0 || !mayForget(tx, entityId)) return result
-  return forgetResults(tx, entityId, addedCount * FORGOTTEN_PER_REQUEST).then(() => result)
+  if (addedCount === 0 || !mayForget(tx, tenantId)) return result
+  return forgetResults(tx, tenantId, addedCount * FORGOTTEN_PER_REQUEST).then(() => result)
 }
 
 /** A receipt is a remembered result whose `epoch` is the sequence. */
-export function applyReceipt(tx: EntryContext, { entityId, key: id, sequence, value }: ReceiptCommand): CommandResult {
-  const key = resultKey(entityId, id)
+export function applyReceipt(tx: EntryContext, { tenantId, key: id, sequence, value }: ReceiptCommand): CommandResult {
+  const key = resultKey(tenantId, id)
   const known = recall(tx, key)?.result
   if (known !== undefined && (!known.ok || (known.epoch ?? 0) >= sequence)) return rejected('KEY_EXISTS')
   const result = accepted(tx.index, { value: Buffer.from(value), epoch: sequence })
@@ -86,7 +86,7 @@ function recall(tx: EntryContext, key: Buffer): RememberedResult | undefined {
 }
 
 function remember(tx: EntryContext, key: Buffer, remembered: RememberedResult, replaced?: Buffer): void {
-  const entityId = entityIdOfKey(key)
+  const tenantId = tenantIdOfKey(key)
   const payload = rememberedPayload.encode(remembered)
   tx.writes.put(key, encodeRecord(key, tx.index, 0, payload), replaced)
   if (replaced === undefined) {
@@ -94,28 +94,28 @@ function remember(tx: EntryContext, key: Buffer, remembered: RememberedResult, r
     if (tx.writes.isTentative) tx.writes.onRollback(() => tx.tables.resultExpiry.remove(key))
   }
   const replacedBytes = replaced === undefined ? 0 : sizeOfResult(decodeRecord(key, replaced).payload)
-  const row = tx.tables.resultMemory.get(entityId)
-  tx.tables.resultMemory.set(tx, entityId, { ...row, sizeBytes: row.sizeBytes + sizeOfResult(payload) - replacedBytes })
+  const row = tx.tables.resultMemory.get(tenantId)
+  tx.tables.resultMemory.set(tx, tenantId, { ...row, sizeBytes: row.sizeBytes + sizeOfResult(payload) - replacedBytes })
 }
 
 /** Whether forgetResults() may have something to do. */
-function mayForget({ tables, timeMs }: EntryContext, entityId: EntityId): boolean {
-  const isFull = tables.resultMemory.get(entityId).sizeBytes > tables.resultMemory.entityBytesMax
-  return isFull || tables.resultExpiry.isDue(entityId, timeMs)
+function mayForget({ tables, timeMs }: EntryContext, tenantId: TenantId): boolean {
+  const isFull = tables.resultMemory.get(tenantId).sizeBytes > tables.resultMemory.tenantBytesMax
+  return isFull || tables.resultExpiry.isDue(tenantId, timeMs)
 }
 
 /**
- * Removes up to `countMax` results, oldest first, if their window is over or the entity has too many. Returns their number. The outcome
+ * Removes up to `countMax` results, oldest first, if their window is over or the tenant has too many. Returns their number. The outcome
  * must not depend on how much of the index a replica has cached.
  */
-export async function forgetResults(tx: EntryContext, entityId: EntityId, countMax: number): Promise<number> {
+export async function forgetResults(tx: EntryContext, tenantId: TenantId, countMax: number): Promise<number> {
   const { resultExpiry, resultMemory } = tx.tables
   for (let removedCount = 0; ; removedCount += 1) {
-    if (resultExpiry.least(entityId) === undefined) await resultExpiry.refill(entityId, tx.writes)
-    const key = resultExpiry.least(entityId)
+    if (resultExpiry.least(tenantId) === undefined) await resultExpiry.refill(tenantId, tx.writes)
+    const key = resultExpiry.least(tenantId)
     if (key === undefined) return removedCount
     const isOver = RESULT_EXPIRY.expiresAtMsOf(key) <= tx.timeMs
-    const isNeeded = !isOver && resultMemory.get(entityId).sizeBytes <= resultMemory.entityBytesMax
+    const isNeeded = !isOver && resultMemory.get(tenantId).sizeBytes <= resultMemory.tenantBytesMax
     if (isNeeded || removedCount >= countMax || tx.writes.isEntryFull) return removedCount
     removeResult(tx, key)
   }
@@ -123,12 +123,12 @@ export async function forgetResults(tx: EntryContext, entityId: EntityId, countM
 
 export function removeResult(tx: EntryContext, key: Buffer): void {
   const { resultExpiry, resultMemory } = tx.tables
-  const entityId = entityIdOfKey(key)
+  const tenantId = tenantIdOfKey(key)
   const raw = must(tx.writes.get(key), 'the result is stored')
   tx.writes.delete(key, raw)
   resultExpiry.remove(key)
-  const { forgottenThroughMs, sizeBytes } = resultMemory.get(entityId)
-  resultMemory.set(tx, entityId, {
+  const { forgottenThroughMs, sizeBytes } = resultMemory.get(tenantId)
+  resultMemory.set(tx, tenantId, {
     sizeBytes: sizeBytes - sizeOfResult(decodeRecord(key, raw).payload),
     forgottenThroughMs: Math.max(forgottenThroughMs, createdAtMsOfResult(key)),
   })

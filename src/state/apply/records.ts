@@ -1,11 +1,11 @@
-// Writes and removes values and cache entries. A record, its expiration, its position in the eviction index and its entity's usage always
+// Writes and removes values and cache entries. A record, its expiration, its position in the eviction index and its tenant's usage always
 // change together.
 import { must } from '../../base/assert.ts'
 import { InsiError } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { encodeKey, isTextKey } from '../../contract/encoded-key.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
-import { PREFIXES, dataKey, entityIdOfKey, evictionKey, expiryKey, fieldExpiryKey } from '../../storage/keyspace.ts'
+import { PREFIXES, dataKey, evictionKey, expiryKey, fieldExpiryKey, tenantIdOfKey } from '../../storage/keyspace.ts'
 import type { DataPrefix } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeHeadRecord, encodeRecord } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
@@ -22,7 +22,7 @@ import {
   storedContentOf,
 } from '../collection-records.ts'
 import { accepted } from '../commands/commands.ts'
-import type { CommandResult, EntityId, EntityLimits, NoticeCommand, Space } from '../commands/commands.ts'
+import type { CommandResult, NoticeCommand, Space, TenantId, TenantLimits } from '../commands/commands.ts'
 import { nameOf } from '../database-keys.ts'
 import { addFeature } from '../formats.ts'
 import { pieceStoreKeysOf } from '../string-pieces.ts'
@@ -38,7 +38,7 @@ const KEY_CHARS_SHOWN_MAX = 200
 export interface Cell {
   readonly storeKey: Buffer
   readonly space: Space
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly raw: Buffer | undefined
   readonly stored: RecordContent | undefined
   /** When a large command has read it. For that command, it has not expired since. */
@@ -50,20 +50,20 @@ export function prefixOf(space: Space | 'blob'): DataPrefix {
   return space === 'value' ? PREFIXES.value : PREFIXES.cache
 }
 
-export function cellOf(tx: EntryContext, space: Space, entityId: EntityId, key: Uint8Array): Cell {
-  return readCell(tx, space, entityId, dataKey(prefixOf(space), entityId, key))
+export function cellOf(tx: EntryContext, space: Space, tenantId: TenantId, key: Uint8Array): Cell {
+  return readCell(tx, space, tenantId, dataKey(prefixOf(space), tenantId, key))
 }
 
 /** The cell of another key beside `cell`, only to find out what to fetch. Unlike cellOf(), it does not count as work of the entry. */
-export function peekCell(tx: EntryContext, { entityId, space }: Cell, key: Uint8Array): Cell {
-  const storeKey = dataKey(prefixOf(space), entityId, key)
+export function peekCell(tx: EntryContext, { tenantId, space }: Cell, key: Uint8Array): Cell {
+  const storeKey = dataKey(prefixOf(space), tenantId, key)
   const raw = tx.writes.peek(storeKey)
-  return { storeKey, space, entityId, raw, stored: raw && decodeRecord(storeKey, raw) }
+  return { storeKey, space, tenantId, raw, stored: raw && decodeRecord(storeKey, raw) }
 }
 
 /** The cell of a key that was found in the store. */
 export function cellAt(tx: EntryContext, storeKey: Buffer): Cell {
-  return readCell(tx, storeKey[0] === PREFIXES.value ? 'value' : 'cache', entityIdOfKey(storeKey), storeKey)
+  return readCell(tx, storeKey[0] === PREFIXES.value ? 'value' : 'cache', tenantIdOfKey(storeKey), storeKey)
 }
 
 /** The record, or undefined if it does not exist or has expired. */
@@ -84,7 +84,7 @@ export function valueLost(key: Uint8Array): InsiError {
 }
 
 export interface RecordWrite {
-  readonly limits: EntityLimits
+  readonly limits: TenantLimits
   readonly value: Uint8Array
   /** Of the key's own TTL. */
   readonly expiresAtMs: number
@@ -98,13 +98,13 @@ export interface RecordWrite {
 
 /** Writes a record. If it exceeds `limits`, returns the rejection and changes nothing. */
 export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): CommandResult | undefined {
-  const { storeKey, space, entityId, raw, stored } = cell
+  const { storeKey, space, tenantId, raw, stored } = cell
   const { limits, isCollection = false } = write
   const content = storedContentOf({ payload: write.value, expiresAtMs: write.expiresAtMs, isCollection })
   const { expiresAtMs, payload: value } = content
   const { usage } = tx.tables
   const deltaBytes = chargedBytesOf(storeKey, content) - (stored === undefined ? 0 : chargedBytesOf(storeKey, stored))
-  const rejection = quotaRejection(limits, space, usage.bytesIn(entityId, space), deltaBytes)
+  const rejection = quotaRejection(limits, space, usage.bytesIn(tenantId, space), deltaBytes)
   if (rejection !== undefined) return rejection
   const previousExpiresAtMs = stored?.expiresAtMs ?? 0
   notifyIfExpired(tx, cell)
@@ -119,10 +119,10 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
     addEvictable(tx, cell, mayBeQueue(content))
   tx.writes.put(storeKey, (isCollection ? encodeHeadRecord : encodeRecord)(storeKey, tx.index, expiresAtMs, value), raw)
   if (isCollection) addFeature(tx, 'collections')
-  if (stored?.isLost === true) tx.tables.lostValues.change(tx, entityId, -1)
+  if (stored?.isLost === true) tx.tables.lostValues.change(tx, tenantId, -1)
   if (space === 'cache' && isKey && stored === undefined) tx.tables.cacheCount.change(tx, 1)
   tx.tables.keyCounts.change(tx, storeKey, stored === undefined ? null : ownExpiryOf(stored), write.expiresAtMs)
-  if (deltaBytes !== 0) usage.charge(tx, entityId, space, deltaBytes)
+  if (deltaBytes !== 0) usage.charge(tx, tenantId, space, deltaBytes)
   if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, content, stored?.revision))
   if (!isKey) noteReplaced(tx, cell)
   if (write.keepsPages !== true) releasePages(tx, cell)
@@ -132,15 +132,15 @@ export function writeRecord(tx: EntryContext, cell: Cell, write: RecordWrite): C
 /** Reports what the executor has done to a key. */
 export function applyNotice(
   tx: EntryContext,
-  { entityId, event, key, space }: Omit<NoticeCommand, 'timeMs' | 'type'>,
+  { tenantId, event, key, space }: Omit<NoticeCommand, 'timeMs' | 'type'>,
 ): CommandResult {
-  notify(tx, { entityId, storeKey: dataKey(prefixOf(space), entityId, key) }, event)
+  notify(tx, { tenantId, storeKey: dataKey(prefixOf(space), tenantId, key) }, event)
   return accepted(tx.index)
 }
 
 /** Removes a cell's record and subtracts its size from the usage. The cell must have a record. */
 export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): void {
-  const { storeKey, space, entityId } = cell
+  const { storeKey, space, tenantId } = cell
   const raw = must(cell.raw, 'the cell has a record')
   const stored = must(cell.stored, 'the cell has a record')
   const { expiresAtMs, isLost, revision } = stored
@@ -149,12 +149,12 @@ export function removeRecord(tx: EntryContext, cell: Cell, keepsPages = false): 
   moveFieldExpiry(tx, cell, 0)
   removeEvictable(tx, cell)
   tx.writes.delete(storeKey, raw)
-  if (isLost) tx.tables.lostValues.change(tx, entityId, -1)
+  if (isLost) tx.tables.lostValues.change(tx, tenantId, -1)
   const isKey = !isPage(storeKey)
   if (space === 'cache' && isKey) tx.tables.cacheCount.change(tx, -1)
   tx.tables.keyCounts.change(tx, storeKey, ownExpiryOf(stored), null)
   const releasedBytes = chargedBytesOf(storeKey, stored)
-  if (releasedBytes !== 0) tx.tables.usage.charge(tx, entityId, space, -releasedBytes)
+  if (releasedBytes !== 0) tx.tables.usage.charge(tx, tenantId, space, -releasedBytes)
   if (tx.changes.isHeard && isKey) tx.changes.add(writeChangeOf(storeKey, tx.index, null, revision))
   if (!isKey) noteReplaced(tx, cell)
   if (!keepsPages) releasePages(tx, cell)
@@ -168,15 +168,15 @@ function notifyIfExpired(tx: EntryContext, cell: Cell): void {
   const { seenAtMs = tx.timeMs, stored } = cell
   if (stored === undefined || !isExpired(stored.expiresAtMs, seenAtMs)) return
   const hasOwnTtl = ownExpiryOf(stored) === stored.expiresAtMs
-  if (hasOwnTtl && !isPage(cell.storeKey)) tx.tables.expiredCounts.add(tx, cell.entityId)
+  if (hasOwnTtl && !isPage(cell.storeKey)) tx.tables.expiredCounts.add(tx, cell.tenantId)
   for (const event of hasOwnTtl ? ['expired'] : ['hexpired', 'del']) notify(tx, cell, event)
 }
 
 /** Leaves the pages of a cell's collection to the removal of expired records. The pieces of a string are removed at once. */
-function releasePages(tx: EntryContext, { entityId, storeKey, stored }: Cell): void {
+function releasePages(tx: EntryContext, { tenantId, storeKey, stored }: Cell): void {
   const pagesKey = pagesKeyOf(storeKey, stored)
   // A purge removes all pages anyway.
-  if (pagesKey === null || tx.tables.entities.entity(entityId)?.status === 'deleting') return
+  if (pagesKey === null || tx.tables.tenants.tenant(tenantId)?.status === 'deleting') return
   if (stored !== undefined && isInPieces(stored)) {
     for (const key of pieceStoreKeysOf(storeKey, stored.payload)) {
       const piece = cellAt(tx, key)
@@ -188,9 +188,9 @@ function releasePages(tx: EntryContext, { entityId, storeKey, stored }: Cell): v
   writeRecord(tx, cellAt(tx, pagesKey), write)
 }
 
-function readCell(tx: EntryContext, space: Space, entityId: EntityId, storeKey: Buffer): Cell {
+function readCell(tx: EntryContext, space: Space, tenantId: TenantId, storeKey: Buffer): Cell {
   const raw = tx.writes.get(storeKey)
-  return { storeKey, space, entityId, raw, stored: raw === undefined ? undefined : decodeRecord(storeKey, raw) }
+  return { storeKey, space, tenantId, raw, stored: raw === undefined ? undefined : decodeRecord(storeKey, raw) }
 }
 
 function addExpiry(tx: EntryContext, storeKey: Buffer, expiresAtMs: number): void {
@@ -220,24 +220,24 @@ function removeMarker(tx: EntryContext, index: ExpiryIndex, key: Buffer): void {
   if (tx.writes.isTentative) tx.writes.onRollback(() => index.add(key))
 }
 
-// The eviction index has the order in which an entity's cache entries were written, so that the oldest can be evicted first. It only contains
+// The eviction index has the order in which a tenant's cache entries were written, so that the oldest can be evicted first. It only contains
 // entries written with `evict`, so it costs nothing without them.
 
 /** Adds a cache entry written by the current log entry to the end of the eviction index. */
-function addEvictable(tx: EntryContext, { entityId, storeKey }: Cell, isQueue: boolean): void {
+function addEvictable(tx: EntryContext, { tenantId, storeKey }: Cell, isQueue: boolean): void {
   const { usage, useOrder, evictionWindows } = tx.tables
   if (useOrder !== null) {
     const text = storeKey.toString('latin1')
-    useOrder.note(entityId, text, isQueue)
-    if (tx.writes.isTentative) tx.writes.onRollback(() => useOrder.remove(entityId, text))
+    useOrder.note(tenantId, text, isQueue)
+    if (tx.writes.isTentative) tx.writes.onRollback(() => useOrder.remove(tenantId, text))
     return
   }
   const key = evictionKey(tx.index, storeKey)
   tx.writes.putMarker(key)
-  evictionWindows.get(entityId)?.add(key)
-  if (tx.writes.isTentative) tx.writes.onRollback(() => evictionWindows.get(entityId)?.remove(key))
-  const row = usage.get(entityId)
-  usage.set(tx, entityId, { ...row, evictableCount: row.evictableCount + 1 })
+  evictionWindows.get(tenantId)?.add(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => evictionWindows.get(tenantId)?.remove(key))
+  const row = usage.get(tenantId)
+  usage.set(tx, tenantId, { ...row, evictableCount: row.evictableCount + 1 })
 }
 
 export function isEvictable(tx: EntryContext, cell: Cell): boolean {
@@ -250,27 +250,27 @@ function removeEvictable(tx: EntryContext, cell: Cell): void {
   if (isPage(cell.storeKey)) return
   if (useOrder !== null) {
     const text = cell.storeKey.toString('latin1')
-    useOrder.remove(cell.entityId, text)
+    useOrder.remove(cell.tenantId, text)
     if (tx.writes.isTentative && cell.stored !== undefined) {
       const isQueue = mayBeQueue(cell.stored)
-      tx.writes.onRollback(() => useOrder.putBack(cell.entityId, text, isQueue))
+      tx.writes.onRollback(() => useOrder.putBack(cell.tenantId, text, isQueue))
     }
     return
   }
   const key = markerOf(tx, cell)
   if (key === undefined) return
-  const { entityId } = cell
+  const { tenantId } = cell
   const { usage, evictionWindows } = tx.tables
-  const row = usage.get(entityId)
+  const row = usage.get(tenantId)
   tx.writes.deleteMarker(key)
-  evictionWindows.get(entityId)?.remove(key)
-  if (tx.writes.isTentative) tx.writes.onRollback(() => evictionWindows.get(entityId)?.add(key))
-  usage.set(tx, entityId, { ...row, evictableCount: row.evictableCount - 1 })
+  evictionWindows.get(tenantId)?.remove(key)
+  if (tx.writes.isTentative) tx.writes.onRollback(() => evictionWindows.get(tenantId)?.add(key))
+  usage.set(tx, tenantId, { ...row, evictableCount: row.evictableCount - 1 })
 }
 
 /** The key of a cell's record in the eviction index. */
-function markerOf(tx: EntryContext, { space, entityId, storeKey, stored }: Cell): Buffer | undefined {
-  if (space !== 'cache' || stored === undefined || tx.tables.usage.get(entityId).evictableCount === 0) return undefined
+function markerOf(tx: EntryContext, { space, tenantId, storeKey, stored }: Cell): Buffer | undefined {
+  if (space !== 'cache' || stored === undefined || tx.tables.usage.get(tenantId).evictableCount === 0) return undefined
   const key = evictionKey(stored.revision, storeKey)
   return tx.writes.get(key) === undefined ? undefined : key
 }

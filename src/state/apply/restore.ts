@@ -1,15 +1,15 @@
-// The commands that restore an entity. See command-kinds.ts.
+// The commands that restore a tenant. See command-kinds.ts.
 import { must } from '../../base/assert.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
 import { createdAtMsOfResult, resultKey } from '../../storage/keyspace.ts'
 import { accepted, rejected } from '../commands/commands.ts'
-import type { CommandOf, CommandResult, EntityId } from '../commands/commands.ts'
-import type { EntityRecord } from '../tables/entity-table.ts'
-import { applyEntityCreate } from './entities.ts'
+import type { CommandOf, CommandResult, TenantId } from '../commands/commands.ts'
+import type { TenantRecord } from '../tables/tenant-table.ts'
 import type { EntryContext } from './entry-context.ts'
 import { cellOf, writeRecord } from './records.ts'
+import { applyTenantCreate } from './tenants.ts'
 
-/** Changing it requires a new command type. The more entities a cluster has, the more it costs to update one. */
+/** Changing it requires a new command type. The more tenants a cluster has, the more it costs to update one. */
 const PROGRESS_RESOLUTION_MS = 5_000
 
 /** Most clients' clocks are ahead by no more than this. Changing it also requires a new command type. */
@@ -19,79 +19,79 @@ export function applyRestore(
   tx: EntryContext,
   command: CommandOf<'restore.begin' | 'restore.write' | 'restore.end'>,
 ): CommandResult | Promise<CommandResult> {
-  const { entities } = tx.tables
+  const { tenants } = tx.tables
   if (command.type === 'restore.begin') {
-    if (entities.isRestoring) return rejected('RESTORE_UNDER_WAY')
-    const created = applyEntityCreate(tx, { ...command, type: 'entity.create', limits: UNLIMITED })
+    if (tenants.isRestoring) return rejected('RESTORE_UNDER_WAY')
+    const created = applyTenantCreate(tx, { ...command, type: 'entity.create', limits: UNLIMITED })
     if (!created.ok) return created
-    const entity = must(entities.entity(must(created.entityId, 'it has an ID')), 'it was created just now')
-    entities.putEntity(tx, { ...entity, status: 'restoring' })
+    const tenant = must(tenants.tenant(must(created.entityId, 'it has an ID')), 'it was created just now')
+    tenants.putTenant(tx, { ...tenant, status: 'restoring' })
     return created
   }
-  const entity = entities.entity(command.entityId)
-  if (entity?.status !== 'restoring') return rejected('ENTITY_NOT_FOUND')
-  if (command.type === 'restore.write') return write(tx, entity, command)
+  const tenant = tenants.tenant(command.tenantId)
+  if (tenant?.status !== 'restoring') return rejected('ENTITY_NOT_FOUND')
+  if (command.type === 'restore.write') return write(tx, tenant, command)
   const { ending } = command
   switch (ending.type) {
     case 'discard':
-      entities.putEntity(tx, { ...entity, status: 'deleting' })
+      tenants.putTenant(tx, { ...tenant, status: 'deleting' })
       return accepted(tx.index)
     case 'create':
-      entities.putEntity(tx, { ...entity, status: 'active', limits: ending.limits, createdAtMs: tx.timeMs })
-      tx.changes.add({ type: 'entity-restored', entityId: entity.entityId, replacedId: null })
+      tenants.putTenant(tx, { ...tenant, status: 'active', limits: ending.limits, createdAtMs: tx.timeMs })
+      tx.changes.add({ type: 'entity-restored', tenantId: tenant.tenantId, replacedId: null })
       return accepted(tx.index)
     case 'replace': {
-      const replaced = entities.activeEntity(ending.replacedId)
-      return replaced === undefined ? rejected('ENTITY_NOT_FOUND') : replace(tx, replaced, entity)
+      const replaced = tenants.activeTenant(ending.replacedId)
+      return replaced === undefined ? rejected('ENTITY_NOT_FOUND') : replace(tx, replaced, tenant)
     }
   }
 }
 
 function write(
   tx: EntryContext,
-  entity: EntityRecord,
-  { entityId, records }: CommandOf<'restore.write'>,
+  tenant: TenantRecord,
+  { tenantId, records }: CommandOf<'restore.write'>,
 ): CommandResult {
   if (tx.isCacheFull) return rejected('CACHE_FULL')
   const changeCount = tx.changes.count
   for (const { key, space, ...record } of records) {
     // A record is only replaced if the command is repeated.
-    writeRecord(tx, cellOf(tx, space, entityId, key), { ...record, limits: UNLIMITED, keepsPages: true })
+    writeRecord(tx, cellOf(tx, space, tenantId, key), { ...record, limits: UNLIMITED, keepsPages: true })
   }
   // These keys cannot be watched yet.
   tx.changes.truncate(changeCount)
-  if (tx.timeMs >= entity.createdAtMs + PROGRESS_RESOLUTION_MS) {
-    tx.tables.entities.putEntity(tx, { ...entity, createdAtMs: tx.timeMs })
+  if (tx.timeMs >= tenant.createdAtMs + PROGRESS_RESOLUTION_MS) {
+    tx.tables.tenants.putTenant(tx, { ...tenant, createdAtMs: tx.timeMs })
   }
   return accepted(tx.index)
 }
 
-/** The two entities swap everything but their data. */
-async function replace(tx: EntryContext, live: EntityRecord, restored: EntityRecord): Promise<CommandResult> {
-  const { endedSessions, entities, eventWindows, resultMemory } = tx.tables
-  const { entityId, scopeUuid } = restored
-  const forgottenThroughMs = await newestResultMs(tx, live.entityId)
-  const moveKey = (keyUuid: string, to: EntityId): void =>
-    entities.putKey(tx, { ...must(entities.key(keyUuid), 'an entity has its keys'), entityId: to })
-  for (const keyUuid of [live.keyUuid, ...live.otherKeyUuids]) moveKey(keyUuid, entityId)
-  moveKey(restored.keyUuid, live.entityId)
-  entities.putEntity(tx, { ...live, entityId, scopeUuid })
-  entities.putEntity(tx, {
+/** The two tenants swap everything but their data. */
+async function replace(tx: EntryContext, live: TenantRecord, restored: TenantRecord): Promise<CommandResult> {
+  const { endedSessions, tenants, eventWindows, resultMemory } = tx.tables
+  const { tenantId, scopeUuid } = restored
+  const forgottenThroughMs = await newestResultMs(tx, live.tenantId)
+  const moveKey = (keyUuid: string, to: TenantId): void =>
+    tenants.putKey(tx, { ...must(tenants.key(keyUuid), 'an entity has its keys'), tenantId: to })
+  for (const keyUuid of [live.keyUuid, ...live.otherKeyUuids]) moveKey(keyUuid, tenantId)
+  moveKey(restored.keyUuid, live.tenantId)
+  tenants.putTenant(tx, { ...live, tenantId, scopeUuid })
+  tenants.putTenant(tx, {
     ...restored,
-    entityId: live.entityId,
+    tenantId: live.tenantId,
     scopeUuid: live.scopeUuid,
     status: 'deleting',
   })
   // Requests sent before the restore must not be applied again, but their results are gone.
-  resultMemory.set(tx, entityId, { ...resultMemory.get(entityId), forgottenThroughMs })
-  endedSessions.set(tx, entityId, endedSessions.get(live.entityId))
+  resultMemory.set(tx, tenantId, { ...resultMemory.get(tenantId), forgottenThroughMs })
+  endedSessions.set(tx, tenantId, endedSessions.get(live.tenantId))
   // Subscribers that resume are notified that they may have missed events.
   const lastEventId = tx.nextEventId
   tx.nextEventId += 1
-  const { quotaCount, quotaStartMs } = eventWindows.get(live.entityId)
+  const { quotaCount, quotaStartMs } = eventWindows.get(live.tenantId)
   const window = { quotaCount, quotaStartMs, lastEventId, trimmedThrough: lastEventId }
-  eventWindows.set(tx, entityId, { ...eventWindows.get(entityId), ...window })
-  tx.changes.add({ type: 'entity-restored', entityId, replacedId: live.entityId })
+  eventWindows.set(tx, tenantId, { ...eventWindows.get(tenantId), ...window })
+  tx.changes.add({ type: 'entity-restored', tenantId, replacedId: live.tenantId })
   return accepted(tx.index)
 }
 
@@ -99,13 +99,13 @@ async function replace(tx: EntryContext, live: EntityRecord, restored: EntityRec
  * The creation time of the newest idempotency key whose result has ever been remembered. Ignores keys created more than FAST_CLOCK_MS in
  * the future, because all other clients' writes would be rejected until then.
  */
-async function newestResultMs(tx: EntryContext, entityId: EntityId): Promise<number> {
+async function newestResultMs(tx: EntryContext, tenantId: TenantId): Promise<number> {
   const firstKeyAt = (createdAtMs: number): Buffer => {
     const id = Buffer.alloc(16)
     id.writeUIntBE(createdAtMs, 0, 6)
-    return resultKey(entityId, id)
+    return resultKey(tenantId, id)
   }
-  let knownMs = tx.tables.resultMemory.get(entityId).forgottenThroughMs
+  let knownMs = tx.tables.resultMemory.get(tenantId).forgottenThroughMs
   let latestMs = Math.max(knownMs, tx.timeMs + FAST_CLOCK_MS)
   const end = firstKeyAt(latestMs + 1)
   while (knownMs < latestMs) {

@@ -59,14 +59,14 @@ export function writeParts(
   { ranges, sizeBytes }: Pick<Patch, 'ranges' | 'sizeBytes'>,
   write: Pick<RecordWrite, 'evict' | 'expiresAtMs' | 'limits'>,
 ): CommandResult | undefined {
-  const { entityId, space, storeKey } = cell
+  const { tenantId, space, storeKey } = cell
   const record = liveRecord(tx, cell)
   if (record === undefined) return rejected('KEY_NOT_FOUND')
   if (record.isCollection && !isInPieces(record)) return rejected('WRONG_TYPE')
   const addedBytes = sizeBytes - valueBytesOf(record)
   const isInside = ranges.every(({ offset, value }) => offset + value.length <= sizeBytes)
   if (!isInside || addedBytes < 0 || sizeBytes > PEER_VALUE_SIZE_BYTES_MAX) return rejected('VALUE_TOO_LARGE')
-  const rejection = quotaRejection(write.limits, space, tx.tables.usage.bytesIn(entityId, space), addedBytes)
+  const rejection = quotaRejection(write.limits, space, tx.tables.usage.bytesIn(tenantId, space), addedBytes)
   if (rejection !== undefined) return rejection
 
   const stored = record.isCollection ? decodePieces(record.payload) : { id: newId(tx, storeKey), sizeBytes: 0 }

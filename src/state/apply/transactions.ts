@@ -11,9 +11,9 @@ import type {
   BatchCommand,
   CommandResult,
   Compare,
-  EntityId,
   GuardedCommand,
   OperationCommand,
+  TenantId,
   TxnCommand,
 } from '../commands/commands.ts'
 import type { EntryContext } from './entry-context.ts'
@@ -25,11 +25,11 @@ import { cellOf, liveRecord } from './records.ts'
 import { fetchPieces, wholeRecord } from './string-parts.ts'
 
 export async function applyTxn(tx: EntryContext, command: TxnCommand): Promise<CommandResult> {
-  const { compare, entityId } = command
-  const succeeded = await compareAll(tx, entityId, compare)
+  const { compare, tenantId } = command
+  const succeeded = await compareAll(tx, tenantId, compare)
   if (typeof succeeded !== 'boolean') return succeeded
   const operations = succeeded ? command.then : command.else
-  return runTogether(tx, entityId, entriesUsedBy(entityId, [...compare, ...operations]), operations, succeeded)
+  return runTogether(tx, tenantId, entriesUsedBy(tenantId, [...compare, ...operations]), operations, succeeded)
 }
 
 /** What a txn would do. `results` has one result for each branch. */
@@ -41,46 +41,46 @@ export interface TriedTxn {
 
 /** Runs both branches of a txn, but changes nothing. */
 export async function tryTxn(tx: EntryContext, command: TxnCommand): Promise<TriedTxn> {
-  const { compare, entityId } = command
-  const used = entriesUsedBy(entityId, [...compare, ...command.then, ...command.else])
+  const { compare, tenantId } = command
+  const used = entriesUsedBy(tenantId, [...compare, ...command.then, ...command.else])
   const branch = (operations: readonly OperationCommand[]): Promise<CommandResult> =>
-    runTogether(tx, entityId, used, operations, true, true)
+    runTogether(tx, tenantId, used, operations, true, true)
   return {
-    succeeded: await compareAll(tx, entityId, compare),
+    succeeded: await compareAll(tx, tenantId, compare),
     then: await branch(command.then),
     else: await branch(command.else),
   }
 }
 
 export async function applyGuarded(tx: EntryContext, command: GuardedCommand): Promise<CommandResult> {
-  const { commands, compare, entityId, isAtomic } = command
-  const succeeded = await compareAll(tx, entityId, compare)
+  const { commands, compare, tenantId, isAtomic } = command
+  const succeeded = await compareAll(tx, tenantId, compare)
   if (typeof succeeded !== 'boolean') return succeeded
   if (!succeeded) return accepted(tx.index, { succeeded, results: [] })
-  const used = entriesUsedBy(entityId, [...compare, ...commands])
+  const used = entriesUsedBy(tenantId, [...compare, ...commands])
   if (!isAtomic) return accepted(tx.index, { succeeded, results: await runEach(tx, commands, used) })
-  const result = await runTogether(tx, entityId, used, commands, succeeded)
-  return afterForgetting(tx, entityId, commands.filter(({ type }) => type === 'kv.receipt').length, result)
+  const result = await runTogether(tx, tenantId, used, commands, succeeded)
+  return afterForgetting(tx, tenantId, commands.filter(({ type }) => type === 'kv.receipt').length, result)
 }
 
 export async function applyBatch(tx: EntryContext, command: BatchCommand): Promise<CommandResult> {
-  if (tx.tables.entities.activeEntity(command.entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  if (tx.tables.tenants.activeTenant(command.tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
   return accepted(tx.index, { results: await runEach(tx, command.commands) })
 }
 
 /** Whether all comparisons are true, or the reason why the command is rejected. */
 async function compareAll(
   tx: EntryContext,
-  entityId: EntityId,
+  tenantId: TenantId,
   comparisons: readonly Compare[],
 ): Promise<boolean | CommandResult> {
-  if (tx.tables.entities.activeEntity(entityId) === undefined) return rejected('ENTITY_NOT_FOUND')
+  if (tx.tables.tenants.activeTenant(tenantId) === undefined) return rejected('ENTITY_NOT_FOUND')
   let succeeded = true
   // Read each record only once, and keep only one in memory at a time.
   for (const compares of Map.groupBy(comparisons, placeOf).values()) {
     if (tx.writes.isEntryFull) return rejected('TOO_MUCH_STORED_DATA')
     const { key, space } = must(compares[0], 'a group is not empty')
-    const cell = cellOf(tx, space, entityId, key)
+    const cell = cellOf(tx, space, tenantId, key)
     const needsValue = compares.some(({ type }) => type === 'value')
     const fetched = needsValue ? fetchPieces(tx, cell) : undefined
     if (fetched !== undefined) await fetched
@@ -98,7 +98,7 @@ async function compareAll(
 /** If an operation is rejected, nothing is changed. */
 async function runTogether(
   tx: EntryContext,
-  entityId: EntityId,
+  tenantId: TenantId,
   used: UsedEntries,
   operations: readonly OperationCommand[],
   succeeded: boolean,
@@ -118,7 +118,7 @@ async function runTogether(
       // The txn can make room when it is applied. A trial must not change anything.
       if (isTrial) return accepted(tx.index)
       // If there was nothing else to evict, sending the txn again would not help.
-      const hasMoreRoom = await evictAgain(tx, entityId, used)
+      const hasMoreRoom = await evictAgain(tx, tenantId, used)
       return rejected(hasMoreRoom ? SEND_AGAIN : 'MEMORY_LIMIT_EXCEEDED', details)
     }
     results.push(result)
@@ -160,9 +160,9 @@ export function applyOperation(
   const isFull = tx.writes.isEntryFull || (isRead(command) && tx.readBytes >= READ_BYTES_PER_REQUEST_MAX)
   if (isFull) return rejected('TOO_MUCH_STORED_DATA')
   if (command.type === 'event.publish') return applyEventPublish(tx, command)
-  const { entityId, key, space } = command
+  const { tenantId, key, space } = command
   const storedSizeBytes = (): number | undefined => {
-    const record = liveRecord(tx, cellOf(tx, space, entityId, key))
+    const record = liveRecord(tx, cellOf(tx, space, tenantId, key))
     return record && valueBytesOf(record)
   }
   if (tx.isCacheFull && isLarger(command, storedSizeBytes)) return rejected('CACHE_FULL')

@@ -5,7 +5,6 @@ import { boolean, choice, nullable, struct, tagged } from '../../base/binary-fie
 import type { Field, FieldsOf, ValueOf } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'
 import { blobContent, blobExpectation } from './blob-codec.ts'
-import { allLimits, grantOrNull, partialLimits } from './entity-codec.ts'
 import {
   bytesOfSize,
   countedList,
@@ -17,6 +16,7 @@ import {
   uint32,
   uint48,
 } from './fixed-size-fields.ts'
+import { allLimits, grantOrNull, partialLimits } from './tenant-codec.ts'
 
 /** Maximum number of records that one entity.purge, kv.delete-range or expiry.sweep can remove. Limits how long a command can take. */
 export const PURGE_COUNT_MAX = 65_536
@@ -88,8 +88,8 @@ const restoredRecord: Field<RestoredRecord> = {
 }
 
 /**
- * `create`: the new entity becomes an ordinary one with these limits. `replace`: its data replaces that of the entity `replacedId`, which
- * keeps its keys and limits. The old data is removed like that of a deleted entity. `discard`: removes what has been written.
+ * `create`: the new tenant becomes an ordinary one with these limits. `replace`: its data replaces that of the tenant `replacedId`, which
+ * keeps its keys and limits. The old data is removed like that of a deleted tenant. `discard`: removes what has been written.
  */
 const restoreEnding = tagged({
   discard: struct({}),
@@ -114,11 +114,11 @@ function steady<Body extends object>(code: number, fields: FieldsOf<Body>): Kind
   return { code, body: struct(fields), grows: false }
 }
 
-const entity = { entityId: uint32 }
+const tenant = { tenantId: uint32 }
 
-const commit = { space, ...entity, id: uint48 }
+const commit = { space, ...tenant, id: uint48 }
 
-const upload = { ...entity, key: shortBytes, expected: blobExpectation, deadlineMs: uint48, ...blobContent }
+const upload = { ...tenant, key: shortBytes, expected: blobExpectation, deadlineMs: uint48, ...blobContent }
 
 const declaration = {
   name: shortText,
@@ -129,7 +129,7 @@ const declaration = {
     none: struct({}),
     set: struct({ keyUuid: shortText, digest: shortBytes, isGuessable: boolean }),
   }),
-  // Only for a new entity, as in entity.create.
+  // Only for a new tenant, as in entity.create.
   keyUuid: shortText,
   scopeUuid: shortText,
   tokenDigest: shortBytes,
@@ -138,9 +138,9 @@ const declaration = {
 
 export const COMMAND_KINDS = {
   /** Deletes the first `countMax` keys with the prefix. Returns their number and whether any are left. */
-  'kv.delete-range': steady(14, { space, ...entity, prefix: shortBytes, countMax }),
+  'kv.delete-range': steady(14, { space, ...tenant, prefix: shortBytes, countMax }),
 
-  /** Creates an entity with its key. */
+  /** Creates a tenant with its key. */
   'entity.create': growing(16, {
     keyUuid: shortText,
     scopeUuid: shortText,
@@ -150,9 +150,9 @@ export const COMMAND_KINDS = {
     /** From the configuration of the proposing node. */
     limits: allLimits,
   }),
-  /** Creates or updates an entity by its name. See declarations.ts for the fields and the rejections. */
+  /** Creates or updates a tenant by its name. See declarations.ts for the fields and the rejections. */
   'entity.declare': growing(42, declaration),
-  /** The same together with settings.set, so that the entity's key never works without its settings. */
+  /** The same together with settings.set, so that the tenant's key never works without its settings. */
   'entity.declare-settings': growing(46, { ...declaration, cacheBits: uint16 }),
   /** The same with all that can be declared. Null leaves a setting as it is. A replaced chosen key is valid for another `overlapMs`. */
   'entity.declare-all': growing(57, {
@@ -161,46 +161,46 @@ export const COMMAND_KINDS = {
     isProtected: nullable(boolean),
     overlapMs: uint48,
   }),
-  /** Marks an entity as being deleted. Its keys stop working immediately. Rejected with API_KEY_NOT_FOUND. */
+  /** Marks a tenant as being deleted. Its keys stop working immediately. Rejected with API_KEY_NOT_FOUND. */
   'entity.delete': steady(17, { keyUuid: shortText }),
-  /** Removes up to `countMax` records of an entity that is being deleted. The entity itself is removed with the last record. */
-  'entity.purge': steady(18, { ...entity, countMax }),
+  /** Removes up to `countMax` records of a tenant that is being deleted. The tenant itself is removed with the last record. */
+  'entity.purge': steady(18, { ...tenant, countMax }),
   /** Changes the given limits. Rejected with ENTITY_NOT_FOUND. */
-  'limits.set': steady(19, { ...entity, limits: partialLimits }),
+  'limits.set': steady(19, { ...tenant, limits: partialLimits }),
   /** Chooses the databases in which Redis clients use the cache. Rejected with ENTITY_NOT_FOUND. */
-  'settings.set': steady(45, { ...entity, cacheBits: uint16 }),
+  'settings.set': steady(45, { ...tenant, cacheBits: uint16 }),
   /** Changes the settings that are not null. Rejected with ENTITY_NOT_FOUND. */
-  'settings.change': steady(58, { ...entity, isProtected: nullable(boolean), notifyBits: nullable(uint32) }),
+  'settings.change': steady(58, { ...tenant, isProtected: nullable(boolean), notifyBits: nullable(uint32) }),
   /** Rejected with ENTITY_NOT_FOUND. */
-  'settings.tokens': steady(68, { ...entity, hasStrictTokens: boolean }),
-  /** Removes up to `countMax` expired records of an entity, starting with those that expired first. */
-  'expiry.sweep': steady(27, { ...entity, countMax }),
-  /** Removes up to `countMax` events of an entity that are at least `retainMs` old, starting with the oldest. */
-  'event.sweep': steady(70, { ...entity, retainMs: uint48, countMax }),
+  'settings.tokens': steady(68, { ...tenant, hasStrictTokens: boolean }),
+  /** Removes up to `countMax` expired records of a tenant, starting with those that expired first. */
+  'expiry.sweep': steady(27, { ...tenant, countMax }),
+  /** Removes up to `countMax` events of a tenant that are at least `retainMs` old, starting with the oldest. */
+  'event.sweep': steady(70, { ...tenant, retainMs: uint48, countMax }),
   /** Only 0.8.0 and earlier write this, to raise the format of the state for the TTLs of hash fields. */
   'field-ttls.allow': steady(63, {}),
   /** The same for strings in pieces. */
   'string-pieces.allow': steady(66, {}),
 
-  /** Creates another key of an entity. Rejected with ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */
+  /** Creates another key of a tenant. Rejected with ALIAS_LIMIT_REACHED or KEY_LIMIT_REACHED. */
   'key.create': growing(20, {
-    ...entity,
+    ...tenant,
     keyUuid: shortText,
     tokenDigest: shortBytes,
     name: shortText,
     /** Counts from the time of the command. 0 means no expiration. */
     ttlMs: uint48,
-    /** Null creates an alias, which may do everything that the entity's own key may do. */
+    /** Null creates an alias, which may do everything that the tenant's own key may do. */
     grant: grantOrNull,
   }),
-  /** Deletes a key of an entity, but not its own key. Rejected with API_KEY_NOT_FOUND. */
-  'key.delete': steady(21, { ...entity, keyUuid: shortText }),
+  /** Deletes a key of a tenant, but not its own key. Rejected with API_KEY_NOT_FOUND. */
+  'key.delete': steady(21, { ...tenant, keyUuid: shortText }),
   /**
-   * Replaces a key of an entity with one that has the same rights. The old key is valid for another `overlapMs`. If it is the entity's own
+   * Replaces a key of a tenant with one that has the same rights. The old key is valid for another `overlapMs`. If it is the tenant's own
    * key, the new one takes its place. Rejected with API_KEY_NOT_FOUND or KEY_LIMIT_REACHED.
    */
   'key.rotate': growing(28, {
-    ...entity,
+    ...tenant,
     keyUuid: shortText,
     newKeyUuid: shortText,
     tokenDigest: shortBytes,
@@ -214,10 +214,10 @@ export const COMMAND_KINDS = {
    */
   'key-secret.set': steady(30, { replaces: shortBytes, sealed: shortBytes }),
   /** Ends a console session. Its ID begins with its start time. Rejected with ENTITY_NOT_FOUND. */
-  'session.end': steady(34, { ...entity, sessionId: bytesOfSize(SESSION_ID_BYTES) }),
+  'session.end': steady(34, { ...tenant, sessionId: bytesOfSize(SESSION_ID_BYTES) }),
 
-  /** Evicts cache entries of an entity until `sizeBytes` of memory are free. */
-  'cache.trim': steady(41, { ...entity, sizeBytes: uint48 }),
+  /** Evicts cache entries of a tenant until `sizeBytes` of memory are free. */
+  'cache.trim': steady(41, { ...tenant, sizeBytes: uint48 }),
 
   /** Only for the cache in memory. Stores a hold, which cache/mixed/hold.ts describes. */
   'hold.begin': steady(43, { id: shortBytes, hold: longBytes }),
@@ -225,7 +225,7 @@ export const COMMAND_KINDS = {
   'hold.end': steady(44, { id: shortBytes, ending: longBytes }),
 
   // The steps of a large commit. See apply/large-commits.ts. If its lock is gone, they are rejected with KEY_NOT_FOUND.
-  /** Keeps everything else away from the entity's keys. Rejected with KEY_EXISTS until the previous commit has been cleared. */
+  /** Keeps everything else away from the tenant's keys. Rejected with KEY_EXISTS until the previous commit has been cleared. */
   'commit.lock': steady(47, { ...commit, name: shortText, isMixed: boolean }),
   /** Stores a part, or a piece of the reply. With `isFree`, full disks do not stop it. */
   'commit.stage': growing(48, { ...commit, number: uint32, isFree: boolean, content: longBytes }),
@@ -243,22 +243,22 @@ export const COMMAND_KINDS = {
   }),
   /** Decides or drops a commit that is still open. The result has `succeeded` if it has been decided, now or before. */
   'commit.end': steady(50, { ...commit, isDecided: boolean }),
-  /** Applies the next part. The result has `done` if the entity is no longer locked. */
+  /** Applies the next part. The result has `done` if the tenant is no longer locked. */
   'commit.step': steady(51, commit),
   /** Removes some of what is left after the lock has ended. The result has `done` if that was all. */
   'commit.clear': steady(52, commit),
 
-  /** Takes a slot for a subscriber on a member. The result has the entity's current `epoch`. Rejected with SUBSCRIBER_LIMIT_EXCEEDED. */
-  'subscription.acquire': steady(22, { ...entity, memberId: shortText }),
+  /** Takes a slot for a subscriber on a member. The result has the tenant's current `epoch`. Rejected with SUBSCRIBER_LIMIT_EXCEEDED. */
+  'subscription.acquire': steady(22, { ...tenant, memberId: shortText }),
   /** Releases `count` slots that were acquired in `epoch`. Does nothing if the epoch is outdated, because its slots no longer exist. */
-  'subscription.release': steady(23, { ...entity, memberId: shortText, count: uint32, epoch: uint48 }),
+  'subscription.release': steady(23, { ...tenant, memberId: shortText, count: uint32, epoch: uint48 }),
   /**
-   * Sets the number of slots that a member has for each entity. `counts` has pairs of entity ID and number. Entities that are not listed get
+   * Sets the number of slots that a member has for each tenant. `counts` has pairs of tenant ID and number. Tenants that are not listed get
    * 0. An empty list frees the slots of a dead member.
    */
   'subscription.report': steady(24, { memberId: shortText, counts: countedList(listLength, pairOf(uint32, uint32)) }),
-  /** Revokes all slots of an entity on all members and starts a new epoch. The result has `removedCount` and `epoch`. */
-  'subscription.shake': steady(25, entity),
+  /** Revokes all slots of a tenant on all members and starts a new epoch. The result has `removedCount` and `epoch`. */
+  'subscription.shake': steady(25, tenant),
 
   /**
    * Turns uploaded content into a key's blob. A majority of the voters has the content on disk and keeps it until the state's time is after
@@ -272,26 +272,26 @@ export const COMMAND_KINDS = {
    * BLOB_CHANGED unless `contentId` is null or that of the blob.
    */
   'blob.move': growing(65, {
-    ...entity,
+    ...tenant,
     key: shortBytes,
     contentId: nullable(blobContent.contentId),
     target: shortBytes,
     expected: blobExpectation,
   }),
   /** Rejected with KEY_NOT_FOUND or BLOB_CHANGED. */
-  'blob.delete': steady(33, { ...entity, key: shortBytes, expected: blobExpectation }),
+  'blob.delete': steady(33, { ...tenant, key: shortBytes, expected: blobExpectation }),
 
-  // An entity is restored from a backup in limited steps. Its data is written to a new entity, which stays hidden until the end. The last
-  // command makes it visible, next to the live entity or in its place.
-  /** Creates the new entity. Rejected with RESTORE_UNDER_WAY if another restore is in progress, to limit the load on the cluster. */
+  // A tenant is restored from a backup in limited steps. Its data is written to a new tenant, which stays hidden until the end. The last
+  // command makes it visible, next to the live tenant or in its place.
+  /** Creates the new tenant. Rejected with RESTORE_UNDER_WAY if another restore is in progress, to limit the load on the cluster. */
   'restore.begin': growing(35, { keyUuid: shortText, scopeUuid: shortText, name: shortText, tokenDigest: shortBytes }),
   /** Adds records. An empty list only shows that the restore is still running. Rejected with ENTITY_NOT_FOUND if it has been abandoned. */
-  'restore.write': growing(36, { ...entity, records: countedList(listLength, restoredRecord) }),
-  /** Rejected with ENTITY_NOT_FOUND if either entity no longer exists. */
-  'restore.end': steady(37, { ...entity, ending: restoreEnding }),
+  'restore.write': growing(36, { ...tenant, records: countedList(listLength, restoredRecord) }),
+  /** Rejected with ENTITY_NOT_FOUND if either tenant no longer exists. */
+  'restore.end': steady(37, { ...tenant, ending: restoreEnding }),
 
   /** Adds a record for a change that is not a command to the audit log. For `note`, see AuditedCommand. */
-  'audit.note': steady(39, { ...entity, note: shortBytes }),
+  'audit.note': steady(39, { ...tenant, note: shortBytes }),
   /** Removes the oldest records from before `beforeMs` from the audit log, at most `countMax`. */
   'audit.sweep': steady(40, { beforeMs: uint48, countMax: uint32 }),
 }

@@ -4,7 +4,7 @@ import { valueBytesOf } from '../collection-records.ts'
 import type { StateReader } from '../state-reader.ts'
 import { COMMAND_KINDS } from './command-kinds.ts'
 import { directOf, operationsIn } from './commands.ts'
-import type { Command, Compare, DirectCommand, EntityId, KvCommand, OperationCommand, Space } from './commands.ts'
+import type { Command, Compare, DirectCommand, KvCommand, OperationCommand, Space, TenantId } from './commands.ts'
 import { isOperation } from './operation-codec.ts'
 
 /** Store keys of cache entries that must not be evicted, with one character per byte. */
@@ -53,7 +53,7 @@ export function usesAny(command: Command | undefined, held: ReadonlySet<string>)
   if (command === undefined) return false
   const direct = directOf(command)
   if (direct.type === 'kv.delete-range') {
-    const prefix = dataKey(PREFIXES.cache, direct.entityId, direct.prefix).toString('latin1')
+    const prefix = dataKey(PREFIXES.cache, direct.tenantId, direct.prefix).toString('latin1')
     return [...held].some((key) => key.startsWith(prefix))
   }
   return [...cacheEntriesUsedBy(direct)].some((key) => held.has(key))
@@ -61,18 +61,18 @@ export function usesAny(command: Command | undefined, held: ReadonlySet<string>)
 
 /** The cache entries that a command uses. */
 export function cacheEntriesUsedBy(direct: DirectCommand): ReadonlySet<string> {
-  if (!('entityId' in direct)) return new Set()
+  if (!('tenantId' in direct)) return new Set()
   const parts = isOperation(direct) ? [direct] : [...comparesIn(direct), ...(operationsIn(direct) ?? [])]
-  return entriesUsedBy(direct.entityId, parts)
+  return entriesUsedBy(direct.tenantId, parts)
 }
 
 /** The cache entries that `parts` read or write. */
-export function entriesUsedBy(entityId: EntityId, parts: readonly (Compare | OperationCommand)[]): UsedEntries {
+export function entriesUsedBy(tenantId: TenantId, parts: readonly (Compare | OperationCommand)[]): UsedEntries {
   const keys = parts.flatMap((part) => {
     if (!('key' in part) || part.space !== 'cache') return []
     return part.type === 'kv.copy' ? [part.key, part.target] : [part.key]
   })
-  return new Set(keys.map((key) => dataKey(PREFIXES.cache, entityId, key).toString('latin1')))
+  return new Set(keys.map((key) => dataKey(PREFIXES.cache, tenantId, key).toString('latin1')))
 }
 
 /**
@@ -82,7 +82,7 @@ export function entriesUsedBy(entityId: EntityId, parts: readonly (Compare | Ope
 export function addsData(command: Command, reader: StateReader): boolean {
   if (command.type === 'once') {
     // A retry only gets its result. If it were rejected, an applied write would look as if it had changed nothing.
-    if (reader.hasResult(command.entityId, command.idempotencyKey)) return false
+    if (reader.hasResult(command.tenantId, command.idempotencyKey)) return false
     return addsData(command.command, reader) || copiesValues(directOf(command))
   }
   // The audit log is limited in size. Ignoring it keeps deletions and membership changes working.
@@ -133,9 +133,9 @@ export function isLarger(command: KvCommand, storedSizeBytes: () => number | und
 }
 
 /** Undefined if the key does not exist. */
-function storedSizeBytes({ entityId, key, space, timeMs }: KvCommand, reader: StateReader): number | undefined {
+function storedSizeBytes({ tenantId, key, space, timeMs }: KvCommand, reader: StateReader): number | undefined {
   try {
-    const record = reader.get(space, entityId, key, timeMs, true)
+    const record = reader.get(space, tenantId, key, timeMs, true)
     return record && valueBytesOf({ payload: record.value, isCollection: record.collection !== undefined })
   } catch {
     // A damaged value is useless, so it can be replaced by a value of any size.

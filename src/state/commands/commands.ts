@@ -5,14 +5,14 @@ import type { CollectionType } from '../../contract/collection-types.ts'
 import type { DescribedCommand } from './command-kinds.ts'
 import type { Copy, Patch, Put, Update } from './update-codec.ts'
 
-export type { EntityLimits } from './entity-codec.ts'
+export type { TenantLimits } from './tenant-codec.ts'
 
 /** `value` is the durable store and `cache` the cache. Both are replicated, but have different quotas and default TTLs. */
 export type { Space }
 
-/** Short internal ID of an entity. All of its keys start with it. ROOT_ENTITY_ID is root's own data scope. */
-export type EntityId = number
-export const ROOT_ENTITY_ID: EntityId = 0
+/** Short internal ID of a tenant. All of its keys start with it. ROOT_TENANT_ID is root's own data scope. */
+export type TenantId = number
+export const ROOT_TENANT_ID: TenantId = 0
 
 interface Timed {
   /**
@@ -24,7 +24,7 @@ interface Timed {
 
 interface KeyCommand extends Timed {
   readonly space: Space
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly key: Uint8Array
 }
 
@@ -143,7 +143,7 @@ export interface PatchCommand extends WriteCommand, Patch {
  */
 export interface EventPublishCommand extends Timed {
   readonly type: 'event.publish'
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly topic: string
   /** JSON text. */
   readonly data: Uint8Array
@@ -151,7 +151,7 @@ export interface EventPublishCommand extends Timed {
   readonly retainSizeBytes: number
 }
 
-/** The operations allowed in txn and batch. Their `entityId` and `timeMs` are those of the containing command. */
+/** The operations allowed in txn and batch. Their `tenantId` and `timeMs` are those of the containing command. */
 export type OperationCommand = KvCommand | EventPublishCommand
 
 /** A condition in a txn about one key. */
@@ -169,7 +169,7 @@ export type Compare = { readonly space: Space; readonly key: Uint8Array } & (
  */
 export interface TxnCommand extends Timed {
   readonly type: 'txn'
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   /** Each list has at most TXN_OPERATIONS_MAX items. */
   readonly compare: readonly Compare[]
   readonly then: readonly OperationCommand[]
@@ -179,7 +179,7 @@ export interface TxnCommand extends Timed {
 /** Runs each command independently. The result has the `results` of all commands in order. At most BATCH_COMMANDS_MAX. */
 export interface BatchCommand extends Timed {
   readonly type: 'batch'
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly commands: readonly OperationCommand[]
 }
 
@@ -190,7 +190,7 @@ export interface BatchCommand extends Timed {
  */
 export interface GuardedCommand extends Timed {
   readonly type: 'guarded'
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   /** Each list has at most GUARDED_COMMANDS_MAX items. */
   readonly compare: readonly Compare[]
   readonly commands: readonly OperationCommand[]
@@ -199,7 +199,7 @@ export interface GuardedCommand extends Timed {
 
 /**
  * Runs a command on behalf of a key. Rejected with ENTITY_NOT_FOUND if the key has been deleted or has expired by the time the command is
- * applied, and with ENTITY_RESTORED if its entity has been replaced with a restored one.
+ * applied, and with ENTITY_RESTORED if its tenant has been replaced with a restored one.
  */
 export interface KeyActCommand extends Timed {
   readonly type: 'key.act'
@@ -213,8 +213,8 @@ export interface KeyActCommand extends Timed {
  */
 export interface OnceCommand extends Timed {
   readonly type: 'once'
-  /** The entity that sent the request. The keys of different entities are independent. */
-  readonly entityId: EntityId
+  /** The tenant that sent the request. The keys of different tenants are independent. */
+  readonly tenantId: TenantId
   /** The 16 bytes of a UUID version 7, which begin with its creation time. */
   readonly idempotencyKey: Uint8Array
   /** 16 bytes that identify the request's content. */
@@ -225,8 +225,8 @@ export interface OnceCommand extends Timed {
 /** Runs a command, and adds a record to the audit log if it changes anything. */
 export interface AuditedCommand extends Timed {
   readonly type: 'audited'
-  /** The entity that has acted. The record counts toward its share of the audit log. */
-  readonly entityId: EntityId
+  /** The tenant that has acted. The record counts toward its share of the audit log. */
+  readonly tenantId: TenantId
   /** JSON text that describes who did what. At most 65,535 bytes. See services/requests/audit-note.ts. */
   readonly note: Uint8Array
   /** For later steps of a bulk deletion, the log index of the first step, whose record counts all keys. Otherwise 0. */
@@ -286,7 +286,7 @@ export const SEND_AGAIN = 'EXPIRED_DATA_LEFT'
  * never will be.
  */
 export function writeBarrierAt(timeMs: number): Command {
-  return { type: 'expiry.sweep', timeMs, entityId: ROOT_ENTITY_ID, countMax: 1 }
+  return { type: 'expiry.sweep', timeMs, tenantId: ROOT_TENANT_ID, countMax: 1 }
 }
 
 /** The result of a command that has to wait for a large commit. */
@@ -351,11 +351,11 @@ export type CommandResult =
        * bump, if the new number equals `min`: whether the sum was lower. Binary results, as for idempotency keys and the cache, leave it out.
        */
       readonly isFloored?: boolean
-      /** entity.create, entity.declare, restore.begin: the ID of the entity. */
-      readonly entityId?: EntityId
+      /** entity.create, entity.declare, restore.begin: the ID of the tenant. */
+      readonly entityId?: TenantId
       /** entity.purge, kv.delete-range, expiry.sweep: number of removed records. subscription.shake: number of revoked slots. */
       readonly removedCount?: number
-      /** entity.purge: the entity is gone. kv.delete-range: no more keys have the prefix. expiry.sweep: no more records have expired. */
+      /** entity.purge: the tenant is gone. kv.delete-range: no more keys have the prefix. expiry.sweep: no more records have expired. */
       readonly done?: boolean
       /** event.publish: orders all events of the cluster. A safe integer that is never reused. */
       readonly eventId?: number

@@ -1,6 +1,6 @@
 // The binary format of txn, batch and guarded, and of the commands that they can contain.
 //
-//   kv.*          space u8 | entityId u32 | key (u16 length) | ...
+//   kv.*          space u8 | tenantId u32 | key (u16 length) | ...
 //     set, setnx    ttlMs u48 | value (the rest)
 //     cas           ttlMs u48 | oldValue (u32 length) | newValue (the rest)
 //     cas-revision  ttlMs u48 | revision u48 | newValue (the rest)
@@ -12,10 +12,10 @@
 //     expire        ttlMs u48
 //     get, delete   nothing
 //     update, copy, put, patch: see update-codec.ts
-//   event.publish entityId u32 | retainMs u48 | retainSizeBytes u48 | topic text | data (the rest)
-//   txn           entityId u32 | comparisons | operations of then | operations of else
-//   batch         entityId u32 | operations
-//   guarded       entityId u32 | isAtomic u8 | comparisons | operations
+//   event.publish tenantId u32 | retainMs u48 | retainSizeBytes u48 | topic text | data (the rest)
+//   txn           tenantId u32 | comparisons | operations of then | operations of else
+//   batch         tenantId u32 | operations
+//   guarded       tenantId u32 | isAtomic u8 | comparisons | operations
 //
 //   space         0 value, 1 cache, 2 cache with `evict`. For set, plus 4 with `isStrict`
 //   operations    count u16 | for each: size u32 | type u8 | body
@@ -31,10 +31,10 @@ import type {
   Command,
   CommandOf,
   Compare,
-  EntityId,
   GuardedCommand,
   OperationCommand,
   Space,
+  TenantId,
   TxnCommand,
   UpdateCommand,
 } from './commands.ts'
@@ -55,7 +55,7 @@ const RANGE_BYTES = 8
 
 interface Target {
   readonly space: Space
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly key: Uint8Array
   readonly evict?: boolean
 }
@@ -136,10 +136,10 @@ export const OPERATION_FORMATS: {
   },
   'event.publish': {
     code: 8,
-    write: (writer, { data, entityId, retainMs, retainSizeBytes, topic }) =>
-      void writer.uint32(entityId).uint48(retainMs).uint48(retainSizeBytes).text(topic).raw(data),
+    write: (writer, { data, tenantId, retainMs, retainSizeBytes, topic }) =>
+      void writer.uint32(tenantId).uint48(retainMs).uint48(retainSizeBytes).text(topic).raw(data),
     read: (reader) => {
-      const head = { entityId: reader.uint32(), retainMs: reader.uint48(), retainSizeBytes: reader.uint48() }
+      const head = { tenantId: reader.uint32(), retainMs: reader.uint48(), retainSizeBytes: reader.uint48() }
       return { ...head, topic: reader.text(), data: reader.rest() }
     },
   },
@@ -179,20 +179,20 @@ export function readOperation(reader: ByteReader, typeCode: number, timeMs: numb
 
 function readSet(reader: ByteReader, timeMs = 0): CommandOf<'kv.set'> {
   const code = reader.uint8()
-  const { entityId, evict, key, space } = readWriteKey(reader, code & ~STRICT_SET_BIT)
-  const plain = { type: 'kv.set', timeMs, space, entityId, key, ttlMs: reader.uint48(), value: reader.rest() } as const
+  const { tenantId, evict, key, space } = readWriteKey(reader, code & ~STRICT_SET_BIT)
+  const plain = { type: 'kv.set', timeMs, space, tenantId, key, ttlMs: reader.uint48(), value: reader.rest() } as const
   const command = evict === true ? { ...plain, evict } : plain
   return code & STRICT_SET_BIT ? { ...command, isStrict: true } : command
 }
 
 function readPut(reader: ByteReader, timeMs = 0): CommandOf<'kv.put'> {
-  const { entityId, evict, key, space } = readWriteKey(reader)
+  const { tenantId, evict, key, space } = readWriteKey(reader)
   const { expiresAtMs, isCollection, isFree, keepsPages, value } = put.read(reader)
   const command = {
     type: 'kv.put',
     timeMs,
     space,
-    entityId,
+    tenantId,
     key,
     value,
     expiresAtMs,
@@ -245,42 +245,42 @@ function updateSizeBytes({ change, conditions }: UpdateCommand): number {
 }
 
 export function writeTxn(writer: ByteWriter, command: TxnCommand): ByteWriter {
-  writeCompares(writer.uint32(command.entityId), command.compare, TXN_OPERATIONS_MAX)
-  writeOperations(writer, command.entityId, command.then, TXN_OPERATIONS_MAX)
-  return writeOperations(writer, command.entityId, command.else, TXN_OPERATIONS_MAX)
+  writeCompares(writer.uint32(command.tenantId), command.compare, TXN_OPERATIONS_MAX)
+  writeOperations(writer, command.tenantId, command.then, TXN_OPERATIONS_MAX)
+  return writeOperations(writer, command.tenantId, command.else, TXN_OPERATIONS_MAX)
 }
 
 export function readTxn(reader: ByteReader, timeMs: number): TxnCommand {
-  const entityId = reader.uint32()
+  const tenantId = reader.uint32()
   const compare = readCompares(reader, TXN_OPERATIONS_MAX)
-  const then = readOperations(reader, entityId, timeMs, TXN_OPERATIONS_MAX)
-  const otherwise = readOperations(reader, entityId, timeMs, TXN_OPERATIONS_MAX)
-  return { type: 'txn', timeMs, entityId, compare, then, else: otherwise }
+  const then = readOperations(reader, tenantId, timeMs, TXN_OPERATIONS_MAX)
+  const otherwise = readOperations(reader, tenantId, timeMs, TXN_OPERATIONS_MAX)
+  return { type: 'txn', timeMs, tenantId, compare, then, else: otherwise }
 }
 
 export function writeBatch(writer: ByteWriter, command: BatchCommand): ByteWriter {
-  return writeOperations(writer.uint32(command.entityId), command.entityId, command.commands, BATCH_COMMANDS_MAX)
+  return writeOperations(writer.uint32(command.tenantId), command.tenantId, command.commands, BATCH_COMMANDS_MAX)
 }
 
 export function readBatch(reader: ByteReader, timeMs: number): BatchCommand {
-  const entityId = reader.uint32()
-  return { type: 'batch', timeMs, entityId, commands: readOperations(reader, entityId, timeMs, BATCH_COMMANDS_MAX) }
+  const tenantId = reader.uint32()
+  return { type: 'batch', timeMs, tenantId, commands: readOperations(reader, tenantId, timeMs, BATCH_COMMANDS_MAX) }
 }
 
 export function writeGuarded(writer: ByteWriter, command: GuardedCommand): ByteWriter {
-  const { commands, compare, entityId, isAtomic } = command
-  writeCompares(writer.uint32(entityId).uint8(Number(isAtomic)), compare, GUARDED_COMMANDS_MAX)
-  return writeOperations(writer, entityId, commands, GUARDED_COMMANDS_MAX)
+  const { commands, compare, tenantId, isAtomic } = command
+  writeCompares(writer.uint32(tenantId).uint8(Number(isAtomic)), compare, GUARDED_COMMANDS_MAX)
+  return writeOperations(writer, tenantId, commands, GUARDED_COMMANDS_MAX)
 }
 
 export function readGuarded(reader: ByteReader, timeMs: number): GuardedCommand {
-  const head = { timeMs, entityId: reader.uint32(), isAtomic: reader.flag() }
+  const head = { timeMs, tenantId: reader.uint32(), isAtomic: reader.flag() }
   const compare = readCompares(reader, GUARDED_COMMANDS_MAX)
   return {
     type: 'guarded',
     ...head,
     compare,
-    commands: readOperations(reader, head.entityId, timeMs, GUARDED_COMMANDS_MAX),
+    commands: readOperations(reader, head.tenantId, timeMs, GUARDED_COMMANDS_MAX),
   }
 }
 
@@ -326,24 +326,24 @@ function readCompares(reader: ByteReader, countMax: number): Compare[] {
 
 function writeOperations(
   writer: ByteWriter,
-  entityId: EntityId,
+  tenantId: TenantId,
   operations: readonly OperationCommand[],
   countMax: number,
 ): ByteWriter {
   assert(operations.length <= countMax, 'the operations are within the limit')
   writer.uint16(operations.length).expect(operations.reduce((sum, one) => sum + operationSizeBytes(one), 0))
   for (const operation of operations) {
-    assert(operation.entityId === entityId, 'all operations have the same entity')
+    assert(operation.tenantId === tenantId, 'all operations have the same entity')
     writer.sized32(() => writeOperation(writer.uint8(OPERATION_FORMATS[operation.type].code), operation))
   }
   return writer
 }
 
-function readOperations(reader: ByteReader, entityId: EntityId, timeMs: number, countMax: number): OperationCommand[] {
+function readOperations(reader: ByteReader, tenantId: TenantId, timeMs: number, countMax: number): OperationCommand[] {
   return Array.from({ length: withinMax(reader.uint16(), countMax) }, () => {
     const bytes = new ByteReader(reader.bytes32())
     const operation = readOperation(bytes, bytes.uint8(), timeMs)
-    if (operation?.entityId !== entityId)
+    if (operation?.tenantId !== tenantId)
       throw new MalformedBytes('an operation has an unknown type or a different entity')
     bytes.end()
     return operation
@@ -374,11 +374,11 @@ function readCompare(reader: ByteReader): Compare {
   }
 }
 
-function writeKey(writer: ByteWriter, { space, entityId, key, evict = false }: Target, bits = 0): ByteWriter {
+function writeKey(writer: ByteWriter, { space, tenantId, key, evict = false }: Target, bits = 0): ByteWriter {
   const code = evict && space === 'cache' ? EVICTING_CACHE_CODE : SPACE_CODES[space]
   return writer
     .uint8(code | bits)
-    .uint32(entityId)
+    .uint32(tenantId)
     .bytes16(key)
 }
 
@@ -387,14 +387,14 @@ function readSpace(reader: ByteReader): Space {
 }
 
 function readKey(reader: ByteReader): Target {
-  return { space: readSpace(reader), entityId: reader.uint32(), key: reader.bytes16() }
+  return { space: readSpace(reader), tenantId: reader.uint32(), key: reader.bytes16() }
 }
 
 /** The key of a command that can evict entries. */
 function readWriteKey(reader: ByteReader, code = reader.uint8()): Target {
   if (code > EVICTING_CACHE_CODE) throw new MalformedBytes('the space is unknown')
   const space = code === SPACE_CODES.value ? 'value' : 'cache'
-  const target = { space, entityId: reader.uint32(), key: reader.bytes16() } as const
+  const target = { space, tenantId: reader.uint32(), key: reader.bytes16() } as const
   return code === EVICTING_CACHE_CODE ? { ...target, evict: true } : target
 }
 

@@ -5,7 +5,7 @@ import type { EntryContext } from '../apply/entry-context.ts'
 import { sweepExpired } from '../apply/expiry-sweep.ts'
 import type { Command, CommandResult } from '../commands/commands.ts'
 
-/** Each outdated command first removed up to this many expired records of any entity. */
+/** Each outdated command first removed up to this many expired records of any tenant. */
 const OUTDATED_SWEEP_COUNT = 16
 
 export async function applyOutdated(
@@ -14,16 +14,16 @@ export async function applyOutdated(
   evaluate: (tx: EntryContext, command: Command) => CommandResult | Promise<CommandResult>,
 ): Promise<CommandResult> {
   let left = OUTDATED_SWEEP_COUNT
-  for (const entityId of tx.tables.expiry.entityIds) {
-    if (left > 0) left -= await sweepExpired(tx, entityId, left)
+  for (const tenantId of tx.tables.expiry.tenantIds) {
+    if (left > 0) left -= await sweepExpired(tx, tenantId, left)
   }
   const result = await evaluate(tx, command)
   // outdated-state.ts gives aliases the same creation time.
   if (command.type === 'key.create' && result.ok) {
-    const { entities } = tx.tables
-    const alias = must(entities.key(command.keyUuid), 'the alias was just created')
-    const { createdAtMs } = must(entities.entity(alias.entityId), 'the alias belongs to an entity')
-    entities.putKey(tx, { ...alias, createdAtMs })
+    const { tenants } = tx.tables
+    const alias = must(tenants.key(command.keyUuid), 'the alias was just created')
+    const { createdAtMs } = must(tenants.tenant(alias.tenantId), 'the alias belongs to an entity')
+    tenants.putKey(tx, { ...alias, createdAtMs })
   }
   return result
 }

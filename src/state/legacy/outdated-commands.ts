@@ -13,7 +13,7 @@ export function readOutdated(
   const typeCode = reader.uint8()
   const timeMs = reader.uint48()
   if (typeCode === COMMAND_KINDS['key.create'].code) {
-    const alias = { entityId: reader.uint32(), keyUuid: reader.text(), tokenDigest: reader.bytes16() }
+    const alias = { tenantId: reader.uint32(), keyUuid: reader.text(), tokenDigest: reader.bytes16() }
     return { type: 'key.create', timeMs, ...alias, name: '', ttlMs: 0, grant: null }
   }
   return withTtl(readCommand(reader, typeCode, timeMs), Math.max(timeMs, stateTimeMs))

@@ -1,16 +1,16 @@
 // Converts the records of a state whose applied point has version 1. Such a state is copied once, when it is opened or received.
 //
-//   API key        had only entityId, kind and tokenDigest
+//   API key        had only tenantId, kind and tokenDigest
 //   usage          had no blobRecordBytes
 //   expiry index   expiresAtMs u48 | store key of the value or cache entry
-import { PREFIXES, entityIdOfKey, expiryKey } from '../../storage/keyspace.ts'
+import { PREFIXES, expiryKey, tenantIdOfKey } from '../../storage/keyspace.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
-import type { EntityId } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import { APPLIED_KEY, encodeAppliedPoint } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { ContentAudit, OUTDATED_STATE_HASH } from '../state-hash.ts'
-import { entityPayload, keyPayload } from '../tables/entity-table.ts'
+import { keyPayload, tenantPayload } from '../tables/tenant-table.ts'
 
 /** Position and size of blobRecordBytes in the payload of a usage record. */
 const BLOB_BYTES_OFFSET = 13
@@ -22,8 +22,8 @@ const EXPIRY_STORE_KEY_OFFSET = 7
 export class StateConversion {
   readonly #applied: AppliedPoint
   readonly #audit = new ContentAudit()
-  /** API keys had no creation time. The closest is that of their entity. */
-  readonly #createdAtMs = new Map<EntityId, number>()
+  /** API keys had no creation time. The closest is that of their tenant. */
+  readonly #createdAtMs = new Map<TenantId, number>()
 
   /** `applied` is the applied point of the state. */
   constructor(applied: AppliedPoint) {
@@ -46,12 +46,12 @@ export class StateConversion {
   #converted({ key, value }: StoreEntry): StoreEntry {
     switch (key[0]) {
       case PREFIXES.entity:
-        this.#createdAtMs.set(entityIdOfKey(key), entityPayload.decode(decodeRecord(key, value).payload).createdAtMs)
+        this.#createdAtMs.set(tenantIdOfKey(key), tenantPayload.decode(decodeRecord(key, value).payload).createdAtMs)
         return { key, value }
       case PREFIXES.apiKey:
         return withPayload(key, value, (payload) => {
           const apiKey = keyPayload.decode(Buffer.concat([payload, NO_FIELDS]))
-          return keyPayload.encode({ ...apiKey, createdAtMs: this.#createdAtMs.get(apiKey.entityId) ?? 0 })
+          return keyPayload.encode({ ...apiKey, createdAtMs: this.#createdAtMs.get(apiKey.tenantId) ?? 0 })
         })
       case PREFIXES.usage:
         return withPayload(key, value, (payload) =>

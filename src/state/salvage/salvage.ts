@@ -7,7 +7,6 @@ import {
   DATA_KEY_OFFSET,
   PREFIXES,
   createdAtMsOfResult,
-  entityIdOfKey,
   evictionKey,
   expiryKey,
   isMarker,
@@ -16,6 +15,7 @@ import {
   prefixRange,
   stagedKey,
   storeKeyOfEviction,
+  tenantIdOfKey,
   wholeRange,
 } from '../../storage/keyspace.ts'
 import type { ForEachKind, RecordKind } from '../../storage/keyspace.ts'
@@ -23,13 +23,13 @@ import { batchesOf, entriesOf } from '../../storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry, StoreSnapshot } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeLostRecord, recordChecksum } from '../../storage/record.ts'
 import type { RecordContent } from '../../storage/record.ts'
-import { entityKeyOf } from '../apply/entities.ts'
 import { decodeEventPayload, sizeOfEvent } from '../apply/events.ts'
 import { shownKey } from '../apply/records.ts'
+import { tenantKeyOf } from '../apply/tenants.ts'
 import { KeptPages, isPage } from '../collection-records.ts'
 import { blobPayload } from '../commands/blob-codec.ts'
-import { ROOT_ENTITY_ID } from '../commands/commands.ts'
-import type { EntityId } from '../commands/commands.ts'
+import { ROOT_TENANT_ID } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import { DATABASE_COUNT, databaseOfKey, isMarked, nameOf, storedKeyOf } from '../database-keys.ts'
 import { addFeature } from '../formats.ts'
 import { StateConversion } from '../legacy/outdated-state.ts'
@@ -42,13 +42,13 @@ import {
 } from '../meta-records.ts'
 import type { AppliedPoint } from '../meta-records.ts'
 import { ContentAudit, addToSum, markerChecksum } from '../state-hash.ts'
-import { DEFAULT_SETTINGS, isChosen } from '../tables/entity-table.ts'
-import type { KeyRecord } from '../tables/entity-table.ts'
 import { LockTable } from '../tables/lock-table.ts'
 import { ResultMemoryTable, sizeOfResult } from '../tables/result-table.ts'
 import type { RowTable } from '../tables/row-table.ts'
-import { EndedSessionTable, EventWindowTable, SubscriberTable } from '../tables/small-entity-tables.ts'
-import type { EventWindowRow } from '../tables/small-entity-tables.ts'
+import { EndedSessionTable, EventWindowTable, SubscriberTable } from '../tables/small-tenant-tables.ts'
+import type { EventWindowRow } from '../tables/small-tenant-tables.ts'
+import { DEFAULT_SETTINGS, isChosen } from '../tables/tenant-table.ts'
+import type { KeyRecord } from '../tables/tenant-table.ts'
 import { QUOTAS, UsageTable, blobRecordBytesOf } from '../tables/usage.ts'
 import { SalvagedState } from './salvaged-state.ts'
 
@@ -65,7 +65,7 @@ type Step = (from: RecordSource, state: SalvagedState, report: SalvageReport) =>
 
 /** What salvages each kind of record, in this order. A name means that the step of that kind does it. */
 const STEPS: ForEachKind<Step | RecordKind | 'last' | 'never on disk'> = {
-  entity: salvageEntities,
+  entity: salvageTenants,
   apiKey: 'entity',
   subscribers: 'entity',
   endedSessions: 'entity',
@@ -224,7 +224,7 @@ function isPlausible(key: Buffer, { tables }: SalvagedState): boolean {
   const storedKey = key.subarray(DATA_KEY_OFFSET)
   const database = databaseOfKey(key[0] === PREFIXES.cache ? 'cache' : 'value', storedKey)
   const isValid = database.number < DATABASE_COUNT && storedKeyOf(database, nameOf(storedKey)).equals(storedKey)
-  return isValid && tables.entities.entity(entityIdOfKey(key)) !== undefined
+  return isValid && tables.tenants.tenant(tenantIdOfKey(key)) !== undefined
 }
 
 async function markLost(
@@ -236,7 +236,7 @@ async function markLost(
 ): Promise<void> {
   const record = encodeLostRecord(key, state.applied.index, expiresAtMs)
   await state.putData(key, record, decodeRecord(key, record))
-  const owner = entityNameOf(entityIdOfKey(key), state)
+  const owner = tenantNameOf(tenantIdOfKey(key), state)
   const storedKey = headKey.subarray(DATA_KEY_OFFSET)
   const inDatabase = isMarked(storedKey) ? ` in database ${databaseOfKey('value', storedKey).number}` : ''
   report.lost(
@@ -248,8 +248,8 @@ function spaceOf(prefix: number | undefined): string {
   return prefix === PREFIXES.cache ? 'cache entry' : 'value'
 }
 
-function entityNameOf(entityId: EntityId, { tables }: SalvagedState): string {
-  return tables.entities.entity(entityId)?.name ?? `entity ${entityId}`
+function tenantNameOf(tenantId: TenantId, { tables }: SalvagedState): string {
+  return tables.tenants.tenant(tenantId)?.name ?? `entity ${tenantId}`
 }
 
 /**
@@ -289,25 +289,25 @@ async function salvageEviction(from: RecordSource, state: SalvagedState): Promis
 /** Keeps the commits that have been decided, so that the next leader finishes them. */
 async function salvageLargeCommits(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
   const locks = await loadRows(new LockTable(), from)
-  const missingCounts = new Map<EntityId, number>()
-  for (const entityId of locks.entityIds()) {
-    const lock = locks.get(entityId)
+  const missingCounts = new Map<TenantId, number>()
+  for (const tenantId of locks.tenantIds()) {
+    const lock = locks.get(tenantId)
     if (lock.phase !== 'applying') continue
-    state.tables.locks.set(state.tx, entityId, { ...lock, count: lock.partCount })
-    missingCounts.set(entityId, lock.partCount - lock.next)
+    state.tables.locks.set(state.tx, tenantId, { ...lock, count: lock.partCount })
+    missingCounts.set(tenantId, lock.partCount - lock.next)
   }
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.staged))) {
     if (soundRecord(entry) === undefined) continue
-    const entityId = entityIdOfKey(entry.key)
-    const { id, partCount, phase } = locks.get(entityId)
-    if (id === 0) missingCounts.set(entityId, 1)
-    if (phase !== 'applying' || entry.key.compare(stagedKey(entityId, partCount)) >= 0) continue
-    missingCounts.set(entityId, (missingCounts.get(entityId) ?? 0) - 1)
+    const tenantId = tenantIdOfKey(entry.key)
+    const { id, partCount, phase } = locks.get(tenantId)
+    if (id === 0) missingCounts.set(tenantId, 1)
+    if (phase !== 'applying' || entry.key.compare(stagedKey(tenantId, partCount)) >= 0) continue
+    missingCounts.set(tenantId, (missingCounts.get(tenantId) ?? 0) - 1)
     await state.put(entry)
   }
-  for (const [entityId, count] of missingCounts) {
+  for (const [tenantId, count] of missingCounts) {
     if (count === 0) continue
-    report.lost(`a part of ${entityNameOf(entityId, state)}'s last large command, which may be only half done`)
+    report.lost(`a part of ${tenantNameOf(tenantId, state)}'s last large command, which may be only half done`)
     report.isIncomplete = true
   }
 }
@@ -321,90 +321,90 @@ async function salvageAudit(from: RecordSource, state: SalvagedState, report: Sa
 }
 
 /**
- * Call this when all entities have been written. Unlike a damaged value, a blob with a damaged record cannot be shown as lost, because its
+ * Call this when all tenants have been written. Unlike a damaged value, a blob with a damaged record cannot be shown as lost, because its
  * size is unknown.
  */
 async function salvageBlobs(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.blob))) {
     const record = soundRecord(entry)
-    const entityId = entityIdOfKey(entry.key)
-    if (record === undefined || state.tables.entities.entity(entityId) === undefined) {
+    const tenantId = tenantIdOfKey(entry.key)
+    if (record === undefined || state.tables.tenants.tenant(tenantId) === undefined) {
       report.lost(`the blob with the key '${shownKey(entry.key.subarray(DATA_KEY_OFFSET))}'`)
       report.isIncomplete = true
       continue
     }
     const { headers, sizeBytes } = blobPayload.decode(record.payload)
     if (headers !== '') addFeature(state, 'blobHeaders')
-    state.tables.usage.charge(state.tx, entityId, QUOTAS.blob, sizeBytes)
-    state.tables.usage.countBlob(state.tx, entityId, blobRecordBytesOf(entry.key.subarray(DATA_KEY_OFFSET), headers))
+    state.tables.usage.charge(state.tx, tenantId, QUOTAS.blob, sizeBytes)
+    state.tables.usage.countBlob(state.tx, tenantId, blobRecordBytesOf(entry.key.subarray(DATA_KEY_OFFSET), headers))
     await state.put(entry)
   }
 }
 
 /**
- * Copies remembered request results when all entities have been written. If some of an entity's results may be missing, all keys that
+ * Copies remembered request results when all tenants have been written. If some of a tenant's results may be missing, all keys that
  * existed at that time count as forgotten, so that no request is applied twice.
  */
 async function salvageResults(from: RecordSource, state: SalvagedState): Promise<void> {
-  const { entities, resultMemory } = state.tables
+  const { tenants, resultMemory } = state.tables
   const known = await loadRows(new ResultMemoryTable(), from)
-  const sizes = new Map<EntityId, number>()
+  const sizes = new Map<TenantId, number>()
   let newestMs = state.applied.timeMs
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.result))) {
     const record = soundRecord(entry)
-    const entityId = entityIdOfKey(entry.key)
-    if (record === undefined || entities.entity(entityId) === undefined) continue
-    sizes.set(entityId, (sizes.get(entityId) ?? 0) + sizeOfResult(record.payload))
+    const tenantId = tenantIdOfKey(entry.key)
+    if (record === undefined || tenants.tenant(tenantId) === undefined) continue
+    sizes.set(tenantId, (sizes.get(tenantId) ?? 0) + sizeOfResult(record.payload))
     newestMs = Math.max(newestMs, createdAtMsOfResult(entry.key))
     await state.put(entry)
   }
-  const others = entities.list(0, Number.POSITIVE_INFINITY)
-  const knownIds = new Set(known.entityIds())
-  for (const entityId of [ROOT_ENTITY_ID, ...others.map((entity) => entity.entityId)]) {
-    const sizeBytes = sizes.get(entityId) ?? 0
-    const row = knownIds.has(entityId) ? known.get(entityId) : undefined
+  const others = tenants.list(0, Number.POSITIVE_INFINITY)
+  const knownIds = new Set(known.tenantIds())
+  for (const tenantId of [ROOT_TENANT_ID, ...others.map((tenant) => tenant.tenantId)]) {
+    const sizeBytes = sizes.get(tenantId) ?? 0
+    const row = knownIds.has(tenantId) ? known.get(tenantId) : undefined
     const forgottenThroughMs = row?.sizeBytes === sizeBytes ? row.forgottenThroughMs : newestMs
-    resultMemory.set(state.tx, entityId, { sizeBytes, forgottenThroughMs })
+    resultMemory.set(state.tx, tenantId, { sizeBytes, forgottenThroughMs })
   }
 }
 
-// Entities and their keys refer to each other, so each can be reconstructed from the other.
+// Tenants and their keys refer to each other, so each can be reconstructed from the other.
 
 /** Digest of a token that can only be verified by its signature. */
 const NO_DIGEST = Buffer.alloc(32)
 
-/** Copies entities, keys, and the entity rows that cannot be recomputed. */
-async function salvageEntities(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
-  const { entities } = state.tables
-  const entityIds = new Set<EntityId>()
-  const damagedIds = new Set<EntityId>()
+/** Copies tenants, keys, and the tenant rows that cannot be recomputed. */
+async function salvageTenants(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
+  const { tenants } = state.tables
+  const tenantIds = new Set<TenantId>()
+  const damagedIds = new Set<TenantId>()
   const keys: KeyRecord[] = []
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.entity))) {
-    const entityId = entityIdOfKey(entry.key)
-    if (!succeeds(() => entities.loadEntity(entry.key, entry.value))) {
-      damagedIds.add(entityId)
+    const tenantId = tenantIdOfKey(entry.key)
+    if (!succeeds(() => tenants.loadTenant(entry.key, entry.value))) {
+      damagedIds.add(tenantId)
       continue
     }
-    if (entities.entity(entityId)?.hasStrictTokens === true) addFeature(state, 'strictTokens')
-    entityIds.add(entityId)
-    state.reserve(entityId)
+    if (tenants.tenant(tenantId)?.hasStrictTokens === true) addFeature(state, 'strictTokens')
+    tenantIds.add(tenantId)
+    state.reserve(tenantId)
     await state.put(entry)
   }
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.apiKey))) {
-    if (!succeeds(() => entities.loadKey(entry.key, entry.value))) continue
-    keys.push(must(entities.key(entry.key.subarray(1).toString('utf8')), 'the key was loaded just now'))
+    if (!succeeds(() => tenants.loadKey(entry.key, entry.value))) continue
+    keys.push(must(tenants.key(entry.key.subarray(1).toString('utf8')), 'the key was loaded just now'))
     await state.put(entry)
   }
-  for (const entityId of entityIds) restoreKeys(entityId, state)
+  for (const tenantId of tenantIds) restoreKeys(tenantId, state)
   const orphans = Map.groupBy(
-    keys.filter((key) => !entityIds.has(key.entityId)),
-    ({ entityId }) => entityId,
+    keys.filter((key) => !tenantIds.has(key.tenantId)),
+    ({ tenantId }) => tenantId,
   )
-  for (const [entityId, owned] of orphans) restoreEntity(entityId, owned, state, report)
-  if (damagedIds.has(ROOT_ENTITY_ID)) report.lost('the limits of root')
-  for (const entityId of damagedIds) {
-    if (entities.entity(entityId) === undefined)
-      report.lost(`entity ${entityId} and its key; its data is no longer accessible`)
+  for (const [tenantId, owned] of orphans) restoreEntity(tenantId, owned, state, report)
+  if (damagedIds.has(ROOT_TENANT_ID)) report.lost('the limits of root')
+  for (const tenantId of damagedIds) {
+    if (tenants.tenant(tenantId) === undefined)
+      report.lost(`entity ${tenantId} and its key; its data is no longer accessible`)
   }
   await salvageRows(from, state)
   // If the secret is lost, existing tokens remain valid. A new secret is created with the next key.
@@ -422,30 +422,30 @@ function succeeds(load: () => void): boolean {
   )
 }
 
-function restoreKeys(entityId: EntityId, { tables, tx }: SalvagedState): void {
-  const entity = tables.entities.entity(entityId)
-  if (entity === undefined) return
+function restoreKeys(tenantId: TenantId, { tables, tx }: SalvagedState): void {
+  const tenant = tables.tenants.tenant(tenantId)
+  if (tenant === undefined) return
   // Root's key is in the configuration, but its aliases are stored like all others.
-  const ownKeyUuids = entityId === ROOT_ENTITY_ID ? [] : [entity.keyUuid]
-  for (const keyUuid of [...ownKeyUuids, ...entity.otherKeyUuids]) {
-    if (tables.entities.key(keyUuid) !== undefined) continue
-    const key = entityKeyOf({ ...entity, keyUuid }, NO_DIGEST)
+  const ownKeyUuids = tenantId === ROOT_TENANT_ID ? [] : [tenant.keyUuid]
+  for (const keyUuid of [...ownKeyUuids, ...tenant.otherKeyUuids]) {
+    if (tables.tenants.key(keyUuid) !== undefined) continue
+    const key = tenantKeyOf({ ...tenant, keyUuid }, NO_DIGEST)
     // Tokens contain their kind. If the lost key was not an alias, its token is rejected, because the key's grant is unknown.
-    tables.entities.putKey(tx, keyUuid === entity.keyUuid ? key : { ...key, kind: 'alias' })
+    tables.tenants.putKey(tx, keyUuid === tenant.keyUuid ? key : { ...key, kind: 'alias' })
   }
 }
 
 function restoreEntity(
-  entityId: EntityId,
+  tenantId: TenantId,
   keys: readonly KeyRecord[],
   state: SalvagedState,
   report: SalvageReport,
 ): void {
-  const name = entityId === ROOT_ENTITY_ID ? 'root' : `salvaged-${entityId}`
+  const name = tenantId === ROOT_TENANT_ID ? 'root' : `salvaged-${tenantId}`
   const keyUuid = keys.find((key) => key.kind === 'entity' && key.expiresAtMs === 0 && !isChosen(key))?.keyUuid ?? ''
-  state.reserve(entityId)
-  state.tables.entities.putEntity(state.tx, {
-    entityId,
+  state.reserve(tenantId)
+  state.tables.tenants.putTenant(state.tx, {
+    tenantId,
     name,
     keyUuid,
     // The original is lost. Any unique value works.
@@ -458,8 +458,8 @@ function restoreEntity(
     // A cache would hide durable keys from Redis clients.
     cacheBits: 0,
   })
-  if (entityId !== ROOT_ENTITY_ID)
-    report.lost(`the name and limits of entity ${entityId}; it is now called ${name} and has no limits`)
+  if (tenantId !== ROOT_TENANT_ID)
+    report.lost(`the name and limits of entity ${tenantId}; it is now called ${name} and has no limits`)
 }
 
 /** Damaged rows are reset. Nodes report their subscribers again, and the number of evictions is only informational. */
@@ -468,15 +468,15 @@ async function salvageRows(from: RecordSource, state: SalvagedState): Promise<vo
   const subscribers = await loadRows(new SubscriberTable(), from)
   const endedSessions = await loadRows(new EndedSessionTable(), from)
   const { tables, tx } = state
-  for (const entityId of endedSessions.entityIds()) tables.endedSessions.set(tx, entityId, endedSessions.get(entityId))
-  for (const entityId of usage.entityIds()) {
-    const { evictions } = usage.get(entityId)
-    tables.usage.set(tx, entityId, { ...tables.usage.get(entityId), evictions })
+  for (const tenantId of endedSessions.tenantIds()) tables.endedSessions.set(tx, tenantId, endedSessions.get(tenantId))
+  for (const tenantId of usage.tenantIds()) {
+    const { evictions } = usage.get(tenantId)
+    tables.usage.set(tx, tenantId, { ...tables.usage.get(tenantId), evictions })
   }
-  for (const entityId of subscribers.entityIds()) tables.subscribers.set(tx, entityId, subscribers.get(entityId))
+  for (const tenantId of subscribers.tenantIds()) tables.subscribers.set(tx, tenantId, subscribers.get(tenantId))
 }
 
-// An entity's events are numbered without gaps. If one is lost, all earlier ones are removed as well, as if they had expired. Subscribers
+// A tenant's events are numbered without gaps. If one is lost, all earlier ones are removed as well, as if they had expired. Subscribers
 // that resume from before the loss are then notified that they have missed events.
 
 const NUMBER_OFFSET = 5
@@ -485,44 +485,44 @@ const NUMBER_SIZE_BYTES = 6
 async function salvageEvents(from: RecordSource, state: SalvagedState, report: SalvageReport): Promise<void> {
   const windows = await loadRows(new EventWindowTable(), from)
   const firstNumbers = await firstNumbersOf(from, windows, report)
-  const rows = new Map<EntityId, EventWindowRow>()
-  for (const entityId of windows.entityIds()) rows.set(entityId, emptied(windows.get(entityId)))
+  const rows = new Map<TenantId, EventWindowRow>()
+  for (const tenantId of windows.tenantIds()) rows.set(tenantId, emptied(windows.get(tenantId)))
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.event))) {
-    const entityId = entityIdOfKey(entry.key)
+    const tenantId = tenantIdOfKey(entry.key)
     const record = soundRecord(entry)
-    if (record === undefined || numberOf(entry) < (firstNumbers.get(entityId) ?? 0)) continue
-    const row = rows.get(entityId) ?? windows.get(entityId)
-    rows.set(entityId, extended(row, windows.get(entityId), numberOf(entry), record.payload))
+    if (record === undefined || numberOf(entry) < (firstNumbers.get(tenantId) ?? 0)) continue
+    const row = rows.get(tenantId) ?? windows.get(tenantId)
+    rows.set(tenantId, extended(row, windows.get(tenantId), numberOf(entry), record.payload))
     await state.put(entry)
   }
-  for (const [entityId, row] of rows) state.tables.eventWindows.set(state.tx, entityId, row)
+  for (const [tenantId, row] of rows) state.tables.eventWindows.set(state.tx, tenantId, row)
 }
 
-/** For each entity, the number of the first event after the last gap. */
+/** For each tenant, the number of the first event after the last gap. */
 async function firstNumbersOf(
   from: RecordSource,
   windows: EventWindowTable,
   report: SalvageReport,
-): Promise<ReadonlyMap<EntityId, number>> {
-  const firstNumbers = new Map<EntityId, number>()
-  const nextNumbers = new Map<EntityId, number>()
-  const losing = new Set<EntityId>()
-  for (const entityId of windows.entityIds()) nextNumbers.set(entityId, windows.get(entityId).firstNumber)
+): Promise<ReadonlyMap<TenantId, number>> {
+  const firstNumbers = new Map<TenantId, number>()
+  const nextNumbers = new Map<TenantId, number>()
+  const losing = new Set<TenantId>()
+  for (const tenantId of windows.tenantIds()) nextNumbers.set(tenantId, windows.get(tenantId).firstNumber)
   for await (const entry of entriesOf(from, prefixRange(PREFIXES.event))) {
-    const entityId = entityIdOfKey(entry.key)
+    const tenantId = tenantIdOfKey(entry.key)
     const number = numberOf(entry)
     const isSound = soundRecord(entry) !== undefined
-    if (!isSound || number !== (nextNumbers.get(entityId) ?? number)) losing.add(entityId)
-    if (!isSound) firstNumbers.set(entityId, number + 1)
-    else if (number !== nextNumbers.get(entityId)) firstNumbers.set(entityId, number)
-    nextNumbers.set(entityId, number + 1)
+    if (!isSound || number !== (nextNumbers.get(tenantId) ?? number)) losing.add(tenantId)
+    if (!isSound) firstNumbers.set(tenantId, number + 1)
+    else if (number !== nextNumbers.get(tenantId)) firstNumbers.set(tenantId, number)
+    nextNumbers.set(tenantId, number + 1)
   }
-  for (const entityId of windows.entityIds()) {
-    if (nextNumbers.get(entityId) === windows.get(entityId).nextNumber) continue
-    losing.add(entityId)
-    firstNumbers.set(entityId, windows.get(entityId).nextNumber)
+  for (const tenantId of windows.tenantIds()) {
+    if (nextNumbers.get(tenantId) === windows.get(tenantId).nextNumber) continue
+    losing.add(tenantId)
+    firstNumbers.set(tenantId, windows.get(tenantId).nextNumber)
   }
-  for (const entityId of losing) report.lost(`the events of entity ${entityId} up to a damaged one`)
+  for (const tenantId of losing) report.lost(`the events of entity ${tenantId} up to a damaged one`)
   return firstNumbers
 }
 

@@ -1,6 +1,6 @@
 // Builds the new state during a salvage, in batches of limited size. Computes sums, usage and counts from the records added to it.
 import { must } from '../../base/assert.ts'
-import { byPrefix, entityIdOfKey, expiryKey, fieldExpiryKey } from '../../storage/keyspace.ts'
+import { byPrefix, expiryKey, fieldExpiryKey, tenantIdOfKey } from '../../storage/keyspace.ts'
 import type { OrderedStore, StoreEntry } from '../../storage/ordered-store.ts'
 import type { RecordContent } from '../../storage/record.ts'
 import { chargedBytesOf, fieldsDueMsOf, isInPieces, isTimed } from '../collection-records.ts'
@@ -25,13 +25,13 @@ export class SalvagedState {
   readonly #store: OrderedStore
   #writes: PendingWrites
   #sizeBytes = 0
-  #nextEntityId: number
+  #nextTenantId: number
   format: number
 
   constructor(store: OrderedStore, applied: AppliedPoint) {
     this.#store = store
     this.applied = applied
-    this.#nextEntityId = applied.nextEntityId
+    this.#nextTenantId = applied.nextTenantId
     this.format = applied.format
     this.#writes = new PendingWrites(store, applied.stateHash, 0)
   }
@@ -65,15 +65,15 @@ export class SalvagedState {
   ): Promise<void> {
     if (isCollection) addFeature(this, isTimed(payload) ? 'fieldTtls' : 'collections')
     if (isInPieces({ isCollection, payload })) addFeature(this, 'stringPieces')
-    const entityId = entityIdOfKey(key)
+    const tenantId = tenantIdOfKey(key)
     const sizeBytes = chargedBytesOf(key, { isCollection, payload })
     this.tables.usage.charge(
       this.tx,
-      entityId,
+      tenantId,
       must(QUOTA_BY_PREFIX.get(key[0]) ?? undefined, 'data has a quota'),
       sizeBytes,
     )
-    if (isLost) this.tables.lostValues.change(this.tx, entityId, 1)
+    if (isLost) this.tables.lostValues.change(this.tx, tenantId, 1)
     if (expiresAtMs !== 0) this.#writes.putMarker(expiryKey(expiresAtMs, key))
     const dueMs = fieldsDueMsOf({ expiresAtMs, isCollection, payload })
     if (dueMs !== 0) this.#writes.putMarker(fieldExpiryKey(dueMs, key))
@@ -82,16 +82,16 @@ export class SalvagedState {
 
   /** Adds a cache entry's key from the eviction index. */
   async putEvictable(key: Buffer): Promise<void> {
-    const entityId = entityIdOfKey(key)
-    const row = this.tables.usage.get(entityId)
-    this.tables.usage.set(this.tx, entityId, { ...row, evictableCount: row.evictableCount + 1 })
+    const tenantId = tenantIdOfKey(key)
+    const row = this.tables.usage.get(tenantId)
+    this.tables.usage.set(this.tx, tenantId, { ...row, evictableCount: row.evictableCount + 1 })
     this.#writes.putMarker(key)
     await this.#grow(key.length)
   }
 
-  /** Marks an ID as used, so that new entities get a higher one. */
-  reserve(entityId: number): void {
-    this.#nextEntityId = Math.max(this.#nextEntityId, entityId + 1)
+  /** Marks an ID as used, so that new tenants get a higher one. */
+  reserve(tenantId: number): void {
+    this.#nextTenantId = Math.max(this.#nextTenantId, tenantId + 1)
   }
 
   async flush(): Promise<void> {
@@ -107,7 +107,7 @@ export class SalvagedState {
     await this.flush()
     const { contentSum, hash } = this.#writes
     const stateHash = hasLosses ? hash : this.applied.stateHash
-    const point = { ...this.applied, contentSum, stateHash, nextEntityId: this.#nextEntityId, format: this.format }
+    const point = { ...this.applied, contentSum, stateHash, nextTenantId: this.#nextTenantId, format: this.format }
     const applied = { key: APPLIED_KEY, value: encodeAppliedPoint(point) }
     const ops = [applied, ...metaRecords].map(({ key, value }) => ({ type: 'put' as const, key, value }))
     await this.#store.batch(ops, { sync: true })

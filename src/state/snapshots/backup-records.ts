@@ -1,25 +1,25 @@
-// Finds a single entity and its data in the records of a backup, which are sorted by key (storage/keyspace.ts).
+// Finds a single tenant and its data in the records of a backup, which are sorted by key (storage/keyspace.ts).
 import { InsiError } from '../../base/errors.ts'
 import { isExpired } from '../../base/expiry.ts'
 import type { BackupManifest } from '../../contract/backup-stream.ts'
 import { insiError } from '../../contract/errors.ts'
-import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey, byPrefix } from '../../storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, byPrefix, tenantIdOfKey } from '../../storage/keyspace.ts'
 import type { StoreEntry } from '../../storage/ordered-store.ts'
 import { decodeRecord } from '../../storage/record.ts'
 import { chargedBytesOf, isPage, ownExpiryOf } from '../collection-records.ts'
 import type { KeptPages } from '../collection-records.ts'
 import { COMMAND_VERSION } from '../commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../commands/commands.ts'
-import type { EntityId, Space } from '../commands/commands.ts'
-import { entityPayload } from '../tables/entity-table.ts'
-import type { EntityRecord } from '../tables/entity-table.ts'
+import { ROOT_TENANT_ID } from '../commands/commands.ts'
+import type { Space, TenantId } from '../commands/commands.ts'
+import { tenantPayload } from '../tables/tenant-table.ts'
+import type { TenantRecord } from '../tables/tenant-table.ts'
 
 export type BackupRecord = StoreEntry
 
 /** Error messages show at most this many names. */
 const NAMES_SHOWN_MAX = 50
 
-export interface EntityDatum {
+export interface TenantDatum {
   readonly space: Space | 'blob'
   readonly key: Buffer
   readonly value: Buffer
@@ -31,8 +31,8 @@ export interface EntityDatum {
   readonly chargedBytes: number
 }
 
-/** What the restore of one entity takes from a backup. Everything else is derived from that, or stays as it is in the cluster. */
-const RESTORED_AS = byPrefix<EntityDatum['space'] | null>({
+/** What the restore of one tenant takes from a backup. Everything else is derived from that, or stays as it is in the cluster. */
+const RESTORED_AS = byPrefix<TenantDatum['space'] | null>({
   value: 'value',
   cache: 'cache',
   blob: 'blob',
@@ -67,15 +67,15 @@ export function assertReadable({ commandVersion, insiVersion }: BackupManifest):
   )
 }
 
-/** The value, cache entry, page or blob in a record. Null if it is something else, has expired, or belongs to another entity. */
+/** The value, cache entry, page or blob in a record. Null if it is something else, has expired, or belongs to another tenant. */
 export function datumOf(
   { key, value }: BackupRecord,
-  entityId: EntityId,
+  tenantId: TenantId,
   pages: KeptPages,
   nowMs: number,
-): EntityDatum | null {
+): TenantDatum | null {
   const space = RESTORED_AS.get(key[0]) ?? null
-  if (space === null || entityIdOfKey(key) !== entityId) return null
+  if (space === null || tenantIdOfKey(key) !== tenantId) return null
   const record = decodeRecord(key, value)
   const { expiresAtMs, isCollection, isLost, payload } = record
   if (isExpired(expiresAtMs, nowMs) || !pages.keeps(key, record)) return null
@@ -91,42 +91,42 @@ export function datumOf(
   }
 }
 
-/** Finds an entity by its name or the UUID of its key. */
-export class EntityFinder {
+/** Finds a tenant by its name or the UUID of its key. */
+export class TenantFinder {
   readonly #wanted: string
-  readonly #entities: EntityRecord[] = []
+  readonly #tenants: TenantRecord[] = []
 
   constructor(wanted: string) {
     this.#wanted = wanted
   }
 
-  /** Returns the records after the last entity. Null if there may be more entities. */
+  /** Returns the records after the last tenant. Null if there may be more tenants. */
   search(records: Iterable<BackupRecord>): BackupRecord[] | null {
     const others: BackupRecord[] = []
     for (const record of records) {
       const [prefix = 0] = record.key
       if (prefix > PREFIXES.entity) others.push(record)
       if (prefix !== PREFIXES.entity) continue
-      const entityId = entityIdOfKey(record.key)
-      const entity = entityPayload.decode(decodeRecord(record.key, record.value).payload)
-      if (entityId !== ROOT_ENTITY_ID && entity.status === 'active') this.#entities.push({ entityId, ...entity })
+      const tenantId = tenantIdOfKey(record.key)
+      const tenant = tenantPayload.decode(decodeRecord(record.key, record.value).payload)
+      if (tenantId !== ROOT_TENANT_ID && tenant.status === 'active') this.#tenants.push({ tenantId, ...tenant })
     }
     return others.length > 0 ? others : null
   }
 
   /** Throws ENTITY_NOT_FOUND or ENTITY_AMBIGUOUS. */
-  found(): EntityRecord {
+  found(): TenantRecord {
     const wanted = this.#wanted
-    const [entity, ...others] = this.#entities.filter(({ keyUuid, name }) => name === wanted || keyUuid === wanted)
-    if (entity !== undefined && others.length === 0) return entity
-    if (entity !== undefined) {
-      const uuids = [entity, ...others].map(({ keyUuid }) => keyUuid)
+    const [tenant, ...others] = this.#tenants.filter(({ keyUuid, name }) => name === wanted || keyUuid === wanted)
+    if (tenant !== undefined && others.length === 0) return tenant
+    if (tenant !== undefined) {
+      const uuids = [tenant, ...others].map(({ keyUuid }) => keyUuid)
       throw insiError(
         'ENTITY_AMBIGUOUS',
         `The backup has several tenants named '${wanted}'. Specify one by its key UUID: ${shown(uuids)}`,
       )
     }
-    const names = this.#entities.map(({ name }) => name)
+    const names = this.#tenants.map(({ name }) => name)
     const known = names.length === 0 ? 'It has none' : `It has: ${shown(names.toSorted())}`
     throw insiError('ENTITY_NOT_FOUND', `The backup has no tenant '${wanted}'. ${known}`)
   }

@@ -199,7 +199,7 @@ export function restoredRecords(
   const audit = restoredAuditEntry(meta.index, Math.max(nowMs, applied.timeMs), auditNote)
   const contentSum = addToSum(applied.contentSum, recordChecksum(audit.value))
   const point = { ...applied, index: meta.index, term: meta.term, nextEventId, contentSum }
-  const lost = { after: applied.nextEventId - 1, through: nextEventId - 1, nextEntityId: applied.nextEntityId }
+  const lost = { after: applied.nextEventId - 1, through: nextEventId - 1, nextTenantId: applied.nextTenantId }
   const losses = withRestore(decodeLostEvents(store.get(LOST_EVENTS_KEY)), lost)
   return [
     { type: 'put', key: APPLIED_KEY, value: encodeAppliedPoint(point) },

@@ -2,9 +2,9 @@
 // creates keys in a loop loses its own. Root keeps its newest records, up to half of the log, whatever the tenants do.
 import { struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
-import { auditKey, entityIdOfAuditSource, parseAuditKey } from '../../storage/keyspace.ts'
-import { ROOT_ENTITY_ID } from '../commands/commands.ts'
-import type { EntityId } from '../commands/commands.ts'
+import { auditKey, parseAuditKey, tenantIdOfAuditSource } from '../../storage/keyspace.ts'
+import { ROOT_TENANT_ID } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import { payloadOf, restOfBytes, uint48 } from '../commands/fixed-size-fields.ts'
 
 /** All nodes must have the same value, so changing it needs a new type of command. */
@@ -34,7 +34,7 @@ interface Source {
 /** Only for applying commands. Readers use the store. */
 export class AuditTable {
   readonly #sources = new Map<number, Source>()
-  readonly #counts = new Map<EntityId, number>()
+  readonly #counts = new Map<TenantId, number>()
   #count = 0
 
   /** Keys must be added in ascending order. */
@@ -62,7 +62,7 @@ export class AuditTable {
   }
 
   /**
-   * The key of the record to remove before adding another one. It is one of its entity's bulk deletions or one of the other changes,
+   * The key of the record to remove before adding another one. It is one of its tenant's bulk deletions or one of the other changes,
    * whichever there are more of. Undefined if there is room.
    */
   get surplus(): Buffer | undefined {
@@ -77,18 +77,18 @@ export class AuditTable {
   }
 
   #changeCount(source: number, difference: number): void {
-    const entityId = entityIdOfAuditSource(source)
-    const count = (this.#counts.get(entityId) ?? 0) + difference
-    if (count === 0) this.#counts.delete(entityId)
-    else this.#counts.set(entityId, count)
+    const tenantId = tenantIdOfAuditSource(source)
+    const count = (this.#counts.get(tenantId) ?? 0) + difference
+    if (count === 0) this.#counts.delete(tenantId)
+    else this.#counts.set(tenantId, count)
     this.#count += difference
   }
 
-  /** The entity with the highest number loses a record. Root comes first if it has more than half of the log, and last otherwise. */
+  /** The tenant with the highest number loses a record. Root comes first if it has more than half of the log, and last otherwise. */
   #excessOf({ source }: Source): number {
-    const entityId = entityIdOfAuditSource(source)
-    const count = this.#counts.get(entityId) ?? 0
-    if (entityId !== ROOT_ENTITY_ID) return count
+    const tenantId = tenantIdOfAuditSource(source)
+    const count = this.#counts.get(tenantId) ?? 0
+    if (tenantId !== ROOT_TENANT_ID) return count
     return count > AUDIT_RECORDS_MAX / 2 ? AUDIT_RECORDS_MAX : 0
   }
 

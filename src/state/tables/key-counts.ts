@@ -1,8 +1,8 @@
 // Keeps the number of keys of each database current. The node adds up all changes since it loaded the state. What was there before is
 // counted once, unless noted-key-counts.ts has it. See ../key-totals.ts.
 import { RecentMap } from '../../base/recent-map.ts'
-import { DATA_KEY_OFFSET, PREFIXES, entityIdOfKey } from '../../storage/keyspace.ts'
-import type { EntityId, Space } from '../commands/commands.ts'
+import { DATA_KEY_OFFSET, PREFIXES, tenantIdOfKey } from '../../storage/keyspace.ts'
+import type { Space, TenantId } from '../commands/commands.ts'
 import { DATABASE_COUNT, MARK, TEXT_END_BYTE } from '../database-keys.ts'
 import type { EntryWrites } from '../pending-writes.ts'
 import { StagedMap } from './staged-map.ts'
@@ -35,23 +35,23 @@ export const combined = (one: Tally, other: Tally, sign: 1 | -1): Tally => ({
 export const isEmpty = (tally: Tally): boolean =>
   tally.keyCount === 0 && tally.ttlCount === 0 && tally.expirySumMs === 0n
 
-/** Keys are counted by section. In each space, an entity has one for the marked keys of each database, and one for text. */
+/** Keys are counted by section. In each space, a tenant has one for the marked keys of each database, and one for text. */
 export type Section = number
 const SECTIONS_PER_SPACE = DATABASE_COUNT + 1
 /** How many counted sections are remembered. Any others have to be counted again. */
 const COUNTED_SECTIONS_MAX = 100_000
 
-const firstSectionOf = (entityId: EntityId, isCache: boolean): Section =>
-  (2 * entityId + Number(isCache)) * SECTIONS_PER_SPACE
+const firstSectionOf = (tenantId: TenantId, isCache: boolean): Section =>
+  (2 * tenantId + Number(isCache)) * SECTIONS_PER_SPACE
 
-export const entityIdOfSection = (section: Section): EntityId => Math.floor(section / (2 * SECTIONS_PER_SPACE))
+export const tenantIdOfSection = (section: Section): TenantId => Math.floor(section / (2 * SECTIONS_PER_SPACE))
 
-const sectionsOf = (entityId: EntityId, space: Space): Section[] =>
-  Array.from({ length: SECTIONS_PER_SPACE }, (_, at) => firstSectionOf(entityId, space === 'cache') + at)
+const sectionsOf = (tenantId: TenantId, space: Space): Section[] =>
+  Array.from({ length: SECTIONS_PER_SPACE }, (_, at) => firstSectionOf(tenantId, space === 'cache') + at)
 
 /** Undefined for records that are not keys, such as pages. */
 export function sectionOf(storeKey: Buffer): Section | undefined {
-  const first = firstSectionOf(entityIdOfKey(storeKey), storeKey[0] === PREFIXES.cache)
+  const first = firstSectionOf(tenantIdOfKey(storeKey), storeKey[0] === PREFIXES.cache)
   const mark = storeKey[DATA_KEY_OFFSET] ?? 0
   if (mark < TEXT_END_BYTE) return first + DATABASE_COUNT
   const number = storeKey[DATA_KEY_OFFSET + 1] ?? DATABASE_COUNT
@@ -81,10 +81,10 @@ export class KeyCounts {
   }
 
   /** How the sections have changed since the state was loaded. */
-  changesIn(entityId: EntityId, space: Space, withStaged: boolean): ReadonlyMap<Section, Tally | undefined> {
+  changesIn(tenantId: TenantId, space: Space, withStaged: boolean): ReadonlyMap<Section, Tally | undefined> {
     const changeOf = (section: Section) =>
       withStaged ? this.#changes.get(section) : this.#changes.getCommitted(section)
-    return new Map(sectionsOf(entityId, space).map((section) => [section, changeOf(section)]))
+    return new Map(sectionsOf(tenantId, space).map((section) => [section, changeOf(section)]))
   }
 
   /** What a section had when the state was loaded. Unless that is known or being counted, `count` is called at once. */
@@ -120,8 +120,8 @@ export class KeyCounts {
       yield [section, combined(tally, this.#changes.getCommitted(section) ?? NO_KEYS, -1)]
   }
 
-  remove(entityId: EntityId): void {
+  remove(tenantId: TenantId): void {
     for (const space of ['value', 'cache'] as const)
-      for (const section of sectionsOf(entityId, space)) this.#initial.delete(section)
+      for (const section of sectionsOf(tenantId, space)) this.#initial.delete(section)
   }
 }

@@ -1,14 +1,14 @@
-// How far the latest large commit of each entity is. See docs/architecture/large-commands.md.
+// How far the latest large commit of each tenant is. See docs/architecture/large-commands.md.
 import { boolean, choice, struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { InsiError } from '../../base/errors.ts'
 import { lockKey } from '../../storage/keyspace.ts'
-import type { EntityId } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import { shortText, uint32, uint48 } from '../commands/fixed-size-fields.ts'
 import { RowTable } from './row-table.ts'
 
 const lockRow = struct({
-  /** 0 if the entity has never had a large commit. */
+  /** 0 if the tenant has never had a large commit. */
   id: uint48,
   space: choice(['value', 'cache']),
   /** Of the request whose reply is staged. */
@@ -42,13 +42,13 @@ export class LockTable extends RowTable<Lock> {
   }
 
   /** As seen by the transaction. */
-  isLocked(entityId: EntityId): boolean {
-    return this.get(entityId).phase !== 'free'
+  isLocked(tenantId: TenantId): boolean {
+    return this.get(tenantId).phase !== 'free'
   }
 
   /** As seen by readers, who can find a batch in the store before it is committed here. */
-  phaseOf(entityId: EntityId): Lock['phase'] {
-    const [before, after] = [this.committed(entityId).phase, this.get(entityId).phase]
+  phaseOf(tenantId: TenantId): Lock['phase'] {
+    const [before, after] = [this.committed(tenantId).phase, this.get(tenantId).phase]
     return after === 'applying' || before === 'free' ? after : before
   }
 }

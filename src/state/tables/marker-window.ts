@@ -6,7 +6,7 @@ import { must } from '../../base/assert.ts'
 import { kept } from '../../base/kept-bytes.ts'
 import { evictionRange } from '../../storage/keyspace.ts'
 import type { KeyRange } from '../../storage/keyspace.ts'
-import type { EntityId } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import type { PendingWrites } from '../pending-writes.ts'
 
 export class MarkerWindow {
@@ -102,30 +102,30 @@ export class MarkerWindow {
   }
 }
 
-/** Number of keys cached per entity, and number of entities with cached keys. Everything else is read from the store. */
+/** Number of keys cached per tenant, and number of tenants with cached keys. Everything else is read from the store. */
 const WINDOW_COUNT = 32
 const WINDOWS_MAX = 1024
 
 /** The windows of recently used eviction indexes. */
 export class EvictionWindows {
-  readonly #windows = new Map<EntityId, MarkerWindow>()
+  readonly #windows = new Map<TenantId, MarkerWindow>()
 
-  /** The cached keys of an entity that has recently evicted entries. */
-  get(entityId: EntityId): MarkerWindow | undefined {
-    return this.#windows.get(entityId)
+  /** The cached keys of a tenant that has recently evicted entries. */
+  get(tenantId: TenantId): MarkerWindow | undefined {
+    return this.#windows.get(tenantId)
   }
 
-  open(entityId: EntityId): MarkerWindow {
-    const known = this.#windows.get(entityId)
+  open(tenantId: TenantId): MarkerWindow {
+    const known = this.#windows.get(tenantId)
     if (known !== undefined) return known
     const [oldest] = this.#windows.keys()
     if (oldest !== undefined && this.#windows.size >= WINDOWS_MAX) this.#windows.delete(oldest)
-    const window = new MarkerWindow(evictionRange(entityId), WINDOW_COUNT)
-    this.#windows.set(entityId, window)
+    const window = new MarkerWindow(evictionRange(tenantId), WINDOW_COUNT)
+    this.#windows.set(tenantId, window)
     return window
   }
 
-  remove(entityId: EntityId): void {
-    this.#windows.delete(entityId)
+  remove(tenantId: TenantId): void {
+    this.#windows.delete(tenantId)
   }
 }

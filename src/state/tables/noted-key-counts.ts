@@ -1,15 +1,15 @@
 // Keeps the number of keys of each section across restarts. They are notes of this node: no snapshot, backup or hash includes them.
 //
-//   mark     applied index | content sum | epoch | firstEntityId
+//   mark     applied index | content sum | epoch | firstTenantId
 //   section  epoch | keyCount | ttlCount | expirySumMs
 //
 // Every batch writes the mark. If it does not match, an earlier release or a salvage has changed the state, and a new epoch begins.
 import { keyCountKey } from '../../storage/keyspace.ts'
 import type { StoreSnapshot, WriteOp } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
-import type { EntityId } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import type { AppliedPoint } from '../meta-records.ts'
-import { NO_KEYS, combined, entityIdOfSection, isEmpty } from './key-counts.ts'
+import { NO_KEYS, combined, isEmpty, tenantIdOfSection } from './key-counts.ts'
 import type { KeyCounts, Section, Tally } from './key-counts.ts'
 
 type Source = Pick<StoreSnapshot, 'get'>
@@ -19,15 +19,15 @@ const MARK_KEY = keyCountKey(null)
 export class NotedKeyCounts {
   /** The applied index at which it began. */
   readonly #epoch: number
-  /** This entity and later ones were created in the epoch, so a section without a note is empty. */
-  readonly firstEntityId: EntityId
+  /** This tenant and later ones were created in the epoch, so a section without a note is empty. */
+  readonly firstTenantId: TenantId
 
-  constructor(store: Source, { contentSum, index, nextEntityId }: AppliedPoint) {
-    const [markedIndex, markedSum, epoch, firstEntityId] = readNote(store, MARK_KEY) ?? []
+  constructor(store: Source, { contentSum, index, nextTenantId }: AppliedPoint) {
+    const [markedIndex, markedSum, epoch, firstTenantId] = readNote(store, MARK_KEY) ?? []
     const fits = markedIndex === BigInt(index) && markedSum === BigInt(contentSum)
-    const nextNewId = index === 0 ? 0 : nextEntityId
+    const nextNewId = index === 0 ? 0 : nextTenantId
     this.#epoch = fits ? Number(epoch ?? index) : index
-    this.firstEntityId = fits ? Number(firstEntityId ?? nextNewId) : nextNewId
+    this.firstTenantId = fits ? Number(firstTenantId ?? nextNewId) : nextNewId
   }
 
   /** The notes for a new store that has reached `point`. `tallies` has all sections with keys. */
@@ -38,7 +38,7 @@ export class NotedKeyCounts {
 
   /** Keeps the notes valid at a later point. */
   markOp({ contentSum, index }: AppliedPoint): WriteOp {
-    return noteOp(MARK_KEY, [index, contentSum, this.#epoch, this.firstEntityId])
+    return noteOp(MARK_KEY, [index, contentSum, this.#epoch, this.firstTenantId])
   }
 
   /** Undefined if the section has to be counted. */
@@ -66,7 +66,7 @@ export class NotedKeyCounts {
   }
 
   #isNew(section: Section): boolean {
-    return entityIdOfSection(section) >= this.firstEntityId
+    return tenantIdOfSection(section) >= this.firstTenantId
   }
 }
 

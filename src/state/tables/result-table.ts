@@ -1,11 +1,11 @@
-// The results that are remembered for idempotency keys: their size per entity, when they expire, and how they are stored. See once.ts.
+// The results that are remembered for idempotency keys: their size per tenant, when they expire, and how they are stored. See once.ts.
 import { assert } from '../../base/assert.ts'
 import { boolean, struct } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../contract/limits.ts'
 import { PREFIXES, createdAtMsOfResult, resultMemoryKey, resultRange } from '../../storage/keyspace.ts'
 import { FINGERPRINT_BYTES } from '../commands/command-codec.ts'
-import type { CommandResult, EntityId, RejectionCode } from '../commands/commands.ts'
+import type { CommandResult, RejectionCode, TenantId } from '../commands/commands.ts'
 import {
   bytesOfSize,
   countedList,
@@ -24,7 +24,7 @@ import type { ExpiryKeys } from './expiry-index.ts'
 import { RowTable } from './row-table.ts'
 import { WholeResults } from './whole-results.ts'
 
-/** Total size of the results remembered for an entity, including 128 bytes of overhead each. Enough for a million small ones. */
+/** Total size of the results remembered for a tenant, including 128 bytes of overhead each. Enough for a million small ones. */
 export const IDEMPOTENCY_RESULTS_BYTES_MAX = 128 * 1024 * 1024
 
 /** Added to the size of each result's payload, to limit the number of small results. */
@@ -47,18 +47,18 @@ const resultMemoryRow = struct({
 type ResultMemoryRow = ValueOf<typeof resultMemoryRow>
 
 export class ResultMemoryTable extends RowTable<ResultMemoryRow> {
-  /** How much an entity's results can take up before the oldest are forgotten. */
-  entityBytesMax = IDEMPOTENCY_RESULTS_BYTES_MAX
+  /** How much a tenant's results can take up before the oldest are forgotten. */
+  tenantBytesMax = IDEMPOTENCY_RESULTS_BYTES_MAX
   readonly whole = new WholeResults()
 
   constructor() {
     super(resultMemoryKey, resultMemoryRow)
   }
 
-  /** Removes the row of a deleted entity. Its results must have been removed. */
-  override remove(tx: EntryWrites, entityId: EntityId): void {
-    assert(this.get(entityId).sizeBytes === 0, 'a deleted entity has no remembered results')
-    super.remove(tx, entityId)
+  /** Removes the row of a deleted tenant. Its results must have been removed. */
+  override remove(tx: EntryWrites, tenantId: TenantId): void {
+    assert(this.get(tenantId).sizeBytes === 0, 'a deleted entity has no remembered results')
+    super.remove(tx, tenantId)
   }
 }
 
@@ -71,12 +71,12 @@ export function refusalOfNewKey(
   key: Buffer,
   timeMs: number,
   { forgottenThroughMs, sizeBytes }: ResultMemoryRow,
-  entityBytesMax: number,
+  tenantBytesMax: number,
 ): 'IDEMPOTENCY_KEY_EXPIRED' | 'IDEMPOTENCY_KEY_TOO_NEW' | undefined {
   const createdAtMs = createdAtMsOfResult(key)
   if (createdAtMs > timeMs + IDEMPOTENCY_AHEAD_MS_MAX) return 'IDEMPOTENCY_KEY_TOO_NEW'
   // The oldest results are forgotten first. If results from the future used up the space, current keys would count as forgotten.
-  const isCrowded = sizeBytes > entityBytesMax / 2
+  const isCrowded = sizeBytes > tenantBytesMax / 2
   if (isCrowded && createdAtMs > timeMs + CROWDED_AHEAD_MS_MAX) return 'IDEMPOTENCY_KEY_TOO_NEW'
   const isOld = createdAtMs + IDEMPOTENCY_WINDOW_MS <= timeMs || createdAtMs <= forgottenThroughMs
   return isOld ? 'IDEMPOTENCY_KEY_EXPIRED' : undefined

@@ -1,4 +1,4 @@
-// The part of the state that is kept in memory: entities, keys, several small rows per entity, and the start of each expiry index.
+// The part of the state that is kept in memory: tenants, keys, several small rows per tenant, and the start of each expiry index.
 import {
   KEY_SECRET_KEY,
   PREFIXES,
@@ -11,17 +11,17 @@ import { batchesFrom, batchesOf, iterateForLong } from '../../storage/ordered-st
 import type { OrderedStore, StoreEntry, StoreIterator } from '../../storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { isPage } from '../collection-records.ts'
-import type { EntityId } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import type { EntryWrites, PendingWrites } from '../pending-writes.ts'
 import { AuditTable } from './audit-table.ts'
-import { EntityTable } from './entity-table.ts'
 import { ExpiryIndex } from './expiry-index.ts'
 import type { ExpiryKeys } from './expiry-index.ts'
 import { KeyCounts } from './key-counts.ts'
 import { LockTable } from './lock-table.ts'
 import { EvictionWindows } from './marker-window.ts'
 import { RESULT_EXPIRY, ResultMemoryTable } from './result-table.ts'
-import { EndedSessionTable, EventWindowTable, LostValuesTable, SubscriberTable } from './small-entity-tables.ts'
+import { EndedSessionTable, EventWindowTable, LostValuesTable, SubscriberTable } from './small-tenant-tables.ts'
+import { TenantTable } from './tenant-table.ts'
 import { UsageTable } from './usage.ts'
 
 /** Decides which cache entries are evicted first. The keys are store keys with one character per byte. See cache/use-order.ts. */
@@ -30,15 +30,15 @@ export interface EvictionOrder {
   readonly heldAtMs: ReadonlyMap<string, number>
   touch(storeKey: Buffer): void
   /** Entries with `isQueue` are evicted after all others. */
-  note(entityId: EntityId, storeKey: string, isQueue: boolean): void
-  putBack(entityId: EntityId, storeKey: string, isQueue: boolean): void
-  remove(entityId: EntityId, storeKey: string): void
-  oldest(entityId: EntityId, kept: ReadonlySet<string>): string | undefined
+  note(tenantId: TenantId, storeKey: string, isQueue: boolean): void
+  putBack(tenantId: TenantId, storeKey: string, isQueue: boolean): void
+  remove(tenantId: TenantId, storeKey: string): void
+  oldest(tenantId: TenantId, kept: ReadonlySet<string>): string | undefined
 }
 
 /** Takes the place of tables that are otherwise loaded from the store. */
 export interface GivenTables {
-  readonly entities?: EntityTable
+  readonly tenants?: TenantTable
   readonly useOrder?: EvictionOrder
 }
 
@@ -49,7 +49,7 @@ const DATA_EXPIRY: ExpiryKeys = {
 }
 
 export class Tables {
-  readonly entities: EntityTable
+  readonly tenants: TenantTable
   readonly keySecret = new KeySecretTable()
   readonly usage = new UsageTable()
   readonly eventWindows = new EventWindowTable()
@@ -58,7 +58,7 @@ export class Tables {
   readonly resultMemory = new ResultMemoryTable()
   readonly endedSessions = new EndedSessionTable()
   readonly locks = new LockTable()
-  /** The tables with one row per entity. */
+  /** The tables with one row per tenant. */
   readonly #rows = [
     this.usage,
     this.eventWindows,
@@ -80,16 +80,16 @@ export class Tables {
   /** Null if entries are evicted in the order in which they were written. */
   readonly useOrder: EvictionOrder | null
 
-  constructor({ entities, useOrder }: GivenTables = {}) {
-    this.entities = entities ?? new EntityTable()
+  constructor({ tenants, useOrder }: GivenTables = {}) {
+    this.tenants = tenants ?? new TenantTable()
     this.useOrder = useOrder ?? null
   }
 
   /** Loads the tables from a store. Throws InsiError RECORD_CORRUPT. */
   static async load(store: OrderedStore, parts?: GivenTables): Promise<Tables> {
     const tables = new Tables(parts)
-    await eachEntry(store, PREFIXES.entity, ({ key, value }) => tables.entities.loadEntity(key, value))
-    await eachEntry(store, PREFIXES.apiKey, ({ key, value }) => tables.entities.loadKey(key, value))
+    await eachEntry(store, PREFIXES.entity, ({ key, value }) => tables.tenants.loadTenant(key, value))
+    await eachEntry(store, PREFIXES.apiKey, ({ key, value }) => tables.tenants.loadKey(key, value))
     await eachEntry(store, PREFIXES.keySecret, ({ key, value }) => tables.keySecret.load(key, value))
     for (const table of tables.#rows) await eachEntry(store, table.prefix, ({ key, value }) => table.load(key, value))
     await eachEntry(store, PREFIXES.audit, ({ key }) => tables.audit.add(key), { keysOnly: true })
@@ -100,12 +100,12 @@ export class Tables {
     return tables
   }
 
-  /** Removes the rows of a deleted entity. */
-  removeRows(tx: EntryWrites, entityId: EntityId): void {
-    for (const table of this.#rows) table.remove(tx, entityId)
-    this.evictionWindows.remove(entityId)
-    this.expiredCounts.remove(entityId)
-    this.keyCounts.remove(entityId)
+  /** Removes the rows of a deleted tenant. */
+  removeRows(tx: EntryWrites, tenantId: TenantId): void {
+    for (const table of this.#rows) table.remove(tx, tenantId)
+    this.evictionWindows.remove(tenantId)
+    this.expiredCounts.remove(tenantId)
+    this.keyCounts.remove(tenantId)
   }
 
   /** Whether readers can rely on `expiry`. A copy of the cache does not update it with the writes of another node. */
@@ -127,7 +127,7 @@ export class Tables {
 
   /** Makes the changes of a transaction visible to readers. */
   commit(): void {
-    this.entities.commit()
+    this.tenants.commit()
     this.keySecret.commit()
     for (const table of this.#rows) table.commit()
     this.expiry.commit()
@@ -184,22 +184,22 @@ class KeySecretTable {
   }
 }
 
-/** How many expired keys of each entity this node has removed since it loaded the state. Not stored, so it differs between nodes. */
+/** How many expired keys of each tenant this node has removed since it loaded the state. Not stored, so it differs between nodes. */
 class ExpiredCounts {
-  readonly #counts = new Map<EntityId, number>()
+  readonly #counts = new Map<TenantId, number>()
 
-  of(entityId: EntityId): number {
-    return this.#counts.get(entityId) ?? 0
+  of(tenantId: TenantId): number {
+    return this.#counts.get(tenantId) ?? 0
   }
 
-  add(tx: EntryWrites, entityId: EntityId): void {
-    const before = this.of(entityId)
-    this.#counts.set(entityId, before + 1)
-    if (tx.writes.isTentative) tx.writes.onRollback(() => void this.#counts.set(entityId, before))
+  add(tx: EntryWrites, tenantId: TenantId): void {
+    const before = this.of(tenantId)
+    this.#counts.set(tenantId, before + 1)
+    if (tx.writes.isTentative) tx.writes.onRollback(() => void this.#counts.set(tenantId, before))
   }
 
-  remove(entityId: EntityId): void {
-    this.#counts.delete(entityId)
+  remove(tenantId: TenantId): void {
+    this.#counts.delete(tenantId)
   }
 }
 

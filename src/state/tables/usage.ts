@@ -1,4 +1,4 @@
-// Tracks the number of bytes that each entity uses, and checks writes against the quota.
+// Tracks the number of bytes that each tenant uses, and checks writes against the quota.
 import { assert } from '../../base/assert.ts'
 import { struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
@@ -6,7 +6,7 @@ import { usageKey } from '../../storage/keyspace.ts'
 import type { ForEachKind } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
 import { rejected } from '../commands/commands.ts'
-import type { CommandResult, EntityId, EntityLimits, Space } from '../commands/commands.ts'
+import type { CommandResult, Space, TenantId, TenantLimits } from '../commands/commands.ts'
 import { payloadOf, uint48 } from '../commands/fixed-size-fields.ts'
 import type { EntryWrites } from '../pending-writes.ts'
 import { RowTable } from './row-table.ts'
@@ -53,7 +53,7 @@ const usageRow = struct({
 
 const usagePayload = payloadOf('the usage of an entity', usageRow)
 
-/** The usage of an entity whose values and cache entries are in different stores. Either record can be missing. */
+/** The usage of a tenant whose values and cache entries are in different stores. Either record can be missing. */
 export function combinedUsage(
   key: Buffer,
   values: Buffer | undefined,
@@ -73,38 +73,38 @@ export class UsageTable extends RowTable<ValueOf<typeof usageRow>> {
     super(usageKey, usageRow)
   }
 
-  /** Number of bytes that an entity uses in a space, including pending writes. */
-  bytesIn(entityId: EntityId, space: Space): number {
-    const row = this.get(entityId)
+  /** Number of bytes that a tenant uses in a space, including pending writes. */
+  bytesIn(tenantId: TenantId, space: Space): number {
+    const row = this.get(tenantId)
     return space === 'value' ? row.diskBytes : row.memoryBytes
   }
 
-  /** Adds `deltaBytes` to the usage of an entity in a space. */
-  charge(tx: EntryWrites, entityId: EntityId, space: Space, deltaBytes: number): void {
-    const row = this.get(entityId)
+  /** Adds `deltaBytes` to the usage of a tenant in a space. */
+  charge(tx: EntryWrites, tenantId: TenantId, space: Space, deltaBytes: number): void {
+    const row = this.get(tenantId)
     const changed =
       space === 'value'
         ? { ...row, diskBytes: row.diskBytes + deltaBytes }
         : { ...row, memoryBytes: row.memoryBytes + deltaBytes }
     assert(changed.diskBytes >= 0 && changed.memoryBytes >= 0, 'usage is never below zero')
     tx.writes.fold((space === 'value' ? changed.diskBytes : changed.memoryBytes) >>> 0)
-    this.set(tx, entityId, changed)
+    this.set(tx, tenantId, changed)
   }
 
   /** Counts a change in the size of blob records. */
-  countBlob(tx: EntryWrites, entityId: EntityId, deltaBytes: number): void {
-    const row = this.get(entityId)
+  countBlob(tx: EntryWrites, tenantId: TenantId, deltaBytes: number): void {
+    const row = this.get(tenantId)
     const blobRecordBytes = row.blobRecordBytes + deltaBytes
     assert(blobRecordBytes >= 0, 'usage is never below zero')
-    this.set(tx, entityId, { ...row, blobRecordBytes })
+    this.set(tx, tenantId, { ...row, blobRecordBytes })
   }
 
-  /** Removes the row of a deleted entity. Its usage must be zero. */
-  override remove(tx: EntryWrites, entityId: EntityId): void {
-    const { blobRecordBytes, diskBytes, evictableCount, memoryBytes } = this.get(entityId)
+  /** Removes the row of a deleted tenant. Its usage must be zero. */
+  override remove(tx: EntryWrites, tenantId: TenantId): void {
+    const { blobRecordBytes, diskBytes, evictableCount, memoryBytes } = this.get(tenantId)
     const isUnused = diskBytes + memoryBytes + blobRecordBytes + evictableCount === 0
     assert(isUnused, 'a deleted entity uses nothing')
-    super.remove(tx, entityId)
+    super.remove(tx, tenantId)
   }
 }
 
@@ -114,10 +114,10 @@ export function blobRecordBytesOf(key: Uint8Array, headers: string): number {
 
 /**
  * Returns the rejection if a write would exceed the quota, otherwise undefined. Writes that do not increase the usage are always allowed,
- * so that an entity over its limit can reduce its usage.
+ * so that a tenant over its limit can reduce its usage.
  */
 export function quotaRejection(
-  limits: EntityLimits,
+  limits: TenantLimits,
   space: Space,
   currentBytes: number,
   deltaBytes: number,

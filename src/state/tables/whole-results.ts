@@ -2,7 +2,7 @@
 // part of the state. Each node only has those of the commands that it has applied since it started.
 import { createdAtMsOfResult, resultKey } from '../../storage/keyspace.ts'
 import { directOf, operationsIn } from '../commands/commands.ts'
-import type { Command, CommandResult, EntityId, OnceCommand } from '../commands/commands.ts'
+import type { Command, CommandResult, OnceCommand, TenantId } from '../commands/commands.ts'
 
 const SIZE_BYTES_MAX = 16 * 1024 * 1024
 const OVERHEAD_BYTES = 512
@@ -18,7 +18,7 @@ export function findsRecords(command: Command): boolean {
 
 export class WholeResults {
   readonly #tenants = new Map<
-    EntityId,
+    TenantId,
     { readonly results: Map<string, CommandResult>; sizeBytes: number; oldestMs: number }
   >()
   #sizeBytes = 0
@@ -33,22 +33,22 @@ export class WholeResults {
     return result instanceof Promise ? result.then(keep) : keep(result)
   }
 
-  get(entityId: EntityId, idempotencyKey: Uint8Array): CommandResult | undefined {
-    return this.#tenants.get(entityId)?.results.get(nameOf(entityId, idempotencyKey))
+  get(tenantId: TenantId, idempotencyKey: Uint8Array): CommandResult | undefined {
+    return this.#tenants.get(tenantId)?.results.get(nameOf(tenantId, idempotencyKey))
   }
 
-  #add({ entityId, idempotencyKey }: OnceCommand, result: CommandResult): void {
-    const nowMs = createdAtMsOfResult(resultKey(entityId, idempotencyKey))
+  #add({ tenantId, idempotencyKey }: OnceCommand, result: CommandResult): void {
+    const nowMs = createdAtMsOfResult(resultKey(tenantId, idempotencyKey))
     while (this.#sizeBytes >= SIZE_BYTES_MAX) this.#forgetSome(nowMs)
-    const own = this.#tenants.get(entityId) ?? {
+    const own = this.#tenants.get(tenantId) ?? {
       results: new Map<string, CommandResult>(),
       sizeBytes: 0,
       oldestMs: nowMs,
     }
-    const name = nameOf(entityId, idempotencyKey)
+    const name = nameOf(tenantId, idempotencyKey)
     const earlier = own.results.get(name)
     const addedBytes = sizeOf(result) - (earlier === undefined ? 0 : sizeOf(earlier))
-    this.#tenants.set(entityId, own)
+    this.#tenants.set(tenantId, own)
     own.results.set(name, result)
     own.sizeBytes += addedBytes
     this.#sizeBytes += addedBytes
@@ -57,7 +57,7 @@ export class WholeResults {
   /** Forgets results that are no longer needed, or else the oldest of the tenant with the most bytes. */
   #forgetSome(nowMs: number): void {
     const stale = this.#tenants.entries().find(([, { oldestMs }]) => oldestMs < nowMs - NEEDED_MS)
-    const [entityId, own] =
+    const [tenantId, own] =
       stale ?? this.#tenants.entries().reduce((most, one) => (one[1].sizeBytes > most[1].sizeBytes ? one : most))
     const keptBytes = KEPT_SHARE * own.sizeBytes
     for (const [name, result] of own.results) {
@@ -67,11 +67,11 @@ export class WholeResults {
       own.sizeBytes -= sizeOf(result)
       this.#sizeBytes -= sizeOf(result)
     }
-    this.#tenants.delete(entityId)
+    this.#tenants.delete(tenantId)
   }
 }
 
-const nameOf = (entityId: EntityId, key: Uint8Array): string => resultKey(entityId, key).toString('latin1')
+const nameOf = (tenantId: TenantId, key: Uint8Array): string => resultKey(tenantId, key).toString('latin1')
 
 function sizeOf(result: CommandResult): number {
   if (!result.ok) return OVERHEAD_BYTES

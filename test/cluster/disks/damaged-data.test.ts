@@ -2,7 +2,7 @@
 import { cp, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import path from 'node:path'
 import { must } from '../../../src/base/assert.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../src/state/commands/commands.ts'
 import { usageKey } from '../../../src/storage/keyspace.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -145,7 +145,7 @@ step('a damaged record that cannot be reconstructed reliably comes from the othe
   const node = await aFollower()
   await cluster.end(node, 'SIGTERM')
   const stores = await ReplaceableLevelStore.open(cluster.dataOf(node, 'state'))
-  const key = usageKey(ROOT_ENTITY_ID)
+  const key = usageKey(ROOT_TENANT_ID)
   const value = Buffer.from(must(stores.current().get(key), 'root has stored values'))
   value[value.length - 1] = must(value.at(-1), 'the record is not empty') ^ 1
   await stores.current().batch([{ type: 'put', key, value }], { sync: true })

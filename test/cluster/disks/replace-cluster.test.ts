@@ -9,7 +9,7 @@ import { NodeTransport } from '../../../src/client/transport/node-transport.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { CLUSTER } from '../../../src/contract/cluster-routes.ts'
 import type { ReplacementOrder } from '../../../src/contract/cluster-routes.ts'
-import { ENTITY_KEYS } from '../../../src/contract/key-routes.ts'
+import { TENANT_KEYS } from '../../../src/contract/key-routes.ts'
 import { planReplacement } from '../../../src/reconciler/replacement-plan.ts'
 import type { ReplacementStep } from '../../../src/reconciler/replacement-plan.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -134,8 +134,8 @@ beforeAll(async () => {
   for (const name of ['kept', 'deleted']) keys[name] = await newKey('/db/api/v1/alias/set', {}, leaked)
   await backUp()
   keys['late'] = await newKey('/db/api/v1/alias/set', {}, leaked)
-  await cluster.call('node0', ENTITY_KEYS.delete.path, { token: leaked, body: { key: keys['deleted'] } })
-  keys['rotated'] = await newKey(ENTITY_KEYS.rotate.path, { key: leaked, overlap_ms: 0 }, leaked)
+  await cluster.call('node0', TENANT_KEYS.delete.path, { token: leaked, body: { key: keys['deleted'] } })
+  keys['rotated'] = await newKey(TENANT_KEYS.rotate.path, { key: leaked, overlap_ms: 0 }, leaked)
   time = (await new DirectoryArchive(location).list())[0]?.createdAt ?? ''
   await cluster.set('node0', 'step', 'late')
   expect((await file(FILE)).status).toBe(200)

@@ -7,12 +7,12 @@ import { parse } from 'yaml'
 import { decompressed } from '../../../src/archive/formats/compression.ts'
 import { IncomingBackup } from '../../../src/archive/formats/incoming-backup.ts'
 import { systemClock } from '../../../src/base/clock.ts'
-import { ENTITY_KEYS } from '../../../src/contract/key-routes.ts'
+import { TENANT_KEYS } from '../../../src/contract/key-routes.ts'
 import { openIdentity, openState } from '../../../src/recovery/node-files.ts'
 import { restoreNode } from '../../../src/recovery/restore-node.ts'
 import { knownKeysOf, tenantKeysOf } from '../../../src/recovery/revoke-tenants.ts'
 import type { LaterKeys } from '../../../src/recovery/revoke-tenants.ts'
-import { noteOf } from '../../../src/services/access/entity-notes.ts'
+import { noteOf } from '../../../src/services/access/tenant-notes.ts'
 import { TokenCodec, tokenDigest } from '../../../src/services/access/tokens.ts'
 import { NodeDisk } from '../../../src/storage/node-disk.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
@@ -30,7 +30,7 @@ const keys = {
 }
 
 async function rotate(key: string): Promise<string> {
-  const answer = await original.call('node0', ENTITY_KEYS.rotate.path, { token: key, body: { key, overlap_ms: 0 } })
+  const answer = await original.call('node0', TENANT_KEYS.rotate.path, { token: key, body: { key, overlap_ms: 0 } })
   return (answer.json() as { key: string }).key
 }
 
@@ -136,8 +136,8 @@ async function stateAfter(later: Partial<LaterKeys>, tenantIds: string[] = []) {
 async function keysAfter(...restore: Parameters<typeof stateAfter>) {
   const state = await stateAfter(...restore)
   const found = tenantKeysOf(state.reader).map((tenant) => {
-    const entity = state.reader.entity(tenant.entityId)
-    return { ...tenant, owner: entity && noteOf({ clock: systemClock, reader: state.reader }, entity).owner }
+    const record = state.reader.tenant(tenant.entityId)
+    return { ...tenant, owner: record && noteOf({ clock: systemClock, reader: state.reader }, record).owner }
   })
   await state.close()
   return found.sort((a, b) => a.entityId - b.entityId)

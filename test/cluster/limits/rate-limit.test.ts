@@ -1,4 +1,4 @@
-// The limit of an entity, and that of a single key, apply across three real nodes.
+// The limit of a tenant, and that of a single key, apply across three real nodes.
 import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/nodes/process-cluster.ts'
 
@@ -20,7 +20,7 @@ async function limitedKey(limit: number): Promise<string> {
   return key
 }
 
-/** Creates a key with its own limit. Its entity has none. */
+/** Creates a key with its own limit. Its tenant has none. */
 async function slowKey(limit: number): Promise<string> {
   const token = await cluster.createKey()
   const body = { name: 'page', permissions: ['read'], requests_per_second: limit }

@@ -3,7 +3,7 @@ import { HttpNode, ROOT_KEY } from '../../support/nodes/http-node.ts'
 import type { Answer } from '../../support/nodes/http-node.ts'
 import { eventually } from '../../support/eventually.ts'
 
-interface Entity {
+interface Tenant {
   readonly root_api_key: string
   readonly aliases: readonly string[]
   readonly key_uuid: string
@@ -179,11 +179,11 @@ describe('deleting a key', () => {
     const key = (n: number): Buffer => Buffer.from(`k${n}`)
     const value = Buffer.from('v')
     await Promise.all(Array.from({ length: 2_500 }, (_, n) => node.services.values.set(caller, { key: key(n), value })))
-    const { entity } = (await admin('insight/entity', { root_api_key: token })).json() as { readonly entity: Entity }
-    const entityId = node.state.reader.key(entity.key_uuid)?.entityId ?? -1
+    const { entity } = (await admin('insight/entity', { root_api_key: token })).json() as { readonly entity: Tenant }
+    const tenantId = node.state.reader.key(entity.key_uuid)?.tenantId ?? -1
     await admin('api/delete', { key: token })
-    await eventually('the data is gone', () => (node.state.reader.entity(entityId) === undefined ? true : undefined))
-    const left = { space: 'value' as const, entityId, prefix: Buffer.alloc(0), offset: 0, limit: 10 }
+    await eventually('the data is gone', () => (node.state.reader.tenant(tenantId) === undefined ? true : undefined))
+    const left = { space: 'value' as const, tenantId, prefix: Buffer.alloc(0), offset: 0, limit: 10 }
     expect(await node.state.reader.listKeys(left, 0)).toEqual([])
   })
 
@@ -269,11 +269,11 @@ describe('limits', () => {
 })
 
 describe('insight', () => {
-  test('finds an entity by its token and by its alias', async () => {
+  test('finds a tenant by its token and by its alias', async () => {
     const token = await node.createKey()
     const alias = await aliasOf(token)
     await tenant('set', token, { key: 'ab', value: 'cde' })
-    const { entity } = (await admin('insight/entity', { root_api_key: token })).json() as { readonly entity: Entity }
+    const { entity } = (await admin('insight/entity', { root_api_key: token })).json() as { readonly entity: Tenant }
     expect(entity).toMatchObject({ root_api_key: token, aliases: [alias] })
     expect(entity.usage.usage['bytes_on_disk']).toBe(5)
     expect(Object.keys(entity.usage.max_limits)).toEqual([
@@ -301,11 +301,11 @@ describe('insight', () => {
     }
   })
 
-  test('lists entities by key UUID in pages', async () => {
+  test('lists tenants by key UUID in pages', async () => {
     await node.createKey()
     await node.createKey()
-    const all = ((await admin('insight/entities', { limit: 0 })).json() as { readonly entities: Entity[] }).entities
-    const uuids = all.map((entity) => entity.key_uuid)
+    const all = ((await admin('insight/entities', { limit: 0 })).json() as { readonly entities: Tenant[] }).entities
+    const uuids = all.map((tenant) => tenant.key_uuid)
     expect(uuids.length).toBeGreaterThanOrEqual(2)
     expect(uuids).toEqual(uuids.toSorted())
     const page = await node.call('private', '/db/api/v1/admin/insight/entities?offset=1&limit=1', { token: ROOT_KEY })
@@ -314,17 +314,17 @@ describe('insight', () => {
   })
 })
 
-test('an entity is listed as deleting, with its remaining usage, while its data is being removed', async () => {
+test('a tenant is listed as deleting, with its remaining usage, while its data is being removed', async () => {
   const token = await node.createKey('slowly')
   const operations = Array.from({ length: 1_000 }, (_, n) => ({ op: 'set', key: `k${n}`, value: 'v' }))
   for (let round = 0; round < 3; round += 1) {
     const named = operations.map((one) => ({ ...one, key: `${round}-${one.key}` }))
     expect((await tenant('batch', token, { operations: named })).status).toBe(200)
   }
-  const find = async (): Promise<(Entity & { readonly status: string }) | undefined> => {
-    const { entities } = (await admin('insight/entities', {})).json() as { readonly entities: Entity[] | null }
-    return entities?.find((entity) => entity.root_api_key === token) as
-      (Entity & { readonly status: string }) | undefined
+  const find = async (): Promise<(Tenant & { readonly status: string }) | undefined> => {
+    const { entities } = (await admin('insight/entities', {})).json() as { readonly entities: Tenant[] | null }
+    return entities?.find((tenant) => tenant.root_api_key === token) as
+      (Tenant & { readonly status: string }) | undefined
   }
   const before = await find()
   expect([before?.status, before?.usage.usage['bytes_on_disk']]).toEqual(['active', 3 * 6_890])
@@ -333,9 +333,9 @@ test('an entity is listed as deleting, with its remaining usage, while its data 
   const seen: number[] = []
   node.replicator.propose = async (command) => {
     if (decodeCommand(command)?.type === 'entity.purge') {
-      const entity = await find()
-      expect(entity?.status).toBe('deleting')
-      seen.push(entity?.usage.usage['bytes_on_disk'] ?? -1)
+      const tenant = await find()
+      expect(tenant?.status).toBe('deleting')
+      seen.push(tenant?.usage.usage['bytes_on_disk'] ?? -1)
     }
     return propose(command)
   }

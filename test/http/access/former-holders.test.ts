@@ -60,7 +60,7 @@ test("an admin's simultaneous requests leave one tenant", async () => {
   const admin = await auditedAdmin()
   const all = await Promise.all([1, 2, 3].map(() => node.services.adminTenants.ensure(BILLING, admin)))
   expect(all.map(({ outcome }) => outcome).sort()).toEqual(['created', 'unchanged', 'unchanged'])
-  expect(node.state.reader.entitiesNamed('billing')).toHaveLength(1)
+  expect(node.state.reader.tenantsNamed('billing')).toHaveLength(1)
 })
 
 const BILLING = { name: 'billing', id: null, limits: {}, apiKey: undefined }
@@ -97,7 +97,7 @@ test('the creator outlasts the audit log and a new name', async () => {
   upkeep.start()
   clock.advance(10_000)
   // Without catchUp(), it knows only the notes.
-  const noted = () => new Creators(parts).adminOf(node.state.reader.entitiesNamed('invoices')[0]!)
+  const noted = () => new Creators(parts).adminOf(node.state.reader.tenantsNamed('invoices')[0]!)
   expect(await eventually('the creator is noted', async () => noted())).toBe('ann')
   await upkeep.stop()
 })

@@ -288,7 +288,7 @@ describe('managing keys', () => {
     expect((await call('count', replacement.key)).status).toBe(200)
   })
 
-  test('root can delete a replaced key without deleting the entity', async () => {
+  test('root can delete a replaced key without deleting the tenant', async () => {
     const old = await node.createKey()
     const { key } = (await call('keys/rotate', old, { key: old })).json() as NewKey
     const answer = await node.call('private', '/db/api/v1/admin/api/delete', { token: ROOT_KEY, body: { key: old } })
@@ -297,14 +297,14 @@ describe('managing keys', () => {
     expect((await call('count', key)).status).toBe(200)
   })
 
-  test('neither root nor an alias can manage keys, and no entity those of another', async () => {
+  test('neither root nor an alias can manage keys, and no tenant those of another', async () => {
     const { alias } = (await call('alias/set', owner)).json() as { readonly alias: string }
     for (const token of [ROOT_KEY, alias]) expect(codeOf(await call('keys/list', token))).toBe('PERMISSION_DENIED')
     const other = await node.createKey()
     expect(codeOf(await call('keys/delete', other, { key: (await create({})).id }))).toBe('API_KEY_NOT_FOUND')
   })
 
-  test("the entity's own key can be rotated but not deleted, and the old one works until the overlap ends", async () => {
+  test("the tenant's own key can be rotated but not deleted, and the old one works until the overlap ends", async () => {
     const token = await node.createKey()
     await call('set', token, { key: 'a', value: 'kept' })
     expect(codeOf(await call('keys/delete', token, { key: token }))).toBe('INVALID_TARGET_KEY')

@@ -83,10 +83,10 @@ test.each<[Pick<Rule, 'keyPrefixes' | 'permissions' | 'topics'>, string]>([
   [{ permissions: ['write'], keyPrefixes: null, topics: ['m2.>'] }, 'write, all keys'],
   [{ permissions: ['write', 'publish'], keyPrefixes: ['m2:'], topics: null }, 'write publish, keys m2:, all topics'],
 ])('a stored key with %j keeps its rights when it is rotated, and is listed with them', async (rule, listed) => {
-  const { entityId } = await node.services.authenticator.authenticate(key)
+  const { tenantId } = await node.services.authenticator.authenticate(key)
   const keyUuid = crypto.randomUUID()
   const grant = { rules: [{ ...rule, spaces: SPACES, ...ANY_UPLOAD }], requestsPerSecond: null }
-  const stored = { entityId, keyUuid, name: 'old', grant, tokenDigest: Buffer.alloc(32, 1), ttlMs: 0 }
+  const stored = { tenantId, keyUuid, name: 'old', grant, tokenDigest: Buffer.alloc(32, 1), ttlMs: 0 }
   await node.replicator.propose(encodeCommand({ type: 'key.create', timeMs: Date.now(), ...stored }))
   const device = insi.withKey((await insi.keys.rotate(keyIdOf({ kind: 'key', keyUuid }), { overlapMs: 0 })).key)
   await (rule.topics === null ? device.events.publish('other', 1) : device.values.set('other', '1'))

@@ -416,7 +416,7 @@ test('nothing is left of an upload whose client disconnects', async () => {
   expect((await download('half')).status).toBe(404)
 })
 
-test('deleting the entity removes its files', async () => {
+test('deleting the tenant removes its files', async () => {
   const key = await node.createKey('short-lived')
   await call(`${SET}?key=a`, { body: 'secret', token: key })
   const name = sha256('a')

@@ -107,7 +107,7 @@ describe('headers', () => {
   })
 
   test.each(['', '{"language":"de"}'])('a backup keeps %j', (headers) => {
-    const ids = { contentId: Buffer.alloc(16), sha256: Buffer.alloc(32), entityId: 1, key: Buffer.from('a') }
+    const ids = { contentId: Buffer.alloc(16), sha256: Buffer.alloc(32), tenantId: 1, key: Buffer.from('a') }
     const head = { ...ids, sizeBytes: 1, contentType: 'text/plain', headers }
     const frames = [...new FrameReader().push(encodeContentHead(head))]
     expect(frames.map(({ payload }) => decodeContentHead(payload))).toEqual([head])

@@ -227,7 +227,7 @@ test('tokens of one API key cannot touch uploads to keys that they may not write
   expect((await send(alice, 'alice/a', 3, 'def')).json()).toEqual({ received_bytes: 6 })
 })
 
-test('another API key of the entity cannot use an upload', async () => {
+test('another API key of the tenant cannot use an upload', async () => {
   await append('own', 0, 1, 'x')
   const { key } = (
     await node.call('public', '/db/api/v1/keys/create', {
@@ -268,7 +268,7 @@ test('an upload that was removed because the disk was full does not count toward
   expect(await send('second', 0, 600)).toBe(200)
 })
 
-test('unfinished uploads are listed and can be canceled, whichever API key of the entity has sent them', async () => {
+test('unfinished uploads are listed and can be canceled, whichever API key of the tenant has sent them', async () => {
   const { key: page } = (
     await node.call('public', '/db/api/v1/keys/create', {
       token,

@@ -240,7 +240,7 @@ describe('an error from the server names the line and the key', () => {
     }
   })
 
-  test('when the entity reaches its quota', async () => {
+  test('when the tenant reaches its quota', async () => {
     const limits = { bytes_on_disk: 1000 }
     const { INSI_API_KEY: key } = environment
     const response = await node.call('private', `${API_PREFIX}/admin/limits/set`, {

@@ -225,7 +225,7 @@ describe('a call that fails', () => {
   })
 })
 
-test('if events exceed the limit of the entity, they are published later', async () => {
+test('if events exceed the limit of the tenant, they are published later', async () => {
   await root.limits.set(key, { eventRequestsPerSecond: 8 })
   const ids = await Promise.all(Array.from({ length: 20 }, (_, at) => client.events.publish('topic', at)))
   expect(ids).toEqual(ids.toSorted((one, other) => one - other))

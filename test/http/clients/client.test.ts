@@ -150,7 +150,7 @@ test('bump is exact, with and without a floor', async () => {
   await expect(tenant.values.bump('text', 1)).rejects.toMatchObject({ code: 'NOT_AN_INTEGER' })
 })
 
-test('ping returns the entity of the key', async () => {
+test('ping returns the tenant of the key', async () => {
   expect(await tenant.ping()).toMatchObject({ entity: 'tenant', status: 'ok' })
   await expect(root.withKey('insi_nonsense').ping()).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
 })
@@ -206,11 +206,11 @@ test('only root can change limits, and they take effect immediately', async () =
   })
 })
 
-test('insight lists entities, and a deleted key is gone', async () => {
+test('insight lists tenants, and a deleted key is gone', async () => {
   const { key } = await root.entities.create('short-lived')
   const found = await root.insight.entity(key)
   expect(found).toMatchObject({ token: key, name: 'short-lived', aliases: [] })
-  expect((await root.insight.entities()).entities.map((entity) => entity.keyUuid)).toContain(found.keyUuid)
+  expect((await root.insight.entities()).entities.map((tenant) => tenant.keyUuid)).toContain(found.keyUuid)
   await root.entities.delete(key)
   await expect(root.insight.entity(key)).rejects.toMatchObject({ code: 'API_KEY_NOT_FOUND' })
 })

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { parse, parseAllDocuments } from 'yaml'
 import { renderDashboards } from '../../../scripts/generate-dashboards.ts'
-import { ENTITY_SERIES, SERIES } from '../../../src/metrics/catalog.ts'
+import { PER_TENANT_SERIES, SERIES } from '../../../src/metrics/catalog.ts'
 import { RECONCILER_SERIES } from '../../../src/metrics/reconciler-metrics.ts'
 import type { Series } from '../../../src/metrics/series.ts'
 import { render, requireHelm } from '../support/cluster-tools.ts'
@@ -63,7 +63,7 @@ function missingWith(targets: readonly Target[], cluster: string): string[] {
     const filled = expr.replaceAll('$namespace', 'insi').replaceAll('$cluster', cluster).replaceAll('$pod', '.+')
     return [...filled.matchAll(/(?<!:)\b([a-z]\w*)\{([^}]*)\}/g)].flatMap(([, name = '', matchers = '']) => {
       const isEnough = ({ interval: scraped, labels, path: served }: Target): boolean =>
-        served === (name in ENTITY_SERIES ? '/metrics/entities' : '/metrics') &&
+        served === (name in PER_TENANT_SERIES ? '/metrics/entities' : '/metrics') &&
         name in RECONCILER_SERIES === labels['pod']?.includes('reconciler') &&
         [...matchers.matchAll(/\b(namespace|pod)=~?"([^"]*)"/g)].every(([, label = '', pattern = '']) =>
           matches(pattern, labels[label]),
@@ -136,7 +136,7 @@ test('the example for machines and Compose fills every panel, except those of th
 })
 
 test('no series has a label that Prometheus would rename', () => {
-  const all = Object.values<Series>({ ...SERIES, ...ENTITY_SERIES, ...RECONCILER_SERIES })
+  const all = Object.values<Series>({ ...SERIES, ...PER_TENANT_SERIES, ...RECONCILER_SERIES })
   const labels = all.flatMap((series) => series.labels)
   expect(labels.filter((label) => matches('namespace|pod|container|endpoint|job|instance', label))).toEqual([])
 })

@@ -49,7 +49,7 @@ const onTerminal =
 async function outputsOf(lines: readonly string[], insic: Insic) {
   const { authenticator, traffic } = node.http.services
   const key = await node.http.createKey()
-  const { entityId } = await authenticator.authenticate(key)
+  const { tenantId } = await authenticator.authenticate(key)
   const environment = { INSI_API_KEY: key, INSI_PUBLIC_ADDRESS: `http://127.0.0.1:${node.http.port('public')}` }
   const asRoot = {
     ...environment,
@@ -59,8 +59,8 @@ async function outputsOf(lines: readonly string[], insic: Insic) {
   }
   const outputs = []
   for (const line of lines) {
-    traffic.slow.reset(entityId)
-    for (const at of [0, 1, 2, 3]) traffic.slow.add(entityId, { ...SLOW, key: `order:${at}`, durationMs: 200 + at })
+    traffic.slow.reset(tenantId)
+    for (const at of [0, 1, 2, 3]) traffic.slow.add(tenantId, { ...SLOW, key: `order:${at}`, durationMs: 200 + at })
     const words = line.split(' ').map((word) => ({ KEY: key, FILE: import.meta.filename })[word] ?? word)
     const { code, stdout } = await insic(words, line.startsWith('--root') ? asRoot : environment)
     outputs.push({ line, code, stdout: stdout.replace(/insi_\S+/, 'KEY') })

@@ -1,7 +1,7 @@
 // MONITOR shows a tenant its own commands, and no secrets.
 import { connect } from '../../../src/client/index.ts'
 import type { InsiClient } from '../../../src/client/index.ts'
-import { MONITORS_PER_ENTITY_MAX } from '../../../src/contract/limits.ts'
+import { MONITORS_PER_TENANT_MAX } from '../../../src/contract/limits.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { eventually } from '../../support/eventually.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
@@ -158,7 +158,7 @@ test('ends with RESET, and with a login that may not read everything', async () 
 })
 
 test('the number of monitors is limited', async () => {
-  const all = await Promise.all(Array.from({ length: MONITORS_PER_ENTITY_MAX }, () => monitoring()))
+  const all = await Promise.all(Array.from({ length: MONITORS_PER_TENANT_MAX }, () => monitoring()))
   expect(((await client.line('MONITOR')) as Error).message).toContain('too many clients are running MONITOR')
   for (const one of all) one.close()
   await eventually('there is room again', async () => (await client.line('MONITOR')) === 'OK' || undefined)

@@ -174,7 +174,7 @@ test('hot keys count every way to use a key', async () => {
 
   const { keys } = await insi.activity.hotKeys()
   const { keys: exact, windowSeconds } = node.http.services.traffic.hotKeys.of(
-    (await node.http.services.authenticator.authenticate(key)).entityId,
+    (await node.http.services.authenticator.authenticate(key)).tenantId,
   )
   const uses = exact.map(({ db, key: name, readsPerSecond, space, writesPerSecond }) =>
     [space, db, name, ...[readsPerSecond, writesPerSecond].map((one) => Math.round(one * windowSeconds))].join(' '),

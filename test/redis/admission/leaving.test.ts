@@ -57,10 +57,10 @@ const redis =
 /** Fills the lines of HTTP writes for a second. */
 async function fillLines(): Promise<void> {
   const { authenticator, lines } = node.http.services
-  const { entityId } = await authenticator.authenticate(token)
+  const { tenantId } = await authenticator.authenticate(token)
   for (const units of [4, 6])
     for (let count = 0; count < 384 / units; count += 1)
-      await lines.enter(entityId, 'valueWrite', units, { canBeRefused: true, isGone: false })
+      await lines.enter(tenantId, 'valueWrite', units, { canBeRefused: true, isGone: false })
 }
 
 const EARLIER = {
@@ -125,7 +125,7 @@ test.each([
   ['does not if its client has closed its side at once', 0, 1],
 ])('an HTTP write %s', async (_, patienceMs, storedCount) => {
   const { authenticator, shares } = node.http.services
-  const share = shares.of((await authenticator.authenticate(token)).entityId)
+  const share = shares.of((await authenticator.authenticate(token)).tenantId)
   await fillLines()
   const socket = connect(node.http.port('public'), '127.0.0.1')
   socket.write(requestOf('set', { key: 'k', value: 'v' }))

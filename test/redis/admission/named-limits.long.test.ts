@@ -118,7 +118,7 @@ test('repliesOverHttp', async () => {
 test('monitors', async () => {
   await start()
   let reply: unknown
-  for (const _ of words(FIXED.MONITORS_PER_ENTITY_MAX + 1)) reply = await (await node.connect(key)).send('MONITOR')
+  for (const _ of words(FIXED.MONITORS_PER_TENANT_MAX + 1)) reply = await (await node.connect(key)).send('MONITOR')
   expectNamed('monitors', messageOf(reply))
 })
 

@@ -144,9 +144,9 @@ test('a connection can have 100,000 patterns, and each message is compared with 
   await eventually('all are confirmed', () => subscriber.others.length === count || undefined)
   subscriber.others.length = 0
   const channels = ['user:20000:a', 'x:room:20001', 'app:x:20002', 'app:x:20003:y', 'bx20004yz', 'user:1:a']
-  const { entityId } = await node.http.services.authenticator.authenticate(token)
+  const { tenantId } = await node.http.services.authenticator.authenticate(token)
   const effort = { left: 5_000 }
-  expect(channels.map((one) => node.http.services.events.hub.countFor(entityId, one, effort))).toEqual([
+  expect(channels.map((one) => node.http.services.events.hub.countFor(tenantId, one, effort))).toEqual([
     1, 1, 1, 1, 1, 0,
   ])
   expect(effort.left).toBeGreaterThan(0)

@@ -37,10 +37,10 @@ const othersHaveLeft = (client: RedisClient, count = 1) =>
 /** Fills a line with work that never ends. Resolves once the request from `send` waits behind it. */
 async function behindOthers<Sent>(kind: WorkKind, client: Client | undefined, send: () => Sent) {
   const { authenticator, lines, shares } = node.http.services
-  const { entityId } = await authenticator.authenticate(token)
-  for (let count = 0; count < 96; count += 1) await lines.enter(entityId, kind, 4, client)
+  const { tenantId } = await authenticator.authenticate(token)
+  for (let count = 0; count < 96; count += 1) await lines.enter(tenantId, kind, 4, client)
   const sent = send()
-  await eventually('it waits', () => shares.of(entityId).waitingCount === 1 || undefined)
+  await eventually('it waits', () => shares.of(tenantId).waitingCount === 1 || undefined)
   return { sent }
 }
 
@@ -81,12 +81,12 @@ test('the bytes of Redis commands over HTTP count once', async () => {
 
 test('large bodies that a rate limit refuses are taken in slowly', async () => {
   const { admission, authenticator, shares } = node.http.services
-  const { entityId } = await authenticator.authenticate(token)
+  const { tenantId } = await authenticator.authenticate(token)
   admission.tokens.limitKey = () => ({ burst: 1, limit: 1, retryAfterMs: 1_000 })
   const write = () => call('set', { key: 'k', value: 'x'.repeat(1_000_000) })
   expect([(await write()).status, (await write()).status]).toEqual([429, 429])
   const third = write()
-  await eventually('it waits', () => shares.of(entityId).waitingCount === 1 || undefined)
+  await eventually('it waits', () => shares.of(tenantId).waitingCount === 1 || undefined)
   clock.advance(STALL_MS / 2)
   expect((await third).status).toBe(429)
 })
@@ -148,11 +148,11 @@ test('a node that stops first runs the commands of a client that has closed', as
 
 test('a Redis command whose client has given up makes way for a connected client, and counts as a refusal', async () => {
   const { authenticator, refusals, shares } = node.http.services
-  const { entityId } = await authenticator.authenticate(token)
+  const { tenantId } = await authenticator.authenticate(token)
   const [impatient, patient] = [await node.connect(token), await node.connect(token)]
   await behindOthers('valueWrite', undefined, () => impatient.socket.write(encoded(['SET', 'gone', 'v'])))
   const reply = patient.line('SET k v')
-  await eventually('both wait', () => shares.of(entityId).waitingCount === 2 || undefined)
+  await eventually('both wait', () => shares.of(tenantId).waitingCount === 2 || undefined)
   impatient.socket.resetAndDestroy()
   await othersHaveLeft(await node.connect(token), 2)
   clock.advance(2 * WAITING_MS_MAX)

@@ -48,7 +48,7 @@ async function pauseReportsAtNextWrite(): Promise<() => void> {
     nextTurn = callback
     return { cancel: () => {} }
   }
-  const leave = keyWrites.listen((await authenticator.authenticate(token)).entityId, {
+  const leave = keyWrites.listen((await authenticator.authenticate(token)).tenantId, {
     onChanges: () => void Object.assign(clock, { after, monotonicMs: () => Infinity }),
     onMissed: () => {},
   })

@@ -102,8 +102,8 @@ async function expire(key: string): Promise<() => Promise<unknown>> {
   const timeMs = Date.now() + 600_000
   await client.send('PEXPIREAT', key, timeMs)
   const { authenticator, proposer } = node.http.services
-  const { entityId } = await authenticator.authenticate(token)
-  return () => proposer.submit({ type: 'expiry.sweep', timeMs, entityId, countMax: 1 })
+  const { tenantId } = await authenticator.authenticate(token)
+  return () => proposer.submit({ type: 'expiry.sweep', timeMs, tenantId, countMax: 1 })
 }
 
 describe('a string in pieces', () => {
@@ -213,8 +213,8 @@ test('expired keys are fetched together', async () => {
   const expiresAtMs = Date.now() + 3_600_000
   await client.sendAll(KEYS.map((key) => ['PEXPIREAT', key, expiresAtMs]))
   const { authenticator, proposer } = node.http.services
-  const { entityId } = await authenticator.authenticate(token)
-  const sweep = { type: 'expiry.sweep', timeMs: expiresAtMs, entityId, countMax: KEYS.length } as const
+  const { tenantId } = await authenticator.authenticate(token)
+  const sweep = { type: 'expiry.sweep', timeMs: expiresAtMs, tenantId, countMax: KEYS.length } as const
   const beforeMs = disk.blockedMs
   const { result } = await whileCold(() => proposer.submit(sweep))
   expect(result).toMatchObject({ removedCount: KEYS.length })

@@ -22,7 +22,7 @@ beforeAll(async () => {
   node.http.services.upkeep.start()
 })
 afterAll(() => node.stop())
-afterEach(() => readers().forEach((one) => Reflect.deleteProperty(one, 'entitiesWithExpiredFields')))
+afterEach(() => readers().forEach((one) => Reflect.deleteProperty(one, 'tenantsWithExpiredFields')))
 beforeEach(async () => {
   token = await node.http.createKey()
   client = await node.connect(token)
@@ -34,8 +34,8 @@ const readers = () => [node.http.state.reader, node.http.state.reader.cache]
 const sorted = (reply: unknown): string[] => (reply as string[]).toSorted()
 
 async function usedBytes(key = token): Promise<number> {
-  const { entityId } = await node.http.services.authenticator.authenticate(key)
-  const { diskBytes, memoryBytes } = node.http.state.reader.usage(entityId)
+  const { tenantId } = await node.http.services.authenticator.authenticate(key)
+  const { diskBytes, memoryBytes } = node.http.state.reader.usage(tenantId)
   return diskBytes + memoryBytes
 }
 
@@ -50,7 +50,7 @@ async function restoredKey(name: string, to: RedisNode): Promise<string> {
 
 /** Lets an hour pass, but keeps the expired fields in their hashes. */
 function skipWithoutRemoval(): void {
-  for (const one of readers()) one.entitiesWithExpiredFields = () => []
+  for (const one of readers()) one.tenantsWithExpiredFields = () => []
   steering.clock.skip(HOUR_MS)
 }
 
@@ -201,7 +201,7 @@ test('the fields of many hashes are removed, also in a cache that has become a d
   const { cache } = node.http.state.reader
   await eventually(
     'none is due',
-    () => cache.entitiesWithExpiredFields(steering.clock.nowMs()).length === 0 || undefined,
+    () => cache.tenantsWithExpiredFields(steering.clock.nowMs()).length === 0 || undefined,
   )
 })
 
@@ -212,20 +212,20 @@ test('the removal of small fields between large ones does not become a large com
   }
   let largeCount = 0
   steering.afterBatch = ({ ceiling }) => void (largeCount += Number(ceiling.isLarge))
-  const { entityId } = await node.http.services.authenticator.authenticate(token)
+  const { tenantId } = await node.http.services.authenticator.authenticate(token)
   steering.clock.skip(HOUR_MS)
 
-  const dueIds = () => node.http.state.reader.entitiesWithExpiredFields(steering.clock.nowMs())
-  await eventually('none is due', () => !dueIds().includes(entityId) || undefined)
+  const dueIds = () => node.http.state.reader.tenantsWithExpiredFields(steering.clock.nowMs())
+  await eventually('none is due', () => !dueIds().includes(tenantId) || undefined)
   expect([largeCount, await client.line('HLEN h')]).toEqual([0, 72])
 })
 
 test('a hash whose fields cannot be removed is tried less and less often', async () => {
   await run('HSETEX h EX 1000 FIELDS 1 a 1; HSET h kept 1')
   const { reader } = node.http.state
-  const { entityId } = await node.http.services.authenticator.authenticate(token)
+  const { tenantId } = await node.http.services.authenticator.authenticate(token)
   let [lookCount, jobCount] = [0, 0]
-  reader.entitiesWithExpiredFields = () => ((lookCount += 1), [entityId])
+  reader.tenantsWithExpiredFields = () => ((lookCount += 1), [tenantId])
   const get = reader.get.bind(reader)
   reader.get = (...args) => {
     if (String(args[2]) !== 'h') return get(...args)
@@ -244,6 +244,6 @@ test('a hash whose fields cannot be removed is tried less and less often', async
     steering.clock.isFrozen = false
   }
   steering.clock.skip(HOUR_MS)
-  const due = () => reader.dueHashes({ entityId, after: null, limit: 1 }, steering.clock.nowMs())
+  const due = () => reader.dueHashes({ tenantId, after: null, limit: 1 }, steering.clock.nowMs())
   await eventually('it is removed', async () => (await due()).length === 0 || undefined)
 })

@@ -8,14 +8,14 @@ const namesOf = (count: number): string[] => Array.from({ length: count }, (_, a
 const [MANY, FEW] = [namesOf(8_000), namesOf(3)]
 
 let node: RedisNode
-let entityId: number
+let tenantId: number
 let reader: RedisClient
 let writer: RedisClient
 beforeAll(async () => (node = await RedisNode.start()))
 afterAll(() => node.stop())
 beforeEach(async () => {
   const token = await node.http.createKey()
-  ;({ entityId } = await node.http.services.authenticator.authenticate(token))
+  ;({ tenantId } = await node.http.services.authenticator.authenticate(token))
   ;[reader, writer] = [await node.connect(token), await node.connect(token)]
   await reader.line('HELLO 3')
 })
@@ -56,7 +56,7 @@ test.each([
   const { keyWrites } = node.http.services
   await duringRead(async () => {
     let count = 0
-    const leave = keyWrites.listen(entityId, { onChanges: ({ length }) => (count += length), onMissed: () => {} })
+    const leave = keyWrites.listen(tenantId, { onChanges: ({ length }) => (count += length), onMissed: () => {} })
     await change(MANY)
     await eventually('the tracker knows', () => count === MANY.length || undefined)
     leave()
@@ -72,7 +72,7 @@ test('the node has no room for the changes of a large command', async () => {
     ['MGET', ...FEW],
   ])
   const { keys } = node.http.services.memory
-  const changes = keys.begin({ entityId })
+  const changes = keys.begin({ tenantId })
   changes.force(keys.totalBytesMax / 2)
   await change(namesOf(BRIEF_KEYS_MAX))
 

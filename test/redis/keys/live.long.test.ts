@@ -457,8 +457,8 @@ describe('a stream', () => {
     ['no change', ['PING'], 0],
   ])('that is restored after %s reports a gap, and repeats no entry', async (name, change, resultCount) => {
     const headers = { authorization: ROOT_KEY }
-    const entity = name.replaceAll(' ', '-')
-    const client = insi.withKey(await node.createKey(entity))
+    const tenant = name.replaceAll(' ', '-')
+    const client = insi.withKey(await node.createKey(tenant))
     await client.redis(filled([1, 2]))
     const body = await (await fetch(`${privateUrl()}/db/api/v1/cluster/backup`, { headers })).arrayBuffer()
     if (resultCount > 0) await client.redis(filled([3]))
@@ -466,7 +466,7 @@ describe('a stream', () => {
     await next()
     await client.redis(change)
     if (resultCount > 0) await next()
-    await fetch(`${privateUrl()}/db/api/v1/admin/entity/restore?entity=${entity}`, { method: 'PUT', headers, body })
+    await fetch(`${privateUrl()}/db/api/v1/admin/entity/restore?entity=${tenant}`, { method: 'PUT', headers, body })
     expect(await next()).toMatchObject({ entries: [], gap: true })
     await client.redis(filled([10]))
     expect(await next()).toMatchObject({ entries: [{ id: '10-0' }], gap: false })

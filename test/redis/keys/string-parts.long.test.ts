@@ -1,7 +1,7 @@
 // Changing a part of a string costs as much as the part, and clients still see a whole string. test/valkey compares the replies.
 import { isPage, isPiece } from '../../../src/state/collection-records.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
-import { entityIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
+import { tenantIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
 import { entriesOf } from '../../../src/storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry } from '../../../src/storage/ordered-store.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
@@ -63,16 +63,16 @@ async function costOf(work: () => Promise<unknown>) {
 }
 
 async function usedBytes(key = token): Promise<number> {
-  const { diskBytes, memoryBytes } = node.http.state.reader.usage((await caller(key)).entityId)
+  const { diskBytes, memoryBytes } = node.http.state.reader.usage((await caller(key)).tenantId)
   return diskBytes + memoryBytes
 }
 
 async function pieceCount(): Promise<number> {
-  const { entityId } = await caller()
+  const { tenantId } = await caller()
   let count = 0
   for (const { loaded } of machines())
     for await (const { key } of entriesOf(loaded.store, wholeRange()))
-      count += Number(isPage(key) && entityIdOfKey(key) === entityId)
+      count += Number(isPage(key) && tenantIdOfKey(key) === tenantId)
   return count
 }
 
@@ -180,11 +180,11 @@ describe.each([
 
   test('a string that has lost a piece keeps the others if a job cannot rename it', async () => {
     await inPieces('s')
-    const { entityId } = await caller()
+    const { tenantId } = await caller()
     const { store } = machines()[number]!.loaded
     const pieces: StoreEntry[] = []
     for await (const one of entriesOf(store, wholeRange()))
-      if (isPiece(one.key) && entityIdOfKey(one.key) === entityId) pieces.push(one)
+      if (isPiece(one.key) && tenantIdOfKey(one.key) === tenantId) pieces.push(one)
     const lost = pieces.at(-1)!
     await store.batch([{ type: 'del', key: lost.key }], { sync: false })
     try {

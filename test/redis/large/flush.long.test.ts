@@ -81,8 +81,8 @@ test.each([SMALL, LARGE])(
 
     expect((await run('SELECT 2; LRANGE list 0 -1')).at(-1)).toHaveLength(3_000)
     // Released pages are removed like expired keys.
-    expect(node.http.parts.reader.expiredEntities(Date.now() + 1_000)).not.toContain(
-      (await node.http.services.authenticator.authenticate(key)).entityId,
+    expect(node.http.parts.reader.expiredTenants(Date.now() + 1_000)).not.toContain(
+      (await node.http.services.authenticator.authenticate(key)).tenantId,
     )
   },
 )

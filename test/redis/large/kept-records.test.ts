@@ -13,7 +13,7 @@ function unasked(): never {
 // Reading counts as progress, which gives a script more time, and as work, which makes a job huge.
 test('a loop over the same keys soon neither reads the store nor makes progress', () => {
   const ceiling = ceilingOf({ size: 'large', isLocal: false, canLock: true }, 0, THRESHOLDS)
-  const batch = { ceiling, entityId: 1, nowMs: 0, isFrozen: false, records: [] } as unknown as Batch
+  const batch = { ceiling, tenantId: 1, nowMs: 0, isFrozen: false, records: [] } as unknown as Batch
   const done = { readCount: 0, sizeBytes: 0 }
   const overlay = new Overlay(batch, unasked, new RecordFinder(batch, unasked, () => void (done.readCount += 1)))
   overlay.onProgress = (sizeBytes) => (done.sizeBytes = sizeBytes)

@@ -119,7 +119,7 @@ test('a token can only reach the connections of the same token', async () => {
 })
 
 test('a restricted key does not see who has sent a slow command, or its key', async () => {
-  const { entityId } = await node.http.services.authenticator.authenticate(ownerKey)
+  const { tenantId } = await node.http.services.authenticator.authenticate(ownerKey)
   const slow = {
     timeMs: 0,
     durationMs: 100,
@@ -128,7 +128,7 @@ test('a restricted key does not see who has sent a slow command, or its key', as
     address: '127.0.0.1',
     clientName: 'backend',
   }
-  node.http.services.traffic.slow.add(entityId, { ...slow, key: 'b' })
+  node.http.services.traffic.slow.add(tenantId, { ...slow, key: 'b' })
   const manager = await node.connect(await restricted({ permissions: ['read', 'manage'], key_prefixes: ['a'] }))
 
   expect(await owner.line('SLOWLOG GET')).toEqual([[0, 0, 100_000, ['GET', 'b'], '127.0.0.1', 'backend']])

@@ -101,9 +101,9 @@ test('the limit also holds in a transaction and over HTTP', async () => {
 test('one command subscribes to 100,000 channels, and no message comes between its replies', async () => {
   const publisher = await node.connect(token)
   const { hub } = node.http.services.events
-  const { entityId } = await node.http.services.authenticator.authenticate(token)
+  const { tenantId } = await node.http.services.authenticator.authenticate(token)
   onTurn = () => {
-    if (hub.countFor(entityId, '0', { left: 1 }) === 0) return undefined
+    if (hub.countFor(tenantId, '0', { left: 1 }) === 0) return undefined
     onTurn = undefined
     return publisher.line('PUBLISH 0 early')
   }
@@ -127,16 +127,16 @@ test('commands without arguments take turns if there are many channels', async (
 
 test('a client that leaves while it subscribes leaves nothing behind', async () => {
   const { events, memory } = node.http.services
-  const { entityId } = await node.http.services.authenticator.authenticate(token)
-  const [connection] = node.http.connectionDeps.tenants.connectionsOf(entityId)
+  const { tenantId } = await node.http.services.authenticator.authenticate(token)
+  const [connection] = node.http.connectionDeps.tenants.connectionsOf(tenantId)
   onTurn = () => {
     if (connection!.subscriptions.count === 0) return undefined
     connection!.destroy()
     return client.ended()
   }
   await client.send('SUBSCRIBE', ...times(NAME_COUNT, String))
-  await eventually('its memory is free', () => memory.requests.bytesOf(2 * entityId) === 0 || undefined)
+  await eventually('its memory is free', () => memory.requests.bytesOf(2 * tenantId) === 0 || undefined)
 
   expect([connection!.memory.sizeBytes, connection!.subscriptions.count]).toEqual([0, 0])
-  expect(events.hub.countFor(entityId, '0', { left: 1 })).toBe(0)
+  expect(events.hub.countFor(tenantId, '0', { left: 1 })).toBe(0)
 })

@@ -33,7 +33,7 @@ test.each(['the same leader', 'the next leader', 'a restarted leader'])(
     }
     if (who !== 'the same leader') world.elect(b)
     for (const key of ['hash', 'set', 'expiring', 'string', 'list', 'zset', 'stream']) {
-      const trim: Command = { type: 'cache.trim', timeMs: 1, entityId: 0, sizeBytes: 1 }
+      const trim: Command = { type: 'cache.trim', timeMs: 1, tenantId: 0, sizeBytes: 1 }
       expect(await submit(b, trim)).toMatchObject({ removedCount: 1 })
       expect([key, await read(b, key)]).toEqual([key, undefined])
     }
@@ -47,7 +47,7 @@ test('entries that expire together are removed in small steps', async () => {
   const commands = Array.from({ length: 1_000 }, (_, number) => ({ ...set(`k${number}`, 'v'), ttlMs: 1_000 }))
   for (const prefix of 'abcde') {
     const own = commands.map((one) => ({ ...one, key: Buffer.from(prefix + String(one.key)) }))
-    await submit(a, { type: 'batch', timeMs: 1, entityId: 0, commands: own })
+    await submit(a, { type: 'batch', timeMs: 1, tenantId: 0, commands: own })
   }
   const { machine } = a.process as NonNullable<typeof a.process>
   const before = machine.appliedIndex

@@ -3,7 +3,7 @@ import type { Command, CommandResult } from '../../../src/state/commands/command
 import { CacheWorld } from './cache-world.ts'
 import type { CacheNode } from './cache-world.ts'
 
-export const at = (key: string) => ({ timeMs: 1, entityId: 0, key: Buffer.from(key) }) as const
+export const at = (key: string) => ({ timeMs: 1, tenantId: 0, key: Buffer.from(key) }) as const
 
 export const set = (key: string, value: string, space: 'cache' | 'value' = 'cache') =>
   ({ type: 'kv.set', ...at(key), space, value: Buffer.from(value), ttlMs: 0 }) as const

@@ -74,7 +74,7 @@ test.each([
   ['root may not use the cache', { memoryBytes: 0 }],
   ['the cache of root is full', { memoryBytes: 100 }],
 ])('no entry is lost if the complete copies cannot be recorded, because %s', async (_, limits) => {
-  await world.changeState({ type: 'limits.set', timeMs: 1, entityId: 0, limits })
+  await world.changeState({ type: 'limits.set', timeMs: 1, tenantId: 0, limits })
   if (limits.memoryBytes > 0) await world.changeState(set('x', 'x'.repeat(95)))
   await startAll()
   world.elect(a)
@@ -265,7 +265,7 @@ test('no increment is lost if txns, batches and single commands use the same ent
       await world.submit(a, {
         type: 'batch',
         timeMs: 1,
-        entityId: 0,
+        tenantId: 0,
         commands: [set('o', '1', 'value'), set('o', '1')],
       })
       return
@@ -275,7 +275,7 @@ test('no increment is lost if txns, batches and single commands use the same ent
     const command =
       kind === 2
         ? { type: 'kv.cas', ...at(key), space: 'cache', oldValue, newValue: Buffer.from(next), ttlMs: 0 }
-        : { type: 'txn', timeMs: 1, entityId: 0, compare, then, else: [] }
+        : { type: 'txn', timeMs: 1, tenantId: 0, compare, then, else: [] }
     const result = await world.submit(a, command as Command)
     if (result.ok && result.succeeded !== false) counts.set(key, (counts.get(key) ?? 0) + 1)
   }
@@ -295,19 +295,19 @@ test('a range of entries is deleted although txns keep using some of them', asyn
   const client = async (number: number): Promise<void> => {
     await new Promise<void>((resolve) => void world.clock.after(number * 7, resolve))
     const then = [set(`v${number}`, '1', 'value'), set(`p:${number}`, '1')]
-    while (!progress.isOver) await world.submit(a, { type: 'txn', timeMs: 1, entityId: 0, compare: [], then, else: [] })
+    while (!progress.isOver) await world.submit(a, { type: 'txn', timeMs: 1, tenantId: 0, compare: [], then, else: [] })
   }
   const clients = [1, 2, 3, 4].map(client)
   await pass(200)
   const range = { space: 'cache', prefix: Buffer.from('p:'), countMax: 1_000 } as const
-  await submit(a, { type: 'kv.delete-range', timeMs: 1, entityId: 0, ...range })
+  await submit(a, { type: 'kv.delete-range', timeMs: 1, tenantId: 0, ...range })
   progress.isOver = true
   await world.run(Promise.all(clients))
 })
 
 test('an entry that was deleted after an upgrade does not come back with a rollback', async () => {
   const commands = Array.from({ length: 1_000 }, (_, number) => set(`k${number}`, 'old'))
-  await world.changeState({ type: 'batch', timeMs: 1, entityId: 0, commands })
+  await world.changeState({ type: 'batch', timeMs: 1, tenantId: 0, commands })
   await world.changeState(set('x', 'old'))
   await startAll()
   world.elect(a)
@@ -342,17 +342,17 @@ test('a healthy member still has everything after another one was slow a few tim
   expect(await read(b, 'x')).toBe('newest')
 })
 
-test('a txn that needs more memory than its entity may use changes nothing', async () => {
-  await world.changeState({ type: 'limits.set', timeMs: 1, entityId: 0, limits: { memoryBytes: 100_000 } })
+test('a txn that needs more memory than its tenant may use changes nothing', async () => {
+  await world.changeState({ type: 'limits.set', timeMs: 1, tenantId: 0, limits: { memoryBytes: 100_000 } })
   await startAll()
   world.elect(a)
   const evicting = (key: string, value: string): Command => ({ ...set(key, value), evict: true })
   for (let number = 0; number < 10; number += 1) {
     const commands = Array.from({ length: 1_000 }, (_, at) => evicting(`${number}-${at}`, 'old'))
-    await submit(a, { type: 'batch', timeMs: 1, entityId: 0, commands } as Command)
+    await submit(a, { type: 'batch', timeMs: 1, tenantId: 0, commands } as Command)
   }
   const then = [set('v', 'new', 'value'), evicting('x', 'x'.repeat(60_000)), evicting('y', 'y'.repeat(60_000))]
-  const txn = { type: 'txn', timeMs: 1, entityId: 0, compare: [], then, else: [] } as Command
+  const txn = { type: 'txn', timeMs: 1, tenantId: 0, compare: [], then, else: [] } as Command
   expect(await world.run(world.submit(a, txn))).toMatchObject({ ok: false, code: 'MEMORY_LIMIT_EXCEEDED' })
   expect(await world.valueOf('v')).toBeUndefined()
 })
@@ -360,7 +360,7 @@ test('a txn that needs more memory than its entity may use changes nothing', asy
 test('what an earlier leader said during an upgrade does not empty the cache of the next one', async () => {
   await world.changeState(set('x', 'old'))
   // The in-sync set does not fit into the quota of root, so the cache stays in the replicated state.
-  await world.changeState({ type: 'limits.set', timeMs: 1, entityId: 0, limits: { memoryBytes: 100 } })
+  await world.changeState({ type: 'limits.set', timeMs: 1, tenantId: 0, limits: { memoryBytes: 100 } })
   await startAll()
   world.elect(a)
   await pass(3_000)
@@ -373,7 +373,7 @@ test('what an earlier leader said during an upgrade does not empty the cache of 
   })
   const early = world.read(b, 'x')
   await pass(20)
-  await world.changeState({ type: 'limits.set', timeMs: 1, entityId: 0, limits: { memoryBytes: 100_000 } })
+  await world.changeState({ type: 'limits.set', timeMs: 1, tenantId: 0, limits: { memoryBytes: 100_000 } })
   world.elect(b)
   await submit(b, set('y', 'new'))
   expect(await world.run(early)).toBe('old')
@@ -462,7 +462,7 @@ test('the retry of an old write does not bring its entry back after the cache wa
   world.elect(a)
   const idempotencyKey = Buffer.alloc(16)
   idempotencyKey.writeUIntBE(world.clock.nowMs(), 0, 6)
-  const once = { type: 'once', timeMs: 1, entityId: 0, idempotencyKey, fingerprint: Buffer.alloc(16) } as const
+  const once = { type: 'once', timeMs: 1, tenantId: 0, idempotencyKey, fingerprint: Buffer.alloc(16) } as const
   const write: Command = { ...once, command: set('x', 'old') as Extract<Command, { type: 'kv.set' }> }
   await submit(a, write)
   await submit(a, remove('x'))
@@ -479,7 +479,7 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     const idempotencyKey = Buffer.alloc(16)
     idempotencyKey.writeUIntBE(createdAtMs, 0, 6)
     const commands = [set('v', 'new', 'value'), set('x', 'new')]
-    const whole = { timeMs: world.clock.nowMs(), entityId: 0 }
+    const whole = { timeMs: world.clock.nowMs(), tenantId: 0 }
     const command = { type, ...whole, commands, compare: [], then: commands, else: [] }
     return { type: 'once', ...whole, idempotencyKey, fingerprint: Buffer.alloc(16), command }
   }
@@ -551,7 +551,7 @@ describe.each(['txn', 'batch'] as const)('a %s with a value and a cache entry', 
     void world.submit(a, request(world.clock.nowMs()))
     await untilValue('v')
     const { group, machine } = b.process as NonNullable<CacheNode['process']>
-    const barrier = async (): Promise<void> => void (await group.readBarrier({ entityId: 0, keys: [] }))
+    const barrier = async (): Promise<void> => void (await group.readBarrier({ tenantId: 0, keys: [] }))
     const snapshot = await world.run(
       openWholeSnapshot(await world.values, { machine, residence: { isInMemory: true } }, barrier, async () => {}),
     )
@@ -582,7 +582,7 @@ describe('the retry of a txn that takes a lock in the cache and changes a value'
   const lockFor = (owner: string): Command => {
     const idempotencyKey = Buffer.alloc(16, owner)
     idempotencyKey.writeUIntBE(world.clock.nowMs(), 0, 6)
-    const whole = { timeMs: world.clock.nowMs(), entityId: 0 }
+    const whole = { timeMs: world.clock.nowMs(), tenantId: 0 }
     const compare = [{ type: 'missing', space: 'cache', key: Buffer.from('lock') }]
     const then = [set('v', owner, 'value'), set('lock', owner)]
     const command = { type: 'txn', ...whole, compare, then, else: [] }

@@ -16,7 +16,7 @@ import type { PeerChannel, Replicator } from '../../../src/peers/replicator.ts'
 import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type { Change } from '../../../src/state/changes.ts'
 import type { Command, CommandResult } from '../../../src/state/commands/commands.ts'
-import { SharedEntities } from '../../../src/cache/cache-state.ts'
+import { SharedTenants } from '../../../src/cache/cache-state.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { UseOrder } from '../../../src/cache/use-order.ts'
 import { ReplaceableMemoryStore } from '../../../src/storage/memory-store.ts'
@@ -196,7 +196,7 @@ export class CacheWorld {
     const { reader } = await this.values
     const { gate, storedCache } = gateOf(await this.values)
     const useOrder = new UseOrder()
-    const memory = { entities: new SharedEntities(reader), useOrder }
+    const memory = { tenants: new SharedTenants(reader), useOrder }
     const machine = await CacheMachine.openEmpty(stores, memory)
     const responders = new Map<string, Responder>()
     const replicator = this.#replicatorOf(node, responders)

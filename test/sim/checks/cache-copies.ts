@@ -1,6 +1,6 @@
 // Checks the copies of the cache in memory: it is only lost when docs/architecture/cache.md allows that, and all copies end up the same.
 import type { StateMachine } from '../../../src/state/state-machine.ts'
-import { PREFIXES, entityIdOfKey, prefixRange, DATA_KEY_OFFSET } from '../../../src/storage/keyspace.ts'
+import { DATA_KEY_OFFSET, PREFIXES, prefixRange, tenantIdOfKey } from '../../../src/storage/keyspace.ts'
 import { entriesOf } from '../../../src/storage/ordered-store.ts'
 import type { StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
@@ -55,17 +55,17 @@ export async function findCopyMismatch(nodes: readonly SimNode[]): Promise<strin
 
 async function linesOf({ loaded, reader }: StateMachine): Promise<string[]> {
   const lines: string[] = []
-  const sizes = new Map(loaded.tables.usage.entityIds().map((entityId) => [entityId, 0]))
+  const sizes = new Map(loaded.tables.usage.tenantIds().map((tenantId) => [tenantId, 0]))
   const entries: StoreEntry[] = []
   for await (const entry of entriesOf(loaded.store, prefixRange(PREFIXES.cache))) entries.push(entry)
   for (const { key, value } of withWholeStrings(entries)) {
-    const [entityId, { payload }] = [entityIdOfKey(key), decodeRecord(key, value)]
-    sizes.set(entityId, (sizes.get(entityId) ?? 0) + key.length - DATA_KEY_OFFSET + payload.length)
+    const [tenantId, { payload }] = [tenantIdOfKey(key), decodeRecord(key, value)]
+    sizes.set(tenantId, (sizes.get(tenantId) ?? 0) + key.length - DATA_KEY_OFFSET + payload.length)
     lines.push(`${key.toString('hex')} = ${value.toString('base64')}`)
   }
-  for (const [entityId, sizeBytes] of sizes) {
-    const { memoryBytes } = reader.usage(entityId)
-    if (memoryBytes !== sizeBytes) lines.push(`usage of ${entityId} is ${memoryBytes} and not ${sizeBytes}`)
+  for (const [tenantId, sizeBytes] of sizes) {
+    const { memoryBytes } = reader.usage(tenantId)
+    if (memoryBytes !== sizeBytes) lines.push(`usage of ${tenantId} is ${memoryBytes} and not ${sizeBytes}`)
   }
   return lines
 }

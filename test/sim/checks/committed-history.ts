@@ -1,11 +1,11 @@
 // Applies the committed entries to the model of a sequential store, and records all effects: the result of each entry, every version of
-// each key, every event, and when entities were created and deleted.
+// each key, every event, and when tenants were created and deleted.
 import { must } from '../../../src/base/assert.ts'
 import type { LogIndex } from '../../../src/raft/types.ts'
-import type { EntityId, Space } from '../../../src/state/commands/commands.ts'
-import { ROOT_ENTITY_ID, directOf } from '../../../src/state/commands/commands.ts'
-import { byText, isOver } from '../model/model-entity.ts'
-import type { ModelEvent, ModelRecord, ModelWrite } from '../model/model-entity.ts'
+import type { Space, TenantId } from '../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID, directOf } from '../../../src/state/commands/commands.ts'
+import { byText, isOver } from '../model/model-tenant.ts'
+import type { ModelEvent, ModelRecord, ModelWrite } from '../model/model-tenant.ts'
 import { StateModel } from '../model/state-model.ts'
 import type { ModelOutcome } from '../model/state-model.ts'
 
@@ -34,9 +34,9 @@ export class CommittedHistory {
   /** The times of all commands. Each command has a different time, so that equal commands can be distinguished. */
   readonly #usedTimes = new Set<number>()
   readonly #versions = new Map<string, Map<string, Version[]>>()
-  /** The index at which each entity was deleted. */
-  readonly #deletedAt = new Map<EntityId, LogIndex>()
-  readonly #createdAt = new Map<EntityId, LogIndex>([[ROOT_ENTITY_ID, 0]])
+  /** The index at which each tenant was deleted. */
+  readonly #deletedAt = new Map<TenantId, LogIndex>()
+  readonly #createdAt = new Map<TenantId, LogIndex>([[ROOT_TENANT_ID, 0]])
 
   /** Applies the next entry. `data` is null if it is not a command. */
   add(data: Buffer | null): ModelOutcome {
@@ -54,8 +54,8 @@ export class CommittedHistory {
     const direct = command === undefined ? undefined : directOf(command)
     if (result?.ok !== true || direct === undefined) return outcome
     if (direct.type === 'restore.end') {
-      const { ending, entityId } = direct
-      if (ending.type !== 'discard') this.#begins(entityId, index)
+      const { ending, tenantId } = direct
+      if (ending.type !== 'discard') this.#begins(tenantId, index)
       if (ending.type === 'replace') this.#ends(ending.replacedId, index)
     } else if (result.entityId !== undefined && direct.type !== 'restore.begin') {
       if (direct.type === 'entity.delete') this.#ends(result.entityId, index)
@@ -65,12 +65,12 @@ export class CommittedHistory {
   }
 
   /** A repeated request has the same result, but no effect. */
-  #begins(entityId: EntityId, index: LogIndex): void {
-    if (!this.#createdAt.has(entityId)) this.#createdAt.set(entityId, index)
+  #begins(tenantId: TenantId, index: LogIndex): void {
+    if (!this.#createdAt.has(tenantId)) this.#createdAt.set(tenantId, index)
   }
 
-  #ends(entityId: EntityId, index: LogIndex): void {
-    if (!this.#deletedAt.has(entityId)) this.#deletedAt.set(entityId, index)
+  #ends(tenantId: TenantId, index: LogIndex): void {
+    if (!this.#deletedAt.has(tenantId)) this.#deletedAt.set(tenantId, index)
   }
 
   at(index: LogIndex): ModelOutcome {
@@ -102,15 +102,15 @@ export class CommittedHistory {
     return this.#indexes.get(command.toString('latin1')) ?? []
   }
 
-  isActive(entityId: EntityId, index: LogIndex): boolean {
-    const createdAt = this.#createdAt.get(entityId) ?? Number.POSITIVE_INFINITY
-    return createdAt <= index && (this.#deletedAt.get(entityId) ?? Number.POSITIVE_INFINITY) > index
+  isActive(tenantId: TenantId, index: LogIndex): boolean {
+    const createdAt = this.#createdAt.get(tenantId) ?? Number.POSITIVE_INFINITY
+    return createdAt <= index && (this.#deletedAt.get(tenantId) ?? Number.POSITIVE_INFINITY) > index
   }
 
   /** Returns the records with a prefix after the entry at `index`, in byte order, without those that have expired at `nowMs`. */
-  recordsAt(space: Space, entityId: EntityId, prefix: string, index: LogIndex, nowMs: number): FoundRecord[] {
+  recordsAt(space: Space, tenantId: TenantId, prefix: string, index: LogIndex, nowMs: number): FoundRecord[] {
     const found: FoundRecord[] = []
-    for (const [key, versions] of this.#versions.get(`${space} ${entityId}`) ?? []) {
+    for (const [key, versions] of this.#versions.get(`${space} ${tenantId}`) ?? []) {
       if (!key.startsWith(prefix)) continue
       const record = versions.findLast(({ from }) => from <= index)?.record ?? null
       if (record !== null && !isOver(record.expiresAtMs, nowMs)) found.push({ key, ...record })
@@ -118,8 +118,8 @@ export class CommittedHistory {
     return found.sort((one, other) => byText(one.key, other.key))
   }
 
-  #addVersion({ space, entityId, key, revision: from, record }: ModelWrite): void {
-    const scope = `${space} ${entityId}`
+  #addVersion({ space, tenantId, key, revision: from, record }: ModelWrite): void {
+    const scope = `${space} ${tenantId}`
     const keys = this.#versions.get(scope) ?? new Map<string, Version[]>()
     this.#versions.set(scope, keys)
     const versions = keys.get(key)

@@ -1,22 +1,22 @@
 // Lists what subscribers and watchers must receive according to the committed log.
 import type { Expected, Received } from '../../../src/check/stream-order.ts'
-import type { EntityId, Space } from '../../../src/state/commands/commands.ts'
+import type { Space, TenantId } from '../../../src/state/commands/commands.ts'
+import type { ModelWrite } from '../model/model-tenant.ts'
 import type { CommittedHistory } from './committed-history.ts'
-import type { ModelWrite } from '../model/model-entity.ts'
 
 /** The events or writes that a stream must receive. */
-export type Interest = { readonly entityId: EntityId } & (
+export type Interest = { readonly tenantId: TenantId } & (
   | { readonly type: 'events'; readonly scope: string; readonly topics: readonly string[] }
   | { readonly type: 'writes'; readonly space: Space; readonly prefix: string }
 )
 
 /** Returns everything that a stream must receive after a position, in order. */
 export function expectedOf(interest: Interest, history: CommittedHistory, after = 0): readonly Expected[] {
-  const { entityId } = interest
+  const { tenantId } = interest
   if (interest.type === 'events') {
     const { scope, topics } = interest
     return history.events
-      .filter((event) => event.eventId > after && event.entityId === entityId && topics.includes(event.topic))
+      .filter((event) => event.eventId > after && event.tenantId === tenantId && topics.includes(event.topic))
       .map(({ eventId, topic, data, timeMs }) => {
         const at = new Date(timeMs).toISOString()
         const text = /^[\d-]|[\r\n]/.test(data) ? `,"text":${JSON.stringify(data)}` : ''
@@ -30,7 +30,7 @@ export function expectedOf(interest: Interest, history: CommittedHistory, after 
   for (const write of history.writes) {
     const { revision, space, key } = write
     if (revision <= after) continue
-    if (write.entityId !== entityId || space !== interest.space || !key.startsWith(interest.prefix)) continue
+    if (write.tenantId !== tenantId || space !== interest.space || !key.startsWith(interest.prefix)) continue
     revisions.set(revision, [...(revisions.get(revision) ?? []), changeJson(write)])
   }
   return [...revisions].map(([revision, changes]) => ({

@@ -9,7 +9,7 @@ import { stableText } from '../stable-text.ts'
 export function requestOf(command: Command): string | null {
   if (command.type === 'key.act') return requestOf(command.command)
   if (command.type !== 'once') return null
-  return `${Buffer.from(command.idempotencyKey).toString('hex')} of ${command.entityId}`
+  return `${Buffer.from(command.idempotencyKey).toString('hex')} of ${command.tenantId}`
 }
 
 /** Returns the first error, or null. */

@@ -51,9 +51,9 @@ export const cacheEntries: Application = (tenant) => {
     for (const { services } of tenant.nodes) {
       for (const [name, counter] of Object.entries({ plain, mixed })) {
         const key = Buffer.from(name)
-        if (services?.cacheGroup.isCurrent(caller.entityId, [key]) !== true) continue
+        if (services?.cacheGroup.isCurrent(caller.tenantId, [key]) !== true) continue
         trace.reach('cache read with a lease')
-        const number = Number(services.cacheGroup.reader.get('cache', caller.entityId, key, 0)?.value.toString() ?? 0)
+        const number = Number(services.cacheGroup.reader.get('cache', caller.tenantId, key, 0)?.value.toString() ?? 0)
         void counter.read(async () => (counter === mixed ? tenant.unlessLost(number) : number))
       }
     }

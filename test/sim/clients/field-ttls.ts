@@ -47,6 +47,6 @@ export const fieldTtls: Application = (tenant) => {
 }
 
 function hasFields({ caller }: Tenant, { state }: SimNode): boolean {
-  const { diskBytes = 0, memoryBytes = 0 } = state?.reader.usage(caller.entityId) ?? {}
+  const { diskBytes = 0, memoryBytes = 0 } = state?.reader.usage(caller.tenantId) ?? {}
   return Math.max(diskBytes, memoryBytes) > FIELD_BYTES
 }

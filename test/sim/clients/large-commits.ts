@@ -127,14 +127,14 @@ export const largeCommits: Application = (tenant) => {
     for (const group of groups) await tenant.succeed((node) => script(node, group))
     for (const { counter } of groups) counter.checkGaps()
     await tenant.succeed(listFlushed)
-    const events = committed.history.events.filter(({ entityId }) => entityId === caller.entityId)
+    const events = committed.history.events.filter(({ tenantId }) => tenantId === caller.tenantId)
     if (new Set(events.map(({ data, topic }) => topic + data)).size < events.length)
       trace.violate('a part of a large commit was applied twice')
   }
 }
 
 const hasCommit = ({ caller }: Tenant, { state }: SimNode): boolean =>
-  BOTH_SPACES.flatMap((space) => state?.reader.locksIn(space).committed(caller.entityId) ?? []).some(
+  BOTH_SPACES.flatMap((space) => state?.reader.locksIn(space).committed(caller.tenantId) ?? []).some(
     ({ count, next, phase }) => phase !== 'free' || next < count,
   )
 
@@ -147,7 +147,7 @@ function listenToNotices(tenant: Tenant): void {
     if (heard.has(keyNotices)) return
     heard.add(keyNotices)
     const last = new Map<string, number>()
-    keyNotices.listen(tenant.caller.entityId, {
+    keyNotices.listen(tenant.caller.tenantId, {
       onMissed: () => last.clear(),
       onChanges: (changes) => {
         for (const { name, space } of changes.filter(({ event }) => event === 'set')) {

@@ -52,7 +52,7 @@ export const scripts: Application = (tenant) => {
 }
 
 function hasPages({ caller }: Tenant, { state }: SimNode): boolean {
-  const { diskBytes = 0, memoryBytes = 0 } = state?.reader.usage(caller.entityId) ?? {}
+  const { diskBytes = 0, memoryBytes = 0 } = state?.reader.usage(caller.tenantId) ?? {}
   return Math.max(diskBytes, memoryBytes) > PLAIN_BYTES_MAX
 }
 

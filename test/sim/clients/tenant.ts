@@ -69,8 +69,8 @@ export class Tenant {
     return must(this.#login, 'the tenant exists').token
   }
 
-  is(entityId: number): boolean {
-    return this.#login?.caller.entityId === entityId
+  is(tenantId: number): boolean {
+    return this.#login?.caller.tenantId === tenantId
   }
 
   get lossCount(): number {
@@ -84,8 +84,8 @@ export class Tenant {
 
   create(): Promise<void> {
     return this.succeed(async (_node, services) => {
-      const { authenticator, entities, limits } = services
-      const token = await entities.create('application')
+      const { authenticator, tenants, limits } = services
+      const token = await tenants.create('application')
       await limits.set(token, UNLIMITED)
       await chooseCache(services, token)
       return (this.#login = { token, caller: await authenticator.authenticate(token) })

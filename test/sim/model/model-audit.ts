@@ -1,9 +1,9 @@
 // The audit log in the model of the state.
 import type { AuditedCommand, CommandOf, CommandResult } from '../../../src/state/commands/commands.ts'
-import type { ModelStep } from './model-entity.ts'
+import type { ModelStep } from './model-tenant.ts'
 
 export interface ModelAuditRecord {
-  readonly entityId: number
+  readonly tenantId: number
   readonly timeMs: number
   readonly removedCount: number
   readonly note: string
@@ -13,8 +13,8 @@ export class ModelAudit {
   /** By log index, oldest first. */
   readonly records = new Map<number, ModelAuditRecord>()
 
-  add({ index, timeMs }: ModelStep, { entityId, note }: Pick<AuditedCommand, 'entityId' | 'note'>, removedCount = 0) {
-    this.records.set(index, { entityId, timeMs, removedCount, note: Buffer.from(note).toString() })
+  add({ index, timeMs }: ModelStep, { tenantId, note }: Pick<AuditedCommand, 'tenantId' | 'note'>, removedCount = 0) {
+    this.records.set(index, { tenantId, timeMs, removedCount, note: Buffer.from(note).toString() })
   }
 
   /** `facts` returns everything that an administrative command can change. */

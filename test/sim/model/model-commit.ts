@@ -1,10 +1,10 @@
-// The latest large commit of an entity. Only entities without quotas have them in simulations.
+// The latest large commit of a tenant. Only tenants without quotas have them in simulations.
 import { usesKeys } from '../../../src/state/commands/command-needs.ts'
 import { LOCKED } from '../../../src/state/commands/commands.ts'
 import type { Command, CommandResult, DirectCommand } from '../../../src/state/commands/commands.ts'
 import { partPayload } from '../../../src/state/commands/part-codec.ts'
-import type { ModelEntity, ModelStep } from './model-entity.ts'
 import { operate, rejection } from './model-operations.ts'
+import type { ModelStep, ModelTenant } from './model-tenant.ts'
 
 const CLEARED_COUNT = 8
 
@@ -22,9 +22,9 @@ export class ModelCommit {
     return this.isLocked && usesKeys(command, 'value') ? LOCKED : null
   }
 
-  apply(entity: ModelEntity, step: ModelStep, command: Extract<Command, { type: `commit.${string}` }>): CommandResult {
+  apply(tenant: ModelTenant, step: ModelStep, command: Extract<Command, { type: `commit.${string}` }>): CommandResult {
     const ok = { ok: true, revision: step.index } as const
-    const { entityId, space, timeMs } = command
+    const { tenantId, space, timeMs } = command
     if (command.type === 'commit.lock') {
       if (this.isLocked || this.#staged.length > 0) return rejection('KEY_EXISTS')
       ;[this.#id, this.phase] = [command.id, 'open']
@@ -42,12 +42,12 @@ export class ModelCommit {
         if (command.receipt === null) return ok
         const receipt = {
           type: 'kv.receipt',
-          entityId,
+          tenantId,
           space,
           timeMs,
           ...command.receipt,
         } as const
-        const result = entity.results.withReceipts(1, step.timeMs, () => operate(entity, step, receipt))
+        const result = tenant.results.withReceipts(1, step.timeMs, () => operate(tenant, step, receipt))
         if (result.ok) [this.phase, this.#partCount] = ['decided', command.partCount]
         return result
       }
@@ -59,8 +59,8 @@ export class ModelCommit {
         for (const part of this.#staged.splice(0, Math.min(1, this.#partCount))) {
           const { changes, events } = partPayload.decode(part)
           for (const one of changes)
-            operate(entity, step, { type: 'kv.put', entityId, space, timeMs, isFree: true, ...one })
-          for (const one of events) operate(entity, step, { type: 'event.publish', entityId, timeMs, ...one })
+            operate(tenant, step, { type: 'kv.put', tenantId, space, timeMs, isFree: true, ...one })
+          for (const one of events) operate(tenant, step, { type: 'event.publish', tenantId, timeMs, ...one })
           this.#partCount -= 1
         }
         if (this.#partCount === 0) this.phase = 'applied'

@@ -1,14 +1,14 @@
 // The keys in the model of the state.
-import type { CommandOf, CommandResult, EntityId } from '../../../src/state/commands/commands.ts'
-import { byText, isOver } from './model-entity.ts'
-import type { ModelEntity, ModelStep } from './model-entity.ts'
+import type { CommandOf, CommandResult, TenantId } from '../../../src/state/commands/commands.ts'
 import { rejection } from './model-operations.ts'
+import { byText, isOver } from './model-tenant.ts'
+import type { ModelStep, ModelTenant } from './model-tenant.ts'
 
 const ALIASES_MAX = 16
 const HOUR_MS = 3_600_000
 
 export interface ModelKey {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly kind: 'entity' | 'alias' | 'key'
   readonly name: string
   /** As JSON. */
@@ -38,35 +38,35 @@ export class ModelKeys {
     return key === undefined || isOver(key.expiresAtMs, timeMs)
   }
 
-  addOwn(entityId: EntityId, keyUuid: string, createdAtMs: number): void {
+  addOwn(tenantId: TenantId, keyUuid: string, createdAtMs: number): void {
     const times = { createdAtMs, expiresAtMs: 0, usedAtMs: 0, ttlMs: 0 }
-    this.#keys.set(keyUuid, { entityId, kind: 'entity', name: '', grant: 'null', ...times })
+    this.#keys.set(keyUuid, { tenantId, kind: 'entity', name: '', grant: 'null', ...times })
   }
 
-  markDeclared({ profile: { keyUuid } }: ModelEntity): void {
+  markDeclared({ profile: { keyUuid } }: ModelTenant): void {
     this.#keys.set(keyUuid, { ...this.#keys.get(keyUuid)!, name: 'declared' })
   }
 
-  chosenOf({ profile }: ModelEntity) {
+  chosenOf({ profile }: ModelTenant) {
     const keyUuid = profile.otherKeyUuids.find((one) => this.#digests.has(one))
     return keyUuid === undefined ? undefined : { keyUuid, digest: this.#digests.get(keyUuid) }
   }
 
   addChosen(
-    entity: ModelEntity,
+    tenant: ModelTenant,
     { timeMs }: ModelStep,
     chosen: CommandOf<'entity.declare'>['chosen'] & { type: 'set' },
   ): void {
     const { digest, isGuessable, keyUuid } = chosen
-    this.addOwn(entity.entityId, keyUuid, timeMs)
+    this.addOwn(tenant.tenantId, keyUuid, timeMs)
     this.#keys.set(keyUuid, { ...this.#keys.get(keyUuid)!, name: isGuessable ? 'chosen, guessable' : 'chosen' })
     this.#digests.set(keyUuid, Buffer.from(digest).toString('hex'))
-    listKeys(entity, [...entity.profile.otherKeyUuids, keyUuid])
+    listKeys(tenant, [...tenant.profile.otherKeyUuids, keyUuid])
   }
 
-  create(entity: ModelEntity, { index, timeMs }: ModelStep, command: CommandOf<'key.create'>): CommandResult {
+  create(tenant: ModelTenant, { index, timeMs }: ModelStep, command: CommandOf<'key.create'>): CommandResult {
     const { grant, keyUuid, name, ttlMs } = command
-    const others = entity.profile.otherKeyUuids
+    const others = tenant.profile.otherKeyUuids
     if (this.#keys.has(keyUuid)) {
       return others.includes(keyUuid) ? { ok: true, revision: index } : rejection('KEY_EXISTS')
     }
@@ -74,22 +74,22 @@ export class ModelKeys {
     const aliasCount = others.filter((other) => this.#keys.get(other)?.kind === 'alias').length
     if (kind === 'alias' && aliasCount === ALIASES_MAX) return rejection('ALIAS_LIMIT_REACHED')
     const times = { createdAtMs: timeMs, expiresAtMs: ttlMs === 0 ? 0 : timeMs + ttlMs, usedAtMs: 0, ttlMs }
-    this.#keys.set(keyUuid, { entityId: entity.entityId, kind, name, grant: JSON.stringify(grant), ...times })
-    listKeys(entity, [...others, keyUuid])
+    this.#keys.set(keyUuid, { tenantId: tenant.tenantId, kind, name, grant: JSON.stringify(grant), ...times })
+    listKeys(tenant, [...others, keyUuid])
     return { ok: true, revision: index }
   }
 
-  rotate(entity: ModelEntity, { index, timeMs }: ModelStep, command: CommandOf<'key.rotate'>): CommandResult {
+  rotate(tenant: ModelTenant, { index, timeMs }: ModelStep, command: CommandOf<'key.rotate'>): CommandResult {
     const { keyUuid, newKeyUuid, overlapMs } = command
     const known = this.#keys.get(newKeyUuid)
     if (known !== undefined) {
-      return known.entityId === entity.entityId ? { ok: true, revision: index } : rejection('KEY_EXISTS')
+      return known.tenantId === tenant.tenantId ? { ok: true, revision: index } : rejection('KEY_EXISTS')
     }
     const old = this.#keys.get(keyUuid)
-    if (old?.entityId !== entity.entityId || isOver(old.expiresAtMs, timeMs)) return rejection('API_KEY_NOT_FOUND')
+    if (old?.tenantId !== tenant.tenantId || isOver(old.expiresAtMs, timeMs)) return rejection('API_KEY_NOT_FOUND')
     const expiresAtMs = old.ttlMs === 0 ? 0 : timeMs + old.ttlMs
     this.#keys.set(newKeyUuid, { ...old, createdAtMs: timeMs, expiresAtMs, usedAtMs: 0 })
-    const { profile } = entity
+    const { profile } = tenant
     const isOwn = profile.keyUuid === keyUuid
     const others = profile.otherKeyUuids.filter((other) => other !== keyUuid)
     if (overlapMs === 0) this.#keys.delete(keyUuid)
@@ -98,17 +98,17 @@ export class ModelKeys {
       this.#keys.set(keyUuid, { ...old, expiresAtMs: old.expiresAtMs === 0 ? end : Math.min(end, old.expiresAtMs) })
       others.push(keyUuid)
     }
-    if (isOwn) entity.profile = { ...profile, keyUuid: newKeyUuid }
-    listKeys(entity, isOwn ? others : [...others, newKeyUuid])
+    if (isOwn) tenant.profile = { ...profile, keyUuid: newKeyUuid }
+    listKeys(tenant, isOwn ? others : [...others, newKeyUuid])
     return { ok: true, revision: index }
   }
 
-  remove(entity: ModelEntity, { index }: ModelStep, keyUuid: string): CommandResult {
-    const others = entity.profile.otherKeyUuids
+  remove(tenant: ModelTenant, { index }: ModelStep, keyUuid: string): CommandResult {
+    const others = tenant.profile.otherKeyUuids
     if (!others.includes(keyUuid)) return rejection('API_KEY_NOT_FOUND')
     this.#keys.delete(keyUuid)
     listKeys(
-      entity,
+      tenant,
       others.filter((other) => other !== keyUuid),
     )
     return { ok: true, revision: index }
@@ -122,19 +122,19 @@ export class ModelKeys {
     }
   }
 
-  /** Swaps the keys of two entities. */
-  exchange(one: EntityId, other: EntityId): void {
+  /** Swaps the keys of two tenants. */
+  exchange(one: TenantId, other: TenantId): void {
     for (const [keyUuid, key] of this.#keys) {
-      if (key.entityId === one) this.#keys.set(keyUuid, { ...key, entityId: other })
-      if (key.entityId === other) this.#keys.set(keyUuid, { ...key, entityId: one })
+      if (key.tenantId === one) this.#keys.set(keyUuid, { ...key, tenantId: other })
+      if (key.tenantId === other) this.#keys.set(keyUuid, { ...key, tenantId: one })
     }
   }
 
-  forget(entityId: EntityId): void {
-    for (const [keyUuid, key] of this.#keys) if (key.entityId === entityId) this.#keys.delete(keyUuid)
+  forget(tenantId: TenantId): void {
+    for (const [keyUuid, key] of this.#keys) if (key.tenantId === tenantId) this.#keys.delete(keyUuid)
   }
 }
 
-function listKeys(entity: ModelEntity, otherKeyUuids: readonly string[]): void {
-  entity.profile = { ...entity.profile, otherKeyUuids: otherKeyUuids.toSorted(byText) }
+function listKeys(tenant: ModelTenant, otherKeyUuids: readonly string[]): void {
+  tenant.profile = { ...tenant.profile, otherKeyUuids: otherKeyUuids.toSorted(byText) }
 }

@@ -1,7 +1,7 @@
-// How the model restores an entity. See src/state/commands/command-kinds.ts.
+// How the model restores a tenant. See src/state/commands/command-kinds.ts.
 import type { CommandOf, CommandResult } from '../../../src/state/commands/commands.ts'
-import type { ModelEntity, ModelStep } from './model-entity.ts'
 import { rejection } from './model-operations.ts'
+import type { ModelStep, ModelTenant } from './model-tenant.ts'
 import type { StateModel } from './state-model.ts'
 
 const PROGRESS_MS = 5_000
@@ -13,43 +13,43 @@ export function applyRestore(
 ): CommandResult {
   const { index, timeMs } = step
   if (command.type === 'restore.begin') {
-    if ([...model.entities.values()].some(({ profile }) => profile.status === 'restoring')) {
+    if ([...model.tenants.values()].some(({ profile }) => profile.status === 'restoring')) {
       return rejection('RESTORE_UNDER_WAY')
     }
     const created = model.create(step, command)
-    if (created.ok) setStatus(model.entities.get(created.entityId ?? 0), 'restoring')
+    if (created.ok) setStatus(model.tenants.get(created.entityId ?? 0), 'restoring')
     return created
   }
-  const entity = model.entities.get(command.entityId)
-  if (entity?.profile.status !== 'restoring') return rejection('ENTITY_NOT_FOUND')
+  const tenant = model.tenants.get(command.tenantId)
+  if (tenant?.profile.status !== 'restoring') return rejection('ENTITY_NOT_FOUND')
   if (command.type === 'restore.write') {
     for (const { evict: evictable, expiresAtMs, key, space, value } of command.records) {
       const [name, text] = [key, value].map((bytes) => Buffer.from(bytes).toString('latin1'))
-      entity.put(step, space, name ?? '', { value: text ?? '', revision: index, expiresAtMs, evictable })
+      tenant.put(step, space, name ?? '', { value: text ?? '', revision: index, expiresAtMs, evictable })
     }
-    const { createdAtMs } = entity.profile
-    if (timeMs >= createdAtMs + PROGRESS_MS) entity.profile = { ...entity.profile, createdAtMs: timeMs }
+    const { createdAtMs } = tenant.profile
+    if (timeMs >= createdAtMs + PROGRESS_MS) tenant.profile = { ...tenant.profile, createdAtMs: timeMs }
     return { ok: true, revision: index }
   }
   const { ending } = command
-  if (ending.type === 'discard') setStatus(entity, 'deleting')
+  if (ending.type === 'discard') setStatus(tenant, 'deleting')
   else if (ending.type === 'create') {
-    entity.profile = { ...entity.profile, status: 'active', limits: ending.limits, createdAtMs: timeMs }
+    tenant.profile = { ...tenant.profile, status: 'active', limits: ending.limits, createdAtMs: timeMs }
   } else {
-    const live = model.entities.get(ending.replacedId)
+    const live = model.tenants.get(ending.replacedId)
     if (live?.isActive !== true) return rejection('ENTITY_NOT_FOUND')
-    replace(model, step, live, entity)
+    replace(model, step, live, tenant)
   }
   step.situations.push(`restore ${ending.type}`)
   return { ok: true, revision: index }
 }
 
-/** Makes the keys of the live entity refer to the restored data, and vice versa. */
-function replace(model: StateModel, step: ModelStep, live: ModelEntity, restored: ModelEntity): void {
+/** Makes the keys of the live tenant refer to the restored data, and vice versa. */
+function replace(model: StateModel, step: ModelStep, live: ModelTenant, restored: ModelTenant): void {
   const [before, data] = [live.profile, restored.profile]
   restored.profile = { ...before, scopeUuid: data.scopeUuid }
   live.profile = { ...data, scopeUuid: before.scopeUuid, status: 'deleting' }
-  model.keys.exchange(live.entityId, restored.entityId)
+  model.keys.exchange(live.tenantId, restored.tenantId)
   restored.results.forgetAllOf(live.results, step.timeMs)
   const { quotaCount, quotaStartMs } = live.window
   const lastEventId = step.nextEventId
@@ -57,6 +57,6 @@ function replace(model: StateModel, step: ModelStep, live: ModelEntity, restored
   model.skipEvent()
 }
 
-function setStatus(entity: ModelEntity | undefined, status: 'restoring' | 'deleting'): void {
-  if (entity !== undefined) entity.profile = { ...entity.profile, status }
+function setStatus(tenant: ModelTenant | undefined, status: 'restoring' | 'deleting'): void {
+  if (tenant !== undefined) tenant.profile = { ...tenant.profile, status }
 }

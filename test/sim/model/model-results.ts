@@ -1,7 +1,7 @@
 // The results that the model remembers for the requests of one tenant. No run has so many that some would be dropped to make room.
 import type { CommandResult, OnceCommand, ReceiptCommand } from '../../../src/state/commands/commands.ts'
-import { byText } from './model-entity.ts'
 import { rejection } from './model-operations.ts'
+import { byText } from './model-tenant.ts'
 
 const WINDOW_MS = 120_000
 const AHEAD_MS_MAX = 60_000
@@ -15,7 +15,7 @@ export interface ModelResult {
 export class ModelResults {
   /** By idempotency key in hexadecimal digits, which begin with its creation time. */
   readonly all = new Map<string, ModelResult>()
-  /** The creation time of the newest key whose result is gone because the data of the entity was replaced. */
+  /** The creation time of the newest key whose result is gone because the data of the tenant was replaced. */
   #forgottenThroughMs = 0
 
   /** Applies a request unless it was applied before. */

@@ -1,8 +1,8 @@
 // Implements kv.update for the model of a sequential store.
 import { foundHead, summaryOf } from '../../../src/state/collection-records.ts'
 import type { CommandResult, UpdateCommand } from '../../../src/state/commands/commands.ts'
-import { isOver } from './model-entity.ts'
-import type { ModelEntity, ModelRecord, ModelStep } from './model-entity.ts'
+import { isOver } from './model-tenant.ts'
+import type { ModelRecord, ModelStep, ModelTenant } from './model-tenant.ts'
 
 /** Enough for the numbers in tests. */
 const DECIMALS = 6
@@ -12,7 +12,7 @@ type Put = (value: string, expiresAtMs: number, evictable: boolean, more: More) 
 
 /** `put` replaces the record, or returns why it cannot. */
 export function update(
-  entity: ModelEntity,
+  tenant: ModelTenant,
   step: ModelStep,
   command: UpdateCommand,
   record: ModelRecord | undefined,
@@ -48,7 +48,7 @@ export function update(
     }
   }
   if (change.type === 'delete' || isOver(expiresAtMs, step.timeMs)) {
-    if (entity.records[space].has(key)) entity.remove(step, space, key)
+    if (tenant.records[space].has(key)) tenant.remove(step, space, key)
     if (change.type !== 'delete') step.situations.push('update expired at once')
     return answer
   }

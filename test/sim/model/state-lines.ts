@@ -4,36 +4,36 @@ import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records
 import { pieceStoreKeysOf } from '../../../src/state/string-pieces.ts'
 import { auditPayload } from '../../../src/state/tables/audit-table.ts'
 import { ContentAudit } from '../../../src/state/state-hash.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
-import type { EntityId, Space } from '../../../src/state/commands/commands.ts'
-import { keyPayload } from '../../../src/state/tables/entity-table.ts'
+import { ROOT_TENANT_ID } from '../../../src/state/commands/commands.ts'
+import type { Space, TenantId } from '../../../src/state/commands/commands.ts'
 import { rememberedPayload } from '../../../src/state/tables/result-table.ts'
-import type { EntityRecord, EntityUsage, EventWindow, StateReader } from '../../../src/state/state-reader.ts'
+import type { EventWindow, StateReader, TenantRecord, TenantUsage } from '../../../src/state/state-reader.ts'
+import { keyPayload } from '../../../src/state/tables/tenant-table.ts'
 import {
   PREFIXES,
-  entityIdOfKey,
   parseAuditKey,
   parseExpiryKey,
   storeKeyOfEviction,
+  tenantIdOfKey,
   wholeRange,
 } from '../../../src/storage/keyspace.ts'
 import { batchesOf } from '../../../src/storage/ordered-store.ts'
 import type { OrderedStore, StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord, encodeRecord } from '../../../src/storage/record.ts'
-import { byText } from './model-entity.ts'
-import type { ModelEntity } from './model-entity.ts'
 import type { ModelKey } from './model-keys.ts'
 import type { ModelResult } from './model-results.ts'
 import { quotaCount } from './model-operations.ts'
 import { stableText } from '../stable-text.ts'
+import { byText } from './model-tenant.ts'
+import type { ModelTenant } from './model-tenant.ts'
 import type { StateModel } from './state-model.ts'
 
 /** Offsets in a stored event. The topic follows the version, ID, time and length of the topic. */
 const TOPIC_LENGTH_OFFSET = 15
 const TOPIC_OFFSET = 17
 
-type EntityFacts = Omit<EntityRecord, 'entityId'> & {
-  readonly usage: EntityUsage
+type TenantFacts = Omit<TenantRecord, 'tenantId'> & {
+  readonly usage: TenantUsage
   readonly window: EventWindow
   readonly epoch: number
   readonly slots: readonly (readonly [string, number])[]
@@ -41,46 +41,46 @@ type EntityFacts = Omit<EntityRecord, 'entityId'> & {
 
 export function linesOfModel(model: StateModel): string[] {
   const lines: string[] = []
-  for (const entity of model.entities.values()) {
-    lines.push(factsLine(entity.entityId, factsOfModel(entity, model.timeMs)))
+  for (const tenant of model.tenants.values()) {
+    lines.push(factsLine(tenant.tenantId, factsOfModel(tenant, model.timeMs)))
     for (const space of ['value', 'cache'] as const) {
-      for (const [key, { value, revision, expiresAtMs, evictable, firstFieldMs = Infinity }] of entity.records[space]) {
-        const name = nameOf(space, entity.entityId, key)
+      for (const [key, { value, revision, expiresAtMs, evictable, firstFieldMs = Infinity }] of tenant.records[space]) {
+        const name = nameOf(space, tenant.tenantId, key)
         lines.push(recordLine(name, revision, expiresAtMs, value))
         if (expiresAtMs !== 0) lines.push(`${name} expires ${expiresAtMs}`)
         if (firstFieldMs < (expiresAtMs || Infinity)) lines.push(`${name} loses a field ${firstFieldMs}`)
         if (evictable) lines.push(`${name} has been evictable since ${revision}`)
       }
     }
-    for (const [key, remembered] of entity.results.all) lines.push(resultLine(entity.entityId, key, remembered))
-    for (const { eventId, timeMs, topic, data } of entity.events) {
-      lines.push(eventLine(entity.entityId, eventId, timeMs, topic, data))
+    for (const [key, remembered] of tenant.results.all) lines.push(resultLine(tenant.tenantId, key, remembered))
+    for (const { eventId, timeMs, topic, data } of tenant.events) {
+      lines.push(eventLine(tenant.tenantId, eventId, timeMs, topic, data))
     }
   }
   for (const [keyUuid, key] of model.keys.all()) lines.push(keyLine(keyUuid, key))
-  for (const [revision, { entityId, note, removedCount, timeMs }] of model.audit.records) {
-    lines.push(auditLine(revision, entityId, removedCount, timeMs, note))
+  for (const [revision, { tenantId, note, removedCount, timeMs }] of model.audit.records) {
+    lines.push(auditLine(revision, tenantId, removedCount, timeMs, note))
   }
   const secret = model.keys.sealedSecret.toString('hex')
   if (secret !== '') lines.push(`key secret ${secret}`)
   return lines.sort(byText)
 }
 
-/** Throws RECORD_CORRUPT if a record is damaged. Records that belong to no entity get their own line. */
+/** Throws RECORD_CORRUPT if a record is damaged. Records that belong to no tenant get their own line. */
 export async function linesOfStore(store: OrderedStore, reader: StateReader): Promise<string[]> {
   const entries: StoreEntry[] = []
   for await (const batch of batchesOf(store, wholeRange())) entries.push(...batch)
-  const entityIds = new Set<EntityId>([ROOT_ENTITY_ID])
-  for (const { key } of entries) if (key[0] === PREFIXES.entity) entityIds.add(entityIdOfKey(key))
+  const tenantIds = new Set<TenantId>([ROOT_TENANT_ID])
+  for (const { key } of entries) if (key[0] === PREFIXES.entity) tenantIds.add(tenantIdOfKey(key))
   const lines: string[] = []
-  for (const entityId of entityIds) lines.push(factsLine(entityId, factsOfReader(reader, entityId)))
+  for (const tenantId of tenantIds) lines.push(factsLine(tenantId, factsOfReader(reader, tenantId)))
   const audit = new ContentAudit()
   for (const entry of entries) audit.add(entry)
   for (const entry of withWholeStrings(entries)) {
     if (entry.key[0] === PREFIXES.meta) continue
     const line = lineOf(entry)
     if (line !== null) lines.push(line)
-    else if (!entityIds.has(entityIdOfKey(entry.key))) lines.push(`left over: ${entry.key.toString('hex')}`)
+    else if (!tenantIds.has(tenantIdOfKey(entry.key))) lines.push(`left over: ${entry.key.toString('hex')}`)
   }
   const applied = store.get(APPLIED_KEY)
   if (applied !== undefined && decodeAppliedPoint(applied).contentSum !== audit.sum)
@@ -136,12 +136,12 @@ function lineOf({ key, value }: StoreEntry): string | null {
       const topic = payload.toString('utf8', TOPIC_OFFSET, dataOffset)
       const data = payload.toString('latin1', dataOffset)
       const eventId = Number(payload.readBigInt64BE(1))
-      return eventLine(entityIdOfKey(key), eventId, payload.readUIntBE(9, 6), topic, data)
+      return eventLine(tenantIdOfKey(key), eventId, payload.readUIntBE(9, 6), topic, data)
     }
     case PREFIXES.result: {
       const { fingerprint, result } = rememberedPayload.decode(decodeRecord(key, value).payload)
       const remembered = { fingerprint: Buffer.from(fingerprint).toString('hex'), result }
-      return resultLine(entityIdOfKey(key), key.toString('hex', 5), remembered)
+      return resultLine(tenantIdOfKey(key), key.toString('hex', 5), remembered)
     }
     case PREFIXES.apiKey: {
       const record = keyPayload.decode(decodeRecord(key, value).payload)
@@ -163,54 +163,54 @@ function lineOf({ key, value }: StoreEntry): string | null {
   }
 }
 
-function factsOfModel(entity: ModelEntity, timeMs: number): EntityFacts {
-  const { trimmedThrough, lastEventId } = entity.window
+function factsOfModel(tenant: ModelTenant, timeMs: number): TenantFacts {
+  const { trimmedThrough, lastEventId } = tenant.window
   return {
-    ...entity.profile,
+    ...tenant.profile,
     usage: {
-      diskBytes: entity.usedBytes('value'),
-      memoryBytes: entity.usedBytes('cache'),
-      events: quotaCount(entity, timeMs),
-      subscribers: entity.slotCount,
-      evictions: entity.evictions,
+      diskBytes: tenant.usedBytes('value'),
+      memoryBytes: tenant.usedBytes('cache'),
+      events: quotaCount(tenant, timeMs),
+      subscribers: tenant.slotCount,
+      evictions: tenant.evictions,
     },
     window: { trimmedThrough, lastEventId },
-    epoch: entity.epoch,
-    slots: sortedByName([...entity.slots]),
+    epoch: tenant.epoch,
+    slots: sortedByName([...tenant.slots]),
   }
 }
 
-function factsOfReader(reader: StateReader, entityId: EntityId): EntityFacts | null {
-  const entity = reader.entity(entityId)
-  if (entity === undefined) return null
+function factsOfReader(reader: StateReader, tenantId: TenantId): TenantFacts | null {
+  const tenant = reader.tenant(tenantId)
+  if (tenant === undefined) return null
   return {
-    ...entity,
-    usage: reader.usage(entityId),
-    window: reader.eventWindow(entityId),
-    epoch: reader.subscriptionEpoch(entityId),
-    slots: sortedByName([...reader.subscriberCounts(entityId).byMember]),
+    ...tenant,
+    usage: reader.usage(tenantId),
+    window: reader.eventWindow(tenantId),
+    epoch: reader.subscriptionEpoch(tenantId),
+    slots: sortedByName([...reader.subscriberCounts(tenantId).byMember]),
   }
 }
 
-function factsLine(entityId: EntityId, facts: EntityFacts | null): string {
-  if (facts === null) return `entity ${entityId} is not known to readers`
+function factsLine(tenantId: TenantId, facts: TenantFacts | null): string {
+  if (facts === null) return `entity ${tenantId} is not known to readers`
   const { name, keyUuid, scopeUuid, status, createdAtMs, otherKeyUuids, limits, usage, window, epoch, slots } = facts
   const { diskBytes, memoryBytes, events, subscribers, evictions } = usage
   const used = [diskBytes, memoryBytes, events, subscribers, evictions]
   const limited = sortedByName(Object.entries(limits)).join(' ')
   const about = [name, keyUuid, scopeUuid, status, createdAtMs, otherKeyUuids.join(' '), limited]
   const counted = [used.join(' '), window.trimmedThrough, window.lastEventId, epoch, slots.join(' ')]
-  return `entity ${entityId} ${[...about, ...counted].join(' | ')}`
+  return `entity ${tenantId} ${[...about, ...counted].join(' | ')}`
 }
 
-function nameOf(space: Space, entityId: EntityId, key: string): string {
-  return `${space} ${entityId} ${JSON.stringify(key)}`
+function nameOf(space: Space, tenantId: TenantId, key: string): string {
+  return `${space} ${tenantId} ${JSON.stringify(key)}`
 }
 
 function nameOfStoreKey(storeKey: Buffer): string {
   return nameOf(
     storeKey[0] === PREFIXES.value ? 'value' : 'cache',
-    entityIdOfKey(storeKey),
+    tenantIdOfKey(storeKey),
     storeKey.toString('latin1', 5),
   )
 }
@@ -219,21 +219,21 @@ function recordLine(name: string, revision: number, expiresAtMs: number, value: 
   return `${name} = ${value} at ${revision} until ${expiresAtMs}`
 }
 
-function eventLine(entityId: EntityId, eventId: number, timeMs: number, topic: string, data: string): string {
-  return `event ${eventId} of ${entityId} at ${timeMs} ${topic} ${data}`
+function eventLine(tenantId: TenantId, eventId: number, timeMs: number, topic: string, data: string): string {
+  return `event ${eventId} of ${tenantId} at ${timeMs} ${topic} ${data}`
 }
 
-function resultLine(entityId: EntityId, key: string, { fingerprint, result }: ModelResult): string {
-  return `result of ${key} of ${entityId}: ${fingerprint} ${stableText(result)}`
+function resultLine(tenantId: TenantId, key: string, { fingerprint, result }: ModelResult): string {
+  return `result of ${key} of ${tenantId}: ${fingerprint} ${stableText(result)}`
 }
 
 function keyLine(keyUuid: string, key: ModelKey): string {
-  const { createdAtMs, entityId, expiresAtMs, grant, kind, name, ttlMs, usedAtMs } = key
-  return `key ${keyUuid} of ${entityId} ${[kind, name, grant, createdAtMs, expiresAtMs, ttlMs, usedAtMs].join(' | ')}`
+  const { createdAtMs, tenantId, expiresAtMs, grant, kind, name, ttlMs, usedAtMs } = key
+  return `key ${keyUuid} of ${tenantId} ${[kind, name, grant, createdAtMs, expiresAtMs, ttlMs, usedAtMs].join(' | ')}`
 }
 
-function auditLine(revision: number, entityId: EntityId, removedCount: number, timeMs: number, note: string): string {
-  return `audit ${revision} of ${entityId} at ${timeMs}: ${note} ${removedCount}`
+function auditLine(revision: number, tenantId: TenantId, removedCount: number, timeMs: number, note: string): string {
+  return `audit ${revision} of ${tenantId} at ${timeMs}: ${note} ${removedCount}`
 }
 
 function sortedByName<Value>(members: readonly (readonly [string, Value])[]): (readonly [string, Value])[] {

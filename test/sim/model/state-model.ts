@@ -3,19 +3,17 @@
 import { isOperation } from '../../../src/state/commands/operation-codec.ts'
 import { must } from '../../../src/base/assert.ts'
 import { decodeCommand } from '../../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID, directOf } from '../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID, directOf } from '../../../src/state/commands/commands.ts'
 import type {
   Command,
   CommandOf,
   CommandResult,
   DirectCommand,
-  EntityId,
   Space,
+  TenantId,
 } from '../../../src/state/commands/commands.ts'
 import { ModelAudit } from './model-audit.ts'
 import { declare } from './model-declarations.ts'
-import { ModelEntity, byText, isOver } from './model-entity.ts'
-import type { ModelProfile, ModelStep } from './model-entity.ts'
 import { ModelKeys } from './model-keys.ts'
 import { applyRestore } from './model-restore.ts'
 import {
@@ -28,8 +26,10 @@ import {
   rejection,
   sweepEvents,
 } from './model-operations.ts'
+import { ModelTenant, byText, isOver } from './model-tenant.ts'
+import type { ModelProfile, ModelStep } from './model-tenant.ts'
 
-/** How many expired records of an entity are removed before a command that may need their space. */
+/** How many expired records of a tenant are removed before a command that may need their space. */
 const ROOM_SWEEP_COUNT = 4_096
 const LONGEST_SUM = 512
 const SPACES: readonly Space[] = ['value', 'cache']
@@ -89,15 +89,15 @@ function extraBytes(command: Command): number {
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((one, other) => one + other, 0)
 
-type NewEntity = Omit<CommandOf<'entity.create'>, 'type' | 'limits'> &
+type NewTenant = Omit<CommandOf<'entity.create'>, 'type' | 'limits'> &
   Partial<Pick<CommandOf<'entity.create'>, 'limits'>>
 
 export class StateModel {
-  readonly entities = new Map<EntityId, ModelEntity>([[ROOT_ENTITY_ID, new ModelEntity(ROOT_ENTITY_ID, ROOT)]])
+  readonly tenants = new Map<TenantId, ModelTenant>([[ROOT_TENANT_ID, new ModelTenant(ROOT_TENANT_ID, ROOT)]])
   readonly keys = new ModelKeys()
   readonly audit = new ModelAudit()
   timeMs = 0
-  #nextEntityId = ROOT_ENTITY_ID + 1
+  #nextTenantId = ROOT_TENANT_ID + 1
   #nextEventId = 1
 
   /** Applies the entry at `index`. `data` is null if it is not a command. */
@@ -108,28 +108,28 @@ export class StateModel {
     const step: ModelStep = { index, timeMs: this.timeMs, nextEventId, writes: [], events: [], situations: [] }
     if (data === null) return { ...step, command, result: undefined }
     if (command === undefined) return { ...step, command, result: rejection('COMMAND_UNKNOWN') }
-    const entity = this.#entityShortOfRoom(command, data.length)
-    if (entity !== undefined) this.#sweep(step, entity, ROOM_SWEEP_COUNT)
+    const tenant = this.#tenantShortOfRoom(command, data.length)
+    if (tenant !== undefined) this.#sweep(step, tenant, ROOM_SWEEP_COUNT)
     const result = this.#evaluate(step, command)
     this.#nextEventId += step.events.length
     return { ...step, command, result }
   }
 
-  #entityShortOfRoom(command: Command, sizeBytes: number): ModelEntity | undefined {
+  #tenantShortOfRoom(command: Command, sizeBytes: number): ModelTenant | undefined {
     const direct = directOf(command)
-    const entity = 'entityId' in direct ? this.entities.get(direct.entityId) : undefined
-    if (entity?.isActive !== true || !writes(direct)) return undefined
-    const { diskBytes, memoryBytes } = entity.profile.limits
+    const tenant = 'tenantId' in direct ? this.tenants.get(direct.tenantId) : undefined
+    if (tenant?.isActive !== true || !writes(direct)) return undefined
+    const { diskBytes, memoryBytes } = tenant.profile.limits
     const more = sizeBytes + extraBytes(direct)
-    const used = [entity.usedBytes('value') + more, entity.usedBytes('cache') + more] as const
+    const used = [tenant.usedBytes('value') + more, tenant.usedBytes('cache') + more] as const
     const isShort = (diskBytes !== null && used[0] > diskBytes) || (memoryBytes !== null && used[1] > memoryBytes)
-    return isShort ? entity : undefined
+    return isShort ? tenant : undefined
   }
 
   /** Removes up to `countMax` expired records. Returns how many it removed, and how many there were. */
-  #sweep(step: ModelStep, entity: ModelEntity, countMax: number): readonly [removed: number, expired: number] {
+  #sweep(step: ModelStep, tenant: ModelTenant, countMax: number): readonly [removed: number, expired: number] {
     const expired = SPACES.flatMap((space) =>
-      [...entity.records[space]]
+      [...tenant.records[space]]
         .filter(([, { expiresAtMs }]) => isOver(expiresAtMs, step.timeMs))
         .map(([key, { expiresAtMs }]) => ({ space, key, expiresAtMs })),
     )
@@ -141,16 +141,16 @@ export class StateModel {
     )
     // The pages of a deleted collection go first, and then the record that stands for them.
     const all = expired.flatMap(({ key, space }) =>
-      [...(key.startsWith(PAGE_MARK) ? entity.keys(space, key).slice(1) : []), key].map((one) => ({ space, key: one })),
+      [...(key.startsWith(PAGE_MARK) ? tenant.keys(space, key).slice(1) : []), key].map((one) => ({ space, key: one })),
     )
     const removed = all.slice(0, countMax)
     if (expired.length > 0) step.situations.push('records expired')
     for (const [at, { space, key }] of removed.entries()) {
-      const { pagesKey } = entity.records[space].get(key) ?? {}
-      entity.remove(step, space, key)
+      const { pagesKey } = tenant.records[space].get(key) ?? {}
+      tenant.remove(step, space, key)
       if (pagesKey === undefined) continue
-      entity.put(step, space, pagesKey, { value: '', revision: step.index, expiresAtMs: step.timeMs, evictable: false })
-      const [removedCount, expiredCount] = this.#sweep(step, entity, countMax - at - 1)
+      tenant.put(step, space, pagesKey, { value: '', revision: step.index, expiresAtMs: step.timeMs, evictable: false })
+      const [removedCount, expiredCount] = this.#sweep(step, tenant, countMax - at - 1)
       return [at + 1 + removedCount, at + 1 + expiredCount]
     }
     return [removed.length, all.length]
@@ -164,9 +164,9 @@ export class StateModel {
           ? rejection('ENTITY_RESTORED')
           : this.#evaluate(step, command.command)
       case 'once': {
-        const entity = this.entities.get(command.entityId)
-        if (entity?.isActive !== true) return rejection('ENTITY_NOT_FOUND')
-        return entity.results.once(command, step.timeMs, () => this.#evaluate(step, command.command))
+        const tenant = this.tenants.get(command.tenantId)
+        if (tenant?.isActive !== true) return rejection('ENTITY_NOT_FOUND')
+        return tenant.results.once(command, step.timeMs, () => this.#evaluate(step, command.command))
       }
       case 'audited':
         return this.audit.audited(
@@ -207,40 +207,40 @@ export class StateModel {
       case 'entity.delete': {
         const key = this.keys.get(command.keyUuid)
         if (key?.kind !== 'entity') return rejection('API_KEY_NOT_FOUND')
-        const entity = must(this.entities.get(key.entityId), 'a key has an entity')
-        if (entity.profile.keyUuid !== command.keyUuid) {
-          return entity.isActive ? this.keys.remove(entity, step, command.keyUuid) : rejection('API_KEY_NOT_FOUND')
+        const tenant = must(this.tenants.get(key.tenantId), 'a key has an entity')
+        if (tenant.profile.keyUuid !== command.keyUuid) {
+          return tenant.isActive ? this.keys.remove(tenant, step, command.keyUuid) : rejection('API_KEY_NOT_FOUND')
         }
-        entity.profile = { ...entity.profile, status: 'deleting' }
-        return { ok: true, revision: step.index, entityId: entity.entityId }
+        tenant.profile = { ...tenant.profile, status: 'deleting' }
+        return { ok: true, revision: step.index, entityId: tenant.tenantId }
       }
       case 'expiry.sweep': {
-        const entity = this.entities.get(command.entityId)
-        if (entity === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
-        const [sweptCount, expiredCount] = this.#sweep(step, entity, entity.commit.isLocked ? 0 : command.countMax)
-        const [forgottenCount, oldCount] = entity.results.forget(step.timeMs, command.countMax - sweptCount)
+        const tenant = this.tenants.get(command.tenantId)
+        if (tenant === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
+        const [sweptCount, expiredCount] = this.#sweep(step, tenant, tenant.commit.isLocked ? 0 : command.countMax)
+        const [forgottenCount, oldCount] = tenant.results.forget(step.timeMs, command.countMax - sweptCount)
         const removedCount = sweptCount + forgottenCount
         return { ok: true, revision: step.index, removedCount, done: removedCount === expiredCount + oldCount }
       }
       case 'subscription.report':
-        for (const entity of this.entities.values()) {
-          const named = command.counts.findLast(([entityId]) => entityId === entity.entityId)
-          if (named === undefined) entity.slots.delete(command.memberId)
-          else if (entity.isActive) setSlots(entity, command.memberId, named[1])
+        for (const tenant of this.tenants.values()) {
+          const named = command.counts.findLast(([tenantId]) => tenantId === tenant.tenantId)
+          if (named === undefined) tenant.slots.delete(command.memberId)
+          else if (tenant.isActive) setSlots(tenant, command.memberId, named[1])
         }
         return { ok: true, revision: step.index }
       default: {
-        const entity = this.entities.get(command.entityId)
-        if (command.type === 'entity.purge') return this.#purge(step, entity, command.countMax)
-        if (entity === undefined)
+        const tenant = this.tenants.get(command.tenantId)
+        if (command.type === 'entity.purge') return this.#purge(step, tenant, command.countMax)
+        if (tenant === undefined)
           return rejection(command.type === 'key.delete' ? 'API_KEY_NOT_FOUND' : 'ENTITY_NOT_FOUND')
-        return entity.commit.refusalOf(command) ?? this.#evaluateIn(entity, step, command)
+        return tenant.commit.refusalOf(command) ?? this.#evaluateIn(tenant, step, command)
       }
     }
   }
 
   #evaluateIn(
-    entity: ModelEntity,
+    tenant: ModelTenant,
     step: ModelStep,
     command: Exclude<
       DirectCommand,
@@ -271,58 +271,58 @@ export class StateModel {
   ): CommandResult {
     const { index } = step
     if (command.type === 'subscription.release') {
-      const held = entity.slots.get(command.memberId) ?? 0
-      if (command.epoch === entity.epoch) setSlots(entity, command.memberId, Math.max(0, held - command.count))
-      return { ok: true, revision: index, epoch: entity.epoch }
+      const held = tenant.slots.get(command.memberId) ?? 0
+      if (command.epoch === tenant.epoch) setSlots(tenant, command.memberId, Math.max(0, held - command.count))
+      return { ok: true, revision: index, epoch: tenant.epoch }
     }
-    if (!entity.isActive) return rejection(command.type === 'key.delete' ? 'API_KEY_NOT_FOUND' : 'ENTITY_NOT_FOUND')
+    if (!tenant.isActive) return rejection(command.type === 'key.delete' ? 'API_KEY_NOT_FOUND' : 'ENTITY_NOT_FOUND')
     switch (command.type) {
       case 'txn':
-        return applyTxn(entity, step, command)
+        return applyTxn(tenant, step, command)
       case 'batch':
-        return applyBatch(entity, step, command)
+        return applyBatch(tenant, step, command)
       case 'guarded':
-        return applyGuarded(entity, step, command)
+        return applyGuarded(tenant, step, command)
       case 'kv.delete-range':
-        return deleteRange(entity, step, command)
+        return deleteRange(tenant, step, command)
       case 'limits.set':
-        entity.profile = { ...entity.profile, limits: { ...entity.profile.limits, ...command.limits } }
+        tenant.profile = { ...tenant.profile, limits: { ...tenant.profile.limits, ...command.limits } }
         return { ok: true, revision: index }
       case 'settings.set':
-        entity.profile = { ...entity.profile, cacheBits: command.cacheBits }
+        tenant.profile = { ...tenant.profile, cacheBits: command.cacheBits }
         return { ok: true, revision: index }
       case 'settings.tokens':
-        entity.profile = { ...entity.profile, hasStrictTokens: command.hasStrictTokens }
+        tenant.profile = { ...tenant.profile, hasStrictTokens: command.hasStrictTokens }
         return { ok: true, revision: index }
       case 'settings.change': {
-        const { isProtected, notifyBits } = entity.profile
-        entity.profile = {
-          ...entity.profile,
+        const { isProtected, notifyBits } = tenant.profile
+        tenant.profile = {
+          ...tenant.profile,
           isProtected: command.isProtected ?? isProtected,
           notifyBits: command.notifyBits ?? notifyBits,
         }
         return { ok: true, revision: index }
       }
       case 'key.create':
-        return this.keys.create(entity, step, command)
+        return this.keys.create(tenant, step, command)
       case 'key.rotate':
-        return this.keys.rotate(entity, step, command)
+        return this.keys.rotate(tenant, step, command)
       case 'key.delete':
-        return this.keys.remove(entity, step, command.keyUuid)
+        return this.keys.remove(tenant, step, command.keyUuid)
       case 'subscription.acquire': {
-        const limit = entity.profile.limits.subscribers
-        const current = entity.slotCount
+        const limit = tenant.profile.limits.subscribers
+        const current = tenant.slotCount
         if (limit !== null && current >= limit) return rejection('SUBSCRIBER_LIMIT_EXCEEDED', { current, limit })
-        setSlots(entity, command.memberId, (entity.slots.get(command.memberId) ?? 0) + 1)
-        return { ok: true, revision: index, epoch: entity.epoch }
+        setSlots(tenant, command.memberId, (tenant.slots.get(command.memberId) ?? 0) + 1)
+        return { ok: true, revision: index, epoch: tenant.epoch }
       }
       case 'event.sweep':
-        return sweepEvents(entity, step, command)
+        return sweepEvents(tenant, step, command)
       case 'subscription.shake': {
-        const removedCount = entity.slotCount
-        entity.slots.clear()
-        entity.epoch += 1
-        return { ok: true, revision: index, removedCount, epoch: entity.epoch }
+        const removedCount = tenant.slotCount
+        tenant.slots.clear()
+        tenant.epoch += 1
+        return { ok: true, revision: index, removedCount, epoch: tenant.epoch }
       }
       case 'session.end':
         // No simulated client has a session.
@@ -332,33 +332,33 @@ export class StateModel {
           Buffer.from(command.key).toString('latin1'),
           Buffer.from(command.target).toString('latin1'),
         ]
-        const blob = entity.blobs.get(key)
+        const blob = tenant.blobs.get(key)
         if (blob === undefined) return rejection('KEY_NOT_FOUND')
-        if (command.expected === 'nothing' && entity.blobs.has(target)) return rejection('BLOB_EXISTS')
-        entity.blobs.delete(key)
-        entity.blobs.set(target, blob)
+        if (command.expected === 'nothing' && tenant.blobs.has(target)) return rejection('BLOB_EXISTS')
+        tenant.blobs.delete(key)
+        tenant.blobs.set(target, blob)
         return { ok: true, revision: index }
       }
       case 'blob.put-headers':
       case 'blob.put': {
         const key = Buffer.from(command.key).toString('latin1')
         if (step.timeMs > command.deadlineMs) return rejection('UPLOAD_EXPIRED')
-        if (entity.blobs.has(key)) return rejection('BLOB_EXISTS')
+        if (tenant.blobs.has(key)) return rejection('BLOB_EXISTS')
         const { sha256, sizeBytes } = command
-        entity.blobs.set(key, { sha256: Buffer.from(sha256).toString('hex'), sizeBytes })
+        tenant.blobs.set(key, { sha256: Buffer.from(sha256).toString('hex'), sizeBytes })
         return { ok: true, revision: index }
       }
       case 'blob.delete':
-        if (!entity.blobs.delete(Buffer.from(command.key).toString('latin1'))) return rejection('KEY_NOT_FOUND')
+        if (!tenant.blobs.delete(Buffer.from(command.key).toString('latin1'))) return rejection('KEY_NOT_FOUND')
         return { ok: true, revision: index }
       default:
-        return isOperation(command) ? operate(entity, step, command) : entity.commit.apply(entity, step, command)
+        return isOperation(command) ? operate(tenant, step, command) : tenant.commit.apply(tenant, step, command)
     }
   }
 
-  /** The data of the entity was replaced after the request had been authenticated. */
+  /** The data of the tenant was replaced after the request had been authenticated. */
   #isReplaced(keyUuid: string, command: DirectCommand): boolean {
-    return 'entityId' in command && command.entityId !== this.keys.get(keyUuid)?.entityId
+    return 'tenantId' in command && command.tenantId !== this.keys.get(keyUuid)?.tenantId
   }
 
   /** Uses up the ID of an event. */
@@ -367,17 +367,17 @@ export class StateModel {
   }
 
   #facts(): string {
-    return JSON.stringify([[...this.entities.values()].map(({ profile }) => profile), this.keys.all()])
+    return JSON.stringify([[...this.tenants.values()].map(({ profile }) => profile), this.keys.all()])
   }
 
-  create(step: ModelStep, command: NewEntity): CommandResult {
+  create(step: ModelStep, command: NewTenant): CommandResult {
     const { keyUuid, scopeUuid, name, limits = ROOT.limits, timeMs: createdAtMs } = command
     const known = this.keys.get(keyUuid)
     if (known !== undefined) {
-      const isSame = known.kind === 'entity' && this.entities.get(known.entityId)?.profile.scopeUuid === scopeUuid
-      return isSame ? { ok: true, revision: step.index, entityId: known.entityId } : rejection('KEY_EXISTS')
+      const isSame = known.kind === 'entity' && this.tenants.get(known.tenantId)?.profile.scopeUuid === scopeUuid
+      return isSame ? { ok: true, revision: step.index, entityId: known.tenantId } : rejection('KEY_EXISTS')
     }
-    const entityId = this.#nextEntityId++
+    const tenantId = this.#nextTenantId++
     const profile = {
       name,
       keyUuid,
@@ -391,32 +391,32 @@ export class StateModel {
       notifyBits: 0,
       hasStrictTokens: false,
     } as const
-    this.entities.set(entityId, new ModelEntity(entityId, profile))
-    this.keys.addOwn(entityId, keyUuid, createdAtMs)
-    return { ok: true, revision: step.index, entityId }
+    this.tenants.set(tenantId, new ModelTenant(tenantId, profile))
+    this.keys.addOwn(tenantId, keyUuid, createdAtMs)
+    return { ok: true, revision: step.index, entityId: tenantId }
   }
 
-  #purge(step: ModelStep, entity: ModelEntity | undefined, countMax: number): CommandResult {
-    if (entity === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
-    if (entity.profile.status !== 'deleting') return rejection('ENTITY_NOT_FOUND')
+  #purge(step: ModelStep, tenant: ModelTenant | undefined, countMax: number): CommandResult {
+    if (tenant === undefined) return { ok: true, revision: step.index, removedCount: 0, done: true }
+    if (tenant.profile.status !== 'deleting') return rejection('ENTITY_NOT_FOUND')
     let removedCount = 0
     for (const space of SPACES) {
-      for (const key of entity.keys(space, '').slice(0, countMax - removedCount)) {
-        entity.remove(step, space, key)
+      for (const key of tenant.keys(space, '').slice(0, countMax - removedCount)) {
+        tenant.remove(step, space, key)
         removedCount += 1
       }
     }
-    removedCount += entity.events.splice(0, countMax - removedCount).length
-    removedCount += entity.results.remove(countMax - removedCount)
+    removedCount += tenant.events.splice(0, countMax - removedCount).length
+    removedCount += tenant.results.remove(countMax - removedCount)
     if (removedCount === countMax) return { ok: true, revision: step.index, removedCount, done: false }
     step.situations.push('entity purged')
-    this.entities.delete(entity.entityId)
-    this.keys.forget(entity.entityId)
+    this.tenants.delete(tenant.tenantId)
+    this.keys.forget(tenant.tenantId)
     return { ok: true, revision: step.index, removedCount, done: true }
   }
 }
 
-function setSlots(entity: ModelEntity, memberId: string, count: number): void {
-  if (count > 0) entity.slots.set(memberId, count)
-  else entity.slots.delete(memberId)
+function setSlots(tenant: ModelTenant, memberId: string, count: number): void {
+  if (count > 0) tenant.slots.set(memberId, count)
+  else tenant.slots.delete(memberId)
 }

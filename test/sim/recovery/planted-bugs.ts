@@ -56,9 +56,9 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     scenario: { bottleneck: 'disks and threads' },
     activate: () =>
       replaceMethod(WorkLines.prototype, 'enter', (enter) => {
-        return function retry(this: WorkLines, entityId, kind, units, ...rest) {
-          const place = enter.call(this, entityId, kind, units, ...rest)
-          return place instanceof Promise ? place.catch(() => enter.call(this, entityId, 'other', units)) : place
+        return function retry(this: WorkLines, tenantId, kind, units, ...rest) {
+          const place = enter.call(this, tenantId, kind, units, ...rest)
+          return place instanceof Promise ? place.catch(() => enter.call(this, tenantId, 'other', units)) : place
         }
       }),
   },
@@ -69,12 +69,12 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
       replaceMethod(WorkLines.prototype, 'enter', (enter) => {
         const clients = new Set<Client | undefined>()
         let isClosed = false
-        return function oneAtATime(this: WorkLines, entityId, kind, units, ...rest) {
+        return function oneAtATime(this: WorkLines, tenantId, kind, units, ...rest) {
           isClosed ||= clients
             .add(rest[0])
             .values()
             .some((client) => client?.isGone === true)
-          return enter.call(this, entityId, kind, isClosed ? WINDOW_UNITS : units, ...rest)
+          return enter.call(this, tenantId, kind, isClosed ? WINDOW_UNITS : units, ...rest)
         }
       }),
   },

@@ -211,7 +211,7 @@ class Recovery {
     await cluster.formed()
     const node = cluster.pick(role)
     const services = must(node.services ?? undefined, 'it runs')
-    void services.entities.create('tenant').then(async (token) => {
+    void services.tenants.create('tenant').then(async (token) => {
       await services.limits.set(token, UNLIMITED)
       await chooseCache(services, token)
       this.token = token

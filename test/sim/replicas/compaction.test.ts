@@ -64,13 +64,13 @@ test('a leader that pauses while it is compacted stays the leader', async () => 
 
 test('it waits for a restore, whose hidden copy can hold the data of a deleted tenant', async () => {
   const [leader, follower] = await withSecret()
-  const { entities, proposer } = servicesOf(leader)
-  const { entityId } = await cluster.finish(entities.beginRestore('shop', ROOT_REQUESTER))
-  const hasCopy = () => cluster.nodes.map(({ state }) => state?.reader.entity(entityId) !== undefined)
+  const { tenants, proposer } = servicesOf(leader)
+  const { tenantId } = await cluster.finish(tenants.beginRestore('shop', ROOT_REQUESTER))
+  const hasCopy = () => cluster.nodes.map(({ state }) => state?.reader.tenant(tenantId) !== undefined)
   let failure: Promise<unknown> | undefined
   const failRestore = ({ text }: CompactionProgress) => {
     if (text.includes('restore'))
-      failure ??= proposer.apply({ type: 'restore.end', timeMs: 0, entityId, ending: { type: 'discard' } })
+      failure ??= proposer.apply({ type: 'restore.end', timeMs: 0, tenantId, ending: { type: 'discard' } })
   }
   expect(await cluster.finish(compact(follower, failRestore))).toBe('done')
   expect(hasCopy()).toEqual([false, false, false])

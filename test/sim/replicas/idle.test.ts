@@ -2,7 +2,7 @@
 import { must } from '../../../src/base/assert.ts'
 import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { SentinelRoles } from '../../../src/redis/nodes/sentinel-roles.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../src/state/commands/commands.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import { ScenarioCluster, replicaOf } from './scenario-cluster.ts'
 
@@ -31,7 +31,7 @@ beforeEach(async () => {
 })
 
 test('three idle nodes have a bounded number of timers and messages, also after the cache was read', async () => {
-  for (const { services } of nodes) services?.cacheGroup.isCurrent(ROOT_ENTITY_ID, [])
+  for (const { services } of nodes) services?.cacheGroup.isCurrent(ROOT_TENANT_ID, [])
   await cluster.clock.run(SETTLE_MS)
   const counts = () => [cluster.clock.eventCount, cluster.network.counters.sent] as const
   const [eventsBefore, sentBefore] = counts()
@@ -85,7 +85,7 @@ test('a leader that fails announces that it no longer leads', async () => {
     'leadership',
   )
   leader.failDisk()
-  leader.services?.entities.create('tenant').catch(() => {})
+  leader.services?.tenants.create('tenant').catch(() => {})
   await cluster.until('it has failed', () => !leader.isRunning)
   expect(isWoken).toBe(true)
 })

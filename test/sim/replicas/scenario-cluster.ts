@@ -4,7 +4,7 @@ import type { ReplicaStatus } from '../../../src/contract/replica-status.ts'
 import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
 import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../src/state/commands/commands.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
 import { PlainCluster } from '../plain-cluster.ts'
 import type { SimNode } from '../world/sim-node.ts'
@@ -79,7 +79,7 @@ export class ScenarioCluster extends PlainCluster {
   }
 
   target(key: string) {
-    return { space: 'value', entityId: ROOT_ENTITY_ID, key: Buffer.from(key), timeMs: this.#timeMs++ } as const
+    return { space: 'value', tenantId: ROOT_TENANT_ID, key: Buffer.from(key), timeMs: this.#timeMs++ } as const
   }
 
   setCommand(key: string, value: string): Command {
@@ -100,6 +100,6 @@ export class ScenarioCluster extends PlainCluster {
   /** Reads a value (linearizable). */
   async get(node: SimNode, key: string): Promise<string | undefined> {
     await this.finish(replicaOf(node).readBarrier())
-    return node.state?.inner.reader.get('value', ROOT_ENTITY_ID, Buffer.from(key), 0)?.value.toString()
+    return node.state?.inner.reader.get('value', ROOT_TENANT_ID, Buffer.from(key), 0)?.value.toString()
   }
 }

@@ -23,12 +23,12 @@ function notSimulated(): never {
 
 /** Lines count work in requests of a real node. They learn that requests are heavier here, as they do from large replies. */
 function weighRequests(lines: WorkLines, weight: number): void {
-  replaceMethod(lines, 'enter', (enter) => (entityId, kind, units, ...rest) => {
+  replaceMethod(lines, 'enter', (enter) => (tenantId, kind, units, ...rest) => {
     const weighed = (place: PlaceInLine): PlaceInLine => ({
       ...place,
       end: (moreUnits = 0) => place.end(moreUnits + (weight - 1) * units),
     })
-    const place = enter.call(lines, entityId, kind, units, ...rest)
+    const place = enter.call(lines, tenantId, kind, units, ...rest)
     return place instanceof Promise ? place.then(weighed) : weighed(place)
   })
 }

@@ -68,8 +68,8 @@ export class SimKeys {
   }
 
   #create(node: SimNode): void {
-    this.#run(node, async ({ entities }) => {
-      const token = await entities.create('tenant')
+    this.#run(node, async ({ tenants }) => {
+      const token = await tenants.create('tenant')
       if (this.#keys.length < KEYS_MAX) this.#keys.push(this.#named(token, []))
     })
   }
@@ -86,9 +86,9 @@ export class SimKeys {
     if (key === undefined) return
     if (key.aliases !== null) this.#keys = this.#keys.filter((one) => one !== key)
     const byOwner = key.aliases === null && this.#random.chance(0.5)
-    this.#run(node, async ({ aliases, entities, authenticator }) => {
+    this.#run(node, async ({ aliases, tenants, authenticator }) => {
       if (byOwner) await aliases.delete(await authenticator.authenticate(owner.token), key.token)
-      else await entities.delete(key.token)
+      else await tenants.delete(key.token)
       this.#revokeAcknowledged([key, ...(key.aliases ?? [])])
     })
   }

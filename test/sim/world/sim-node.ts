@@ -121,8 +121,8 @@ export class SimNode {
   crashesInRareSituations = false
   /** Called when the node quarantines itself because its data is damaged or outdated. If this is null, a quarantine is a bug. */
   onQuarantined: (() => void) | null = null
-  /** Called when the node leads, and continues with an empty cache, or without the entries of an entity's mixed write. */
-  onCacheLost: ((entityId: number | 'all') => void) | null = null
+  /** Called when the node leads, and continues with an empty cache, or without the entries of a tenant's mixed write. */
+  onCacheLost: ((tenantId: number | 'all') => void) | null = null
   /** How far the wall clock of the next process is ahead. Null: random. */
   clockSkewMs: number | null = null
   /** How fast the clocks of the next process run. */

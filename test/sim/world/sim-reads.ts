@@ -1,14 +1,14 @@
 // The reads of simulated clients: single keys, and several kinds of prefix reads. Records each response as text, with its index and time,
 // so that it can later be compared with the model.
 import type { LogIndex } from '../../../src/raft/types.ts'
-import type { EntityId, Space } from '../../../src/state/commands/commands.ts'
+import type { Space, TenantId } from '../../../src/state/commands/commands.ts'
 import type { StateReader, StoredRecord } from '../../../src/state/state-reader.ts'
 import type { CommittedHistory, FoundRecord } from '../checks/committed-history.ts'
 import { textOf } from '../model/model-operations.ts'
 
 interface OnKeys {
   readonly space: Space
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   /** The key for `get`, or the prefix for all other reads. */
   readonly key: string
 }
@@ -41,30 +41,30 @@ export async function observe(
   const { reader, applyingThrough } = state
   const nowMs = Math.max(wallMs, reader.timeMs)
   const asOf = reader.appliedIndex
-  const isActive = reader.entity(request.entityId)?.status === 'active'
+  const isActive = reader.tenant(request.tenantId)?.status === 'active'
   const text = isActive ? await answerOf(reader, request, nowMs) : DENIED
   // A count scans the store, which can begin later.
   return { asOf, through: request.type === 'count' ? state.applyingThrough : applyingThrough, nowMs, text }
 }
 
 async function answerOf(reader: StateReader, request: ReadRequest, nowMs: number): Promise<string> {
-  const { space, entityId } = request
+  const { space, tenantId } = request
   const key = Buffer.from(request.key, 'latin1')
   switch (request.type) {
     case 'get': {
-      const record = reader.get(space, entityId, key, nowMs)
+      const record = reader.get(space, tenantId, key, nowMs)
       return record === undefined ? '' : lineOf(request.key, record)
     }
     case 'count':
-      return String(await reader.count(space, entityId, key, nowMs))
+      return String(await reader.count(space, tenantId, key, nowMs))
     case 'keys': {
       const { offset, limit } = request
-      const keys = await reader.listKeys({ space, entityId, prefix: key, offset, limit }, nowMs)
+      const keys = await reader.listKeys({ space, tenantId, prefix: key, offset, limit }, nowMs)
       return keys.map(textOf).join(' ')
     }
     case 'entries': {
       const { reverse, limit, after } = request
-      const page = { space, entityId, prefix: key, reverse, limit, sizeBytesMax: Number.POSITIVE_INFINITY }
+      const page = { space, tenantId, prefix: key, reverse, limit, sizeBytesMax: Number.POSITIVE_INFINITY }
       const behind = after === null ? {} : { after: Buffer.from(after, 'latin1') }
       const { records, hasMore } = await reader.list({ ...page, ...behind }, nowMs)
       const lines = records.map((record) => lineOf(textOf(record.key), record))
@@ -80,9 +80,9 @@ export function expectedText(
   { asOf, nowMs }: Observation,
   index = asOf,
 ): string {
-  const { space, entityId, key } = request
-  if (!history.isActive(entityId, asOf)) return DENIED
-  const found = history.recordsAt(space, entityId, key, index, nowMs)
+  const { space, tenantId, key } = request
+  if (!history.isActive(tenantId, asOf)) return DENIED
+  const found = history.recordsAt(space, tenantId, key, index, nowMs)
   switch (request.type) {
     case 'get':
       return found

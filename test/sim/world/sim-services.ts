@@ -1,4 +1,4 @@
-// Runs the production services on a simulated node: the cache, subscribers, watchers, the executor, and the removal of deleted entities.
+// Runs the production services on a simulated node: the cache, subscribers, watchers, the executor, and the removal of deleted tenants.
 import { delay } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import type { Log } from '../../../src/base/log.ts'

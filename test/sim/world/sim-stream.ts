@@ -88,7 +88,7 @@ export class SimStream {
     this.caller = what.caller
     this.interest = what.interest
     this.#topic = what.topic
-    this.name = `${what.interest.type} ${what.topic} of ${what.caller.entityId} (${what.caller.kind})`
+    this.name = `${what.interest.type} ${what.topic} of ${what.caller.tenantId} (${what.caller.kind})`
   }
 
   /** The member to which it is connected, or null. */
@@ -140,7 +140,7 @@ export class SimStream {
       if (!ANSWERS.has(code)) this.#world.trace.violate(`${this.name} was refused: ${messageOf(error)}`)
       this.#world.trace.reach(`stream ${code}`)
       this.refusal = code
-      // A real caller would be authenticated again, and find the restored entity.
+      // A real caller would be authenticated again, and find the restored tenant.
       this.isRevoked = code === 'AUTHENTICATION_FAILED' || code === 'ENTITY_RESTORED'
       this.#isNew ||= code === 'WATCH_TOO_OLD'
     } finally {
@@ -150,7 +150,7 @@ export class SimStream {
 
   async #attach(node: SimNode, replica: Replica, services: Services): Promise<void> {
     const { reader } = node.state ?? {}
-    const { presentedKeyUuid, kind, entityId } = this.caller
+    const { presentedKeyUuid, kind, tenantId } = this.caller
     // Like authentication, use a read barrier if the key is unknown, because the node may be behind.
     if (kind !== 'root' && reader?.key(presentedKeyUuid) === undefined) await replica.readBarrier()
     if (kind !== 'root' && reader?.key(presentedKeyUuid) === undefined) {
@@ -163,7 +163,7 @@ export class SimStream {
       const admission = await services.events.admit(this.caller, { topics: [this.#topic], since })
       if (this.#session !== null || node.replica !== replica) return
       this.#session = session
-      const lastEventId = reader?.eventWindow(entityId).lastEventId ?? 0
+      const lastEventId = reader?.eventWindow(tenantId).lastEventId ?? 0
       this.#begin(since ?? lastEventId)
       const subscriber = admission.attach(sink)
       session.close = () => subscriber?.close(LEFT)
@@ -220,10 +220,10 @@ export class SimStream {
     }
     const gap = JSON.parse(text) as { missed_after: number; missed_through: number }
     const { services, state } = session.node
-    const { entityId } = this.caller
+    const { tenantId } = this.caller
     // A clock that jumps ahead lets stored events expire.
-    const expiredThrough = state?.reader.lastEventThrough(entityId, (services?.clock.nowMs() ?? 0) - RETAIN_MS) ?? 0
-    const trimmedThrough = Math.max(expiredThrough, state?.reader.eventWindow(entityId).trimmedThrough ?? 0)
+    const expiredThrough = state?.reader.lastEventThrough(tenantId, (services?.clock.nowMs() ?? 0) - RETAIN_MS) ?? 0
+    const trimmedThrough = Math.max(expiredThrough, state?.reader.eventWindow(tenantId).trimmedThrough ?? 0)
     this.received.push({ type: 'gap', after: gap.missed_after, through: gap.missed_through, trimmedThrough })
     this.#world.trace.reach('events gap')
   }

@@ -1,8 +1,8 @@
 // All subscribers and watchers of a run. Checks what they received, and the subscriber slots.
 import { findStreamAnomaly } from '../../../src/check/stream-order.ts'
-import type { EntityId } from '../../../src/state/commands/commands.ts'
+import type { TenantId } from '../../../src/state/commands/commands.ts'
 import type { CommittedHistory } from '../checks/committed-history.ts'
-import { byText } from '../model/model-entity.ts'
+import { byText } from '../model/model-tenant.ts'
 import type { SimClock } from './sim-clock.ts'
 import type { SimNode } from './sim-node.ts'
 import type { SimRandom } from './sim-random.ts'
@@ -54,7 +54,7 @@ export class SimStreams {
     for (const stream of this.streams) stream.settle()
   }
 
-  /** Checks that streams have caught up, slots are counted correctly, and deleted entities are gone. Returns the first problem, or null. */
+  /** Checks that streams have caught up, slots are counted correctly, and deleted tenants are gone. Returns the first problem, or null. */
   unrest(history: CommittedHistory): string | null {
     for (const stream of this.streams) {
       const isGone = !isKnown(stream, history)
@@ -66,20 +66,20 @@ export class SimStreams {
       const missing = expectedOf(stream.interest, history, stream.position).at(-1)
       if (missing !== undefined) return `${stream.name} did not receive ${missing.json}`
     }
-    for (const { entityId, profile, slots } of history.model.entities.values()) {
-      if (profile.status === 'deleting') return `deleted entity ${entityId} still exists`
+    for (const { tenantId, profile, slots } of history.model.tenants.values()) {
+      if (profile.status === 'deleting') return `deleted entity ${tenantId} still exists`
       const counted = [...slots].map(([memberId, count]) => `${memberId} ${count}`).sort(byText)
-      const held = this.#held(entityId)
-      if (counted.join() !== held.join()) return `the slots of ${entityId} are ${counted.join()} and not ${held.join()}`
+      const held = this.#held(tenantId)
+      if (counted.join() !== held.join()) return `the slots of ${tenantId} are ${counted.join()} and not ${held.join()}`
     }
     return null
   }
 
-  /** Returns the slots that the subscribers of an entity actually use, by member. */
-  #held(entityId: EntityId): string[] {
+  /** Returns the slots that the subscribers of a tenant actually use, by member. */
+  #held(tenantId: TenantId): string[] {
     const held = new Map<string, number>()
     for (const { interest, memberId } of this.streams) {
-      if (interest.type !== 'events' || interest.entityId !== entityId || memberId === null) continue
+      if (interest.type !== 'events' || interest.tenantId !== tenantId || memberId === null) continue
       held.set(memberId, (held.get(memberId) ?? 0) + 1)
     }
     return [...held].map(([memberId, count]) => `${memberId} ${count}`).sort(byText)
@@ -106,25 +106,25 @@ export class SimStreams {
 
   #make(type: Interest['type']): SimStream {
     const caller = this.#workload.caller()
-    const { entityId, scope } = caller
+    const { tenantId, scope } = caller
     if (type === 'events') {
       const [topic, topics] = this.#random.pick(SUBJECTS)
       return new SimStream(this.#world, this.#random.fork(), {
         caller,
         topic,
-        interest: { type, entityId, scope, topics },
+        interest: { type, tenantId, scope, topics },
       })
     }
     const topic = this.#random.pick(['', '', 'p/', 'a'])
     return new SimStream(this.#world, this.#random.fork(), {
       caller,
       topic,
-      interest: { type, entityId, space: 'value', prefix: topic },
+      interest: { type, tenantId, space: 'value', prefix: topic },
     })
   }
 }
 
 function isKnown({ caller }: SimStream, { model }: CommittedHistory): boolean {
   if (caller.kind === 'root') return true
-  return model.keys.get(caller.presentedKeyUuid) !== undefined && model.entities.get(caller.entityId)?.isActive === true
+  return model.keys.get(caller.presentedKeyUuid) !== undefined && model.tenants.get(caller.tenantId)?.isActive === true
 }

@@ -4,6 +4,6 @@ import { bitsOfDatabases } from '../../../src/state/database-keys.ts'
 
 export async function chooseCache(services: Services, key: string, databases: readonly number[] = [1]): Promise<void> {
   const { authenticator, clock, proposer } = services
-  const { entityId } = authenticator.resolve(key).entity
-  await proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits: bitsOfDatabases(databases) })
+  const { tenantId } = authenticator.resolve(key).tenant
+  await proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), tenantId, cacheBits: bitsOfDatabases(databases) })
 }

@@ -1,7 +1,7 @@
 // Metrics sources for a node without replication. They pretend that it leads two peers, one of which is 4 entries behind.
 import { systemClock } from '../../../src/base/clock.ts'
 import type { MetricsSources } from '../../../src/metrics/metrics.ts'
-import { entitySamples, replicaReadings, tenantReadings } from '../../../src/node/node-metrics.ts'
+import { replicaReadings, tenantReadings, tenantSamples } from '../../../src/node/node-metrics.ts'
 import type { PeerStatus, RaftStatus } from '../../../src/raft/types.ts'
 import type { HttpNode } from './http-node.ts'
 
@@ -56,6 +56,6 @@ export function metricsSourcesOf({ replicator, services, state }: HttpNode): Met
       ...replicaReadings({ clock: systemClock, replica }),
       ...(await tenantReadings({ services, state })),
     }),
-    entities: () => entitySamples(services, state.reader),
+    entities: () => tenantSamples(services, state.reader),
   }
 }

@@ -4,8 +4,8 @@ import { systemRandom } from '../../../src/base/random.ts'
 import { RateExcess } from '../../../src/check/rate-excess.ts'
 import type { RateClass, TokenDemand, TokenGrant } from '../../../src/peers/service-messages.ts'
 import { Waits } from '../../../src/peers/waits.ts'
-import type { EntityId } from '../../../src/state/commands/commands.ts'
-import type { EntityRecord } from '../../../src/state/state-reader.ts'
+import type { TenantId } from '../../../src/state/commands/commands.ts'
+import type { TenantRecord } from '../../../src/state/state-reader.ts'
 import type { PeerMessage } from '../../../src/replication/peer-messages.ts'
 import { PeerRequests } from '../../../src/replication/peer-requests.ts'
 import type { PeerChannel } from '../../../src/peers/replicator.ts'
@@ -19,7 +19,7 @@ export const LATENCY_MS_MAX = 10
 const CHANCES = 1_000_000
 /** Enough for a response to reach the request that waits for it. */
 const PROMISE_TURNS = 6
-const ENTITY: EntityId = 7
+const TENANT: TenantId = 7
 
 export interface Network {
   /** Probability that a message is lost. */
@@ -78,7 +78,7 @@ export class RateCluster {
     this.#requests.set(nodeId, requests)
     const limiter = new RateLimiter({
       clock: this.clock,
-      reader: { entity: () => this.#entity(nodeId), key: () => undefined },
+      reader: { tenant: () => this.#tenant(nodeId), key: () => undefined },
       channel: this.#channel(nodeId, startNumber, requests),
       observer: { onLimited: () => {}, onTokenRequest: () => {} },
     })
@@ -93,9 +93,9 @@ export class RateCluster {
   }
 
   /** Sends a request that counts as `count` requests. */
-  request(nodeId: string, count = 1, rateClass: RateClass = 'data', entityId = ENTITY): void {
+  request(nodeId: string, count = 1, rateClass: RateClass = 'data', tenantId = TENANT): void {
     const sentMs = this.clock.monotonicMs()
-    const verdict = must(this.limiters.get(nodeId), nodeId).admit({ entityId, rateClass, keyUuid: null }, count)
+    const verdict = must(this.limiters.get(nodeId), nodeId).admit({ tenantId, rateClass, keyUuid: null }, count)
     if (!(verdict instanceof Promise)) return this.#count(nodeId, verdict, count, sentMs)
     this.waited += 1
     void verdict.then((later) => this.#count(nodeId, later, count, sentMs))
@@ -103,7 +103,7 @@ export class RateCluster {
 
   /** Asks the leader for tokens, as a node of any release can. */
   async ask(nodeId: string, demand: Pick<TokenDemand, 'extra' | 'waiting' | 'whole'>): Promise<TokenGrant | undefined> {
-    const demands = [{ entityId: ENTITY, rateClass: 'data', keyUuid: null, ...demand } as const]
+    const demands = [{ tenantId: TENANT, rateClass: 'data', keyUuid: null, ...demand } as const]
     const response = this.#requests.get(nodeId)?.ask(must(this.leader, 'leader'), { type: 'tokens', demands }, 100)
     await this.pass(100)
     return (await response)?.grants[0]
@@ -136,10 +136,10 @@ export class RateCluster {
     this.allowedOn.set(nodeId, (this.allowedOn.get(nodeId) ?? 0) + count)
   }
 
-  #entity(nodeId: string): EntityRecord {
+  #tenant(nodeId: string): TenantRecord {
     const limit = this.formerLimits.get(nodeId) ?? this.limit
     return {
-      entityId: ENTITY,
+      tenantId: TENANT,
       name: 'tenant',
       keyUuid: 'key',
       scopeUuid: 'scope',

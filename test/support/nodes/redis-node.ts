@@ -25,7 +25,7 @@ export class RedisNode {
     return new RedisNode(http, server, http.redis, await server.start())
   }
 
-  /** Connects a client. Without `key`, it belongs to a new entity. With null, it does not log in. */
+  /** Connects a client. Without `key`, it belongs to a new tenant. With null, it does not log in. */
   async connect(key?: string | null): Promise<RedisClient> {
     const client = await RedisClient.open(this.port, key === null ? undefined : (key ?? (await this.http.createKey())))
     this.#clients.push(client)

@@ -13,7 +13,7 @@ import { REPLICA_DEFAULTS } from './replica-defaults.ts'
 import type { ReplicaOptions } from '../../../src/replication/replica-options.ts'
 import { SegmentedLog } from '../../../src/replication/log/segmented-log.ts'
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../src/state/commands/commands.ts'
 import { STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
 import type { StateMachine } from '../../../src/state/state-machine.ts'
 import { ownMarker } from '../../../src/storage/marker-file.ts'
@@ -185,7 +185,7 @@ export class ReplicaCluster {
   set(nodeId: string, key: string, value: string): Promise<unknown> {
     const target = {
       space: 'value',
-      entityId: ROOT_ENTITY_ID,
+      tenantId: ROOT_TENANT_ID,
       key: Buffer.from(key),
       timeMs: this.#nextTimeMs++,
     } as const
@@ -198,7 +198,7 @@ export class ReplicaCluster {
   async get(nodeId: string, key: string): Promise<string | undefined> {
     const { replica, state } = must(this.#running.get(nodeId), `${nodeId} runs`)
     await replica.readBarrier()
-    return state.reader.get('value', ROOT_ENTITY_ID, Buffer.from(key), 0)?.value.toString()
+    return state.reader.get('value', ROOT_TENANT_ID, Buffer.from(key), 0)?.value.toString()
   }
 
   #rootOf(nodeId: string): string {

@@ -29,8 +29,8 @@ test('recent changes take up about their own size, also among those that are dro
   const window = new ChangeWindow(0)
   window.watch(1)
   for (const revision of NUMBERS) {
-    for (const entityId of [1, 2, 3])
-      window.add({ entityId, space: 'value', key: pooled(revision), revision, value: null, expiresAtMs: 0 })
+    for (const tenantId of [1, 2, 3])
+      window.add({ tenantId, space: 'value', key: pooled(revision), revision, value: null, expiresAtMs: 0 })
   }
   expectCompact(NUMBERS.flatMap((_, at) => window.revisions(1)?.at(at)?.changes[0]?.key ?? []))
 })

@@ -16,8 +16,8 @@ const valueOf = async ({ cache }: Services, key: string): Promise<string | undef
   cache.get(ROOT_CALLER, { key: Buffer.from(key) }, 'linearizable').then((record) => record?.value.toString())
 
 /** Stores an entry in the replicated state. Call this before the cache starts. */
-const store = ({ replicator }: ServiceNode, key: Buffer | string, value: string, entityId = 0): Promise<unknown> => {
-  const entry = { space: 'cache', entityId, key: Buffer.from(key), value: Buffer.from(value), ttlMs: 0 } as const
+const store = ({ replicator }: ServiceNode, key: Buffer | string, value: string, tenantId = 0): Promise<unknown> => {
+  const entry = { space: 'cache', tenantId, key: Buffer.from(key), value: Buffer.from(value), ttlMs: 0 } as const
   return replicator.propose(encodeCommand({ type: 'kv.set', timeMs: 1, ...entry }))
 }
 
@@ -63,12 +63,12 @@ test('the move keeps all entries, and no deleted one comes back', async () => {
 test('the entries of other databases move as well', async () => {
   const node = await serviceNode({ startsCache: false })
   const { services, state } = node
-  await during(node, services.entities.create('shop'))
+  await during(node, services.tenants.create('shop'))
   const key = storedKeyOf({ space: 'cache', number: 3 }, Buffer.of(0xff))
-  for (const entityId of [0, 1]) await store(node, key, 'old', entityId)
+  for (const tenantId of [0, 1]) await store(node, key, 'old', tenantId)
   await startMove(node)
   await allMoved(node)
-  expect([0, 1].map((entityId) => String(state.reader.get('cache', entityId, key, 0)?.value))).toEqual(['old', 'old'])
+  expect([0, 1].map((tenantId) => String(state.reader.get('cache', tenantId, key, 0)?.value))).toEqual(['old', 'old'])
   expect(state.loaded.tables.usage.committed(1).memoryBytes).toBe(0)
 })
 

@@ -1,4 +1,4 @@
-// A command line with its request and output, and the entity that the examples are about.
+// A command line with its request and output, and the tenant that the examples are about.
 import type { ScriptedAnswer } from '../client/scripted-server.ts'
 
 export interface CommandExample {
@@ -30,7 +30,7 @@ export const LIMITS = {
   },
 }
 const { rate_per_second_data_limit: _data, rate_per_second_event_limit: _event, ...STORAGE_LIMITS } = LIMITS.max_limits
-export const ENTITY = {
+export const TENANT_INSIGHT = {
   root_api_key: TENANT,
   name: 'app',
   aliases: ['insi_alias1', 'insi_alias2'],
@@ -43,7 +43,7 @@ export const ENTITY = {
 export const PING = { entity: 'app', leader: '127.0.0.1:7000', 'node-badge-id': 'badge', status: 'ok', uptime: '39s' }
 export const PING_TEXT =
   'Ping Response:\n  entity: app\n  leader: 127.0.0.1:7000\n  node-badge-id: badge\n  status: ok\n  uptime: 39s\n'
-export const ENTITY_TEXT = [
+export const TENANT_TEXT = [
   'Entity Details:',
   '  Name:            app',
   `  Root API Key:    ${TENANT}`,

@@ -81,7 +81,7 @@ test('audit accepts --tenant and --entity', async () => {
 test('every command that needs a client has an example here', () => {
   const tried = EXAMPLES.map(({ words }) => words.filter((word) => word !== '--root').join(' '))
   const manyKeys = ['ttl', 'expire', 'persist', 'iterate entries', 'count', 'delete-range', 'watch', 'export', 'import']
-  // Tested against a node in test/http: cli-many-keys, cli-export, client-cli, locks and entity-restore. See also test/redis/over-http.test.ts.
+  // Tested against a node in test/http: cli-many-keys, cli-export, client-cli, locks and tenant-restore. See also test/redis/over-http.test.ts.
   const ofNode = [
     ...manyKeys,
     ...manyKeys.map((name) => `cache ${name}`),

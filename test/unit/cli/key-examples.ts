@@ -1,11 +1,21 @@
 // The commands for keys, aliases, limits and insight.
 import { json } from '../client/scripted-server.ts'
-import { TENANT, ROOT_KEY, LIMITS, ENTITY, PING, PING_TEXT, ENTITY_TEXT, LIMITS_TEXT, OK } from './command-example.ts'
+import {
+  LIMITS,
+  LIMITS_TEXT,
+  OK,
+  PING,
+  PING_TEXT,
+  ROOT_KEY,
+  TENANT,
+  TENANT_INSIGHT,
+  TENANT_TEXT,
+} from './command-example.ts'
 import type { CommandExample } from './command-example.ts'
 import { TIME } from './run.ts'
 
 const WITH_ACCOUNTS = {
-  ...ENTITY,
+  ...TENANT_INSIGHT,
   service_accounts: [{ namespace: 'shop', name: 'api', permissions: ['read', 'write'] }],
 }
 const LISTED_KEYS = [
@@ -235,24 +245,24 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
   },
   {
     words: ['--root', 'admin', 'insight', 'entity', TENANT],
-    answer: json({ entity: ENTITY }),
+    answer: json({ entity: TENANT_INSIGHT }),
     sent: ['admin/insight/entity', { root_api_key: TENANT }],
-    stdout: ENTITY_TEXT,
-    json: { entity: ENTITY },
+    stdout: TENANT_TEXT,
+    json: { entity: TENANT_INSIGHT },
   },
   {
     words: ['--root', 'tenant', 'show', TENANT],
     answer: json({ entity: WITH_ACCOUNTS }),
     sent: ['admin/insight/entity', { root_api_key: TENANT }],
-    stdout: ENTITY_TEXT.replace('alias2\n', 'alias2\n  ServiceAccounts:\n    - shop/api (read, write)\n'),
+    stdout: TENANT_TEXT.replace('alias2\n', 'alias2\n  ServiceAccounts:\n    - shop/api (read, write)\n'),
     json: { entity: WITH_ACCOUNTS },
   },
   {
     words: ['--root', 'admin', 'insight', 'entities'],
-    answer: json({ entities: [ENTITY, { ...ENTITY, aliases: [] }], next_offset: null }),
+    answer: json({ entities: [TENANT_INSIGHT, { ...TENANT_INSIGHT, aliases: [] }], next_offset: null }),
     sent: ['admin/insight/entities', { offset: '0', limit: '10000' }],
-    stdout: `${ENTITY_TEXT}--------------------\n${ENTITY_TEXT.replace(/ {2}Aliases:\n.*\n.*\n/, '  Aliases:         None\n')}`,
-    json: { entities: [ENTITY, { ...ENTITY, aliases: [] }], next_offset: null },
+    stdout: `${TENANT_TEXT}--------------------\n${TENANT_TEXT.replace(/ {2}Aliases:\n.*\n.*\n/, '  Aliases:         None\n')}`,
+    json: { entities: [TENANT_INSIGHT, { ...TENANT_INSIGHT, aliases: [] }], next_offset: null },
   },
   {
     words: ['--root', 'admin', 'insight', 'entities', '3', '7'],
@@ -263,10 +273,10 @@ export const KEY_EXAMPLES: readonly CommandExample[] = [
   },
   {
     words: ['--root', 'admin', 'insight', 'entity-by-alias', 'insi_alias1'],
-    answer: json({ entity: ENTITY }),
+    answer: json({ entity: TENANT_INSIGHT }),
     sent: ['admin/insight/entity_by_alias', { alias: 'insi_alias1' }],
-    stdout: ENTITY_TEXT,
-    json: { entity: ENTITY },
+    stdout: TENANT_TEXT,
+    json: { entity: TENANT_INSIGHT },
   },
   { words: ['root-key'], stdout: `${ROOT_KEY}\n`, json: { root_key: ROOT_KEY } },
 ]

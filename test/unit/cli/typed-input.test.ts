@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { rootKeyOf } from '../../../src/contract/root-key.ts'
 import { ScriptedServer, json } from '../client/scripted-server.ts'
-import { ENTITY } from './command-example.ts'
+import { TENANT_INSIGHT } from './command-example.ts'
 import { run } from './run.ts'
 import type { Ran } from './run.ts'
 
@@ -84,8 +84,8 @@ test('the limit of events is for a day', async () => {
   expect((await insic(['api', 'limits'])).stdout).toContain('  Events per Day:    2\n')
 })
 
-test('people see the name of an entity, and only the ID of its key', async () => {
-  server.script = () => json({ entity: { ...ENTITY, root_api_key: `insi_${'a'.repeat(60)}` } })
+test('people see the name of a tenant, and only the ID of its key', async () => {
+  server.script = () => json({ entity: { ...TENANT_INSIGHT, root_api_key: `insi_${'a'.repeat(60)}` } })
   const words = ['--root', 'admin', 'insight', 'entity', 'insi_a']
   const { stdout } = await insic(words, { INSI_INSTANCE_SECRET: 'secret' }, { isTerminal: true })
   expect(stdout).toContain(`  Name:            app\n  Key ID:          insi_${'a'.repeat(24)}\n`)

@@ -51,7 +51,7 @@ test('every route of the API that needs a key has a method that is tested here',
   elsewhere.push('/', '/pipeline', '/multi-exec')
   // Tested in test/redis/keys/live.long.test.ts.
   elsewhere.push(`${API}/redis/live`)
-  // Tested in test/http/entity-restore.long.test.ts.
+  // Tested in test/http/tenant-restore.long.test.ts.
   elsewhere.push(`${API}/admin/entity/restore`)
   // Tested in test/cluster/keys/operators.test.ts.
   elsewhere.push(

@@ -4,12 +4,12 @@ import type { ClientCall } from './client-call.ts'
 import { json } from './scripted-server.ts'
 import {
   AUDIT_RECORD,
-  ENTITY,
   LIMITS,
   PARSED_LIMITS,
+  TENANT,
   UNLIMITED,
   WIRE_AUDIT_RECORD,
-  WIRE_ENTITY,
+  WIRE_TENANT,
 } from './wire-samples.ts'
 
 const LISTED = {
@@ -163,23 +163,23 @@ export const KEY_CALLS: readonly ClientCall[] = [
   {
     name: 'insight of a key, which is not put into a URL',
     call: (client) => client.insight.entity('insi_tenant'),
-    answer: json({ entity: WIRE_ENTITY }),
+    answer: json({ entity: WIRE_TENANT }),
     sent: { method: 'POST', path: `${API}/admin/insight/entity`, body: { root_api_key: 'insi_tenant' } },
-    result: ENTITY,
+    result: TENANT,
   },
   {
     name: 'insight of all',
     call: (client) => client.insight.entities({ offset: 1, limit: 5 }),
-    answer: json({ entities: [WIRE_ENTITY], next_offset: 6 }),
+    answer: json({ entities: [WIRE_TENANT], next_offset: 6 }),
     sent: { method: 'GET', path: `${API}/admin/insight/entities`, query: { offset: '1', limit: '5' } },
-    result: { entities: [ENTITY], nextOffset: 6 },
+    result: { entities: [TENANT], nextOffset: 6 },
   },
   {
     name: 'insight by alias',
     call: (client) => client.insight.entityByAlias('insi_alias'),
-    answer: json({ entity: { ...WIRE_ENTITY, aliases: ['insi_alias'] } }),
+    answer: json({ entity: { ...WIRE_TENANT, aliases: ['insi_alias'] } }),
     sent: { method: 'POST', path: `${API}/admin/insight/entity_by_alias`, body: { alias: 'insi_alias' } },
-    result: { ...ENTITY, aliases: ['insi_alias'] },
+    result: { ...TENANT, aliases: ['insi_alias'] },
   },
   {
     name: 'audit log',

@@ -1,4 +1,4 @@
-// The restore of an entity can take any time while the node reads the backup.
+// The restore of a tenant can take any time while the node reads the backup.
 import { setImmediate as turn } from 'node:timers/promises'
 import { systemClock } from '../../../src/base/clock.ts'
 import { Cluster } from '../../../src/client/cluster.ts'

@@ -23,7 +23,7 @@ export const UNLIMITED = {
   dataRequestsPerSecond: null,
   eventRequestsPerSecond: null,
 }
-export const WIRE_ENTITY = {
+export const WIRE_TENANT = {
   root_api_key: 'insi_tenant',
   name: 'tenant',
   aliases: null,
@@ -33,7 +33,7 @@ export const WIRE_ENTITY = {
   status: 'active',
   usage: LIMITS,
 }
-export const ENTITY = {
+export const TENANT = {
   token: 'insi_tenant',
   name: 'tenant',
   aliases: [],

@@ -3,7 +3,7 @@ import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type { PeerMessage } from '../../../src/replication/peer-messages.ts'
 import { encodePeerMessage } from '../../../src/replication/transport/peer-codec.ts'
 import { KEY_BYTES_MAX } from '../../../src/contract/limits.ts'
-import { StateDriver, createEntity, set } from '../state/state-fixtures.ts'
+import { StateDriver, createTenant, set } from '../state/state-fixtures.ts'
 import { SECRET_LINE, parse, singleNodeFile } from './cluster-file.ts'
 import { configOf } from '../../support/nodes/config-of.ts'
 
@@ -33,11 +33,11 @@ const key = 'k'.repeat(KEY_BYTES_MAX - 1)
 
 test('a snapshot with the largest values fits into messages of the largest chunk size', async () => {
   const state = await StateDriver.open()
-  await state.applyAll(createEntity('u1', { diskBytes: 1e9 }))
+  await state.applyAll(createTenant('u1', { diskBytes: 1e9 }))
   // The parts of a large commit are the largest records.
   const sizesMib = [3.9, 4.5, 2.9, 4.5]
   for (const [at, size] of sizesMib.entries())
-    await state.applyAll(set(key + at, 'v'.repeat(size * MIB), { entityId: 1 }))
+    await state.applyAll(set(key + at, 'v'.repeat(size * MIB), { tenantId: 1 }))
   const snapshot = await state.machine.openSnapshot()
   const chunkSizeBytes = largestAccepted('raft.snapshotChunkSize')
   const meta = { index: snapshot.index, term: snapshot.term, membership: { members: [] } }
@@ -50,7 +50,7 @@ test('a snapshot with the largest values fits into messages of the largest chunk
 
 test('the largest command fits into one message, and so do as many of the smallest commands as messageSizeMax allows', () => {
   const messageSizeBytes = largestAccepted('raft.messageSizeMax')
-  const write = { timeMs: 1, space: 'value', entityId: 1, ttlMs: 0 } as const
+  const write = { timeMs: 1, space: 'value', tenantId: 1, ttlMs: 0 } as const
   const value = Buffer.alloc(valueSizeBytes)
   const largest = encodeCommand({ ...write, type: 'kv.cas', key: Buffer.from(key), oldValue: value, newValue: value })
   const smallest = encodeCommand({ ...write, type: 'kv.delete', key: Buffer.from('k') })

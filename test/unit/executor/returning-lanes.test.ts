@@ -26,7 +26,7 @@ async function batchesOf(commitMs: number, arrivals: string): Promise<string> {
   const executor = new Executor({ clock, random: systemRandom, replicator, services: {} } as unknown as ExecutorDeps)
   for (let ms = 0; ms < 3 * commitMs; ms += 1) {
     const node = arrivals.split(' ').find((one) => Number(one.slice(1)) === ms)?.[0]
-    const request = { entityId: 1, keyUuid: node === 'x' ? 'other' : 'key', sequence: ms, space: 'value', term: 1 }
+    const request = { tenantId: 1, keyUuid: node === 'x' ? 'other' : 'key', sequence: ms, space: 'value', term: 1 }
     if (node !== undefined)
       void executor.run({ ...request, laneId: Uint8Array.from(Buffer.from(node)) } as JobsRequest, node, WORK)
     await nextTurn()

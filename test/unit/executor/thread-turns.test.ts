@@ -17,11 +17,11 @@ async function longestWaitsMs(tenants: readonly Tenant[], durationMs = 60_000): 
   const turns = new ThreadTurns(clock)
   const endMs = clock.monotonicMs() + durationMs
   let [runningCount, peakCount] = [0, 0]
-  const waits = tenants.map(async ({ batchMs, pauseMs }, entityId) => {
+  const waits = tenants.map(async ({ batchMs, pauseMs }, tenantId) => {
     const waitsMs: number[] = []
     for (let count = 0; clock.monotonicMs() < endMs; count += 1) {
       const sentMs = clock.monotonicMs()
-      await turns.run(entityId, async (charge) => {
+      await turns.run(tenantId, async (charge) => {
         if (clock.monotonicMs() > endMs - durationMs / 2) waitsMs.push(clock.monotonicMs() - sentMs)
         peakCount = Math.max(peakCount, ++runningCount)
         await delay(clock, batchMs(count))

@@ -1,4 +1,4 @@
-// Large responses count towards the memory of their entity until their clients have read them.
+// Large responses count towards the memory of their tenant until their clients have read them.
 import { EventEmitter } from 'node:events'
 import { sendJson } from '../../../src/http/answers.ts'
 import type { RequestContext } from '../../../src/http/context.ts'
@@ -23,15 +23,15 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-function requests(): (kind: 'read' | 'write', entityId: number) => { readonly res: FakeResponse; send: () => void } {
+function requests(): (kind: 'read' | 'write', tenantId: number) => { readonly res: FakeResponse; send: () => void } {
   const unread = new ByteBudget(5.5 * MIB)
   const node = { nodeId: 'node0', term: () => 1, appliedIndex: () => 1, date: () => '' }
-  return (kind, entityId) => {
+  return (kind, tenantId) => {
     const res = new FakeResponse()
     const state = {
       unread,
       node,
-      caller: { entityId },
+      caller: { tenantId },
       endpoint: { route: { kind } },
       read: null,
       warnings: null,
@@ -58,7 +58,7 @@ test('a read is refused while too many responses are unread, and a write says th
 test('small responses count while they wait for earlier ones on their connection, until it closes', () => {
   const unread = new ByteBudget(MIB, 10 * 4096)
   const node = { nodeId: 'node0', term: () => 1, appliedIndex: () => 1, date: () => '' }
-  const state = { unread, node, caller: { entityId: 1 }, read: null, warnings: null, trace: null }
+  const state = { unread, node, caller: { tenantId: 1 }, read: null, warnings: null, trace: null }
   const [socket, other] = [new FakeSocket(), new FakeSocket()]
   const send = (on: FakeSocket): FakeResponse => {
     const res = Object.assign(new FakeResponse(), { socket: null })

@@ -1,4 +1,4 @@
-import { ENTITY_SERIES, SERIES, WRITE_PHASES } from '../../../src/metrics/catalog.ts'
+import { PER_TENANT_SERIES, SERIES, WRITE_PHASES } from '../../../src/metrics/catalog.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
 import { PlainHistogram } from '../../../src/metrics/plain-reports.ts'
 import type { Series } from '../../../src/metrics/series.ts'
@@ -10,7 +10,7 @@ test('the name of a metric ends with its unit, and the name of a counter with _t
     bytes: /_bytes(_total)?$/,
     ratio: /_ratio(_max)?$/,
   }
-  for (const [name, { type, unit }] of Object.entries<Series>({ ...SERIES, ...ENTITY_SERIES })) {
+  for (const [name, { type, unit }] of Object.entries<Series>({ ...SERIES, ...PER_TENANT_SERIES })) {
     expect([name, unit]).toEqual([name, expect.any(String)])
     expect(name).toMatch(endings[unit] ?? /./)
     expect([name, name.endsWith('_total')]).toEqual([name, type === 'counter'])

@@ -20,7 +20,7 @@ const API = { namespace: 'shop', name: 'api' }
 const JOBS = { namespace: 'reports', name: 'jobs', permissions: ['read' as const] }
 const shop = (...serviceAccounts: (typeof API)[]): Tenant => ({ name: 'shop', serviceAccounts })
 const uuid = (last: number): string => `00000000-0000-4000-8000-00000000000${last}`
-const entityOf = (key: number, scope: number, owner = 'insi.shop,shop') =>
+const tenantOf = (key: number, scope: number, owner = 'insi.shop,shop') =>
   ({ keyUuid: uuid(key), scopeUuid: uuid(scope), owner }) as EntityInsight
 
 let release: ReconciledRelease
@@ -49,14 +49,14 @@ function put(name: string, text: string): void {
 const list = (...tenants: Tenant[]): void => put('tenants.json', JSON.stringify({ address: {}, tenants }))
 
 /** Each pass is that of a new process. */
-const pass = async (isReady = true, entity = entityOf(1, 2)): Promise<boolean> => (await begin(isReady, entity)).pass()
+const pass = async (isReady = true, tenant = tenantOf(1, 2)): Promise<boolean> => (await begin(isReady, tenant)).pass()
 
-async function begin(isReady = true, entity: EntityInsight | null = entityOf(1, 2), hasStarted = true) {
+async function begin(isReady = true, record: EntityInsight | null = tenantOf(1, 2), hasStarted = true) {
   const tell = ({ reason }: { reason: string }) => Promise.resolve(void told.push(reason))
   // The record of a tenant that is not ready is unknown, as with nodes of 0.8.0.
   const recordOf = ({ serviceAccounts }: Tenant) => (isReady ? { serviceAccounts } : {}) as Partial<EntityInsight>
   const tenants = {
-    entityOf: (tenant: Tenant) => (entity ? { ...recordOf(tenant), ...entity } : undefined),
+    tenantOf: (tenant: Tenant) => (record ? { ...recordOf(tenant), ...record } : undefined),
     isRefused: () => false,
     mayLackRecord: () => !isReady,
   }
@@ -135,7 +135,7 @@ test('nodes that cannot confirm are named and annotated once, and a node that ha
   expect(status()).toBe('insi-1 runs an earlier version, which cannot confirm; insi-2 does not answer')
   expect(annotated().toSorted()).toEqual(['insi-1', 'insi-2'])
   release.loadedBy = current
-  expect(await (await begin(true, entityOf(1, 2), false)).pass()).toBe(true)
+  expect(await (await begin(true, tenantOf(1, 2), false)).pass()).toBe(true)
 })
 
 test('without the right to annotate, the status still says who lags', async () => {
@@ -233,9 +233,9 @@ test('a tenant only loses its accounts if its data is not the one that they were
   await pass()
   list({ ...shop(API), secret: { namespace: 'reports', name: 'shop' } })
   // A rotation, and then a restore of the tenant.
-  for (const entity of [entityOf(3, 2), entityOf(3, 4)]) await pass(false, entity)
+  for (const tenant of [tenantOf(3, 2), tenantOf(3, 4)]) await pass(false, tenant)
   expect(file()).toMatchObject({ tenants: { shop: [API] }, owners: { shop: `${uuid(3)} ${uuid(4)}` } })
-  await pass(false, entityOf(5, 6))
+  await pass(false, tenantOf(5, 6))
   expect(file()?.tenants).toEqual({})
 })
 
@@ -248,7 +248,7 @@ test.each([
     list(shop(API))
     await pass()
     put(SERVICE_ACCOUNTS_FILE, JSON.stringify({ ...file(), owners: { shop: 'insi.shop,shop' } }))
-    await pass(false, entityOf(1, 2, owner))
+    await pass(false, tenantOf(1, 2, owner))
     expect(file()?.owners).toEqual(owners)
   },
 )

@@ -47,7 +47,7 @@ afterEach(async () => {
   await node.stop()
 })
 
-const entityNames = async (): Promise<string[]> =>
+const tenantNames = async (): Promise<string[]> =>
   (await root.insight.entities()).entities.flatMap((one) => (one.status === 'active' ? one.name : [])).toSorted()
 const password = async (name: string): Promise<string> => (await secret(name))?.['password'] ?? ''
 /** The value that the key reads, or the code of the error. */
@@ -181,7 +181,7 @@ describe('the URIs in a Secret', () => {
   function runOlderNodes(): void {
     const { admin } = release
     release.admin = async (url, text) => {
-      const isNew = url.endsWith('/ensure') && (await entityNames()).every((name) => !text.includes(`"${name}"`))
+      const isNew = url.endsWith('/ensure') && (await tenantNames()).every((name) => !text.includes(`"${name}"`))
       const sent = isNew ? JSON.stringify({ cache_databases: [1], ...JSON.parse(text) }) : text
       const { body, status: code } = await admin(url, sent)
       const older = JSON.stringify(body, (name, value: unknown) => (name === 'cache_databases' ? undefined : value))
@@ -221,7 +221,7 @@ describe('the URIs in a Secret', () => {
     await expect(pass()).rejects.toThrow('cacheDatabases')
     expect(status('shop')).toMatch(/^cannot apply tenants.shop.cacheDatabases: .*database 0/i)
     expect([await password('shop'), await read('chosen'), await databases()]).toEqual(['chosen', 'v', ['0', '1']])
-    expect([status('blog'), tenantLoop.entityOf(shop)?.serviceAccounts]).toEqual(['Ready', []])
+    expect([status('blog'), tenantLoop.tenantOf(shop)?.serviceAccounts]).toEqual(['Ready', []])
   })
 
   test('are right while nodes of 0.8.0 run, which get no change of the setting', async () => {
@@ -288,7 +288,7 @@ test('no tenant is changed while the reconciler is paused', async () => {
   list(tenant('shop'))
   await running(async () => {
     await eventually('it is paused', () => release.kube.data('insi-status')['checkedAt'])
-    expect(await entityNames()).toEqual([])
+    expect(await tenantNames()).toEqual([])
     metadata['annotations'] = {}
     instance.reconciler.poke()
     await eventually('the tenant is ready', () => status('shop') === 'Ready' || undefined)
@@ -394,7 +394,7 @@ test('the ID of a tenant does not give its data to another namespace', async () 
   const { keyUuid: id } = await root.insight.entity(await filledShop(shop))
   list(shop, { ...tenant('blog', 'other'), id })
   await expect(pass()).rejects.toThrow('tenants.blog.movedFrom=pay')
-  expect([await secret('blog'), await entityNames()]).toEqual([{}, ['shop']])
+  expect([await secret('blog'), await tenantNames()]).toEqual([{}, ['shop']])
 })
 
 test.each<[string, () => unknown]>([
@@ -427,22 +427,22 @@ test('a tenant that an earlier release has left behind belongs to the namespace 
   await expect(pass()).rejects.toThrow('tenants.shop.movedFrom=shop')
 })
 
-test('a deleted tenant loses its data, and an entity that gets the name in another way does not', async () => {
+test('a deleted tenant loses its data, and a tenant that gets the name in another way does not', async () => {
   const key = await filledShop()
   list('shop')
   await pass()
   await pass()
-  expect([status('shop'), await read(key), await entityNames()]).toEqual(['Deleted', 'AUTHENTICATION_FAILED', []])
+  expect([status('shop'), await read(key), await tenantNames()]).toEqual(['Deleted', 'AUTHENTICATION_FAILED', []])
   await root.entities.ensure('shop')
   await expect(pass()).rejects.toThrow('was not deleted')
-  expect(await entityNames()).toEqual(['shop'])
+  expect(await tenantNames()).toEqual(['shop'])
 })
 
 test('deleting the former name of a renamed tenant keeps its data', async () => {
   const key = await filledShop()
   list('shop', { ...tenant('blog'), id: (await root.insight.entity(key)).keyUuid })
   await pass()
-  expect([await entityNames(), await read(key)]).toEqual([['blog'], 'v'])
+  expect([await tenantNames(), await read(key)]).toEqual([['blog'], 'v'])
 })
 
 test('the former name is not deleted while the ID of the renamed tenant is wrong', async () => {

@@ -13,7 +13,7 @@ test('closes and removes the file that it was writing when the backup turned out
   try {
     const files = await BlobFiles.open(root)
     const frames = async function* (): AsyncGenerator<Frame> {
-      const head = { contentId: Buffer.alloc(16), sha256: Buffer.alloc(32), sizeBytes: 9, entityId: 0 }
+      const head = { contentId: Buffer.alloc(16), sha256: Buffer.alloc(32), sizeBytes: 9, tenantId: 0 }
       const bytes = [
         encodeContentHead({ ...head, headers: '', contentType: '', key: Buffer.from('a') }),
         encodePiece(Buffer.from('b')),

@@ -2,10 +2,10 @@ import type { Change } from '../../../src/state/changes.ts'
 import {
   StateDriver,
   createAlias,
-  createEntity,
+  createTenant,
   del,
   deleteAlias,
-  deleteEntity,
+  deleteTenant,
   publish,
   set,
   setnx,
@@ -46,20 +46,20 @@ describe('the change listener', () => {
     const key = Buffer.from('k')
     await state.applyAll(set('k', 'v', { expiresAtMs: 5000 }), setnx('k', 'other'))
     await state.applyAll(sweep(9, { timeMs: 6000 }), publish('t', '[1]', { timeMs: 6000 }))
-    await state.applyAll(createEntity('u1'), createAlias(1, 'a1'), createAlias(1, 'a2'), deleteAlias(1, 'a1'), shake(1))
-    await state.applyAll(deleteEntity('u1'), deleteEntity('u1'))
-    const write = { type: 'write', entityId: 0, space: 'value', key }
+    await state.applyAll(createTenant('u1'), createAlias(1, 'a1'), createAlias(1, 'a2'), deleteAlias(1, 'a1'), shake(1))
+    await state.applyAll(deleteTenant('u1'), deleteTenant('u1'))
+    const write = { type: 'write', tenantId: 0, space: 'value', key }
     expect(batches).toEqual([
       [{ ...write, revision: 1, replacedRevision: 0, value: Buffer.from('v'), expiresAtMs: 5000 }],
       [
         { ...write, revision: 3, replacedRevision: 1, value: null, expiresAtMs: 0 },
-        { type: 'event', entityId: 0, eventId: 1, topic: 't', data: Buffer.from('[1]'), timeMs: 6000 },
+        { type: 'event', tenantId: 0, eventId: 1, topic: 't', data: Buffer.from('[1]'), timeMs: 6000 },
       ],
       [
-        { type: 'key-deleted', entityId: 1, keyUuid: 'a1', isWholeEntity: false },
-        { type: 'shake', entityId: 1, epoch: 1 },
+        { type: 'key-deleted', tenantId: 1, keyUuid: 'a1', isWholeTenant: false },
+        { type: 'shake', tenantId: 1, epoch: 1 },
       ],
-      [{ type: 'key-deleted', entityId: 1, keyUuid: 'u1', isWholeEntity: true }],
+      [{ type: 'key-deleted', tenantId: 1, keyUuid: 'u1', isWholeTenant: true }],
     ])
   })
 

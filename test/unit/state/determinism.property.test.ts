@@ -2,13 +2,13 @@
 import * as fc from 'fast-check'
 import type { Entry } from '../../../src/raft/types.ts'
 import { COMMAND_VERSION, encodeCommand } from '../../../src/state/commands/command-codec.ts'
-import type { Command, DirectCommand, EntityLimits, OperationCommand } from '../../../src/state/commands/commands.ts'
+import type { Command, DirectCommand, OperationCommand, TenantLimits } from '../../../src/state/commands/commands.ts'
 import { ContentAudit, STATE_HASH_INTERVAL } from '../../../src/state/state-hash.ts'
 import { salvageState } from '../../../src/state/salvage/salvage.ts'
 import type { UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../src/state/meta-records.ts'
-import { PREFIXES, entityIdOfKey, evictionKey, expiryKey, storeKeyOfEviction } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, evictionKey, expiryKey, storeKeyOfEviction, tenantIdOfKey } from '../../../src/storage/keyspace.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
 import type { ReplaceableStore } from '../../../src/storage/ordered-store.ts'
 import { ReplaceableLevelStore } from '../../../src/storage/leveldb/replaceable-level-store.ts'
@@ -20,10 +20,10 @@ import { START_MS, expectResultSizes, repeatedRequest } from './apply/repeated-r
 import { UNLIMITED, contentOf, dumpOf, recountUsage, reopenLevel, temporaryDirectory } from './state-fixtures.ts'
 import { runCount } from '../../support/run-count.ts'
 
-const ENTITY_ID_MAX = 4
+const TENANT_ID_MAX = 4
 /** Number of batches between two recounts. */
 const CONSISTENCY_CHECK_INTERVAL = 10
-const entityId = fc.integer({ min: 0, max: ENTITY_ID_MAX })
+const tenantId = fc.integer({ min: 0, max: TENANT_ID_MAX })
 const keyUuid = fc.constantFrom('u1', 'u2', 'u3', 'u4', 'u5')
 const key = fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f', 'g', 'longer-key', '').map((text) => Buffer.from(text))
 const value = fc
@@ -34,13 +34,13 @@ const timeMs = fc.integer({ min: 0, max: 20 })
 const ttlMs = fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 150 }))
 const space = fc.constantFrom('value' as const, 'cache' as const)
 const limit = fc.option(fc.integer({ min: 0, max: 120 }), { nil: null })
-const target = { timeMs, space, entityId, key }
+const target = { timeMs, space, tenantId, key }
 
 const evict = fc.boolean()
 const publish = fc.record({
   type: fc.constant('event.publish' as const),
   timeMs,
-  entityId,
+  tenantId,
   topic: fc.constantFrom('', 't', 'topic'),
   data: fc.constantFrom('1', 'x'.repeat(300)).map((text) => Buffer.from(text)),
   retainMs: fc.integer({ min: 0, max: 300 }),
@@ -115,18 +115,18 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
       .record({
         type: fc.constant('txn' as const),
         timeMs,
-        entityId,
+        tenantId,
         compare: fc.array(compare, { maxLength: 2 }),
         then: operations,
         else: operations,
       })
-      .map((txn) => ({ ...txn, then: ofEntity(txn.then, txn.entityId), else: ofEntity(txn.else, txn.entityId) })),
+      .map((txn) => ({ ...txn, then: ofTenant(txn.then, txn.tenantId), else: ofTenant(txn.else, txn.tenantId) })),
   },
   {
     weight: 2,
     arbitrary: fc
-      .record({ type: fc.constant('batch' as const), timeMs, entityId, commands: operations })
-      .map((batch) => ({ ...batch, commands: ofEntity(batch.commands, batch.entityId) })),
+      .record({ type: fc.constant('batch' as const), timeMs, tenantId, commands: operations })
+      .map((batch) => ({ ...batch, commands: ofTenant(batch.commands, batch.tenantId) })),
   },
   {
     weight: 3,
@@ -134,12 +134,12 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
       .record({
         type: fc.constant('guarded' as const),
         timeMs,
-        entityId,
+        tenantId,
         compare: fc.array(compare, { maxLength: 1 }),
         commands: operations,
         isAtomic: fc.boolean(),
       })
-      .map((guarded) => ({ ...guarded, commands: ofEntity(guarded.commands, guarded.entityId) })),
+      .map((guarded) => ({ ...guarded, commands: ofTenant(guarded.commands, guarded.tenantId) })),
   },
   {
     weight: 1,
@@ -147,21 +147,21 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
       type: fc.constant('kv.delete-range' as const),
       timeMs,
       space,
-      entityId,
+      tenantId,
       prefix: fc.constantFrom('', 'a', 'longer').map((text) => Buffer.from(text)),
       countMax: fc.integer({ min: 1, max: 4 }),
     }),
   },
   {
     weight: 2,
-    arbitrary: fc.record({ type: fc.constant('subscription.acquire' as const), timeMs, entityId, memberId }),
+    arbitrary: fc.record({ type: fc.constant('subscription.acquire' as const), timeMs, tenantId, memberId }),
   },
   {
     weight: 1,
     arbitrary: fc.record({
       type: fc.constant('subscription.release' as const),
       timeMs,
-      entityId,
+      tenantId,
       memberId,
       count: fc.integer({ min: 1, max: 2 }),
       epoch: fc.nat({ max: 2 }),
@@ -173,16 +173,16 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
       type: fc.constant('subscription.report' as const),
       timeMs,
       memberId,
-      counts: fc.array(fc.tuple(entityId, fc.nat({ max: 3 })), { maxLength: 3 }),
+      counts: fc.array(fc.tuple(tenantId, fc.nat({ max: 3 })), { maxLength: 3 }),
     }),
   },
-  { weight: 1, arbitrary: fc.record({ type: fc.constant('subscription.shake' as const), timeMs, entityId }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constant('subscription.shake' as const), timeMs, tenantId }) },
   {
     weight: 1,
     arbitrary: fc.record({
       type: fc.constant('event.sweep' as const),
       timeMs,
-      entityId,
+      tenantId,
       retainMs: fc.nat({ max: 300 }),
       countMax: fc.integer({ min: 1, max: 3 }),
     }),
@@ -225,7 +225,7 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
         memoryBytes: limit,
         eventsPerDay: limit,
         subscribers: fc.nat({ max: 5 }),
-      }) as fc.Arbitrary<EntityLimits>,
+      }) as fc.Arbitrary<TenantLimits>,
     }),
   },
   { weight: 1, arbitrary: fc.record({ type: fc.constant('entity.delete' as const), timeMs, keyUuid }) },
@@ -234,7 +234,7 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
     arbitrary: fc.record({
       type: fc.constant('expiry.sweep' as const),
       timeMs,
-      entityId,
+      tenantId,
       countMax: fc.integer({ min: 1, max: 40 }),
     }),
   },
@@ -243,7 +243,7 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
     arbitrary: fc.record({
       type: fc.constant('entity.purge' as const),
       timeMs,
-      entityId,
+      tenantId,
       countMax: fc.integer({ min: 1, max: 5 }),
     }),
   },
@@ -252,15 +252,15 @@ const command: fc.Arbitrary<DirectCommand> = fc.oneof(
     arbitrary: fc.record({
       type: fc.constant('limits.set' as const),
       timeMs,
-      entityId,
+      tenantId,
       limits: fc.record({ diskBytes: limit, memoryBytes: limit }, { requiredKeys: [] }),
     }),
   },
-  { weight: 4, arbitrary: keyCommands({ timeMs, entityId, keyUuid }) },
+  { weight: 4, arbitrary: keyCommands({ timeMs, tenantId, keyUuid }) },
 )
 
-const ofEntity = (all: readonly OperationCommand[], id: number): OperationCommand[] =>
-  all.map((one) => ({ ...one, entityId: id }))
+const ofTenant = (all: readonly OperationCommand[], id: number): OperationCommand[] =>
+  all.map((one) => ({ ...one, tenantId: id }))
 
 const repeated = repeatedRequest(command)
 
@@ -278,7 +278,7 @@ const content: fc.Arbitrary<Content> = fc.oneof(
   { weight: 8, arbitrary: repeated.map((one): Content => ({ command: one })) },
   {
     weight: 8,
-    arbitrary: auditCommands({ command, timeMs, entityId, startMs: START_MS }).map((one): Content => ({
+    arbitrary: auditCommands({ command, timeMs, tenantId, startMs: START_MS }).map((one): Content => ({
       command: one,
     })),
   },
@@ -340,7 +340,7 @@ async function execute(entries: readonly Entry[], { batchSizes, restarts, medium
 /** Checks usage and cache counts against a recount, indexes and windows against the stored data, and the content sum against a scan. */
 async function assertConsistent(machine: StateMachine, stores: ReplaceableStore): Promise<void> {
   const recount = await recountUsage(stores.current())
-  for (let id = 0; id <= ENTITY_ID_MAX + 5; id += 1) {
+  for (let id = 0; id <= TENANT_ID_MAX + 5; id += 1) {
     const { diskBytes, memoryBytes } = machine.reader.usage(id)
     expect([id, diskBytes, memoryBytes]).toEqual([id, ...(recount.get(id) ?? [0, 0])])
   }
@@ -361,7 +361,7 @@ async function assertIndexes({ reader }: StateMachine, stores: ReplaceableStore)
       if (at !== 0) expiring.push(expiryKey(at, storeKey).toString('hex'))
     }
     if (storeKey[0] === PREFIXES.event) {
-      const id = entityIdOfKey(storeKey)
+      const id = tenantIdOfKey(storeKey)
       events.set(id, [...(events.get(id) ?? []), Number(decodeRecord(storeKey, bytes).payload.readBigInt64BE(1))])
     }
   }
@@ -374,7 +374,7 @@ async function assertIndexes({ reader }: StateMachine, stores: ReplaceableStore)
     expect(evictionKey(revision, storeKey)).toEqual(marker)
   }
   expectResultSizes(content)
-  for (let id = 0; id <= ENTITY_ID_MAX + 5; id += 1) {
+  for (let id = 0; id <= TENANT_ID_MAX + 5; id += 1) {
     expect(reader.events(id, 0, 10_000).map(({ eventId }) => eventId)).toEqual(events.get(id) ?? [])
     const { total, byMember } = reader.subscriberCounts(id)
     expect([...byMember.values()].reduce((sum, count) => sum + count, 0)).toBe(total)

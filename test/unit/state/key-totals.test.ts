@@ -49,7 +49,7 @@ async function expectExact(machine: StateMachine, database: Database, nowMs: num
 
 function randomCommand(random: SeededRandom, space: Space, timeMs: number): Command {
   const one = <Item>(...items: Item[]): Item => items[random.int(items.length)]!
-  const whole = { timeMs, entityId: 0 }
+  const whole = { timeMs, tenantId: 0 }
   const database = () => ({ space, number: one(0, 1, 15) })
   const anyKey = (): Buffer => storedKeyOf(database(), Buffer.from(one('a', 'b', 'c', 'd', '', '\xff'), 'latin1'))
   const ttlMs = (): number => one(0, 1 + random.int(200))
@@ -140,7 +140,7 @@ test('a copy of the cache neither counts nor lists an expired key that the prima
   const found = (prefix: Buffer, nowMs: number) =>
     Promise.all([
       copy.reader.count('cache', 0, prefix, nowMs),
-      copy.reader.listKeys({ space: 'cache', entityId: 0, prefix, offset: 0, limit: 9 }, nowMs),
+      copy.reader.listKeys({ space: 'cache', tenantId: 0, prefix, offset: 0, limit: 9 }, nowMs),
     ])
   for (const prefix of [ALL, Buffer.from('g')]) {
     expect(await found(prefix, 1_999)).toEqual([1, [Buffer.from('gone')]])
@@ -253,7 +253,7 @@ test.each([null, 16])('the keys are counted again if the note %s is damaged', as
 })
 
 const pick = (state: StateDriver, random: SeededRandom, count: number) =>
-  pickKey(state.reader, { space: 'value', entityId: 0, prefix: ALL, count }, random, 2_000)
+  pickKey(state.reader, { space: 'value', tenantId: 0, prefix: ALL, count }, random, 2_000)
 
 test.each([1_000, 8_000])('after the first count, few of %i keys are read', async (keyCount) => {
   const state = await filled(times(keyCount, (at) => `user:${at}`))

@@ -14,7 +14,7 @@ const SEEDS = runCount(150)
 const COMMAND_COUNT = 120
 /** Comparing the whole state takes longer than applying a command. */
 const COMPARE_INTERVAL = 10
-const entityId = 0
+const tenantId = 0
 const KEYS = ['a', 'b', 'cc'].map((key) => Buffer.from(key))
 const VALUES = ['', '1', '22', '333', '55555'].map((value) => Buffer.from(value))
 
@@ -36,12 +36,12 @@ class RandomCommands {
       case 0:
       case 1:
       case 2:
-        return { type: 'batch', timeMs, entityId, commands: this.#operations() }
+        return { type: 'batch', timeMs, tenantId, commands: this.#operations() }
       case 12:
       case 13: {
         const isAtomic = this.#random.int(2) === 0
         const compare = Array.from({ length: this.#random.int(2) }, () => this.#compare())
-        return { type: 'guarded', timeMs, entityId, compare, commands: this.#operations(), isAtomic }
+        return { type: 'guarded', timeMs, tenantId, compare, commands: this.#operations(), isAtomic }
       }
       case 3:
       case 4:
@@ -49,22 +49,22 @@ class RandomCommands {
         return {
           type: 'txn',
           timeMs,
-          entityId,
+          tenantId,
           compare: Array.from({ length: this.#random.int(3) }, () => this.#compare()),
           // oxlint-disable-next-line unicorn/no-thenable -- the field of a txn
           then: this.#operations(),
           else: this.#operations(),
         }
       case 6:
-        return { type: 'expiry.sweep', timeMs, entityId, countMax: 1 + this.#random.int(5) }
+        return { type: 'expiry.sweep', timeMs, tenantId, countMax: 1 + this.#random.int(5) }
       case 7:
         return {
-          ...setLimits(entityId, { memoryBytes: 5 + this.#random.int(10), diskBytes: this.#random.int(40) }),
+          ...setLimits(tenantId, { memoryBytes: 5 + this.#random.int(10), diskBytes: this.#random.int(40) }),
           timeMs,
         }
       case 8: {
         const { key, space } = this.#target()
-        return { type: 'kv.delete-range', timeMs, entityId, space, prefix: key, countMax: 1 + this.#random.int(3) }
+        return { type: 'kv.delete-range', timeMs, tenantId, space, prefix: key, countMax: 1 + this.#random.int(3) }
       }
       default:
         return this.#operation()
@@ -77,7 +77,7 @@ class RandomCommands {
 
   #target() {
     const space = this.#random.int(4) === 0 ? ('value' as const) : ('cache' as const)
-    return { timeMs: this.#timeMs, entityId, space, key: this.#pick(KEYS) }
+    return { timeMs: this.#timeMs, tenantId, space, key: this.#pick(KEYS) }
   }
 
   #operations(): OperationCommand[] {

@@ -12,13 +12,13 @@ import type {
   CommandResult,
   Compare,
   DirectCommand,
-  EntityLimits,
   OnceCommand,
   OperationCommand as Operation,
+  TenantLimits,
 } from '../../../src/state/commands/commands.ts'
 import type { Copy, Update, UpdateChange, UpdateCondition } from '../../../src/state/commands/update-codec.ts'
 import { StateMachine } from '../../../src/state/state-machine.ts'
-import { PREFIXES, entityIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
+import { PREFIXES, tenantIdOfKey, wholeRange } from '../../../src/storage/keyspace.ts'
 import { batchesOf } from '../../../src/storage/ordered-store.ts'
 import type { OrderedStore, ReplaceableStore, StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
@@ -60,8 +60,8 @@ export class StateDriver {
     return result!
   }
 
-  value(text: string, entityId = 0, nowMs = 0): string | undefined {
-    return this.reader.get('value', entityId, Buffer.from(text), nowMs)?.value.toString()
+  value(text: string, tenantId = 0, nowMs = 0): string | undefined {
+    return this.reader.get('value', tenantId, Buffer.from(text), nowMs)?.value.toString()
   }
 }
 
@@ -76,7 +76,7 @@ export function entriesOf(commands: readonly Command[], firstIndex: number): Ent
 
 interface KvOptions {
   readonly space?: 'value' | 'cache'
-  readonly entityId?: number
+  readonly tenantId?: number
   readonly timeMs?: number
   readonly expiresAtMs?: number
   readonly evict?: boolean
@@ -87,9 +87,9 @@ const ttlOf = ({ expiresAtMs = 0, timeMs = 1000 }: KvOptions): number => (expire
 
 const evictOf = ({ evict }: KvOptions) => (evict === undefined ? {} : { evict })
 
-const target = (key: string, { space = 'value', entityId = 0, timeMs = 1000 }: KvOptions) => ({
+const target = (key: string, { space = 'value', tenantId = 0, timeMs = 1000 }: KvOptions) => ({
   space,
-  entityId,
+  tenantId,
   timeMs,
   key: Buffer.from(key),
 })
@@ -101,9 +101,9 @@ export const set = (key: string, value: string, options: KvOptions = {}): Operat
   ttlMs: ttlOf(options),
   ...evictOf(options),
 })
-export const sweep = (countMax: number, { entityId = 0, timeMs = 1000 }: KvOptions = {}): Command => ({
+export const sweep = (countMax: number, { tenantId = 0, timeMs = 1000 }: KvOptions = {}): Command => ({
   type: 'expiry.sweep',
-  entityId,
+  tenantId,
   timeMs,
   countMax,
 })
@@ -134,7 +134,7 @@ export const del = (key: string, options: KvOptions = {}): Operation => ({ type:
 
 export const get = (key: string, options: KvOptions = {}): Operation => ({ type: 'kv.get', ...target(key, options) })
 
-export const createEntity = (keyUuid: string, limits: Partial<EntityLimits> = {}): Command => ({
+export const createTenant = (keyUuid: string, limits: Partial<TenantLimits> = {}): Command => ({
   type: 'entity.create',
   timeMs: 1000,
   keyUuid,
@@ -143,33 +143,33 @@ export const createEntity = (keyUuid: string, limits: Partial<EntityLimits> = {}
   tokenDigest: Buffer.from(`digest-of-${keyUuid}`),
   limits: { ...UNLIMITED, ...limits },
 })
-export const deleteEntity = (keyUuid: string): Command => ({ type: 'entity.delete', timeMs: 1000, keyUuid })
-export const purge = (entityId: number, countMax: number): Command => ({
+export const deleteTenant = (keyUuid: string): Command => ({ type: 'entity.delete', timeMs: 1000, keyUuid })
+export const purge = (tenantId: number, countMax: number): Command => ({
   type: 'entity.purge',
   timeMs: 1000,
-  entityId,
+  tenantId,
   countMax,
 })
-export const setLimits = (entityId: number, limits: Partial<EntityLimits>): Command => ({
+export const setLimits = (tenantId: number, limits: Partial<TenantLimits>): Command => ({
   type: 'limits.set',
   timeMs: 1000,
-  entityId,
+  tenantId,
   limits,
 })
-export const createAlias = (entityId: number, keyUuid: string): Command => ({
+export const createAlias = (tenantId: number, keyUuid: string): Command => ({
   type: 'key.create',
   timeMs: 1000,
-  entityId,
+  tenantId,
   keyUuid,
   tokenDigest: Buffer.from(`digest-of-${keyUuid}`),
   name: '',
   grant: null,
   ttlMs: 0,
 })
-export const deleteAlias = (entityId: number, keyUuid: string): Command => ({
+export const deleteAlias = (tenantId: number, keyUuid: string): Command => ({
   type: 'key.delete',
   timeMs: 1000,
-  entityId,
+  tenantId,
   keyUuid,
 })
 
@@ -185,7 +185,7 @@ interface OnceOptions {
   /** Distinguishes requests that were created at the same time. */
   readonly name?: string
   readonly fingerprint?: string
-  readonly entityId?: number
+  readonly tenantId?: number
 }
 
 /** The idempotency key of a request: the creation time and a name instead of random bits. */
@@ -198,7 +198,7 @@ function idempotencyKey({ createdAtMs = 1000, name = 'a' }: OnceOptions = {}): B
 export const once = (command: DirectCommand | AuditedCommand, options: OnceOptions = {}): OnceCommand => ({
   type: 'once',
   timeMs: command.timeMs,
-  entityId: options.entityId ?? ('entityId' in command ? command.entityId : 0),
+  tenantId: options.tenantId ?? ('tenantId' in command ? command.tenantId : 0),
   idempotencyKey: idempotencyKey(options),
   fingerprint: Buffer.alloc(16, options.fingerprint ?? 'f'),
   command,
@@ -221,15 +221,15 @@ export async function dumpOf(store: OrderedStore): Promise<string[]> {
   return (await contentOf(store)).map(({ key, value }) => `${key.toString('hex')}=${value.toString('hex')}`)
 }
 
-/** Usage computed from the records: entity → [diskBytes, memoryBytes]. Without entities that use nothing. */
+/** Usage computed from the records: tenant → [diskBytes, memoryBytes]. Without tenants that use nothing. */
 export async function recountUsage(store: OrderedStore): Promise<Map<number, [number, number]>> {
   const usage = new Map<number, [number, number]>()
   for (const { key, value } of await contentOf(store)) {
     if (key[0] !== PREFIXES.value && key[0] !== PREFIXES.cache) continue
-    const entityId = entityIdOfKey(key)
-    const row = usage.get(entityId) ?? [0, 0]
+    const tenantId = tenantIdOfKey(key)
+    const row = usage.get(tenantId) ?? [0, 0]
     row[key[0] === PREFIXES.value ? 0 : 1] += isPiece(key) ? 0 : key.length - 5 + valueBytesOf(decodeRecord(key, value))
-    usage.set(entityId, row)
+    usage.set(tenantId, row)
   }
   return usage
 }
@@ -240,7 +240,7 @@ export async function reopenLevel(stores: ReplaceableStore, directory: string): 
 }
 
 interface PublishOptions {
-  readonly entityId?: number
+  readonly tenantId?: number
   readonly timeMs?: number
   readonly retainMs?: number
   readonly retainSizeBytes?: number
@@ -249,22 +249,22 @@ interface PublishOptions {
 export const publish = (topic: string, data: string, options: PublishOptions = {}): Operation => ({
   type: 'event.publish',
   timeMs: options.timeMs ?? 1000,
-  entityId: options.entityId ?? 0,
+  tenantId: options.tenantId ?? 0,
   topic,
   data: Buffer.from(data),
   retainMs: options.retainMs ?? 1_000_000,
   retainSizeBytes: options.retainSizeBytes ?? 1_000_000,
 })
-export const acquire = (memberId: string, entityId = 0): Command => ({
+export const acquire = (memberId: string, tenantId = 0): Command => ({
   type: 'subscription.acquire',
   timeMs: 1000,
-  entityId,
+  tenantId,
   memberId,
 })
-export const release = (memberId: string, count = 1, epoch = 0, entityId = 0): Command => ({
+export const release = (memberId: string, count = 1, epoch = 0, tenantId = 0): Command => ({
   type: 'subscription.release',
   timeMs: 1000,
-  entityId,
+  tenantId,
   memberId,
   count,
   epoch,
@@ -275,7 +275,7 @@ export const report = (memberId: string, counts: readonly (readonly [number, num
   memberId,
   counts,
 })
-export const shake = (entityId = 0): Command => ({ type: 'subscription.shake', timeMs: 1000, entityId })
+export const shake = (tenantId = 0): Command => ({ type: 'subscription.shake', timeMs: 1000, tenantId })
 
 export const casRevision = (key: string, revision: number, newValue: string, options: KvOptions = {}): Operation => ({
   type: 'kv.cas-revision',
@@ -294,26 +294,26 @@ export const deleteRange = (prefix: string, countMax: number, options: KvOptions
   type: 'kv.delete-range',
   timeMs: options.timeMs ?? 1000,
   space: options.space ?? 'value',
-  entityId: options.entityId ?? 0,
+  tenantId: options.tenantId ?? 0,
   prefix: Buffer.from(prefix),
   countMax,
 })
 export const txn = (
   compare: readonly Compare[],
   branches: { then?: readonly Operation[]; else?: readonly Operation[] },
-  entityId = 0,
+  tenantId = 0,
 ): DirectCommand => ({
   type: 'txn',
   timeMs: 1000,
-  entityId,
+  tenantId,
   compare,
   then: branches.then ?? [],
   else: branches.else ?? [],
 })
-export const batch = (commands: readonly Operation[], entityId = 0): DirectCommand => ({
+export const batch = (commands: readonly Operation[], tenantId = 0): DirectCommand => ({
   type: 'batch',
   timeMs: 1000,
-  entityId,
+  tenantId,
   commands,
 })
 
@@ -347,4 +347,4 @@ export const guarded = (
   compare: readonly Compare[],
   commands: readonly Operation[],
   isAtomic = false,
-): DirectCommand => ({ type: 'guarded', timeMs: 1000, entityId: 0, compare, commands, isAtomic })
+): DirectCommand => ({ type: 'guarded', timeMs: 1000, tenantId: 0, compare, commands, isAtomic })

@@ -7,7 +7,7 @@ import { ReplaceableMemoryStore } from '../../support/memory/replaceable-memory-
 import {
   StateDriver,
   bump,
-  createEntity,
+  createTenant,
   dumpOf,
   entriesOf,
   recountUsage,
@@ -51,12 +51,12 @@ describe('applying', () => {
 
   test('readers see the effects when apply resolves, and not earlier', async () => {
     const state = await StateDriver.open()
-    const applying = state.machine.apply(entriesOf([createEntity('u1'), set('k', 'v', { entityId: 1 })], 1))
-    expect(state.reader.entity(1)).toBeUndefined()
+    const applying = state.machine.apply(entriesOf([createTenant('u1'), set('k', 'v', { tenantId: 1 })], 1))
+    expect(state.reader.tenant(1)).toBeUndefined()
     expect(state.reader.usage(1).diskBytes).toBe(0)
     expect(state.reader.appliedIndex).toBe(0)
     await applying
-    expect(state.reader.entity(1)).toBeDefined()
+    expect(state.reader.tenant(1)).toBeDefined()
     expect(state.reader.usage(1).diskBytes).toBe(2)
     expect(state.reader.appliedIndex).toBe(2)
   })
@@ -120,7 +120,7 @@ describe('restarting', () => {
   test('reopening LevelDB gives the same content', async () => {
     const directory = await temporaryDirectory()
     const state = await StateDriver.open(await ReplaceableLevelStore.open(directory.path))
-    await state.applyAll(createEntity('u1'), set('k', 'v', { entityId: 1 }), set('n', '5', { expiresAtMs: 9999 }))
+    await state.applyAll(createTenant('u1'), set('k', 'v', { tenantId: 1 }), set('n', '5', { expiresAtMs: 9999 }))
     const dump = await dumpOf(state.stores.current())
     await state.machine.close()
     const reopened = await StateDriver.open(await ReplaceableLevelStore.open(directory.path))

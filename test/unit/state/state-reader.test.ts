@@ -1,6 +1,6 @@
 import { PREFIXES, dataKey } from '../../../src/storage/keyspace.ts'
 import { replaceMethod } from '../../sim/replace-method.ts'
-import { StateDriver, createEntity, del, set } from './state-fixtures.ts'
+import { StateDriver, createTenant, del, set } from './state-fixtures.ts'
 
 let state: StateDriver
 beforeEach(async () => {
@@ -11,32 +11,32 @@ interface ListOptions {
   prefix?: string
   offset?: number
   limit?: number
-  entityId?: number
+  tenantId?: number
   nowMs?: number
 }
 
 async function list(options: ListOptions = {}): Promise<string[]> {
-  const { prefix = '', offset = 0, limit = 100, entityId = 0, nowMs = 0 } = options
+  const { prefix = '', offset = 0, limit = 100, tenantId = 0, nowMs = 0 } = options
   const keys = await state.reader.listKeys(
-    { space: 'value', entityId, prefix: Buffer.from(prefix, 'latin1'), offset, limit },
+    { space: 'value', tenantId, prefix: Buffer.from(prefix, 'latin1'), offset, limit },
     nowMs,
   )
   return keys.map((key) => key.toString('latin1'))
 }
 
 describe('listKeys', () => {
-  test('keys are in byte order and do not include those of other entities and spaces', async () => {
-    await state.applyAll(createEntity('u1'), createEntity('u2'))
-    await state.applyAll(set('b', '', { entityId: 1 }), set('a', '', { entityId: 1 }), set('B', '', { entityId: 1 }))
+  test('keys are in byte order and do not include those of other tenants and spaces', async () => {
+    await state.applyAll(createTenant('u1'), createTenant('u2'))
+    await state.applyAll(set('b', '', { tenantId: 1 }), set('a', '', { tenantId: 1 }), set('B', '', { tenantId: 1 }))
     await state.applyAll(
-      set('x', '', { entityId: 2 }),
+      set('x', '', { tenantId: 2 }),
       set('r', ''),
-      set('c', '', { entityId: 1, space: 'cache' }),
-      set('é', '', { entityId: 1 }),
+      set('c', '', { tenantId: 1, space: 'cache' }),
+      set('é', '', { tenantId: 1 }),
     )
-    expect(await list({ entityId: 1 })).toEqual(['B', 'a', 'b', Buffer.from('é').toString('latin1')])
-    expect(await list({ entityId: 2 })).toEqual(['x'])
-    expect(await list({ entityId: 9 })).toEqual([])
+    expect(await list({ tenantId: 1 })).toEqual(['B', 'a', 'b', Buffer.from('é').toString('latin1')])
+    expect(await list({ tenantId: 2 })).toEqual(['x'])
+    expect(await list({ tenantId: 9 })).toEqual([])
   })
 
   test('a prefix selects the right keys, even if it ends with the highest byte', async () => {
@@ -108,7 +108,7 @@ describe('list', () => {
     } = {},
   ) => {
     const { prefix = '', after, reverse = false, limit = 100, sizeBytesMax = 1_000_000, nowMs = 0 } = options
-    const page = { space: 'value', entityId: 0, prefix: Buffer.from(prefix), reverse, limit, sizeBytesMax } as const
+    const page = { space: 'value', tenantId: 0, prefix: Buffer.from(prefix), reverse, limit, sizeBytesMax } as const
     const request = after === undefined ? page : { ...page, after: Buffer.from(after) }
     const { records, hasMore } = await state.reader.list(request, nowMs)
     return { found: records.map(({ key, value }) => `${key.toString()}=${value.toString()}`), hasMore }
@@ -176,16 +176,16 @@ describe('list', () => {
 })
 
 describe('count', () => {
-  const count = (prefix = '', nowMs = 0, entityId = 0): Promise<number> =>
-    state.reader.count('value', entityId, Buffer.from(prefix), nowMs)
+  const count = (prefix = '', nowMs = 0, tenantId = 0): Promise<number> =>
+    state.reader.count('value', tenantId, Buffer.from(prefix), nowMs)
 
-  test('it counts the keys of one entity, space and prefix that have not expired', async () => {
-    await state.applyAll(createEntity('u1'))
+  test('it counts the keys of one tenant, space and prefix that have not expired', async () => {
+    await state.applyAll(createTenant('u1'))
     await state.applyAll(
       ...Array.from({ length: 2_500 }, (_, at) => set(`k${String(at)}`, 'v')),
       set('other', '', { expiresAtMs: 5_000 }),
       set('k', '', { space: 'cache' }),
-      set('k', '', { entityId: 1 }),
+      set('k', '', { tenantId: 1 }),
     )
     expect([await count(), await count('k'), await count('k1'), await count('none')]).toEqual([2_501, 2_500, 1_111, 0])
     expect([await count('', 5_000), await count('', 0, 1), await count('', 0, 9)]).toEqual([2_500, 1, 0])
@@ -207,7 +207,7 @@ describe('count', () => {
       })
       return iterator
     })
-    const nobody = { space: 'value', entityId: 0, prefix: Buffer.from('k'), signal: client.signal } as const
+    const nobody = { space: 'value', tenantId: 0, prefix: Buffer.from('k'), signal: client.signal } as const
     await expect(state.reader.count('value', 0, nobody.prefix, 0, client.signal)).rejects.toThrow('gone')
     expect(stepCount).toBe(1)
     await expect(state.reader.listKeys({ ...nobody, offset: 9_999, limit: 9 }, 0)).rejects.toThrow('gone')

@@ -9,15 +9,15 @@ import { encodeInstalled } from '../../../src/state/meta-records.ts'
 import { encodeCommand } from '../../../src/state/commands/command-codec.ts'
 import type { DescribedCommand } from '../../../src/state/commands/command-kinds.ts'
 import type { Command, CommandOf } from '../../../src/state/commands/commands.ts'
-import { entityPayload } from '../../../src/state/tables/entity-table.ts'
+import { tenantPayload } from '../../../src/state/tables/tenant-table.ts'
 import type { StoreEntry } from '../../../src/storage/ordered-store.ts'
 import { PREFIXES, metaKey } from '../../../src/storage/keyspace.ts'
 import { decodeRecord } from '../../../src/storage/record.ts'
-import { StateDriver, UNLIMITED, acquire, contentOf, createEntity, once, publish, set } from './state-fixtures.ts'
+import { StateDriver, UNLIMITED, acquire, contentOf, createTenant, once, publish, set } from './state-fixtures.ts'
 
 type Example<Type extends Command['type']> = Omit<CommandOf<Type>, 'type' | 'timeMs'>
 
-const entityId = 1
+const tenantId = 1
 const [key, keyUuid, name, scopeUuid] = [Buffer.from('key'), 'uuid', 'name', 'scope']
 const tokenDigest = Buffer.from('digest')
 const sha256 = Buffer.alloc(32, 5)
@@ -34,12 +34,12 @@ const grant = {
   ],
   requestsPerSecond: 7,
 } as const
-const commit = { space: 'cache', entityId, id: 2 } as const
+const commit = { space: 'cache', tenantId, id: 2 } as const
 const record = { space: 'cache', evict: true, expiresAtMs: 8, key, value: Buffer.from('value') } as const
 
 /** All fields have different values, so that the test notices if two of them trade places. */
 const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command: Example<Type>, body: string] } = {
-  'kv.delete-range': [{ space: 'cache', entityId, prefix: key, countMax: 2 }, '010000000100036b657900000002'],
+  'kv.delete-range': [{ space: 'cache', tenantId, prefix: key, countMax: 2 }, '010000000100036b657900000002'],
   'entity.create': [
     { keyUuid, scopeUuid, name, tokenDigest, limits: { ...UNLIMITED, diskBytes: 2 } },
     '000475756964000573636f706500046e616d6500066469676573743f3e0000000000000002',
@@ -87,32 +87,32 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
     },
     '00046e616d6500000000000475756964000573636f706500066469676573743f3f0100050101000000000009',
   ],
-  'settings.change': [{ entityId, isProtected: null, notifyBits: 0xffff_fffe }, '000000010001fffffffe'],
+  'settings.change': [{ tenantId, isProtected: null, notifyBits: 0xffff_fffe }, '000000010001fffffffe'],
   'field-ttls.allow': [{}, ''],
-  'settings.tokens': [{ entityId, hasStrictTokens: true }, '0000000101'],
+  'settings.tokens': [{ tenantId, hasStrictTokens: true }, '0000000101'],
   'string-pieces.allow': [{}, ''],
-  'settings.set': [{ entityId, cacheBits: 5 }, '000000010005'],
+  'settings.set': [{ tenantId, cacheBits: 5 }, '000000010005'],
   'entity.delete': [{ keyUuid }, '000475756964'],
-  'entity.purge': [{ entityId, countMax: 2 }, '0000000100000002'],
+  'entity.purge': [{ tenantId, countMax: 2 }, '0000000100000002'],
   'limits.set': [
-    { entityId, limits: { memoryBytes: 2, subscribers: null, eventsPerDay: 3 } },
+    { tenantId, limits: { memoryBytes: 2, subscribers: null, eventsPerDay: 3 } },
     '000000010e0800000000000000020000000000000003',
   ],
-  'event.sweep': [{ entityId, retainMs: 2, countMax: 3 }, '0000000100000000000200000003'],
-  'expiry.sweep': [{ entityId, countMax: 2 }, '0000000100000002'],
+  'event.sweep': [{ tenantId, retainMs: 2, countMax: 3 }, '0000000100000000000200000003'],
+  'expiry.sweep': [{ tenantId, countMax: 2 }, '0000000100000002'],
   'key.create': [
-    { entityId, keyUuid, tokenDigest, name, ttlMs: 2, grant },
+    { tenantId, keyUuid, tokenDigest, name, ttlMs: 2, grant },
     '00000001000475756964000664696765737400046e616d65000000000002c10001000161ffff00000007',
   ],
-  'key.delete': [{ entityId, keyUuid }, '00000001000475756964'],
+  'key.delete': [{ tenantId, keyUuid }, '00000001000475756964'],
   'key.rotate': [
-    { entityId, keyUuid, newKeyUuid: 'new', tokenDigest, overlapMs: 2 },
+    { tenantId, keyUuid, newKeyUuid: 'new', tokenDigest, overlapMs: 2 },
     '0000000100047575696400036e65770006646967657374000000000002',
   ],
   'keys.used': [{ keyUuids: [keyUuid, 'other'] }, '0000000200047575696400056f74686572'],
   'key-secret.set': [{ replaces: key, sealed: tokenDigest }, '00036b65790006646967657374'],
-  'session.end': [{ entityId, sessionId: Buffer.alloc(16, 2) }, '0000000102020202020202020202020202020202'],
-  'cache.trim': [{ entityId, sizeBytes: 2 }, '00000001000000000002'],
+  'session.end': [{ tenantId, sessionId: Buffer.alloc(16, 2) }, '0000000102020202020202020202020202020202'],
+  'cache.trim': [{ tenantId, sizeBytes: 2 }, '00000001000000000002'],
   'hold.begin': [{ id: key, hold: tokenDigest }, '00036b657900000006646967657374'],
   'hold.end': [{ id: key, ending: tokenDigest }, '00036b657900000006646967657374'],
   'commit.lock': [{ ...commit, name, isMixed: true }, '010000000100000000000200046e616d6501'],
@@ -137,33 +137,33 @@ const EXAMPLES: { readonly [Type in DescribedCommand['type']]: readonly [command
   'commit.end': [{ ...commit, isDecided: true }, '010000000100000000000201'],
   'commit.step': [commit, '0100000001000000000002'],
   'commit.clear': [commit, '0100000001000000000002'],
-  'subscription.acquire': [{ entityId, memberId: 'node' }, '0000000100046e6f6465'],
+  'subscription.acquire': [{ tenantId, memberId: 'node' }, '0000000100046e6f6465'],
   'subscription.release': [
-    { entityId, memberId: 'node', count: 2, epoch: 3 },
+    { tenantId, memberId: 'node', count: 2, epoch: 3 },
     '0000000100046e6f646500000002000000000003',
   ],
-  'subscription.report': [{ memberId: 'node', counts: [[entityId, 2]] }, '00046e6f6465000000010000000100000002'],
-  'subscription.shake': [{ entityId }, '00000001'],
+  'subscription.report': [{ memberId: 'node', counts: [[tenantId, 2]] }, '00046e6f6465000000010000000100000002'],
+  'subscription.shake': [{ tenantId }, '00000001'],
   'blob.put': [
-    { entityId, key, expected: 'blob', deadlineMs: 3, ...content },
+    { tenantId, key, expected: 'blob', deadlineMs: 3, ...content },
     '0000000100036b657902000000000003040404040404040404040404040404040000000000060505050505050505050505050505050505050505050505050505050505050505000474797065',
   ],
   'blob.put-headers': [
-    { entityId, key, expected: 'blob', deadlineMs: 3, ...content, headers: '{}' },
+    { tenantId, key, expected: 'blob', deadlineMs: 3, ...content, headers: '{}' },
     '0000000100036b65790200000000000304040404040404040404040404040404000000000006050505050505050505050505050505050505050505050505050505050505050500047479706500027b7d',
   ],
-  'blob.move': [{ entityId, key, contentId: null, target: key, expected: 'blob' }, '0000000100036b65790000036b657902'],
+  'blob.move': [{ tenantId, key, contentId: null, target: key, expected: 'blob' }, '0000000100036b65790000036b657902'],
   'blob.delete': [
-    { entityId, key, expected: sha256 },
+    { tenantId, key, expected: sha256 },
     '0000000100036b6579030505050505050505050505050505050505050505050505050505050505050505',
   ],
   'restore.begin': [
     { keyUuid, scopeUuid, name, tokenDigest },
     '000475756964000573636f706500046e616d650006646967657374',
   ],
-  'restore.write': [{ entityId, records: [record] }, '00000001000000010200000000000800036b65790000000576616c7565'],
-  'restore.end': [{ entityId, ending: { type: 'replace', replacedId: 2 } }, '000000010200000002'],
-  'audit.note': [{ entityId, note: key }, '0000000100036b6579'],
+  'restore.write': [{ tenantId, records: [record] }, '00000001000000010200000000000800036b65790000000576616c7565'],
+  'restore.end': [{ tenantId, ending: { type: 'replace', replacedId: 2 } }, '000000010200000002'],
+  'audit.note': [{ tenantId, note: key }, '0000000100036b6579'],
   'audit.sweep': [{ beforeMs: 2, countMax: 3 }, '00000000000200000003'],
 }
 
@@ -187,7 +187,7 @@ test('names that are stored as their position', () => {
     hasStrictTokens: false,
   }
   const [active, deleting, restoring] = (['active', 'deleting', 'restoring'] as const).map((status) =>
-    entityPayload.encode({ ...strings, status, createdAtMs: 0, limits: UNLIMITED }),
+    tenantPayload.encode({ ...strings, status, createdAtMs: 0, limits: UNLIMITED }),
   )
   const at = active?.findIndex((byte, index) => byte !== deleting?.[index]) ?? -1
   expect([active?.[at], deleting?.[at], restoring?.[at]]).toEqual([0, 1, 2])
@@ -199,7 +199,7 @@ test('each ending of a restore', () => {
     { type: 'create', limits: UNLIMITED },
     { type: 'replace', replacedId: 2 },
   ] as const
-  const bytes = endings.map((ending) => encodeCommand({ type: 'restore.end', timeMs: 0, entityId, ending }))
+  const bytes = endings.map((ending) => encodeCommand({ type: 'restore.end', timeMs: 0, tenantId, ending }))
   expect(bytes.map((one) => one.toString('hex', 12))).toEqual(['00', '013f3f', '0200000002'])
 })
 
@@ -259,15 +259,15 @@ test('records', async () => {
   const driver = await StateDriver.open()
   const timeMs = 3_700_000
   await driver.applyAll(
-    createEntity('uuid', { diskBytes: 5_000_000 }),
-    { type: 'key.create', timeMs: 1000, entityId, keyUuid: 'other', tokenDigest, name, ttlMs: 4_000_000, grant: null },
+    createTenant('uuid', { diskBytes: 5_000_000 }),
+    { type: 'key.create', timeMs: 1000, tenantId, keyUuid: 'other', tokenDigest, name, ttlMs: 4_000_000, grant: null },
     { type: 'keys.used', timeMs, keyUuids: ['other'] },
-    { type: 'blob.put', timeMs, entityId, key, expected: 'nothing', deadlineMs: timeMs, ...content },
-    { type: 'session.end', timeMs, entityId, sessionId: Buffer.alloc(16, 2) },
-    acquire('node', entityId),
-    publish('topic', 'data', { entityId }),
-    once(set('cached', 'value', { space: 'cache', entityId, evict: true }), { createdAtMs: timeMs }),
-    { type: 'audit.note', timeMs, entityId, note: key },
+    { type: 'blob.put', timeMs, tenantId, key, expected: 'nothing', deadlineMs: timeMs, ...content },
+    { type: 'session.end', timeMs, tenantId, sessionId: Buffer.alloc(16, 2) },
+    acquire('node', tenantId),
+    publish('topic', 'data', { tenantId }),
+    once(set('cached', 'value', { space: 'cache', tenantId, evict: true }), { createdAtMs: timeMs }),
+    { type: 'audit.note', timeMs, tenantId, note: key },
   )
   const isRecord = ({ key: [prefix], value }: StoreEntry): boolean => prefix !== PREFIXES.meta && value.length > 0
   const records = (await contentOf(driver.stores.current())).filter(isRecord)

@@ -73,7 +73,7 @@ async function setTracking(connection: RedisConnection, args: readonly Buffer[])
   const [, state, ...others] = textsOf(args)
   if (oneOf(state, 'ON', 'OFF') === 'OFF') return connection.endTracking()
   if (!connection.client.canSendMore) fail('ERR CLIENT TRACKING does not work over HTTP. Use a Redis client')
-  const { entityId } = await connection.authenticated()
+  const { tenantId } = await connection.authenticated()
   const given = optionsOf(others, connection.tracker?.options)
   const deliver =
     given.redirectId === 0
@@ -81,7 +81,7 @@ async function setTracking(connection: RedisConnection, args: readonly Buffer[])
       : await redirectTo(connection, given.redirectId)
   if (connection.isClosed) return
   const options = { ...given, deliver }
-  const keys = (connection.tenant.trackedKeys ??= new TrackedKeys(connection.deps.services, entityId))
+  const keys = (connection.tenant.trackedKeys ??= new TrackedKeys(connection.deps.services, tenantId))
   const tracker = (connection.tracker ??= new Tracker(connection, keys, options))
   Object.assign(tracker, { options, isOverridden: false, isRedirectBroken: false })
 }

@@ -1,6 +1,6 @@
 // INFO. To a client, the server is its own tenant on all nodes. Any API key can send it, and sees only what its permissions allow.
 import { machine, totalmem } from 'node:os'
-import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
+import { LIMIT_ROUTES } from '../../../contract/tenant-routes.ts'
 import { mayList, mayUse, requireAccess } from '../../../services/access/grants.ts'
 import type { Caller } from '../../../services/requests/caller.ts'
 import { isSharded } from '../../../services/streams/events/binary-topics.ts'
@@ -64,7 +64,7 @@ function withUnits(sizes: Figures): Facts {
 export function memoryOf({ database: { space }, deps, tenant }: RedisConnection, caller: Caller): Facts {
   const { config, reader, services } = deps
   const kind = space === 'value' ? 'diskBytes' : 'memoryBytes'
-  const usedBytes = reader.usage(caller.entityId, services.clock.nowMs())[kind]
+  const usedBytes = reader.usage(caller.tenantId, services.clock.nowMs())[kind]
   tenant.peakBytes[space] = Math.max(tenant.peakBytes[space], usedBytes)
   return {
     ...usageFor(
@@ -75,7 +75,7 @@ export function memoryOf({ database: { space }, deps, tenant }: RedisConnection,
         used_memory_dataset: usedBytes,
         used_memory_peak: tenant.peakBytes[space],
         total_system_memory: SYSTEM_MEMORY_BYTES,
-        maxmemory: reader.entity(caller.entityId)?.limits[kind] ?? 0,
+        maxmemory: reader.tenant(caller.tenantId)?.limits[kind] ?? 0,
       }),
     ),
     maxmemory_policy: space === 'cache' && config.cache.eviction === 'evict' ? 'allkeys-lru' : 'noeviction',
@@ -90,23 +90,23 @@ async function keyspaceOf({ deps, tenant }: RedisConnection, caller: Caller): Pr
     const count = async (): Promise<Facts> => {
       const keyCount = await permittedKeyCount(storedKeysIn(deps, caller, database, requireAccess(caller, route)))
       if (keyCount === 0) return {}
-      const ttls = await deps.reader.ttls(database, caller.entityId, deps.services.clock.nowMs())
+      const ttls = await deps.reader.ttls(database, caller.tenantId, deps.services.clock.nowMs())
       const averageMs = Math.round(ttls.sumMs / (ttls.count || 1))
       return {
         [`db${database.number}`]: `keys=${keyCount},expires=${Math.min(keyCount, ttls.count)},avg_ttl=${averageMs}`,
       }
     }
-    const isShown = seesAll && !deps.reader.isBeingCounted(database, caller.entityId)
+    const isShown = seesAll && !deps.reader.isBeingCounted(database, caller.tenantId)
     return isShown ? tenant.recentCount(deps.clock, database.space + database.number, count) : {}
   })
   return Object.fromEntries((await Promise.all(lines)).flatMap((line) => Object.entries(line)))
 }
 
 /** A channel counts once, even if it has subscribers on several nodes. */
-async function channelsOf({ deps, tenant }: RedisConnection, { entityId }: Caller, figures: Figures): Promise<Facts> {
+async function channelsOf({ deps, tenant }: RedisConnection, { tenantId }: Caller, figures: Figures): Promise<Facts> {
   if (figures['pubsub_clients'] === 0) return { pubsub_channels: 0, pubsub_patterns: 0, pubsubshard_channels: 0 }
   return tenant.recentCount(deps.clock, 'channels', async () => {
-    const { channels, patternCount } = await deps.questions.channelCounts(entityId)
+    const { channels, patternCount } = await deps.questions.channelCounts(tenantId)
     const shardCount = channels.keys().reduce((sum, topic) => sum + Number(isSharded(topic)), 0)
     return {
       pubsub_channels: channels.size - shardCount,
@@ -123,7 +123,7 @@ async function statsOf(connection: RedisConnection, caller: Caller, figures: Fig
     instantaneous_input_kbps: kbpsOf('input_bytes_per_sec'),
     instantaneous_output_kbps: kbpsOf('output_bytes_per_sec'),
     expired_keys: (figures['shared_expired_values'] ?? 0) + (figures['expired_cache_entries'] ?? 0),
-    evicted_keys: connection.deps.reader.usage(caller.entityId).evictions,
+    evicted_keys: connection.deps.reader.usage(caller.tenantId).evictions,
     ...(await channelsOf(connection, caller, figures)),
     latest_fork_usec: 0,
     total_forks: 0,

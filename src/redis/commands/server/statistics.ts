@@ -1,5 +1,5 @@
 // Shows a tenant the statistics of its commands, in Valkey's formats.
-import { LIMIT_ROUTES } from '../../../contract/entity-routes.ts'
+import { LIMIT_ROUTES } from '../../../contract/tenant-routes.ts'
 import { mayReadEverything, requireAccess, requireTenantManager } from '../../../services/access/grants.ts'
 import type { NotedCommand } from '../../../services/monitoring/slow-commands.ts'
 import { integerOf } from '../../protocol/arguments.ts'

@@ -1,15 +1,15 @@
-// Limits memory that the entities of a node share. Each can use at most half of what the others are not using, so there is always room for one
+// Limits memory that the tenants of a node share. Each can use at most half of what the others are not using, so there is always room for one
 // more.
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 
-/** Null before a client is authenticated. All such clients together count as one entity. */
-export type Owner = { readonly entityId: EntityId } | null
+/** Null before a client is authenticated. All such clients together count as one tenant. */
+export type Owner = { readonly tenantId: TenantId } | null
 
-/** What an entity holds for a long time has a separate account, so that it never takes the place of the entity's own requests. */
+/** What a tenant holds for a long time has a separate account, so that it never takes the place of the tenant's own requests. */
 export type Lifetime = 'brief' | 'lasting'
 
 const accountOf = (owner: Owner, lifetime: Lifetime): number =>
-  2 * (owner?.entityId ?? -1) + Number(lifetime === 'lasting')
+  2 * (owner?.tenantId ?? -1) + Number(lifetime === 'lasting')
 
 const SMALL_SHARE = 1 / 64
 /** While a limit has only shrunk, a client has this many checks of the node's memory to catch up. They take a second. */
@@ -34,14 +34,14 @@ export class ByteBudget {
     return new HeldBytes(this, owner, lifetime)
   }
 
-  /** Lets it grow only by what the node has left. Entities that hold very little always get more. */
+  /** Lets it grow only by what the node has left. Tenants that hold very little always get more. */
   allowOnly(freeBytes: number): void {
     this.checkCount += 1
     const moreBytes = Math.max(freeBytes, this.totalBytesMax * SMALL_SHARE)
     this.allowedBytes = Math.min(this.totalBytesMax, this.totalBytes + moreBytes)
   }
 
-  /** Whether an entity gets less than usual, because the node is short of memory. */
+  /** Whether a tenant gets less than usual, because the node is short of memory. */
   get hasShrunk(): boolean {
     return this.allowedBytes < Math.min(this.totalBytesMax, 2 * this.accountBytesMax)
   }
@@ -81,17 +81,17 @@ export class HeldBytes {
     this.#account = accountOf(owner, lifetime)
   }
 
-  /** Whether the entity holds more than it may at the moment. */
+  /** Whether the tenant holds more than it may at the moment. */
   get isOver(): boolean {
     return !this.#budget.hasRoom(this.#account, 0)
   }
 
-  /** Whether the entity could not hold twice as much. */
+  /** Whether the tenant could not hold twice as much. */
   get isHalfFull(): boolean {
     return !this.#budget.hasRoom(this.#account, this.#budget.bytesOf(this.#account))
   }
 
-  /** Whether the entity would still be over its limit if this held a third less. Never true if it holds very little. */
+  /** Whether the tenant would still be over its limit if this held a third less. Never true if it holds very little. */
   get isFarOver(): boolean {
     const isLittle = this.sizeBytes <= this.#budget.totalBytesMax * SMALL_SHARE
     return !isLittle && !this.#budget.hasRoom(this.#account, -this.sizeBytes / 3)

@@ -2,10 +2,10 @@
 import { LimitError } from '../../../base/errors.ts'
 import {
   ARRIVING_BYTES_MAX,
-  ARRIVING_BYTES_PER_ENTITY_MAX,
+  ARRIVING_BYTES_PER_TENANT_MAX,
   BLOB_TRANSFER_BYTES,
   UNREAD_BYTES_MAX,
-  UNREAD_BYTES_PER_ENTITY_MAX,
+  UNREAD_BYTES_PER_TENANT_MAX,
 } from '../../../contract/limits.ts'
 import { ByteBudget } from './byte-budget.ts'
 
@@ -45,7 +45,7 @@ export type ClientMemory = ReturnType<typeof createClientMemory>
 
 /** All listeners share these budgets. `heapBytes` is the limit of the heap. */
 export function createClientMemory(heapBytes: number, commandBytesMax: number, socketsMax = Infinity) {
-  const scale = Math.max(1, commandBytesMax / 2 / ARRIVING_BYTES_PER_ENTITY_MAX)
+  const scale = Math.max(1, commandBytesMax / 2 / ARRIVING_BYTES_PER_TENANT_MAX)
   return {
     /** Requests and commands in progress, and what connections and streams keep between them. */
     requests: new ByteBudget(heapBytes * HEAP_SHARES.requests),
@@ -58,11 +58,11 @@ export function createClientMemory(heapBytes: number, commandBytesMax: number, s
       Math.min(heapBytes * TRANSFERS_SHARE, TRANSFERS_BYTES_MAX, (socketsMax / SOCKETS_PER_FILE) * BLOB_TRANSFER_BYTES),
     ),
     /** Outside the heap: bodies and commands that have not been processed yet. */
-    arriving: new ByteBudget(scale * ARRIVING_BYTES_MAX, scale * ARRIVING_BYTES_PER_ENTITY_MAX),
+    arriving: new ByteBudget(scale * ARRIVING_BYTES_MAX, scale * ARRIVING_BYTES_PER_TENANT_MAX),
     /** Outside the heap: messages that Redis clients have not read yet. See redis/session/outbox.ts. */
     messages: new ByteBudget(unreadMessagesBytes(heapBytes)),
     /** Outside the heap: responses that clients have not read yet. */
-    unread: new ByteBudget(Math.max(UNREAD_BYTES_MAX, 1.5 * commandBytesMax), scale * UNREAD_BYTES_PER_ENTITY_MAX),
+    unread: new ByteBudget(Math.max(UNREAD_BYTES_MAX, 1.5 * commandBytesMax), scale * UNREAD_BYTES_PER_TENANT_MAX),
   }
 }
 

@@ -2,14 +2,14 @@
 // So this measures what the process uses, which includes the heap, the cache, threads, LevelDB and garbage, and gives out only the rest.
 // Replication never asks for any.
 import type { Clock, Timer } from '../../../base/clock.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import type { ByteBudget } from './byte-budget.ts'
 
 /** Shares of the node's memory. The rest is for replication, the kernel, and what is added between two checks. */
 const MEMORY_SHARES = {
   /** A large job waits for others if they could need more together. Idle threads give their memory back, and garbage is collected. */
   planned: 0.7,
-  /** The budgets for clients shrink to what is left of this. One job can use it next to larger ones of other entities. */
+  /** The budgets for clients shrink to what is left of this. One job can use it next to larger ones of other tenants. */
   clients: 0.85,
   /** No job gets more memory, and large ones that have not finished running are ended. */
   exhausted: 0.9,
@@ -26,7 +26,7 @@ export interface ProcessMemory {
 }
 
 export interface LargeJob {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   /** The most that it can need. */
   readonly sizeBytes: number
 }
@@ -78,11 +78,11 @@ export class NodeMemory {
 
   /**
    * Runs `work` when there is room for it, or else when it is the only one. So one can always run, provided that no work waits for other
-   * work that has not begun. Entities take turns.
+   * work that has not begun. Tenants take turns.
    */
-  async run<Result>({ entityId, sizeBytes }: LargeJob, work: () => Promise<Result>): Promise<Result> {
+  async run<Result>({ tenantId, sizeBytes }: LargeJob, work: () => Promise<Result>): Promise<Result> {
     const { promise, resolve } = Promise.withResolvers<void>()
-    const job = { entityId, sizeBytes, begin: resolve, hasOvertaken: false }
+    const job = { tenantId, sizeBytes, begin: resolve, hasOvertaken: false }
     this.#waiting.push(job)
     this.#beginNext()
     if (!this.#running.has(job)) await promise
@@ -90,20 +90,20 @@ export class NodeMemory {
       return await work()
     } finally {
       this.#running.delete(job)
-      this.#waiting.sort((one, other) => Number(one.entityId === entityId) - Number(other.entityId === entityId))
+      this.#waiting.sort((one, other) => Number(one.tenantId === tenantId) - Number(other.tenantId === tenantId))
       this.#beginNext()
     }
   }
 
-  /** A job may overtake those of other entities, but only while they have to wait for an earlier one anyway. */
-  #canBegin({ entityId, sizeBytes }: LargeJob, ahead: readonly LargeJob[]): boolean {
+  /** A job may overtake those of other tenants, but only while they have to wait for an earlier one anyway. */
+  #canBegin({ tenantId, sizeBytes }: LargeJob, ahead: readonly LargeJob[]): boolean {
     const running = [...this.#running]
     if (ahead.length > 0 && running.every((one) => one.hasOvertaken)) return false
-    if (ahead.some((one) => one.entityId === entityId)) return false
+    if (ahead.some((one) => one.tenantId === tenantId)) return false
     if (running.length === 0) return true
     const reservedBytes = running.reduce((sum, one) => sum + one.sizeBytes, 0)
     const expectedBytes = Math.max(this.#measure(), this.#baseBytes + reservedBytes)
-    const isSmallest = running.every((one) => one.entityId !== entityId && one.sizeBytes > sizeBytes)
+    const isSmallest = running.every((one) => one.tenantId !== tenantId && one.sizeBytes > sizeBytes)
     return expectedBytes + sizeBytes <= MEMORY_SHARES[isSmallest ? 'clients' : 'planned'] * this.bytesMax
   }
 

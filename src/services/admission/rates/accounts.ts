@@ -274,10 +274,10 @@ function retryAfterMsOf(account: Account, count: number, nextTokenMs: number): n
 }
 
 function demandOf(account: Account): TokenDemand {
-  const { entityId, isWhole, keyUuid, limit, owed, rateClass, waiters } = account
+  const { tenantId, isWhole, keyUuid, limit, owed, rateClass, waiters } = account
   const total = waiters.reduce((sum, { count }) => sum + count, owed)
   const waiting = isWhole ? neededOf(account, limit, total) : total
-  return { entityId, rateClass, keyUuid, waiting, extra: total - waiting, whole: isWhole }
+  return { tenantId, rateClass, keyUuid, waiting, extra: total - waiting, whole: isWhole }
 }
 
 /**
@@ -289,13 +289,13 @@ export function neededOf({ rateClass }: RateSubject, burst: number, count: numbe
 }
 
 /** Identifies the subject in maps. */
-export function subjectId({ entityId, keyUuid, rateClass }: RateSubject): number | string {
-  return keyUuid ?? entityId * 2 + (rateClass === 'data' ? 0 : 1)
+export function subjectId({ tenantId, keyUuid, rateClass }: RateSubject): number | string {
+  return keyUuid ?? tenantId * 2 + (rateClass === 'data' ? 0 : 1)
 }
 
-function newAccount({ entityId, keyUuid, rateClass }: RateSubject, limit: number, isWhole: boolean): Account {
+function newAccount({ tenantId, keyUuid, rateClass }: RateSubject, limit: number, isWhole: boolean): Account {
   return {
-    entityId,
+    tenantId,
     rateClass,
     keyUuid,
     isWhole,

@@ -53,7 +53,7 @@ export interface Recalled {
   readonly isPending: boolean
 }
 
-/** The leader's recall of the credit of one entity or key. */
+/** The leader's recall of the credit of one tenant or key. */
 export class Recall {
   readonly #deps: RecallDeps
   readonly #subject: RateSubject
@@ -61,9 +61,9 @@ export class Recall {
   readonly #usableUntilMs = new Map<string, number>()
   #sentMs = Number.NEGATIVE_INFINITY
 
-  constructor(deps: RecallDeps, { entityId, keyUuid, rateClass }: RateSubject) {
+  constructor(deps: RecallDeps, { tenantId, keyUuid, rateClass }: RateSubject) {
     this.#deps = deps
-    this.#subject = { entityId, rateClass, keyUuid }
+    this.#subject = { tenantId, rateClass, keyUuid }
   }
 
   /** Starts or renews the recall if that is due. `credit` is that of one member. */

@@ -1,4 +1,4 @@
-// Cluster-wide rate limits of entities and API keys. The leader holds the only bucket for each of them, and other nodes get tokens from it.
+// Cluster-wide rate limits of tenants and API keys. The leader holds the only bucket for each of them, and other nodes get tokens from it.
 // All nodes together allow at most limit · t + limit requests in t seconds, unless one request counts as more than the limit:
 //   - each token is only given out once, and tokens that get lost with a message are not replaced,
 //   - the credit of the other nodes is held back from the bucket, and only comes back when they have paid (see credit.ts),
@@ -13,7 +13,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import type { PeerChannel } from '../../../peers/replicator.ts'
 import type { RateSubject, TokenDemand, TokenGrant } from '../../../peers/service-messages.ts'
-import { ROOT_ENTITY_ID } from '../../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../state/commands/commands.ts'
 import type { StateReader } from '../../../state/state-reader.ts'
 import { GRANT_WAIT_MS, RATE_ENTRIES_MAX, RateAccounts, TOKEN_WAITERS_MAX, neededOf, subjectId } from './accounts.ts'
 import type { TokenRequestResult } from './accounts.ts'
@@ -60,7 +60,7 @@ export interface RateObserver {
 
 export interface RateLimiterDeps {
   readonly clock: Clock
-  readonly reader: Pick<StateReader, 'entity' | 'key'>
+  readonly reader: Pick<StateReader, 'tenant' | 'key'>
   readonly channel: PeerChannel
   readonly observer: RateObserver
 }
@@ -111,16 +111,16 @@ export class RateLimiter {
   }
 
   /**
-   * Whether the entity or key can make another request of the class now, or one that counts as `count` requests. Returns synchronously far
+   * Whether the tenant or key can make another request of the class now, or one that counts as `count` requests. Returns synchronously far
    * below the limit. A request for more data operations than the limit allows at once delays later ones. Never rejects.
    */
   admit(subject: RateSubject, count = 1): RateVerdict | Promise<RateVerdict> {
-    const { entityId, keyUuid, rateClass } = subject
-    if (entityId === ROOT_ENTITY_ID) return null
+    const { tenantId, keyUuid, rateClass } = subject
+    if (tenantId === ROOT_TENANT_ID) return null
     const limit = this.#limitOf(subject)
     if (limit === null) return null
     if (limit === 0) return this.#verdict(NO_RATE_RETRY_MS, { limit, rateClass })
-    const asked: Asked = { entityId, rateClass, keyUuid, limit, count }
+    const asked: Asked = { tenantId, rateClass, keyUuid, limit, count }
     const waitMs = this.#waitMs(asked)
     return typeof waitMs === 'number' ? this.#settle(waitMs, asked) : waitMs.then((ms) => this.#settle(ms, asked))
   }
@@ -173,11 +173,11 @@ export class RateLimiter {
     return { limit, burst: limit, retryAfterMs: waitMs }
   }
 
-  /** Null if unlimited, or if this node does not know the entity or key. */
-  #limitOf({ entityId, keyUuid, rateClass }: RateSubject): number | null {
+  /** Null if unlimited, or if this node does not know the tenant or key. */
+  #limitOf({ tenantId, keyUuid, rateClass }: RateSubject): number | null {
     const { reader } = this.#deps
     if (keyUuid !== null) return reader.key(keyUuid)?.grant?.requestsPerSecond ?? null
-    const limits = reader.entity(entityId)?.limits
+    const limits = reader.tenant(tenantId)?.limits
     const limit = (rateClass === 'data' ? limits?.dataRequestsPerSecond : limits?.eventRequestsPerSecond) ?? null
     // The API accepts negative limits. They allow nothing, like 0.
     return limit === null ? null : Math.max(0, limit)
@@ -260,7 +260,7 @@ export class RateLimiter {
     return demands.map((demand) => {
       const { extra, waiting, whole } = demand
       const limit = this.#limitOf(demand)
-      // The entity is unlimited, or it is new and has not been applied here yet.
+      // The tenant is unlimited, or it is new and has not been applied here yet.
       if (limit === null) return { granted: waiting, waitMs: 0 }
       // A node only asks if its own state has a higher limit, so one of the two is behind, and the node must ask again soon.
       if (limit === 0) return { granted: 0, waitMs: GRANT_WAIT_MS }

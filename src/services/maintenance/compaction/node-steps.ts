@@ -6,7 +6,7 @@ import type { CacheGroup } from '../../../cache/cache-group.ts'
 import type { CacheState } from '../../../cache/cache-state.ts'
 import { insiError } from '../../../contract/errors.ts'
 import { IDEMPOTENCY_AHEAD_MS_MAX, IDEMPOTENCY_WINDOW_MS } from '../../../contract/limits.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import { ExpiryRounds } from '../../../state/expiry-rounds.ts'
 import type { StateMachine } from '../../../state/state-machine.ts'
 import type { BlobService } from '../../files/blobs.ts'
@@ -83,7 +83,7 @@ export class NodeSteps {
     const { retention } = this.#deps
     const text = 'removing expired events'
     const throughMs = retention.expiredThroughMs
-    for (let due; (due = retention.dueEntities(throughMs)).length > 0;) {
+    for (let due; (due = retention.dueTenants(throughMs)).length > 0;) {
       if (!retention.canSweep) return ['expired events, until the upgrade can no longer be rolled back']
       const isDone = await retention.sweep(due).catch(ignorePassing)
       yield* isDone === false ? [text] : this.#wait(text)
@@ -95,33 +95,32 @@ export class NodeSteps {
   async *#finishDeletions(): AsyncGenerator<string> {
     const { clock, reader, snapshots } = this.#deps
     const tables = () => snapshots.loaded.tables
-    const entitiesThatAre = (wanted: string) =>
-      reader.listEntities(0, Infinity).filter(({ status }) => status === wanted)
+    const tenantsThatAre = (wanted: string) => reader.listTenants(0, Infinity).filter(({ status }) => status === wanted)
     // The hidden copy can have deleted data. When the restore ends, it is either deleted or in use.
-    for (const { entityId, name } of entitiesThatAre('restoring'))
-      while (reader.entity(entityId)?.status === 'restoring') yield* this.#wait(`waiting for the restore of ${name}`)
-    for (const { entityId } of entitiesThatAre('deleting'))
-      while (reader.entity(entityId) !== undefined) yield* this.#wait('removing the data of deleted tenants')
-    for (const entityId of tables().locks.entityIds()) {
-      const lock = () => tables().locks.committed(entityId)
+    for (const { tenantId, name } of tenantsThatAre('restoring'))
+      while (reader.tenant(tenantId)?.status === 'restoring') yield* this.#wait(`waiting for the restore of ${name}`)
+    for (const { tenantId } of tenantsThatAre('deleting'))
+      while (reader.tenant(tenantId) !== undefined) yield* this.#wait('removing the data of deleted tenants')
+    for (const tenantId of tables().locks.tenantIds()) {
+      const lock = () => tables().locks.committed(tenantId)
       const { id } = lock()
       while (lock().id === id && lock().next < lock().count) yield* this.#wait('waiting for a large command')
     }
     const expired = 'removing expired keys and deleted collections'
     for (const endMs = clock.monotonicMs() + FIELDS_WAIT_MS_MAX; ; yield* this.#wait(expired)) {
-      const [entityId] = reader.entitiesWithExpiredFields(this.#beganMs)
-      if (entityId === undefined) break
+      const [tenantId] = reader.tenantsWithExpiredFields(this.#beganMs)
+      if (tenantId === undefined) break
       if (clock.monotonicMs() < endMs) continue
-      const tenant = reader.entity(entityId)?.name ?? 'root'
+      const tenant = reader.tenant(tenantId)?.name ?? 'root'
       throw insiError('MEMBER_NOT_READY', `a hash of ${tenant} still has expired fields. If it is damaged, delete it`)
     }
-    yield* this.#sweep(expired, () => tables().expiry.dueEntities(this.#beganMs))
+    yield* this.#sweep(expired, () => tables().expiry.dueTenants(this.#beganMs))
     // The pages of a collection expire when its head is removed.
     const sweptMs = clock.nowMs()
-    yield* this.#sweep(expired, () => tables().expiry.dueEntities(sweptMs))
-    while (tables().resultExpiry.dueEntities(this.#forgottenMs).length > 0) {
+    yield* this.#sweep(expired, () => tables().expiry.dueTenants(sweptMs))
+    while (tables().resultExpiry.dueTenants(this.#forgottenMs).length > 0) {
       const nowMs = clock.nowMs()
-      yield* this.#sweep(WAITS.replies, () => tables().resultExpiry.dueEntities(nowMs))
+      yield* this.#sweep(WAITS.replies, () => tables().resultExpiry.dueTenants(nowMs))
       yield* this.#wait(WAITS.replies)
     }
   }
@@ -132,19 +131,19 @@ export class NodeSteps {
     // A new leader has to become the primary first.
     if (replicator.channel.leadership.leader === 'self') await cacheGroup.readBarrier()
     const nowMs = clock.nowMs()
-    const departed = new Set(cacheState.machine.reader.departedEntities)
+    const departed = new Set(cacheState.machine.reader.departedTenants)
     while (cacheGroup.isLeading) {
       const { expiry, fieldExpiry, resultExpiry } = cacheState.machine.loaded.tables
-      const hasExpired = [expiry, fieldExpiry].some((index) => index.dueEntities(nowMs).length > 0)
-      const hasDeparted = cacheState.machine.reader.departedEntities.some((one) => departed.has(one))
+      const hasExpired = [expiry, fieldExpiry].some((index) => index.dueTenants(nowMs).length > 0)
+      const hasDeparted = cacheState.machine.reader.departedTenants.some((one) => departed.has(one))
       if (hasExpired || hasDeparted) yield* this.#wait('removing deleted data from the cache')
-      else if (resultExpiry.dueEntities(this.#forgottenMs).length > 0) yield* this.#wait(WAITS.replies)
+      else if (resultExpiry.dueTenants(this.#forgottenMs).length > 0) yield* this.#wait(WAITS.replies)
       else return
     }
   }
 
   /** The leader does this too. But this node may only have an estimate of the next expiration, which takes a sweep to correct. */
-  async *#sweep(text: string, due: () => readonly EntityId[]): AsyncGenerator<string> {
+  async *#sweep(text: string, due: () => readonly TenantId[]): AsyncGenerator<string> {
     const { clock, proposer, snapshots } = this.#deps
     const rounds = new ExpiryRounds(clock, snapshots)
     while (due().length > 0) {

@@ -1,9 +1,9 @@
-// Recent changes of all entities in log order, as applied by this node. Watchers read from here. Changes are recorded even for
-// entities without watchers, so that a watcher can switch to this node and resume.
+// Recent changes of all tenants in log order, as applied by this node. Watchers read from here. Changes are recorded even for
+// tenants without watchers, so that a watcher can switch to this node and resume.
 //
 // There are two separate budgets, so that unwatched changes do not displace those that are being watched:
 //
-//   watched     entities that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
+//   watched     tenants that have been watched on this node  WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX
 //   unwatched   all others                                    WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX
 import { must } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../../base/byte-codec.ts'
@@ -12,12 +12,12 @@ import { Fifo } from '../../../base/fifo.ts'
 import { Slabs, kept } from '../../../base/kept-bytes.ts'
 import type { HeadType } from '../../../contract/collection-types.ts'
 import type { WriteChange } from '../../../state/changes.ts'
-import type { EntityId, Space } from '../../../state/commands/commands.ts'
+import type { Space, TenantId } from '../../../state/commands/commands.ts'
 import { isMarked } from '../../../state/database-keys.ts'
 import type { StringVersion } from '../../../state/string-versions.ts'
 
-/** Number of other entities for which the node remembers only the time of their last change. */
-export const WATCH_FORGOTTEN_ENTITIES_MAX = 10_000
+/** Number of other tenants for which the node remembers only the time of their last change. */
+export const WATCH_FORGOTTEN_TENANTS_MAX = 10_000
 
 /**
  * Recent changes that a node keeps so that watches can resume: those of tenants whose keys were watched on this node, and those of all
@@ -52,7 +52,7 @@ export class RecordedChange {
   readonly #hasValue: boolean
 
   constructor(
-    { space, key, value, expiresAtMs, collection, version }: Omit<WatchedChange, 'entityId' | 'revision'>,
+    { space, key, value, expiresAtMs, collection, version }: Omit<WatchedChange, 'tenantId' | 'revision'>,
     slabs: Slabs,
   ) {
     this.version = version
@@ -102,9 +102,9 @@ export class RecordedChange {
   }
 }
 
-/** The changes that one log entry made to one entity. */
+/** The changes that one log entry made to one tenant. */
 export class RecordedRevision {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly revision: number
   sizeBytes = 0
   /** The part of that which later versions of its strings have too, and which therefore takes up no memory. */
@@ -113,8 +113,8 @@ export class RecordedRevision {
   /** While it is set, it replaces the changes. Each key has its length before it. */
   #removed: { readonly space: WatchedSpace; readonly keys: Buffer; readonly slabs: Slabs } | null = null
 
-  constructor(entityId: EntityId, revision: number) {
-    this.entityId = entityId
+  constructor(tenantId: TenantId, revision: number) {
+    this.tenantId = tenantId
     this.revision = revision
   }
 
@@ -145,7 +145,7 @@ export class RecordedRevision {
   }
 }
 
-interface EntityChanges {
+interface TenantChanges {
   /** All changes after this revision are available. */
   since: number
   readonly revisions: Fifo<RecordedRevision>
@@ -154,7 +154,7 @@ interface EntityChanges {
   budget: Budget
 }
 
-/** Limits the total size of several entities' changes. Holds their revisions in the order in which they will be dropped. */
+/** Limits the total size of several tenants' changes. Holds their revisions in the order in which they will be dropped. */
 class Budget {
   readonly slabs = new Slabs()
   readonly #revisionsMax: number
@@ -180,11 +180,11 @@ class Budget {
     return oldest
   }
 
-  /** Removes all revisions of an entity from the budget. */
-  release(entityId: EntityId): void {
+  /** Removes all revisions of a tenant from the budget. */
+  release(tenantId: TenantId): void {
     const queue = this.#queue
     this.clear()
-    for (let one = queue.shift(); one !== undefined; one = queue.shift()) if (one.entityId !== entityId) this.add(one)
+    for (let one = queue.shift(); one !== undefined; one = queue.shift()) if (one.tenantId !== tenantId) this.add(one)
   }
 
   clear(): void {
@@ -196,12 +196,12 @@ class Budget {
 export class ChangeWindow {
   readonly #watched = new Budget(WATCH_RING_REVISIONS_MAX, WATCH_RING_BYTES_MAX)
   readonly #unwatched = new Budget(WATCH_UNWATCHED_REVISIONS_MAX, WATCH_UNWATCHED_BYTES_MAX)
-  readonly #entities = new Map<EntityId, EntityChanges>()
-  /** The last revision of each unwatched entity whose changes have all been dropped, oldest first. */
-  readonly #lastChanges = new Map<EntityId, number>()
+  readonly #tenants = new Map<TenantId, TenantChanges>()
+  /** The last revision of each unwatched tenant whose changes have all been dropped, oldest first. */
+  readonly #lastChanges = new Map<TenantId, number>()
   /** The large revisions that were added since the last trim(). */
   readonly #unpacked: (readonly [RecordedRevision, Slabs])[] = []
-  /** For all other entities, every change after this revision is available. */
+  /** For all other tenants, every change after this revision is available. */
   #since: number
 
   /** `since` is the state's revision when recording starts. */
@@ -209,19 +209,19 @@ export class ChangeWindow {
     this.#since = since
   }
 
-  /** All changes of the entity after this revision are available. */
-  since(entityId: EntityId): number {
-    return this.#entities.get(entityId)?.since ?? this.#lastChanges.get(entityId) ?? this.#since
+  /** All changes of the tenant after this revision are available. */
+  since(tenantId: TenantId): number {
+    return this.#tenants.get(tenantId)?.since ?? this.#lastChanges.get(tenantId) ?? this.#since
   }
 
-  /** The available revisions of an entity, by position. */
-  revisions(entityId: EntityId): Fifo<RecordedRevision> | undefined {
-    return this.#entities.get(entityId)?.revisions
+  /** The available revisions of a tenant, by position. */
+  revisions(tenantId: TenantId): Fifo<RecordedRevision> | undefined {
+    return this.#tenants.get(tenantId)?.revisions
   }
 
   /** The greatest known length of a stream under this key, from the last time that it may have been missing up to `untilRevision`. */
-  peakLengthOf(entityId: EntityId, space: Space, key: Buffer, untilRevision: number): number {
-    const revisions = this.revisions(entityId) ?? new Fifo()
+  peakLengthOf(tenantId: TenantId, space: Space, key: Buffer, untilRevision: number): number {
+    const revisions = this.revisions(tenantId) ?? new Fifo()
     let length = 0
     for (let position = revisions.endPosition - 1; position >= revisions.firstPosition; position--) {
       const recorded = revisions.at(position)
@@ -236,26 +236,26 @@ export class ChangeWindow {
     return length
   }
 
-  /** Marks the entity as watched. */
-  watch(entityId: EntityId): void {
-    const entity = this.#entity(entityId)
-    if (entity.budget === this.#watched) return
-    this.#unwatched.release(entityId)
-    entity.budget = this.#watched
-    const { firstPosition, endPosition } = entity.revisions
+  /** Marks the tenant as watched. */
+  watch(tenantId: TenantId): void {
+    const tenant = this.#tenant(tenantId)
+    if (tenant.budget === this.#watched) return
+    this.#unwatched.release(tenantId)
+    tenant.budget = this.#watched
+    const { firstPosition, endPosition } = tenant.revisions
     for (let position = firstPosition; position < endPosition; position++) {
-      const recorded = entity.revisions.at(position)
+      const recorded = tenant.revisions.at(position)
       if (recorded !== undefined) this.#watched.add(recorded)
     }
   }
 
-  /** Adds a change. The changes of an entity must be added in log order. */
+  /** Adds a change. The changes of a tenant must be added in log order. */
   add(change: WatchedChange): void {
-    const { entityId, revision, version } = change
-    const { budget, revisions, versions } = this.#entity(entityId)
+    const { tenantId, revision, version } = change
+    const { budget, revisions, versions } = this.#tenant(tenantId)
     let recorded = revisions.newest()
     if (recorded?.revision !== revision) {
-      recorded = new RecordedRevision(entityId, revision)
+      recorded = new RecordedRevision(tenantId, revision)
       revisions.push(recorded)
       budget.add(recorded)
     }
@@ -280,59 +280,59 @@ export class ChangeWindow {
     }
   }
 
-  /** Call this when the entity has been deleted permanently. */
-  forget(entityId: EntityId): void {
-    this.#entities.get(entityId)?.budget.release(entityId)
-    this.#entities.delete(entityId)
-    this.#lastChanges.delete(entityId)
+  /** Call this when the tenant has been deleted permanently. */
+  forget(tenantId: TenantId): void {
+    this.#tenants.get(tenantId)?.budget.release(tenantId)
+    this.#tenants.delete(tenantId)
+    this.#lastChanges.delete(tenantId)
   }
 
-  /** Forgets the entity's changes up to this revision. */
-  beginAfter(entityId: EntityId, revision: number): void {
-    this.forget(entityId)
-    this.#remember(entityId, revision)
+  /** Forgets the tenant's changes up to this revision. */
+  beginAfter(tenantId: TenantId, revision: number): void {
+    this.forget(tenantId)
+    this.#remember(tenantId, revision)
   }
 
   /** Drops all changes up to `revision`. */
   clear(revision: number): void {
-    this.#entities.clear()
+    this.#tenants.clear()
     this.#lastChanges.clear()
     this.#watched.clear()
     this.#unwatched.clear()
     this.#since = revision
   }
 
-  #entity(entityId: EntityId): EntityChanges {
-    const known = this.#entities.get(entityId)
+  #tenant(tenantId: TenantId): TenantChanges {
+    const known = this.#tenants.get(tenantId)
     if (known !== undefined) return known
-    const entity: EntityChanges = {
-      since: this.since(entityId),
+    const tenant: TenantChanges = {
+      since: this.since(tenantId),
       revisions: new Fifo(),
       versions: new Map(),
       budget: this.#unwatched,
     }
-    this.#lastChanges.delete(entityId)
-    this.#entities.set(entityId, entity)
-    return entity
+    this.#lastChanges.delete(tenantId)
+    this.#tenants.set(tenantId, tenant)
+    return tenant
   }
 
-  /** The oldest revision in a budget is also the oldest of its entity. */
+  /** The oldest revision in a budget is also the oldest of its tenant. */
   #drop(recorded: RecordedRevision): void {
-    const { entityId, revision } = recorded
-    const entity = this.#entities.get(entityId)
-    if (entity === undefined) return
+    const { tenantId, revision } = recorded
+    const tenant = this.#tenants.get(tenantId)
+    if (tenant === undefined) return
     for (const { version } of recorded.isPacked ? [] : recorded.changes)
-      if (version && entity.versions.get(version.name)?.version === version) entity.versions.delete(version.name)
-    entity.revisions.shift()
-    entity.since = revision
-    if (entity.budget === this.#watched || entity.revisions.length > 0) return
-    this.#entities.delete(entityId)
-    this.#remember(entityId, revision)
+      if (version && tenant.versions.get(version.name)?.version === version) tenant.versions.delete(version.name)
+    tenant.revisions.shift()
+    tenant.since = revision
+    if (tenant.budget === this.#watched || tenant.revisions.length > 0) return
+    this.#tenants.delete(tenantId)
+    this.#remember(tenantId, revision)
   }
 
-  #remember(entityId: EntityId, lastChange: number): void {
-    this.#lastChanges.set(entityId, lastChange)
-    if (this.#lastChanges.size <= WATCH_FORGOTTEN_ENTITIES_MAX) return
+  #remember(tenantId: TenantId, lastChange: number): void {
+    this.#lastChanges.set(tenantId, lastChange)
+    if (this.#lastChanges.size <= WATCH_FORGOTTEN_TENANTS_MAX) return
     for (const [oldest, revision] of this.#lastChanges) {
       this.#lastChanges.delete(oldest)
       this.#since = Math.max(this.#since, revision)

@@ -4,7 +4,7 @@ import { Fifo } from '../../../base/fifo.ts'
 import { latin1Of } from '../../../base/latin1.ts'
 import type { Space } from '../../../contract/limits.ts'
 import type { Change } from '../../../state/changes.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import { TEXT_END_BYTE, databaseOfKey, isMarked, nameOf } from '../../../state/database-keys.ts'
 import type { Database } from '../../../state/database-keys.ts'
 import type { HeldBytes } from '../../admission/memory/byte-budget.ts'
@@ -46,7 +46,7 @@ interface Audience {
 export class KeyFeed {
   readonly #deps: Parts<'clock' | 'memory' | 'reader'>
   readonly #type: 'notice' | 'write'
-  readonly #audiences = new Map<EntityId, Audience>()
+  readonly #audiences = new Map<TenantId, Audience>()
   /** Those with waiting changes. */
   readonly #due: Rounds<Audience>
 
@@ -57,18 +57,18 @@ export class KeyFeed {
   }
 
   /** Returns a function that ends it. */
-  listen(entityId: EntityId, listener: KeyListener): () => void {
-    const audience = this.#audiences.get(entityId) ?? {
+  listen(tenantId: TenantId, listener: KeyListener): () => void {
+    const audience = this.#audiences.get(tenantId) ?? {
       listeners: new Set(),
-      held: this.#deps.memory.keys.begin({ entityId }),
+      held: this.#deps.memory.keys.begin({ tenantId }),
       waiting: new Fifo(),
       onPassed: new Map(),
       newest: null,
     }
-    this.#audiences.set(entityId, audience)
+    this.#audiences.set(tenantId, audience)
     audience.listeners.add(listener)
     return () => {
-      if (audience.listeners.delete(listener) && audience.listeners.size === 0) this.#audiences.delete(entityId)
+      if (audience.listeners.delete(listener) && audience.listeners.size === 0) this.#audiences.delete(tenantId)
     }
   }
 
@@ -80,7 +80,7 @@ export class KeyFeed {
       if (change.type === 'installed') this.onMissed(space)
       else if (change.type === 'entity-restored') missed.add(this.#audiences.get(change.replacedId ?? -1))
       else if (change.type === this.#type) {
-        const audience = this.#audiences.get(change.entityId)
+        const audience = this.#audiences.get(change.tenantId)
         if (audience !== undefined && !this.#add(audience, change)) missed.add(audience)
       }
     }
@@ -88,14 +88,14 @@ export class KeyFeed {
     this.#due.run()
   }
 
-  /** Whether the listeners of an entity have yet to hear of changes that this node has applied. */
-  hasWaiting(entityId: EntityId): boolean {
-    return (this.#audiences.get(entityId)?.waiting.length ?? 0) > 0
+  /** Whether the listeners of a tenant have yet to hear of changes that this node has applied. */
+  hasWaiting(tenantId: TenantId): boolean {
+    return (this.#audiences.get(tenantId)?.waiting.length ?? 0) > 0
   }
 
-  /** Resolves when the listeners of an entity have heard of all changes that this node has applied so far. */
-  passed(entityId: EntityId): Promise<void> | undefined {
-    const audience = this.#audiences.get(entityId)
+  /** Resolves when the listeners of a tenant have heard of all changes that this node has applied so far. */
+  passed(tenantId: TenantId): Promise<void> | undefined {
+    const audience = this.#audiences.get(tenantId)
     if (!audience?.newest) return undefined
     const passing = audience.onPassed.get(audience.newest) ?? Promise.withResolvers()
     audience.onPassed.set(audience.newest, passing)
@@ -112,7 +112,7 @@ export class KeyFeed {
     if ((change.key[0] ?? 0) >= TEXT_END_BYTE && !isMarked(change.key)) return true
     const { number, space } = databaseOfKey(change.space, change.key)
     // Redis clients see only one space for each number.
-    if (this.#deps.reader.databaseOf(change.entityId, number).space !== space) return true
+    if (this.#deps.reader.databaseOf(change.tenantId, number).space !== space) return true
     const name = latin1Of(nameOf(change.key))
     if (!audience.held.add(CHANGE_BYTES + name.length)) return false
     const { event = '', replacedRevision = 0, revision = 0 }: Partial<KeyChange> = change

@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { latin1Of } from '../../../base/latin1.ts'
 import type { CollectionType } from '../../../contract/collection-types.ts'
 import type { Change, ChangeListener } from '../../../state/changes.ts'
-import type { EntityId, Space } from '../../../state/commands/commands.ts'
+import type { Space, TenantId } from '../../../state/commands/commands.ts'
 
 /** A change does not say how many entries are left for a consumer group. Each reader that gets one wakes another. */
 const GROUP_READERS_WOKEN = 8
@@ -11,7 +11,7 @@ const GROUP_READERS_WOKEN = 8
 const SLEEP_MS_MAX = 2 ** 31 - 1
 
 interface Wanted {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly places: readonly { readonly space: Space; readonly key: Buffer }[]
   readonly type: CollectionType
   /** Of a stream. */
@@ -23,7 +23,7 @@ interface Line extends Pick<Wanted, 'group' | 'type'> {
   readonly waiters: Set<Waiter>
 }
 
-const idOf = (entityId: EntityId, space: Space, key: Buffer): string => `${entityId} ${space} ${latin1Of(key)}`
+const idOf = (tenantId: TenantId, space: Space, key: Buffer): string => `${tenantId} ${space} ${latin1Of(key)}`
 
 export class Waiter {
   /** The lines whose keys have changed since its last attempt began, and those for which it makes that attempt. */
@@ -94,8 +94,8 @@ export class KeyWaiters implements ChangeListener {
     this.#clock = clock
   }
 
-  add({ entityId, group, places, type }: Wanted): Waiter {
-    const ids = new Set(places.map(({ key, space }) => idOf(entityId, space, key)))
+  add({ tenantId, group, places, type }: Wanted): Waiter {
+    const ids = new Set(places.map(({ key, space }) => idOf(tenantId, space, key)))
     const name = group === undefined ? type : `${type} ${group}`
     const waiter = new Waiter(this.#clock, () => {
       this.count -= 1
@@ -121,8 +121,8 @@ export class KeyWaiters implements ChangeListener {
     for (const change of changes) {
       if (change.type === 'installed' || change.type === 'entity-restored') this.wakeAll()
       if (change.type !== 'write') continue
-      const { collection, entityId, key, space } = change
-      for (const line of this.#lines.get(idOf(entityId, space, key))?.values() ?? []) {
+      const { collection, tenantId, key, space } = change
+      for (const line of this.#lines.get(idOf(tenantId, space, key))?.values() ?? []) {
         // A group is gone with its stream, and its readers get an error.
         if (line.group !== undefined) wake(line, GROUP_READERS_WOKEN)
         else if (line.type === collection?.type)

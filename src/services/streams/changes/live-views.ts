@@ -8,7 +8,7 @@ import type { CacheGroup } from '../../../cache/cache-group.ts'
 import { LIVE_INTERVAL_MS } from '../../../contract/limits.ts'
 import type { Space } from '../../../contract/limits.ts'
 import { STREAM_ENDS } from '../../../contract/stream-ends.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import { Rounds } from '../../admission/rounds.ts'
 import type { Parts } from '../../parts.ts'
 import type { Caller } from '../../requests/caller.ts'
@@ -49,8 +49,8 @@ export class LiveViews {
   /** The commands that pages follow, and how often one was read. */
   readonly counts = { followed: 0, read: 0 }
   readonly #deps: LiveViewsDeps
-  readonly #tenants = new Map<EntityId, TenantViews>()
-  readonly #deliveries: Rounds<EntityId>
+  readonly #tenants = new Map<TenantId, TenantViews>()
+  readonly #deliveries: Rounds<TenantId>
   #timer: Timer | undefined
   #confirmedMs = 0
   #isConfirming = false
@@ -72,13 +72,13 @@ export class LiveViews {
         close: (end) => target.close(end),
       })
       if (subscriber === undefined) return undefined
-      const tenant = this.#viewsOf(caller.entityId)
-      const outlet = this.#deps.outlets.open(caller.entityId, sink, {
+      const tenant = this.#viewsOf(caller.tenantId)
+      const outlet = this.#deps.outlets.open(caller.tenantId, sink, {
         onRoom: () => page.hasSkipped && tenant.resume(page),
         onEnd: (end) => {
           this.counts.followed -= commands.length
           tenant.remove(page)
-          if (tenant.pages.size === 0) this.#tenants.delete(caller.entityId)
+          if (tenant.pages.size === 0) this.#tenants.delete(caller.tenantId)
           if (this.#tenants.size === 0) this.#timer?.cancel()
           subscriber.close(end)
         },
@@ -94,14 +94,14 @@ export class LiveViews {
     return { attach, cancel: () => admission.cancel() }
   }
 
-  #viewsOf(entityId: EntityId): TenantViews {
+  #viewsOf(tenantId: TenantId): TenantViews {
     const { clock } = this.#deps
     if (this.#tenants.size === 0) {
       this.#confirmedMs = clock.monotonicMs()
       this.#timer = clock.every(CHECK_INTERVAL_MS, () => this.#check(), { unref: true })
     }
-    const tenant = this.#tenants.get(entityId) ?? new TenantViews(this.#deps, entityId, this.counts, this.#deliveries)
-    this.#tenants.set(entityId, tenant)
+    const tenant = this.#tenants.get(tenantId) ?? new TenantViews(this.#deps, tenantId, this.counts, this.#deliveries)
+    this.#tenants.set(tenantId, tenant)
     return tenant
   }
 
@@ -162,23 +162,23 @@ function sendAway(followers: Iterable<Follower>): void {
 class TenantViews {
   readonly pages = new Set<LivePage>()
   readonly #deps: LiveViewsDeps
-  readonly #entityId: EntityId
+  readonly #tenantId: TenantId
   readonly #counts: { read: number }
   readonly #views = new Map<string, View>()
   readonly #byPlace = new Map<string, Set<View>>()
   readonly #turns = new Turns({ runningMax: READS_AT_ONCE_MAX, waitingMax: Infinity })
   readonly #expensiveTurns = new Turns({ runningMax: 1, waitingMax: Infinity })
-  readonly #deliveries: Rounds<EntityId>
+  readonly #deliveries: Rounds<TenantId>
   readonly #stopListening: () => void
   /** When the rate limit allows the next read. */
   #allowedMs = -Infinity
 
-  constructor(deps: LiveViewsDeps, entityId: EntityId, counts: { read: number }, deliveries: Rounds<EntityId>) {
+  constructor(deps: LiveViewsDeps, tenantId: TenantId, counts: { read: number }, deliveries: Rounds<TenantId>) {
     this.#deps = deps
-    this.#entityId = entityId
+    this.#tenantId = tenantId
     this.#counts = counts
     this.#deliveries = deliveries
-    this.#stopListening = deps.keyWrites.listen(entityId, this)
+    this.#stopListening = deps.keyWrites.listen(tenantId, this)
   }
 
   get usesCache(): boolean {
@@ -253,7 +253,7 @@ class TenantViews {
 
   /** Whether its database has become a cache, or is no longer one. Its pages need other permissions then. */
   #hasMoved({ source }: View): boolean {
-    return this.#deps.reader.databaseOf(this.#entityId, source.number).space !== source.space
+    return this.#deps.reader.databaseOf(this.#tenantId, source.number).space !== source.space
   }
 
   #outdate(view: View): void {
@@ -273,7 +273,7 @@ class TenantViews {
       const pauseMs = view.pausedUntilMs - clock.monotonicMs()
       // Also without a pause, so that nothing is read while the state is being changed.
       await (pauseMs > 0 ? delay(clock, pauseMs) : undefined)
-      await (view.isExpensive ? this.#expensiveTurns : this.#turns).run(this.#entityId, () => this.#serve(view))
+      await (view.isExpensive ? this.#expensiveTurns : this.#turns).run(this.#tenantId, () => this.#serve(view))
     }
     view.isBusy = false
   }
@@ -326,7 +326,7 @@ class TenantViews {
       }
       return follower === undefined
     }
-    this.#deliveries.add(this.#entityId, step).runLater()
+    this.#deliveries.add(this.#tenantId, step).runLater()
     return promise
   }
 
@@ -346,7 +346,7 @@ class TenantViews {
 
   #untilAllowed({ cost }: LiveSource): Promise<void> | undefined {
     const { clock, reader, replicator } = this.#deps
-    const perSecond = reader.entity(this.#entityId)?.limits.dataRequestsPerSecond ?? 0
+    const perSecond = reader.tenant(this.#tenantId)?.limits.dataRequestsPerSecond ?? 0
     if (perSecond === 0) return undefined
     const nowMs = clock.monotonicMs()
     const waitMs = this.#allowedMs - nowMs

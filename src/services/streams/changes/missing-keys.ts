@@ -1,10 +1,10 @@
 // Notices writes to keys that were missing when a client began to watch them. If such a key is missing again, no revision shows the change.
 import type { Change } from '../../../state/changes.ts'
 import { placeId } from '../../../state/claims.ts'
-import type { EntityId, Space } from '../../../state/commands/commands.ts'
+import type { Space, TenantId } from '../../../state/commands/commands.ts'
 
 export interface MissingKey {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly space: Space
   readonly key: Buffer
   /** The revision of the space at which it was missing. */
@@ -12,8 +12,8 @@ export interface MissingKey {
   isChanged: boolean
 }
 
-const idOf = ({ entityId, key, space }: Pick<MissingKey, 'entityId' | 'key' | 'space'>): string =>
-  `${entityId} ${placeId(space, key)}`
+const idOf = ({ tenantId, key, space }: Pick<MissingKey, 'tenantId' | 'key' | 'space'>): string =>
+  `${tenantId} ${placeId(space, key)}`
 
 export class MissingKeys {
   readonly #watched = new Map<string, Set<MissingKey>>()

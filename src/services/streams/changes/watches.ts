@@ -13,7 +13,7 @@ import { insiError } from '../../../contract/errors.ts'
 import { STREAM_ENDS } from '../../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../../contract/stream-ends.ts'
 import type { Change } from '../../../state/changes.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import { isMarked, nameOf } from '../../../state/database-keys.ts'
 import { NotFetched, withoutWaiting } from '../../../state/fetching.ts'
 import type { StateReader } from '../../../state/state-reader.ts'
@@ -36,7 +36,7 @@ interface WatchServiceDeps extends Parts<'clock' | 'reader' | 'readGate' | 'repl
   /** Where the watched data is. */
   readonly data: Pick<StateReader, 'appliedIndex'>
   /** Called when a watcher is closed for being too slow. */
-  readonly onLimit: (entityId: EntityId, limit: 'recentChanges') => void
+  readonly onLimit: (tenantId: TenantId, limit: 'recentChanges') => void
 }
 
 export interface WatchRequest {
@@ -49,7 +49,7 @@ export interface WatchRequest {
 }
 
 interface Watcher {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly keyUuid: string
   readonly space: WatchedSpace
   readonly prefixes: readonly Buffer[]
@@ -63,7 +63,7 @@ interface Watcher {
   fetchedRevision?: number
 }
 
-/** The watchers of an entity. */
+/** The watchers of a tenant. */
 interface Audience {
   readonly all: Set<Watcher>
   /** The others sleep. Their revision and position are out of date, but nothing after those is for them. */
@@ -89,18 +89,18 @@ export class WatchService {
   /** The frames of each revision, shared by all watchers that receive the same changes at the same time. */
   readonly #frames = new Map<RecordedRevision, SharedFrame[]>()
   #framesBytes = 0
-  readonly #audiences = new Map<EntityId, Audience>()
+  readonly #audiences = new Map<TenantId, Audience>()
   /** Watchers that have not yet been checked for the newest changes. */
   readonly #due = new Set<Watcher>()
-  readonly #rounds: Rounds<EntityId>
+  readonly #rounds: Rounds<TenantId>
   readonly #seats: StreamSeats
   /** All changes up to this revision are in the window. */
   #seenIndex: number
   /**
-   * Entities whose data was replaced without a new revision, as in the cache. Positions from before and after that are the same, so they all
+   * Tenants whose data was replaced without a new revision, as in the cache. Positions from before and after that are the same, so they all
    * end with the next revision. The removal of the replaced entries is one.
    */
-  readonly #replaced = new Set<EntityId>()
+  readonly #replaced = new Set<TenantId>()
   #isStopping = false
   /** Number of watchers. */
   count = 0
@@ -115,9 +115,9 @@ export class WatchService {
 
   readonly peakLengthOf: ChangeWindow['peakLengthOf'] = (...place) => this.#window.peakLengthOf(...place)
 
-  /** Ends the entity's oldest watcher, because another entity needs its seat. Returns false if there is none. */
-  endOldest(entityId: EntityId): boolean {
-    const [oldest] = this.#audiences.get(entityId)?.all ?? []
+  /** Ends the tenant's oldest watcher, because another tenant needs its seat. Returns false if there is none. */
+  endOldest(tenantId: TenantId): boolean {
+    const [oldest] = this.#audiences.get(tenantId)?.all ?? []
     oldest?.outlet.close(STREAM_ENDS.seatNeeded)
     return oldest !== undefined
   }
@@ -129,26 +129,26 @@ export class WatchService {
    */
   async admit(caller: Caller, request: WatchRequest): Promise<WatchAdmission> {
     if (this.#isStopping) throw insiError('NODE_STOPPING')
-    const { entityId } = caller
-    this.#seats.check(entityId)
+    const { tenantId } = caller
+    this.#seats.check(tenantId)
     const revision = await this.#startOf(caller, request)
-    this.#seats.take(entityId)
+    this.#seats.take(tenantId)
     return {
       attach: (sink) => this.#attach(caller, request, revision, sink),
-      cancel: () => this.#seats.release(entityId),
+      cancel: () => this.#seats.release(tenantId),
     }
   }
 
   onApplied(changes: readonly Change[]): void {
     const touched = new Set<Audience>()
-    const split = new Set<EntityId>()
+    const split = new Set<TenantId>()
     if (this.#replaced.size > 0 && this.#deps.data.appliedIndex > this.#seenIndex) {
-      for (const entityId of this.#replaced) split.add(entityId)
+      for (const tenantId of this.#replaced) split.add(tenantId)
       this.#replaced.clear()
     }
     for (const change of changes) {
       if (change.type === 'write' || change.type === 'blob') {
-        const audience = this.#audiences.get(change.entityId)
+        const audience = this.#audiences.get(change.tenantId)
         if (audience !== undefined) {
           touched.add(audience)
           this.#rouse(audience, change)
@@ -156,13 +156,13 @@ export class WatchService {
         this.#window.add(change.type === 'write' ? change : watchedBlob(change))
       } else if (change.type === 'key-deleted') this.#onKeyDeleted(change)
       else if (change.type === 'entity-restored') this.#onRestored(change)
-      else if (change.type === 'split') split.add(change.entityId)
+      else if (change.type === 'split') split.add(change.tenantId)
       else if (change.type === 'installed') this.#onInstalled(change.index)
     }
     this.#seenIndex = this.#deps.data.appliedIndex
-    for (const entityId of split) {
-      this.#window.beginAfter(entityId, this.#seenIndex)
-      this.#close(entityId, STREAM_ENDS.changesLost)
+    for (const tenantId of split) {
+      this.#window.beginAfter(tenantId, this.#seenIndex)
+      this.#close(tenantId, STREAM_ENDS.changesLost)
     }
     for (const { awake } of touched) this.#wake(awake).run()
     this.#window.trim()
@@ -171,11 +171,11 @@ export class WatchService {
   /** Call this before the change is added to the window. */
   #rouse(
     { all, awake, byPrefix }: Audience,
-    { entityId, key, revision }: Pick<WatchedChange, 'entityId' | 'key' | 'revision'>,
+    { tenantId, key, revision }: Pick<WatchedChange, 'tenantId' | 'key' | 'revision'>,
   ): void {
     if (awake.size === all.size) return
     // The newest revision may be the one of this change.
-    const position = (this.#window.revisions(entityId)?.endPosition ?? 0) - 1
+    const position = (this.#window.revisions(tenantId)?.endPosition ?? 0) - 1
     for (const watcher of byPrefix.find(latin1Of(key))) {
       if (awake.has(watcher)) continue
       awake.add(watcher)
@@ -185,11 +185,11 @@ export class WatchService {
   }
 
   /** These watchers get their changes when the rounds run. */
-  #wake(watchers: Iterable<Watcher>): Rounds<EntityId> {
+  #wake(watchers: Iterable<Watcher>): Rounds<TenantId> {
     for (const watcher of watchers) {
       if (this.#due.has(watcher)) continue
       this.#due.add(watcher)
-      this.#rounds.add(watcher.entityId, () => {
+      this.#rounds.add(watcher.tenantId, () => {
         const hasMore = this.#step(watcher)
         if (!hasMore) this.#due.delete(watcher)
         // Watchers that are still waiting for their turn need the same frames again.
@@ -213,9 +213,9 @@ export class WatchService {
 
   /** The revision after which the watch starts. */
   async #startOf(caller: Caller, { since, space }: WatchRequest): Promise<number> {
-    const { entityId } = caller
+    const { tenantId } = caller
     await this.#deps.readGate.enter(caller, 'linearizable', [space === 'blob' ? 'value' : space])
-    this.#window.watch(entityId)
+    this.#window.watch(tenantId)
     const { appliedIndex } = this.#deps.data
     const revision = since ?? appliedIndex
     // Otherwise the watcher would silently miss all changes up to that revision.
@@ -224,25 +224,25 @@ export class WatchService {
         since: revision,
       })
     }
-    const oldest = this.#window.since(entityId)
+    const oldest = this.#window.since(tenantId)
     if (revision >= oldest) return revision
     const message = `Changes since revision ${revision} are no longer available, only those since revision ${oldest}`
     throw insiError('WATCH_TOO_OLD', message, { oldest, since: revision })
   }
 
   #attach(caller: Caller, { keyEncoding = null, prefixes, space }: WatchRequest, revision: number, sink: EventSink) {
-    const { entityId, presentedKeyUuid: keyUuid } = caller
-    const audience = this.#audiences.get(entityId) ?? {
+    const { tenantId, presentedKeyUuid: keyUuid } = caller
+    const audience = this.#audiences.get(tenantId) ?? {
       all: new Set(),
       awake: new Set(),
       byPrefix: new ClueIndex(),
     }
-    this.#audiences.set(entityId, audience)
-    const outlet = this.#deps.outlets.open(entityId, sink, {
+    this.#audiences.set(tenantId, audience)
+    const outlet = this.#deps.outlets.open(tenantId, sink, {
       onRoom: () => this.#isBehind(watcher) && this.#wake([watcher]).run(),
       onEnd: () => this.#remove(watcher, audience),
     })
-    const watcher: Watcher = { entityId, keyUuid, space, prefixes, keyEncoding, outlet, revision, position: 0 }
+    const watcher: Watcher = { tenantId, keyUuid, space, prefixes, keyEncoding, outlet, revision, position: 0 }
     audience.all.add(watcher)
     audience.awake.add(watcher)
     for (const prefix of prefixes) audience.byPrefix.add(startClue(latin1Of(prefix)), watcher)
@@ -263,23 +263,23 @@ export class WatchService {
   }
 
   #isBehind(watcher: Watcher): boolean {
-    return this.#isAwake(watcher) && watcher.position < (this.#window.revisions(watcher.entityId)?.endPosition ?? 0)
+    return this.#isAwake(watcher) && watcher.position < (this.#window.revisions(watcher.tenantId)?.endPosition ?? 0)
   }
 
   #isAwake(watcher: Watcher): boolean {
-    return this.#audiences.get(watcher.entityId)?.awake.has(watcher) === true
+    return this.#audiences.get(watcher.tenantId)?.awake.has(watcher) === true
   }
 
   /** Sends one revision. Returns whether the watcher needs another step. If it has to wait for its outlet or the disk, that wakes it. */
   #step(watcher: Watcher): boolean {
-    const { entityId, outlet, prefixes, space } = watcher
+    const { tenantId, outlet, prefixes, space } = watcher
     if (!this.#isAwake(watcher)) return false
-    if (this.#window.since(entityId) > watcher.revision) {
-      this.#deps.onLimit(entityId, 'recentChanges')
+    if (this.#window.since(tenantId) > watcher.revision) {
+      this.#deps.onLimit(tenantId, 'recentChanges')
       outlet.close(STREAM_ENDS.changesLost)
       return false
     }
-    const revisions = this.#window.revisions(entityId)
+    const revisions = this.#window.revisions(tenantId)
     watcher.position = Math.max(watcher.position, revisions?.firstPosition ?? 0)
     while ((revisions?.at(watcher.position)?.revision ?? Infinity) <= watcher.revision) watcher.position += 1
     const recorded = revisions?.at(watcher.position)
@@ -297,7 +297,7 @@ export class WatchService {
       else if (frame !== undefined) outlet.send(frame)
     }
     if (this.#isBehind(watcher)) return true
-    this.#audiences.get(entityId)?.awake.delete(watcher)
+    this.#audiences.get(tenantId)?.awake.delete(watcher)
     return false
   }
 
@@ -321,7 +321,7 @@ export class WatchService {
 
   async #fetch(watcher: Watcher, revision: number, changes: readonly RecordedChange[]): Promise<void> {
     const coldReads = must(this.#deps.reader.coldReads, 'only a cold store asks for a fetch')
-    await Promise.all(changes.flatMap(({ version }) => version?.fetch(coldReads, watcher.entityId) ?? []))
+    await Promise.all(changes.flatMap(({ version }) => version?.fetch(coldReads, watcher.tenantId) ?? []))
     watcher.fetchedRevision = Math.max(watcher.fetchedRevision ?? 0, revision)
     // The others that have waited for it can then share its frame.
     this.#wake([watcher]).runLater()
@@ -342,16 +342,16 @@ export class WatchService {
     return frame
   }
 
-  #onKeyDeleted({ entityId, isWholeEntity, keyUuid }: Extract<Change, { readonly type: 'key-deleted' }>): void {
-    this.#close(entityId, STREAM_ENDS.keyDeleted, (watcher) => isWholeEntity || watcher.keyUuid === keyUuid)
-    if (isWholeEntity) this.#window.forget(entityId)
+  #onKeyDeleted({ tenantId, isWholeTenant, keyUuid }: Extract<Change, { readonly type: 'key-deleted' }>): void {
+    this.#close(tenantId, STREAM_ENDS.keyDeleted, (watcher) => isWholeTenant || watcher.keyUuid === keyUuid)
+    if (isWholeTenant) this.#window.forget(tenantId)
   }
 
   /** The window has no changes to the restored data, and must not offer changes to the old data. */
-  #onRestored({ entityId, replacedId }: Extract<Change, { readonly type: 'entity-restored' }>): void {
-    this.#window.beginAfter(entityId, this.#deps.data.appliedIndex)
+  #onRestored({ tenantId, replacedId }: Extract<Change, { readonly type: 'entity-restored' }>): void {
+    this.#window.beginAfter(tenantId, this.#deps.data.appliedIndex)
     if (replacedId === null) return
-    if (this.#deps.data.appliedIndex === this.#seenIndex) this.#replaced.add(entityId)
+    if (this.#deps.data.appliedIndex === this.#seenIndex) this.#replaced.add(tenantId)
     this.#close(replacedId, STREAM_ENDS.changesLost)
     this.#window.forget(replacedId)
   }
@@ -362,11 +362,11 @@ export class WatchService {
   }
 
   #closeAll(end: StreamEnd, isMeant?: (watcher: Watcher) => boolean): void {
-    for (const entityId of this.#audiences.keys()) this.#close(entityId, end, isMeant)
+    for (const tenantId of this.#audiences.keys()) this.#close(tenantId, end, isMeant)
   }
 
-  #close(entityId: EntityId, end: StreamEnd, isMeant: (watcher: Watcher) => boolean = () => true): void {
-    for (const watcher of this.#audiences.get(entityId)?.all ?? []) if (isMeant(watcher)) watcher.outlet.close(end)
+  #close(tenantId: TenantId, end: StreamEnd, isMeant: (watcher: Watcher) => boolean = () => true): void {
+    for (const watcher of this.#audiences.get(tenantId)?.all ?? []) if (isMeant(watcher)) watcher.outlet.close(end)
   }
 
   #remove(watcher: Watcher, { all, awake, byPrefix }: Audience): void {
@@ -374,17 +374,17 @@ export class WatchService {
     awake.delete(watcher)
     for (const prefix of watcher.prefixes) byPrefix.delete(startClue(latin1Of(prefix)), watcher)
     this.count -= 1
-    if (all.size === 0) this.#audiences.delete(watcher.entityId)
-    this.#seats.release(watcher.entityId)
+    if (all.size === 0) this.#audiences.delete(watcher.tenantId)
+    this.#seats.release(watcher.tenantId)
   }
 }
 
-function watchedBlob({ blob, entityId, key, revision }: Extract<Change, { readonly type: 'blob' }>): WatchedChange {
+function watchedBlob({ blob, tenantId, key, revision }: Extract<Change, { readonly type: 'blob' }>): WatchedChange {
   const metadata =
     blob === null
       ? { size: null }
       : { size: blob.sizeBytes, type: blob.contentType, uploaded_at: new Date(blob.uploadedAtMs) }
-  return { space: 'blob', entityId, key, revision, value: Buffer.from(JSON.stringify(metadata)), expiresAtMs: 0 }
+  return { space: 'blob', tenantId, key, revision, value: Buffer.from(JSON.stringify(metadata)), expiresAtMs: 0 }
 }
 
 /** The changes of one revision can be too large for a string in the heap. */

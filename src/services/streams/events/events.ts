@@ -2,7 +2,7 @@
 import { insiError } from '../../../contract/errors.ts'
 import { STREAM_ENDS } from '../../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../../contract/stream-ends.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import type { CommonParts, Parts } from '../../parts.ts'
 import type { Caller } from '../../requests/caller.ts'
 import type { RequestOf } from '../../requests/operation-commands.ts'
@@ -54,7 +54,7 @@ export interface EventAdmission {
 export class EventService {
   readonly hub: EventHub
   readonly #deps: EventServiceDeps
-  /** Enforces the entity's limit, which applies to all nodes together. */
+  /** Enforces the tenant's limit, which applies to all nodes together. */
   readonly #slots: SubscriptionSlots
   readonly #reclaimer: RegularWork
   /** Enforces the limit of this node. */
@@ -72,7 +72,7 @@ export class EventService {
         limit: 'streams',
         text: `this node has too many subscribers. The limit is ${countMax}`,
       }),
-      endOne: (entityId) => this.hub.closeOldest(entityId, STREAM_ENDS.seatNeeded, () => true),
+      endOne: (tenantId) => this.hub.closeOldest(tenantId, STREAM_ENDS.seatNeeded, () => true),
       onEnded: deps.onLimit,
     })
     this.hub = new EventHub({ ...deps, onEnd: (request) => this.#leave(request) })
@@ -99,39 +99,39 @@ export class EventService {
   ): Promise<EventAdmission> {
     const filters = topics.map(filterOf)
     if (this.#isStopping) throw insiError('NODE_STOPPING')
-    const { entityId } = caller
+    const { tenantId } = caller
     const allSeats = this.#seatsFor(isRedis)
-    for (const seats of allSeats) seats.check(entityId)
+    for (const seats of allSeats) seats.check(tenantId)
     if (since !== null) await this.#checkSince(caller, since)
     const epoch = await this.#slots.acquire(caller)
     const taken: StreamSeats[] = []
     try {
       for (const seats of allSeats) {
-        seats.take(entityId)
+        seats.take(tenantId)
         taken.push(seats)
       }
     } catch (error) {
-      for (const seats of taken) seats.release(entityId)
-      this.#slots.release(entityId, epoch)
+      for (const seats of taken) seats.release(tenantId)
+      this.#slots.release(tenantId, epoch)
       throw error
     }
     return this.#admission(caller, since, { filters, takesBinary, isRedis }, epoch)
   }
 
-  /** Ends the entity's oldest subscriber over HTTP, because another entity needs its seat. Returns false if there is none. */
-  endOldest(entityId: EntityId): boolean {
-    return this.hub.closeOldest(entityId, STREAM_ENDS.seatNeeded, ({ isRedis }) => isRedis !== true)
+  /** Ends the tenant's oldest subscriber over HTTP, because another tenant needs its seat. Returns false if there is none. */
+  endOldest(tenantId: TenantId): boolean {
+    return this.hub.closeOldest(tenantId, STREAM_ENDS.seatNeeded, ({ isRedis }) => isRedis !== true)
   }
 
   /** Closes the caller's subscriptions on this node and returns their number. */
   purge(caller: Caller): number {
-    return this.hub.closeEntity(caller.entityId, STREAM_ENDS.purged)
+    return this.hub.closeTenant(caller.tenantId, STREAM_ENDS.purged)
   }
 
   /** Closes the caller's subscriptions on all nodes. Resolves with the number of freed slots. */
   async shake(caller: Caller): Promise<number> {
     const { clock, proposer } = this.#deps
-    const command = { timeMs: clock.nowMs(), entityId: caller.entityId }
+    const command = { timeMs: clock.nowMs(), tenantId: caller.tenantId }
     return (await proposer.applyFor(caller, { type: 'subscription.shake', ...command })).removedCount ?? 0
   }
 
@@ -148,9 +148,9 @@ export class EventService {
   /** An ID can be newer than this node's state, but not newer than the cluster's. */
   async #checkSince(caller: Caller, since: number): Promise<void> {
     const { readGate, reader } = this.#deps
-    if (since <= reader.eventWindow(caller.entityId).lastEventId) return
+    if (since <= reader.eventWindow(caller.tenantId).lastEventId) return
     await readGate.enter(caller, 'linearizable')
-    const { lastEventId } = reader.eventWindow(caller.entityId)
+    const { lastEventId } = reader.eventWindow(caller.tenantId)
     if (since > lastEventId) {
       throw insiError('INVALID_PARAMETER', `Invalid since parameter: the ID of the newest event is ${lastEventId}`)
     }
@@ -163,10 +163,10 @@ export class EventService {
     epoch: number,
   ): EventAdmission {
     const { reader } = this.#deps
-    const { entityId, scope, presentedKeyUuid } = caller
-    const newest = (): number => reader.eventWindow(entityId).lastEventId
+    const { tenantId, scope, presentedKeyUuid } = caller
+    const newest = (): number => reader.eventWindow(tenantId).lastEventId
     const beginsAfter = since ?? newest()
-    const leave = (): void => this.#leave({ ...wanted, entityId, epoch })
+    const leave = (): void => this.#leave({ ...wanted, tenantId, epoch })
     return {
       beginsAfter,
       attach: (sink) => {
@@ -178,7 +178,7 @@ export class EventService {
         }
         // Events published while the connection was being opened are read from the store.
         const from = since ?? (newest() > beginsAfter ? beginsAfter : null)
-        return this.hub.attach({ entityId, scope, keyUuid: presentedKeyUuid, ...wanted, since: from, epoch }, sink)
+        return this.hub.attach({ tenantId, scope, keyUuid: presentedKeyUuid, ...wanted, since: from, epoch }, sink)
       },
       cancel: leave,
     }
@@ -188,9 +188,9 @@ export class EventService {
     return isRedis ? [this.#seats] : [this.#seats, this.#deps.httpSeats]
   }
 
-  #leave({ entityId, epoch, isRedis = false }: Pick<SubscriberRequest, 'entityId' | 'epoch' | 'isRedis'>): void {
-    for (const seats of this.#seatsFor(isRedis)) seats.release(entityId)
-    this.#slots.release(entityId, epoch)
+  #leave({ tenantId, epoch, isRedis = false }: Pick<SubscriberRequest, 'tenantId' | 'epoch' | 'isRedis'>): void {
+    for (const seats of this.#seatsFor(isRedis)) seats.release(tenantId)
+    this.#slots.release(tenantId, epoch)
   }
 
   /** Why an admitted subscription must end before it starts, or null. */
@@ -198,7 +198,7 @@ export class EventService {
     const { reader } = this.#deps
     const refusal = refusalOfStream(reader, caller)
     if (refusal !== null) return refusal
-    if (epoch < reader.subscriptionEpoch(caller.entityId)) return STREAM_ENDS.shaken
+    if (epoch < reader.subscriptionEpoch(caller.tenantId)) return STREAM_ENDS.shaken
     return this.#isStopping ? STREAM_ENDS.stopping : null
   }
 }

@@ -92,7 +92,7 @@ function textMember(data: Uint8Array): string {
   return mayChange ? `,"text":${JSON.stringify(bytes.toString())}` : ''
 }
 
-/** Tells the client that events after `after` up to `through` are no longer stored. They may have been on any topic of the entity. */
+/** Tells the client that events after `after` up to `through` are no longer stored. They may have been on any topic of the tenant. */
 export function gapFrame(after: number, through: number): EventFrame {
   return new EventFrame(null, gapJson(after, through), through)
 }

@@ -4,8 +4,8 @@ import { delay } from '../../../base/clock.ts'
 import { STREAM_ENDS } from '../../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../../contract/stream-ends.ts'
 import type { Change } from '../../../state/changes.ts'
-import { ROOT_ENTITY_ID } from '../../../state/commands/commands.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import { Rounds } from '../../admission/rounds.ts'
 import { UNITS } from '../../admission/work.ts'
 import type { Parts } from '../../parts.ts'
@@ -46,7 +46,7 @@ export interface EventHubDeps extends Parts<'clock' | 'random' | 'reader' | 'sha
   readonly queueCountMax: number
 }
 
-interface EntitySubscribers {
+interface TenantSubscribers {
   readonly index: TopicIndex<EventSubscriber>
   /** For the patterns of Redis clients, which do not end at dots. Each client selects by itself from what it is offered. */
   readonly clues: ClueIndex<EventSubscriber>
@@ -59,18 +59,18 @@ interface EntitySubscribers {
 export class EventHub {
   readonly counters: EventCounters = { sentFrameCount: 0, slowSubscriberCount: 0 }
   readonly #deps: EventHubDeps
-  readonly #entities = new Map<EntityId, EntitySubscribers>()
+  readonly #tenants = new Map<TenantId, TenantSubscribers>()
   readonly #pages: EventPages
   /** Number of subscribers on this node. */
   count = 0
   /** A subscriber adds to this if it compares patterns during a delivery. */
   spentEffort = 0
   /** Applied events that some subscribers have not been offered yet. */
-  readonly #deliveries: Rounds<EntitySubscribers>
+  readonly #deliveries: Rounds<TenantSubscribers>
   #undeliveredCount = 0
   #undeliveredBytes = 0
   /** Subscribers that read missed events. */
-  readonly #replays: Rounds<EntityId>
+  readonly #replays: Rounds<TenantId>
 
   constructor(deps: EventHubDeps) {
     this.#deps = deps
@@ -84,71 +84,71 @@ export class EventHub {
   /** Adds a subscriber. It receives all events applied from now on. */
   attach(request: SubscriberRequest, sink: EventSink): EventSubscriber {
     const { outlets, reader, retention, queueCountMax } = this.#deps
-    const { entityId, filters, scope } = request
-    const entity = this.#entities.get(entityId) ?? {
+    const { tenantId, filters, scope } = request
+    const tenant = this.#tenants.get(tenantId) ?? {
       index: new TopicIndex(),
       clues: new ClueIndex(),
       all: new Set(),
       scope,
-      newestEventId: reader.eventWindow(entityId).lastEventId,
+      newestEventId: reader.eventWindow(tenantId).lastEventId,
     }
-    this.#entities.set(entityId, entity)
+    this.#tenants.set(tenantId, tenant)
     const subscriber = new EventSubscriber(request, sink, {
       reader,
       pages: this.#pages,
       retention,
       queueCountMax,
       counters: this.counters,
-      newestDelivered: () => (this.#deliveries.has(entity) ? null : entity.newestEventId),
-      later: (callback) => this.#replays.add(entityId, () => (callback(), true)).runLater(),
+      newestDelivered: () => (this.#deliveries.has(tenant) ? null : tenant.newestEventId),
+      later: (callback) => this.#replays.add(tenantId, () => (callback(), true)).runLater(),
       outlets,
       onEnd: (ended) => this.#remove(ended),
     })
-    entity.all.add(subscriber)
-    for (const { topic, pattern } of filters) entity.index.add(topic, pattern, subscriber)
+    tenant.all.add(subscriber)
+    for (const { topic, pattern } of filters) tenant.index.add(topic, pattern, subscriber)
     this.count += 1
     return subscriber
   }
 
   /** From now on, the subscriber also receives what `filter` matches. */
   addFilter(subscriber: EventSubscriber, filter: TopicFilter): void {
-    const entity = this.#entities.get(subscriber.request.entityId)
+    const tenant = this.#tenants.get(subscriber.request.tenantId)
     // Nothing would remove the filter of a subscriber that has ended.
-    if (entity?.all.has(subscriber) === true) entity.index.add(filter.topic, filter.pattern, subscriber)
+    if (tenant?.all.has(subscriber) === true) tenant.index.add(filter.topic, filter.pattern, subscriber)
     subscriber.filters.add(filter)
   }
 
   /** `filter` must be the object that was added. */
   deleteFilter(subscriber: EventSubscriber, filter: TopicFilter): void {
-    this.#entities.get(subscriber.request.entityId)?.index.delete(filter.topic, filter.pattern, subscriber)
+    this.#tenants.get(subscriber.request.tenantId)?.index.delete(filter.topic, filter.pattern, subscriber)
     subscriber.filters.delete(filter)
   }
 
   /** From now on, the subscriber is also offered the events whose topics have this clue. */
   addClue(subscriber: EventSubscriber, clue: Clue): void {
-    const entity = this.#entities.get(subscriber.request.entityId)
-    if (entity?.all.has(subscriber) === true) entity.clues.add(clue, subscriber)
+    const tenant = this.#tenants.get(subscriber.request.tenantId)
+    if (tenant?.all.has(subscriber) === true) tenant.clues.add(clue, subscriber)
     ;(subscriber.clues ??= new Set()).add(clue)
   }
 
   deleteClue(subscriber: EventSubscriber, clue: Clue): void {
-    this.#entities.get(subscriber.request.entityId)?.clues.delete(clue, subscriber)
+    this.#tenants.get(subscriber.request.tenantId)?.clues.delete(clue, subscriber)
     subscriber.clues?.delete(clue)
   }
 
-  countWithClue(entityId: EntityId, clue: Clue): number {
-    return this.#entities.get(entityId)?.clues.countOf(clue) ?? 0
+  countWithClue(tenantId: TenantId, clue: Clue): number {
+    return this.#tenants.get(tenantId)?.clues.countOf(clue) ?? 0
   }
 
   /** How many messages the subscribers of this node receive for an event with this topic. Once `effort` is used up, it is an estimate. */
-  countFor(entityId: EntityId, topic: string, effort: { left: number }): number {
-    const entity = this.#entities.get(entityId)
-    if (entity === undefined) return 0
-    const found = candidatesFor(entity, topic, effort.left < 0)
+  countFor(tenantId: TenantId, topic: string, effort: { left: number }): number {
+    const tenant = this.#tenants.get(tenantId)
+    if (tenant === undefined) return 0
+    const found = candidatesFor(tenant, topic, effort.left < 0)
     if (effort.left < 0) return found.length
     let count = 0
     for (const one of new Set(found)) count += one.messageCount(topic, effort)
-    effort.left -= entity.clues.lastCost + COUNT_EFFORT * found.length
+    effort.left -= tenant.clues.lastCost + COUNT_EFFORT * found.length
     return count
   }
 
@@ -158,14 +158,14 @@ export class EventHub {
     this.#deliveries.run()
   }
 
-  /** Closes all subscribers of an entity and returns their number. */
-  closeEntity(
-    entityId: EntityId,
+  /** Closes all subscribers of a tenant and returns their number. */
+  closeTenant(
+    tenantId: TenantId,
     end: StreamEnd,
     isMeant: (subscriber: EventSubscriber) => boolean = () => true,
   ): number {
     let count = 0
-    for (const subscriber of this.#entities.get(entityId)?.all ?? []) {
+    for (const subscriber of this.#tenants.get(tenantId)?.all ?? []) {
       if (!isMeant(subscriber)) continue
       subscriber.close(end)
       count += 1
@@ -173,10 +173,10 @@ export class EventHub {
     return count
   }
 
-  /** Closes the oldest of an entity's subscribers that is meant. Returns false if there is none. */
-  closeOldest(entityId: EntityId, end: StreamEnd, isMeant: (request: SubscriberRequest) => boolean): boolean {
-    const oldest = this.#entities
-      .get(entityId)
+  /** Closes the oldest of a tenant's subscribers that is meant. Returns false if there is none. */
+  closeOldest(tenantId: TenantId, end: StreamEnd, isMeant: (request: SubscriberRequest) => boolean): boolean {
+    const oldest = this.#tenants
+      .get(tenantId)
       ?.all.values()
       .find(({ request }) => isMeant(request))
     oldest?.close(end)
@@ -189,7 +189,7 @@ export class EventHub {
    */
   async closeAll(end: StreamEnd, spreadMs: number): Promise<void> {
     const { clock, random } = this.#deps
-    for (const { all } of this.#entities.values()) {
+    for (const { all } of this.#tenants.values()) {
       for (const subscriber of all) clock.after(random.int(spreadMs + 1), () => subscriber.close(end))
     }
     if (this.count > 0) await delay(clock, spreadMs + 1)
@@ -198,20 +198,20 @@ export class EventHub {
   #take(change: Change): void {
     switch (change.type) {
       case 'event':
-        this.#prepare(change.entityId, change)
+        this.#prepare(change.tenantId, change)
         break
       case 'shake':
-        this.closeEntity(change.entityId, STREAM_ENDS.shaken, ({ request }) => request.epoch < change.epoch)
+        this.closeTenant(change.tenantId, STREAM_ENDS.shaken, ({ request }) => request.epoch < change.epoch)
         break
       case 'key-deleted':
-        this.closeEntity(
-          change.entityId,
+        this.closeTenant(
+          change.tenantId,
           STREAM_ENDS.keyDeleted,
-          ({ request }) => change.isWholeEntity || request.keyUuid === change.keyUuid,
+          ({ request }) => change.isWholeTenant || request.keyUuid === change.keyUuid,
         )
         break
       case 'entity-restored':
-        if (change.replacedId !== null) this.closeEntity(change.replacedId, STREAM_ENDS.restored)
+        if (change.replacedId !== null) this.closeTenant(change.replacedId, STREAM_ENDS.restored)
         break
       case 'installed':
         this.#endUnknown()
@@ -227,12 +227,12 @@ export class EventHub {
     }
   }
 
-  #prepare(entityId: EntityId, event: EventFields): void {
-    const entity = this.#entities.get(entityId)
-    if (entity === undefined) return
-    entity.newestEventId = event.eventId
-    const steps = this.#deliver(entityId, entity, event)
-    this.#deliveries.add(entity, () => steps.next().done === true)
+  #prepare(tenantId: TenantId, event: EventFields): void {
+    const tenant = this.#tenants.get(tenantId)
+    if (tenant === undefined) return
+    tenant.newestEventId = event.eventId
+    const steps = this.#deliver(tenantId, tenant, event)
+    this.#deliveries.add(tenant, () => steps.next().done === true)
     this.#undeliveredCount += 1
     this.#undeliveredBytes += event.data.length
     if (this.#undeliveredCount > UNDELIVERED_EVENTS_MAX || this.#undeliveredBytes > UNDELIVERED_BYTES_MAX) {
@@ -240,14 +240,14 @@ export class EventHub {
     }
   }
 
-  *#deliver(entityId: EntityId, entity: EntitySubscribers, event: EventFields): Generator<void> {
-    const subscribers = candidatesFor(entity, event.topic)
-    this.#deliveries.spend(Math.ceil((entity.index.lastCost + entity.clues.lastCost) / PATTERN_WORDS_PER_DELIVERY))
-    this.#deps.shares.add(entityId, subscribers.length * UNITS.delivery)
+  *#deliver(tenantId: TenantId, tenant: TenantSubscribers, event: EventFields): Generator<void> {
+    const subscribers = candidatesFor(tenant, event.topic)
+    this.#deliveries.spend(Math.ceil((tenant.index.lastCost + tenant.clues.lastCost) / PATTERN_WORDS_PER_DELIVERY))
+    this.#deps.shares.add(tenantId, subscribers.length * UNITS.delivery)
     let frame
     for (const subscriber of subscribers) {
       this.spentEffort = 0
-      subscriber.offer((frame ??= eventFrame(entity.scope, event, this.#deps.replicator.timeExcessMs)))
+      subscriber.offer((frame ??= eventFrame(tenant.scope, event, this.#deps.replicator.timeExcessMs)))
       if (this.#deliveries.spend(1 + Math.floor(this.spentEffort / EFFORT_PER_DELIVERY))) yield
     }
     this.#undeliveredCount -= 1
@@ -255,19 +255,19 @@ export class EventHub {
   }
 
   /**
-   * A snapshot does not report deleted keys, deleted and restored entities, or revoked slots, so all subscribers must be checked after one
+   * A snapshot does not report deleted keys, deleted and restored tenants, or revoked slots, so all subscribers must be checked after one
    * has been installed.
    */
   #endUnknown(): void {
     const { reader } = this.#deps
-    for (const [entityId, { all }] of this.#entities) {
-      const epoch = reader.subscriptionEpoch(entityId)
+    for (const [tenantId, { all }] of this.#tenants) {
+      const epoch = reader.subscriptionEpoch(tenantId)
       for (const subscriber of all) {
         const { request } = subscriber
-        // The reader does not return the keys of entities that are being deleted. Root's key is not in the state.
-        const key = entityId === ROOT_ENTITY_ID ? { entityId } : reader.usableKey(request.keyUuid)
+        // The reader does not return the keys of tenants that are being deleted. Root's key is not in the state.
+        const key = tenantId === ROOT_TENANT_ID ? { tenantId } : reader.usableKey(request.keyUuid)
         if (key === undefined) subscriber.close(STREAM_ENDS.keyDeleted)
-        else if (key.entityId !== entityId) subscriber.close(STREAM_ENDS.restored)
+        else if (key.tenantId !== tenantId) subscriber.close(STREAM_ENDS.restored)
         else if (request.epoch < epoch) subscriber.close(STREAM_ENDS.shaken)
       }
     }
@@ -277,23 +277,23 @@ export class EventHub {
     this.#deliveries.clear()
     this.#undeliveredCount = 0
     this.#undeliveredBytes = 0
-    for (const { all } of this.#entities.values()) for (const subscriber of all) subscriber.catchUp()
+    for (const { all } of this.#tenants.values()) for (const subscriber of all) subscriber.catchUp()
   }
 
   #remove(subscriber: EventSubscriber): void {
-    const { entityId } = subscriber.request
-    const entity = this.#entities.get(entityId)
-    if (entity?.all.delete(subscriber) !== true) return
-    for (const { topic, pattern } of subscriber.filters) entity.index.delete(topic, pattern, subscriber)
-    for (const clue of subscriber.clues ?? []) entity.clues.delete(clue, subscriber)
-    if (entity.all.size === 0) this.#entities.delete(entityId)
+    const { tenantId } = subscriber.request
+    const tenant = this.#tenants.get(tenantId)
+    if (tenant?.all.delete(subscriber) !== true) return
+    for (const { topic, pattern } of subscriber.filters) tenant.index.delete(topic, pattern, subscriber)
+    for (const clue of subscriber.clues ?? []) tenant.clues.delete(clue, subscriber)
+    if (tenant.all.size === 0) this.#tenants.delete(tenantId)
     this.count -= 1
     this.#deps.onEnd(subscriber.request)
   }
 }
 
 /** The subscribers that may want a topic, some of them more than once. */
-function candidatesFor({ clues, index }: EntitySubscribers, topic: string, isQuick = false): EventSubscriber[] {
+function candidatesFor({ clues, index }: TenantSubscribers, topic: string, isQuick = false): EventSubscriber[] {
   const found = index.match(topic)
   return clues.isEmpty || isSharded(topic) ? found : clues.find(latin1OfTopic(topic), found, isQuick)
 }

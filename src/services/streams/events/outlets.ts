@@ -1,15 +1,15 @@
 // What subscribers, watchers and pages have not received yet. It counts in the node's memory, and the slowest of them are closed to free it.
 import type { Timer } from '../../../base/clock.ts'
-import { SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX, SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../../contract/limits.ts'
+import { SUBSCRIBERS_UNSENT_BYTES_PER_TENANT_MAX, SUBSCRIBER_IN_FLIGHT_BYTES_MAX } from '../../../contract/limits.ts'
 import { STREAM_ENDS } from '../../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../../contract/stream-ends.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import type { HeldBytes } from '../../admission/memory/byte-budget.ts'
 import type { Parts } from '../../parts.ts'
 import type { EventFrame, FrameSink } from './frame.ts'
 
 /** Large changes and results wait while a tenant has this many unsent bytes. The rest of its limit is for events, which cannot wait. */
-export const CROWDED_BYTES = SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX / 2
+export const CROWDED_BYTES = SUBSCRIBERS_UNSENT_BYTES_PER_TENANT_MAX / 2
 const CHECK_MS = 250
 /** A stream has stalled if it has not completed a frame for this many checks. */
 const STALLED_CHECKS = 4
@@ -30,7 +30,7 @@ const HEAP_WEIGHT = 4
 type SlowLimit = 'allUnsentEvents' | 'streamMemory' | 'unsentEventBytes' | 'unsentEvents'
 
 interface OutletsDeps extends Parts<'clock' | 'memory'> {
-  readonly onLimit: (entityId: EntityId, limit: SlowLimit) => void
+  readonly onLimit: (tenantId: TenantId, limit: SlowLimit) => void
 }
 
 interface Stream {
@@ -44,23 +44,23 @@ interface Stream {
 
 export class Outlets {
   readonly #deps: OutletsDeps
-  readonly #backlogs = new Map<EntityId, Backlog>()
+  readonly #backlogs = new Map<TenantId, Backlog>()
   #checks: Timer | undefined
 
   constructor(deps: OutletsDeps) {
     this.#deps = deps
   }
 
-  open(entityId: EntityId, sink: FrameSink, stream: Stream): Outlet {
+  open(tenantId: TenantId, sink: FrameSink, stream: Stream): Outlet {
     const { clock, memory, onLimit } = this.#deps
     if (this.#backlogs.size === 0)
       this.#checks = clock.every(CHECK_MS, () => this.#backlogs.forEach((one) => one.check()), { unref: true })
     const backlog =
-      this.#backlogs.get(entityId) ??
-      new Backlog(memory.streams.begin({ entityId }), onLimit.bind(null, entityId), () => {
-        if (this.#backlogs.delete(entityId) && this.#backlogs.size === 0) this.#checks?.cancel()
+      this.#backlogs.get(tenantId) ??
+      new Backlog(memory.streams.begin({ tenantId }), onLimit.bind(null, tenantId), () => {
+        if (this.#backlogs.delete(tenantId) && this.#backlogs.size === 0) this.#checks?.cancel()
       })
-    this.#backlogs.set(entityId, backlog)
+    this.#backlogs.set(tenantId, backlog)
     return new Outlet(backlog, sink, stream)
   }
 }
@@ -89,7 +89,7 @@ class Backlog {
   }
 
   get #isFull(): boolean {
-    return this.sizeBytes > SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX
+    return this.sizeBytes > SUBSCRIBERS_UNSENT_BYTES_PER_TENANT_MAX
   }
 
   count(frame: EventFrame, sign: 1 | -1): void {

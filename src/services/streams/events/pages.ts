@@ -1,6 +1,6 @@
 // Caches stored events as frames for all subscribers that replay them. The cache consists of contiguous pages. It is limited by count and
 // size, and drops the least recently used pages. Events never change, so pages never become stale.
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import type { StateReader } from '../../../state/state-reader.ts'
 import { eventFrame } from './frame.ts'
 import type { EventFrame } from './frame.ts'
@@ -20,9 +20,9 @@ export interface PagedEvent {
   readonly frame: EventFrame
 }
 
-/** All events of an entity with after < eventId <= through. */
+/** All events of a tenant with after < eventId <= through. */
 interface EventPage {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly after: number
   readonly through: number
   readonly events: readonly PagedEvent[]
@@ -32,8 +32,8 @@ interface EventPage {
 export class EventPages {
   readonly #cluster: { readonly timeExcessMs: number }
   readonly #reader: StateReader
-  /** Sorted by event ID. The pages of an entity do not overlap. */
-  readonly #byEntity = new Map<EntityId, EventPage[]>()
+  /** Sorted by event ID. The pages of a tenant do not overlap. */
+  readonly #byTenant = new Map<TenantId, EventPage[]>()
   /** From least to most recently used. */
   readonly #recent = new Set<EventPage>()
   #count = 0
@@ -50,9 +50,9 @@ export class EventPages {
   }
 
   /** The stored events after `after`, in order. Returns a limited number, but at least one if there are any. */
-  read(entityId: EntityId, scope: string, after: number): readonly PagedEvent[] {
-    if (after >= this.#reader.eventWindow(entityId).lastEventId) return []
-    const pages = this.#byEntity.get(entityId) ?? []
+  read(tenantId: TenantId, scope: string, after: number): readonly PagedEvent[] {
+    if (after >= this.#reader.eventWindow(tenantId).lastEventId) return []
+    const pages = this.#byTenant.get(tenantId) ?? []
     const next = firstThatEndsBehind(pages, after)
     const page = pages[next]
     if (page !== undefined && page.after <= after) {
@@ -60,26 +60,26 @@ export class EventPages {
       this.#recent.add(page)
       return page.after === after ? page.events : page.events.filter(({ eventId }) => eventId > after)
     }
-    const events = this.#fromStore(entityId, scope, after, page?.after ?? Number.POSITIVE_INFINITY)
+    const events = this.#fromStore(tenantId, scope, after, page?.after ?? Number.POSITIVE_INFINITY)
     const through = events.at(-1)?.eventId
     // There are no events before the next page, so continue with that page.
     if (through === undefined) return page?.events ?? []
     const sizeBytes = events.reduce((sum, { frame }) => sum + frame.json.length, 0)
-    this.#hold({ entityId, after, through, events, sizeBytes }, next)
+    this.#hold({ tenantId, after, through, events, sizeBytes }, next)
     return events
   }
 
   clear(): void {
-    this.#byEntity.clear()
+    this.#byTenant.clear()
     this.#recent.clear()
     this.#count = 0
     this.#sizeBytes = 0
   }
 
   /** Reads up to `through`, where the next page starts. */
-  #fromStore(entityId: EntityId, scope: string, after: number, through: number): PagedEvent[] {
+  #fromStore(tenantId: TenantId, scope: string, after: number, through: number): PagedEvent[] {
     return this.#reader
-      .events(entityId, after, REPLAY_EVENTS_MAX, REPLAY_BYTES_MAX)
+      .events(tenantId, after, REPLAY_EVENTS_MAX, REPLAY_BYTES_MAX)
       .filter(({ eventId }) => eventId <= through)
       .map((event) => ({
         eventId: event.eventId,
@@ -90,8 +90,8 @@ export class EventPages {
   }
 
   #hold(page: EventPage, position: number): void {
-    const pages = this.#byEntity.get(page.entityId) ?? []
-    this.#byEntity.set(page.entityId, pages)
+    const pages = this.#byTenant.get(page.tenantId) ?? []
+    this.#byTenant.set(page.tenantId, pages)
     pages.splice(position, 0, page)
     this.#recent.add(page)
     this.#count += page.events.length
@@ -103,9 +103,9 @@ export class EventPages {
   }
 
   #drop(page: EventPage): void {
-    const pages = this.#byEntity.get(page.entityId) ?? []
+    const pages = this.#byTenant.get(page.tenantId) ?? []
     pages.splice(pages.indexOf(page), 1)
-    if (pages.length === 0) this.#byEntity.delete(page.entityId)
+    if (pages.length === 0) this.#byTenant.delete(page.tenantId)
     this.#recent.delete(page)
     this.#count -= page.events.length
     this.#sizeBytes -= page.sizeBytes

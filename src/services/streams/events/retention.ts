@@ -1,6 +1,6 @@
 // Decides which events have expired, and removes them. A publish only removes those of its own tenant, so a quiet one would keep them.
 import { VERSION_OF_0_9 } from '../../../state/commands/command-codec.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import type { Parts } from '../../parts.ts'
 
 /** The writes of all other tenants wait behind one command. */
@@ -25,18 +25,18 @@ export class EventRetention {
     return this.#deps.replicator.channel.commandVersion >= VERSION_OF_0_9
   }
 
-  /** The entities that still store expired events. */
-  dueEntities(throughMs = this.expiredThroughMs): EntityId[] {
-    return this.#deps.reader.entitiesWithEventsThrough(throughMs)
+  /** The tenants that still store expired events. */
+  dueTenants(throughMs = this.expiredThroughMs): TenantId[] {
+    return this.#deps.reader.tenantsWithEventsThrough(throughMs)
   }
 
   /** Removes some expired events of each. The leader's time decides which. Resolves with false if one may have many more. */
-  async sweep(entityIds: readonly EntityId[]): Promise<boolean> {
+  async sweep(tenantIds: readonly TenantId[]): Promise<boolean> {
     const { clock, proposer } = this.#deps
     const limits = { retainMs: this.#retainMs, countMax: EVENTS_PER_SWEEP }
     let isDone = true
-    for (const entityId of entityIds) {
-      const result = await proposer.submit({ type: 'event.sweep', timeMs: clock.nowMs(), entityId, ...limits })
+    for (const tenantId of tenantIds) {
+      const result = await proposer.submit({ type: 'event.sweep', timeMs: clock.nowMs(), tenantId, ...limits })
       if (result.ok && result.removedCount === EVENTS_PER_SWEEP) isDone = false
     }
     return isDone

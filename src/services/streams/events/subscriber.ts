@@ -9,7 +9,7 @@
 import { SUBSCRIBER_QUEUE_BYTES_MAX } from '../../../contract/limits.ts'
 import { STREAM_ENDS } from '../../../contract/stream-ends.ts'
 import type { StreamEnd } from '../../../contract/stream-ends.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import type { StateReader } from '../../../state/state-reader.ts'
 import { isBinaryTopic, isSharded } from './binary-topics.ts'
 import type { Clue } from './clue-index.ts'
@@ -38,7 +38,7 @@ interface AttachedStream {
 export type AttachSink = (sink: EventSink) => AttachedStream | undefined
 
 export interface SubscriberRequest {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly scope: string
   /** The key used to subscribe. If it is deleted, the subscriber is closed. */
   readonly keyUuid: string
@@ -68,7 +68,7 @@ export interface SubscriberDeps {
   readonly later: (callback: () => void) => void
   /** Called once when the subscriber has been closed. */
   readonly onEnd: (subscriber: EventSubscriber) => void
-  /** The newest event that the hub has offered to all subscribers of the entity. Null while it is delivering. */
+  /** The newest event that the hub has offered to all subscribers of the tenant. Null while it is delivering. */
   readonly newestDelivered: () => number | null
   readonly queueCountMax: number
   readonly outlets: Outlets
@@ -94,12 +94,12 @@ export class EventSubscriber {
     this.filters = new Set(request.filters)
     this.#sink = sink
     this.#deps = deps
-    this.#outlet = deps.outlets.open(request.entityId, sink, {
+    this.#outlet = deps.outlets.open(request.tenantId, sink, {
       counters: deps.counters,
       onRoom: () => this.#isReplaying && this.#replayLater(),
       onEnd: () => deps.onEnd(this),
     })
-    this.#position = request.since ?? deps.reader.eventWindow(request.entityId).lastEventId
+    this.#position = request.since ?? deps.reader.eventWindow(request.tenantId).lastEventId
     this.#isReplaying = request.since !== null
     if (this.#isReplaying) this.#replayLater()
   }
@@ -172,15 +172,15 @@ export class EventSubscriber {
   /** Returns the number of events. Reading and switching to live events happen in the same turn, so that no event is missed in between. */
   #replayPage(): number {
     const { reader, pages, retention } = this.#deps
-    const { entityId, scope } = this.request
-    const events = pages.read(entityId, scope, this.#position)
+    const { tenantId, scope } = this.request
+    const events = pages.read(tenantId, scope, this.#position)
     const { expiredThroughMs } = retention
     const expired = events.findLast(({ timeMs }) => timeMs <= expiredThroughMs)?.eventId
     // One gap also covers the later pages.
     const expiredThrough =
-      expired === undefined ? 0 : Math.max(expired, reader.lastEventThrough(entityId, expiredThroughMs))
+      expired === undefined ? 0 : Math.max(expired, reader.lastEventThrough(tenantId, expiredThroughMs))
     // Read this after the events, so that it includes everything removed before or during the read.
-    const goneThrough = Math.max(expiredThrough, reader.eventWindow(entityId).trimmedThrough)
+    const goneThrough = Math.max(expiredThrough, reader.eventWindow(tenantId).trimmedThrough)
     if (this.#position < goneThrough) {
       this.#enqueue(gapFrame(this.#position, goneThrough))
       this.#position = goneThrough
@@ -200,7 +200,7 @@ export class EventSubscriber {
   /** Reports events lost in a restore between the position and the event `before`. */
   #passLosses(before: number): void {
     for (;;) {
-      const loss = this.#deps.reader.eventLoss(this.request.entityId, this.#position)
+      const loss = this.#deps.reader.eventLoss(this.request.tenantId, this.#position)
       if (loss === undefined || loss.through >= before) return
       this.#enqueue(gapFrame(Math.max(this.#position, loss.after), loss.through))
       this.#position = loss.through

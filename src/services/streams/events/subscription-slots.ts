@@ -1,4 +1,4 @@
-// The subscription slots used by this node. The replicated state counts the slots of each member, so that an entity's limit applies to the
+// The subscription slots used by this node. The replicated state counts the slots of each member, so that a tenant's limit applies to the
 // whole cluster. This module keeps track of the slots that this node really uses. It corrects the state if the two differ after an unknown
 // outcome, a restart or a failed release. On the leader, it also frees the slots of members that are gone.
 //
@@ -8,7 +8,7 @@ import type { Timer } from '../../../base/clock.ts'
 import { LimitError, messageOf } from '../../../base/errors.ts'
 import { insiError } from '../../../contract/errors.ts'
 import { SLOT_CHECK_INTERVAL_MS, SLOT_WAIT_MS_MAX } from '../../../contract/limits.ts'
-import type { EntityId } from '../../../state/commands/commands.ts'
+import type { TenantId } from '../../../state/commands/commands.ts'
 import type { CommonParts } from '../../parts.ts'
 import type { Caller } from '../../requests/caller.ts'
 import { rejectionError } from '../../requests/proposer.ts'
@@ -16,7 +16,7 @@ import { regularWork } from '../../requests/regular-work.ts'
 import type { RegularWork } from '../../requests/regular-work.ts'
 import { Turns } from '../../requests/turns.ts'
 
-/** Slots that an entity proposes at a time, so that the writes of others do not wait behind thousands of them. */
+/** Slots that a tenant proposes at a time, so that the writes of others do not wait behind thousands of them. */
 const PROPOSED_SLOTS_MAX = 256
 
 /** If the leader has not heard from a member for this long, the member's slots are freed. */
@@ -25,7 +25,7 @@ const SLOT_SILENCE_MAX_MS = 3_000
 /** The members that the leader hears from, including itself. Null on all other nodes. */
 export type LiveMembers = () => ReadonlySet<string> | null
 
-/** Slots that this node uses for an entity. Kept until the state has none either. Slots of earlier epochs no longer exist. */
+/** Slots that this node uses for a tenant. Kept until the state has none either. Slots of earlier epochs no longer exist. */
 interface HeldSlots {
   epoch: number
   count: number
@@ -38,7 +38,7 @@ const ACQUIRE_ATTEMPTS_MAX = 3
 
 export class SubscriptionSlots {
   readonly #deps: CommonParts
-  readonly #held = new Map<EntityId, HeldSlots>()
+  readonly #held = new Map<TenantId, HeldSlots>()
   /** Each one that waits has a connection, which limits their number. */
   readonly #turns = new Turns({ runningMax: PROPOSED_SLOTS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   /** Acquisitions that may change the slots. The others are still waiting, or will be rejected. */
@@ -73,33 +73,33 @@ export class SubscriptionSlots {
 
   /**
    * Takes a slot and resolves with its epoch. Rejects with SUBSCRIBER_LIMIT_EXCEEDED, with OVERLOADED if its turn comes too late, with
-   * AUTHENTICATION_FAILED if the entity has been deleted in the meantime, or with any error of a proposal.
+   * AUTHENTICATION_FAILED if the tenant has been deleted in the meantime, or with any error of a proposal.
    */
   acquire(caller: Caller): Promise<number> {
     const { clock, reader, replicator } = this.#deps
     const endMs = clock.monotonicMs() + SLOT_WAIT_MS_MAX
-    return this.#turns.run(caller.entityId, async () => {
+    return this.#turns.run(caller.tenantId, async () => {
       if (this.#isStopping) throw insiError('NODE_STOPPING')
       if (clock.monotonicMs() > endMs) {
         // Otherwise, all that are late would be refused in one turn of the event loop.
         await new Promise<void>((resolve) => replicator.channel.schedule(resolve))
         throw new LimitError('subscriptionWait', 'OVERLOADED', 'Too many subscriptions are starting at the same time')
       }
-      await this.#refuseWhenFull(caller.entityId)
+      await this.#refuseWhenFull(caller.tenantId)
       for (let attempt = 1; attempt <= ACQUIRE_ATTEMPTS_MAX; attempt += 1) {
         await this.#reported()
         this.#proposingCount += 1
         const epoch = await this.#acquireOnce(caller).finally(() => (this.#proposingCount -= 1))
-        if (epoch >= reader.subscriptionEpoch(caller.entityId)) return epoch
-        this.release(caller.entityId, epoch)
+        if (epoch >= reader.subscriptionEpoch(caller.tenantId)) return epoch
+        this.release(caller.tenantId, epoch)
       }
       throw insiError('SUBSCRIBER_LIMIT_EXCEEDED', 'subscriber limit exceeded: subscriptions are being reset')
     })
   }
 
   /** Releases a slot in the background, together with others that end at the same time. */
-  release(entityId: EntityId, epoch: number): void {
-    const held = this.#held.get(entityId)
+  release(tenantId: TenantId, epoch: number): void {
+    const held = this.#held.get(tenantId)
     if (held === undefined || held.epoch !== epoch || held.count === 0) return
     held.count -= 1
     held.toRelease += 1
@@ -109,35 +109,35 @@ export class SubscriptionSlots {
   }
 
   /** If the limit is reached, reject without writing to the log, so that a client that keeps trying costs little. */
-  async #refuseWhenFull(entityId: EntityId): Promise<void> {
-    if (this.#fullQuota(entityId) === null) return
+  async #refuseWhenFull(tenantId: TenantId): Promise<void> {
+    if (this.#fullQuota(tenantId) === null) return
     await this.#deps.replicator.readBarrier()
-    const quota = this.#fullQuota(entityId)
+    const quota = this.#fullQuota(tenantId)
     if (quota !== null) throw rejectionError('SUBSCRIBER_LIMIT_EXCEEDED', quota)
   }
 
-  #fullQuota(entityId: EntityId): { readonly current: number; readonly limit: number } | null {
-    const limit = this.#deps.reader.entity(entityId)?.limits.subscribers ?? null
-    const current = this.#deps.reader.subscriberCounts(entityId).total
+  #fullQuota(tenantId: TenantId): { readonly current: number; readonly limit: number } | null {
+    const limit = this.#deps.reader.tenant(tenantId)?.limits.subscribers ?? null
+    const current = this.#deps.reader.subscriberCounts(tenantId).total
     return limit !== null && current >= limit ? { current, limit } : null
   }
 
   async #acquireOnce(caller: Caller): Promise<number> {
-    const { entityId } = caller
+    const { tenantId } = caller
     const { clock, proposer, reader } = this.#deps
-    const known = this.#held.get(entityId)
-    // Even if the outcome is unknown, the entity must be included in the comparisons.
+    const known = this.#held.get(tenantId)
+    // Even if the outcome is unknown, the tenant must be included in the comparisons.
     if (known === undefined) {
-      this.#held.set(entityId, { epoch: reader.subscriptionEpoch(entityId), count: 0, toRelease: 0 })
+      this.#held.set(tenantId, { epoch: reader.subscriptionEpoch(tenantId), count: 0, toRelease: 0 })
     }
     const { epoch = 0 } = await proposer.applyFor(caller, {
       type: 'subscription.acquire',
       timeMs: clock.nowMs(),
-      entityId,
+      tenantId,
       memberId: this.#memberId(),
     })
-    const held = this.#held.get(entityId)
-    if (held === undefined || held.epoch < epoch) this.#held.set(entityId, { epoch, count: 1, toRelease: 0 })
+    const held = this.#held.get(tenantId)
+    if (held === undefined || held.epoch < epoch) this.#held.set(tenantId, { epoch, count: 1, toRelease: 0 })
     else if (held.epoch === epoch) held.count += 1
     return epoch
   }
@@ -149,12 +149,12 @@ export class SubscriptionSlots {
       await this.#reporting
       const due = [...this.#held].filter(([, held]) => held.toRelease > 0)
       if (due.length === 0) return
-      await Promise.all(due.map(([entityId, held]) => this.#releaseOf(entityId, held)))
+      await Promise.all(due.map(([tenantId, held]) => this.#releaseOf(tenantId, held)))
     }
   }
 
   /** If the release fails, the next comparison corrects the state. */
-  async #releaseOf(entityId: EntityId, held: HeldSlots): Promise<void> {
+  async #releaseOf(tenantId: TenantId, held: HeldSlots): Promise<void> {
     const { clock, proposer, log } = this.#deps
     const { toRelease: count, epoch } = held
     held.toRelease = 0
@@ -162,13 +162,16 @@ export class SubscriptionSlots {
       await proposer.submit({
         type: 'subscription.release',
         timeMs: clock.nowMs(),
-        entityId,
+        tenantId,
         memberId: this.#memberId(),
         count,
         epoch,
       })
     } catch (error) {
-      log.info({ entityId, count, reason: messageOf(error) }, 'could not release the slots of closed subscribers yet')
+      log.info(
+        { entityId: tenantId, count, reason: messageOf(error) },
+        'could not release the slots of closed subscribers yet',
+      )
     }
   }
 
@@ -198,15 +201,15 @@ export class SubscriptionSlots {
   #report(): Promise<void> {
     const { reader } = this.#deps
     const counts = [...this.#held]
-      .filter(([entityId, { count, epoch }]) => count > 0 && epoch >= reader.subscriptionEpoch(entityId))
-      .map(([entityId, { count }]) => [entityId, count] as const)
+      .filter(([tenantId, { count, epoch }]) => count > 0 && epoch >= reader.subscriptionEpoch(tenantId))
+      .map(([tenantId, { count }]) => [tenantId, count] as const)
     this.#reporting = this.#propose(counts).finally(() => {
       this.#reporting = undefined
     })
     return this.#reporting
   }
 
-  async #propose(counts: readonly (readonly [EntityId, number])[]): Promise<void> {
+  async #propose(counts: readonly (readonly [TenantId, number])[]): Promise<void> {
     const { clock, proposer, log } = this.#deps
     try {
       const command = { timeMs: clock.nowMs(), memberId: this.#memberId(), counts }
@@ -220,15 +223,15 @@ export class SubscriptionSlots {
   #differs(): boolean {
     const { reader } = this.#deps
     let heldCount = 0
-    for (const [entityId, held] of this.#held) {
-      // After a shake, the state has no slots for the entity. The subscribers are closed as soon as this node applies the shake.
-      if (held.epoch < reader.subscriptionEpoch(entityId)) continue
-      const counted = reader.subscriberCounts(entityId).byMember.get(this.#memberId()) ?? 0
+    for (const [tenantId, held] of this.#held) {
+      // After a shake, the state has no slots for the tenant. The subscribers are closed as soon as this node applies the shake.
+      if (held.epoch < reader.subscriptionEpoch(tenantId)) continue
+      const counted = reader.subscriberCounts(tenantId).byMember.get(this.#memberId()) ?? 0
       if (counted !== held.count) return true
-      if (counted === 0) this.#held.delete(entityId)
+      if (counted === 0) this.#held.delete(tenantId)
       heldCount += counted
     }
-    // A delayed command of an earlier process may have left slots for entities that this process does not track.
+    // A delayed command of an earlier process may have left slots for tenants that this process does not track.
     return reader.slotsOf(this.#memberId()) !== heldCount
   }
 

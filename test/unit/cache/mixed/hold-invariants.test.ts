@@ -7,10 +7,10 @@ import { StateMachine } from '../../../../src/state/state-machine.ts'
 import { ReplaceableMemoryStore } from '../../../../src/storage/memory-store.ts'
 
 const NONE = Buffer.alloc(0)
-const receipt = { entityId: 0, idempotencyKey: NONE, fingerprint: NONE }
+const receipt = { tenantId: 0, idempotencyKey: NONE, fingerprint: NONE }
 const hold = holdPayload.encode({ keys: [Buffer.from('k')], receipt, ifTrue: NONE, ifFalse: NONE })
 const begin = (id: string): Command => ({ type: 'hold.begin', timeMs: 1, id: Buffer.from(id), hold })
-const lock: Command = { type: 'commit.lock', timeMs: 1, entityId: 0, id: 1, space: 'cache', name: '', isMixed: false }
+const lock: Command = { type: 'commit.lock', timeMs: 1, tenantId: 0, id: 1, space: 'cache', name: '', isMixed: false }
 
 test.each([
   ['no hold begins under a lock', lock, begin('a')],

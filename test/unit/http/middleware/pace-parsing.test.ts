@@ -35,6 +35,6 @@ test('work that begins later does not wait', async () => {
 test('a tenant does not wait for all bodies of another one', async () => {
   const paced = parsePacer(new VirtualClock())
   const order: number[] = []
-  await Promise.all([1, 1, 1, 2].map((entityId) => paced(async () => void order.push(entityId), entityId)))
+  await Promise.all([1, 1, 1, 2].map((tenantId) => paced(async () => void order.push(tenantId), tenantId)))
   expect(order).toEqual([1, 2, 1, 1])
 })

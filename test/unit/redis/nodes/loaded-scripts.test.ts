@@ -29,7 +29,7 @@ test.each([
     askOthers: () => Promise.resolve([{ address: 'other', answer: text.toString('base64') }]),
     ask: () => Promise.resolve(isLoaded),
   })
-  expect(await questions.scriptOf({ entityId: 1, grants: [] }, hash)).toEqual(text)
+  expect(await questions.scriptOf({ tenantId: 1, grants: [] }, hash)).toEqual(text)
   for (let at = 0; at < 30; at += 1) questions.addScript(1, Buffer.alloc(100_000, at))
   expect(questions.knownScriptOf(1, hash) !== undefined).toBe(isKept)
 })

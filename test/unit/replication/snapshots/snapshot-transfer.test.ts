@@ -6,7 +6,7 @@ import { LogPins } from '../../../../src/replication/replica/log-pins.ts'
 import { SnapshotReceiver } from '../../../../src/replication/snapshots/snapshot-receiver.ts'
 import { SnapshotSender } from '../../../../src/replication/snapshots/snapshot-sender.ts'
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../../src/state/commands/commands.ts'
 import { StateMachine } from '../../../../src/state/state-machine.ts'
 import type { DiskRoom } from '../../../../src/storage/disk-space.ts'
 import { ReplaceableMemoryStore } from '../../../support/memory/replaceable-memory-store.ts'
@@ -27,7 +27,7 @@ function peers(state: PeerStatus['state'], matchIndex: number): Map<string, Peer
 async function createState(entryCount: number): Promise<StateMachine> {
   const state = await StateMachine.open(new ReplaceableMemoryStore())
   for (let index = 1; index <= entryCount; index++) {
-    const target = { space: 'value', entityId: ROOT_ENTITY_ID, key: Buffer.from(`k${index}`), timeMs: index } as const
+    const target = { space: 'value', tenantId: ROOT_TENANT_ID, key: Buffer.from(`k${index}`), timeMs: index } as const
     const data = encodeCommand({ type: 'kv.set', ...target, value: VALUE, ttlMs: 0 })
     await state.apply([{ index, term: 1, kind: 'command', data }])
   }
@@ -119,7 +119,7 @@ describe('a snapshot transfer', () => {
     expect(target.appliedIndex).toBe(ENTRY_COUNT)
     const members = [expect.objectContaining({ id: `member at ${ENTRY_COUNT}` })]
     expect(target.installedSnapshot).toMatchObject({ index: ENTRY_COUNT, term: 1, membership: { members } })
-    expect(target.reader.get('value', ROOT_ENTITY_ID, Buffer.from(`k${ENTRY_COUNT}`), 0)?.value).toEqual(VALUE)
+    expect(target.reader.get('value', ROOT_TENANT_ID, Buffer.from(`k${ENTRY_COUNT}`), 0)?.value).toEqual(VALUE)
   })
 
   test('survives the loss of any chunk except the first, and of any acknowledgment', async () => {

@@ -26,7 +26,7 @@ test('the last use of a key is recorded to the hour, with at most one write per 
   const clock = new VirtualClock()
   clock.advance(2 * KEY_USE_RESOLUTION_MS)
   const node = await serviceNode({ clock })
-  const token = await node.services.entities.create('a')
+  const token = await node.services.tenants.create('a')
   node.services.apiKeyKeeper.start()
   const used = async (): Promise<string | null | undefined> => (await lastUses(node, token))[0]
   expect(await used()).toBeNull()
@@ -49,8 +49,8 @@ test('the last use of a key is recorded to the hour, with at most one write per 
 
 test('an expired key is refused at once and disappears, and its streams are closed', async () => {
   const node = await serviceNode()
-  const { apiKeys, entities, apiKeyKeeper, authenticator, watches } = node.services
-  const owner = await authenticator.authenticate(await entities.create('a'))
+  const { apiKeys, tenants, apiKeyKeeper, authenticator, watches } = node.services
+  const owner = await authenticator.authenticate(await tenants.create('a'))
   const { key } = await apiKeys.create(owner, 'short', READ, 5_000)
   const ends: number[] = []
   const admission = await watches.admit(await authenticator.authenticate(key), {
@@ -73,7 +73,7 @@ test('an expired key is refused at once and disappears, and its streams are clos
 
 test('after a rotation of the instance secret, the previous one can be forgotten, and tokens are listed unchanged', async () => {
   const before = await serviceNode({ config: configOf('', OLD_SECRET) })
-  const token = await before.services.entities.create('a')
+  const token = await before.services.tenants.create('a')
   const during = await serviceNode({
     config: configOf(`previousInstanceSecret: ${OLD_SECRET}`, NEW_SECRET),
     state: before.state,
@@ -93,7 +93,7 @@ test('after a rotation of the instance secret, the previous one can be forgotten
 
 test('a node with a different instance secret than its data warns once, and says how to keep the tokens', async () => {
   const before = await serviceNode({ config: configOf('', OLD_SECRET) })
-  await before.services.entities.create('a')
+  await before.services.tenants.create('a')
   const log = new RecordingLog()
   const { clock, services } = await serviceNode({ config: configOf('', NEW_SECRET), state: before.state, log })
   services.apiKeyKeeper.start()
@@ -110,7 +110,7 @@ test('a node with a different instance secret than its data warns once, and says
 
 test('keys created at the same time have the same secret', async () => {
   const { services } = await serviceNode()
-  const tokens = await Promise.all(['a', 'b', 'c'].map((name) => services.entities.create(name)))
+  const tokens = await Promise.all(['a', 'b', 'c'].map((name) => services.tenants.create(name)))
   const root = { ...(await services.authenticator.authenticate(tokens[0])), kind: 'root' } as const
   const listed = await services.insight.entities(root, { offset: 0, limit: null }, 'linearizable')
   expect(listed.entities.map(({ token }) => token).toSorted()).toEqual(tokens.toSorted())

@@ -8,7 +8,7 @@ let token: string
 
 beforeEach(async () => {
   node = await serviceNode()
-  token = await node.services.entities.create('a')
+  token = await node.services.tenants.create('a')
 })
 afterEach(() => node.state.close())
 

@@ -31,7 +31,7 @@ beforeEach(async () => {
   }
   follower.replicator.readBarrier = () => catchUp()
   follower.services.cacheGroup.propose = (command) => leader.services.cacheGroup.propose(command)
-  parent = await leader.services.authenticator.authenticate(await leader.services.entities.create('a'))
+  parent = await leader.services.authenticator.authenticate(await leader.services.tenants.create('a'))
   alias = await leader.services.aliases.create(parent)
   await catchUp()
 })
@@ -73,7 +73,7 @@ test.each(Object.keys(WRITES))(
     await expect(WRITES[name]?.(follower, caller)).rejects.toMatchObject(KEY_DELETED)
     await catchUp()
     await expect(authenticate(follower)).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' })
-    expect(leader.state.reader.usage(parent.entityId)).toMatchObject({
+    expect(leader.state.reader.usage(parent.tenantId)).toMatchObject({
       diskBytes: 0,
       memoryBytes: 0,
       events: 0,

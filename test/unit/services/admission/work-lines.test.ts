@@ -32,18 +32,18 @@ function start(roundTripMs = 1) {
   )
   const lines = new WorkLines({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, deadlines })
   let freeMs = 0
-  async function write(entityId: number, units: number, client?: Client): Promise<void> {
-    const ticket = await lines.enter(entityId, 'valueWrite', units, client)
+  async function write(tenantId: number, units: number, client?: Client): Promise<void> {
+    const ticket = await lines.enter(tenantId, 'valueWrite', units, client)
     freeMs = Math.max(freeMs, clock.monotonicMs()) + units / UNITS_PER_MS
     await delay(clock, freeMs - clock.monotonicMs() + roundTripMs)
     ticket.end()
   }
-  function keepWriting(entityId: number, units: number, connectionCount: number) {
+  function keepWriting(tenantId: number, units: number, connectionCount: number) {
     const done = { units: 0, lastMs: 0 }
     const loop = async (): Promise<void> => {
       for (; ; done.units += units) {
         const startMs = clock.monotonicMs()
-        await write(entityId, units)
+        await write(tenantId, units)
         done.lastMs = clock.monotonicMs() - startMs
       }
     }

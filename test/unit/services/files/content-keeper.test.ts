@@ -133,9 +133,9 @@ test.each([
   const reader = {
     timeMs: 1,
     blob: () => undefined,
-    entity: () => ROOT,
-    listEntities: () => [],
-    blobs: async (_entityId: number, after: Buffer) => (after.length === 0 ? blobs : []),
+    tenant: () => ROOT,
+    listTenants: () => [],
+    blobs: async (_tenantId: number, after: Buffer) => (after.length === 0 ? blobs : []),
   }
   const { clock, replicator } = node
   const keeper = new ContentKeeper({ clock, files, repair, reader, replicator } as unknown as ContentKeeperDeps)
@@ -144,7 +144,7 @@ test.each([
   const release = keeper.pin(() => {})
   if (what === 'moved') blobs.push({ ...blob, key: Buffer.from('b') })
   files.contents.set(contentNameOf(blob.contentId), Buffer.from('copied'))
-  repair.onObtained(ROOT.entityId, blob)
+  repair.onObtained(ROOT.tenantId, blob)
   // A backup can still read it.
   for (const expected of [['copied'], left]) {
     await pass(node, 5_000)
@@ -160,7 +160,7 @@ test('a damaged file without checksums does not get into a backup', async () => 
   content?.write('T')
   const blob = await node.services.blobs.find(ROOT, Buffer.from('a'), 'linearizable')
   const read = (async () => {
-    for await (const _piece of node.services.blobs.contentOf({ ...blob, entityId: ROOT.entityId }));
+    for await (const _piece of node.services.blobs.contentOf({ ...blob, tenantId: ROOT.tenantId }));
   })()
   await expect(read).rejects.toMatchObject({ name: 'SourceFailed' })
 })

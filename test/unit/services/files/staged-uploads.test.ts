@@ -7,7 +7,7 @@ import { contentNameOf } from '../../../../src/services/files/blob-storage.ts'
 import { STAGED_UPLOAD_MS_MAX } from '../../../../src/services/files/staged-uploads.ts'
 import type { FilePart } from '../../../../src/services/files/staged-uploads.ts'
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../../src/state/commands/commands.ts'
 import { MemoryBlobFiles } from '../../../support/memory/memory-blob-files.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
@@ -41,7 +41,7 @@ test('an interrupted upload is removed if its client does not return in time', a
 
 test('an upload counts toward the quota even after it could not become a blob', async () => {
   const { replicator, services } = await serviceNode()
-  await replicator.propose(encodeCommand(setLimits(ROOT_ENTITY_ID, { diskBytes: 10 })))
+  await replicator.propose(encodeCommand(setLimits(ROOT_TENANT_ID, { diskBytes: 10 })))
   const append = (upload: string, size: number): Promise<number> => {
     const target = { key: Buffer.from(upload), expected: 'nothing' } as const
     const part = { upload, offset: 0, size, contentType: '', target, chunks: bytes(size), interrupt: () => {} }
@@ -132,7 +132,7 @@ test('after a planned restart, uploads continue where they were', async () => {
     ['whole', 'uvwxyz'],
   ] as const) {
     await blobs.staged.commit(ROOT_CALLER, 'a', { key: Buffer.from(key), expected: 'nothing' })
-    const blob = must(state.reader.blob(ROOT_ENTITY_ID, Buffer.from(key)), 'it is a blob')
+    const blob = must(state.reader.blob(ROOT_TENANT_ID, Buffer.from(key)), 'it is a blob')
     expect(blob).toMatchObject({ contentType: 'text/html', sha256: createHash('sha256').update(text).digest() })
     expect(String(files.contents.get(contentNameOf(blob.contentId)))).toBe(text)
   }

@@ -2,12 +2,12 @@
 import { ArrivingContent } from '../../../../src/services/files/upload-quota.ts'
 import type { UploadQuotaDeps } from '../../../../src/services/files/upload-quota.ts'
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../../src/state/commands/commands.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 import { setLimits } from '../../state/state-fixtures.ts'
 
-const ENTITY = 1
+const TENANT = 1
 const LIMIT_BYTES = 100
 
 interface Quota {
@@ -20,14 +20,14 @@ function quotaWith(facts: { readonly hasExpired?: boolean; diskRoom?: 'ample' | 
     arriving: new Set(),
     clock: { nowMs: () => 0 },
     reader: {
-      entity: () => ({ limits: { diskBytes: LIMIT_BYTES } }),
+      tenant: () => ({ limits: { diskBytes: LIMIT_BYTES } }),
       usage: () => ({ diskBytes: 60 }),
-      blob: (_entityId: number, { length }: Buffer) => (length === 0 ? undefined : { sizeBytes: 30 }),
-      expiredEntities: () => (facts.hasExpired === true ? [ENTITY] : []),
+      blob: (_tenantId: number, { length }: Buffer) => (length === 0 ? undefined : { sizeBytes: 30 }),
+      expiredTenants: () => (facts.hasExpired === true ? [TENANT] : []),
     },
     replicator: { status: () => ({ areDisksFull: false, diskRoom: facts.diskRoom ?? 'ample' }) },
   } as unknown as UploadQuotaDeps
-  return { begin: () => new ArrivingContent(deps, ENTITY) }
+  return { begin: () => new ArrivingContent(deps, TENANT) }
 }
 
 test('expired data makes room for an upload, but not for more than the limit', () => {
@@ -74,7 +74,7 @@ test('each key makes room for the content that replaces its blob, but only once 
 
 test('tiny chunks do not make the node read the blobs that are being replaced again and again', async () => {
   const { replicator, services, state } = await serviceNode()
-  await replicator.propose(encodeCommand(setLimits(ROOT_ENTITY_ID, { diskBytes: LIMIT_BYTES })))
+  await replicator.propose(encodeCommand(setLimits(ROOT_TENANT_ID, { diskBytes: LIMIT_BYTES })))
   const target = { key: Buffer.from('a'), contentType: '', expected: 'anything' } as const
   const upload = (sizeBytes: number): Promise<number> =>
     services.blobs.upload(ROOT_CALLER, async (file) => {

@@ -5,7 +5,7 @@ import { OPERATIONS_WAIT_MS, OperationsService } from '../../../../src/services/
 import { ledBy } from '../../../support/nodes/leadership.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
-const REPORT = { type: 'operations', rates: [5, 0, 0, 0, 0, 1], entities: [{ entityId: 7, perSecond: 20 }] }
+const REPORT = { type: 'operations', rates: [5, 0, 0, 0, 0, 1], entities: [{ tenantId: 7, perSecond: 20 }] }
 
 /** A node that asks `a` and `b`. Those in `answering` respond immediately. */
 function askingNode() {
@@ -71,7 +71,7 @@ test('an unavailable member is only waited for once, and then again after it has
   expect(asked.filter((to) => to === 'b')).toHaveLength(6)
 })
 
-test('the requests of an entity are added up over all nodes', async () => {
+test('the requests of a tenant are added up over all nodes', async () => {
   const { clock, operations } = askingNode()
   operations.traffic.count(7)
   const load = operations.load()

@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000
 
 function noted() {
   const clock = new VirtualClock()
-  const slow = new SlowRequests({ clock, reader: { entity: () => undefined } })
+  const slow = new SlowRequests({ clock, reader: { tenant: () => undefined } })
   const note = (durationMs: number): void =>
     slow.note('value.get', { status: 200, requestId: 'a', durationMs, caller: null, trace: null })
   return { clock, note, durations: () => slow.slowest.map(({ durationMs }) => durationMs) }
@@ -33,15 +33,15 @@ test('requests are forgotten after an hour, so that there is room for new ones',
 })
 
 test('a read that the node makes for a tenant has the name of that tenant', () => {
-  const reader = { entity: () => ({ name: 'shop' }) as ReturnType<StateReader['entity']> }
+  const reader = { tenant: () => ({ name: 'shop' }) as ReturnType<StateReader['tenant']> }
   const slow = new SlowRequests({ clock: new VirtualClock(), reader })
-  for (const caller of [ROOT_CALLER, { ...ROOT_CALLER, entityId: 7 }])
+  for (const caller of [ROOT_CALLER, { ...ROOT_CALLER, tenantId: 7 }])
     slow.note('value.get', { status: 200, requestId: 'a', durationMs: 500, caller, trace: null })
   expect(slow.slowest.map(({ entity }) => entity)).toEqual(['root', 'shop'])
 })
 
 test('a script comes before the requests that have waited for it, but a brief one does not hide a long wait', () => {
-  const slow = new SlowRequests({ clock: new VirtualClock(), reader: { entity: () => undefined } })
+  const slow = new SlowRequests({ clock: new VirtualClock(), reader: { tenant: () => undefined } })
   const note = (route: string, durationMs: number, runningMs: number, more = {}): void => {
     const details = { fullName: route, runningMs, address: '', clientName: '', ...more }
     slow.note(route, { status: 200, requestId: 'a', durationMs, caller: null, trace: null, slow: details })

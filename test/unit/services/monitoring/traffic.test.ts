@@ -8,8 +8,8 @@ import { STANDARD_DATABASES } from '../../../../src/state/database-keys.ts'
 let nowMs = 0
 const clock = { ...systemClock, monotonicMs: () => nowMs }
 
-function use(hotKeys: HotKeys, entityId: number, name: () => string): void {
-  const sampler = hotKeys.samplerOf(entityId, nowMs)
+function use(hotKeys: HotKeys, tenantId: number, name: () => string): void {
+  const sampler = hotKeys.samplerOf(tenantId, nowMs)
   if (sampler.wants()) sampler.add(STANDARD_DATABASES.value, Buffer.from(name()), false)
 }
 
@@ -19,8 +19,8 @@ function load(hotKeys: HotKeys, perSecond: number, seconds: number, prefix = '')
     use(hotKeys, 1, () => prefix + (['hot', 'hot', 'hot', 'warm'][at % 10] ?? `cold${at}`))
 }
 
-const ratesOf = (hotKeys: HotKeys, entityId = 1) =>
-  hotKeys.of(entityId).keys.toSorted((one, other) => other.readsPerSecond - one.readsPerSecond)
+const ratesOf = (hotKeys: HotKeys, tenantId = 1) =>
+  hotKeys.of(tenantId).keys.toSorted((one, other) => other.readsPerSecond - one.readsPerSecond)
 
 test.each([10, 500, 20_000])('hot keys have their rates at %i requests a second, and no others look hot', (rate) => {
   const hotKeys = new HotKeys(clock)

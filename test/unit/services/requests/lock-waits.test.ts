@@ -7,7 +7,7 @@ import { serviceNode } from '../../../support/nodes/service-node.ts'
 async function lockedNode(space: Space) {
   const node = await serviceNode()
   const { locks, proposer } = node.services
-  const commit = { timeMs: 1, entityId: 0, id: 1, space }
+  const commit = { timeMs: 1, tenantId: 0, id: 1, space }
   await proposer.apply({ type: 'commit.lock', ...commit, name: '', isMixed: false })
   expect(locks.isLocked(0, [space])).toBe(true)
   const unlock = () => proposer.apply({ type: 'commit.end', ...commit, isDecided: false })

@@ -1,14 +1,14 @@
-// Processing large requests in turns, so that one entity can neither fill the memory of a node nor delay others.
+// Processing large requests in turns, so that one tenant can neither fill the memory of a node nor delay others.
 import { Deadlines } from '../../../../src/services/admission/deadlines.ts'
 import { Turns } from '../../../../src/services/requests/turns.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
-test('an entity runs a limited number of tasks at a time, in order and without delaying others', async () => {
+test('a tenant runs a limited number of tasks at a time, in order and without delaying others', async () => {
   const turns = new Turns({ runningMax: 2, waitingMax: 2 })
   const started: string[] = []
   const ends = new Map<string, PromiseWithResolvers<void>>()
-  const run = (entityId: number, name: string): Promise<string> =>
-    turns.run(entityId, async () => {
+  const run = (tenantId: number, name: string): Promise<string> =>
+    turns.run(tenantId, async () => {
       started.push(name)
       ends.set(name, Promise.withResolvers())
       await ends.get(name)?.promise

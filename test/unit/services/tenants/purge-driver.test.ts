@@ -5,21 +5,21 @@ import { eventually } from '../../../support/eventually.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
 import type { ServiceNode } from '../../../support/nodes/service-node.ts'
 
-async function withDeletedEntity(recordCount: number, valueBytes = 1): Promise<ServiceNode> {
+async function withDeletedTenant(recordCount: number, valueBytes = 1): Promise<ServiceNode> {
   const node = await serviceNode()
-  const token = await node.services.entities.create('doomed')
+  const token = await node.services.tenants.create('doomed')
   const caller = await node.services.authenticator.authenticate(token)
   const value = Buffer.alloc(valueBytes)
   const keys = Array.from({ length: recordCount }, (_, n) => Buffer.from(`k${n}`))
   await Promise.all(keys.map((key) => node.services.values.set(caller, { key, value })))
-  await node.services.entities.delete(token)
+  await node.services.tenants.delete(token)
   return node
 }
 
 const tenantOf = async (node: ServiceNode): Promise<Caller> =>
-  node.services.authenticator.authenticate(await node.services.entities.create('tenant'))
+  node.services.authenticator.authenticate(await node.services.tenants.create('tenant'))
 
-const left = (node: ServiceNode): number => node.state.reader.listEntities(0, 100).length
+const left = (node: ServiceNode): number => node.state.reader.listTenants(0, 100).length
 const pass = (node: ServiceNode): void => node.clock.advance(PURGE_POLL_INTERVAL_MS)
 
 test.each([
@@ -27,9 +27,9 @@ test.each([
   { recordCount: 100, valueBytes: 50_000, stepCount: 10 },
   { recordCount: 5, valueBytes: 600_000, stepCount: 1 },
 ])(
-  'a deleted entity with values of $valueBytes bytes is purged in steps of up to $stepCount until nothing is left',
+  'a deleted tenant with values of $valueBytes bytes is purged in steps of up to $stepCount until nothing is left',
   async ({ recordCount, stepCount, valueBytes }) => {
-    const node = await withDeletedEntity(recordCount, valueBytes)
+    const node = await withDeletedTenant(recordCount, valueBytes)
     expect(left(node)).toBe(1)
     const counts: number[] = []
     const apply = node.state.apply.bind(node.state)
@@ -51,15 +51,15 @@ test('expired records are removed even if there are no writes, however many ther
   const caller = await tenantOf(node)
   const keys = Array.from({ length: 2_500 }, (_, n) => Buffer.from(`k${n}`))
   await Promise.all(keys.map((key) => node.services.values.set(caller, { key, value: key, ttlMs: 5_000 })))
-  const { entityId } = caller
+  const { tenantId } = caller
   node.services.purgeDriver.start()
   node.clock.advance(4_000)
   await node.services.purgeDriver.stop()
-  expect(node.state.reader.usage(entityId).diskBytes).toBeGreaterThan(0)
+  expect(node.state.reader.usage(tenantId).diskBytes).toBeGreaterThan(0)
   const restarted = await serviceNode({ state: node.state, clock: node.clock })
   restarted.services.purgeDriver.start()
   node.clock.advance(1_000 + EXPIRY_POLL_INTERVAL_MS)
-  await eventually('nothing is left', () => (node.state.reader.usage(entityId).diskBytes === 0 ? true : undefined))
+  await eventually('nothing is left', () => (node.state.reader.usage(tenantId).diskBytes === 0 ? true : undefined))
   await restarted.services.purgeDriver.stop()
 })
 
@@ -71,7 +71,7 @@ test('the expired records of one tenant do not delay those of another', async ()
   await node.services.values.set(other, { key: Buffer.from('lock'), value: Buffer.from('1'), ttlMs: 5_001 })
   node.services.purgeDriver.start()
   node.clock.advance(5_001 + EXPIRY_POLL_INTERVAL_MS)
-  const usedBytes = ({ entityId }: Caller): number => node.state.reader.usage(entityId).diskBytes
+  const usedBytes = ({ tenantId }: Caller): number => node.state.reader.usage(tenantId).diskBytes
   const allBytes = usedBytes(greedy)
   while (usedBytes(other) > 0) await new Promise(setImmediate)
   expect(usedBytes(greedy)).toBeGreaterThan(allBytes / 2)
@@ -80,7 +80,7 @@ test('the expired records of one tenant do not delay those of another', async ()
 })
 
 test('only the leader purges, and a new leader continues', async () => {
-  const node = await withDeletedEntity(10)
+  const node = await withDeletedTenant(10)
   node.replicator.changeStatus({ role: 'follower' })
   node.services.purgeDriver.start()
   pass(node)
@@ -94,7 +94,7 @@ test('only the leader purges, and a new leader continues', async () => {
 })
 
 test('after an interruption, the next round checks again', async () => {
-  const node = await withDeletedEntity(10)
+  const node = await withDeletedTenant(10)
   node.services.purgeDriver.start()
   node.replicator.refuseWith('NO_LEADER')
   let refusedCount = 0
@@ -116,7 +116,7 @@ test('after an interruption, the next round checks again', async () => {
 
 test('no command is proposed if there is nothing to do', async () => {
   const node = await serviceNode()
-  await node.services.entities.create('alive')
+  await node.services.tenants.create('alive')
   const before = node.state.appliedIndex
   node.services.purgeDriver.start()
   for (let round = 0; round < 10; round += 1) pass(node)
@@ -126,7 +126,7 @@ test('no command is proposed if there is nothing to do', async () => {
 
 test('the data of an interrupted restore is removed after a while without progress', async () => {
   const node = await serviceNode()
-  await node.services.entities.beginRestore('shop')
+  await node.services.tenants.beginRestore('shop')
   const startedMs = node.clock.nowMs()
   node.services.purgeDriver.start()
   await eventually('it is gone', () => {

@@ -1,7 +1,7 @@
 // A cache that evicts always has room for a new entry, however many old ones have to go.
 import type { Services } from '../../../../src/services/services.ts'
 import { encodeCommand } from '../../../../src/state/commands/command-codec.ts'
-import { ROOT_ENTITY_ID } from '../../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../../src/state/commands/commands.ts'
 import { configOf } from '../../../support/nodes/config-of.ts'
 import { ROOT_CALLER } from '../../../support/nodes/root-caller.ts'
 import { serviceNode } from '../../../support/nodes/service-node.ts'
@@ -32,7 +32,7 @@ test.each<[string, (services: Services) => Promise<unknown>]>([
   ],
 ])('%s can use the space of all older entries', async (_name, write) => {
   const { clock, replicator, services, state } = await serviceNode({ config: configOf('cache: { eviction: evict }') })
-  await replicator.propose(encodeCommand(setLimits(ROOT_ENTITY_ID, { memoryBytes: QUOTA_BYTES })))
+  await replicator.propose(encodeCommand(setLimits(ROOT_TENANT_ID, { memoryBytes: QUOTA_BYTES })))
   for (let from = 0; from < COUNT; from += 1_000) {
     const keys = Array.from({ length: 1_000 }, (_, at) => String(from + at).padStart(10, '0'))
     await services.cacheGroup.propose(
@@ -41,7 +41,7 @@ test.each<[string, (services: Services) => Promise<unknown>]>([
   }
   idempotentCaller.idempotency.key.writeUIntBE(clock.nowMs(), 0, 6)
   await write(services)
-  expect(state.reader.get('cache', ROOT_ENTITY_ID, key, 0)?.value.equals(value)).toBe(true)
+  expect(state.reader.get('cache', ROOT_TENANT_ID, key, 0)?.value.equals(value)).toBe(true)
   // No more than necessary.
-  expect(state.reader.usage(ROOT_ENTITY_ID).memoryBytes).toBeGreaterThan(QUOTA_BYTES - 10)
+  expect(state.reader.usage(ROOT_TENANT_ID).memoryBytes).toBeGreaterThan(QUOTA_BYTES - 10)
 })

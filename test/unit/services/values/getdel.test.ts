@@ -1,6 +1,6 @@
 // getdel deletes a key only if it returns its value.
 import type { EntryContext } from '../../../../src/state/apply/entry-context.ts'
-import { ROOT_ENTITY_ID } from '../../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../../src/state/commands/commands.ts'
 import { PendingWrites } from '../../../../src/state/pending-writes.ts'
 import { StateMachine } from '../../../../src/state/state-machine.ts'
 import { Tables } from '../../../../src/state/tables/tables.ts'
@@ -20,9 +20,9 @@ async function damagedState(): Promise<StateMachine> {
   const store = stores.current()
   const writes = new PendingWrites(store, 0, 0)
   const tables = await Tables.load(store)
-  tables.lostValues.change({ writes } as unknown as EntryContext, ROOT_ENTITY_ID, 1)
+  tables.lostValues.change({ writes } as unknown as EntryContext, ROOT_TENANT_ID, 1)
   tables.writeRows(writes)
-  const key = dataKey(PREFIXES.value, ROOT_ENTITY_ID, KEY)
+  const key = dataKey(PREFIXES.value, ROOT_TENANT_ID, KEY)
   await store.batch([...writes.ops(), { type: 'put', key, value: encodeLostRecord(key, 1, 0) }], { sync: false })
   return StateMachine.open(stores)
 }

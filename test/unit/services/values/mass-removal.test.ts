@@ -41,20 +41,20 @@ async function restart(pause = pauseWhenLong, lookupMs = 0): Promise<void> {
 }
 
 async function tenantWith(count: number, { valueBytes = 1, ttlMs = 0 }) {
-  const { authenticator, entities, values } = node.services
-  const token = await entities.create('tenant')
+  const { authenticator, tenants, values } = node.services
+  const token = await tenants.create('tenant')
   const caller = await authenticator.authenticate(token)
   const value = randomBytes(valueBytes)
   const keys = Array.from({ length: count }, (_, at) => Buffer.from(`k${at}`))
   await Promise.all(keys.map((key) => values.set(caller, { key, value, ...(ttlMs > 0 && { ttlMs }) })))
-  return { token, entityId: caller.entityId }
+  return { token, tenantId: caller.tenantId }
 }
 
 const passTimeUntil = (what: string, stepMs: number, isDone: () => boolean): Promise<true> =>
   eventually(what, () => (node.clock.advance(stepMs), isDone() || undefined), { pollMs: 1 })
 
-const untilExpired = (entityId: number): Promise<true> =>
-  passTimeUntil('nothing is left', EXPIRY_POLL_INTERVAL_MS, () => node.state.reader.usage(entityId).diskBytes === 0)
+const untilExpired = (tenantId: number): Promise<true> =>
+  passTimeUntil('nothing is left', EXPIRY_POLL_INTERVAL_MS, () => node.state.reader.usage(tenantId).diskBytes === 0)
 
 test.each([
   { when: 'at once', restarts: false },
@@ -63,9 +63,9 @@ test.each([
   const { token } = await tenantWith(200, { valueBytes: 100_000 })
   await restart()
   const sizeBytes = (): number => node.state.figures()?.tablesSizeBytes ?? Number.NaN
-  await node.services.entities.delete(token)
+  await node.services.tenants.delete(token)
   node.services.purgeDriver.start()
-  await passTimeUntil('it is purged', 100, () => node.state.reader.listEntities(0, 1).length === 0)
+  await passTimeUntil('it is purged', 100, () => node.state.reader.listTenants(0, 1).length === 0)
   if (restarts) await restart()
   else expect(node.state.deletedBytes).toBeGreaterThan(16 * MIB)
   expect(sizeBytes()).toBeGreaterThan(16 * MIB)
@@ -76,11 +76,11 @@ test.each([
 })
 
 test('the node can do other work after each expired key, because reading it may have waited for the disk', async () => {
-  const { entityId } = await tenantWith(100, { ttlMs: 5_000 })
+  const { tenantId } = await tenantWith(100, { ttlMs: 5_000 })
   let offerCount = 0
   await restart(() => void (offerCount += 1))
   node.services.purgeDriver.start()
-  await untilExpired(entityId)
+  await untilExpired(tenantId)
   expect(offerCount).toBeGreaterThanOrEqual(100)
 })
 
@@ -103,10 +103,10 @@ async function keptStringCount(work: () => Promise<unknown>): Promise<number> {
 test.each([0, 1])(
   'keys that expire together leave no strings in the heap if a lookup takes %d ms',
   async (lookupMs) => {
-    const { entityId } = await tenantWith(2_000, { ttlMs: 5_000 })
+    const { tenantId } = await tenantWith(2_000, { ttlMs: 5_000 })
     await restart(pauseWhenLong, lookupMs)
     node.services.purgeDriver.start()
-    expect(await keptStringCount(() => untilExpired(entityId))).toBeLessThan(100)
+    expect(await keptStringCount(() => untilExpired(tenantId))).toBeLessThan(100)
     expect(node.state.reader.coldReads!.fetchedCount > 1_000).toBe(lookupMs > 0)
   },
 )

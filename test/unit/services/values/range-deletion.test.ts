@@ -17,7 +17,7 @@ test.each<[string, (node: ServiceNode, caller: Changeable) => unknown]>([
 ])('if %s between two steps, the response says how many keys were deleted', async (_name, endAccess) => {
   const node = await serviceNode()
   const { replicator, services, state } = node
-  const caller = { ...(await services.authenticator.authenticate(await services.entities.create('a'))) }
+  const caller = { ...(await services.authenticator.authenticate(await services.tenants.create('a'))) }
   const keys = Array.from({ length: DELETE_RANGE_KEYS_PER_STEP + 1 }, (_, at) => Buffer.from(`k${at}`))
   await Promise.all(keys.map((key) => services.values.set(caller, { key, value: key })))
   const propose = replicator.propose.bind(replicator)

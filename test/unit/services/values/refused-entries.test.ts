@@ -50,15 +50,15 @@ test('a retry gets the complete result, although the cache was full at first', a
   expect(await transactions.batch(caller, operations)).toMatchObject(results)
 })
 
-test('the restore of an entity stops when the cache is full', async () => {
+test('the restore of a tenant stops when the cache is full', async () => {
   const config = configOf('cache: { eviction: refuse }')
   const { clock, services } = await serviceNode({ config, cacheBytesMax: CACHE_BYTES_MAX })
-  const { entityId } = await services.entities.beginRestore('restored', ROOT_CALLER)
+  const { tenantId } = await services.tenants.beginRestore('restored', ROOT_CALLER)
   const write = (key: string) => {
     const record = { key: Buffer.from(key), value: Buffer.alloc(2 * CACHE_BYTES_MAX), expiresAtMs: 0, evict: false }
     const records = [{ space: 'cache', ...record }] as const
     return services.cacheGroup.propose(
-      encodeCommand({ type: 'restore.write', timeMs: clock.nowMs(), entityId, records }),
+      encodeCommand({ type: 'restore.write', timeMs: clock.nowMs(), tenantId, records }),
     )
   }
   expect(await write('first')).toMatchObject({ ok: true })

@@ -25,7 +25,7 @@ async function outcomesOf(...writes: readonly ReturnType<typeof submit>[]): Prom
 }
 
 async function newTenant(name: string): Promise<[key: string, caller: Caller]> {
-  const key = await node.services.entities.create(name, ROOT_CALLER)
+  const key = await node.services.tenants.create(name, ROOT_CALLER)
   return [key, await node.services.authenticator.authenticate(key)]
 }
 

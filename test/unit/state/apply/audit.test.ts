@@ -3,13 +3,13 @@ import type { AuditRecord } from '../../../../src/state/tables/audit-table.ts'
 import { AUDIT_RECORDS_MAX, AuditTable } from '../../../../src/state/tables/audit-table.ts'
 import type { Change } from '../../../../src/state/changes.ts'
 import type { AuditedCommand, Command, DirectCommand } from '../../../../src/state/commands/commands.ts'
-import { auditKey, auditSource, entityIdOfAuditSource, parseAuditKey } from '../../../../src/storage/keyspace.ts'
+import { auditKey, auditSource, parseAuditKey, tenantIdOfAuditSource } from '../../../../src/storage/keyspace.ts'
 import {
   StateDriver,
   asAlias,
-  createEntity,
-  deleteEntity,
+  createTenant,
   deleteRange,
+  deleteTenant,
   once,
   set,
   setLimits,
@@ -18,18 +18,18 @@ import {
 const audited = (command: Command, options: Partial<AuditedCommand> = {}): AuditedCommand => ({
   type: 'audited',
   timeMs: command.timeMs,
-  entityId: 0,
+  tenantId: 0,
   note: Buffer.from('note'),
   continues: 0,
   command: command as DirectCommand,
   ...options,
 })
 
-const note = (entityId: number, timeMs = 0): Command => ({
+const note = (tenantId: number, timeMs = 0): Command => ({
   type: 'audit.note',
   timeMs,
-  entityId,
-  note: Buffer.from(`by ${entityId}`),
+  tenantId,
+  note: Buffer.from(`by ${tenantId}`),
 })
 
 let state: StateDriver
@@ -44,17 +44,17 @@ async function records(): Promise<AuditRecord[]> {
 }
 
 test('a change has a record with its index and time, which remains after a restart', async () => {
-  await state.apply(audited(createEntity('u1')))
+  await state.apply(audited(createTenant('u1')))
   state = await StateDriver.open(state.stores)
   expect(await records()).toEqual([{ revision: 1, timeMs: 1000, removedCount: 0, note: Buffer.from('note') }])
 })
 
 test('a command that is rejected or changes nothing has no record', async () => {
-  await state.applyAll(createEntity('u1'), createEntity('u2'), deleteEntity('u2'))
+  await state.applyAll(createTenant('u1'), createTenant('u2'), deleteTenant('u2'))
   const [unknown, again, twice, empty] = await state.applyAll(
     audited(setLimits(99, { diskBytes: 1 })),
-    audited(createEntity('u1')),
-    audited(deleteEntity('u2')),
+    audited(createTenant('u1')),
+    audited(deleteTenant('u2')),
     audited(deleteRange('none', 10)),
   )
   expect([unknown?.ok, again?.ok, twice?.ok, empty?.ok]).toEqual([false, true, true, true])
@@ -62,7 +62,7 @@ test('a command that is rejected or changes nothing has no record', async () => 
 })
 
 test('a repeated request has one record, and a deleted key none', async () => {
-  const request = once(audited(createEntity('u1')), { createdAtMs: 1000 })
+  const request = once(audited(createTenant('u1')), { createdAtMs: 1000 })
   await state.applyAll(request, request, asAlias('gone', audited(setLimits(0, { diskBytes: 1 }))))
   expect((await records()).map(({ revision }) => revision)).toEqual([1])
 })
@@ -87,7 +87,7 @@ test('old records are removed in steps, oldest first', async () => {
   expect((await records()).map(({ timeMs }) => timeMs)).toEqual([40])
 })
 
-test('when the log is full, the entity that has caused the most records loses its oldest', async () => {
+test('when the log is full, the tenant that has caused the most records loses its oldest', async () => {
   await state.applyAll(note(1), note(2), note(1))
   await state.applyAll(...Array.from({ length: AUDIT_RECORDS_MAX }, () => note(3)))
   const all = await records()
@@ -116,9 +116,9 @@ test.each([
 ])('root %s', (_what, rootCount, loser) => {
   const table = new AuditTable()
   for (let revision = 0; revision < AUDIT_RECORDS_MAX; revision += 1) {
-    const entityId = revision < rootCount ? 0 : 1 + (revision % 10)
-    table.add(auditKey(revision, auditSource(entityId, revision % 3 === 0)))
+    const tenantId = revision < rootCount ? 0 : 1 + (revision % 10)
+    table.add(auditKey(revision, auditSource(tenantId, revision % 3 === 0)))
   }
   const { source } = parseAuditKey(table.surplus ?? Buffer.of())
-  expect(Math.min(1, entityIdOfAuditSource(source))).toBe(loser)
+  expect(Math.min(1, tenantIdOfAuditSource(source))).toBe(loser)
 })

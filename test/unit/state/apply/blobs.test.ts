@@ -6,9 +6,9 @@ import { salvageState } from '../../../../src/state/salvage/salvage.ts'
 import { PREFIXES, dataKey } from '../../../../src/storage/keyspace.ts'
 import { replaceMethod } from '../../../sim/replace-method.ts'
 import { ReplaceableMemoryStore } from '../../../support/memory/replaceable-memory-store.ts'
-import { StateDriver, createEntity, deleteEntity, dumpOf, purge, set } from '../state-fixtures.ts'
+import { StateDriver, createTenant, deleteTenant, dumpOf, purge, set } from '../state-fixtures.ts'
 
-const ENTITY = 1
+const TENANT = 1
 const idOf = (name: string): Buffer => Buffer.alloc(16, name)
 const hashOf = (name: string): Buffer => Buffer.alloc(32, name)
 
@@ -21,7 +21,7 @@ interface PutOptions {
 /** The content has the given name. */
 const put = (key: string, name: string, { expected = 'nothing', sizeBytes = 10, timeMs = 1_000 }: PutOptions = {}) => ({
   type: 'blob.put' as const,
-  entityId: ENTITY,
+  tenantId: TENANT,
   key: Buffer.from(key),
   expected,
   deadlineMs: 2_000,
@@ -34,7 +34,7 @@ const put = (key: string, name: string, { expected = 'nothing', sizeBytes = 10, 
 const remove = (key: string, expected: BlobExpectation = 'anything'): Command => ({
   type: 'blob.delete',
   timeMs: 1_000,
-  entityId: ENTITY,
+  tenantId: TENANT,
   key: Buffer.from(key),
   expected,
 })
@@ -47,10 +47,10 @@ beforeEach(async () => {
   driver = await StateDriver.open(stores)
   changes = []
   driver.machine.setChangeListener({ onApplied: (some) => changes.push(...some) })
-  await driver.applyAll(createEntity('tenant', { diskBytes: 100 }))
+  await driver.applyAll(createTenant('tenant', { diskBytes: 100 }))
 })
 
-const usage = (): number => driver.machine.reader.usage(ENTITY).diskBytes
+const usage = (): number => driver.machine.reader.usage(TENANT).diskBytes
 const codesOf = async (...commands: Command[]): Promise<unknown[]> =>
   (await driver.applyAll(...commands)).map((result) => (result === undefined || result.ok ? null : result.code))
 
@@ -61,7 +61,7 @@ test('the keys of blobs cannot take up much more space than the quota', async ()
   expect(storedCount).toBe(32)
   expect(usage()).toBe(0)
   expect(await codesOf(remove(keys[0] ?? ''), put('short', 'a', { sizeBytes: 0 }))).toEqual([null, null])
-  await driver.applyAll(deleteEntity('tenant'), purge(ENTITY, 100))
+  await driver.applyAll(deleteTenant('tenant'), purge(TENANT, 100))
 })
 
 test('content counts as disk usage, but keys do not', async () => {
@@ -90,7 +90,7 @@ test('a blob is only replaced or deleted if it is the expected one', async () =>
   ])
   expect(await codesOf(put('a', 'two', { expected: hashOf('one'), sizeBytes: 30 }))).toEqual([null])
   expect(usage()).toBe(30)
-  expect(driver.machine.reader.blob(ENTITY, Buffer.from('a'))).toMatchObject({ sizeBytes: 30, sha256: hashOf('two') })
+  expect(driver.machine.reader.blob(TENANT, Buffer.from('a'))).toMatchObject({ sizeBytes: 30, sha256: hashOf('two') })
 })
 
 test('a command that is applied after its deadline is rejected, because the content may be gone', async () => {
@@ -102,9 +102,9 @@ test('a command that is applied after its deadline is rejected, because the cont
   ])
 })
 
-test('nodes are told which content to add and to remove, including when an entity is deleted', async () => {
+test('nodes are told which content to add and to remove, including when a tenant is deleted', async () => {
   await driver.applyAll(put('a', 'one'), put('a', 'two', { expected: 'anything' }), put('b', 'three'))
-  await driver.applyAll(deleteEntity('tenant'), purge(ENTITY, 100))
+  await driver.applyAll(deleteTenant('tenant'), purge(TENANT, 100))
   const told = changes.flatMap((change) =>
     change.type === 'blob' ? [[String(change.key), change.contentId, change.previousId]] : [],
   )
@@ -115,7 +115,7 @@ test('nodes are told which content to add and to remove, including when an entit
     ['a', null, idOf('two')],
     ['b', null, idOf('three')],
   ])
-  expect(driver.machine.reader.entity(ENTITY)).toBeUndefined()
+  expect(driver.machine.reader.tenant(TENANT)).toBeUndefined()
 })
 
 test('deleting a whole page of blobs while it is being read does not hide the ones after it', async () => {
@@ -131,18 +131,18 @@ test('deleting a whole page of blobs while it is being read does not hide the on
     })
     return iterator
   })
-  const found = await driver.reader.blobs(ENTITY, Buffer.alloc(0), 2)
+  const found = await driver.reader.blobs(TENANT, Buffer.alloc(0), 2)
   expect(found.map(({ key }) => String(key))).toEqual(['c'])
 })
 
 test('a salvaged state has the intact blobs and names the damaged ones', async () => {
   await driver.applyAll(put('a', 'one'), put('b', 'two', { sizeBytes: 20 }))
-  const key = dataKey(PREFIXES.blob, ENTITY, Buffer.from('a'))
+  const key = dataKey(PREFIXES.blob, TENANT, Buffer.from('a'))
   await stores.current().batch([{ type: 'put', key, value: Buffer.alloc(40) }], { sync: false })
   const target = new ReplaceableMemoryStore()
   const report = await salvageState(stores.current(), target.current(), { appliedIndexMin: 0, nowMs: 5_000 })
   expect(report.losses).toEqual(["the blob with the key 'a'"])
   const salvaged = await StateDriver.open(target)
-  expect(salvaged.machine.reader.usage(ENTITY).diskBytes).toBe(20)
+  expect(salvaged.machine.reader.usage(TENANT).diskBytes).toBe(20)
   expect(await dumpOf(target.current())).not.toEqual([])
 })

@@ -1,15 +1,15 @@
-import { EVENT_QUOTA_WINDOW_MS } from '../../../../src/state/tables/small-entity-tables.ts'
+import { EVENT_QUOTA_WINDOW_MS } from '../../../../src/state/tables/small-tenant-tables.ts'
 import {
   StateDriver,
   contentOf,
-  createEntity,
-  deleteEntity,
+  createTenant,
+  deleteTenant,
   publish,
   purge,
   set,
   setLimits,
 } from '../state-fixtures.ts'
-import { PREFIXES, entityRange } from '../../../../src/storage/keyspace.ts'
+import { PREFIXES, tenantRange } from '../../../../src/storage/keyspace.ts'
 import { ReplaceableMemoryStore } from '../../../support/memory/replaceable-memory-store.ts'
 import { SlowStores } from '../../../sim/world/sim-store.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -30,14 +30,14 @@ const topicsAfter = (eventId: number, countMax = 100, sizeBytesMax?: number): st
 
 describe('publishing', () => {
   test('IDs order all events of the cluster, and stored events can be read back', async () => {
-    const { entityId } = (await state.apply(createEntity('u1'))) as { entityId: number }
-    const results = await state.applyAll(publish('a', '1'), publish('b', '{}', { entityId }), publish('c', 'null'))
+    const { entityId: tenantId } = (await state.apply(createTenant('u1'))) as { entityId: number }
+    const results = await state.applyAll(publish('a', '1'), publish('b', '{}', { tenantId }), publish('c', 'null'))
     expect(results.map((result) => result.ok && result.eventId)).toEqual([1, 2, 3])
     expect(state.reader.events(0, 0, 10)).toEqual([
       { eventId: 1, topic: 'a', data: Buffer.from('1'), timeMs: 1000 },
       { eventId: 3, topic: 'c', data: Buffer.from('null'), timeMs: 1000 },
     ])
-    expect(state.reader.events(entityId, 0, 10).map(({ topic }) => topic)).toEqual(['b'])
+    expect(state.reader.events(tenantId, 0, 10).map(({ topic }) => topic)).toEqual(['b'])
     expect(state.reader.eventWindow(0)).toEqual({ trimmedThrough: 0, lastEventId: 3 })
     expect(state.reader.eventWindow(7)).toEqual({ trimmedThrough: 0, lastEventId: 0 })
   })
@@ -51,10 +51,10 @@ describe('publishing', () => {
     expect(topicsAfter(0, 100, 3)).toEqual(['a', 'b'])
   })
 
-  test('an unknown or deleted entity cannot publish', async () => {
-    await state.applyAll(createEntity('u1'), deleteEntity('u1'))
-    for (const entityId of [1, 9]) {
-      expect(await state.apply(publish('a', '1', { entityId }))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
+  test('an unknown or deleted tenant cannot publish', async () => {
+    await state.applyAll(createTenant('u1'), deleteTenant('u1'))
+    for (const tenantId of [1, 9]) {
+      expect(await state.apply(publish('a', '1', { tenantId }))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
     }
   })
 })
@@ -87,7 +87,7 @@ describe('the stored events', () => {
     expect(kept.at(-1)?.eventId).toBe(lastEventId)
     expect(kept[0]?.eventId).toBe(trimmedThrough + 1)
     const store = state.stores.current()
-    const range = entityRange(PREFIXES.event, 0)
+    const range = tenantRange(PREFIXES.event, 0)
     const stored = (await contentOf(store)).filter(({ key }) => key >= range.start && key < range.end)
     expect(stored).toHaveLength(kept.length)
   })
@@ -125,13 +125,13 @@ describe('the stored events', () => {
     expect(topicsAfter(2)).toEqual(['c', 'd'])
   })
 
-  test('are removed with their entity in steps of limited size', async () => {
-    await state.apply(createEntity('u1'))
+  test('are removed with their tenant in steps of limited size', async () => {
+    await state.apply(createTenant('u1'))
     await state.applyAll(
-      set('k', 'v', { entityId: 1 }),
-      ...Array.from({ length: 5 }, () => publish('t', '1', { entityId: 1 })),
+      set('k', 'v', { tenantId: 1 }),
+      ...Array.from({ length: 5 }, () => publish('t', '1', { tenantId: 1 })),
     )
-    await state.apply(deleteEntity('u1'))
+    await state.apply(deleteTenant('u1'))
     expect(await state.apply(purge(1, 4))).toMatchObject({ removedCount: 4, done: false })
     expect(state.reader.events(1, 0, 10)).toHaveLength(2)
     expect(await state.apply(purge(1, 4))).toMatchObject({ removedCount: 2, done: true })

@@ -4,8 +4,8 @@ import {
   batch,
   bump,
   cas,
-  createEntity,
-  deleteEntity,
+  createTenant,
+  deleteTenant,
   dumpOf,
   expire,
   get,
@@ -25,7 +25,7 @@ beforeEach(async () => {
 })
 
 const keys = async (): Promise<string[]> =>
-  (await state.reader.listKeys({ space: 'cache', entityId: 0, prefix: Buffer.alloc(0), offset: 0, limit: 99 }, 0)).map(
+  (await state.reader.listKeys({ space: 'cache', tenantId: 0, prefix: Buffer.alloc(0), offset: 0, limit: 99 }, 0)).map(
     String,
   )
 
@@ -123,8 +123,8 @@ describe('at the memory limit', () => {
     expect((await recountUsage(state.stores.current())).get(0)).toEqual([0, 3000])
   })
 
-  test('the index is removed with the entity', async () => {
-    await state.applyAll(createEntity('u1'), set('a', '1', { ...cached, entityId: 1 }), deleteEntity('u1'), purge(1, 9))
+  test('the index is removed with the tenant', async () => {
+    await state.applyAll(createTenant('u1'), set('a', '1', { ...cached, tenantId: 1 }), deleteTenant('u1'), purge(1, 9))
     expect((await dumpOf(state.stores.current())).filter((line) => line.startsWith('13'))).toEqual([])
   })
 })

@@ -8,7 +8,7 @@ import {
   bump,
   cas,
   contentOf,
-  createEntity,
+  createTenant,
   del,
   recountUsage,
   set,
@@ -111,7 +111,7 @@ describe('expiry', () => {
     const { promise, resolve } = Promise.withResolvers<void>()
     written = promise
     const applying = slow.applyAll(sweep(9, { timeMs: 3000 }), set('x', 'x', { timeMs: 3000 }))
-    const all = { space: 'value', entityId: 0, prefix: Buffer.alloc(0) } as const
+    const all = { space: 'value', tenantId: 0, prefix: Buffer.alloc(0) } as const
     for (let turn = 0; turn < TURNS_UNTIL_WRITING; turn++) await Promise.resolve()
     expect(await slow.reader.listKeys({ ...all, offset: 0, limit: 9 }, 3000)).toEqual([])
     expect(await slow.reader.count('value', 0, all.prefix, 3000)).toBe(0)
@@ -143,19 +143,19 @@ describe('expiry', () => {
     expect(state.reader.usage(0).memoryBytes).toBe(0)
   })
 
-  test('the expired records of one entity do not affect others', async () => {
+  test('the expired records of one tenant do not affect others', async () => {
     const backlog = Array.from({ length: 500 }, (_, at) => set(`k${at}`, 'v', { timeMs: 1000, expiresAtMs: 2000 }))
     await state.applyAll(
-      createEntity('u1'),
+      createTenant('u1'),
       ...backlog,
-      set('lock', 'v', { entityId: 1, timeMs: 1000, expiresAtMs: 3000 }),
+      set('lock', 'v', { tenantId: 1, timeMs: 1000, expiresAtMs: 3000 }),
     )
-    expect(state.reader.expiredEntities(2999)).toEqual([0])
-    expect(state.reader.expiredEntities(3000)).toEqual([0, 1])
-    const options = { entityId: 1, timeMs: 3000 }
+    expect(state.reader.expiredTenants(2999)).toEqual([0])
+    expect(state.reader.expiredTenants(3000)).toEqual([0, 1])
+    const options = { tenantId: 1, timeMs: 3000 }
     expect(await state.apply(sweep(1, options))).toMatchObject({ removedCount: 1, done: true })
-    expect(state.reader.expiredEntities(3000)).toEqual([0])
-    expect((await StateDriver.open(state.stores)).reader.expiredEntities(3000)).toEqual([0])
+    expect(state.reader.expiredTenants(3000)).toEqual([0])
+    expect((await StateDriver.open(state.stores)).reader.expiredTenants(3000)).toEqual([0])
   })
 
   test('thousands of records expire over time, regardless of their order and of restarts', async () => {
@@ -194,7 +194,7 @@ describe('expiry', () => {
     const { expiry } = await Tables.load(store)
     // The last one finds nothing.
     expect(readCount).toBe(21)
-    expect(expiry.dueEntities(1004)).toEqual([1, 2, 3, 4, 5])
+    expect(expiry.dueTenants(1004)).toEqual([1, 2, 3, 4, 5])
   })
 
   test('thousands of records expire in order without a restart', async () => {

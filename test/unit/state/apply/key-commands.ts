@@ -5,11 +5,11 @@ import type { DescribedCommand } from '../../../../src/state/commands/command-ki
 
 interface Parts {
   readonly timeMs: fc.Arbitrary<number>
-  readonly entityId: fc.Arbitrary<number>
+  readonly tenantId: fc.Arbitrary<number>
   readonly keyUuid: fc.Arbitrary<string>
 }
 
-export function keyCommands({ timeMs, entityId, keyUuid }: Parts): fc.Arbitrary<DescribedCommand> {
+export function keyCommands({ timeMs, tenantId, keyUuid }: Parts): fc.Arbitrary<DescribedCommand> {
   const tokenDigest = fc.constant(Buffer.alloc(32, 9))
   const grant = fc.constantFrom(null, {
     rules: [
@@ -24,7 +24,7 @@ export function keyCommands({ timeMs, entityId, keyUuid }: Parts): fc.Arbitrary<
     requestsPerSecond: 7,
   })
   const durationMs = fc.constantFrom(0, 10)
-  const target = { timeMs, entityId, keyUuid }
+  const target = { timeMs, tenantId, keyUuid }
   const type = <const Type extends string>(name: Type): fc.Arbitrary<Type> => fc.constant(name)
   const name = fc.constant('key')
   const sessionId = fc.constantFrom(1, 2, 3).map((byte) => Buffer.alloc(16, byte))
@@ -33,6 +33,6 @@ export function keyCommands({ timeMs, entityId, keyUuid }: Parts): fc.Arbitrary<
     fc.record({ type: type('key.rotate'), ...target, newKeyUuid: keyUuid, tokenDigest, overlapMs: durationMs }),
     fc.record({ type: type('key.delete'), ...target }),
     fc.record({ type: type('keys.used'), timeMs, keyUuids: fc.array(keyUuid) }),
-    fc.record({ type: type('session.end'), timeMs, entityId, sessionId }),
+    fc.record({ type: type('session.end'), timeMs, tenantId, sessionId }),
   )
 }

@@ -1,4 +1,4 @@
-import { StateDriver, bump, cas, createEntity, del, deleteEntity, set, setLimits, setnx } from '../state-fixtures.ts'
+import { StateDriver, bump, cas, createTenant, del, deleteTenant, set, setLimits, setnx } from '../state-fixtures.ts'
 
 const ok = expect.objectContaining({ ok: true })
 const rejection = (code: string, details?: Record<string, number>) =>
@@ -36,19 +36,19 @@ describe('set, get and delete', () => {
     expect(await state.apply(del('k'))).toEqual({ ok: true, revision: 3 })
   })
 
-  test('values, cache and entities are isolated from each other', async () => {
-    const { entityId } = (await state.apply(createEntity('u1'))) as { entityId: number }
-    await state.applyAll(set('k', 'root'), set('k', 'cached', { space: 'cache' }), set('k', 'tenant', { entityId }))
+  test('values, cache and tenants are isolated from each other', async () => {
+    const { entityId: tenantId } = (await state.apply(createTenant('u1'))) as { entityId: number }
+    await state.applyAll(set('k', 'root'), set('k', 'cached', { space: 'cache' }), set('k', 'tenant', { tenantId }))
     expect(state.value('k')).toBe('root')
-    expect(state.value('k', entityId)).toBe('tenant')
+    expect(state.value('k', tenantId)).toBe('tenant')
     expect(state.reader.get('cache', 0, Buffer.from('k'), 0)?.value.toString()).toBe('cached')
-    expect(state.reader.get('cache', entityId, Buffer.from('k'), 0)).toBeUndefined()
+    expect(state.reader.get('cache', tenantId, Buffer.from('k'), 0)).toBeUndefined()
   })
 
-  test('all commands for an unknown or deleted entity result in ENTITY_NOT_FOUND', async () => {
-    await state.applyAll(createEntity('u1'), deleteEntity('u1'))
-    for (const entityId of [1, 99]) {
-      const options = { entityId }
+  test('all commands for an unknown or deleted tenant result in ENTITY_NOT_FOUND', async () => {
+    await state.applyAll(createTenant('u1'), deleteTenant('u1'))
+    for (const tenantId of [1, 99]) {
+      const options = { tenantId }
       const commands = [
         set('k', 'v', options),
         setnx('k', 'v', options),

@@ -14,11 +14,11 @@ import {
   bump,
   contentOf,
   createAlias,
-  createEntity,
-  deleteAlias,
-  deleteEntity,
+  createTenant,
   del,
+  deleteAlias,
   deleteRange,
+  deleteTenant,
   get,
   once,
   publish,
@@ -83,11 +83,11 @@ test('a key that was used for a different request is rejected', async () => {
   expect(state.value('k')).toBe('v')
 })
 
-test('the same key from two entities belongs to two requests, but all API keys of an entity share it', async () => {
-  await state.applyAll(createEntity('a'), createEntity('b'), createAlias(1, 'alias'), createAlias(1, 'other'))
-  const inFirst = once(bump('n', 1n, 0n, { entityId: 1 }))
+test('the same key from two tenants belongs to two requests, but all API keys of a tenant share it', async () => {
+  await state.applyAll(createTenant('a'), createTenant('b'), createAlias(1, 'alias'), createAlias(1, 'other'))
+  const inFirst = once(bump('n', 1n, 0n, { tenantId: 1 }))
   expect(await state.apply(inFirst)).toMatchObject({ value: Buffer.from('1') })
-  expect(await state.apply(once(bump('n', 1n, 0n, { entityId: 2 })))).toMatchObject({
+  expect(await state.apply(once(bump('n', 1n, 0n, { tenantId: 2 })))).toMatchObject({
     value: Buffer.from('1'),
     revision: 6,
   })
@@ -144,16 +144,16 @@ test('only the branch of a txn that runs decides whether its result copies value
   expect((await state.apply(removing)).ok).toBe(true)
 })
 
-test('with too much to remember, the oldest keys are rejected instead of applied again, and other entities are not affected', async () => {
-  await state.applyAll(createEntity('a'), createEntity('b'))
+test('with too much to remember, the oldest keys are rejected instead of applied again, and other tenants are not affected', async () => {
+  await state.applyAll(createTenant('a'), createTenant('b'))
   const sizeBytes = 4 * 1024 * 1024
-  const large = set('large', 'x'.repeat(sizeBytes), { entityId: 1 })
-  const other = once(bump('n', 1n, 0n, { entityId: 2 }))
+  const large = set('large', 'x'.repeat(sizeBytes), { tenantId: 1 })
+  const other = once(bump('n', 1n, 0n, { tenantId: 2 }))
   await state.apply(other)
-  const entityId = 1
+  const tenantId = 1
   const read = (createdAtMs: number) =>
     once(
-      txn([], { then: [bump('n', 1n, 0n, { entityId }), get('large', { entityId }), del('large', { entityId })] }, 1),
+      txn([], { then: [bump('n', 1n, 0n, { tenantId }), get('large', { tenantId }), del('large', { tenantId })] }, 1),
       {
         createdAtMs,
       },
@@ -163,7 +163,7 @@ test('with too much to remember, the oldest keys are rejected instead of applied
   expect(state.value('n', 1)).toBe(String(count))
   expect(await state.apply(read(1000))).toEqual(EXPIRED)
   // Nothing distinguishes a key that was never used from one that was forgotten.
-  expect(await state.apply(once(set('k', 'v', { entityId: 1 }), { createdAtMs: 1000, name: 'new' }))).toEqual(EXPIRED)
+  expect(await state.apply(once(set('k', 'v', { tenantId: 1 }), { createdAtMs: 1000, name: 'new' }))).toEqual(EXPIRED)
   expect(await state.apply(read(1001))).toMatchObject({ ok: true, succeeded: true })
   expect(state.value('n', 1)).toBe(String(count))
   expect(await state.apply(other)).toMatchObject({ value: Buffer.from('1') })
@@ -182,21 +182,21 @@ test('keys from the future cannot take up all the room, which would make current
   expect(await state.apply(once(set('k', 'v'), { createdAtMs: 1001 }))).toMatchObject({ ok: true })
 })
 
-test('old results are removed by later requests, and those of an idle entity by a sweep', async () => {
+test('old results are removed by later requests, and those of an idle tenant by a sweep', async () => {
   const later = 1000 + IDEMPOTENCY_WINDOW_MS
   for (let at = 0; at < 10; at += 1) await state.apply(once(set('k', 'v'), { createdAtMs: 1000 + at }))
   await state.apply(once(set('k', 'v', { timeMs: later + 5 }), { createdAtMs: later }))
   expect(await resultCount()).toBe(7)
-  expect(state.reader.expiredEntities(later + 5)).toEqual([])
-  expect(state.reader.expiredEntities(later + 60_004)).toEqual([0])
+  expect(state.reader.expiredTenants(later + 5)).toEqual([])
+  expect(state.reader.expiredTenants(later + 60_004)).toEqual([0])
   expect(await state.apply(sweep(1, { timeMs: later + 60_000 }))).toMatchObject({ removedCount: 1, done: false })
   expect(await state.apply(sweep(10, { timeMs: later + 60_000 }))).toMatchObject({ removedCount: 5, done: true })
   expect(await resultCount()).toBe(1)
 })
 
-test('deleting an entity removes its remembered results', async () => {
-  await state.applyAll(createEntity('a'), once(set('k', 'v', { entityId: 1 })), deleteEntity('a'))
-  expect(await state.apply(once(set('k', 'v', { entityId: 1 })))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
+test('deleting a tenant removes its remembered results', async () => {
+  await state.applyAll(createTenant('a'), once(set('k', 'v', { tenantId: 1 })), deleteTenant('a'))
+  expect(await state.apply(once(set('k', 'v', { tenantId: 1 })))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
   expect(await state.apply(purge(1, 10))).toMatchObject({ removedCount: 2, done: true })
   expect(await resultCount()).toBe(0)
   expect((await contentOf(state.stores.current())).filter(({ key }) => key.readUInt32BE(1) === 1)).toEqual([])

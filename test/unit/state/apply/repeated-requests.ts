@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { IDEMPOTENCY_WINDOW_MS } from '../../../../src/contract/limits.ts'
 import type { DirectCommand, OnceCommand } from '../../../../src/state/commands/commands.ts'
 import { ResultMemoryTable, sizeOfResult } from '../../../../src/state/tables/result-table.ts'
-import { PREFIXES, entityIdOfKey } from '../../../../src/storage/keyspace.ts'
+import { PREFIXES, tenantIdOfKey } from '../../../../src/storage/keyspace.ts'
 import type { StoreEntry } from '../../../../src/storage/ordered-store.ts'
 import { decodeRecord } from '../../../../src/storage/record.ts'
 import { once } from '../state-fixtures.ts'
@@ -17,17 +17,17 @@ export const repeatedRequest = (command: fc.Arbitrary<DirectCommand>): fc.Arbitr
     .record({ command, age: fc.nat({ max: 20 }), fingerprint: fc.constantFrom('a', 'a', 'a', 'b') })
     .map(({ age, command: one, fingerprint }) => once(one, { createdAtMs: 900 + 50 * age, fingerprint }))
 
-/** Compares the recorded size of the remembered results of each entity with a recount. */
+/** Compares the recorded size of the remembered results of each tenant with a recount. */
 export function expectResultSizes(content: readonly StoreEntry[]): void {
   const rows = new ResultMemoryTable()
   const sizes = new Map<number, number>()
   for (const { key, value } of content) {
     if (key[0] === PREFIXES.resultMemory) rows.load(key, value)
     if (key[0] !== PREFIXES.result) continue
-    const entityId = entityIdOfKey(key)
-    sizes.set(entityId, (sizes.get(entityId) ?? 0) + sizeOfResult(decodeRecord(key, value).payload))
+    const tenantId = tenantIdOfKey(key)
+    sizes.set(tenantId, (sizes.get(tenantId) ?? 0) + sizeOfResult(decodeRecord(key, value).payload))
   }
-  for (const entityId of new Set([...rows.entityIds(), ...sizes.keys()])) {
-    expect([entityId, rows.get(entityId).sizeBytes]).toEqual([entityId, sizes.get(entityId) ?? 0])
+  for (const tenantId of new Set([...rows.tenantIds(), ...sizes.keys()])) {
+    expect([tenantId, rows.get(tenantId).sizeBytes]).toEqual([tenantId, sizes.get(tenantId) ?? 0])
   }
 }

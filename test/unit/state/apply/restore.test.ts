@@ -1,4 +1,4 @@
-// The commands that restore an entity next to a live one or in its place.
+// The commands that restore a tenant next to a live one or in its place.
 import type { Command } from '../../../../src/state/commands/commands.ts'
 import type { RestoreEnding } from '../../../../src/state/commands/command-kinds.ts'
 import {
@@ -6,7 +6,7 @@ import {
   UNLIMITED,
   asAlias,
   createAlias,
-  createEntity,
+  createTenant,
   once,
   publish,
   purge,
@@ -27,39 +27,39 @@ const begin = (keyUuid = 'restored'): Command => ({
 const write = (key: string, value: string): Command => ({
   type: 'restore.write',
   timeMs: 1000,
-  entityId: RESTORED,
+  tenantId: RESTORED,
   records: [{ space: 'value', key: Buffer.from(key), value: Buffer.from(value), expiresAtMs: 0, evict: false }],
 })
-const end = (ending: RestoreEnding): Command => ({ type: 'restore.end', timeMs: 1000, entityId: RESTORED, ending })
+const end = (ending: RestoreEnding): Command => ({ type: 'restore.end', timeMs: 1000, tenantId: RESTORED, ending })
 const REPLACE = end({ type: 'replace', replacedId: LIVE })
 
 let state: StateDriver
 beforeEach(async () => {
   state = await StateDriver.open()
-  await state.applyAll(createEntity('live'), createAlias(LIVE, 'alias'), set('k', 'new', { entityId: LIVE }))
+  await state.applyAll(createTenant('live'), createAlias(LIVE, 'alias'), set('k', 'new', { tenantId: LIVE }))
 })
 
-test('nobody can use the entity or write to it until the restore has ended', async () => {
+test('nobody can use the tenant or write to it until the restore has ended', async () => {
   await state.applyAll(begin(), write('k', 'old'))
   expect(state.reader.key('restored')).toBeUndefined()
-  expect(await state.apply(set('k', 'x', { entityId: RESTORED }))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
+  expect(await state.apply(set('k', 'x', { tenantId: RESTORED }))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
   await state.apply(end({ type: 'create', limits: { ...UNLIMITED, diskBytes: 5 } }))
-  expect(state.reader.key('restored')).toMatchObject({ entityId: RESTORED })
-  expect(state.reader.entity(RESTORED)).toMatchObject({ status: 'active', limits: { diskBytes: 5 } })
+  expect(state.reader.key('restored')).toMatchObject({ tenantId: RESTORED })
+  expect(state.reader.tenant(RESTORED)).toMatchObject({ status: 'active', limits: { diskBytes: 5 } })
   expect([state.value('k', RESTORED), state.value('k', LIVE)]).toEqual(['old', 'new'])
   expect(await state.apply(write('k', 'late'))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
 })
 
-test('only one entity is restored at a time', async () => {
+test('only one tenant is restored at a time', async () => {
   expect(await state.applyAll(begin(), begin('other'))).toMatchObject([{ ok: true }, { code: 'RESTORE_UNDER_WAY' }])
   await state.apply(end({ type: 'discard' }))
   expect(await state.apply(begin('other'))).toMatchObject({ ok: true })
 })
 
-test('all keys of a replaced entity lead to the restored data, and the old data is purged', async () => {
+test('all keys of a replaced tenant lead to the restored data, and the old data is purged', async () => {
   await state.applyAll(begin(), write('k', 'old'), REPLACE)
-  for (const key of ['live', 'alias']) expect(state.reader.key(key)).toMatchObject({ entityId: RESTORED })
-  expect(state.reader.entity(RESTORED)).toMatchObject({
+  for (const key of ['live', 'alias']) expect(state.reader.key(key)).toMatchObject({ tenantId: RESTORED })
+  expect(state.reader.tenant(RESTORED)).toMatchObject({
     name: 'name-of-live',
     keyUuid: 'live',
     otherKeyUuids: ['alias'],
@@ -70,32 +70,32 @@ test('all keys of a replaced entity lead to the restored data, and the old data 
   })
   expect(state.value('k', RESTORED)).toBe('old')
   expect(await state.apply(purge(LIVE, 100))).toMatchObject({ done: true })
-  expect(state.reader.entity(LIVE)).toBeUndefined()
-  expect(state.reader.key('live')).toMatchObject({ entityId: RESTORED })
+  expect(state.reader.tenant(LIVE)).toBeUndefined()
+  expect(state.reader.key('live')).toMatchObject({ tenantId: RESTORED })
 })
 
 test('a request that was authenticated before the replacement changes nothing and can be sent again', async () => {
-  const late = asAlias('alias', set('k', 'late', { entityId: LIVE }))
+  const late = asAlias('alias', set('k', 'late', { tenantId: LIVE }))
   const results = await state.applyAll(begin(), REPLACE, late)
   expect(results.at(-1)).toEqual({ ok: false, code: 'ENTITY_RESTORED' })
 })
 
 test('a request that was applied before the replacement is never applied again, but new ones are', async () => {
-  const repeated = (entityId: number, createdAtMs: number) => once(set('n', '1', { entityId }), { createdAtMs })
+  const repeated = (tenantId: number, createdAtMs: number) => once(set('n', '1', { tenantId }), { createdAtMs })
   await state.applyAll(repeated(LIVE, 1_500), begin(), REPLACE)
   expect(await state.apply(repeated(RESTORED, 1_500))).toEqual({ ok: false, code: 'IDEMPOTENCY_KEY_EXPIRED' })
   expect(await state.apply(repeated(RESTORED, 1_501))).toMatchObject({ ok: true })
 })
 
 test('events continue with new IDs after a gap, and count toward the same quota', async () => {
-  await state.applyAll(publish('t', '1', { entityId: LIVE }), begin(), REPLACE)
+  await state.applyAll(publish('t', '1', { tenantId: LIVE }), begin(), REPLACE)
   const { lastEventId, trimmedThrough } = state.reader.eventWindow(RESTORED)
   expect([lastEventId, trimmedThrough, state.reader.usage(RESTORED).events]).toEqual([2, 2, 1])
-  expect(await state.apply(publish('t', '2', { entityId: RESTORED }))).toMatchObject({ eventId: 3 })
+  expect(await state.apply(publish('t', '2', { tenantId: RESTORED }))).toMatchObject({ eventId: 3 })
 })
 
-test('nothing happens if the entity to replace is gone', async () => {
+test('nothing happens if the tenant to replace is gone', async () => {
   await state.applyAll(begin(), { type: 'entity.delete', timeMs: 1000, keyUuid: 'live' })
   expect(await state.apply(REPLACE)).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
-  expect(state.reader.entity(RESTORED)).toMatchObject({ status: 'restoring' })
+  expect(state.reader.tenant(RESTORED)).toMatchObject({ status: 'restoring' })
 })

@@ -2,8 +2,8 @@ import type { ReplaceableMemoryStore } from '../../../support/memory/replaceable
 import {
   StateDriver,
   acquire,
-  createEntity,
-  deleteEntity,
+  createTenant,
+  deleteTenant,
   purge,
   release,
   report,
@@ -16,8 +16,8 @@ beforeEach(async () => {
   state = await StateDriver.open()
 })
 
-const countsOf = (entityId = 0) => {
-  const { total, byMember } = state.reader.subscriberCounts(entityId)
+const countsOf = (tenantId = 0) => {
+  const { total, byMember } = state.reader.subscriberCounts(tenantId)
   return { total, ...Object.fromEntries(byMember) }
 }
 
@@ -37,8 +37,8 @@ describe('subscription slots', () => {
     expect(countsOf()).toEqual({ total: 1, a: 1 })
   })
 
-  test('are set for all entities by the report of a member', async () => {
-    await state.applyAll(createEntity('u1'), createEntity('u2'), acquire('a', 1), acquire('a', 2), acquire('b', 2))
+  test('are set for all tenants by the report of a member', async () => {
+    await state.applyAll(createTenant('u1'), createTenant('u2'), acquire('a', 1), acquire('a', 2), acquire('b', 2))
     await state.apply(
       report('a', [
         [2, 7],
@@ -69,12 +69,12 @@ describe('subscription slots', () => {
     expect(state.reader.subscriptionEpoch(0)).toBe(1)
   })
 
-  test('survive a restart and are removed with their entity', async () => {
-    await state.applyAll(createEntity('u1'), acquire('b', 1), acquire('a', 1), shake(0))
+  test('survive a restart and are removed with their tenant', async () => {
+    await state.applyAll(createTenant('u1'), acquire('b', 1), acquire('a', 1), shake(0))
     state = await StateDriver.open((state.stores as ReplaceableMemoryStore).crash(Number.POSITIVE_INFINITY))
     expect(countsOf(1)).toEqual({ total: 2, a: 1, b: 1 })
     expect(state.reader.subscriptionEpoch(0)).toBe(1)
-    await state.apply(deleteEntity('u1'))
+    await state.apply(deleteTenant('u1'))
     expect(await state.apply(acquire('a', 1))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
     await state.apply(purge(1, 10))
     expect(countsOf(1)).toEqual({ total: 0 })

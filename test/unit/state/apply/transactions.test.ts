@@ -5,10 +5,10 @@ import {
   batch,
   bump,
   casRevision,
-  createEntity,
+  createTenant,
   del,
-  deleteEntity,
   deleteRange,
+  deleteTenant,
   dumpOf,
   expire,
   publish,
@@ -72,12 +72,12 @@ describe('delete-range', () => {
     expect(await state.apply(deleteRange('p', 2))).toMatchObject({ ok: true, removedCount: 2, done: false })
     expect(await state.apply(deleteRange('p', 2))).toMatchObject({ ok: true, removedCount: 1, done: true })
     const keys = await state.reader.listKeys(
-      { space: 'value', entityId: 0, prefix: Buffer.alloc(0), offset: 0, limit: 9 },
+      { space: 'value', tenantId: 0, prefix: Buffer.alloc(0), offset: 0, limit: 9 },
       0,
     )
     expect(keys.map(String)).toEqual(['a', 'q'])
     expect(state.reader.usage(0)).toMatchObject({ diskBytes: 4, memoryBytes: 3 })
-    expect(await state.apply(deleteRange('', 9, { entityId: 5 }))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
+    expect(await state.apply(deleteRange('', 9, { tenantId: 5 }))).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
   })
 
   test('an empty prefix leaves only the marked keys, so that it removes the same as in earlier releases', async () => {
@@ -192,9 +192,9 @@ describe('batch', () => {
     expect(state.reader.events(0, 1, 10).map(({ topic }) => topic)).toEqual(['b'])
   })
 
-  test('is rejected as a whole if the entity has been deleted', async () => {
-    await state.applyAll(createEntity('u1'), deleteEntity('u1'))
-    for (const command of [batch([set('k', 'v', { entityId: 1 })], 1), txn([], {}, 1)]) {
+  test('is rejected as a whole if the tenant has been deleted', async () => {
+    await state.applyAll(createTenant('u1'), deleteTenant('u1'))
+    for (const command of [batch([set('k', 'v', { tenantId: 1 })], 1), txn([], {}, 1)]) {
       expect(await state.apply(command)).toEqual({ ok: false, code: 'ENTITY_NOT_FOUND' })
     }
   })

@@ -9,8 +9,8 @@ import {
   StateDriver,
   bump,
   copy,
-  createEntity,
-  deleteEntity,
+  createTenant,
+  deleteTenant,
   dumpOf,
   get,
   guarded,
@@ -43,7 +43,7 @@ const stored = (key: string, space: 'value' | 'cache' = 'value', nowMs = 0) => {
 }
 
 const cacheKeys = async (): Promise<string[]> =>
-  (await state.reader.listKeys({ space: 'cache', entityId: 0, prefix: Buffer.alloc(0), offset: 0, limit: 99 }, 0)).map(
+  (await state.reader.listKeys({ space: 'cache', tenantId: 0, prefix: Buffer.alloc(0), offset: 0, limit: 99 }, 0)).map(
     String,
   )
 
@@ -405,10 +405,10 @@ describe('guarded', () => {
     await expectExactUsage()
   })
 
-  test('is rejected if the entity has been deleted', async () => {
-    await state.applyAll(createEntity('u1'), deleteEntity('u1'))
+  test('is rejected if the tenant has been deleted', async () => {
+    await state.applyAll(createTenant('u1'), deleteTenant('u1'))
     for (const isAtomic of [true, false]) {
-      expect(await state.apply({ ...guarded([], [], isAtomic), entityId: 1 } as never)).toEqual({
+      expect(await state.apply({ ...guarded([], [], isAtomic), tenantId: 1 } as never)).toEqual({
         ok: false,
         code: 'ENTITY_NOT_FOUND',
       })

@@ -18,9 +18,9 @@ import type {
   Command,
   Compare,
   DirectCommand,
-  EntityLimits,
   OnceCommand,
   OperationCommand,
+  TenantLimits,
 } from '../../../../src/state/commands/commands.ts'
 import { runCount } from '../../../support/run-count.ts'
 import { unicodeText } from '../../../support/text-arbitrary.ts'
@@ -29,15 +29,15 @@ import { UNLIMITED, asAlias, batch, copy, del, guarded, set, txn, update } from 
 const UINT48_MAX = 2 ** 48 - 1
 const bytes = fc.uint8Array({ maxLength: 300 }).map((array) => Buffer.from(array))
 const uint48 = fc.oneof(fc.integer({ min: 0 }), fc.constantFrom(0, UINT48_MAX))
-const entityId = fc.nat({ max: 0xffff_ffff })
+const tenantId = fc.nat({ max: 0xffff_ffff })
 const text = unicodeText
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
 const limit = fc.option(fc.maxSafeInteger(), { nil: null })
 const members = Object.fromEntries(Object.keys(UNLIMITED).map((member) => [member, limit]))
-const limits = fc.record(members) as unknown as fc.Arbitrary<EntityLimits>
-const partialLimits = fc.record(members, { requiredKeys: [] }) as unknown as fc.Arbitrary<Partial<EntityLimits>>
-const kv = { timeMs: uint48, space: fc.constantFrom('value' as const, 'cache' as const), entityId, key: bytes }
-const own = { timeMs: uint48, entityId }
+const limits = fc.record(members) as unknown as fc.Arbitrary<TenantLimits>
+const partialLimits = fc.record(members, { requiredKeys: [] }) as unknown as fc.Arbitrary<Partial<TenantLimits>>
+const kv = { timeMs: uint48, space: fc.constantFrom('value' as const, 'cache' as const), tenantId, key: bytes }
+const own = { timeMs: uint48, tenantId }
 const newKey = { keyUuid: text, tokenDigest: bytes }
 const type = <Name extends Command['type']>(name: Name): fc.Arbitrary<Name> => fc.constant(name)
 
@@ -55,7 +55,7 @@ const condition = fc.oneof(
 const change = fc.oneof(
   none,
   fc.record({ type: fc.constantFrom('set', 'append', 'add'), value: bytes }),
-  fc.record({ type: fc.constant('splice'), offset: entityId, value: bytes }),
+  fc.record({ type: fc.constant('splice'), offset: tenantId, value: bytes }),
 )
 
 const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
@@ -87,7 +87,7 @@ const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
     change,
     expiry: fc.record({ type: fc.constantFrom('keep', 'at', 'after'), ms: uint48 }),
     withValue: fc.boolean(),
-    valueBytesMax: entityId,
+    valueBytesMax: tenantId,
   }),
   evictable({ type: type('kv.copy'), target: bytes, isMove: fc.boolean(), isNew: fc.boolean() }),
   fc.record({ type: type('kv.get'), ...kv }),
@@ -96,7 +96,7 @@ const operation: fc.Arbitrary<OperationCommand> = fc.oneof(
   fc.record({
     type: type('event.publish'),
     timeMs: uint48,
-    entityId,
+    tenantId,
     topic: text,
     data: bytes,
     retainMs: uint48,
@@ -111,10 +111,10 @@ const compare: fc.Arbitrary<Compare> = fc.oneof(
   fc.record({ type: fc.constant('revision' as const), ...compareTarget, revision: uint48 }),
 )
 
-/** Operations with the entity and the time of the containing command. */
-const operationsOf = (whole: { entityId: number; timeMs: number }) =>
+/** Operations with the tenant and the time of the containing command. */
+const operationsOf = (whole: { tenantId: number; timeMs: number }) =>
   fc.array(operation, { maxLength: 4 }).map((all) => all.map((one) => ({ ...one, ...whole })))
-const whole = fc.record({ entityId, timeMs: uint48 })
+const whole = fc.record({ tenantId, timeMs: uint48 })
 
 const texts = fc.option(fc.array(text, { maxLength: 3 }))
 const rule = fc.record({
@@ -135,7 +135,7 @@ const grant = fc.option(
 const sha256 = fc.uint8Array({ minLength: 32, maxLength: 32 }).map((some) => Buffer.from(some))
 const blob = {
   timeMs: uint48,
-  entityId,
+  tenantId,
   key: bytes,
   expected: fc.oneof(fc.constantFrom('nothing' as const, 'anything' as const, 'blob' as const), sha256),
 }
@@ -161,7 +161,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   whole.chain((head) =>
     fc.record({
       type: type('txn'),
-      entityId: fc.constant(head.entityId),
+      tenantId: fc.constant(head.tenantId),
       timeMs: fc.constant(head.timeMs),
       compare: fc.array(compare, { maxLength: 4 }),
       then: operationsOf(head),
@@ -171,7 +171,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   whole.chain((head) =>
     fc.record({
       type: type('batch'),
-      entityId: fc.constant(head.entityId),
+      tenantId: fc.constant(head.tenantId),
       timeMs: fc.constant(head.timeMs),
       commands: operationsOf(head),
     }),
@@ -179,7 +179,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   whole.chain((head) =>
     fc.record({
       type: type('guarded'),
-      entityId: fc.constant(head.entityId),
+      tenantId: fc.constant(head.tenantId),
       timeMs: fc.constant(head.timeMs),
       compare: fc.array(compare, { maxLength: 4 }),
       commands: operationsOf(head),
@@ -190,33 +190,33 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
     type: type('kv.delete-range'),
     timeMs: uint48,
     space: kv.space,
-    entityId,
+    tenantId,
     prefix: bytes,
     countMax: fc.integer({ min: 1, max: PURGE_COUNT_MAX }),
   }),
-  fc.record({ type: type('subscription.acquire'), timeMs: uint48, entityId, memberId: text }),
+  fc.record({ type: type('subscription.acquire'), timeMs: uint48, tenantId, memberId: text }),
   fc.record({
     type: type('subscription.release'),
     timeMs: uint48,
-    entityId,
+    tenantId,
     memberId: text,
-    count: entityId,
+    count: tenantId,
     epoch: uint48,
   }),
   fc.record({
     type: type('subscription.report'),
     timeMs: uint48,
     memberId: text,
-    counts: fc.array(fc.tuple(entityId, entityId), { maxLength: 5 }),
+    counts: fc.array(fc.tuple(tenantId, tenantId), { maxLength: 5 }),
   }),
   fc.record({
     type: type('event.sweep'),
     timeMs: uint48,
-    entityId,
+    tenantId,
     retainMs: uint48,
     countMax: fc.integer({ min: 1, max: 256 }),
   }),
-  fc.record({ type: type('subscription.shake'), timeMs: uint48, entityId }),
+  fc.record({ type: type('subscription.shake'), timeMs: uint48, tenantId }),
   fc.record({
     type: type('entity.create'),
     timeMs: uint48,
@@ -241,7 +241,7 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   fc.record({ type: type('settings.tokens'), ...own, hasStrictTokens: fc.boolean() }),
   fc.record({ type: type('settings.set'), ...own, cacheBits: fc.nat(0xffff) }),
   fc.record({ type: type('cache.trim'), ...own, sizeBytes: uint48 }),
-  fc.record({ type: type('limits.set'), timeMs: uint48, entityId, limits: partialLimits }),
+  fc.record({ type: type('limits.set'), timeMs: uint48, tenantId, limits: partialLimits }),
   fc.record({ type: type('key.create'), ...own, ...newKey, name: text, grant, ttlMs: uint48 }),
   fc.record({ type: type('key.rotate'), ...own, ...newKey, newKeyUuid: text, overlapMs: uint48 }),
   fc.record({ type: type('keys.used'), timeMs: uint48, keyUuids: fc.array(text, { maxLength: 5 }) }),
@@ -249,10 +249,10 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   fc.record({
     type: type('session.end'),
     timeMs: uint48,
-    entityId,
+    tenantId,
     sessionId: sha256.map((some) => some.subarray(16)),
   }),
-  fc.record({ type: type('key.delete'), timeMs: uint48, entityId, keyUuid: text }),
+  fc.record({ type: type('key.delete'), timeMs: uint48, tenantId, keyUuid: text }),
   fc.record({
     type: type('restore.begin'),
     timeMs: uint48,
@@ -264,32 +264,32 @@ const direct: fc.Arbitrary<DirectCommand> = fc.oneof(
   fc.record({
     type: type('restore.write'),
     timeMs: uint48,
-    entityId,
+    tenantId,
     records: fc.array(restored, { maxLength: 5 }),
   }),
   fc.record({
     type: type('restore.end'),
     timeMs: uint48,
-    entityId,
+    tenantId,
     ending: fc.constantFrom<RestoreEnding>(
       { type: 'discard' },
       { type: 'create', limits: UNLIMITED },
       { type: 'replace', replacedId: 7 },
     ),
   }),
-  fc.record({ type: type('audit.note'), timeMs: uint48, entityId, note: bytes }),
+  fc.record({ type: type('audit.note'), timeMs: uint48, tenantId, note: bytes }),
   fc.record({ type: type('audit.sweep'), timeMs: uint48, beforeMs: uint48, countMax: fc.nat({ max: 0xffff_ffff }) }),
 )
 
 const audited: fc.Arbitrary<AuditedCommand> = fc
-  .record({ type: type('audited'), entityId, note: bytes, continues: uint48, command: direct })
+  .record({ type: type('audited'), tenantId, note: bytes, continues: uint48, command: direct })
   .map((one) => ({ ...one, timeMs: one.command.timeMs }))
 
 const bytes16 = fc.uint8Array({ minLength: 16, maxLength: 16 }).map((array) => Buffer.from(array))
 const once: fc.Arbitrary<OnceCommand> = fc
   .record({
     type: type('once'),
-    entityId,
+    tenantId,
     idempotencyKey: bytes16,
     fingerprint: bytes16,
     command: fc.oneof(direct, audited),
@@ -342,7 +342,7 @@ describe('the command codec', () => {
   })
 
   test('a command that is applied only once cannot contain another one', () => {
-    const one = { timeMs: 0, entityId: 0, idempotencyKey: Buffer.alloc(16), fingerprint: Buffer.alloc(16, 1) }
+    const one = { timeMs: 0, tenantId: 0, idempotencyKey: Buffer.alloc(16), fingerprint: Buffer.alloc(16, 1) }
     const encoded = encodeCommand({ type: 'once', ...one, command: del('k') })
     const nested = Buffer.concat([encoded.subarray(0, 44), encoded.subarray(1, 2), encoded.subarray(8)])
     expect(encoded[44]).toBe(5)
@@ -383,14 +383,14 @@ describe('the command codec', () => {
 
   test('the format of a set never changes, because logs contain it', () => {
     expect(
-      encodeCommand(set('key', 'value', { space: 'cache', entityId: 7, timeMs: 258, expiresAtMs: 259 })).toString(
+      encodeCommand(set('key', 'value', { space: 'cache', tenantId: 7, timeMs: 258, expiresAtMs: 259 })).toString(
         'hex',
       ),
     ).toBe(['0c', '01', '000000000102', '01', '00000007', '0003', '6b6579', '000000000001', '76616c7565'].join(''))
   })
 
   test('the formats of updates and guarded commands never change either', () => {
-    const at = { space: 'cache', entityId: 7, timeMs: 258 } as const
+    const at = { space: 'cache', tenantId: 7, timeMs: 258 } as const
     const head = ['000000000102', '01', '00000007', '0001', '6b']
     const expiry = { type: 'after', ms: 3 } as const
     const changed = update('k', { type: 'splice', offset: 4, value: Buffer.from('v') }, ['missing', 'later'], {
@@ -418,7 +418,7 @@ describe('the command codec', () => {
       type: 'kv.decrement',
       timeMs: 1_000,
       space: 'value',
-      entityId: 0,
+      tenantId: 0,
       key: Buffer.from('k'),
       ttlMs: 0,
       delta: -1n,
@@ -448,26 +448,26 @@ describe('the command codec', () => {
     const named = encodeCommand({ type: 'entity.delete', timeMs: 1, keyUuid: 'a' })
     named[named.length - 1] = 0xff
     expect(decodeCommand(named)).toBeUndefined()
-    const purge = encodeCommand({ type: 'entity.purge', timeMs: 1, entityId: 1, countMax: 0 })
+    const purge = encodeCommand({ type: 'entity.purge', timeMs: 1, tenantId: 1, countMax: 0 })
     expect(decodeCommand(purge)).toBeUndefined()
     expect(
-      decodeCommand(encodeCommand({ type: 'entity.purge', timeMs: 1, entityId: 1, countMax: PURGE_COUNT_MAX + 1 })),
+      decodeCommand(encodeCommand({ type: 'entity.purge', timeMs: 1, tenantId: 1, countMax: PURGE_COUNT_MAX + 1 })),
     ).toBeUndefined()
   })
 
-  test('operations for a different entity, of an unknown type, or too many operations are invalid', () => {
+  test('operations for a different tenant, of an unknown type, or too many operations are invalid', () => {
     const encoded = encodeCommand(batch([del('k')]))
     expect(decodeCommand(encoded)).toEqual(batch([del('k')]))
     const operationAt = encoded.length - 9
-    const otherEntity = Buffer.from(encoded)
-    otherEntity.writeUInt32BE(1, 8)
+    const otherTenant = Buffer.from(encoded)
+    otherTenant.writeUInt32BE(1, 8)
     const otherType = Buffer.from(encoded)
     otherType[operationAt] = 13
     const otherCount = Buffer.from(encoded)
     otherCount.writeUInt16BE(1025, 12)
-    expect([encoded[operationAt], decodeCommand(otherEntity)]).toEqual([5, undefined])
+    expect([encoded[operationAt], decodeCommand(otherTenant)]).toEqual([5, undefined])
     expect([decodeCommand(otherType), decodeCommand(otherCount)]).toEqual([undefined, undefined])
-    expect(() => encodeCommand(batch([del('k', { entityId: 1 })]))).toThrow()
+    expect(() => encodeCommand(batch([del('k', { tenantId: 1 })]))).toThrow()
     expect(() => encodeCommand(batch(Array.from({ length: 1025 }, () => del('k'))))).toThrow()
     expect(() => encodeCommand(txn([], { then: Array.from({ length: 129 }, () => del('k')) }))).toThrow()
     const most = Array.from({ length: 32_768 }, () => del('k'))

@@ -1,6 +1,6 @@
 import { must } from '../../../../src/base/assert.ts'
 import { encodeHead, isPage, isPiece, pageKeyOf } from '../../../../src/state/collection-records.ts'
-import { ROOT_ENTITY_ID } from '../../../../src/state/commands/commands.ts'
+import { ROOT_TENANT_ID } from '../../../../src/state/commands/commands.ts'
 import { hasFeature } from '../../../../src/state/formats.ts'
 import { APPLIED_KEY, decodeAppliedPoint } from '../../../../src/state/meta-records.ts'
 import { salvageState } from '../../../../src/state/salvage/salvage.ts'
@@ -12,8 +12,8 @@ import {
   auditSource,
   authKey,
   dataKey,
-  entityKey,
   eventKey,
+  tenantKey,
   usageKey,
 } from '../../../../src/storage/keyspace.ts'
 import type { OrderedStore } from '../../../../src/storage/ordered-store.ts'
@@ -25,9 +25,9 @@ import {
   casRevision,
   contentOf,
   createAlias,
-  createEntity,
+  createTenant,
   del,
-  deleteEntity,
+  deleteTenant,
   dumpOf,
   expire,
   publish,
@@ -39,8 +39,8 @@ import {
   txn,
 } from '../state-fixtures.ts'
 
-const ENTITY = 1
-const valueKey = (key: string, entityId = ENTITY): Buffer => dataKey(PREFIXES.value, entityId, Buffer.from(key))
+const TENANT = 1
+const valueKey = (key: string, tenantId = TENANT): Buffer => dataKey(PREFIXES.value, tenantId, Buffer.from(key))
 const options = { appliedIndexMin: 0, nowMs: 5_000 }
 
 let stores: ReplaceableMemoryStore
@@ -50,14 +50,14 @@ beforeEach(async () => {
   const driver = await StateDriver.open(stores)
   damaged = stores.current()
   await driver.applyAll(
-    createEntity('tenant'),
-    createAlias(ENTITY, 'alias'),
-    set('a', 'one', { entityId: ENTITY }),
-    set('b', 'two', { entityId: ENTITY, expiresAtMs: 90_000 }),
-    set('c', '7', { entityId: ENTITY }),
-    set('session', 'x', { entityId: ENTITY, space: 'cache', evict: true, expiresAtMs: 80_000 }),
-    set('kept', 'y', { entityId: ENTITY, space: 'cache' }),
-    ...['1', '2', '3', '4'].map((data) => publish('news', data, { entityId: ENTITY })),
+    createTenant('tenant'),
+    createAlias(TENANT, 'alias'),
+    set('a', 'one', { tenantId: TENANT }),
+    set('b', 'two', { tenantId: TENANT, expiresAtMs: 90_000 }),
+    set('c', '7', { tenantId: TENANT }),
+    set('session', 'x', { tenantId: TENANT, space: 'cache', evict: true, expiresAtMs: 80_000 }),
+    set('kept', 'y', { tenantId: TENANT, space: 'cache' }),
+    ...['1', '2', '3', '4'].map((data) => publish('news', data, { tenantId: TENANT })),
   )
 })
 
@@ -76,8 +76,8 @@ async function salvaged(): Promise<{ state: StateDriver; report: SalvageReport }
   for (const record of await contentOf(stores.current())) audit.add(record)
   const applied = decodeAppliedPoint(must(stores.current().get(APPLIED_KEY), 'the state says how far it is'))
   expect(applied.contentSum).toBe(audit.sum)
-  for (const [entityId, [diskBytes, memoryBytes]] of await recountUsage(stores.current())) {
-    expect(state.reader.usage(entityId)).toMatchObject({ diskBytes, memoryBytes })
+  for (const [tenantId, [diskBytes, memoryBytes]] of await recountUsage(stores.current())) {
+    expect(state.reader.usage(tenantId)).toMatchObject({ diskBytes, memoryBytes })
   }
   return { state, report }
 }
@@ -93,14 +93,14 @@ test('the keys of a salvaged state are counted in the background', async () => {
   const { reader } = (await salvaged()).state
   const isMissing: boolean[] = []
   await reader.countMissing(
-    async () => void isMissing.push(reader.isBeingCounted({ space: 'value', number: 0 }, ENTITY)),
+    async () => void isMissing.push(reader.isBeingCounted({ space: 'value', number: 0 }, TENANT)),
   )
   expect([isMissing[0], isMissing.at(-1)]).toEqual([true, false])
-  expect(await reader.count('value', ENTITY, Buffer.alloc(0), 5_000)).toBe(3)
+  expect(await reader.count('value', TENANT, Buffer.alloc(0), 5_000)).toBe(3)
 })
 
 test.each([
-  ['a derivable record', () => damage(usageKey(ENTITY))],
+  ['a derivable record', () => damage(usageKey(TENANT))],
   ['a value', () => damage(valueKey('a'))],
   ['its applied index', () => damage(APPLIED_KEY)],
   ['a record that is simply missing', () => damaged.batch([{ type: 'del', key: valueKey('a') }], { sync: true })],
@@ -117,8 +117,8 @@ describe('a damaged value', () => {
     const { state, report } = await salvaged()
     expect(report.losses).toEqual(["name-of-tenant's value for the key 'a'"])
     expect(report.isIncomplete).toBe(false)
-    expect(() => state.value('a', ENTITY)).toThrow(lost)
-    expect(state.value('b', ENTITY)).toBe('two')
+    expect(() => state.value('a', TENANT)).toThrow(lost)
+    expect(state.value('b', TENANT)).toBe('two')
     expect(state.reader.lostValueCount).toBe(1)
   })
 
@@ -126,8 +126,8 @@ describe('a damaged value', () => {
     const key = Buffer.of(0xfe, 3, 0xff)
     await (
       await StateDriver.open(stores)
-    ).apply({ type: 'kv.set', timeMs: 1, space: 'value', entityId: ENTITY, key, value: key, ttlMs: 0 })
-    await damage(dataKey(PREFIXES.value, ENTITY, key))
+    ).apply({ type: 'kv.set', timeMs: 1, space: 'value', tenantId: TENANT, key, value: key, ttlMs: 0 })
+    await damage(dataKey(PREFIXES.value, TENANT, key))
     const { report } = await salvaged()
     expect(report.losses).toEqual([String.raw`name-of-tenant's value for the key '\xff' in database 3`])
     expect(report.isIncomplete).toBe(false)
@@ -137,7 +137,7 @@ describe('a damaged value', () => {
     await damage(valueKey('a'))
     await damage(valueKey('c'))
     const { state } = await salvaged()
-    const at = { entityId: ENTITY }
+    const at = { tenantId: TENANT }
     const refused = { ok: false, code: 'VALUE_LOST' }
     for (const command of [
       cas('c', '7', '8', at),
@@ -149,29 +149,29 @@ describe('a damaged value', () => {
     }
     expect(await state.apply(setnx('c', '8', at))).toMatchObject({ ok: false, code: 'KEY_EXISTS' })
     const compare = { space: 'value', key: Buffer.from('c') } as const
-    expect(await state.apply(txn([{ ...compare, type: 'value', value: Buffer.from('7') }], {}, ENTITY))).toMatchObject(
+    expect(await state.apply(txn([{ ...compare, type: 'value', value: Buffer.from('7') }], {}, TENANT))).toMatchObject(
       refused,
     )
-    expect(await state.apply(txn([{ ...compare, type: 'exists' }], {}, ENTITY))).toMatchObject({ succeeded: true })
+    expect(await state.apply(txn([{ ...compare, type: 'exists' }], {}, TENANT))).toMatchObject({ succeeded: true })
     expect(await state.apply(set('c', 'new', at))).toMatchObject({ ok: true })
     expect(await state.apply(del('a', at))).toMatchObject({ ok: true })
-    expect(state.value('c', ENTITY)).toBe('new')
-    expect(state.value('a', ENTITY)).toBeUndefined()
+    expect(state.value('c', TENANT)).toBe('new')
+    expect(state.value('a', TENANT)).toBeUndefined()
     expect(state.reader.lostValueCount).toBe(0)
   })
 
   test('still expires if the expiry index has its time', async () => {
     await damage(valueKey('b'))
     const { state } = await salvaged()
-    expect(() => state.value('b', ENTITY, 89_999)).toThrow(lost)
-    expect(state.value('b', ENTITY, 90_000)).toBeUndefined()
-    await state.apply(sweep(9, { entityId: ENTITY, timeMs: 100_000 }))
+    expect(() => state.value('b', TENANT, 89_999)).toThrow(lost)
+    expect(state.value('b', TENANT, 90_000)).toBeUndefined()
+    await state.apply(sweep(9, { tenantId: TENANT, timeMs: 100_000 }))
     expect(state.reader.lostValueCount).toBe(0)
   })
 })
 
 test('a string that has lost a piece cannot be read, and deleting it frees all of it', async () => {
-  const at = { entityId: ENTITY, space: 'value', timeMs: 1_000 } as const
+  const at = { tenantId: TENANT, space: 'value', timeMs: 1_000 } as const
   const key = Buffer.from('text')
   const pieces = async () => (await contentOf(stores.current())).filter((one) => isPiece(one.key))
   const patch = { type: 'kv.patch', ...at, key, sizeBytes: 10_000, ranges: [], expiresAtMs: 0, isFree: false } as const
@@ -182,22 +182,22 @@ test('a string that has lost a piece cannot be read, and deleting it frees all o
   const { state, report } = await salvaged()
 
   expect(report.losses).toEqual(["a part of name-of-tenant's value for the key 'text'"])
-  expect(state.reader.usage(ENTITY).diskBytes).toBe(10 + 10_004)
-  expect(() => state.reader.get('value', ENTITY, key, 0)).toThrow(expect.objectContaining({ code: 'VALUE_LOST' }))
+  expect(state.reader.usage(TENANT).diskBytes).toBe(10 + 10_004)
+  expect(() => state.reader.get('value', TENANT, key, 0)).toThrow(expect.objectContaining({ code: 'VALUE_LOST' }))
   const lost = { code: 'VALUE_LOST' }
   expect(await state.applyAll({ type: 'kv.get', ...at, key }, { ...patch, sizeBytes: 10_001 })).toMatchObject([
     lost,
     lost,
   ])
   await state.apply(del('text', at))
-  expect([await pieces(), state.reader.lostValueCount, state.reader.usage(ENTITY).diskBytes]).toEqual([[], 0, 10])
+  expect([await pieces(), state.reader.lostValueCount, state.reader.usage(TENANT).diskBytes]).toEqual([[], 0, 10])
 })
 
 describe.each(['value', 'cache'] as const)('a collection with pages in the space %s', (space) => {
-  const at = { entityId: ENTITY, space, timeMs: 1_000 }
+  const at = { tenantId: TENANT, space, timeMs: 1_000 }
   const id = Buffer.alloc(12, 7)
   const [head, page] = [Buffer.from('list'), pageKeyOf(id, 2)]
-  const storeKey = (key: Buffer): Buffer => dataKey(PREFIXES[space], ENTITY, key)
+  const storeKey = (key: Buffer): Buffer => dataKey(PREFIXES[space], TENANT, key)
   const pageCount = async (): Promise<number> =>
     (await contentOf(stores.current())).filter(({ key }) => key[0] === PREFIXES[space] && isPage(key)).length
   const name = `name-of-tenant's ${space === 'value' ? 'value' : 'cache entry'} for the key 'list'`
@@ -230,11 +230,11 @@ describe.each(['value', 'cache'] as const)('a collection with pages in the space
     await damage(storeKey(page))
     const { state, report } = await salvaged()
     expect(report).toMatchObject({ losses: [`a part of ${name}`], isIncomplete: false })
-    expect(() => state.reader.get(space, ENTITY, page, 0)).toThrow(expect.objectContaining({ code: 'VALUE_LOST' }))
+    expect(() => state.reader.get(space, TENANT, page, 0)).toThrow(expect.objectContaining({ code: 'VALUE_LOST' }))
     expect(await pageCount()).toBe(3)
     await state.applyAll(del('list', at), sweep(9, at))
     expect([await pageCount(), state.reader.lostValueCount]).toEqual([0, 0])
-    expect(state.reader.usage(ENTITY)).toMatchObject({ diskBytes: 10, memoryBytes: 13 })
+    expect(state.reader.usage(TENANT)).toMatchObject({ diskBytes: 10, memoryBytes: 13 })
   })
 
   test.each<[string, number, number]>([
@@ -260,7 +260,7 @@ describe.each(['value', 'cache'] as const)('a collection with pages in the space
     await damage(storeKey(page))
     const { state, report } = await salvaged()
     expect(report).toMatchObject({ lossCount: 1, isIncomplete: false })
-    expect([await pageCount(), state.reader.expiredEntities(5_000)]).toEqual([0, []])
+    expect([await pageCount(), state.reader.expiredTenants(5_000)]).toEqual([0, []])
   })
 
   test('still keeps earlier releases out if the record with the format version is damaged', async () => {
@@ -268,20 +268,20 @@ describe.each(['value', 'cache'] as const)('a collection with pages in the space
     expect(hasFeature((await salvaged()).state.machine.loaded.applied, 'collections')).toBe(true)
   })
 
-  test.each([0, 1])('is purged in steps with its entity, after %d deletions', async (count) => {
-    await driver.applyAll(...[del('list', at)].slice(0, count), deleteEntity('tenant'))
-    while (driver.reader.entity(ENTITY) !== undefined) await driver.apply(purge(ENTITY, 1))
+  test.each([0, 1])('is purged in steps with its tenant, after %d deletions', async (count) => {
+    await driver.applyAll(...[del('list', at)].slice(0, count), deleteTenant('tenant'))
+    while (driver.reader.tenant(TENANT) !== undefined) await driver.apply(purge(TENANT, 1))
     expect((await dumpOf(stores.current())).filter((line) => line.includes(id.toString('hex')))).toEqual([])
   })
 })
 
 describe('a damaged internal record', () => {
   test('with the usage is computed again', async () => {
-    await damage(usageKey(ENTITY))
+    await damage(usageKey(TENANT))
     expect((await salvaged()).report.lossCount).toBe(0)
   })
 
-  test('of a key is recreated from its entity', async () => {
+  test('of a key is recreated from its tenant', async () => {
     const { tokenDigest: _digest, ...key } = must(
       (await StateDriver.open(stores)).reader.key('alias'),
       'there is an alias',
@@ -294,20 +294,20 @@ describe('a damaged internal record', () => {
 
   test('of an alias of root is recreated, so that the alias can be deleted', async () => {
     const driver = await StateDriver.open(stores)
-    await driver.apply(createAlias(ROOT_ENTITY_ID, 'of-root'))
+    await driver.apply(createAlias(ROOT_TENANT_ID, 'of-root'))
     damaged = stores.current()
     await damage(authKey('of-root'))
     const { state, report } = await salvaged()
     expect(report.lossCount).toBe(0)
-    const deletion = { type: 'key.delete', timeMs: 0, entityId: ROOT_ENTITY_ID, keyUuid: 'of-root' } as const
+    const deletion = { type: 'key.delete', timeMs: 0, tenantId: ROOT_TENANT_ID, keyUuid: 'of-root' } as const
     expect(await state.apply(deletion)).toMatchObject({ ok: true })
   })
 
-  test('of an entity is recreated from its keys, without its name and limits', async () => {
-    await damage(entityKey(ENTITY))
+  test('of a tenant is recreated from its keys, without its name and limits', async () => {
+    await damage(tenantKey(TENANT))
     const { state, report } = await salvaged()
     expect(report.losses).toEqual([expect.stringContaining('the name and limits of entity 1')])
-    expect(state.reader.entity(ENTITY)).toMatchObject({
+    expect(state.reader.tenant(TENANT)).toMatchObject({
       keyUuid: 'tenant',
       otherKeyUuids: ['alias'],
       cacheBits: 0,
@@ -316,30 +316,30 @@ describe('a damaged internal record', () => {
       hasStrictTokens: false,
       name: 'salvaged-1',
     })
-    expect(state.value('a', ENTITY)).toBe('one')
-    expect(await state.apply(createEntity('next'))).toMatchObject({ entityId: ENTITY + 1 })
+    expect(state.value('a', TENANT)).toBe('one')
+    expect(await state.apply(createTenant('next'))).toMatchObject({ entityId: TENANT + 1 })
   })
 
   test('of an event also removes all earlier events, and subscribers are notified', async () => {
-    const [first, , third] = (await StateDriver.open(stores)).reader.events(ENTITY, 0, 10)
-    await damage(eventKey(ENTITY, 1))
+    const [first, , third] = (await StateDriver.open(stores)).reader.events(TENANT, 0, 10)
+    await damage(eventKey(TENANT, 1))
     const { state } = await salvaged()
-    expect(state.reader.events(ENTITY, 0, 10).map(({ data }) => data.toString())).toEqual(['3', '4'])
-    expect(state.reader.eventWindow(ENTITY).trimmedThrough).toBeGreaterThan(must(first, 'there were events').eventId)
-    expect(state.reader.eventWindow(ENTITY).trimmedThrough).toBeLessThan(must(third, 'there were events').eventId)
-    expect(await state.apply(publish('news', '5', { entityId: ENTITY }))).toMatchObject({ ok: true })
+    expect(state.reader.events(TENANT, 0, 10).map(({ data }) => data.toString())).toEqual(['3', '4'])
+    expect(state.reader.eventWindow(TENANT).trimmedThrough).toBeGreaterThan(must(first, 'there were events').eventId)
+    expect(state.reader.eventWindow(TENANT).trimmedThrough).toBeLessThan(must(third, 'there were events').eventId)
+    expect(await state.apply(publish('news', '5', { tenantId: TENANT }))).toMatchObject({ ok: true })
   })
 
   test('of the audit log is lost, and the others remain', async () => {
     const driver = await StateDriver.open(stores)
     const note = Buffer.from('{}')
     await driver.applyAll(
-      { type: 'audit.note', timeMs: 0, entityId: ROOT_ENTITY_ID, note },
-      { type: 'audit.note', timeMs: 0, entityId: ROOT_ENTITY_ID, note },
+      { type: 'audit.note', timeMs: 0, tenantId: ROOT_TENANT_ID, note },
+      { type: 'audit.note', timeMs: 0, tenantId: ROOT_TENANT_ID, note },
     )
     const { appliedIndex } = driver.machine
     damaged = stores.current()
-    await damage(auditKey(appliedIndex, auditSource(ROOT_ENTITY_ID, false)))
+    await damage(auditKey(appliedIndex, auditSource(ROOT_TENANT_ID, false)))
     const { state, report } = await salvaged()
     expect(report.losses).toEqual(['an audit log record'])
     const revisions: number[] = []
@@ -352,7 +352,7 @@ describe('a damaged internal record', () => {
     await damage(APPLIED_KEY)
     const { state } = await salvaged()
     expect(state.machine.appliedIndex).toBe(before)
-    expect(await state.apply(createEntity('next'))).toMatchObject({ entityId: ENTITY + 1 })
+    expect(await state.apply(createTenant('next'))).toMatchObject({ entityId: TENANT + 1 })
   })
 })
 

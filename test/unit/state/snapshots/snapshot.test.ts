@@ -6,7 +6,7 @@ import { ReplaceableLevelStore } from '../../../../src/storage/leveldb/replaceab
 import type { StoreIterator } from '../../../../src/storage/ordered-store.ts'
 import { replaceMethod } from '../../../sim/replace-method.ts'
 import { ReplaceableMemoryStore } from '../../../support/memory/replaceable-memory-store.ts'
-import { StateDriver, acquire, createAlias, createEntity, dumpOf, entriesOf } from '../state-fixtures.ts'
+import { StateDriver, acquire, createAlias, createTenant, dumpOf, entriesOf } from '../state-fixtures.ts'
 import { publish, release, set, shake, temporaryDirectory } from '../state-fixtures.ts'
 
 const CHUNK_SIZE_BYTES = 2_000
@@ -26,11 +26,11 @@ const metaOf = (machine: StateMachine): SnapshotMeta => ({
 
 async function filled(): Promise<StateDriver> {
   const state = await StateDriver.open()
-  await state.applyAll(createEntity('u1', { diskBytes: 1_000_000 }), createAlias(1, 'a'))
+  await state.applyAll(createTenant('u1', { diskBytes: 1_000_000 }), createAlias(1, 'a'))
   for (let at = 0; at < 50; at += 1) {
     await state.applyAll(
-      set(`k${String(at)}`, 'v'.repeat(at * 7), { entityId: 1 }),
-      set(`c${String(at)}`, 'w'.repeat(at), { entityId: 1, space: 'cache', expiresAtMs: 50_000 + at }),
+      set(`k${String(at)}`, 'v'.repeat(at * 7), { tenantId: 1 }),
+      set(`c${String(at)}`, 'w'.repeat(at), { tenantId: 1, space: 'cache', expiresAtMs: 50_000 + at }),
     )
   }
   return state
@@ -61,7 +61,7 @@ describe.each(['memory', 'LevelDB'])('a snapshot installed on %s', (medium) => {
     target = await StateDriver.open(
       medium === 'memory' ? new ReplaceableMemoryStore() : await ReplaceableLevelStore.open(directory.path),
     )
-    await target.applyAll(createEntity('old'), set('stale', 'v'), set('k1', 'old', { entityId: 1 }))
+    await target.applyAll(createTenant('old'), set('stale', 'v'), set('k1', 'old', { tenantId: 1 }))
   })
   afterEach(async () => {
     await target.machine.close()
@@ -110,7 +110,7 @@ describe.each(['memory', 'LevelDB'])('a snapshot installed on %s', (medium) => {
   test('both machines continue with the same results and hashes', async () => {
     const incoming = await receive(target.machine, await chunksOf(source.machine))
     await incoming.commit(metaOf(source.machine))
-    const commands = Array.from({ length: 400 }, (_, at) => set(`k${String(at)}`, 'x', { entityId: 1, timeMs: 60_000 }))
+    const commands = Array.from({ length: 400 }, (_, at) => set(`k${String(at)}`, 'x', { tenantId: 1, timeMs: 60_000 }))
     const entries = entriesOf(commands, source.machine.appliedIndex + 1)
     expect(await target.machine.apply(entries)).toEqual(await source.machine.apply(entries))
     expect(source.machine.hashAt(256)).toEqual(expect.any(Number))
@@ -152,7 +152,7 @@ describe('a snapshot', () => {
     let at = 0
     for await (const chunk of snapshot.chunks(CHUNK_SIZE_BYTES)) {
       await incoming.write(chunk)
-      await source.apply(set(`k${String(at)}`, 'later', { entityId: 1 }))
+      await source.apply(set(`k${String(at)}`, 'later', { tenantId: 1 }))
       at += 1
     }
     await snapshot.close()
@@ -236,12 +236,12 @@ describe('a snapshot', () => {
 
 test('a snapshot includes slots, events and evictable entries, and continues like its source', async () => {
   const [source, target] = [await StateDriver.open(), await StateDriver.open()]
-  const cached = { space: 'cache', evict: true, entityId: 1 } as const
-  await source.applyAll(createEntity('u1', { memoryBytes: 6, subscribers: 3 }), set('keeps', '', { space: 'cache' }))
+  const cached = { space: 'cache', evict: true, tenantId: 1 } as const
+  await source.applyAll(createTenant('u1', { memoryBytes: 6, subscribers: 3 }), set('keeps', '', { space: 'cache' }))
   await source.applyAll(set('b', '1', cached), set('a', '2', cached), set('c', '3', cached))
   await source.applyAll(shake(1), acquire('m2', 1), acquire('m1', 1), acquire('m1', 1))
-  await source.applyAll(publish('t', '1', { entityId: 1 }), publish('t', '2', { entityId: 1 }))
-  await target.applyAll(createEntity('u9'), acquire('m9'), set('z', '1', { space: 'cache', evict: true }))
+  await source.applyAll(publish('t', '1', { tenantId: 1 }), publish('t', '2', { tenantId: 1 }))
+  await target.applyAll(createTenant('u9'), acquire('m9'), set('z', '1', { space: 'cache', evict: true }))
   await (await receive(target.machine, await chunksOf(source.machine))).commit(metaOf(source.machine))
   for (const state of [source, target]) {
     expect(state.reader.subscriberCounts(1)).toEqual({
@@ -259,7 +259,7 @@ test('a snapshot includes slots, events and evictable entries, and continues lik
     expect(await state.apply(acquire('m3', 1))).toMatchObject({ ok: true, epoch: 1 })
     expect(await state.apply(set('d', '4', cached))).toMatchObject({ ok: true })
     expect(await state.apply(set('e', '123', cached))).toMatchObject({ ok: true })
-    const all = { space: 'cache', entityId: 1, prefix: Buffer.alloc(0), offset: 0, limit: 9 } as const
+    const all = { space: 'cache', tenantId: 1, prefix: Buffer.alloc(0), offset: 0, limit: 9 } as const
     expect((await state.reader.listKeys(all, 0)).map(String)).toEqual(['d', 'e'])
     expect(state.reader.usage(1)).toMatchObject({ memoryBytes: 6, evictions: 3, subscribers: 3, events: 2 })
   }
@@ -271,10 +271,10 @@ test('LevelDB drops replaced values while a snapshot is sent', async () => {
   const directory = await temporaryDirectory()
   const stores = await ReplaceableLevelStore.open(directory.path)
   const source = await StateDriver.open(stores)
-  await source.applyAll(createEntity('u1', { diskBytes: 10_000_000 }), set('k', 'first', { entityId: 1 }))
+  await source.applyAll(createTenant('u1', { diskBytes: 10_000_000 }), set('k', 'first', { tenantId: 1 }))
   const snapshot = await source.machine.openSnapshot()
   for (let round = 0; round < 10; round += 1) {
-    await source.applyAll(set('k', randomBytes(500_000).toString('hex'), { entityId: 1 }))
+    await source.applyAll(set('k', randomBytes(500_000).toString('hex'), { tenantId: 1 }))
     await source.machine.sync()
   }
   await stores.current().compact()

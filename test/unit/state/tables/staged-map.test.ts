@@ -1,4 +1,4 @@
-// The leader looks at the sorted entities and keys several times per second.
+// The leader looks at the sorted tenants and keys several times per second.
 import * as fc from 'fast-check'
 import { SortedView, StagedMap } from '../../../../src/state/tables/staged-map.ts'
 

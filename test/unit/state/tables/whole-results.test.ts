@@ -4,13 +4,13 @@ import { WholeResults } from '../../../../src/state/tables/whole-results.ts'
 
 test('the tenant with the most bytes loses its oldest results, and the others keep theirs', () => {
   const results = new WholeResults()
-  const note = (entityId: number, id: number, value: Buffer, timeMs = 0) => {
+  const note = (tenantId: number, id: number, value: Buffer, timeMs = 0) => {
     const idempotencyKey = Buffer.alloc(16, id)
     idempotencyKey.writeUIntBE(timeMs, 0, 6)
     const command = { type: 'batch', commands: [{ type: 'kv.update' }] }
-    const once = { type: 'once', entityId, idempotencyKey, fingerprint: Buffer.alloc(1), command }
+    const once = { type: 'once', tenantId, idempotencyKey, fingerprint: Buffer.alloc(1), command }
     void results.note(once as unknown as OnceCommand, { ok: true, revision: id, value })
-    return () => results.get(entityId, idempotencyKey) !== undefined
+    return () => results.get(tenantId, idempotencyKey) !== undefined
   }
   const isSmallKept = note(1, 0, Buffer.alloc(10))
   const large = Buffer.alloc(1024 * 1024)

@@ -1,4 +1,4 @@
-// How the entities of a node share its memory.
+// How the tenants of a node share its memory.
 import { RecentMap } from '../../../../../src/base/recent-map.ts'
 import { ByteBudget } from '../../../../../src/services/admission/memory/byte-budget.ts'
 import type { Caller } from '../../../../../src/services/requests/caller.ts'
@@ -8,12 +8,12 @@ import type { ServiceNode } from '../../../../support/nodes/service-node.ts'
 const MIB = 1024 * 1024
 
 const tenantOf = async ({ services }: ServiceNode): Promise<Caller> =>
-  services.authenticator.authenticate(await services.entities.create('tenant'))
+  services.authenticator.authenticate(await services.tenants.create('tenant'))
 
-test('each entity gets half of what the others have left, and a separate share for what lasts', () => {
+test('each tenant gets half of what the others have left, and a separate share for what lasts', () => {
   const budget = new ByteBudget(1_024)
-  const takeAll = (entityId: number, lifetime?: 'lasting'): number => {
-    const held = budget.begin({ entityId }, lifetime)
+  const takeAll = (tenantId: number, lifetime?: 'lasting'): number => {
+    const held = budget.begin({ tenantId }, lifetime)
     while (held.add(1));
     return held.sizeBytes
   }
@@ -26,7 +26,7 @@ test('a large entry of a recent map counts several times', () => {
   expect(map.size).toBe(10)
 })
 
-test('the entity that uses the most memory gives up cache entries, although its quota counts less', async () => {
+test('the tenant that uses the most memory gives up cache entries, although its quota counts less', async () => {
   const node = await serviceNode({ cacheBytesMax: 100_000 })
   const { cache } = node.services
   const [modest, greedy] = [await tenantOf(node), await tenantOf(node)]
@@ -37,7 +37,7 @@ test('the entity that uses the most memory gives up cache entries, although its 
   expect(await cache.count(greedy, Buffer.alloc(0), 'linearizable')).toBeLessThan(500)
 })
 
-test('the remembered results of many entities do not take the place of all cache entries', async () => {
+test('the remembered results of many tenants do not take the place of all cache entries', async () => {
   const node = await serviceNode({ cacheBytesMax: 100_000 })
   const { cache } = node.services
   const [key, value] = [Buffer.from('k'), Buffer.from('v')]

@@ -12,9 +12,9 @@ function nodeUsing(usedBytes: number) {
   memory.start()
   const begun: string[] = []
   /** Returns a function that ends the job. */
-  const run = (name: string, sizeBytes: number, entityId = 1) => {
+  const run = (name: string, sizeBytes: number, tenantId = 1) => {
     const { promise, resolve } = Promise.withResolvers<void>()
-    const done = memory.run({ entityId, sizeBytes }, () => (begun.push(name), promise))
+    const done = memory.run({ tenantId, sizeBytes }, () => (begun.push(name), promise))
     return async () => (resolve(), done)
   }
   return { begun, budget, clock, memory, process, run }
@@ -32,14 +32,14 @@ test('jobs run together while they fit, and then in their order', async () => {
   expect(begun).toEqual(['a', 'b', 'c', 'd'])
 })
 
-test('entities take turns', async () => {
+test('tenants take turns', async () => {
   const { begun, run } = nodeUsing(600)
   const [endFirst] = [run('a1', 300), run('a2', 300), run('b', 300, 2), run('c', 300, 3)]
   await endFirst()
   expect(begun).toEqual(['a1', 'b'])
 })
 
-test('a small job does not wait for the huge ones of other entities, and cannot keep them waiting', async () => {
+test('a small job does not wait for the huge ones of other tenants, and cannot keep them waiting', async () => {
   const { begun, run } = nodeUsing(300)
   const [endFirst, endSecond, endSmall] = [run('huge', 400), run('next huge', 400, 2), run('small', 100, 3)]
   expect(begun).toEqual(['huge', 'small'])
@@ -60,7 +60,7 @@ test('garbage is collected only while memory is short', () => {
 
 test('one job can always run, even after another has failed', async () => {
   const { memory } = nodeUsing(950)
-  const job = { entityId: 1, sizeBytes: 5_000 }
+  const job = { tenantId: 1, sizeBytes: 5_000 }
   const jobs = [memory.run(job, () => Promise.reject(new Error('ended'))), memory.run(job, async () => 1)]
   expect(await Promise.allSettled(jobs)).toMatchObject([{ status: 'rejected' }, { value: 1 }])
   expect(memory.isExhausted()).toBe(true)
@@ -71,7 +71,7 @@ test('budgets shrink to what is left, but serve small requests, and grow again',
   const roomAt = (usedBytes: number): number => {
     process.usedBytes = usedBytes
     clock.advance(100)
-    const held = budget.begin({ entityId: 1 })
+    const held = budget.begin({ tenantId: 1 })
     while (held.add(1));
     const { sizeBytes } = held
     held.release()

@@ -23,7 +23,7 @@ interface Situation {
 async function compact({ archived, askedMember = 'a/1', has }: Situation) {
   const clock = new VirtualClock()
   const responders = new Map<string, Respond>()
-  const nothingDue = { dueEntities: () => [] }
+  const nothingDue = { dueTenants: () => [] }
   let isRemoved = false
   const removeThrough = (index: number) => (isRemoved ||= index >= LAST_INDEX)
   const deps = {
@@ -32,15 +32,15 @@ async function compact({ archived, askedMember = 'a/1', has }: Situation) {
     retention: nothingDue,
     strain: { tell: () => {} },
     proposer: { writeBarrier: async () => {} },
-    reader: { appliedIndex: LAST_INDEX, listEntities: () => [], entitiesWithExpiredFields: () => [] },
+    reader: { appliedIndex: LAST_INDEX, listTenants: () => [], tenantsWithExpiredFields: () => [] },
     snapshots: {
       loaded: {
         store: { figures: () => null },
-        tables: { locks: { entityIds: () => [] }, expiry: nothingDue, resultExpiry: nothingDue },
+        tables: { locks: { tenantIds: () => [] }, expiry: nothingDue, resultExpiry: nothingDue },
       },
     },
     cacheGroup: { isLeading: false },
-    cacheState: { machine: { reader: { departedEntities: [] } } },
+    cacheState: { machine: { reader: { departedTenants: [] } } },
     blobs: { unusedContent: async () => new Set(has === 'a deleted file' && !isRemoved ? ['content'] : []) },
     logFeed: { archivedIndex: null, keepAfter: removeThrough },
     replicator: {

@@ -1,9 +1,9 @@
-// The recent changes of all entities, in log order and within two budgets.
+// The recent changes of all tenants, in log order and within two budgets.
 import { Slabs } from '../../../../../src/base/kept-bytes.ts'
 import {
   ChangeWindow,
   RecordedChange,
-  WATCH_FORGOTTEN_ENTITIES_MAX,
+  WATCH_FORGOTTEN_TENANTS_MAX,
   WATCH_RING_REVISIONS_MAX,
   WATCH_UNWATCHED_BYTES_MAX,
   WATCH_UNWATCHED_REVISIONS_MAX,
@@ -14,13 +14,13 @@ import { StringVersion } from '../../../../../src/state/string-versions.ts'
 
 const BEGIN = 100
 
-function change(entityId: number, revision: number, key: string, value: Buffer | null = null): WriteChange {
-  return { type: 'write', entityId, space: 'value', key: Buffer.from(key), revision, value, expiresAtMs: 0 }
+function change(tenantId: number, revision: number, key: string, value: Buffer | null = null): WriteChange {
+  return { type: 'write', tenantId, space: 'value', key: Buffer.from(key), revision, value, expiresAtMs: 0 }
 }
 
 /** Revisions with the keys that they have changed. */
-function held(window: ChangeWindow, entityId: number): string[] {
-  const revisions = window.revisions(entityId)
+function held(window: ChangeWindow, tenantId: number): string[] {
+  const revisions = window.revisions(tenantId)
   const found: string[] = []
   for (let place = revisions?.firstPosition ?? 0; place < (revisions?.endPosition ?? 0); place++) {
     const recorded = revisions?.at(place)
@@ -29,23 +29,23 @@ function held(window: ChangeWindow, entityId: number): string[] {
   return found
 }
 
-function fill(window: ChangeWindow, entityId: number, from: number, count: number): void {
+function fill(window: ChangeWindow, tenantId: number, from: number, count: number): void {
   for (let revision = from; revision < from + count; revision++) {
-    window.add(change(entityId, revision, 'k'))
+    window.add(change(tenantId, revision, 'k'))
     window.trim()
   }
 }
 
-test('the changes of one entity in the same revision are kept together, even if another entity was changed in between', () => {
+test('the changes of one tenant in the same revision are kept together, even if another tenant was changed in between', () => {
   const window = new ChangeWindow(BEGIN)
   for (const one of [change(1, 105, 'a'), change(2, 105, 'b'), change(1, 105, 'c'), change(1, 106, 'd')])
     window.add(one)
   expect(held(window, 1)).toEqual(['105 a,c', '106 d'])
   expect(held(window, 2)).toEqual(['105 b'])
-  expect([1, 2, 3].map((entityId) => window.since(entityId))).toEqual([BEGIN, BEGIN, BEGIN])
+  expect([1, 2, 3].map((tenantId) => window.since(tenantId))).toEqual([BEGIN, BEGIN, BEGIN])
 })
 
-test('unwatched changes are dropped first, and each entity keeps track of where its remaining changes start', () => {
+test('unwatched changes are dropped first, and each tenant keeps track of where its remaining changes start', () => {
   const window = new ChangeWindow(BEGIN)
   window.add(change(1, 101, 'watched'))
   window.watch(1)
@@ -59,7 +59,7 @@ test('unwatched changes are dropped first, and each entity keeps track of where 
   expect(held(window, 3)).toHaveLength(WATCH_UNWATCHED_REVISIONS_MAX)
 })
 
-test('when an entity is watched for the first time, its existing changes are kept', () => {
+test('when a tenant is watched for the first time, its existing changes are kept', () => {
   const window = new ChangeWindow(BEGIN)
   window.add(change(1, 101, 'a'))
   window.add(change(2, 102, 'b'))
@@ -85,9 +85,9 @@ test('the size is limited, including keys, and no memory is shared with the appl
   expect(window.revisions(1)?.newest()?.changes[0]?.value?.[0]).toBe('x'.charCodeAt(0))
 })
 
-test('if too many entities were changed long ago, the oldest are no longer tracked individually', () => {
+test('if too many tenants were changed long ago, the oldest are no longer tracked individually', () => {
   const window = new ChangeWindow(BEGIN)
-  const count = WATCH_FORGOTTEN_ENTITIES_MAX + WATCH_UNWATCHED_REVISIONS_MAX + 10
+  const count = WATCH_FORGOTTEN_TENANTS_MAX + WATCH_UNWATCHED_REVISIONS_MAX + 10
   for (let n = 0; n < count; n++) {
     window.add(change(1 + n, 1_000 + n, 'k'))
     window.trim()
@@ -97,7 +97,7 @@ test('if too many entities were changed long ago, the oldest are no longer track
   expect(window.since(count + 5)).toBe(1_009)
 })
 
-test('a snapshot clears all earlier changes, and deleted entities are forgotten', () => {
+test('a snapshot clears all earlier changes, and deleted tenants are forgotten', () => {
   const window = new ChangeWindow(BEGIN)
   window.watch(1)
   fill(window, 1, 101, 3)

@@ -33,7 +33,7 @@ test('watchers that receive the same changes share one frame', async () => {
   expect(JSON.parse(String(other?.json))).toMatchObject({ changes: [{ key: 'a1' }] })
 })
 
-test('an entity with many watchers does not keep the node busy, and none of them misses a change', async () => {
+test('a tenant with many watchers does not keep the node busy, and none of them misses a change', async () => {
   const clock = new VirtualClock()
   const { services } = await serviceNode({ clock })
   const request = { space: 'value', prefixes: [Buffer.from('')], since: null } as const
@@ -61,17 +61,17 @@ test('an entity with many watchers does not keep the node busy, and none of them
 
 test('a watch whose key was deleted before it began ends at once, and frees its slot', async () => {
   const { services } = await serviceNode()
-  const token = await services.entities.create('a')
+  const token = await services.tenants.create('a')
   const request = { space: 'value', prefixes: [Buffer.from('')], since: null } as const
   const admission = await services.watches.admit(await services.authenticator.authenticate(token), request)
-  await services.entities.delete(token)
+  await services.tenants.delete(token)
   const ends: StreamEnd[] = []
   admission.attach({ send: () => undefined, close: (end) => void ends.push(end) })
   expect(ends).toEqual([STREAM_ENDS.keyDeleted])
   expect(services.watches.count).toBe(0)
 })
 
-test('the amount of data that the watchers of an entity have not received yet is limited, however many watchers there are', async () => {
+test('the amount of data that the watchers of a tenant have not received yet is limited, however many watchers there are', async () => {
   const { services } = await serviceNode()
   const sent: { readonly frame: EventFrame; readonly onSent: () => void }[] = []
   const watcherCount = 10

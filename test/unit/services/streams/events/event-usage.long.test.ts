@@ -6,8 +6,8 @@ const DAY_MS = 24 * 60 * 60 * 1000
 
 test('events of the previous day are not shown as used, even if nothing has been written since', async () => {
   const { clock, services } = await serviceNode()
-  const { entities, events, insight, authenticator, limits } = services
-  const token = await entities.create('tenant')
+  const { tenants, events, insight, authenticator, limits } = services
+  const token = await tenants.create('tenant')
   const caller = await authenticator.authenticate(token)
   await events.publish(caller, { topic: 'topic', data: Buffer.from('1') })
   const shown = async (): Promise<number[]> => [

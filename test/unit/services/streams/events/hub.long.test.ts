@@ -1,7 +1,7 @@
 // Tests the hub with a real state machine. The test controls when connections accept frames.
 import { systemRandom } from '../../../../../src/base/random.ts'
 import {
-  SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX,
+  SUBSCRIBERS_UNSENT_BYTES_PER_TENANT_MAX,
   SUBSCRIBER_IN_FLIGHT_BYTES_MAX,
   SUBSCRIBER_QUEUE_BYTES_MAX,
 } from '../../../../../src/contract/limits.ts'
@@ -154,10 +154,10 @@ test('many subscribers are served over several turns, and receive each event onc
   for (const sink of sinks) expect(sink.data).toEqual([1, 2])
 })
 
-test('an entity with many subscribers does not delay the events of others', async () => {
+test('a tenant with many subscribers does not delay the events of others', async () => {
   const many = Array.from({ length: DELIVERIES_PER_TURN_MAX }, () => new TestSink(true))
   for (const sink of many) await attach(node, sink)
-  const caller = await node.services.authenticator.authenticate(await node.services.entities.create('other'))
+  const caller = await node.services.authenticator.authenticate(await node.services.tenants.create('other'))
   let before = Infinity
   const sink: EventSink = { send: () => (before = many.at(-1)?.frames.length ?? 0), close: () => {} }
   ;(await node.services.events.admit(caller, { topics: ['t'], since: null })).attach(sink)
@@ -170,7 +170,7 @@ test('an entity with many subscribers does not delay the events of others', asyn
   expect(before).toBeLessThan(3)
 })
 
-test('if many entities have events, they are delivered over several turns too', () => {
+test('if many tenants have events, they are delivered over several turns too', () => {
   const { clock, state } = node
   const hub = new EventHub({
     replicator: { timeExcessMs: 0 },
@@ -186,8 +186,8 @@ test('if many entities have events, they are delivered over several turns too', 
   const request = { scope: '', keyUuid: '', filters: [{ topic: 't', pattern: null }], since: null, epoch: 0 }
   const event = { type: 'event', topic: 't', data: Buffer.from('1'), timeMs: 0 } as const
   const sinks = Array.from({ length: 2 * DELIVERIES_PER_TURN_MAX }, () => new TestSink(true))
-  for (const [entityId, sink] of sinks.entries()) hub.attach({ ...request, entityId }, sink)
-  hub.onApplied(sinks.map((_, entityId) => ({ ...event, entityId, eventId: entityId + 1 })))
+  for (const [tenantId, sink] of sinks.entries()) hub.attach({ ...request, tenantId }, sink)
+  hub.onApplied(sinks.map((_, tenantId) => ({ ...event, tenantId, eventId: tenantId + 1 })))
   expect(hub.counters.sentFrameCount).toBe(DELIVERIES_PER_TURN_MAX)
   clock.advance(1)
   for (const sink of sinks) expect(sink.data).toEqual([1])
@@ -199,7 +199,7 @@ test('subscribers that do not read are closed when all of them together hold too
   for (const [at, sink] of sinks.entries()) await attach(wide, sink, { topic: `t${at}` })
   for (const at of sinks.keys()) for (let n = 0; n < 4; n += 1) await publish(wide, 'x'.repeat(2 ** 20 - 2), `t${at}`)
   const openCount = sinks.filter(({ end }) => end === undefined).length
-  expect(4 * openCount * 2 ** 20).toBeLessThanOrEqual(SUBSCRIBERS_UNSENT_BYTES_PER_ENTITY_MAX)
+  expect(4 * openCount * 2 ** 20).toBeLessThanOrEqual(SUBSCRIBERS_UNSENT_BYTES_PER_TENANT_MAX)
   expect(openCount).toBeGreaterThan(10)
   await wide.state.close()
 })
@@ -273,7 +273,7 @@ describe('a snapshot that replaced the state', () => {
   const callerOf = async (token: string): Promise<Caller> => node.services.authenticator.authenticate(token)
 
   test('closes the subscribers of an alias that has been deleted in the meantime, and no others', async () => {
-    const token = await node.services.entities.create('a')
+    const token = await node.services.tenants.create('a')
     const parent = await callerOf(token)
     const alias = await node.services.aliases.create(parent)
     const [own, ofAlias, ofRoot] = [
@@ -285,12 +285,12 @@ describe('a snapshot that replaced the state', () => {
     expect([own.end, ofAlias.end, ofRoot.end]).toEqual([undefined, { code: 4401, reason: 'key deleted' }, undefined])
   })
 
-  test('closes the subscribers of an entity that is being deleted or is gone', async () => {
-    const token = await node.services.entities.create('a')
+  test('closes the subscribers of a tenant that is being deleted or is gone', async () => {
+    const token = await node.services.tenants.create('a')
     const own = await subscribe(await callerOf(token))
-    await untold(() => node.services.entities.delete(token))
+    await untold(() => node.services.tenants.delete(token))
     expect(own.end?.code).toBe(4401)
-    expect(node.services.events.purge({ ...ROOT_CALLER, entityId: 1 })).toBe(0)
+    expect(node.services.events.purge({ ...ROOT_CALLER, tenantId: 1 })).toBe(0)
   })
 
   test('closes the subscribers that were shaken in the meantime', async () => {
@@ -303,18 +303,18 @@ describe('a snapshot that replaced the state', () => {
   })
 })
 
-test('a key whose entity was deleted before its connection was opened cannot be attached', async () => {
-  const token = await node.services.entities.create('a')
+test('a key whose tenant was deleted before its connection was opened cannot be attached', async () => {
+  const token = await node.services.tenants.create('a')
   const caller = await node.services.authenticator.authenticate(token)
   const admission = await node.services.events.admit(caller, { topics: ['t'], since: null })
-  await node.services.entities.delete(token)
+  await node.services.tenants.delete(token)
   const sink = new TestSink(true)
   expect(admission.attach(sink)).toBeUndefined()
   expect(sink.end?.code).toBe(4401)
 })
 
 test('if a key is deleted elsewhere while a subscriber resumes, the error is about the key and not about an unknown event', async () => {
-  const token = await node.services.entities.create('a')
+  const token = await node.services.tenants.create('a')
   const caller = await node.services.authenticator.authenticate(token)
   const since = await node.services.events.publish(caller, { topic: 't', data: Buffer.from('1') })
   const { keyUuid } = caller

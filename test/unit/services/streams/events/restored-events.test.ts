@@ -1,5 +1,5 @@
 // After a restore from a backup, subscribers learn that events may be lost, and event IDs are never reused.
-import { PAGES_PER_ENTITY_MAX } from '../../../../../src/contract/limits.ts'
+import { PAGES_PER_TENANT_MAX } from '../../../../../src/contract/limits.ts'
 import { STREAM_ENDS } from '../../../../../src/contract/stream-ends.ts'
 import type { StreamEnd } from '../../../../../src/contract/stream-ends.ts'
 import { restoredMeta } from '../../../../../src/recovery/restore-node.ts'
@@ -122,7 +122,7 @@ test('event IDs and revisions are never reused, even if the same backup is resto
   expect(summary(await receive(twice, 0))).toEqual(['in the backup', 'gap', 'between', 'gap', 'after'])
 })
 
-test('a subscriber that resumes while its entity is being replaced is told so', async () => {
+test('a subscriber that resumes while its tenant is being replaced is told so', async () => {
   const node = await serviceNode()
   const tenant = await createTenant(node)
   const published = await publish(node, 'before', tenant)
@@ -134,7 +134,7 @@ test('a subscriber that resumes while its entity is being replaced is told so', 
   await expect(receive(node, published, tenant)).rejects.toMatchObject({ code: 'ENTITY_RESTORED' })
 })
 
-test('a list of files that waits for its turn while its entity is being replaced is told so', async () => {
+test('a list of files that waits for its turn while its tenant is being replaced is told so', async () => {
   const node = await serviceNode()
   const tenant = await createTenant(node)
   const { reader } = node.state
@@ -145,7 +145,7 @@ test('a list of files that waits for its turn while its entity is being replaced
     return listKeys(options, nowMs)
   }
   const request = { prefix: Buffer.alloc(0), after: null, offset: 0, limit: 1 }
-  const lists = Array.from({ length: PAGES_PER_ENTITY_MAX + 1 }, () =>
+  const lists = Array.from({ length: PAGES_PER_TENANT_MAX + 1 }, () =>
     node.services.blobs.list(tenant, request, 'linearizable'),
   )
   await replaceData(node, tenant)
@@ -164,19 +164,19 @@ test('a tenant created after a restore is not notified of a gap', async () => {
 })
 
 async function createTenant(node: ServiceNode): Promise<Caller> {
-  await node.services.entities.create('tenant')
-  const [entity] = node.state.reader.listEntities(0, 1)
-  const { entityId, keyUuid, scopeUuid: scope } = entity!
-  return { ...ROOT_CALLER, kind: 'entity', entityId, keyUuid, presentedKeyUuid: keyUuid, scope }
+  await node.services.tenants.create('tenant')
+  const [tenant] = node.state.reader.listTenants(0, 1)
+  const { tenantId, keyUuid, scopeUuid: scope } = tenant!
+  return { ...ROOT_CALLER, kind: 'entity', tenantId, keyUuid, presentedKeyUuid: keyUuid, scope }
 }
 
-/** Replaces the data of an entity with that of an empty one, like a restore from a backup. */
-async function replaceData({ replicator, state }: ServiceNode, { entityId: replacedId }: Caller): Promise<void> {
+/** Replaces the data of a tenant with that of an empty one, like a restore from a backup. */
+async function replaceData({ replicator, state }: ServiceNode, { tenantId: replacedId }: Caller): Promise<void> {
   const timeMs = 1
   const data = { keyUuid: 'data', scopeUuid: 'data', name: 'data', tokenDigest: Buffer.alloc(32) }
   await replicator.propose(encodeCommand({ type: 'restore.begin', timeMs, ...data }))
-  const { entityId } = state.reader.listEntities(0, 2).find(({ status }) => status === 'restoring')!
+  const { tenantId } = state.reader.listTenants(0, 2).find(({ status }) => status === 'restoring')!
   await replicator.propose(
-    encodeCommand({ type: 'restore.end', timeMs, entityId, ending: { type: 'replace', replacedId } }),
+    encodeCommand({ type: 'restore.end', timeMs, tenantId, ending: { type: 'replace', replacedId } }),
   )
 }

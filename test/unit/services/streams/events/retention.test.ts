@@ -17,7 +17,7 @@ let node: ServiceNode
 let lastOldId: number
 const publish = (data: string): Promise<number> =>
   node.services.events.publish(ROOT_CALLER, { topic: 't', data: Buffer.from(JSON.stringify(data)) })
-const storedCount = (): number => node.state.reader.events(ROOT_CALLER.entityId, 0, Infinity).length
+const storedCount = (): number => node.state.reader.events(ROOT_CALLER.tenantId, 0, Infinity).length
 
 beforeEach(async () => {
   node = await serviceNode({ config: configOf(`events: { retain: ${RETAIN_MS}ms }`) })

@@ -62,7 +62,7 @@ const KINDS = {
 }
 
 const newTenant = async (): Promise<Caller> =>
-  node.services.authenticator.authenticate(await node.services.entities.create('tenant'))
+  node.services.authenticator.authenticate(await node.services.tenants.create('tenant'))
 
 async function open(kind: keyof typeof KINDS, caller: Caller, name: string, isReading = false): Promise<Client> {
   const client = new Client(isReading)

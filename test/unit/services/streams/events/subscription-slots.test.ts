@@ -30,11 +30,11 @@ const totalBecomes = (count: number): Promise<true> =>
     return total() === count ? true : undefined
   })
 const limit = (subscribers: number): Promise<unknown> =>
-  proposer.apply({ type: 'limits.set', timeMs: node.clock.nowMs(), entityId: 0, limits: { subscribers } })
+  proposer.apply({ type: 'limits.set', timeMs: node.clock.nowMs(), tenantId: 0, limits: { subscribers } })
 
 const newReclaimer = (liveMembers: LiveMembers) => createSlotReclaimer(sharedDeps(node), liveMembers)
 const acquire = (memberId: string): Promise<unknown> =>
-  proposer.apply({ type: 'subscription.acquire', timeMs: node.clock.nowMs(), entityId: 0, memberId })
+  proposer.apply({ type: 'subscription.acquire', timeMs: node.clock.nowMs(), tenantId: 0, memberId })
 
 test('slots are counted, limited and released', async () => {
   await limit(2)
@@ -55,14 +55,14 @@ test('a slot that an earlier process of the node receives late is freed, regardl
     tokenDigest: Buffer.alloc(32),
     limits: UNLIMITED,
   })
-  const entityId = late.entityId ?? 0
+  const tenantId = late.entityId ?? 0
   slots.start()
   await slots.acquire(ROOT_CALLER)
   const { memberId } = node.replicator.status()
-  await proposer.apply({ type: 'subscription.acquire', timeMs: node.clock.nowMs(), entityId, memberId })
+  await proposer.apply({ type: 'subscription.acquire', timeMs: node.clock.nowMs(), tenantId, memberId })
   await eventually('the slot is freed', () => {
     node.clock.advance(SLOT_CHECK_INTERVAL_MS)
-    return node.state.reader.subscriberCounts(entityId).total === 0 ? true : undefined
+    return node.state.reader.subscriberCounts(tenantId).total === 0 ? true : undefined
   })
   expect(total()).toBe(1)
   await slots.stop()
@@ -122,7 +122,7 @@ test('slots that are missing in the state are added again', async () => {
 
 test('slots from before a shake are not released on behalf of those after it', async () => {
   const before = await slots.acquire(ROOT_CALLER)
-  await proposer.apply({ type: 'subscription.shake', timeMs: node.clock.nowMs(), entityId: 0 })
+  await proposer.apply({ type: 'subscription.shake', timeMs: node.clock.nowMs(), tenantId: 0 })
   await slots.acquire(ROOT_CALLER)
   slots.release(0, before)
   await totalBecomes(1)

@@ -1,21 +1,21 @@
-// Entities and their keys, in memory and as records.
+// Tenants and their keys, in memory and as records.
 import { must } from '../../base/assert.ts'
 import { added, boolean, choice, struct } from '../../base/binary-fields.ts'
 import type { ValueOf } from '../../base/binary-fields.ts'
 import { isExpired } from '../../base/expiry.ts'
 import { kept } from '../../base/kept-bytes.ts'
 import { UNLIMITED } from '../../contract/limits.ts'
-import { authKey, entityIdOfKey, entityKey } from '../../storage/keyspace.ts'
+import { authKey, tenantIdOfKey, tenantKey } from '../../storage/keyspace.ts'
 import { decodeRecord, encodeRecord } from '../../storage/record.ts'
-import { ROOT_ENTITY_ID } from '../commands/commands.ts'
-import type { EntityId } from '../commands/commands.ts'
-import { allLimits, grantOrNull } from '../commands/entity-codec.ts'
+import { ROOT_TENANT_ID } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import { countedList, payloadOf, shortBytes, shortText, uint16, uint32, uint48 } from '../commands/fixed-size-fields.ts'
+import { allLimits, grantOrNull } from '../commands/tenant-codec.ts'
 import { DEFAULT_CACHE_BITS } from '../database-keys.ts'
 import type { EntryWrites } from '../pending-writes.ts'
 import { SortedView, StagedMap, TextIndex } from './staged-map.ts'
 
-const entityFields = struct({
+const tenantFields = struct({
   name: shortText,
   keyUuid: shortText,
   scopeUuid: shortText,
@@ -24,7 +24,7 @@ const entityFields = struct({
   /** During a restore, the time of the latest progress. */
   createdAtMs: uint48,
   limits: allLimits,
-  /** UUIDs of the entity's keys in addition to `keyUuid`, sorted. */
+  /** UUIDs of the tenant's keys in addition to `keyUuid`, sorted. */
   otherKeyUuids: countedList(uint16, shortText),
   /** The databases in which Redis clients use the cache. See bitsOfDatabases(). */
   cacheBits: added(uint16, DEFAULT_CACHE_BITS),
@@ -35,16 +35,16 @@ const entityFields = struct({
   /** Has no effect. It is kept for a rollback, because earlier releases accept tokens without permissions unless it is set. */
   hasStrictTokens: added(boolean, false),
 })
-export const entityPayload = payloadOf('an entity record', entityFields)
+export const tenantPayload = payloadOf('an entity record', tenantFields)
 
-export interface EntityRecord extends ValueOf<typeof entityFields> {
-  readonly entityId: EntityId
+export interface TenantRecord extends ValueOf<typeof tenantFields> {
+  readonly tenantId: TenantId
 }
 
 /** Unset times are 0. */
 const keyFields = struct({
-  entityId: uint32,
-  /** `entity`: the entity's own key, one that it has replaced, or a chosen key. `alias`: may do the same, except manage keys. `key`: has a grant. */
+  tenantId: uint32,
+  /** `tenant`: the tenant's own key, one that it has replaced, or a chosen key. `alias`: may do the same, except manage keys. `key`: has a grant. */
   kind: choice(['entity', 'alias', 'key']),
   tokenDigest: shortBytes,
   name: shortText,
@@ -65,8 +65,8 @@ export interface KeyRecord extends ValueOf<typeof keyFields> {
 }
 export type KeyKind = KeyRecord['kind']
 
-// Keys of the kind `entity` have no name, or one of these. They are stored, so they must not change.
-/** The own key of a declared entity. */
+// Keys of the kind `tenant` have no name, or one of these. They are stored, so they must not change.
+/** The own key of a declared tenant. */
 export const DECLARED_KEY_NAME = 'declared'
 export const CHOSEN_KEY_NAME = 'chosen'
 /** A chosen key that only works while no other machine can connect. */
@@ -81,10 +81,10 @@ export function isChosen({ kind, name }: KeyRecord): boolean {
 export const isCurrentChosen = (key: KeyRecord): boolean => isChosen(key) && key.expiresAtMs === 0
 
 /**
- * An entity is revoked while root has a key with this text in place of a UUID, and with the entity's name. No token can refer to that key.
- * The text stays the same when the entity's keys are rotated or its data is restored.
+ * A tenant is revoked while root has a key with this text in place of a UUID, and with the tenant's name. No token can refer to that key.
+ * The text stays the same when the tenant's keys are rotated or its data is restored.
  */
-export const revocationOf = ({ createdAtMs, name }: EntityRecord): string => `revoked ${createdAtMs} ${name}`
+export const revocationOf = ({ createdAtMs, name }: TenantRecord): string => `revoked ${createdAtMs} ${name}`
 
 export const DEFAULT_SETTINGS = {
   cacheBits: DEFAULT_CACHE_BITS,
@@ -94,8 +94,8 @@ export const DEFAULT_SETTINGS = {
 }
 
 /** Root is unlimited until its limits are set. Its key is in the configuration, not in the state. */
-const ROOT: EntityRecord = {
-  entityId: ROOT_ENTITY_ID,
+const ROOT: TenantRecord = {
+  tenantId: ROOT_TENANT_ID,
   name: 'root',
   keyUuid: '',
   scopeUuid: '',
@@ -106,12 +106,12 @@ const ROOT: EntityRecord = {
   ...DEFAULT_SETTINGS,
 }
 
-export class EntityTable {
-  readonly #entities = new StagedMap<EntityId, EntityRecord>()
+export class TenantTable {
+  readonly #tenants = new StagedMap<TenantId, TenantRecord>()
   readonly #keys = new StagedMap<string, KeyRecord>()
-  /** All entities except root. */
-  readonly #byKeyUuid = new SortedView(this.#entities, {
-    includes: (entity) => entity.entityId !== ROOT_ENTITY_ID,
+  /** All tenants except root. */
+  readonly #byKeyUuid = new SortedView(this.#tenants, {
+    includes: (tenant) => tenant.tenantId !== ROOT_TENANT_ID,
     compare: (one, other) => compareTexts(one.keyUuid, other.keyUuid),
   })
   /** Keys that expire. */
@@ -119,21 +119,21 @@ export class EntityTable {
     includes: (key) => key.expiresAtMs !== 0,
     compare: (one, other) => one.expiresAtMs - other.expiresAtMs || compareTexts(one.keyUuid, other.keyUuid),
   })
-  readonly #byName = new TextIndex(this.#entities, ({ entityId, name, status }) =>
-    entityId !== ROOT_ENTITY_ID && status === 'active' ? name : undefined,
+  readonly #byName = new TextIndex(this.#tenants, ({ tenantId, name, status }) =>
+    tenantId !== ROOT_TENANT_ID && status === 'active' ? name : undefined,
   )
-  readonly #restoring = new TextIndex(this.#entities, ({ status }) => (status === 'restoring' ? status : undefined))
+  readonly #restoring = new TextIndex(this.#tenants, ({ status }) => (status === 'restoring' ? status : undefined))
   readonly #byDigest = new TextIndex(this.#keys, (key) => (isChosen(key) ? hexOf(key.tokenDigest) : undefined))
 
   constructor() {
-    this.#entities.set(ROOT_ENTITY_ID, ROOT)
-    this.#entities.commit()
+    this.#tenants.set(ROOT_TENANT_ID, ROOT)
+    this.#tenants.commit()
   }
 
   /** Loads a record from the store on startup. Throws InsiError RECORD_CORRUPT. */
-  loadEntity(key: Buffer, value: Buffer): void {
-    const entityId = entityIdOfKey(key)
-    this.#entities.set(entityId, { entityId, ...entityPayload.decode(decodeRecord(key, value).payload) })
+  loadTenant(key: Buffer, value: Buffer): void {
+    const tenantId = tenantIdOfKey(key)
+    this.#tenants.set(tenantId, { tenantId, ...tenantPayload.decode(decodeRecord(key, value).payload) })
     this.commit()
   }
 
@@ -145,12 +145,12 @@ export class EntityTable {
     this.commit()
   }
 
-  /** The entity as seen by the transaction. */
-  entity(entityId: EntityId): EntityRecord | undefined {
-    return this.#entities.get(entityId)
+  /** The tenant as seen by the transaction. */
+  tenant(tenantId: TenantId): TenantRecord | undefined {
+    return this.#tenants.get(tenantId)
   }
 
-  /** Whether an entity is being restored, as seen by the transaction. */
+  /** Whether a tenant is being restored, as seen by the transaction. */
   get isRestoring(): boolean {
     return this.#restoring.find('restoring').length > 0
   }
@@ -160,36 +160,36 @@ export class EntityTable {
     return !this.#restoring.isEmpty
   }
 
-  /** The entity, or undefined if it is being deleted or restored. */
-  activeEntity(entityId: EntityId): EntityRecord | undefined {
-    const entity = this.#entities.get(entityId)
-    return entity?.status === 'active' ? entity : undefined
+  /** The tenant, or undefined if it is being deleted or restored. */
+  activeTenant(tenantId: TenantId): TenantRecord | undefined {
+    const tenant = this.#tenants.get(tenantId)
+    return tenant?.status === 'active' ? tenant : undefined
   }
 
   key(keyUuid: string): KeyRecord | undefined {
     return this.#keys.get(keyUuid)
   }
 
-  /** The active entities with this name. */
-  entitiesNamed(name: string): EntityRecord[] {
+  /** The active tenants with this name. */
+  tenantsNamed(name: string): TenantRecord[] {
     return this.#byName.find(name)
   }
 
-  /** An entity that is being deleted can still have the same one. */
+  /** A tenant that is being deleted can still have the same one. */
   chosenKey(digest: Uint8Array): KeyRecord | undefined {
-    return this.#byDigest.find(hexOf(digest)).find(({ entityId }) => this.activeEntity(entityId) !== undefined)
+    return this.#byDigest.find(hexOf(digest)).find(({ tenantId }) => this.activeTenant(tenantId) !== undefined)
   }
 
-  putEntity(tx: EntryWrites, entity: EntityRecord): void {
-    const key = entityKey(entity.entityId)
-    tx.writes.put(key, encodeRecord(key, tx.index, 0, entityPayload.encode(entity)), tx.writes.get(key))
-    this.#entities.set(entity.entityId, entity)
+  putTenant(tx: EntryWrites, tenant: TenantRecord): void {
+    const key = tenantKey(tenant.tenantId)
+    tx.writes.put(key, encodeRecord(key, tx.index, 0, tenantPayload.encode(tenant)), tx.writes.get(key))
+    this.#tenants.set(tenant.tenantId, tenant)
   }
 
-  deleteEntity(tx: EntryWrites, entityId: EntityId): void {
-    const key = entityKey(entityId)
+  deleteTenant(tx: EntryWrites, tenantId: TenantId): void {
+    const key = tenantKey(tenantId)
     tx.writes.delete(key, must(tx.writes.get(key), 'the entity is stored'))
-    this.#entities.delete(entityId)
+    this.#tenants.delete(tenantId)
   }
 
   putKey(tx: EntryWrites, record: KeyRecord): void {
@@ -210,30 +210,30 @@ export class EntityTable {
     this.#byName.update()
     this.#byDigest.update()
     this.#restoring.update()
-    this.#entities.commit()
+    this.#tenants.commit()
     this.#keys.commit()
   }
 
-  /** The entity as seen by readers. */
-  committedEntity(entityId: EntityId): EntityRecord | undefined {
-    return this.#entities.getCommitted(entityId)
+  /** The tenant as seen by readers. */
+  committedTenant(tenantId: TenantId): TenantRecord | undefined {
+    return this.#tenants.getCommitted(tenantId)
   }
 
-  /** The key as seen by readers. Undefined while its entity is being deleted or restored. */
+  /** The key as seen by readers. Undefined while its tenant is being deleted or restored. */
   committedKey(keyUuid: string): KeyRecord | undefined {
     const key = this.#keys.getCommitted(keyUuid)
     if (key === undefined) return undefined
-    return this.#entities.getCommitted(key.entityId)?.status === 'active' ? key : undefined
+    return this.#tenants.getCommitted(key.tenantId)?.status === 'active' ? key : undefined
   }
 
   /** As seen by readers. */
-  isRevoked(entityId: EntityId): boolean {
-    if (this.#entities.getCommitted(ROOT_ENTITY_ID)?.otherKeyUuids.length === 0) return false
-    const entity = this.#entities.getCommitted(entityId)
-    return entity !== undefined && this.#keys.getCommitted(revocationOf(entity)) !== undefined
+  isRevoked(tenantId: TenantId): boolean {
+    if (this.#tenants.getCommitted(ROOT_TENANT_ID)?.otherKeyUuids.length === 0) return false
+    const tenant = this.#tenants.getCommitted(tenantId)
+    return tenant !== undefined && this.#keys.getCommitted(revocationOf(tenant)) !== undefined
   }
 
-  committedEntitiesNamed(name: string): EntityRecord[] {
+  committedTenantsNamed(name: string): TenantRecord[] {
     return this.#byName.findCommitted(name)
   }
 
@@ -246,7 +246,7 @@ export class EntityTable {
     return !this.#byDigest.isEmpty
   }
 
-  /** Committed keys that have expired at `nowMs`, except those of entities that are being deleted. */
+  /** Committed keys that have expired at `nowMs`, except those of tenants that are being deleted. */
   expiredKeys(nowMs: number): KeyRecord[] {
     const keys = this.#byExpiry.values
     const end = keys.findIndex(({ expiresAtMs }) => !isExpired(expiresAtMs, nowMs))
@@ -255,8 +255,8 @@ export class EntityTable {
       .filter(({ keyUuid }) => this.committedKey(keyUuid) !== undefined)
   }
 
-  /** All entities except root as seen by readers, sorted by key UUID. */
-  list(offset: number, limit: number): EntityRecord[] {
+  /** All tenants except root as seen by readers, sorted by key UUID. */
+  list(offset: number, limit: number): TenantRecord[] {
     return this.#byKeyUuid.values.slice(offset, offset + limit)
   }
 }

@@ -1,59 +1,59 @@
-// Creates and deletes entities and their aliases, and shows and changes their limits.
-import { KEYS, ALIASES, ENTITY_ENSURE, LIMIT_ROUTES, SETTING_ROUTES } from '../contract/entity-routes.ts'
-import type { Settings, UsageAndLimits } from '../contract/entity-routes.ts'
-import { ENTITY_ROTATE } from '../contract/key-routes.ts'
+// Creates and deletes tenants and their aliases, and shows and changes their limits.
+import { TENANT_ROTATE } from '../contract/key-routes.ts'
 import type { OutputOf, InputOf } from '../contract/route.ts'
+import { ALIASES, KEYS, LIMIT_ROUTES, SETTING_ROUTES, TENANT_ENSURE } from '../contract/tenant-routes.ts'
+import type { Settings, UsageAndLimits } from '../contract/tenant-routes.ts'
 import { requireArgument, requireKnown } from './errors.ts'
 import type { CallOptions, ReadOptions } from './options.ts'
 import { Resource } from './transport/http.ts'
 
-/** A new entity. */
+/** A new tenant. */
 export type CreatedEntity = OutputOf<typeof KEYS.create>
 
-/** What a declared entity has. See `ensure`. */
-export type EntityDeclaration = Omit<InputOf<typeof ENTITY_ENSURE>, 'keyName'>
-export type EnsuredEntity = OutputOf<typeof ENTITY_ENSURE>
+/** What a declared tenant has. See `ensure`. */
+export type EntityDeclaration = Omit<InputOf<typeof TENANT_ENSURE>, 'keyName'>
+export type EnsuredEntity = OutputOf<typeof TENANT_ENSURE>
 
 /** Every call requires the root key. */
 export class Entities extends Resource {
-  /** Creates an entity. Names do not have to be unique. INVALID_NAME. */
+  /** Creates a tenant. Names do not have to be unique. INVALID_NAME. */
   async create(name: string, options: CallOptions = {}): Promise<CreatedEntity> {
     requireArgument(name !== '', 'keyName cannot be empty')
     return this.http.ask(KEYS.create, { keyName: name }, options)
   }
 
   /**
-   * Creates the entity if it is missing, changes what differs, and returns its key. `apiKey` is a key of your choice, and null revokes it.
-   * `id` takes over an entity that was created in another way. ENTITY_NOT_DECLARED, INVALID_CHOSEN_KEY, CHOSEN_KEY_IN_USE.
+   * Creates the tenant if it is missing, changes what differs, and returns its key. `apiKey` is a key of your choice, and null revokes it.
+   * `id` takes over a tenant that was created in another way. ENTITY_NOT_DECLARED, INVALID_CHOSEN_KEY, CHOSEN_KEY_IN_USE.
    */
   async ensure(name: string, declaration: EntityDeclaration = {}, options: CallOptions = {}): Promise<EnsuredEntity> {
     const limits = declaration.limits ?? undefined
     requireKnown(limits ?? {}, LIMIT_NAMES)
     return this.http.ask(
-      ENTITY_ENSURE,
+      TENANT_ENSURE,
       { ...declaration, limits, id: declaration.id ?? undefined, keyName: name },
       options,
     )
   }
 
-  /** Replaces all generated API keys of the entity with this name. The old ones work for `overlapMs`, by default a day. */
+  /** Replaces all generated API keys of the tenant with this name. The old ones work for `overlapMs`, by default a day. */
   async rotate(
     tenant: string,
     rotation: { readonly overlapMs?: number | undefined } = {},
     options: CallOptions = {},
-  ): Promise<OutputOf<typeof ENTITY_ROTATE>> {
+  ): Promise<OutputOf<typeof TENANT_ROTATE>> {
     requireKnown(rotation, ['overlapMs'])
-    return this.http.ask(ENTITY_ROTATE, { ...rotation, tenant }, options)
+    return this.http.ask(TENANT_ROTATE, { ...rotation, tenant }, options)
   }
 
-  /** Deletes an entity with its aliases and data, or just the alias if `key` is one. API_KEY_NOT_FOUND. */
+  /** Deletes a tenant with its aliases and data, or just the alias if `key` is one. API_KEY_NOT_FOUND. */
   async delete(key: string, options: CallOptions = {}): Promise<void> {
     requireArgument(key !== '', 'apiKey cannot be empty')
     await this.http.ask(KEYS.delete, { key }, options)
   }
 }
 
-/** Additional API keys of an entity. They share its data and limits, and each can be deleted separately. */
+/** Additional API keys of a tenant. They share its data and limits, and each can be deleted separately. */
 export class Aliases extends Resource {
   /** Creates an alias and returns its token. ALIAS_OF_ROOT, ALIAS_OF_ALIAS, ALIAS_LIMIT_REACHED. */
   async add(options: CallOptions = {}): Promise<string> {

@@ -1,4 +1,4 @@
-// insic entity restore, with backups in a directory.
+// insic tenant restore, with backups in a directory.
 import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -39,7 +39,7 @@ async function valueOf(key: string): Promise<string> {
   return (answer.json() as { readonly data: string }).data
 }
 
-test('with --as, the newest backup in a directory becomes a new entity, whose key is printed', async () => {
+test('with --as, the newest backup in a directory becomes a new tenant, whose key is printed', async () => {
   const { code, stderr, stdout } = await insic(['entity', 'restore', 'shop', directory, '--as', 'yesterday'])
   expect([code, stderr]).toEqual([0, ''])
   expect(stdout).toMatch(/Entity: {2}yesterday\nAPI Key: insi_\S+\nBackup: {2}20\S+\nValues: {2}1\nCached: {2}0\n/)

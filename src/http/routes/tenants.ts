@@ -1,20 +1,20 @@
-// The routes for entities: their keys and aliases, usage and limits, and restoring one from a backup.
+// The routes for tenants: their keys and aliases, usage and limits, and restoring one from a backup.
 import { secretOf } from '../../config/secret-text.ts'
+import { insiError } from '../../contract/errors.ts'
+import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
+import { KEY_SECRET_RENEW, OPERATOR_KEYS, TENANT_KEYS, TENANT_ROTATE } from '../../contract/key-routes.ts'
+import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
 import {
   ALIASES,
-  ENTITY_ENSURE,
-  ENTITY_RESTORE,
   KEYS,
   LIMIT_ROUTES,
   PING,
   SETTING_ROUTES,
+  TENANT_ENSURE,
+  TENANT_RESTORE,
   limitWarnings,
-} from '../../contract/entity-routes.ts'
-import { insiError } from '../../contract/errors.ts'
-import { AUDIT, INSIGHT } from '../../contract/insight-routes.ts'
-import { ENTITY_KEYS, ENTITY_ROTATE, KEY_SECRET_RENEW, OPERATOR_KEYS } from '../../contract/key-routes.ts'
-import { KEY_OVERLAP_MS_DEFAULT } from '../../contract/limits.ts'
-import type { EntityLimits } from '../../state/commands/commands.ts'
+} from '../../contract/tenant-routes.ts'
+import type { TenantLimits } from '../../state/commands/commands.ts'
 import { sendJson, warn } from '../answers.ts'
 import { checksumsIn, unchecked } from '../blobs/checksums.ts'
 import type { Handlers, HttpDeps, RequestContext } from '../context.ts'
@@ -34,8 +34,8 @@ const LIMIT_WORDS: FieldWords = {
   missing: (name) => REQUEST_WORDS.missing(name === 'limits' ? 'limits object' : name),
 }
 
-export function entityHandlers(deps: HttpDeps): Handlers {
-  const { aliases, audit, declarations, entities, apiKeys, insight, limits, operations, ping, settings } = deps.services
+export function tenantHandlers(deps: HttpDeps): Handlers {
+  const { aliases, audit, declarations, tenants, apiKeys, insight, limits, operations, ping, settings } = deps.services
   const { adminTenants, operatorKeys, rotateAll } = deps.services
   return {
     ...routeHandler(PING, (_input, { caller }) => ping(caller)),
@@ -47,13 +47,13 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(
       KEYS.create,
       async ({ keyName }, { caller }) => {
-        const key = await (caller.role ? adminTenants : entities).create(keyName.trim(), caller)
-        return { name: keyName, key, sameName: entities.countOthersNamed(keyName.trim(), key) || undefined }
+        const key = await (caller.role ? adminTenants : tenants).create(keyName.trim(), caller)
+        return { name: keyName, key, sameName: tenants.countOthersNamed(keyName.trim(), key) || undefined }
       },
       KEY_WORDS,
     ),
     ...routeHandler(
-      ENTITY_ENSURE,
+      TENANT_ENSURE,
       async ({ apiKey, cacheDatabases, id, keyName, limits: changes, ...more }, { caller, ctx }) => {
         requireStrict(more.strictTokens)
         const wanted = {
@@ -80,20 +80,20 @@ export function entityHandlers(deps: HttpDeps): Handlers {
         return ensured
       },
     ),
-    ...routeHandler(KEYS.delete, ({ key }, { caller }) => entities.delete(key, caller), KEY_WORDS),
-    ...routeHandler(ENTITY_KEYS.create, ({ allow, name, requestsPerSecond, ttlMs, ...rule }, { caller }) =>
+    ...routeHandler(KEYS.delete, ({ key }, { caller }) => tenants.delete(key, caller), KEY_WORDS),
+    ...routeHandler(TENANT_KEYS.create, ({ allow, name, requestsPerSecond, ttlMs, ...rule }, { caller }) =>
       apiKeys.create(caller, name.trim(), { rules: allow ?? [rule], requestsPerSecond }, ttlMs),
     ),
-    ...routeHandler(ENTITY_KEYS.own, (_input, { caller }) => apiKeys.own(caller)),
-    [ENTITY_KEYS.signing.name]: async (ctx) => {
+    ...routeHandler(TENANT_KEYS.own, (_input, { caller }) => apiKeys.own(caller)),
+    [TENANT_KEYS.signing.name]: async (ctx) => {
       // The cookie keeps the key from scripts.
       if (ctx.state.session !== null) throw insiError('PERMISSION_DENIED', 'A console session has no signing key')
       sendJson(ctx, JSON.stringify(await apiKeys.signingKey(callerOf(ctx))))
     },
-    ...routeHandler(ENTITY_KEYS.list, (_input, { caller, consistency }) => apiKeys.list(caller, consistency)),
-    ...routeHandler(ENTITY_KEYS.rotate, ({ key, overlapMs }, { caller }) => apiKeys.rotate(caller, key, overlapMs)),
-    ...routeHandler(ENTITY_KEYS.delete, ({ key }, { caller }) => apiKeys.delete(caller, key)),
-    ...routeHandler(ENTITY_ROTATE, ({ overlapMs, tenant }, { caller }) =>
+    ...routeHandler(TENANT_KEYS.list, (_input, { caller, consistency }) => apiKeys.list(caller, consistency)),
+    ...routeHandler(TENANT_KEYS.rotate, ({ key, overlapMs }, { caller }) => apiKeys.rotate(caller, key, overlapMs)),
+    ...routeHandler(TENANT_KEYS.delete, ({ key }, { caller }) => apiKeys.delete(caller, key)),
+    ...routeHandler(TENANT_ROTATE, ({ overlapMs, tenant }, { caller }) =>
       rotateAll(caller, tenant, overlapMs ?? KEY_OVERLAP_MS_DEFAULT),
     ),
     ...routeHandler(KEY_SECRET_RENEW, (_input, { caller }) => apiKeys.renewSecret(caller)),
@@ -107,7 +107,7 @@ export function entityHandlers(deps: HttpDeps): Handlers {
     ...routeHandler(
       LIMIT_ROUTES.set,
       async ({ apiKey, limits: changes }, { caller, ctx }) => {
-        await limits.set(apiKey, changes as Partial<EntityLimits>, caller)
+        await limits.set(apiKey, changes as Partial<TenantLimits>, caller)
         for (const one of limitWarnings(changes, limits.usageOf(apiKey))) warn(ctx, one)
       },
       LIMIT_WORDS,
@@ -118,7 +118,7 @@ export function entityHandlers(deps: HttpDeps): Handlers {
       if (cacheDatabases === null && strictTokens === null) throw insiError('MISSING_FIELD', 'Send cache_databases')
       return settings.set(caller, cacheDatabases)
     }),
-    [ENTITY_RESTORE.name]: (ctx) => restore(ctx, deps),
+    [TENANT_RESTORE.name]: (ctx) => restore(ctx, deps),
     ...routeHandler(INSIGHT.entity, async ({ rootApiKey }, { caller, consistency }) => ({
       entity: await insight.entity(caller, rootApiKey, consistency),
     })),
@@ -136,15 +136,15 @@ function requireStrict(strictTokens: boolean | null): void {
 }
 
 /** The body of the request is a backup. */
-async function restore(ctx: RequestContext, { clock, services: { entityRestores } }: HttpDeps): Promise<void> {
+async function restore(ctx: RequestContext, { clock, services: { tenantRestores } }: HttpDeps): Promise<void> {
   const { req } = ctx
-  const caller = writerOf(ctx, ENTITY_RESTORE)
+  const caller = writerOf(ctx, TENANT_RESTORE)
   const [checksum] = checksumsIn(req.headers)
   if (checksum !== undefined) throw unchecked(checksum.header, 'Leave it out, because a backup has its own checksums')
   const fields = queryFields(req)
-  const { as, entity, into } = parseInput(fields, ENTITY_RESTORE)
+  const { as, entity, into } = parseInput(fields, TENANT_RESTORE)
   const request = { entity: entity.trim(), newName: as?.trim() ?? null, replacedKeyUuid: into }
   const chunks = req.iterator({ destroyOnReturn: false })
-  const restored = await whileReceiving(req, clock, () => entityRestores.restore(request, chunks, caller))
-  sendJson(ctx, JSON.stringify(ENTITY_RESTORE.output.toWire(restored)))
+  const restored = await whileReceiving(req, clock, () => tenantRestores.restore(request, chunks, caller))
+  sendJson(ctx, JSON.stringify(TENANT_RESTORE.output.toWire(restored)))
 }

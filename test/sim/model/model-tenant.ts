@@ -1,6 +1,6 @@
 // The data of one tenant in the model of a sequential store, to which the state machine is compared. It is deliberately simple and slow:
 // plain maps without indexes, batches or caches.
-import type { EntityId, EntityLimits, Space } from '../../../src/state/commands/commands.ts'
+import type { Space, TenantId, TenantLimits } from '../../../src/state/commands/commands.ts'
 import { ModelCommit } from './model-commit.ts'
 import { ModelResults } from './model-results.ts'
 
@@ -19,7 +19,7 @@ export interface ModelRecord {
 }
 
 export interface ModelEvent {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly eventId: number
   readonly timeMs: number
   readonly topic: string
@@ -28,7 +28,7 @@ export interface ModelEvent {
 
 /** A change to a key. `record` is null if the key was removed. */
 export interface ModelWrite {
-  readonly entityId: EntityId
+  readonly tenantId: TenantId
   readonly space: Space
   readonly key: string
   readonly revision: number
@@ -52,7 +52,7 @@ export interface ModelProfile {
   readonly keyUuid: string
   readonly scopeUuid: string
   readonly status: 'active' | 'deleting' | 'restoring'
-  readonly limits: EntityLimits
+  readonly limits: TenantLimits
   readonly createdAtMs: number
   readonly otherKeyUuids: readonly string[]
   readonly cacheBits: number
@@ -68,8 +68,8 @@ interface ModelWindow {
   readonly lastEventId: number
 }
 
-export class ModelEntity {
-  readonly entityId: EntityId
+export class ModelTenant {
+  readonly tenantId: TenantId
   profile: ModelProfile
   readonly records: Record<Space, Map<string, ModelRecord>> = { value: new Map(), cache: new Map() }
   readonly blobs = new Map<string, { readonly sha256: string; readonly sizeBytes: number }>()
@@ -83,8 +83,8 @@ export class ModelEntity {
   /** Members with at least one slot. */
   slots = new Map<string, number>()
 
-  constructor(entityId: EntityId, profile: ModelProfile) {
-    this.entityId = entityId
+  constructor(tenantId: TenantId, profile: ModelProfile) {
+    this.tenantId = tenantId
     this.profile = profile
   }
 
@@ -108,12 +108,12 @@ export class ModelEntity {
 
   put(step: ModelStep, space: Space, key: string, record: ModelRecord): void {
     this.records[space].set(key, record)
-    step.writes.push({ entityId: this.entityId, space, key, revision: step.index, record })
+    step.writes.push({ tenantId: this.tenantId, space, key, revision: step.index, record })
   }
 
   remove(step: ModelStep, space: Space, key: string): void {
     this.records[space].delete(key)
-    step.writes.push({ entityId: this.entityId, space, key, revision: step.index, record: null })
+    step.writes.push({ tenantId: this.tenantId, space, key, revision: step.index, record: null })
   }
 
   /** The keys with a prefix in byte order, including expired ones. */

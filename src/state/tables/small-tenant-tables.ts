@@ -1,9 +1,9 @@
-// The small rows that the state has for each entity: its stored events, subscriber slots, ended console sessions and lost values.
+// The small rows that the state has for each tenant: its stored events, subscriber slots, ended console sessions and lost values.
 import { struct } from '../../base/binary-fields.ts'
 import type { Field, ValueOf } from '../../base/binary-fields.ts'
 import { endedSessionsKey, eventWindowKey, lostValuesKey, subscribersKey } from '../../storage/keyspace.ts'
 import { SESSION_ID_BYTES } from '../commands/command-kinds.ts'
-import type { EntityId } from '../commands/commands.ts'
+import type { TenantId } from '../commands/commands.ts'
 import { countedList, pairOf, safeInteger, shortText, uint16, uint32, uint48 } from '../commands/fixed-size-fields.ts'
 import type { EntryWrites } from '../pending-writes.ts'
 import { RowTable } from './row-table.ts'
@@ -47,7 +47,7 @@ export interface SubscribersRow {
 
 const storedSubscribers = struct({ epoch: uint48, counts: countedList(uint16, pairOf(shortText, uint32)) })
 
-/** The subscriber slots of each entity, by member. */
+/** The subscriber slots of each tenant, by member. */
 export class SubscriberTable extends RowTable<SubscribersRow> {
   constructor() {
     super(subscribersKey, {
@@ -59,20 +59,20 @@ export class SubscriberTable extends RowTable<SubscribersRow> {
     })
   }
 
-  /** Sets the number of slots that a member has for an entity. */
-  setCount(tx: EntryWrites, entityId: EntityId, memberId: string, count: number): void {
-    const { epoch, byMember } = this.get(entityId)
+  /** Sets the number of slots that a member has for a tenant. */
+  setCount(tx: EntryWrites, tenantId: TenantId, memberId: string, count: number): void {
+    const { epoch, byMember } = this.get(tenantId)
     if ((byMember.get(memberId) ?? 0) === count) return
     // Sorted by ID, so that all replicas write the same bytes, whether they loaded the row or created it.
     const counts = [...byMember].filter(([id]) => id !== memberId)
     if (count > 0) counts.push([memberId, count])
-    this.setRow(tx, entityId, { epoch, ...summed(new Map(counts.sort(([a], [b]) => (a < b ? -1 : 1)))) })
+    this.setRow(tx, tenantId, { epoch, ...summed(new Map(counts.sort(([a], [b]) => (a < b ? -1 : 1)))) })
   }
 
-  setRow(tx: EntryWrites, entityId: EntityId, row: SubscribersRow): void {
+  setRow(tx: EntryWrites, tenantId: TenantId, row: SubscribersRow): void {
     tx.writes.fold(row.total)
     tx.writes.fold(row.epoch >>> 0)
-    this.set(tx, entityId, row)
+    this.set(tx, tenantId, row)
   }
 }
 
@@ -82,7 +82,7 @@ function summed(byMember: ReadonlyMap<string, number>) {
   return { total, byMember }
 }
 
-/** Per entity. All nodes must have the same value, so changing it needs a new type of command. */
+/** Per tenant. All nodes must have the same value, so changing it needs a new type of command. */
 const SESSIONS_MAX = 256
 
 /** In ascending order. */
@@ -96,7 +96,7 @@ const storedSessionId: Field<Buffer> = {
 
 /**
  * The console sessions that ended because their users signed out. A cookie may have been copied, so every node must reject it. Session IDs
- * begin with the session's start time. If an entity has too many, all sessions that started before the oldest stored one also count as
+ * begin with the session's start time. If a tenant has too many, all sessions that started before the oldest stored one also count as
  * ended.
  */
 export class EndedSessionTable extends RowTable<EndedSessions> {
@@ -104,17 +104,17 @@ export class EndedSessionTable extends RowTable<EndedSessions> {
     super(endedSessionsKey, countedList(uint16, storedSessionId))
   }
 
-  end(tx: EntryWrites, entityId: EntityId, sessionId: Uint8Array): void {
-    const before = this.get(entityId)
+  end(tx: EntryWrites, tenantId: TenantId, sessionId: Uint8Array): void {
+    const before = this.get(tenantId)
     if (isIn(before, sessionId)) return
     const ended = Buffer.from(sessionId)
     tx.writes.fold(ended.readUInt32BE(SESSION_ID_BYTES - 4))
-    this.set(tx, entityId, [...before, ended].toSorted(Buffer.compare).slice(-SESSIONS_MAX))
+    this.set(tx, tenantId, [...before, ended].toSorted(Buffer.compare).slice(-SESSIONS_MAX))
   }
 
   /** As seen by readers. */
-  hasEnded(entityId: EntityId, sessionId: Uint8Array): boolean {
-    return isIn(this.committed(entityId), sessionId)
+  hasEnded(tenantId: TenantId, sessionId: Uint8Array): boolean {
+    return isIn(this.committed(tenantId), sessionId)
   }
 }
 
@@ -130,11 +130,11 @@ export class LostValuesTable extends RowTable<number> {
     super(lostValuesKey, uint48)
   }
 
-  change(tx: EntryWrites, entityId: EntityId, delta: 1 | -1): void {
-    this.set(tx, entityId, this.get(entityId) + delta)
+  change(tx: EntryWrites, tenantId: TenantId, delta: 1 | -1): void {
+    this.set(tx, tenantId, this.get(tenantId) + delta)
   }
 
-  /** Total for all entities, as seen by readers. */
+  /** Total for all tenants, as seen by readers. */
   get committedCount(): number {
     let sum = 0
     for (const count of this.committedRows()) sum += count

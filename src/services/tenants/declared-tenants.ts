@@ -1,4 +1,4 @@
-// Applies the declarations of entities in the configuration, and undoes changes that contradict them. Nodes can have different files, so a
+// Applies the declarations of tenants in the configuration, and undoes changes that contradict them. Nodes can have different files, so a
 // declaration counts only while a majority of the voters has it. During a rolling restart, it therefore changes once, whichever node leads.
 import { hash } from 'node:crypto'
 import { InsiError } from '../../base/errors.ts'
@@ -17,13 +17,13 @@ const ANSWER_WAIT_MS = 1_000
 /** Errors that a retry cannot fix. */
 const REFUSALS = /^(ENTITY_|CHOSEN_KEY_|KEY_LIMIT_|INVALID_CHOSEN_KEY|DATABASE_NOT_EMPTY|AUTHENTICATION_FAILED)/
 
-interface DeclaredEntitiesDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
+interface DeclaredTenantsDeps extends Parts<'clock' | 'log' | 'reader' | 'replicator'> {
   readonly audit: AuditService
   readonly declarations: Declarations
 }
 
-export class DeclaredEntities {
-  readonly #deps: DeclaredEntitiesDeps
+export class DeclaredTenants {
+  readonly #deps: DeclaredTenantsDeps
   readonly #entries
   readonly #namesByDigest = new Map<string, string>()
   readonly #work
@@ -31,9 +31,9 @@ export class DeclaredEntities {
   readonly #failures = new Map<string, Error>()
   #round: Promise<void> | undefined
 
-  constructor(deps: DeclaredEntitiesDeps, entities: Config['entities']) {
+  constructor(deps: DeclaredTenantsDeps, tenants: Config['entities']) {
     this.#deps = deps
-    this.#entries = entities.map((wanted) => {
+    this.#entries = tenants.map((wanted) => {
       const declaration = declarationOf(wanted)
       const { chosenDigest, name } = declaration
       if (chosenDigest) this.#namesByDigest.set(Buffer.from(chosenDigest).toString('hex'), name)

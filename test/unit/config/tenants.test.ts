@@ -1,4 +1,4 @@
-// The declared entities in the configuration.
+// The declared tenants in the configuration.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -15,13 +15,13 @@ import {
 const folder = mkdtempSync(path.join(tmpdir(), 'insi-entities-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-const fileWith = (entities: string): string => singleNodeFile(SECRET_LINE, `entities: ${entities}`)
+const fileWith = (tenants: string): string => singleNodeFile(SECRET_LINE, `entities: ${tenants}`)
 function keyFile(content: string | Buffer): string {
   writeFileSync(path.join(folder, 'key'), content)
   return fileWith(`{ shop: { api_key_file: ${path.join(folder, 'key')} } }`)
 }
 
-test('entities have limits with units, and keys from the file or the environment', () => {
+test('tenants have limits with units, and keys from the file or the environment', () => {
   const text = fileWith('{ shop: { apiKey: one, limits: { disk: 2Gi, events_per_day: unlimited } }, __proto__: }')
   expect(parse(text, { environment: { INSI_DEFAULT_API_KEY: 'two\n' } }).config.entities).toEqual([
     { name: 'shop', id: null, apiKey: 'one', limits: { diskBytes: 2 ** 31, eventsPerDay: null } },
@@ -53,9 +53,9 @@ test.each([
   ['{ shop: { apiKey: hidden }, blog: { apiKey: hidden } }', 'has the same key as entities.shop.apiKey'],
   ['{ default: { apiKey: hidden } }\ndefaultApiKey: other', 'entities.default.apiKey is also set'],
   [`{ shop: { apiKey: ${STRONG_SECRET} } }`, 'is the instance secret'],
-])('%s is an error that shows no key', (entities, message) => {
-  expect(faultsOf(fileWith(entities))).toEqual([expect.stringContaining(message)])
-  expect(errorOf(fileWith(entities)).message).not.toContain('hidden')
+])('%s is an error that shows no key', (tenants, message) => {
+  expect(faultsOf(fileWith(tenants))).toEqual([expect.stringContaining(message)])
+  expect(errorOf(fileWith(tenants)).message).not.toContain('hidden')
 })
 
 test('with a guessable key, nodes do not start if others can reach them, or only listen on this machine', () => {

@@ -1,4 +1,4 @@
-// The routes for entities: their keys and aliases, usage and limits. Included in the table in routes.ts.
+// The routes for tenants: their keys and aliases, usage and limits. Included in the table in routes.ts.
 import { TENANT_ACCOUNTS_MAX } from './limits.ts'
 import { optionalField, requiredField, route } from './route.ts'
 import {
@@ -204,12 +204,12 @@ const RESTORED = object({
   /** Missing from the backup, because they were already damaged when it was made. */
   lostValues: count(),
   lostFiles: count(),
-  /** The entity cannot write until it deletes data or gets higher limits. */
+  /** The tenant cannot write until it deletes data or gets higher limits. */
   exceedsLimits: boolean(false),
   /** Only if the backup is from an unrelated cluster, whose revisions and lock tokens can be higher. */
   warning: optional(string('Lock tokens and revisions can be lower than before…')),
 })
-export type RestoredEntity = ValueOf<typeof RESTORED>
+export type RestoredTenant = ValueOf<typeof RESTORED>
 
 export const KEYS = {
   create: route('write', ADMIN, {
@@ -240,8 +240,8 @@ export const RECORDED_ACCOUNT = object({
 })
 export type RecordedAccount = ValueOf<typeof RECORDED_ACCOUNT>
 
-/** Separate from the others, like ENTITY_RESTORE. */
-export const ENTITY_ENSURE = route('write', ADMIN, {
+/** Separate from the others, like TENANT_RESTORE. */
+export const TENANT_ENSURE = route('write', ADMIN, {
   name: 'admin.api.ensure',
   path: '/admin/api/ensure',
   reveals: 'keys',
@@ -340,7 +340,7 @@ export const ENTITY_ENSURE = route('write', ADMIN, {
 })
 
 /** Separate from the others, because applications do not need it. */
-export const ENTITY_RESTORE = route('write', ROOT, {
+export const TENANT_RESTORE = route('write', ROOT, {
   name: 'admin.entity.restore',
   path: '/admin/entity/restore',
   reveals: 'keys',

@@ -1,4 +1,4 @@
-// Restores a single entity from a backup of the cluster, without downtime. The data goes into a hidden entity, which the last command makes
+// Restores a single tenant from a backup of the cluster, without downtime. The data goes into a hidden tenant, which the last command makes
 // visible. If this node dies before that, the leader removes what was written (purge-driver.ts).
 import { decompressed } from '../../archive/formats/compression.ts'
 import { IncomingBackup } from '../../archive/formats/incoming-backup.ts'
@@ -6,19 +6,19 @@ import { delay } from '../../base/clock.ts'
 import { InsiError, messageOf } from '../../base/errors.ts'
 import { decodeContentHead } from '../../contract/backup-stream.ts'
 import type { ContentHead } from '../../contract/backup-stream.ts'
-import type { RestoredEntity } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
 import { FRAME_TYPES, snapshotCorrupt } from '../../contract/frames.ts'
 import type { Frame } from '../../contract/frames.ts'
 import { CACHE_LEASE_WAIT_MS, RESTORE_SIGN_INTERVAL_MS } from '../../contract/limits.ts'
+import type { RestoredTenant } from '../../contract/tenant-routes.ts'
 import { KeptPages } from '../../state/collection-records.ts'
 import type { RestoreEnding, RestoredRecord } from '../../state/commands/command-kinds.ts'
-import type { EntityId } from '../../state/commands/commands.ts'
+import type { TenantId } from '../../state/commands/commands.ts'
 import { databaseIn, databaseOfKey, databasesInBits } from '../../state/database-keys.ts'
-import { EntityFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
-import type { BackupRecord, EntityDatum } from '../../state/snapshots/backup-records.ts'
+import { TenantFinder, assertReadable, datumOf } from '../../state/snapshots/backup-records.ts'
+import type { BackupRecord, TenantDatum } from '../../state/snapshots/backup-records.ts'
 import { recordsInFrame } from '../../state/snapshots/snapshot-format.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
 import type { BlobService } from '../files/blobs.ts'
 import { originRecords } from '../monitoring/audit.ts'
 import type { CommonParts } from '../parts.ts'
@@ -26,8 +26,8 @@ import type { AuditDetails, AuditTrail } from '../requests/audit-note.ts'
 import { ROOT_REQUESTER, requiringSame } from '../requests/idempotency.ts'
 import type { Requester } from '../requests/idempotency.ts'
 import { settingsCommandFor } from '../tenants/cache-databases.ts'
-import type { EntityService } from '../tenants/entities.ts'
 import { ownerOf } from '../tenants/owner.ts'
+import type { TenantService } from '../tenants/tenants.ts'
 
 /** Restored files that other nodes can be copying at a time. */
 const RESTORE_FILES_AT_ONCE_MAX = 8
@@ -41,26 +41,26 @@ const TRIES_MAX = 5
 const OTHER_CLUSTER =
   'Lock tokens and revisions can be lower than before, because the backup is from another cluster. Stop the applications that use that cluster, and then reset the tokens and revisions that they have stored.'
 
-export interface EntityRestoreDeps extends CommonParts {
-  readonly entities: EntityService
+export interface TenantRestoreDeps extends CommonParts {
+  readonly tenants: TenantService
   readonly blobs: BlobService
   /** Whether new cache entries can be evicted. */
   readonly evict: boolean
 }
 
 export interface RestoreRequest {
-  /** The entity's name in the backup, or its key UUID. */
+  /** The tenant's name in the backup, or its key UUID. */
   readonly entity: string
-  /** The name of a new entity. Null replaces the live entity's data. */
+  /** The name of a new tenant. Null replaces the live tenant's data. */
   readonly newName: string | null
-  /** The live entity's key UUID. Null means the entity with the same key as in the backup. */
+  /** The live tenant's key UUID. Null means the tenant with the same key as in the backup. */
   readonly replacedKeyUuid: string | null
 }
 
-export class EntityRestoreService {
-  readonly #deps: EntityRestoreDeps
+export class TenantRestoreService {
+  readonly #deps: TenantRestoreDeps
 
-  constructor(deps: EntityRestoreDeps) {
+  constructor(deps: TenantRestoreDeps) {
     this.#deps = deps
   }
 
@@ -72,12 +72,12 @@ export class EntityRestoreService {
     request: RestoreRequest,
     chunks: AsyncIterable<Buffer>,
     requester: Requester = ROOT_REQUESTER,
-  ): Promise<RestoredEntity> {
+  ): Promise<RestoredTenant> {
     const bytes = decompressed(chunks)
     try {
       const backup = await IncomingBackup.begin(bytes)
       assertReadable(backup.manifest)
-      const source = new EntityFinder(request.entity)
+      const source = new TenantFinder(request.entity)
       const frames = backup.frames()
       for await (const { payload, typeCode } of frames) {
         if (typeCode !== FRAME_TYPES.records) continue
@@ -96,15 +96,15 @@ export class EntityRestoreService {
   async #restoreFrom(
     { manifest }: IncomingBackup,
     frames: AsyncGenerator<Frame>,
-    source: EntityRecord,
+    source: TenantRecord,
     request: RestoreRequest,
     first: readonly BackupRecord[],
     { audit, ...requester }: Requester,
-  ): Promise<RestoredEntity> {
-    const { entities, log, reader, replicator } = this.#deps
+  ): Promise<RestoredTenant> {
+    const { tenants, log, reader, replicator } = this.#deps
     const { newName, replacedKeyUuid } = request
     await replicator.readBarrier()
-    const replaced = newName === null ? this.#liveEntity(source, replacedKeyUuid) : null
+    const replaced = newName === null ? this.#liveTenant(source, replacedKeyUuid) : null
     const name = newName ?? replaced?.name ?? source.name
     // A restored or recovered cluster continues above the revisions of the one that it came from.
     const continues =
@@ -113,20 +113,23 @@ export class EntityRestoreService {
         ({ details, target }) => (details['former_cluster_id'] ?? target) === manifest.clusterId,
       )
     const what = Buffer.from(JSON.stringify([request, manifest]))
-    const { entityId, isRestored, token } = await entities.beginRestore(name, requiringSame(requester, what))
-    const copy = new EntityCopy(this.#deps, source.entityId, isRestored ? null : entityId)
+    const { tenantId, isRestored, token } = await tenants.beginRestore(name, requiringSame(requester, what))
+    const copy = new TenantCopy(this.#deps, source.tenantId, isRestored ? null : tenantId)
     try {
       if (replaced === null) await copy.takeSettings(source)
       await copy.fill(first, frames)
       if (replaced !== null && !isRestored) await copy.requireNoneHidden(source, replaced)
       const { limits } = replaced ?? source
       await copy.end(
-        replaced === null ? { type: 'create', limits } : { type: 'replace', replacedId: replaced.entityId },
+        replaced === null ? { type: 'create', limits } : { type: 'replace', replacedId: replaced.tenantId },
         audit,
         { restored: source.name, key_uuid: source.keyUuid, backup_created_at: manifest.createdAt },
       )
       if (!isRestored)
-        log.info({ entityId, replacedId: replaced?.entityId ?? null, ...copy.counts }, 'entity restored from a backup')
+        log.info(
+          { entityId: tenantId, replacedId: replaced?.tenantId ?? null, ...copy.counts },
+          'entity restored from a backup',
+        )
       const { diskBytes, memoryBytes } = copy.counts
       const isOver = (usedBytes: number, limit: number | null): boolean => limit !== null && usedBytes > limit
       return {
@@ -143,20 +146,20 @@ export class EntityRestoreService {
     }
   }
 
-  /** The live entity that was backed up. Its name is not enough to find it, because several tenants can have the same one. */
-  #liveEntity({ keyUuid, name, scopeUuid }: EntityRecord, wanted: string | null): EntityRecord {
+  /** The live tenant that was backed up. Its name is not enough to find it, because several tenants can have the same one. */
+  #liveTenant({ keyUuid, name, scopeUuid }: TenantRecord, wanted: string | null): TenantRecord {
     const active = this.#deps.reader
-      .listEntities(0, Number.POSITIVE_INFINITY)
+      .listTenants(0, Number.POSITIVE_INFINITY)
       .filter(({ status }) => status === 'active')
     // A rotation changes only the key, and an earlier restore only the scope.
-    const others = active.filter((entity) =>
-      wanted === null ? entity.scopeUuid === scopeUuid : entity.name === wanted,
+    const others = active.filter((tenant) =>
+      wanted === null ? tenant.scopeUuid === scopeUuid : tenant.name === wanted,
     )
-    const byKey = active.find((entity) => entity.keyUuid === (wanted ?? keyUuid))
+    const byKey = active.find((tenant) => tenant.keyUuid === (wanted ?? keyUuid))
     if (byKey === undefined && others.length > 1) throw insiError('ENTITY_AMBIGUOUS')
     const live = byKey ?? others[0]
     if (live !== undefined) return live
-    const similar = active.filter((entity) => entity.name === name).map((entity) => entity.keyUuid)
+    const similar = active.filter((tenant) => tenant.name === name).map((tenant) => tenant.keyUuid)
     const advice =
       similar.length === 0 || wanted !== null
         ? ''
@@ -168,12 +171,12 @@ export class EntityRestoreService {
   }
 }
 
-/** Copies an entity's data from a backup to a new one. If there is no new entity, the data was copied before and is only counted. */
-class EntityCopy {
+/** Copies a tenant's data from a backup to a new one. If there is no new tenant, the data was copied before and is only counted. */
+class TenantCopy {
   readonly counts = { values: 0, cacheEntries: 0, files: 0, diskBytes: 0, memoryBytes: 0, lostValues: 0, lostFiles: 0 }
-  readonly #deps: EntityRestoreDeps
-  readonly #sourceId: EntityId
-  readonly #entityId: EntityId | null
+  readonly #deps: TenantRestoreDeps
+  readonly #sourceId: TenantId
+  readonly #tenantId: TenantId | null
   readonly #files = new Set<Promise<void>>()
   readonly #pages = new KeptPages()
   readonly #begunMs: number
@@ -182,26 +185,26 @@ class EntityCopy {
   #batch: RestoredRecord[] = []
   #batchBytes = 0
 
-  constructor(deps: EntityRestoreDeps, sourceId: EntityId, entityId: EntityId | null) {
+  constructor(deps: TenantRestoreDeps, sourceId: TenantId, tenantId: TenantId | null) {
     this.#deps = deps
     this.#begunMs = deps.clock.monotonicMs()
     this.#sourceId = sourceId
-    this.#entityId = entityId
+    this.#tenantId = tenantId
   }
 
-  async takeSettings({ cacheBits, hasStrictTokens, isProtected, notifyBits }: EntityRecord): Promise<void> {
+  async takeSettings({ cacheBits, hasStrictTokens, isProtected, notifyBits }: TenantRecord): Promise<void> {
     const { clock, proposer } = this.#deps
-    const entityId = this.#entityId
-    if (entityId === null) return
+    const tenantId = this.#tenantId
+    if (tenantId === null) return
     if (isProtected || notifyBits !== 0)
       await untilKnown(() =>
-        proposer.apply({ type: 'settings.change', timeMs: clock.nowMs(), entityId, isProtected, notifyBits }),
+        proposer.apply({ type: 'settings.change', timeMs: clock.nowMs(), tenantId, isProtected, notifyBits }),
       )
     if (hasStrictTokens)
       await untilKnown(() =>
-        proposer.apply({ type: 'settings.tokens', timeMs: clock.nowMs(), entityId, hasStrictTokens }),
+        proposer.apply({ type: 'settings.tokens', timeMs: clock.nowMs(), tenantId, hasStrictTokens }),
       )
-    await untilKnown(() => proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), entityId, cacheBits }))
+    await untilKnown(() => proposer.apply({ type: 'settings.set', timeMs: clock.nowMs(), tenantId, cacheBits }))
   }
 
   async fill(first: readonly BackupRecord[], frames: AsyncGenerator<Frame>): Promise<void> {
@@ -216,7 +219,7 @@ class EntityCopy {
         if (typeCode === FRAME_TYPES.records) await this.#addAll(recordsInFrame(payload))
         if (typeCode !== FRAME_TYPES.content) continue
         const head = decodeContentHead(payload)
-        if (head.entityId === this.#sourceId) await this.#addFile(head, piecesOf(frames, head.sizeBytes))
+        if (head.tenantId === this.#sourceId) await this.#addFile(head, piecesOf(frames, head.sizeBytes))
       }
       await this.#flush()
       await Promise.all(this.#files)
@@ -225,11 +228,11 @@ class EntityCopy {
     }
   }
 
-  /** The live entity keeps its settings, which must show Redis clients the keys that they saw at the time of the backup. */
-  async requireNoneHidden({ cacheBits }: EntityRecord, live: EntityRecord): Promise<void> {
+  /** The live tenant keeps its settings, which must show Redis clients the keys that they saw at the time of the backup. */
+  async requireNoneHidden({ cacheBits }: TenantRecord, live: TenantRecord): Promise<void> {
     const { reader, replicator } = this.#deps
     await replicator.readBarrier()
-    const hidden = databasesInBits(cacheBits ^ (reader.entity(live.entityId) ?? live).cacheBits)
+    const hidden = databasesInBits(cacheBits ^ (reader.tenant(live.tenantId) ?? live).cacheBits)
       .map((number) => databaseIn(cacheBits, number))
       .find(({ number, space }) => (this.#usedBits[space] >> number) & 1)
     if (hidden === undefined) return
@@ -243,18 +246,18 @@ class EntityCopy {
   /** `details` are for the audit log. */
   async end(ending: RestoreEnding, audit?: AuditTrail, details?: AuditDetails): Promise<void> {
     const { clock, proposer, replicator } = this.#deps
-    if (this.#entityId === null) return
+    if (this.#tenantId === null) return
     // Nodes whose leases are older than the restore would go on reading the cache entries that it replaces.
     const leftMs = this.#begunMs + CACHE_LEASE_WAIT_MS - clock.monotonicMs()
     if (ending.type === 'replace' && leftMs > 0 && replicator.channel.memberCount > 1) await delay(clock, leftMs)
-    const command = { type: 'restore.end', timeMs: clock.nowMs(), entityId: this.#entityId, ending } as const
+    const command = { type: 'restore.end', timeMs: clock.nowMs(), tenantId: this.#tenantId, ending } as const
     await proposer.apply(audit?.audited(command, details) ?? command)
   }
 
   /** Removes what was written, unless the copy may have become visible. If this fails, the leader removes the data later. */
   async discard(reason: unknown): Promise<void> {
     const { log } = this.#deps
-    log.warn({ entityId: this.#entityId, reason: messageOf(reason) }, 'could not restore an entity')
+    log.warn({ entityId: this.#tenantId, reason: messageOf(reason) }, 'could not restore an entity')
     await Promise.allSettled(this.#files)
     if (reason instanceof InsiError && reason.code === 'OUTCOME_UNKNOWN') return
     await this.end({ type: 'discard' }).catch(() => {})
@@ -274,7 +277,7 @@ class EntityCopy {
     chargedBytes,
     isPage,
     ...record
-  }: RestoredRecord & Pick<EntityDatum, 'chargedBytes' | 'isPage'>): Promise<void> {
+  }: RestoredRecord & Pick<TenantDatum, 'chargedBytes' | 'isPage'>): Promise<void> {
     const sizeBytes = record.key.length + record.value.length
     if (this.#batchBytes + sizeBytes > RESTORE_BATCH_BYTES_MAX || this.#batch.length === RESTORE_BATCH_RECORDS_MAX) {
       await this.#flush()
@@ -295,8 +298,8 @@ class EntityCopy {
 
   async #write(records: readonly RestoredRecord[]): Promise<void> {
     const { clock, proposer } = this.#deps
-    if (this.#entityId === null) return
-    const command = { type: 'restore.write', timeMs: clock.nowMs(), entityId: this.#entityId } as const
+    if (this.#tenantId === null) return
+    const command = { type: 'restore.write', timeMs: clock.nowMs(), tenantId: this.#tenantId } as const
     // The cache may not be in the same state machine as the values. An empty list shows that the restore is still running.
     const cached = records.filter(({ space }) => space === 'cache')
     const others = records.filter(({ space }) => space === 'value')
@@ -314,13 +317,13 @@ class EntityCopy {
     { contentType, headers, key, sha256, sizeBytes }: ContentHead,
     pieces: AsyncIterable<Buffer>,
   ): Promise<void> {
-    if (this.#entityId === null) {
+    if (this.#tenantId === null) {
       for await (const { length } of pieces) this.counts.diskBytes += length
       this.#countFile()
       return
     }
     const received = Promise.withResolvers<void>()
-    const stored = this.#deps.blobs.upload(ownerOf(this.#entityId), async (upload) => {
+    const stored = this.#deps.blobs.upload(ownerOf(this.#tenantId), async (upload) => {
       await upload.receive(pieces, sha256)
       received.resolve()
       const target = { key: Buffer.from(key), contentType, headers, expected: 'anything' } as const

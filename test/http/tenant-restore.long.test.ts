@@ -1,4 +1,4 @@
-// Restores a single entity from a backup while the node keeps serving.
+// Restores a single tenant from a backup while the node keeps serving.
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { request } from 'node:http'
@@ -48,10 +48,10 @@ async function backup(): Promise<Buffer> {
   return Buffer.from(await answer.arrayBuffer())
 }
 
-const restore = (entity: string, body: Buffer, as?: string, headers: Record<string, string> = {}): Promise<Answer> =>
+const restore = (tenant: string, body: Buffer, as?: string, headers: Record<string, string> = {}): Promise<Answer> =>
   node.call(
     'private',
-    `${API}/admin/entity/restore?entity=${encodeURIComponent(entity)}${as === undefined ? '' : `&as=${as}`}`,
+    `${API}/admin/entity/restore?entity=${encodeURIComponent(tenant)}${as === undefined ? '' : `&as=${as}`}`,
     { token: ROOT_KEY, method: 'PUT', body, headers },
   )
 
@@ -72,7 +72,7 @@ async function upload(token: string, key: string, content: string | Buffer): Pro
   expect(answer.status).toBe(200)
 }
 
-/** An entity with values, a cache entry and a file, and a backup with them. */
+/** A tenant with values, a cache entry and a file, and a backup with them. */
 async function shopWithBackup(): Promise<{ readonly token: string; readonly saved: Buffer }> {
   const token = await node.createKey('shop')
   for (let at = 0; at < 20; at++) await set(token, `item:${at}`, `old ${at}`)
@@ -102,14 +102,14 @@ test('a recovered cluster does not warn about lock tokens', async () => {
   const clusterId = '0a0a0a0a-57a5-4d6e-8f4b-7f6b2f1f2f10'
   const details = { former_cluster_id: node.replicator.status().clusterId }
   const note = Buffer.from(JSON.stringify({ action: 'cluster.recover', target: clusterId, details }))
-  await node.replicator.propose(encodeCommand({ type: 'audit.note', timeMs: Date.now(), entityId: 0, note }))
+  await node.replicator.propose(encodeCommand({ type: 'audit.note', timeMs: Date.now(), tenantId: 0, note }))
   node.replicator.changeStatus({ clusterId })
   const restored = (await restore('shop', saved, 'copy')).json()
   expect(restored).toHaveProperty('name', 'copy')
   expect(restored).not.toHaveProperty('warning')
 })
 
-test('an entity is restored next to the live one as a new entity with its own key', async () => {
+test('a tenant is restored next to the live one as a new tenant with its own key', async () => {
   const { saved, token } = await shopWithBackup()
   await set(token, 'item:1', 'new')
   await node.call('public', `${API}/delete/range`, { token, body: { prefix: 'item:1' } })
@@ -140,7 +140,7 @@ test('an entity is restored next to the live one as a new entity with its own ke
   expect(limits.json()).toMatchObject({ max_limits: expected })
 })
 
-test('in place of the live one, its keys lead to the restored data, and other entities do not change', async () => {
+test('in place of the live one, its keys lead to the restored data, and other tenants do not change', async () => {
   const other = await node.createKey('other')
   await set(other, 'k', 'before')
   const { saved, token } = await shopWithBackup()
@@ -191,7 +191,7 @@ test('collections are restored without the pages of those that are gone, and a p
   await storeCollections(client)
   // Nothing removes pages until the upkeep starts. The cache has its own timer, so it must not find them.
   const { reader: cache } = node.servicesDeps.cacheState.machine
-  cache.expiredEntities = () => []
+  cache.expiredTenants = () => []
   for (const number of [0, 1]) {
     await client.send('SELECT', number)
     for (const name of ['deleted', 'expired']) await client.send('RPUSH', name, ...MEMBERS.slice(0, 20))
@@ -216,12 +216,12 @@ test('collections are restored without the pages of those that are gone, and a p
     return (await Promise.all(stores)).flat().filter(({ key }) => isPage(key) || key[0] === PREFIXES.expiry).length
   }
   expect(await leftCount()).toBeGreaterThan(MEMBERS.length)
-  Reflect.deleteProperty(cache, 'expiredEntities')
+  Reflect.deleteProperty(cache, 'expiredTenants')
   node.services.upkeep.start()
   await eventually('nothing is left', async () => (await leftCount()) === 0 || undefined)
 })
 
-test('another entity with the same name is never replaced', async () => {
+test('another tenant with the same name is never replaced', async () => {
   const { saved, token } = await shopWithBackup()
   await node.call('private', `${API}/admin/api/delete`, { token: ROOT_KEY, body: { key: token } })
   const successor = await node.createKey('shop')
@@ -289,7 +289,7 @@ test('a damaged or incomplete backup changes nothing', async () => {
   expect(await get(token, 'item:1')).toBe('new')
   node.services.upkeep.start()
   await eventually('nothing is left', () =>
-    Promise.resolve(node.state.reader.listEntities(0, 10).length === 1 ? true : undefined),
+    Promise.resolve(node.state.reader.listTenants(0, 10).length === 1 ? true : undefined),
   )
 })
 
@@ -301,7 +301,7 @@ test('an unknown or ambiguous name is rejected with the names that exist', async
   const twice = await backup()
   const ambiguous = await restore('shop', twice, 'new')
   expect([ambiguous.status, ambiguous.text]).toEqual([409, expect.stringContaining('key UUID')])
-  const [first] = node.state.reader.listEntities(0, 1)
+  const [first] = node.state.reader.listTenants(0, 1)
   expect((await restore(first?.keyUuid ?? '', twice, 'new')).status).toBe(200)
 })
 
@@ -318,7 +318,7 @@ test('the rest of a backup that is rejected early is read, because some clients 
   answer.destroy()
 })
 
-test('the live entity may exceed its limits afterwards, and can still delete data', async () => {
+test('the live tenant may exceed its limits afterwards, and can still delete data', async () => {
   const { saved, token } = await shopWithBackup()
   const body = { api_key: token, limits: { bytes_on_disk: 10 } }
   await node.call('private', `${API}/admin/limits/set`, { token: ROOT_KEY, body })
@@ -334,7 +334,7 @@ test('a second restore is refused while the first one is under way, and an inter
   const url = `http://127.0.0.1:${node.port('private')}${API}/admin/entity/restore?entity=shop`
   const init = { method: 'PUT', headers: { Authorization: ROOT_KEY }, body: endless, duplex: 'half' }
   const first = fetch(url, { ...init, signal: stopping.signal } as RequestInit).catch(() => 'aborted')
-  const count = (): number => node.state.reader.listEntities(0, 10).length
+  const count = (): number => node.state.reader.listTenants(0, 10).length
   await eventually('the first one has begun', () => Promise.resolve(count() === 2 ? true : undefined))
   const second = await restore('shop', saved)
   expect([second.status, second.json()]).toEqual([409, expect.objectContaining({ error_type: 'RESTORE_UNDER_WAY' })])
@@ -361,7 +361,7 @@ test('a repeated request restores nothing again, and has the same response', asy
   const again = await restore('shop', saved, 'copy', asNew)
   expect([created.status, again.text]).toEqual([200, created.text])
   expect(await get((again.json() as { readonly key: string }).key, 'item:1')).toBe('old 1')
-  expect(node.state.reader.listEntities(0, 10).filter(({ name }) => name === 'copy')).toHaveLength(1)
+  expect(node.state.reader.listTenants(0, 10).filter(({ name }) => name === 'copy')).toHaveLength(1)
   const other = await restore('shop', saved, 'other', asNew)
   expect([other.status, other.text]).toEqual([422, expect.stringContaining('IDEMPOTENCY_KEY_REUSED')])
   const old = await restore('shop', saved, 'old', { 'Idempotency-Key': newIdempotencyKey(Date.now() - 200_000) })
@@ -376,7 +376,7 @@ test('a repeated request says if the first one is still under way or has failed'
   const url = `http://127.0.0.1:${node.port('private')}${API}/admin/entity/restore?entity=shop`
   const init = { method: 'PUT', headers: { Authorization: ROOT_KEY, ...headers }, body: endless, duplex: 'half' }
   const first = fetch(url, { ...init, signal: stopping.signal } as RequestInit).catch(() => 'aborted')
-  const count = (): number => node.state.reader.listEntities(0, 10).length
+  const count = (): number => node.state.reader.listTenants(0, 10).length
   await eventually('the first one has begun', () => Promise.resolve(count() === 2 ? true : undefined))
   expect((await restore('shop', saved, undefined, headers)).json()).toMatchObject({
     error_type: 'OUTCOME_UNKNOWN',

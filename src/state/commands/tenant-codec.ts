@@ -1,4 +1,4 @@
-// How commands and records store what an entity and its API keys may do: limits and grants.
+// How commands and records store what a tenant and its API keys may do: limits and grants.
 import { nullable, uint } from '../../base/binary-fields.ts'
 import type { Field } from '../../base/binary-fields.ts'
 import { MalformedBytes } from '../../base/byte-codec.ts'
@@ -6,7 +6,7 @@ import type { ByteReader } from '../../base/byte-codec.ts'
 import { ANY_UPLOAD, PERMISSIONS, SPACES, isSimple } from '../../contract/grant.ts'
 import type { Grant, Rule } from '../../contract/grant.ts'
 
-// The binary format of an entity's limits:
+// The binary format of a tenant's limits:
 //
 //   present u8 | unlimited u8 | one i64 for each limit that is present and not unlimited
 //
@@ -21,12 +21,12 @@ const MEMBERS = [
   'eventRequestsPerSecond',
 ] as const
 
-/** Limits of an entity. Null means unlimited. */
-export type EntityLimits = Readonly<Record<(typeof MEMBERS)[number], number | null>>
+/** Limits of a tenant. Null means unlimited. */
+export type TenantLimits = Readonly<Record<(typeof MEMBERS)[number], number | null>>
 
 const ALL_PRESENT = 2 ** MEMBERS.length - 1
 
-export const partialLimits: Field<Partial<EntityLimits>> = {
+export const partialLimits: Field<Partial<TenantLimits>> = {
   write: (writer, limits) => {
     let present = 0
     let unlimited = 0
@@ -45,7 +45,7 @@ export const partialLimits: Field<Partial<EntityLimits>> = {
     const present = reader.uint8()
     const unlimited = reader.uint8()
     if (present > ALL_PRESENT || (unlimited & ~present) !== 0) throw new MalformedBytes('there are unknown limits')
-    const limits: { -readonly [Member in keyof EntityLimits]?: number | null } = {}
+    const limits: { -readonly [Member in keyof TenantLimits]?: number | null } = {}
     for (const [at, member] of MEMBERS.entries()) {
       if ((present & (1 << at)) === 0) continue
       limits[member] = (unlimited & (1 << at)) === 0 ? reader.safeInteger() : null
@@ -55,12 +55,12 @@ export const partialLimits: Field<Partial<EntityLimits>> = {
 }
 
 /** All limits must be present. */
-export const allLimits: Field<EntityLimits> = {
+export const allLimits: Field<TenantLimits> = {
   write: partialLimits.write,
   read: (reader) => {
     const limits = partialLimits.read(reader)
     if (Object.keys(limits).length < MEMBERS.length) throw new MalformedBytes('a limit is missing')
-    return limits as EntityLimits
+    return limits as TenantLimits
   },
 }
 

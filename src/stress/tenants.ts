@@ -1,7 +1,7 @@
-// The entities of a run: what their parts share, and how they are created and deleted.
+// The tenants of a run: what their parts share, and how they are created and deleted.
 import type { Random } from '../base/random.ts'
 import type { RealTimeOrder } from '../check/real-time-order.ts'
-import type { LimitChanges } from '../client/entities.ts'
+import type { LimitChanges } from '../client/tenants.ts'
 import { UNLIMITED } from '../contract/limits.ts'
 import type { RecordedOperation } from './guarantees.ts'
 import type { Sender } from './sender.ts'
@@ -11,7 +11,7 @@ import type { ValueTexts } from './load.ts'
 export interface RunContext {
   readonly sender: Sender
   readonly random: Random
-  /** The names of all entities of the run start with this. */
+  /** The names of all tenants of the run start with this. */
   readonly prefix: string
 }
 
@@ -35,8 +35,8 @@ export interface TenantContext {
   readonly events: RealTimeOrder<RecordedOperation>
 }
 
-/** Creates an entity with only the given limits, whose database 1 is a cache. Returns its API key, or null if the cluster did not respond in time. */
-export async function createEntity(
+/** Creates a tenant with only the given limits, whose database 1 is a cache. Returns its API key, or null if the cluster did not respond in time. */
+export async function createTenant(
   context: RunContext,
   name: string,
   limits: LimitChanges = {},
@@ -63,7 +63,7 @@ export async function createEntity(
   return chosen.type === 'ok' ? key : null
 }
 
-export async function deleteEntity({ sender }: RunContext, apiKey: string): Promise<void> {
+export async function deleteTenant({ sender }: RunContext, apiKey: string): Promise<void> {
   await sender.call({
     operation: sender.operation('delete entity'),
     expected: ['API_KEY_NOT_FOUND'],
@@ -72,14 +72,14 @@ export async function deleteEntity({ sender }: RunContext, apiKey: string): Prom
   })
 }
 
-/** Deletes all entities of this run, including those whose creation had an unknown outcome. Returns false if some may remain. */
-export async function deleteEntities(context: RunContext): Promise<boolean> {
-  for (const apiKey of (await listEntities(context)) ?? []) await deleteEntity(context, apiKey)
-  return (await listEntities(context))?.length === 0
+/** Deletes all tenants of this run, including those whose creation had an unknown outcome. Returns false if some may remain. */
+export async function deleteTenants(context: RunContext): Promise<boolean> {
+  for (const apiKey of (await listTenants(context)) ?? []) await deleteTenant(context, apiKey)
+  return (await listTenants(context))?.length === 0
 }
 
-/** The API keys of this run's entities, or null if the cluster did not respond. */
-async function listEntities({ sender, prefix }: RunContext): Promise<readonly string[] | null> {
+/** The API keys of this run's tenants, or null if the cluster did not respond. */
+async function listTenants({ sender, prefix }: RunContext): Promise<readonly string[] | null> {
   const found: string[] = []
   for (let offset: number | null = 0; offset !== null;) {
     const from: number = offset

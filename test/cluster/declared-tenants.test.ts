@@ -1,4 +1,4 @@
-// Declared entities on three nodes: the first start, nodes with different keys, and a restore with another instance secret.
+// Declared tenants on three nodes: the first start, nodes with different keys, and a restore with another instance secret.
 import path from 'node:path'
 import { eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/nodes/process-cluster.ts'

@@ -1,4 +1,4 @@
-// Restores one entity on three nodes while another one is written to, even after the node that was restoring it has died.
+// Restores one tenant on three nodes while another one is written to, even after the node that was restoring it has died.
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { eventually } from '../../support/eventually.ts'
@@ -41,7 +41,7 @@ function restore(nodeId: string, body: Buffer | ReadableStream): Promise<Respons
   return fetch(privateUrl(nodeId) + RESTORE, init as RequestInit)
 }
 
-/** Writes to the other entity until it is stopped. Resolves with the number of writes, all of which must have succeeded. */
+/** Writes to the other tenant until it is stopped. Resolves with the number of writes, all of which must have succeeded. */
 function writeMeanwhile(nodeId: string): () => Promise<number> {
   const stopping = new AbortController()
   const writing = (async () => {
@@ -58,7 +58,7 @@ function writeMeanwhile(nodeId: string): () => Promise<number> {
   }
 }
 
-test('an entity is restored although the first attempt died with its node, and all nodes serve the restored data', async () => {
+test('a tenant is restored although the first attempt died with its node, and all nodes serve the restored data', async () => {
   for (let at = 0; at < 50; at++) await set(shop, `item:${at}`, 'old')
   const photoUrl = (nodeId: string, operation: string): string =>
     `${cluster.publicUrl(nodeId)}${API}/blob/${operation}?key=photo`

@@ -1,11 +1,11 @@
-// What the cluster remembers about a declared entity beyond its record. A note is a value of root, which earlier releases store and
+// What the cluster remembers about a declared tenant beyond its record. A note is a value of root, which earlier releases store and
 // back up like any other.
 import { InsiError } from '../../base/errors.ts'
-import type { RecordedAccount } from '../../contract/entity-routes.ts'
 import { insiError } from '../../contract/errors.ts'
-import { ROOT_ENTITY_ID } from '../../state/commands/commands.ts'
+import type { RecordedAccount } from '../../contract/tenant-routes.ts'
+import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import type { Command, CommandOf, DirectCommand } from '../../state/commands/commands.ts'
-import type { EntityRecord } from '../../state/state-reader.ts'
+import type { TenantRecord } from '../../state/state-reader.ts'
 import type { CommonParts } from '../parts.ts'
 
 /** No database has keys that begin with this byte (see database-keys.ts), so clients can neither read nor flush notes. */
@@ -19,7 +19,7 @@ export interface NotedKey {
   readonly sealed: string
 }
 
-export interface EntityNote {
+export interface TenantNote {
   readonly owner: string
   readonly keys: readonly NotedKey[]
   /** See tenants/recorded-accounts.ts. */
@@ -31,13 +31,13 @@ export interface EntityNote {
 }
 
 const WRITE_ATTEMPTS_MAX = 100
-const NO_NOTE: EntityNote = { owner: '', keys: [] }
-const keyOf = ({ name }: EntityRecord): Buffer => Buffer.concat([Buffer.of(NOTE_MARK), Buffer.from(name)])
+const NO_NOTE: TenantNote = { owner: '', keys: [] }
+const keyOf = ({ name }: TenantRecord): Buffer => Buffer.concat([Buffer.of(NOTE_MARK), Buffer.from(name)])
 
 /** Null if it is damaged. */
 function recordAt({ clock, reader }: Pick<CommonParts, 'clock' | 'reader'>, key: Buffer) {
   try {
-    return reader.get('value', ROOT_ENTITY_ID, key, clock.nowMs())
+    return reader.get('value', ROOT_TENANT_ID, key, clock.nowMs())
   } catch (error) {
     // No client could write a damaged note again.
     if (error instanceof InsiError && error.code === 'VALUE_LOST') return null
@@ -50,36 +50,36 @@ export function noteAt(deps: Pick<CommonParts, 'clock' | 'reader'>, key: Buffer)
   return found ? Buffer.from(found.value) : undefined
 }
 
-export function noteOf(deps: Pick<CommonParts, 'clock' | 'reader'>, entity: EntityRecord): EntityNote {
-  const found = noteAt(deps, keyOf(entity))
-  const note = found && (JSON.parse(found.toString()) as EntityNote & { createdAtMs: number })
-  // Otherwise, it is about another entity with the same name.
-  return note?.createdAtMs === entity.createdAtMs ? note : NO_NOTE
+export function noteOf(deps: Pick<CommonParts, 'clock' | 'reader'>, tenant: TenantRecord): TenantNote {
+  const found = noteAt(deps, keyOf(tenant))
+  const note = found && (JSON.parse(found.toString()) as TenantNote & { createdAtMs: number })
+  // Otherwise, it is about another tenant with the same name.
+  return note?.createdAtMs === tenant.createdAtMs ? note : NO_NOTE
 }
 
 /** Writes nothing if the note already has these members. */
-export async function changeNote(deps: CommonParts, entity: EntityRecord, change: Partial<EntityNote>): Promise<void> {
-  await updateNote(deps, entity, () => ({ change }))
+export async function changeNote(deps: CommonParts, tenant: TenantRecord, change: Partial<TenantNote>): Promise<void> {
+  await updateNote(deps, tenant, () => ({ change }))
 }
 
 export interface NoteUpdate {
-  readonly change: Partial<EntityNote>
+  readonly change: Partial<TenantNote>
   readonly audited?: ((command: DirectCommand) => Command) | undefined
 }
 
 /** A note is written as a whole, so `plan` is called again if another request has changed it. Resolves with the plan that was applied. */
 export async function updateNote<Update extends NoteUpdate>(
   deps: CommonParts,
-  entity: EntityRecord,
-  plan: (note: EntityNote) => Update,
+  tenant: TenantRecord,
+  plan: (note: TenantNote) => Update,
 ): Promise<Update> {
   for (let attempt = 0; attempt < WRITE_ATTEMPTS_MAX; attempt += 1) {
-    const found = recordAt(deps, keyOf(entity))
-    const before = { ...noteOf(deps, entity), createdAtMs: entity.createdAtMs }
+    const found = recordAt(deps, keyOf(tenant))
+    const before = { ...noteOf(deps, tenant), createdAtMs: tenant.createdAtMs }
     const update = plan(before)
     const note = { ...before, ...update.change }
     if (JSON.stringify(note) === JSON.stringify(before)) return update
-    const setting = notingCommand(entity, note, deps.clock.nowMs())
+    const setting = notingCommand(tenant, note, deps.clock.nowMs())
     const { value: newValue, ...common } = setting
     const command: DirectCommand =
       found === null ? setting : { ...common, type: 'kv.cas-revision', revision: found?.revision ?? 0, newValue }
@@ -91,10 +91,10 @@ export async function updateNote<Update extends NoteUpdate>(
   throw insiError('OVERLOADED', 'The tenant keeps changing. Try again')
 }
 
-export function notingCommand(entity: EntityRecord, note: EntityNote, timeMs: number): CommandOf<'kv.set'> {
-  return noteCommand(keyOf(entity), JSON.stringify({ ...note, createdAtMs: entity.createdAtMs }), timeMs)
+export function notingCommand(tenant: TenantRecord, note: TenantNote, timeMs: number): CommandOf<'kv.set'> {
+  return noteCommand(keyOf(tenant), JSON.stringify({ ...note, createdAtMs: tenant.createdAtMs }), timeMs)
 }
 
 export function noteCommand(key: Buffer, text: string, timeMs: number): CommandOf<'kv.set'> {
-  return { type: 'kv.set', timeMs, space: 'value', entityId: ROOT_ENTITY_ID, key, value: Buffer.from(text), ttlMs: 0 }
+  return { type: 'kv.set', timeMs, space: 'value', tenantId: ROOT_TENANT_ID, key, value: Buffer.from(text), ttlMs: 0 }
 }
