@@ -15,8 +15,8 @@ import { ForwardedWrites } from './forwarded-writes.ts'
 import type { TrackedWrite, WriteOutcome } from './forwarded-writes.ts'
 import type { Hold } from './mixed/hold.ts'
 import { CopyGuard } from './replication/copy-guard.ts'
-import { admissionOf } from './replication/copy-rules.ts'
-import type { Admission } from './replication/copy-rules.ts'
+import { copyVerdictOf } from './replication/copy-rules.ts'
+import type { CopyVerdict } from './replication/copy-rules.ts'
 import { CacheFollower } from './replication/follower.ts'
 import { ReadLease } from './replication/leases.ts'
 import { noPrimary } from './replication/primary.ts'
@@ -212,12 +212,12 @@ export class CacheGroup {
     })
   }
 
-  #admit(): Admission {
+  #admit(): CopyVerdict {
     const { sizeBytesMax, storedCache, stores } = this.#deps
     const old = this.#follower.hasCopy
       ? { sizeBytes: stores.sizeBytes, isInSync: () => this.#follower.isOneOf(storedCache.inSyncIds ?? []) }
       : null
-    return admissionOf({ sizeBytesMax, arrivedBytes: stores.replacementBytes, old })
+    return copyVerdictOf({ sizeBytesMax, arrivedBytes: stores.replacementBytes, old })
   }
 
   /** Takes no part in the cache anymore. */

@@ -286,7 +286,7 @@ export const LCS_PAIRS_MAX = 4_096 ** 2
 export const OWN_REPLY_BYTES_MAX = 4 * 1024 * 1024
 
 /** Waiting jobs of an API key. Each connection can add a whole pipeline, whose memory it counts itself. */
-export const JOBS_PER_LANE_MAX = 250_000
+export const JOBS_PER_STREAM_MAX = 250_000
 
 /** Size of a Redis command before the login. */
 export const REDIS_LOGIN_BYTES_MAX = 16 * 1024

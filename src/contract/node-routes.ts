@@ -116,7 +116,7 @@ export const OVERVIEW = route('node', VIEWER, {
           workPerSecond: quantity,
           /** Its part of the recent work of all tenants, from 0 to 1. */
           workShare: quantity,
-          /** Requests that wait in its lines. */
+          /** Requests that wait in its queues. */
           waiting: count(),
           ...USED,
           quotaUsage: mapOf(nullable(quantity)),

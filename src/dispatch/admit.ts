@@ -5,7 +5,7 @@ import type { RedisConnection } from '../redis/session/connection.ts'
 import type { RateDenial, RateVerdict } from '../services/admission/rates/limiter.ts'
 import { UNITS } from '../services/admission/work.ts'
 import type { Request } from './request.ts'
-import { hasEffect, tokenCountOf, workOf } from './weights.ts'
+import { hasEffect, rateTokenCountOf, workOf } from './weights.ts'
 
 export class SessionAdmission {
   readonly #connection: RedisConnection
@@ -17,7 +17,7 @@ export class SessionAdmission {
   }
 
   /** Waits for the rate limits. Each key of a command counts, like each operation of a batch. */
-  takeTokens(requests: readonly Request[], arrivedMs: number): Promise<void> | undefined {
+  takeRateTokens(requests: readonly Request[], arrivedMs: number): Promise<void> | undefined {
     const connection = this.#connection
     const { admission, requestCounts } = connection.deps.services
     let [dataCount, eventCount] = [0, 0]
@@ -26,10 +26,10 @@ export class SessionAdmission {
       if (rules === null) continue
       requestCounts.countOperation(rules, arrivedMs)
       requestCounts.tenantTraffic.count(connection.caller.tenantId, arrivedMs)
-      if (rules.keyLimiter === 'data') dataCount += tokenCountOf(request)
-      else if (rules.keyLimiter === 'events') eventCount += tokenCountOf(request)
+      if (rules.keyLimiter === 'data') dataCount += rateTokenCountOf(request)
+      else if (rules.keyLimiter === 'events') eventCount += rateTokenCountOf(request)
     }
-    const waiting = admission.tokens.limitsAddresses ? this.#takeAddressTokens(requests) : undefined
+    const waiting = admission.rateTokens.limitsAddresses ? this.#takeAddressRateTokens(requests) : undefined
     return waiting?.then(() => this.charge(dataCount, eventCount)) ?? this.charge(dataCount, eventCount)
   }
 
@@ -38,12 +38,12 @@ export class SessionAdmission {
     const { ticket } = this.#connection
     const pause = this.#pause
     return (
-      ticket.takeTokens('data', dataCount, pause)?.then(() => ticket.takeTokens('events', eventCount, pause)) ??
-      ticket.takeTokens('events', eventCount, pause)
+      ticket.takeRateTokens('data', dataCount, pause)?.then(() => ticket.takeRateTokens('events', eventCount, pause)) ??
+      ticket.takeRateTokens('events', eventCount, pause)
     )
   }
 
-  #takeAddressTokens(requests: readonly Request[]): Promise<void> | undefined {
+  #takeAddressRateTokens(requests: readonly Request[]): Promise<void> | undefined {
     const connection = this.#connection
     const isRoot = (): boolean => connection.caller.kind === 'root'
     let at = 0
@@ -51,7 +51,7 @@ export class SessionAdmission {
       for (; at < requests.length; at += 1) {
         const rules = requests[at]?.rules
         const denial =
-          rules && connection.deps.services.admission.tokens.limitAddress(rules, connection.address, isRoot)
+          rules && connection.deps.services.admission.rateTokens.limitAddress(rules, connection.address, isRoot)
         if (denial) return denial
       }
       return null
@@ -76,7 +76,7 @@ export class SessionAdmission {
     connection.ticket.requireAccess()
   }
 
-  /** Waits in the tenant's line, unless the commands use no data. Throws if they must not run. Call `end()` in any case. */
+  /** Waits in the tenant's queue, unless the commands use no data. Throws if they must not run. Call `end()` in any case. */
   enter(requests: readonly Request[]): Promise<void> | undefined {
     const connection = this.#connection
     const { ticket } = connection

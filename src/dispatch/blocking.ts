@@ -11,18 +11,23 @@ import { BriefReads } from './brief-reads.ts'
 import { jobOf, partOf, replyOf } from './job.ts'
 import { readLocally } from './local-read.ts'
 import { wayFor } from './request.ts'
-import type { Errand, Reply, Request } from './request.ts'
+import type { DispatchContext, Reply, Request } from './request.ts'
 
 /** The heap for each key that a client waits for, beyond what is counted for the arguments of a command. */
 const KEY_BYTES = 600
 
 /** An attempt that has begun always gets its reply, because it may have taken an element. */
-export async function runBlocking(errand: Errand, first: Request, wait: Wait, onWake: () => void): Promise<void> {
-  const { answer, caller, connection, despiteLoad } = errand
+export async function runBlocking(
+  context: DispatchContext,
+  first: Request,
+  wait: Wait,
+  onWake: () => void,
+): Promise<void> {
+  const { answer, caller, connection, despiteLoad } = context
   const { clock, services } = connection.deps
   if (first.places.length > REDIS_AWAITED_KEYS_MAX)
     throw new Refusal(`ERR a command can wait for at most ${REDIS_AWAITED_KEYS_MAX} keys`, { limit: 'awaitedKeys' })
-  const request = await despiteLoad(() => pinned(errand, first))
+  const request = await despiteLoad(() => pinned(context, first))
   const endMs = wait.timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + wait.timeoutMs
   const places = request.places.slice(0, request.command.awaitedCount)
   if (places.length > 1)
@@ -43,7 +48,7 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
     // A client that has only closed its side may still read the first reply.
     let isWanted = (): boolean => !connection.isClosed
     for (let isLast = false; ;) {
-      const reply = await despiteLoad(() => attempt(errand, request, isWanted))
+      const reply = await despiteLoad(() => attempt(context, request, isWanted))
       if (reply === UNWANTED) return connection.quit()
       if (!Buffer.isBuffer(reply) || !isNull(reply)) return answer(request, reply)
       if (isLast) break
@@ -63,17 +68,17 @@ export async function runBlocking(errand: Errand, first: Request, wait: Wait, on
   }
 }
 
-function attempt(errand: Errand, request: Request, isWanted: () => boolean): Promise<Reply> {
+function attempt(context: DispatchContext, request: Request, isWanted: () => boolean): Promise<Reply> {
   if (wayFor(request) === 'job')
-    return errand.jobs.run({ ...jobOf(errand, [partOf(request)]), isWanted }).then(replyOf, asError)
+    return context.jobs.run({ ...jobOf(context, [partOf(request)]), isWanted }).then(replyOf, asError)
   return new Promise((resolve, reject) => {
     // A null reply stays in memory for as long as the command blocks.
     const answer = (_: Request, reply: Reply) => resolve(Buffer.isBuffer(reply) && isNull(reply) ? kept(reply) : reply)
-    readLocally({ ...errand, answer }, [request]).catch(reject)
+    readLocally({ ...context, answer }, [request]).catch(reject)
   })
 }
 
-async function pinned({ caller, connection }: Errand, request: Request): Promise<Request> {
+async function pinned({ caller, connection }: DispatchContext, request: Request): Promise<Request> {
   const { args, command, context, places } = request
   const { pinned: pin } = command
   if (pin === undefined) return request

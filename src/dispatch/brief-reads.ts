@@ -2,12 +2,12 @@
 import { must } from '../base/assert.ts'
 import { asError } from '../base/errors.ts'
 import { foundAt } from '../executor/attempt.ts'
+import { ENTRY_LIMITS } from '../executor/batch-limits.ts'
 import { CollectionCall } from '../executor/collection-call.ts'
 import type { Answer, Question, Seen } from '../executor/formats.ts'
 import { BriefWork } from '../executor/main-thread.ts'
 import { runOperations } from '../executor/operations.ts'
 import { Overlay } from '../executor/overlay.ts'
-import { ENTRY_CEILING } from '../executor/ceiling.ts'
 import { hasFlag } from '../redis/commands/command.ts'
 import type { PlanContext } from '../redis/commands/plan.ts'
 import { textsOf } from '../redis/protocol/arguments.ts'
@@ -99,7 +99,14 @@ export class BriefReads {
 
   #newOverlay(): Overlay {
     const nowMs = this.#connection.deps.services.clock.nowMs()
-    const batch = { nowMs, cacheTtlMs: 0, notifyBits: 0, ceiling: ENTRY_CEILING, idStart: Buffer.alloc(0), records: [] }
+    const batch = {
+      nowMs,
+      cacheTtlMs: 0,
+      notifyBits: 0,
+      batchLimits: ENTRY_LIMITS,
+      idStart: Buffer.alloc(0),
+      records: [],
+    }
     const overlay = new Overlay(batch, (question) => this.#answer(question, nowMs))
     overlay.onVisit = (count) => this.#work.onMembers(count)
     return overlay

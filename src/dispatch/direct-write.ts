@@ -1,4 +1,4 @@
-// The way for writes that the state machine can apply without the executor.
+// The path for writes that the state machine can apply without the executor.
 import { InsiError } from '../base/errors.ts'
 import { PEER_VALUE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { insiError } from '../contract/errors.ts'
@@ -12,7 +12,7 @@ import type { Ran } from '../services/values/transactions.ts'
 import { needsString } from '../state/apply/updated.ts'
 import type { CommandResult, Compare } from '../state/commands/commands.ts'
 import { answerWith, operationsOf } from './request.ts'
-import type { Errand, Request } from './request.ts'
+import type { DispatchContext, Request } from './request.ts'
 
 const OPERATION_OVERHEAD_BYTES = 64
 /** They reject a commit as a whole, but perhaps only because of one of its commands. */
@@ -24,16 +24,16 @@ export const isDirect = (request: Request): boolean =>
   request.plan !== null && request.args.every(({ length }) => length <= PEER_VALUE_SIZE_BYTES_MAX)
 
 /** Only a job reports which changes are the connection's own, or reads a part of a string without the rest. */
-const needsJob = ({ tracker }: Errand['connection'], operations: readonly PlannedOperation[]): boolean =>
+const needsJob = ({ tracker }: DispatchContext['connection'], operations: readonly PlannedOperation[]): boolean =>
   (tracker?.ownWrites !== undefined && operations.some(({ op }) => op !== 'publish')) ||
   (operations.length > 1 && operations.some((one) => 'rangeIn' in one))
 
-const writerOf = ({ caller, connection: { ticket } }: Errand): Caller => ({ ...caller, ticket })
+const writerOf = ({ caller, connection: { ticket } }: DispatchContext): Caller => ({ ...caller, ticket })
 
 /** Answers at least the first request. Resolves with false instead, and has changed nothing, if they have to run as jobs. */
-export async function writeDirectly(errand: Errand, requests: readonly Request[]): Promise<boolean> {
-  const { connection } = errand
-  const caller = writerOf(errand)
+export async function writeDirectly(context: DispatchContext, requests: readonly Request[]): Promise<boolean> {
+  const { connection } = context
+  const caller = writerOf(context)
   const { transactions } = connection.deps.services
   const operations = operationsOf(requests)
   if (needsJob(connection, operations)) return false
@@ -47,23 +47,23 @@ export async function writeDirectly(errand: Errand, requests: readonly Request[]
       return false
     // The same goes for long strings.
     if (results[0]?.ok === false && results[0].code === 'VALUE_TOO_LARGE') return false
-    answerWith(errand, requests, results)
-  } else if (!needsTtl && requests.every(isIndependent)) await writeEach(errand, requests, operations)
+    answerWith(context, requests, results)
+  } else if (!needsTtl && requests.every(isIndependent)) await writeEach(context, requests, operations)
   else {
-    const outcome = await writeTogether(errand, operations)
+    const outcome = await writeTogether(context, operations)
     if (outcome === null) return false
-    answerWith(errand, requests, outcome.results)
+    answerWith(context, requests, outcome.results)
   }
   return true
 }
 
 /** Resolves with null, and has changed nothing, if any operation fails. Only the executor knows what Redis does with the others then. */
 export async function writeTogether(
-  errand: Errand,
+  context: DispatchContext,
   operations: readonly PlannedOperation[],
   compare: readonly Compare[] = [],
 ): Promise<Ran | null> {
-  const { connection } = errand
+  const { connection } = context
   const { config, services } = connection.deps
   if (needsJob(connection, operations)) return null
   // An existing key would make it fail.
@@ -80,7 +80,7 @@ export async function writeTogether(
   )
   if (existing.length > 0 && !operations.every((one) => mayCreateWithoutTtl(one) || isRead(one))) return null
   return services.transactions
-    .run(writerOf(errand), operations.map(withoutSetnx), { compare: [...compare, ...existing], isAtomic: true })
+    .run(writerOf(context), operations.map(withoutSetnx), { compare: [...compare, ...existing], isAtomic: true })
     .then((ran) => (ran.succeeded || existing.length === 0 ? ran : null))
     .catch((error: unknown) => {
       if (error instanceof InsiError && (error.details['operation'] !== undefined || isSizeRefusal(error))) return null
@@ -101,22 +101,22 @@ function isIndependent({ context, plan }: Request, _at: number, all: readonly Re
 
 /** A commit rejects its last operations if those before them have processed too much stored data. These run in the next one. */
 async function writeEach(
-  errand: Errand,
+  context: DispatchContext,
   requests: readonly Request[],
   operations: readonly PlannedOperation[],
 ): Promise<void> {
-  const { transactions } = errand.connection.deps.services
+  const { transactions } = context.connection.deps.services
   let results: readonly CommandResult[] = []
   try {
     while (results.length < operations.length) {
-      const next = await transactions.run(writerOf(errand), nextCommit(operations, results.length))
+      const next = await transactions.run(writerOf(context), nextCommit(operations, results.length))
       const last = next.results.findLastIndex((one) => one.ok || one.code !== 'TOO_MUCH_STORED_DATA')
       results = results.concat(next.results.slice(0, Math.max(0, last) + 1))
     }
   } catch (error) {
-    throw answerWith(errand, requests, results) > 0 ? insiError('OUTCOME_UNKNOWN') : error
+    throw answerWith(context, requests, results) > 0 ? insiError('OUTCOME_UNKNOWN') : error
   }
-  answerWith(errand, requests, results)
+  answerWith(context, requests, results)
 }
 
 /** The operations from `start` on that share a commit. Only messages that grow as JSON need more. */

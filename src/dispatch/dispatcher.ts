@@ -1,4 +1,4 @@
-// Every command of a connection passes through here. The dispatcher authorizes and admits it, chooses its way, writes its reply and counts it.
+// Every command of a connection passes through here. The dispatcher authorizes and admits it, chooses its path, writes its reply and counts it.
 import { must } from '../base/assert.ts'
 import { InsiError, asError } from '../base/errors.ts'
 import { insiError } from '../contract/errors.ts'
@@ -35,7 +35,7 @@ import { readLocally } from './local-read.ts'
 import { Meter } from './meter.ts'
 import { Regrouping } from './regrouping.ts'
 import { REPLY_BYTES_AT_ONCE, contextOf, onlyReads, prepare, requireDatabase } from './request.ts'
-import type { Errand, Reply, Request } from './request.ts'
+import type { DispatchContext, Reply, Request } from './request.ts'
 import { storedListsOf } from './stored-lists.ts'
 import { track } from './tracking.ts'
 import { hasZeroRate, ratePerSecondOf } from './weights.ts'
@@ -113,7 +113,7 @@ export class Dispatcher implements Dispatching {
       if (transaction.commands.length + transaction.watched.length === 0) return out.array(0)
       await this.#meter.checkingKey(this.#despiteLoad(() => connection.authenticated()))
       const requests = await prepareTransaction(connection, this.#admission)
-      await this.#enterLine(requests)
+      await this.#enterQueue(requests)
       this.#meter.onAdmitted()
       if (connection.tracker !== null) await track(connection.tracker, requests, true)
       this.#holdOwnMessages(requests)
@@ -123,7 +123,7 @@ export class Dispatcher implements Dispatching {
         return this.#settle().then(() => new Dispatcher(connection, this.#jobs).#runOne(args))
       }
       const onFailed = (runningMs: number): void => this.#meter.onFailedTransaction(requests, runningMs)
-      await this.#despiteLoad(() => runTransaction(this.#errand, requests, runOwn, onFailed))
+      await this.#despiteLoad(() => runTransaction(this.#context, requests, runOwn, onFailed))
       // CLIENT TRACKING runs after the transaction's reads.
       const { tracker } = connection
       if (tracker !== null && requests.some(({ command }) => command.fullName === 'client|tracking'))
@@ -135,7 +135,7 @@ export class Dispatcher implements Dispatching {
 
   async compile(text: Buffer): Promise<Buffer> {
     const part = { command: { args: [Buffer.from('SCRIPT')], text }, hints: [] }
-    return replyOf(await this.#jobs.runHere(jobOf(this.#errand, [part])))
+    return replyOf(await this.#jobs.runHere(jobOf(this.#context, [part])))
   }
 
   async #answerOne(received: Args | Error): Promise<void> {
@@ -200,12 +200,12 @@ export class Dispatcher implements Dispatching {
         if (error) throw error
         if (connection.isClosed && group.every(needsReader)) throw closedError()
         const isResumed = start < admittedCount
-        const admitted = this.#takeTokens(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
+        const admitted = this.#takeRateTokens(isResumed ? requests.slice(admittedCount, end) : group, isResumed)
         if (admitted !== undefined) await admitted
         admittedCount = Math.max(admittedCount, end)
-        const entered = this.#enterLine(group)
+        const entered = this.#enterQueue(group)
         if (entered !== undefined) await entered
-        await this.#sendOnItsWay(group)
+        await this.#sendOnItsPath(group)
       } catch (error) {
         // The rest of the group has not run then, and perhaps only one kind of its commands is refused.
         if (isSizeRefusal(error) && firstRunOf(group, accessOf).length < group.length) refusedEnd = end
@@ -277,9 +277,10 @@ export class Dispatcher implements Dispatching {
   }
 
   /** Waits for the rate limits. If a group has stopped halfway, or many replies are waiting, the client first has to read those. */
-  #takeTokens(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
+  #takeRateTokens(requests: readonly Request[], isResumed: boolean): Promise<void> | undefined {
     const connection = this.#connection
-    const wait = () => this.#admission.takeTokens(requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
+    const wait = () =>
+      this.#admission.takeRateTokens(requests, this.#meter.startedMs)?.then(() => this.#meter.onAdmitted())
     if (!isResumed && connection.out.sizeBytes <= REPLY_BYTES_AT_ONCE) return wait()
     return connection
       .flush()
@@ -288,34 +289,34 @@ export class Dispatcher implements Dispatching {
   }
 
   /** Returns a promise only if the commands have to wait. */
-  #enterLine(requests: readonly Request[]): Promise<void> | undefined {
+  #enterQueue(requests: readonly Request[]): Promise<void> | undefined {
     return this.#admission.enter(requests)?.finally(() => this.#meter.onAdmitted())
   }
 
   /** Answers the first requests of a group. */
-  #sendOnItsWay(group: readonly Request[]): Promise<void> | void {
+  #sendOnItsPath(group: readonly Request[]): Promise<void> | void {
     const first = must(group[0], 'a group is not empty')
     const { args, command, context } = first
-    if (command.access === 'deleteRange') return runFlush(this.#errand, first)
+    if (command.access === 'deleteRange') return runFlush(this.#context, first)
     if (command.serve ?? command.list) return this.#serve(first)
     if (command.access === null) return this.#reply(first, [])
-    const errand = this.#errand
+    const dispatchContext = this.#context
     if (context.space === 'cache' && command.wait !== undefined && isForWorkers(command))
-      this.#connection.deps.services.cachedQueues.note(errand.caller.tenantId, context.number)
+      this.#connection.deps.services.cachedQueues.note(dispatchContext.caller.tenantId, context.number)
     const wait = waitOf(command, args)
     if (wait !== null) this.#meter.onBlocking(first)
     // The time that a client has blocked is not latency.
-    if (wait !== null) return runBlocking(errand, first, wait, () => this.#meter.onWake())
-    if (group.every(onlyReads)) return this.#meter.traced(() => readLocally(errand, group))
-    if (!group.every(isDirect)) return this.#runJobs(errand, group)
+    if (wait !== null) return runBlocking(dispatchContext, first, wait, () => this.#meter.onWake())
+    if (group.every(onlyReads)) return this.#meter.traced(() => readLocally(dispatchContext, group))
+    if (!group.every(isDirect)) return this.#runJobs(dispatchContext, group)
     return this.#meter
-      .traced(() => writeDirectly(errand, group))
-      .then((isDone) => (isDone ? undefined : runJobs(errand, group)))
+      .traced(() => writeDirectly(dispatchContext, group))
+      .then((isDone) => (isDone ? undefined : runJobs(dispatchContext, group)))
   }
 
-  async #runJobs(errand: Errand, group: readonly Request[]): Promise<void> {
+  async #runJobs(context: DispatchContext, group: readonly Request[]): Promise<void> {
     const { startedMs: startMs } = this.#meter
-    await runJobs(errand, group)
+    await runJobs(context, group)
     const { activeMs, deps } = this.#connection
     this.#regrouping ??= new Regrouping()
     this.#regrouping.onAnswered({ count: group.length, startMs, activeMs, endMs: deps.clock.monotonicMs() })
@@ -324,23 +325,23 @@ export class Dispatcher implements Dispatching {
   /** For commands that write their own reply. */
   async #serve(request: Request): Promise<void> {
     const connection = this.#connection
-    const { out, pace } = connection
+    const { out, slicer } = connection
     const { access, list, name, serve } = request.command
-    await pace.pause()
+    await slicer.pause()
     const startBytes = out.sizeBytes
     try {
       const run = () =>
         list && access ? list(storedListsOf(connection, access), request.args, out) : serve?.(connection, request.args)
       await (REPEATABLE.has(name) ? this.#despiteLoad(run) : run())
     } finally {
-      for (const { length } of request.args) pace.spend(length, 1)
-      pace.spend(Math.max(0, out.sizeBytes - startBytes))
+      for (const { length } of request.args) slicer.spend(length, 1)
+      slicer.spend(Math.max(0, out.sizeBytes - startBytes))
     }
     this.#answerCount += 1
     this.#meter.count(request)
   }
 
-  get #errand(): Errand {
+  get #context(): DispatchContext {
     const connection = this.#connection
     return {
       connection,

@@ -1,4 +1,4 @@
-// Runs a transaction in one of the three ways. The commands that only concern the connection run afterward.
+// Runs a transaction on one of the three paths. The commands that only concern the connection run afterward.
 import { must } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import { BRIEF_KEYS_MAX, OWN_REPLY_BYTES_MAX } from '../contract/limits.ts'
@@ -21,7 +21,7 @@ import { noteMiss, readEarly } from './early-reads.ts'
 import { jobOf, partOrErrorOf, reportOf, withReceivers } from './job.ts'
 import { readAll, readInThread } from './local-read.ts'
 import { answerWith, contextOf, isLong, operationsOf, prepare } from './request.ts'
-import type { Errand, Request } from './request.ts'
+import type { DispatchContext, Request } from './request.ts'
 
 /** Others get a turn after this many replies. */
 const STEPS_PER_TURN = 16
@@ -83,11 +83,11 @@ export async function prepareTransaction(connection: RedisConnection, admission:
     if (usesData(request)) unadmitted.push(request)
     argumentCount += args.length
     if (argumentCount < ARGUMENTS_PER_TURN) continue
-    await admission.takeTokens(unadmitted, connection.deps.clock.monotonicMs())
+    await admission.takeRateTokens(unadmitted, connection.deps.clock.monotonicMs())
     await connection.nextTurn()
     ;[unadmitted, argumentCount, isLean] = [[], 0, true]
   }
-  await admission.takeTokens(unadmitted, connection.deps.clock.monotonicMs())
+  await admission.takeRateTokens(unadmitted, connection.deps.clock.monotonicMs())
   return requests
 }
 
@@ -103,34 +103,34 @@ async function authorizeLong(connection: RedisConnection, { args, command, conte
 
 /** Writes the reply to EXEC. `runOwn` runs a command that uses no data. `onFailed` is called if its job fails as a whole. */
 export async function runTransaction(
-  errand: Errand,
+  context: DispatchContext,
   requests: readonly Request[],
   runOwn: RunOwn,
   onFailed: OnFailed,
 ): Promise<void> {
-  const { caller, connection } = errand
+  const { caller, connection } = context
   const { deps, out, transaction } = connection
   const { watched } = transaction
   if (watched.length > 0 && (await transaction.hasNewKeys(caller))) return out.nullArray()
-  if (!requests.every(isDirect)) return runAsJob(errand, requests, runOwn, onFailed)
+  if (!requests.every(isDirect)) return runAsJob(context, requests, runOwn, onFailed)
   const operations = operationsOf(requests)
-  if (operations.length > BRIEF_KEYS_MAX) return runAsJob(errand, requests, runOwn, onFailed)
+  if (operations.length > BRIEF_KEYS_MAX) return runAsJob(context, requests, runOwn, onFailed)
   const outcome =
     watched.length === 0 && operations.every(isRead)
       ? await deps.services.transactions.read(caller, operations, (read) => ({
           succeeded: true,
           results: readAll(operations, read),
         }))
-      : await writeTogether(errand, operations, watched.map(compareOf))
-  if (!outcome?.results) return runAsJob(errand, requests, runOwn, onFailed)
+      : await writeTogether(context, operations, watched.map(compareOf))
+  if (!outcome?.results) return runAsJob(context, requests, runOwn, onFailed)
   if (!outcome.succeeded) return out.nullArray()
   out.array(requests.length)
-  answerWith(errand, requests, outcome.results)
+  answerWith(context, requests, outcome.results)
 }
 
-async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<typeof runTransaction>): Promise<void> {
-  const { deps, out, transaction } = errand.connection
-  const parts = await partsOf(errand, requests)
+async function runAsJob(...[context, requests, runOwn, onFailed]: Parameters<typeof runTransaction>): Promise<void> {
+  const { deps, out, transaction } = context.connection
+  const parts = await partsOf(context, requests)
   const sent = parts.filter((part): part is JobPart => part !== null && !(part instanceof Error))
   // HELLO changes the version of the replies after it, and only RESP3 can be converted to the other one.
   const isUpgrading = requests.some((one) => one.command.name === 'HELLO' && word(one.args[1]) === '3')
@@ -139,14 +139,14 @@ async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<type
     transaction.watched.length === 0 &&
     requests.every(({ command }) => command.access === 'get' && command.wait === undefined)
   const send = (some: readonly JobPart[], watched: Job['watched']): Promise<Outcome> => {
-    const job = jobOf(errand, some, { version, watched })
-    return (isLocal ? readInThread(errand, job) : errand.jobs.run(job)).catch((error: unknown) => {
+    const job = jobOf(context, some, { version, watched })
+    return (isLocal ? readInThread(context, job) : context.jobs.run(job)).catch((error: unknown) => {
       onFailed(sent.reduce((sumMs, part) => sumMs + (reportOf(part)?.runningMs ?? 0), 0))
       throw error
     })
   }
   const withoutLargeReplies = async (): Promise<Outcome | null> => {
-    const early = await readEarly(errand.connection, requests)
+    const early = await readEarly(context.connection, requests)
     if (early.replies.size === 0) return null
     const known = requests.map((request) => early.replies.get(request))
     const rest = await send(
@@ -154,7 +154,7 @@ async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<type
       early.watched,
     )
     const left = rest.replies?.values()
-    if (left === undefined) noteMiss(errand.connection)
+    if (left === undefined) noteMiss(context.connection)
     return left ? { ...rest, replies: known.map((one) => one ?? must(left.next().value, 'it has a reply')) } : null
   }
   // A single node stores no replies.
@@ -166,19 +166,19 @@ async function runAsJob(...[errand, requests, runOwn, onFailed]: Parameters<type
   const outcome = (mayReadEarly && (await withoutLargeReplies())) || (await send(sent, transaction.watched))
   const { replies } = outcome
   if (replies === null) return out.nullArray()
-  errand.report(outcome)
-  await writeReplies(errand, requests, runOwn, { parts, replies, version })
+  context.report(outcome)
+  await writeReplies(context, requests, runOwn, { parts, replies, version })
 }
 
 /** One for each request. */
-async function partsOf(errand: Errand, requests: readonly Request[]): Promise<Part[]> {
-  const { caller, connection } = errand
+async function partsOf(context: DispatchContext, requests: readonly Request[]): Promise<Part[]> {
+  const { caller, connection } = context
   const { deps } = connection
   const parts: Part[] = []
   for (const request of requests) {
     if ((parts.length + 1) % BRIEF_KEYS_MAX === 0) await connection.nextTurn()
     if (request instanceof LeanRequest) {
-      const part = request.command.script ? await partOrErrorOf(errand, request) : null
+      const part = request.command.script ? await partOrErrorOf(context, request) : null
       if (part !== null && !(part instanceof Error)) request.text = part.command.text
       parts.push(part instanceof Error ? part : { command: request, hints: NONE })
       continue
@@ -187,14 +187,14 @@ async function partsOf(errand: Errand, requests: readonly Request[]): Promise<Pa
     // A later command of this transaction may need it.
     if (command.fullName === 'script|load') deps.questions.loadScript(caller, must(args[2], 'it has a text'))
     // The executor and the connection both have to know of a SELECT.
-    parts.push(usesData(request) || command.name === 'SELECT' ? await partOrErrorOf(errand, request) : null)
+    parts.push(usesData(request) || command.name === 'SELECT' ? await partOrErrorOf(context, request) : null)
   }
   return parts
 }
 
 /** Merges the replies of the job, which are in the protocol `version`, with those of the connection's own commands. */
 async function writeReplies(
-  { answer, connection }: Errand,
+  { answer, connection }: DispatchContext,
   requests: readonly Request[],
   runOwn: RunOwn,
   {
@@ -251,13 +251,13 @@ function addOwnMessage(
 }
 
 /** Whether the command is an AUTH or HELLO that logs in with another valid key. */
-async function changesKey({ caller, deps, pace }: RedisConnection, args: readonly Buffer[]): Promise<boolean> {
+async function changesKey({ caller, deps, slicer }: RedisConnection, args: readonly Buffer[]): Promise<boolean> {
   const name = word(args[0])
   const tokens =
     name === 'AUTH' ? args.slice(-1) : args.filter((_, at) => name === 'HELLO' && word(args[at - 2]) === 'AUTH')
   for (const token of tokens) {
-    pace.spend(LOGIN_BYTES + token.length)
-    await pace.pause()
+    slicer.spend(LOGIN_BYTES + token.length)
+    await slicer.pause()
     try {
       const next = await deps.services.authenticator.authenticate(String(token))
       if (next.presentedKeyUuid !== caller.presentedKeyUuid || !isRenewal(next, caller)) return true

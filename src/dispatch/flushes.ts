@@ -10,25 +10,25 @@ import { VALUES_DELETED } from '../services/requests/audit-note.ts'
 import type { Caller } from '../services/requests/caller.ts'
 import { databasesInBits } from '../state/database-keys.ts'
 import { jobOf, partOf, replyOf } from './job.ts'
-import type { Errand, Request } from './request.ts'
+import type { DispatchContext, Request } from './request.ts'
 
 /** For a flush outside of scripts and transactions. The leader records it. */
-export async function runFlush(errand: Errand, request: Request): Promise<void> {
-  const { answer, connection, jobs, report } = errand
+export async function runFlush(context: DispatchContext, request: Request): Promise<void> {
+  const { answer, connection, jobs, report } = context
   const isAudited = request.context.space === 'value' || request.command.name === 'FLUSHALL'
   const auditOrigin = isAudited ? JSON.stringify(auditedCallerOf(connection).audit?.origin) : ''
-  const job = { ...jobOf(errand, [partOf(request)]), auditOrigin, isWanted: () => !connection.hasQuit }
+  const job = { ...jobOf(context, [partOf(request)]), auditOrigin, isWanted: () => !connection.hasQuit }
   const outcome = await jobs.run(job).catch(asError)
   if (outcome === UNWANTED) return
   if (outcome instanceof InsiError && outcome.code === 'CACHE_FULL')
-    return answer(request, await flushInSteps(errand, request))
+    return answer(request, await flushInSteps(context, request))
   if (outcome instanceof Error) throw outcome
   if (isAudited) report(outcome)
   answer(request, replyOf(outcome))
 }
 
 /** There are no large commits for a restored cache that does not fit into memory. */
-async function flushInSteps({ connection }: Errand, { command, context }: Request): Promise<Buffer> {
+async function flushInSteps({ connection }: DispatchContext, { command, context }: Request): Promise<Buffer> {
   const { services } = connection.deps
   const audited = connection.auditedCaller(routeOf('deleteRange', context.space))
   const all = command.name === 'FLUSHALL' ? databasesOf(connection.deps, audited) : [connection.database]

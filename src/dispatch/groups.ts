@@ -1,4 +1,4 @@
-// Cuts a pipeline into groups of commands that go the same way together.
+// Cuts a pipeline into groups of commands that take the same path together.
 import { must } from '../base/assert.ts'
 import { OPERATIONS_BYTES_MAX, REDIS_READS_AT_ONCE_MAX, REDIS_COMMANDS_AT_ONCE_MAX } from '../contract/limits.ts'
 import { COMMANDS } from '../redis/commands/table.ts'

@@ -1,4 +1,4 @@
-// The way through the executor, for scripts, changes of collections, and the commands between them.
+// The path through the executor, for scripts, changes of collections, and the commands between them.
 import { must } from '../base/assert.ts'
 import { asError } from '../base/errors.ts'
 import { BRIEF_KEYS_MAX } from '../contract/limits.ts'
@@ -12,19 +12,19 @@ import { RedisError, isUnavailable } from '../redis/protocol/errors.ts'
 import { isError } from '../redis/protocol/reply-writer.ts'
 import { accepted } from '../state/commands/commands.ts'
 import { REPLY_BYTES_AT_ONCE } from './request.ts'
-import type { Errand, Reply, Request } from './request.ts'
+import type { DispatchContext, Reply, Request } from './request.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 
 /** Answers the first requests. */
-export async function runJobs(errand: Errand, requests: readonly Request[]): Promise<void> {
-  const { answer, connection, jobs, report } = errand
+export async function runJobs(context: DispatchContext, requests: readonly Request[]): Promise<void> {
+  const { answer, connection, jobs, report } = context
   const parts: (JobPart | Error)[] = []
-  for (const one of requests) parts.push(await partOrErrorOf(errand, one))
+  for (const one of requests) parts.push(await partOrErrorOf(context, one))
   let isCut = false
   const isWanted = (): boolean => !isCut && !connection.hasQuit
   const running = parts.map((part) =>
-    part instanceof Error ? part : jobs.run({ ...jobOf(errand, [part]), isWanted }).catch(asError),
+    part instanceof Error ? part : jobs.run({ ...jobOf(context, [part]), isWanted }).catch(asError),
   )
   for (const request of requests) {
     const part = parts.shift()
@@ -51,7 +51,11 @@ export const withReceivers = ({ command }: Request, reply: Buffer): Reply =>
 
 export const replyOf = ({ replies }: Outcome): Buffer => must(replies?.[0], 'a command has a reply')
 
-export function jobOf({ caller, connection }: Errand, parts: readonly JobPart[], more?: Partial<Job>): Submitted {
+export function jobOf(
+  { caller, connection }: DispatchContext,
+  parts: readonly JobPart[],
+  more?: Partial<Job>,
+): Submitted {
   const { database, out } = connection
   const commands = parts.map(({ command }) => command)
   const job = { grants: caller.grants, version: out.version, number: database.number, watched: [], commands, ...more }
@@ -68,10 +72,13 @@ export function partOf({ args, places, plan }: Request): JobPart {
   return { command: { args, text: null }, hints: read ?? places }
 }
 
-export const partOrErrorOf = (errand: Errand, request: Request): Later<JobPart | Error> =>
-  request.error ?? (request.command.script ? scriptPartOf(errand, request).catch(asError) : partOf(request))
+export const partOrErrorOf = (context: DispatchContext, request: Request): Later<JobPart | Error> =>
+  request.error ?? (request.command.script ? scriptPartOf(context, request).catch(asError) : partOf(request))
 
-async function scriptPartOf({ caller, connection }: Errand, { args, command, context }: Request): Promise<JobPart> {
+async function scriptPartOf(
+  { caller, connection }: DispatchContext,
+  { args, command, context }: Request,
+): Promise<JobPart> {
   const { questions } = connection.deps
   const keyCount = integerOf(args[2])
   if (keyCount < 0) throw new RedisError("ERR Number of keys can't be negative")

@@ -1,4 +1,4 @@
-// The way for reads, which the client's own node answers. Long ones run in a thread.
+// The path for reads, which the client's own node answers. Long ones run in a thread.
 import { must } from '../base/assert.ts'
 import { asError } from '../base/errors.ts'
 import { SEED_COUNT } from '../executor/formats.ts'
@@ -12,14 +12,14 @@ import type { Entries } from '../state/state-reader.ts'
 import { BriefReads } from './brief-reads.ts'
 import { jobOf, partOf, replyOf } from './job.ts'
 import { REPLY_BYTES_AT_ONCE, placesOfReads } from './request.ts'
-import type { Errand, Request } from './request.ts'
+import type { DispatchContext, Request } from './request.ts'
 
 /** Of the values that a command or transaction reads without a thread. */
 const READ_BYTES_MAX = 8 * 1024 * 1024
 
 /** Answers at least the first request. Many reads take several turns, which share a barrier. */
-export async function readLocally(errand: Errand, requests: readonly Request[]): Promise<void> {
-  const { answer, caller, connection } = errand
+export async function readLocally(context: DispatchContext, requests: readonly Request[]): Promise<void> {
+  const { answer, caller, connection } = context
   const { random, services } = connection.deps
   const series: ReadSeries = {}
   const isFull = (): boolean => connection.out.sizeBytes > REPLY_BYTES_AT_ONCE
@@ -53,7 +53,7 @@ export async function readLocally(errand: Errand, requests: readonly Request[]):
     if (next === start) {
       const long = must(requests[start], 'it is in range')
       const part = partOf(long)
-      const reply = await readInThread(errand, jobOf(errand, [part])).then(replyOf, asError)
+      const reply = await readInThread(context, jobOf(context, [part])).then(replyOf, asError)
       if (mayBeLoad(reply)) throw reply
       return answer(long, reply, part.command.report)
     }
@@ -63,7 +63,7 @@ export async function readLocally(errand: Errand, requests: readonly Request[]):
 }
 
 /** For a job that only reads the selected database. */
-export function readInThread({ connection, jobs }: Errand, job: Submitted): Promise<Outcome> {
+export function readInThread({ connection, jobs }: DispatchContext, job: Submitted): Promise<Outcome> {
   connection.ticket.leave()
   const hasNoCopy = connection.database.space === 'cache' && connection.deps.services.cacheGroup.isBehind
   return hasNoCopy ? jobs.run(job) : jobs.runHere(job)

@@ -86,7 +86,7 @@ export class Meter {
     noteTraffic(this.#connection, request, this.startedMs)
   }
 
-  /** Call this if the commands had to wait for their rate limits, or in their line. */
+  /** Call this if the commands had to wait for their rate limits, or in their queue. */
   onAdmitted(): void {
     this.#admittedMs = this.#connection.deps.clock.monotonicMs()
   }

@@ -1,6 +1,6 @@
 // The parts for Redis clients that every node has, also without a listener, because any node can become the leader.
-import { THRESHOLDS } from '../executor/ceiling.ts'
-import type { Thresholds } from '../executor/ceiling.ts'
+import { THRESHOLDS } from '../executor/batch-limits.ts'
+import type { Thresholds } from '../executor/batch-limits.ts'
 import { FieldSweeper } from '../executor/field-sweeper.ts'
 import type { Engine } from '../executor/formats.ts'
 import { JobSender } from '../executor/sending/job-sender.ts'

@@ -1,4 +1,4 @@
-// Prepares a command for its way: finds it in the table, plans it, and checks the caller's permissions.
+// Prepares a command for its path: finds it in the table, plans it, and checks the caller's permissions.
 import { asError } from '../base/errors.ts'
 import { keptTogether } from '../base/kept-bytes.ts'
 import { BRIEF_KEYS_MAX, SERVED_BYTES_MAX } from '../contract/limits.ts'
@@ -37,8 +37,8 @@ export interface Request {
 /** Encoded, or as the results of a plan's operations. */
 export type Reply = Buffer | Error | readonly CommandResult[]
 
-/** What each way needs to run requests. */
-export interface Errand {
+/** What each path needs to run requests. */
+export interface DispatchContext {
   readonly connection: RedisConnection
   readonly caller: Caller
   readonly jobs: JobSender
@@ -61,7 +61,7 @@ export function contextOf(connection: RedisConnection, number = connection.datab
   const context = planContextOf(number, {
     spaceOf: (one) => connection.databaseOf(one).space,
     nowMs: () => services.clock.nowMs(),
-    excessMs: connection.deps.replicator.timeExcessMs,
+    clockAheadMs: connection.deps.replicator.clockAheadMs,
     valueBytesMax: config.limits.redisValueSizeBytesMax,
     cacheTtlMs: config.cache.standardTtlMs,
     hasReplicas: () => connection.deps.replicator.channel.voters.count > 1,
@@ -120,7 +120,7 @@ export function requireDatabase({ selectError, transaction }: RedisConnection, {
   if (selectError !== null && !transaction.hasSelect && needsDatabase(access)) throw new RedisError(selectError)
 }
 
-/** The way that a request goes when it is alone. */
+/** The path that a request takes when it is alone. */
 export function wayFor({ command, plan }: Request): 'read' | 'direct' | 'job' {
   if (plan === null) return (command.run ?? command.plan) !== undefined && command.access === 'get' ? 'read' : 'job'
   return plan.operations.every(isRead) ? 'read' : 'direct'
@@ -143,7 +143,7 @@ export function placesOfReads(reads: readonly Request[]): Place[] {
 
 /** Answers the first requests, as far as their operations have results. Returns the number of results that are left over. */
 export function answerWith(
-  { answer }: Errand,
+  { answer }: DispatchContext,
   requests: readonly Request[],
   results: readonly CommandResult[],
 ): number {

@@ -1,9 +1,9 @@
-// How much commands weigh in the rate limits and in their tenant's line.
+// How much commands weigh in the rate limits and in their tenant's queue.
 import { keyNamesOf } from '../redis/commands/command.ts'
 import type { RedisConnection } from '../redis/session/connection.ts'
 import { SMALL_UNITS_MAX, UNITS, workKindOf } from '../services/admission/work.ts'
 import type { WorkKind } from '../services/admission/work.ts'
-import { isPaced } from '../services/requests/caller.ts'
+import { usesSignedToken } from '../services/requests/caller.ts'
 import type { Caller } from '../services/requests/caller.ts'
 import { isDirect } from './direct-write.ts'
 import { isLong, onlyReads } from './request.ts'
@@ -11,13 +11,13 @@ import type { Request } from './request.ts'
 
 /** The first commands of a long transaction stand for the others, whose arguments would have to be decoded. */
 const WEIGHED_COUNT_MAX = 1_000
-/** The commands of a transaction enter the line themselves. */
+/** The commands of a transaction enter the queue themselves. */
 const PREPARING: ReadonlySet<string> = new Set(['select', 'multi', 'exec', 'ping', 'client|info'])
 
 /** Whether it may have an effect beyond its connection. */
 export const hasEffect = ({ command }: Request): boolean => !PREPARING.has(command.fullName)
 
-export function tokenCountOf({ args, command, places, plan }: Request): number {
+export function rateTokenCountOf({ args, command, places, plan }: Request): number {
   if (plan !== null) return plan.operations.length
   if (command.wait !== undefined) return 1
   return Math.max(1, (isLong(command, args) ? keyNamesOf(command, args) : places).length)
@@ -49,20 +49,20 @@ export function workOf(
   }
   const byteUnits = sizeBytes * UNITS.receivedByte
   const units = UNITS.redisRequest + ((operationCount * UNITS.operation + byteUnits) * requests.length) / weighedCount
-  return { kind: kindOf(first, requests, byteUnits, caller !== null && isPaced(caller)), units }
+  return { kind: kindOf(first, requests, byteUnits, caller !== null && usesSignedToken(caller)), units }
 }
 
 function kindOf(
   { command, context }: Request,
   all: readonly Request[],
   byteUnits: number,
-  isOfToken: boolean,
+  isOfSignedToken: boolean,
 ): WorkKind {
   if (command.serve ?? command.list ?? command.wait) return 'other'
   if (all.every(onlyReads)) return workKindOf(context.space, true)
   if (all.every(isDirect)) return workKindOf(command.access === 'publish' ? 'value' : context.space, false)
   if (byteUnits > SMALL_UNITS_MAX) return 'largeJob'
   // The slow jobs of tokens wait for their own turns, and must not keep others from theirs.
-  if (isOfToken) return 'other'
+  if (isOfSignedToken) return 'other'
   return context.space === 'cache' ? 'cacheJob' : 'valueJob'
 }

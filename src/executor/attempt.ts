@@ -30,14 +30,14 @@ import { answerFormat, batchFormat, effectsFormat, questionFormat } from './form
 import type {
   Answer,
   Batch,
+  BatchLimits,
   Effects,
   Engine,
   Found,
   Place,
   Pool,
   Question,
-  Ceiling,
-  TokenTime,
+  SignedTokenTime,
   Work,
 } from './formats.ts'
 import { runInMainThread } from './main-thread.ts'
@@ -57,11 +57,11 @@ type SeededWork = Work & { readonly seed: number }
 interface Allowance {
   readonly jobCountMax: number
   readonly pool: Pool
-  readonly ceiling: Ceiling
+  readonly batchLimits: BatchLimits
   /** Whether a job without room could run again under a lock. */
   readonly canLock: boolean
   /** Undefined for API keys. */
-  readonly time: TokenTime | undefined
+  readonly time: SignedTokenTime | undefined
 }
 
 export class Attempt {
@@ -99,7 +99,7 @@ export class Attempt {
   }
 
   async run(requests: readonly SeededWork[], allowance: Allowance): Promise<Effects> {
-    const { ceiling } = allowance
+    const { batchLimits } = allowance
     const { reader } = this.#deps
     const { tenantId } = this.#caller
     const splitRevisionIn = (space: Space): number => reader.locksIn(space).committed(tenantId).splitRevision
@@ -114,7 +114,7 @@ export class Attempt {
       }
       if (effects.flushed.length === 0) return effects
       const flush = (this.#flush = new Flush(reader, tenantId, effects, this.#nowMs))
-      const removals = ceiling.isLarge ? [] : await flush.removals(ceiling)
+      const removals = batchLimits.isLarge ? [] : await flush.removals(batchLimits)
       // Only a large commit changes both spaces with an entry that can also have an audit record.
       const needsLock = flush.spaces.size > 1 && requests[0]?.auditOrigin !== '' && allowance.canLock
       if (removals === null || needsLock) return { ...effects, hasNoRoom: true }
@@ -125,12 +125,12 @@ export class Attempt {
   }
 
   async #run(requests: readonly SeededWork[], allowance: Allowance): Promise<Effects> {
-    const { ceiling, jobCountMax, time } = allowance
+    const { batchLimits, jobCountMax, time } = allowance
     const { config, random, reader, replicator } = this.#deps
     const batch: Batch = {
       tenantId: this.#caller.tenantId,
       nowMs: this.#nowMs,
-      excessMs: replicator.timeExcessMs,
+      clockAheadMs: replicator.clockAheadMs,
       valueBytesMax: config.limits.redisValueSizeBytesMax,
       cacheTtlMs: config.cache.standardTtlMs,
       notifyBits: this.#deps.reader.tenant(this.#caller.tenantId)?.notifyBits ?? 0,
@@ -138,7 +138,7 @@ export class Attempt {
       hasReplicas: this.#deps.replicator.channel.voters.count > 1,
       jobCountMax,
       isBrief: time?.isBrief === true,
-      ceiling,
+      batchLimits,
       events: config.events,
       idStart: Buffer.from(random.bytes(ID_START_BYTES)),
       isFrozen: this.#snapshots !== null && this.#lock?.spaces.includes('value') !== true,
@@ -260,7 +260,7 @@ export class Attempt {
   async commitInParts(
     effects: Effects,
     request: Work,
-    ceiling: Ceiling,
+    batchLimits: BatchLimits,
     { receipt, reply }: { readonly receipt: Parameters<LargeCommits['decide']>[2]; readonly reply: Buffer },
   ): Promise<boolean> {
     const { largeCommits } = this.#deps.services
@@ -272,7 +272,7 @@ export class Attempt {
       const removalCount = await largeCommits.stageRemovals(
         lock,
         one.space,
-        this.#flush?.partsIn(one.space, ceiling) ?? [],
+        this.#flush?.partsIn(one.space, batchLimits) ?? [],
       )
       const addedBytes = Math.max(0, Math.ceil(this.#withoutFlushed(effects.addedBytes)[one.space]))
       all.push({

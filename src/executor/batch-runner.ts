@@ -9,21 +9,21 @@ import type { Space } from '../contract/limits.ts'
 import type { RedisDeps } from '../redis/nodes/deps.ts'
 import { RedisError } from '../redis/protocol/errors.ts'
 import type { Caller } from '../services/requests/caller.ts'
-import { Turns } from '../services/requests/turns.ts'
+import { KeyedSemaphore } from '../services/requests/keyed-semaphore.ts'
 import type { OpenCommit } from '../services/values/large-commits.ts'
 import { HalfApplied } from '../state/tables/lock-table.ts'
 import { Attempt } from './attempt.ts'
 import type { AttemptDeps } from './attempt.ts'
 import { BatchClaim, NeedsBothSpaces } from './batch-claim.ts'
 import type { ClaimDeps } from './batch-claim.ts'
+import { batchLimitsOf } from './batch-limits.ts'
 import { outcomeFormat } from './formats.ts'
-import type { Ceiling, Outcome } from './formats.ts'
+import type { BatchLimits, Outcome } from './formats.ts'
 import { poolOf } from './pending-request.ts'
 import type { Batch, JobsRequest, Pending } from './pending-request.ts'
 import { nameOfRequest } from './receipts.ts'
 import type { Receipts, ReceiptsDeps } from './receipts.ts'
 import type { Ending, RequestState } from './request-state.ts'
-import { ceilingOf } from './ceiling.ts'
 
 const JOBS_PER_BATCH_MAX = 512
 /** Keys can also expire under a claim. */
@@ -61,7 +61,7 @@ export class BatchRunner {
   readonly #deps: RunnerDeps & ClaimDeps
   readonly #receipts: Receipts
   readonly #isTurnTaken: (one: Pending) => boolean
-  readonly #owners = { value: new Turns(ONE_AT_A_TIME), cache: new Turns(ONE_AT_A_TIME) }
+  readonly #owners = { value: new KeyedSemaphore(ONE_AT_A_TIME), cache: new KeyedSemaphore(ONE_AT_A_TIME) }
 
   constructor(deps: RunnerDeps, receipts: Receipts, isTurnTaken: (one: Pending) => boolean) {
     this.#deps = { ...deps, freeUntilMs: new RecentMap(TENANTS_MAX), ownedIds: new Set() }
@@ -123,7 +123,7 @@ export class BatchRunner {
       const effects = await attempt.run(open, {
         jobCountMax,
         pool: poolOf(first),
-        ceiling: this.#ceilingOf(run),
+        batchLimits: this.#batchLimitsOf(run),
         canLock: true,
         time: first.time,
       })
@@ -198,22 +198,22 @@ export class BatchRunner {
   /** Resolves with the outcome if it has been committed. With a lock, the only conflict is a receipt of an earlier attempt. */
   async #attemptLarge(run: Run, one: Pending, lock: OpenCommit | null): Promise<Buffer | Ending> {
     const pool = run.state.size === 'huge' ? 'huge' : 'large'
-    const ceiling = this.#ceilingOf(run)
+    const batchLimits = this.#batchLimitsOf(run)
     const attempt = new Attempt(this.#deps, callerOf(one.request), run.claim, lock)
-    const effects = await attempt.run([one], { jobCountMax: 1, pool, ceiling, canLock: false, time: one.time })
+    const effects = await attempt.run([one], { jobCountMax: 1, pool, batchLimits, canLock: false, time: one.time })
     run.batch[0].reports = effects.reports[0]
     if (effects.hasNoRoom && pool === 'large') return { type: 'no-room' }
     const outcome = kept(must(effects.outcomes[0]?.[0], 'it has run'))
     this.#deps.services.keyReads.addOfJobs(one.request.tenantId, effects.tally)
     const isCommitted = await (lock === null
       ? attempt.commit(effects, [one], () => [])
-      : attempt.commitInParts(effects, one, ceiling, this.#receipts.ofLargeJob(one.request, outcome)))
+      : attempt.commitInParts(effects, one, batchLimits, this.#receipts.ofLargeJob(one.request, outcome)))
     return isCommitted ? outcome : { type: 'conflict' }
   }
 
-  #ceilingOf({ batch: [{ isLocal, isReader }], state: { size } }: Run): Ceiling {
+  #batchLimitsOf({ batch: [{ isLocal, isReader }], state: { size } }: Run): BatchLimits {
     const { services, thresholds } = this.#deps
-    return ceilingOf({ size, isLocal, canLock: !isReader }, services.commandBytesMax, thresholds)
+    return batchLimitsOf({ size, isLocal, canLock: !isReader }, services.commandBytesMax, thresholds)
   }
 }
 

@@ -7,7 +7,7 @@ import { Lua } from '../redis/lua/lua.ts'
 import { NoRoom, outOfMemory } from '../redis/protocol/errors.ts'
 import { openThreadReader } from '../state/thread-reader.ts'
 import type { ReadValue } from '../state/thread-reader.ts'
-import { ENTRY_CEILING } from './ceiling.ts'
+import { ENTRY_LIMITS } from './batch-limits.ts'
 import { Garbage } from './garbage.ts'
 import { runBatch } from './run-batch.ts'
 import { movable } from './thread-messages.ts'
@@ -54,7 +54,7 @@ function serve(readValue?: ReadValue): void {
     const hasGarbage = kind === 'large' || Atomics.load(signal, 1) >= MUCH_KIB
     send(effects, { isDone: true, processorMs: (system + user) / 1000 })
     // Its memory never shrinks.
-    if (lua.sizeBytes > ENTRY_CEILING.memoryBytesMax) lua = new Lua()
+    if (lua.sizeBytes > ENTRY_LIMITS.memoryBytesMax) lua = new Lua()
     if (hasGarbage) setImmediate(() => garbage.onIdle())
   })
   parentPort?.postMessage('ready')

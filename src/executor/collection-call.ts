@@ -45,7 +45,7 @@ interface Opened {
 export class CollectionCall implements Call {
   readonly out: Replies
   readonly nowMs: number
-  readonly excessMs: number
+  readonly clockAheadMs: number
   readonly valueBytesMax: number
   readonly #parts: CallParts
   readonly #opened = new Map<string, Opened>()
@@ -63,7 +63,7 @@ export class CollectionCall implements Call {
     this.#parts = parts
     this.out = parts.out
     this.nowMs = parts.context.nowMs()
-    this.excessMs = parts.context.excessMs
+    this.clockAheadMs = parts.context.clockAheadMs
     this.valueBytesMax = parts.context.valueBytesMax
   }
 

@@ -3,7 +3,7 @@ import { OPERATIONS_BYTES_MAX } from '../contract/limits.ts'
 import { isPageKey, summaryOf } from '../state/collection-records.ts'
 import { partPayload } from '../state/commands/part-codec.ts'
 import type { ChangedRecord } from './effects.ts'
-import type { Batch, Effects, Ceiling } from './formats.ts'
+import type { Batch, BatchLimits, Effects } from './formats.ts'
 
 const PART_BYTES_MAX = 256 * 1024
 const OVERHEAD_BYTES = 24
@@ -26,7 +26,7 @@ const emptyPart = () => ({
 })
 
 export class CommitParts {
-  readonly #ceiling: Ceiling
+  readonly #batchLimits: BatchLimits
   readonly #seenAtMs: number
   readonly #parts: Buffer[] = []
   #open = emptyPart()
@@ -35,8 +35,8 @@ export class CommitParts {
   #keysBytes = 0
   readonly #counts = { recordCount: 0, eventCount: 0, keptBytes: 0 }
 
-  constructor({ nowMs, ceiling }: Pick<Batch, 'nowMs' | 'ceiling'>) {
-    this.#ceiling = ceiling
+  constructor({ nowMs, batchLimits }: Pick<Batch, 'nowMs' | 'batchLimits'>) {
+    this.#batchLimits = batchLimits
     this.#seenAtMs = Math.floor(nowMs)
   }
 
@@ -48,7 +48,10 @@ export class CommitParts {
       this.#counts.keptBytes += key.length + (isCollection ? summaryOf(value).sizeBytes : value.length)
     if (this.#keys === null || isPageKey(key)) return void this.#partFor(sizeBytes).changes.push(record)
     this.#keysBytes += sizeBytes
-    if (this.#keys.push([record, sizeBytes]) <= this.#ceiling.keyCountMax && this.#keysBytes <= OPERATIONS_BYTES_MAX)
+    if (
+      this.#keys.push([record, sizeBytes]) <= this.#batchLimits.keyCountMax &&
+      this.#keysBytes <= OPERATIONS_BYTES_MAX
+    )
       return
     for (const [one, itsBytes] of this.#keys) this.#partFor(itsBytes).changes.push(one)
     this.#keys = null
@@ -70,7 +73,7 @@ export class CommitParts {
 
   #partFor(sizeBytes: number) {
     const count = this.#open.changes.length + this.#open.events.length + (this.#open.notices?.length ?? 0)
-    if (count > 0 && (count >= this.#ceiling.partRecordsMax || this.#open.sizeBytes + sizeBytes > PART_BYTES_MAX)) {
+    if (count > 0 && (count >= this.#batchLimits.partRecordsMax || this.#open.sizeBytes + sizeBytes > PART_BYTES_MAX)) {
       const part = { ...this.#open, seenAtMs: this.#seenAtMs }
       this.#parts.push(partPayload.encode(part, Math.ceil(this.#open.sizeBytes) + count * OVERHEAD_BYTES))
       this.#open = emptyPart()

@@ -10,6 +10,7 @@ import { insiError } from '../contract/errors.ts'
 import { codeOf } from '../peers/leader-requests.ts'
 import { LoadedScripts } from '../redis/nodes/loaded-scripts.ts'
 import { Shortage } from '../redis/protocol/errors.ts'
+import { ReturningJobStreams } from './returning-job-streams.ts'
 import { MISSING_TEXT, withAllTexts } from './sending/script-texts.ts'
 import { BatchRunner } from './batch-runner.ts'
 import type { RunnerDeps } from './batch-runner.ts'
@@ -22,8 +23,7 @@ import type { Batch, JobsAnswer, JobsRequest, Pending } from './pending-request.
 import { Receipts } from './receipts.ts'
 import { firstState, isBrief, nextStep } from './request-state.ts'
 import type { Ending, RequestState } from './request-state.ts'
-import { ReturningLanes } from './returning-lanes.ts'
-import { TokenPace } from './token-pace.ts'
+import { SignedTokenThrottle } from './signed-token-throttle.ts'
 
 const REQUESTS_PER_BATCH_MAX = 8
 
@@ -41,16 +41,16 @@ export class Executor {
   readonly #receipts: Receipts
   readonly #runner: BatchRunner
   readonly #turns: LargeTurns
-  readonly #pace: TokenPace
+  readonly #throttle: SignedTokenThrottle
   /** By tenant and pool. Only contains those that have or expect requests. */
-  readonly #queues = new Map<string, { readonly queue: Queued[]; readonly lanes: ReturningLanes }>()
+  readonly #queues = new Map<string, { readonly queue: Queued[]; readonly jobStreams: ReturningJobStreams }>()
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps
     this.#turns = new LargeTurns(deps.services)
     this.#receipts = new Receipts(deps)
     this.#runner = new BatchRunner(deps, this.#receipts, (one) => !this.#turns.isFree(one) || this.#isHeldBack(one))
-    this.#pace = new TokenPace(deps.clock)
+    this.#throttle = new SignedTokenThrottle(deps.clock)
     const texts = new LoadedScripts()
     deps.replicator.channel.respond('jobs', async (request, address) => {
       const failed = { type: 'jobs', outcomes: [], isAlone: false, reports: null, keepsTexts: false } as const
@@ -93,7 +93,7 @@ export class Executor {
       isLocal,
       address,
       seed: this.#deps.random.int(SEED_COUNT),
-      time: work.isToken ? { isBrief: isBrief(work), usedMs: 0 } : undefined,
+      time: work.isOfSignedToken ? { isBrief: isBrief(work), usedMs: 0 } : undefined,
       done: Promise.withResolvers(),
       state: firstState(work, isLocal || work.isReader ? [] : [request.space]),
       reports: undefined,
@@ -106,7 +106,7 @@ export class Executor {
   async #serve(one: Pending): Promise<void> {
     const { tenantId, space } = one.request
     const mustPause = (): boolean =>
-      this.#pace.isCoolingDown(one) || (one.state?.turn !== 'none' && this.#isHeldBack(one))
+      this.#throttle.isCoolingDown(one) || (one.state?.turn !== 'none' && this.#isHeldBack(one))
     while (one.state !== null) {
       if (mustPause()) await this.#pauseWhile(mustPause, one)
       else if (one.state.turn === 'none') await this.#inQueue(one, 'none')
@@ -137,30 +137,30 @@ export class Executor {
   #inQueue(one: Pending, turn: RequestState['turn']): Promise<void> {
     if (turn === 'held') one.state = { ...must(one.state, 'it has no answer yet'), turn }
     const id = `${one.request.tenantId} ${poolOf(one)}`
-    const { lanes, queue } = this.#queues.get(id) ?? {}
+    const { jobStreams, queue } = this.#queues.get(id) ?? {}
     return new Promise((leave) => {
       if (queue === undefined) void this.#runQueue(id, [{ one, turn, leave }])
       // Other tenants may be waiting for its turn.
       else queue[turn === 'held' ? 'unshift' : 'push']({ one, turn, leave })
-      lanes?.onQueued()
+      jobStreams?.onQueued()
     })
   }
 
   async #runQueue(id: string, queue: Queued[]): Promise<void> {
-    const lanes = new ReturningLanes(this.#deps.clock, queue)
-    this.#queues.set(id, { queue, lanes })
+    const jobStreams = new ReturningJobStreams(this.#deps.clock, queue)
+    this.#queues.set(id, { queue, jobStreams })
     for (let next = queue[0]; next !== undefined;) {
       const first: Pending = next.one
       const batch = batchOf(first, queue)
       const commitMs = await this.#runBatch(batch, queue)
       for (const queued of queue.splice(0)) {
-        if (queued.one.state?.turn === queued.turn && !this.#pace.isCoolingDown(queued.one)) queue.push(queued)
+        if (queued.one.state?.turn === queued.turn && !this.#throttle.isCoolingDown(queued.one)) queue.push(queued)
         else queued.leave()
       }
-      const returned = lanes.after(batch, commitMs)
+      const returned = jobStreams.after(batch, commitMs)
       if (returned !== undefined) await returned
       // However many tokens are waiting, an API key waits for only one of their batches.
-      next = (first.isToken ? queue.find(({ one }) => !one.isToken) : undefined) ?? queue[0]
+      next = (first.isOfSignedToken ? queue.find(({ one }) => !one.isOfSignedToken) : undefined) ?? queue[0]
     }
     this.#queues.delete(id)
   }
@@ -175,7 +175,7 @@ export class Executor {
     const { commitMs, delivered, endings, runningMs } = await this.#runner.run(batch)
     const durationMs = clock.monotonicMs() - startMs
     const isLarge = state?.turn === 'held'
-    if (time !== undefined) this.#pace.charge(first, isLarge ? durationMs : time.usedMs - startUsedMs)
+    if (time !== undefined) this.#throttle.charge(first, isLarge ? durationMs : time.usedMs - startUsedMs)
     for (const { one } of queue)
       one.queueRunningMs += isLarge || wasStopped(endings.get(first)) ? durationMs : runningMs
     for (const [one, ending] of endings) {

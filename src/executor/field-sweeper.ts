@@ -1,5 +1,5 @@
 // Removes the expired fields of hashes. Only the executor can change trees, so the leader sends it a job for each hash that the state's index
-// names. Each tenant has its own pace, so that one with a backlog or a lock delays no other.
+// names. Each tenant is swept separately, so that one with a backlog or a lock delays no other.
 import type { Timer } from '../base/clock.ts'
 import { asError } from '../base/errors.ts'
 import { latin1Of } from '../base/latin1.ts'

@@ -5,7 +5,7 @@ import type { TenantId } from '../state/commands/commands.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import { CommitParts, workBytesOf } from './commit-parts.ts'
 import type { ChangedRecord } from './effects.ts'
-import type { Effects, Place, Ceiling } from './formats.ts'
+import type { BatchLimits, Effects, Place } from './formats.ts'
 
 const REMOVAL = { isDeleted: true, value: null, expiresAtMs: 0, isCollection: false, keepsPages: false, patch: null }
 
@@ -30,7 +30,7 @@ export class Flush {
   }
 
   /** For an ordinary commit. Null if they do not fit into it. */
-  async removals({ changedBytesMax, keyCountMax }: Ceiling): Promise<ChangedRecord[] | null> {
+  async removals({ changedBytesMax, keyCountMax }: BatchLimits): Promise<ChangedRecord[] | null> {
     const all: ChangedRecord[] = []
     let workBytes = 0
     for await (const some of this.#removalsIn(this.#effects.flushed)) {
@@ -44,8 +44,8 @@ export class Flush {
   }
 
   /** For a large commit. */
-  async *partsIn(space: Space, ceiling: Ceiling): AsyncGenerator<Buffer> {
-    const parts = new CommitParts({ nowMs: this.#nowMs, ceiling })
+  async *partsIn(space: Space, batchLimits: BatchLimits): AsyncGenerator<Buffer> {
+    const parts = new CommitParts({ nowMs: this.#nowMs, batchLimits })
     for await (const some of this.#removalsIn(this.#effects.flushed.filter((one) => one.space === space))) {
       for (const removal of some) parts.add(...removal)
       yield* parts.take()

@@ -173,10 +173,10 @@ export const workFormat = payloadOf(
     parcelBytes: added(uint, 0),
     /** For a flush that is the only job: who has sent it, as JSON. The leader then writes its audit records. */
     auditOrigin: added(string, ''),
-    /** If the first job has to wait for its turn or is not brief, the answer can have no outcomes. The sender then gives it another lane. */
+    /** If the first job has to wait for its turn or is not brief, the answer can have no outcomes. The sender then gives it another job stream. */
     canStepAside: added(boolean, false),
-    /** The jobs come from signed tokens. If they can step aside, they only run as brief ones. See token-pace.ts. */
-    isToken: added(boolean, false),
+    /** The jobs come from signed tokens. If they can step aside, they only run as brief ones. See signed-token-throttle.ts. */
+    isOfSignedToken: added(boolean, false),
     /** When the token expires. 0 if the jobs can come from several. */
     tokenEndsAtMs: added(uint, 0),
     /** The sender wants `changed` in the outcomes. */
@@ -347,7 +347,7 @@ export type Found = ValueOf<typeof found>
 
 export const SEED_COUNT = 2 ** 31
 
-const ceiling = struct({
+const batchLimits = struct({
   /** It has one job, whose keys are locked or in a snapshot. Its changes are cut into parts. */
   isLarge: boolean,
   /** That one log entry reads or changes. */
@@ -361,14 +361,14 @@ const ceiling = struct({
   replyBytesMax: uint,
   partRecordsMax: uint,
 })
-export type Ceiling = ValueOf<typeof ceiling>
+export type BatchLimits = ValueOf<typeof batchLimits>
 
 export const batchFormat = payloadOf(
   'a batch',
   struct({
     tenantId: uint,
     nowMs: double,
-    excessMs: double,
+    clockAheadMs: double,
     valueBytesMax: uint,
     cacheTtlMs: uint,
     notifyBits: uint,
@@ -377,7 +377,7 @@ export const batchFormat = payloadOf(
     jobCountMax: uint,
     /** A job that takes more than a moment has no room. */
     isBrief: boolean,
-    ceiling,
+    batchLimits,
     events: struct({ retainMs: uint, retainSizeBytes: uint }),
     /** The IDs of new collections begin with these random bytes. */
     idStart: buffer,
@@ -493,7 +493,7 @@ export type Answer = ReturnType<typeof answerFormat.decode>
 export type Pool = 'value-writers' | 'cache-writers' | 'value-readers' | 'cache-readers' | 'large' | 'huge'
 
 /** The time that the job of a signed token has used in all of its attempts. The engine adds to it. */
-export interface TokenTime {
+export interface SignedTokenTime {
   /** The engine then rejects with NoRoom after a short time, and only adds processor time. */
   readonly isBrief: boolean
   usedMs: number
@@ -507,7 +507,7 @@ export interface Engine {
     batch: Buffer,
     answer: (question: Buffer) => Promise<Buffer>,
     pool?: Pool,
-    time?: TokenTime,
+    time?: SignedTokenTime,
     tenantId?: number,
   ): Promise<Buffer>
   /** Makes sure from now on that a batch of writers does not have to wait for a start. */

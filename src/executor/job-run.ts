@@ -85,7 +85,7 @@ export class JobRun {
     const scope: Scope = { number, isScript: false, isReadOnly: false }
     const out = new ReplyWriter()
     out.version = version === 3 ? 3 : 2
-    const { replyBytesMax } = this.#parts.batch.ceiling
+    const { replyBytesMax } = this.#parts.batch.batchLimits
     return commands.map(({ args, text }, commandAt) => {
       try {
         if (args[0]?.length === 0) this.#sweep(out, args, scope)
@@ -195,7 +195,7 @@ export class JobRun {
     if (scope.isReadOnly && !onlyReads(access)) throw new RedisError(READ_ONLY)
     const seed = this.#nextSeed()
     const { grants } = job
-    const { replyBytesMax } = batch.ceiling
+    const { replyBytesMax } = batch.batchLimits
     if (run === undefined) {
       requireLists(requireAccess(job, routeOf(access, context.space)), context)
       const open = (number = context.number) => {
@@ -227,7 +227,7 @@ export class JobRun {
     return planContextOf(number, {
       spaceOf: (one) => spaces[one] ?? 'value',
       nowMs: () => batch.nowMs,
-      excessMs: batch.excessMs,
+      clockAheadMs: batch.clockAheadMs,
       valueBytesMax: batch.valueBytesMax,
       cacheTtlMs: batch.cacheTtlMs,
       hasReplicas: () => batch.hasReplicas,

@@ -1,16 +1,16 @@
 // Limits how many large and huge jobs a node runs at a time. Tenants take turns, and writers only wait for readers if memory is short.
 import type { LargeJob, NodeMemory } from '../services/admission/memory/node-memory.ts'
-import { Turns } from '../services/requests/turns.ts'
-import { ENTRY_CEILING } from './ceiling.ts'
+import { KeyedSemaphore } from '../services/requests/keyed-semaphore.ts'
+import { ENTRY_LIMITS } from './batch-limits.ts'
 import type { Pending } from './pending-request.ts'
 
 const turnsOf = (runningMax: number) => ({
   /** Only one job of a tenant waits for the turn of the node. */
-  ofTenant: new Turns({ runningMax: 1, waitingMax: Infinity }),
-  ofNode: new Turns({ runningMax, waitingMax: Infinity }),
+  ofTenant: new KeyedSemaphore({ runningMax: 1, waitingMax: Infinity }),
+  ofNode: new KeyedSemaphore({ runningMax, waitingMax: Infinity }),
 })
 
-/** With all copies, a job needs up to this many times its ceiling. */
+/** With all copies, a job needs up to this many times its limit. */
 const COPY_COUNT = 3
 
 interface TurnsDeps {
@@ -28,29 +28,29 @@ export class LargeTurns {
   }
 
   isFree(one: Pending): boolean {
-    const { tenantLine, nodeLine, ofTenant, ofNode } = this.#linesOf(one)
-    return ofTenant.isFree(tenantLine) && ofNode.isFree(nodeLine) && this.#deps.nodeMemory.isFree(this.#jobOf(one))
+    const { tenantQueue, nodeQueue, ofTenant, ofNode } = this.#queuesOf(one)
+    return ofTenant.isFree(tenantQueue) && ofNode.isFree(nodeQueue) && this.#deps.nodeMemory.isFree(this.#jobOf(one))
   }
 
   /** `untilReady` waits for anything else that the job needs, so that it does not leave its turn unused. */
   run(one: Pending, untilReady: () => Promise<void>, work: () => Promise<void>): Promise<void> {
-    const { tenantLine, nodeLine, ofTenant, ofNode } = this.#linesOf(one)
+    const { tenantQueue, nodeQueue, ofTenant, ofNode } = this.#queuesOf(one)
     // Memory comes last, so that a job that has it waits for no turn. It takes its locks only then, so no job waits for one without memory.
     const withMemory = (): Promise<void> => this.#deps.nodeMemory.run(this.#jobOf(one), work)
-    return ofTenant.run(tenantLine, () => untilReady().then(() => ofNode.run(nodeLine, withMemory)))
+    return ofTenant.run(tenantQueue, () => untilReady().then(() => ofNode.run(nodeQueue, withMemory)))
   }
 
   #jobOf({ request: { tenantId }, state }: Pending): LargeJob {
-    const bytesMax = state?.size === 'huge' ? this.#deps.commandBytesMax : ENTRY_CEILING.memoryBytesMax
+    const bytesMax = state?.size === 'huge' ? this.#deps.commandBytesMax : ENTRY_LIMITS.memoryBytesMax
     return { tenantId, sizeBytes: COPY_COUNT * bytesMax }
   }
 
-  #linesOf({ isReader, request, state }: Pending) {
-    const nodeLine = Number(isReader)
+  #queuesOf({ isReader, request, state }: Pending) {
+    const nodeQueue = Number(isReader)
     return {
       ...(state?.size === 'huge' ? this.#huge : this.#large),
-      tenantLine: 2 * request.tenantId + nodeLine,
-      nodeLine,
+      tenantQueue: 2 * request.tenantId + nodeQueue,
+      nodeQueue,
     }
   }
 }

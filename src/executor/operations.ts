@@ -34,7 +34,7 @@ export function runOperations(overlay: Overlay, operations: readonly PlannedOper
         operations
           .slice(at, at + PREPARED_COUNT)
           .filter((one) => one.op !== 'publish')
-          .filter((one) => one.op === 'update' || overlay.batch.ceiling.isLarge),
+          .filter((one) => one.op === 'update' || overlay.batch.batchLimits.isLarge),
       )
     if (operation.op === 'publish') {
       overlay.publish(operation)
@@ -65,7 +65,7 @@ export function storeString(overlay: Overlay, { key, space }: Place, payload: Bu
   overlay.onVisit(Math.floor(payload.length / BYTES_PER_VISIT))
   if (payload.length <= PEER_VALUE_SIZE_BYTES_MAX) return overlay.store(space, key, { payload, expiresAtMs })
   // Only a large commit can store a long value.
-  if (!overlay.batch.ceiling.isLarge) throw new NoRoom()
+  if (!overlay.batch.batchLimits.isLarge) throw new NoRoom()
   const collection = writeLong(emptyState('string'), overlay.pagesOf(space), 0, payload)
   overlay.store(space, key, { payload: NO_BYTES, expiresAtMs, collection })
 }

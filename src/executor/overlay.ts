@@ -50,7 +50,7 @@ interface Read {
   readonly content: Content | undefined
 }
 
-type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'notifyBits' | 'nowMs' | 'records' | 'ceiling'>
+type Surroundings = Pick<Batch, 'cacheTtlMs' | 'idStart' | 'notifyBits' | 'nowMs' | 'records' | 'batchLimits'>
 
 type AnswerTo<Type> = Extract<Answer, { readonly type: Type }>
 
@@ -108,7 +108,7 @@ export class Overlay {
     return (
       this.hasFlushed ||
       this.#commitBytes > FULL_BYTES ||
-      this.#readBytes > this.batch.ceiling.memoryBytesMax / 2 ||
+      this.#readBytes > this.batch.batchLimits.memoryBytesMax / 2 ||
       this.#visitCount > FULL_VISITS
     )
   }
@@ -129,7 +129,7 @@ export class Overlay {
     const tally = { value: { ...this.tally.value }, cache: { ...this.tally.cache } }
     this.#replaced.clear()
     return (keepsReads) => {
-      if (this.batch.ceiling.isLarge) this.#changes.clear()
+      if (this.batch.batchLimits.isLarge) this.#changes.clear()
       for (const [id, before] of this.#replaced) {
         if (before === undefined) this.#changes.delete(id)
         else this.#changes.set(id, before)
@@ -217,7 +217,7 @@ export class Overlay {
 
   /** Call this between commands. A large job then only counts `heldBytes` of what it has read, because it can read the rest again. */
   tidy(heldBytes = 0): void {
-    const { isLarge, memoryBytesMax } = this.batch.ceiling
+    const { isLarge, memoryBytesMax } = this.batch.batchLimits
     if (!isLarge) return
     this.#readBytes = heldBytes
     if ((this.#smallReads?.size ?? 0) >= SMALL_COUNT_MAX) this.#smallReads = undefined
@@ -256,7 +256,7 @@ export class Overlay {
   effects(
     retention: Batch['events'],
   ): Omit<Effects, 'changed' | 'hasNoRoom' | 'otherCount' | 'outcomes' | 'reports' | 'workerCount'> {
-    const { ceiling } = this.batch
+    const { batchLimits } = this.batch
     let idCount = 0
     const newId = (): Buffer => {
       const id = Buffer.concat([this.batch.idStart], COLLECTION_ID_BYTES)
@@ -264,7 +264,9 @@ export class Overlay {
       return id
     }
     const changes: ChangedRecord[] = []
-    const parts = ceiling.isLarge ? { value: new CommitParts(this.batch), cache: new CommitParts(this.batch) } : null
+    const parts = batchLimits.isLarge
+      ? { value: new CommitParts(this.batch), cache: new CommitParts(this.batch) }
+      : null
     const addedBytes = recordsOf(
       [...this.#changes.values()],
       (space) => this.pagesOf(space),
@@ -309,7 +311,7 @@ export class Overlay {
     const found = this.#found(space, key, id)
     const content = this.#contentIn(found)
     const read = { found, content }
-    const { isLarge } = this.batch.ceiling
+    const { isLarge } = this.batch.batchLimits
     const isSmall = !content?.collection?.id && !content?.draft && (found.value?.length ?? 0) <= SMALL_BYTES_MAX
     if (isLarge && isSmall && this.#finder?.serves(space) === true && this.#isFirstRead(key))
       (this.#smallReads ??= new Map()).set(id, read)
@@ -380,7 +382,7 @@ export class Overlay {
 
   store(space: Space, key: Buffer, content: Content | undefined): void {
     const id = this.keys.idOf(space, key)
-    const { isLarge } = this.batch.ceiling
+    const { isLarge } = this.batch.batchLimits
     const earlier = this.#changes.get(id)
     // A large commit checks its quota in advance, so it has to know all that it replaces.
     const stored = earlier ? undefined : (isLarge ? this.#read(space, key, id) : this.#reads.get(id))?.content
@@ -418,13 +420,13 @@ export class Overlay {
   }
 
   #check(): void {
-    const { changedBytesMax, isLarge, keyCountMax, memoryBytesMax } = this.batch.ceiling
+    const { changedBytesMax, isLarge, keyCountMax, memoryBytesMax } = this.batch.batchLimits
     const changeCount = this.#changes.size + this.#events.length
     const changedBytes = this.#changedBytes
     const usedBytes = this.#readBytes + (isLarge ? changedBytes : 0)
     this.noteCopy(0)
     if (usedBytes > memoryBytesMax) throw tooMuchMemory(usedBytes, memoryBytesMax)
-    if (this.#workBytes > this.batch.ceiling.usedBytesMax) throw new NoRoom()
+    if (this.#workBytes > this.batch.batchLimits.usedBytesMax) throw new NoRoom()
     if (
       this.#commitBytes > changedBytesMax ||
       (!isLarge && Math.max(this.#reads.size, changeCount, this.#notices.length) > keyCountMax)

@@ -1,7 +1,7 @@
 // A request to the executor that has no answer yet.
 import type { ServiceRequestOf } from '../peers/service-messages.ts'
 import type { CommandReport } from './command-reports.ts'
-import type { Pool, TokenTime, Work } from './formats.ts'
+import type { Pool, SignedTokenTime, Work } from './formats.ts'
 import type { RequestState } from './request-state.ts'
 
 export type JobsRequest = Omit<ServiceRequestOf<'jobs'>, 'type'>
@@ -23,7 +23,7 @@ export interface Pending extends Work {
   readonly address: string | null
   readonly seed: number
   /** Only for a signed token. */
-  readonly time: TokenTime | undefined
+  readonly time: SignedTokenTime | undefined
   readonly done: PromiseWithResolvers<JobsAnswer | 'forgotten'>
   /** Null once it has its answer. */
   state: RequestState | null
@@ -46,6 +46,6 @@ export const canShare = ({ state, time }: Pending): boolean => state?.shares ===
 export const sharesBatchWith = (first: Pending, one: Pending): boolean =>
   canShare(one) &&
   one.isLocal === first.isLocal &&
-  one.isToken === first.isToken &&
+  one.isOfSignedToken === first.isOfSignedToken &&
   one.request.term === first.request.term &&
   one.request.keyUuid === first.request.keyUuid

@@ -8,19 +8,19 @@ import { IDEMPOTENCY_WINDOW_MS } from '../contract/limits.ts'
 import type { Parcels } from '../peers/parcels.ts'
 import type { RedisDeps } from '../redis/nodes/deps.ts'
 import type { StoreOperation } from '../services/requests/operation-commands.ts'
+import type { Thresholds } from './batch-limits.ts'
 import { EMPTY_OUTCOME, failedOutcome, outcomeFormat, outcomesFormat } from './formats.ts'
 import type { JobsAnswer, JobsRequest } from './pending-request.ts'
 import type { Ending } from './request-state.ts'
-import type { Thresholds } from './ceiling.ts'
 
-/** The ID of a lane begins with its creation time, like an idempotency key. */
-export const LANE_TIME_BYTES = 6
+/** The ID of a job stream begins with its creation time, like an idempotency key. */
+export const JOB_STREAM_TIME_BYTES = 6
 
 /** For all outcomes of a batch, which share a message with its changes. One that does not fit is lost with the leader. */
 const RECEIPTS_BYTES_MAX = 3 * 1024 * 1024
 /** The latest answers take up at most 16 MiB. */
 const ANSWER_PAGES_MAX = 4_096
-const REPEATED_LANES_MAX = 10_000
+const REPEATED_JOB_STREAMS_MAX = 10_000
 const PAGE_BYTES = 4_096
 /** What a buffer needs in the heap. */
 const VIEW_BYTES = 112
@@ -45,18 +45,18 @@ export interface ReceiptsDeps extends Pick<RedisDeps, 'reader' | 'replicator' | 
   readonly thresholds: Thresholds
 }
 
-export const nameOfRequest = ({ laneId, sequence }: JobsRequest): string =>
-  `${Buffer.from(laneId).toString('hex')} ${sequence}`
+export const nameOfRequest = ({ jobStreamId, sequence }: JobsRequest): string =>
+  `${Buffer.from(jobStreamId).toString('hex')} ${sequence}`
 
 export class Receipts {
   readonly #deps: ReceiptsDeps
-  /** By lane. A batch that has only read must not run again, because it might write then. */
+  /** By job stream. A batch that has only read must not run again, because it might write then. */
   readonly #answers = new RecentMap<string, LatestAnswer>(
     ANSWER_PAGES_MAX,
     (_, { sizeBytes }) => 1 + sizeBytes / PAGE_BYTES,
   )
-  /** The last sequence that each lane has sent again. Its first attempt can arrive after large replies have pushed out the answer. */
-  readonly #repeated = new RecentMap<string, number>(REPEATED_LANES_MAX)
+  /** The last sequence that each job stream has sent again. Its first attempt can arrive after large replies have pushed out the answer. */
+  readonly #repeated = new RecentMap<string, number>(REPEATED_JOB_STREAMS_MAX)
 
   constructor(deps: ReceiptsDeps) {
     this.#deps = deps
@@ -64,8 +64,8 @@ export class Receipts {
 
   /** Calls `run`, unless this leader has already done so for the request. */
   async once(request: JobsRequest, run: () => Promise<Result>): Promise<Result> {
-    const { isRepeated, laneId, sequence, term } = request
-    const id = latin1Of(laneId)
+    const { isRepeated, jobStreamId, sequence, term } = request
+    const id = latin1Of(jobStreamId)
     const latest = this.#answers.get(id)
     if (latest !== undefined && latest.sequence > sequence) return 'forgotten'
     if (latest?.sequence === sequence && latest.term === term && latest.answer !== null) return latest.answer
@@ -88,11 +88,11 @@ export class Receipts {
 
   /** What the state knows about earlier attempts. Null if none has been applied. */
   recall(request: JobsRequest): Ending | null {
-    const { tenantId, isRepeated, laneId, sequence, space } = request
+    const { tenantId, isRepeated, jobStreamId, sequence, space } = request
     const { reader } = this.#deps
     let isForgotten = false
     for (const state of space === 'cache' ? [reader, reader.cache] : [reader]) {
-      const known = state.recall(tenantId, laneId)
+      const known = state.recall(tenantId, jobStreamId)
       const { epoch = 0, value = NO_BYTES } = typeof known === 'object' && known.result.ok ? known.result : {}
       // The cache may not have sent it to all copies yet, and only a repeated request has waited for that.
       if (epoch === sequence && isRepeated)
@@ -119,7 +119,7 @@ export class Receipts {
       leftBytes -= outcome.length
       return outcome
     }
-    return ran.map(({ outcomes, request: { laneId: key, sequence, space } }) => ({
+    return ran.map(({ outcomes, request: { jobStreamId: key, sequence, space } }) => ({
       op: 'receipt',
       space: isOnlyCache ? space : 'value',
       key,
@@ -129,11 +129,11 @@ export class Receipts {
   }
 
   /** For a large commit. `reply` is what has to be staged instead. */
-  ofLargeJob({ laneId: key, sequence }: JobsRequest, outcome: Buffer) {
+  ofLargeJob({ jobStreamId: key, sequence }: JobsRequest, outcome: Buffer) {
     const { services, thresholds } = this.#deps
     const stored = this.#hasNextLeader ? outcome : NO_BYTES
     // The receipt of a request that has waited for long is soon forgotten.
-    const ageMs = services.clock.nowMs() - Buffer.from(key).readUIntBE(0, LANE_TIME_BYTES)
+    const ageMs = services.clock.nowMs() - Buffer.from(key).readUIntBE(0, JOB_STREAM_TIME_BYTES)
     const fits = stored.length <= thresholds.replyBytesMax && ageMs < IDEMPOTENCY_WINDOW_MS / 4
     const receipt = { key, sequence, value: outcomesFormat.encode([fits ? stored : NO_BYTES]) }
     return { receipt, reply: fits ? NO_BYTES : stored }
@@ -142,7 +142,7 @@ export class Receipts {
   /** Lets the sender fetch an outcome. If it does not, a repeated request looks for the receipt again. */
   offer(request: JobsRequest, pieces: readonly Buffer[]) {
     const { ended, id: parcelId } = this.#deps.parcels.offer(pieces, PARCEL_IDLE_MS_MAX)
-    const id = latin1Of(request.laneId)
+    const id = latin1Of(request.jobStreamId)
     void ended.then((hasArrived) => {
       const latest = this.#answers.get(id)
       if (hasArrived) this.#deps.services.largeCommits.forgetReply(nameOfRequest(request))

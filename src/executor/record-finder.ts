@@ -17,11 +17,11 @@ export class RecordFinder {
   #singleCount = 0
 
   constructor(batch: Batch, askAround: (space: Space, key: Buffer) => Buffer, readValue?: ReadValue) {
-    const { isFrozen, ceiling } = batch
+    const { isFrozen, batchLimits } = batch
     this.#batch = batch
     this.#readValue = isFrozen ? undefined : readValue
     this.#ranges =
-      isFrozen || ceiling.isLarge ? new RecordRanges(askAround, RANGES_SHARE * ceiling.memoryBytesMax) : null
+      isFrozen || batchLimits.isLarge ? new RecordRanges(askAround, RANGES_SHARE * batchLimits.memoryBytesMax) : null
   }
 
   /** Whether it reads the store of a space itself. */

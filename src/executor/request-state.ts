@@ -6,19 +6,19 @@
 //   spaces:  its own --needs both--> both
 //
 //   turn:    none --no turn--> wanted --(waits outside of the queue)--> held        no room --> none
-//                     \--the turn is taken, and the sender has another lane--> answered without outcomes
+//                     \--the turn is taken, and the sender has another job stream--> answered without outcomes
 //
 // After `not-run`, `conflict` and `half-applied`, it runs again as it is. A brief job of a signed token never grows: without room, it is
-// answered without outcomes too. See token-pace.ts.
+// answered without outcomes too. See signed-token-throttle.ts.
 import { assert } from '../base/assert.ts'
 import { InsiError } from '../base/errors.ts'
 import { BOTH_SPACES } from '../contract/limits.ts'
 import type { Space } from '../contract/limits.ts'
 import { NoRoom, isUnavailable } from '../redis/protocol/errors.ts'
+import { ENTRY_LIMITS } from './batch-limits.ts'
+import type { JobSize } from './batch-limits.ts'
 import { failedOutcome } from './formats.ts'
 import type { Work } from './formats.ts'
-import { ENTRY_CEILING } from './ceiling.ts'
-import type { JobSize } from './ceiling.ts'
 
 export interface RequestState {
   /** Of its first job. */
@@ -57,11 +57,11 @@ export type Step =
   | { readonly type: 'reject'; readonly error: unknown }
   | { readonly type: 'again'; readonly state: RequestState }
 
-type Facts = Pick<Work, 'auditOrigin' | 'canStepAside' | 'isToken' | 'jobCount' | 'parcelBytes' | 'parcelId'>
+type Facts = Pick<Work, 'auditOrigin' | 'canStepAside' | 'isOfSignedToken' | 'jobCount' | 'parcelBytes' | 'parcelId'>
 
 const STEP_ASIDE: Step = { type: 'answer', outcomes: [] }
 
-export const isBrief = ({ canStepAside, isToken }: Facts): boolean => isToken && canStepAside
+export const isBrief = ({ canStepAside, isOfSignedToken }: Facts): boolean => isOfSignedToken && canStepAside
 
 export function firstState(work: Facts, spaces: readonly Space[]): RequestState {
   // The audit records of a flush must not be written again because of another request.
@@ -87,7 +87,7 @@ export function nextStep(work: Facts, state: RequestState, ending: Ending): Step
     case 'half-applied':
       return { type: 'again', state }
     case 'no-room':
-      return withHigherCeiling(work, state)
+      return withHigherLimits(work, state)
     case 'needs-both-spaces':
       return { type: 'again', state: { ...state, spaces: BOTH_SPACES } }
     case 'no-turn':
@@ -110,17 +110,17 @@ function afterFailure(
   if (isOrdinary && isShared) return { type: 'again', state: { ...state, shares: 'request' } }
   if (isOrdinary && state.shares !== 'nothing' && work.jobCount > 1)
     return { type: 'again', state: { ...state, shares: 'nothing' } }
-  if (isOrdinary && needsRoom(error)) return withHigherCeiling(work, state)
+  if (isOrdinary && needsRoom(error)) return withHigherLimits(work, state)
   return { type: 'answer', outcomes: [failedOutcome(error)] }
 }
 
-const withHigherCeiling = (work: Facts, state: RequestState): Step =>
+const withHigherLimits = (work: Facts, state: RequestState): Step =>
   isBrief(work) ? STEP_ASIDE : { type: 'again', state: grown(work, state) }
 
-/** Without a lock, a large job would hardly have a higher ceiling than an ordinary one. */
+/** Without a lock, a large job would hardly have higher limits than an ordinary one. */
 function grown({ parcelBytes }: Facts, { shares, size, spaces }: RequestState): RequestState {
   assert(size !== 'huge', 'a huge job without room fails')
-  const isLarge = size === 'ordinary' && spaces.length > 0 && parcelBytes < ENTRY_CEILING.memoryBytesMax / 2
+  const isLarge = size === 'ordinary' && spaces.length > 0 && parcelBytes < ENTRY_LIMITS.memoryBytesMax / 2
   return { size: isLarge ? 'large' : 'huge', shares: shares === 'batch' ? 'request' : shares, spaces, turn: 'none' }
 }
 

@@ -43,8 +43,8 @@ function effectsOf(
 ): Effects {
   const batch = batchFormat.decode(encoded)
   lua.use(batch.tenantId)
-  lua.replyBytesMax = batch.ceiling.replyBytesMax
-  scriptMemory.bytesMax = batch.ceiling.memoryBytesMax
+  lua.replyBytesMax = batch.batchLimits.replyBytesMax
+  scriptMemory.bytesMax = batch.batchLimits.memoryBytesMax
   const overlay: Overlay = new Overlay(
     batch,
     (question) => answerFormat.decode(ask(questionFormat.encode(question))),

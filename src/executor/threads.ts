@@ -29,9 +29,9 @@ const LARGE_IDLE_MS_MAX = 60_000
 /** A thread keeps much of the memory that it has needed. While the node is short of it, those that have handled this much end soon. */
 const [GROWN_KIB, SHORT_IDLE_MS_MAX] = [1024, 1_000]
 
-const takesTooLong = (msMax: number, isToken: boolean): Shortage =>
+const takesTooLong = (msMax: number, isOfSignedToken: boolean): Shortage =>
   new Shortage(
-    `ERR the command or script takes too long. The limit${isToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
+    `ERR the command or script takes too long. The limit${isOfSignedToken ? ' for a signed token' : ''} is ${msMax} ms. Nothing was changed. Split it`,
     { limit: 'commandTime' },
   )
 

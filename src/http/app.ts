@@ -16,7 +16,7 @@ import { filterAddress } from './middleware/filter-address.ts'
 import { checkHost, checkSite, cors } from './middleware/host-and-origin.ts'
 import { keepOrder } from './middleware/keep-order.ts'
 import { observeRequests, traceRequests } from './middleware/observe.ts'
-import { paceParsing } from './middleware/pace-parsing.ts'
+import { throttleParsing } from './middleware/throttle-parsing.ts'
 
 interface AppOptions {
   readonly name: Listener
@@ -80,7 +80,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(admitCaller(deps))
   app.use(readBody(deps.services.memory.arriving))
   app.use(admitWork)
-  app.use(paceParsing(deps))
+  app.use(throttleParsing(deps))
   app.use(authorize(deps))
   app.use(noteForAudit(deps))
   app.use(handle)

@@ -81,15 +81,15 @@ export function createHttp(deps: HttpDeps): HttpListeners {
     const isPublic = name === 'public'
     const hasConsole = console === 'public' ? name !== 'ops' : console === 'private' && name === 'private'
     // Load balancers send no new connections to a node that is not ready. Clients with an open one have to leave as well.
-    const { health, heapBytes, leaving, refusals, rooms } = deps.services
+    const { health, heapBytes, leaving, refusals, capacities } = deps.services
     const isLeaving = isPublic ? () => health.sendsClientsAway : () => false
     const upgrades = isPublic ? isSocketRequest : () => false
     const routes = routesOf(name, hasConsole)
     const app = createApp(appDeps, { name, hasConsole, findEndpoint: findEndpoint(routes, handlers, deps) })
     const onLimit: GuardOptions['onLimit'] = (owner, limit) => refusals.note(owner, limit, 'connection')
-    const room = rooms[name]
-    const onFull = (): void => void refusals.note(null, room.refusal(room.countMax), 'connection')
-    const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, room, onFull }
+    const capacity = capacities[name]
+    const onFull = (): void => void refusals.note(null, capacity.refusal(capacity.countMax), 'connection')
+    const options = { ...limits, ...address, heapBytes, tls, upgrades, isLeaving, onLimit, capacity, onFull }
     const server = new HttpServer(app.listener(), deps, {
       ...options,
       phases: leaving,

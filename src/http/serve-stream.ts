@@ -19,7 +19,7 @@ import { memoryOfRequest } from './request-memory.ts'
 import { checkOrigin } from './middleware/host-and-origin.ts'
 
 /** Permission to open a stream. Either attach() or cancel() is called, exactly once. */
-interface StreamAdmission {
+interface StreamReservation {
   readonly beginsAfter?: number
   readonly attach: AttachSink
   cancel(): void
@@ -28,7 +28,7 @@ interface StreamAdmission {
 interface ParsedStream {
   /** The memory for its topics or prefixes. */
   readonly filtersBytes: number
-  readonly admit: () => Promise<StreamAdmission>
+  readonly admit: () => Promise<StreamReservation>
 }
 
 /** Throws an error if the request cannot be answered with a stream. */
@@ -90,16 +90,20 @@ const clientOf = (ctx: RequestContext): StreamClient => ({
 })
 
 /** Resolves with false if the client has already disconnected. */
-async function openStream(ctx: RequestContext, clock: Clock, admit: () => Promise<StreamAdmission>): Promise<boolean> {
+async function openStream(
+  ctx: RequestContext,
+  clock: Clock,
+  admit: () => Promise<StreamReservation>,
+): Promise<boolean> {
   // No body is expected, and one that is not read would stay in memory.
   ctx.req.resume()
   const upgrade = upgradeOf(ctx)
   if (upgrade === undefined) await afterEarlierAnswer(ctx)
-  const admission = await admit()
-  const { beginsAfter } = admission
-  const attach = untilAccessEnds(ctx, clock, (sink) => admission.attach(sink))
+  const reservation = await admit()
+  const { beginsAfter } = reservation
+  const attach = untilAccessEnds(ctx, clock, (sink) => reservation.attach(sink))
   if (upgrade === undefined ? acceptStream(ctx, clock, attach, beginsAfter) : upgrade(attach, beginsAfter)) return true
-  admission.cancel()
+  reservation.cancel()
   ctx.res.destroy()
   return false
 }

@@ -165,7 +165,7 @@ export class HttpServer {
 
   /** Closes idle connections to make room for other clients, starting with those that have never sent a request. */
   #makeRoom(): void {
-    const excessCount = Math.ceil(this.#sockets.size - this.#options.room.countMax * CROWDED_SHARE)
+    const excessCount = Math.ceil(this.#sockets.size - this.#options.capacity.countMax * CROWDED_SHARE)
     if (excessCount <= 0) return
     const latestMs = this.#clock.monotonicMs() - SILENCE_MS_MAX
     const silent = [...this.#silent.values()].flatMap(({ socket, sinceMs }) => (sinceMs <= latestMs ? socket : []))

@@ -222,18 +222,18 @@ function replicaReports(series: NodeRegistry, phases: PhaseReports) {
 /** The same for the rate limiters. */
 function rateReports(series: NodeRegistry) {
   const limited = series.counter('insi_rate_limited_total')
-  const tokenRequests = series.counter('insi_rate_token_requests_total')
+  const rateTokenRequests = series.counter('insi_rate_token_requests_total')
   for (const { addressLimiter, keyLimiter } of ROUTES) {
     if (addressLimiter !== 'none') limited.inc({ limiter: 'address', class: addressLimiter }, 0)
     if (keyLimiter !== 'none') limited.inc({ limiter: 'key', class: keyLimiter }, 0)
   }
-  for (const result of ['answered', 'refused', 'lost']) tokenRequests.inc({ result }, 0)
+  for (const result of ['answered', 'refused', 'lost']) rateTokenRequests.inc({ result }, 0)
   return {
     onLimited(limiter: 'address' | 'key', rateClass: string): void {
       limited.inc({ limiter, class: rateClass })
     },
-    onTokenRequest(result: string): void {
-      tokenRequests.inc({ result })
+    onRateTokenRequest(result: string): void {
+      rateTokenRequests.inc({ result })
     },
   }
 }

@@ -5,7 +5,10 @@ import { readFile } from 'node:fs/promises'
 import type { Log } from '../base/log.ts'
 import type { Config } from '../config/config.ts'
 import { heapBytesMax } from '../config/heap-tuning.ts'
-import { BLOB_FILES_PER_SOCKET, createConnectionRooms } from '../services/admission/connections/connection-room.ts'
+import {
+  BLOB_FILES_PER_SOCKET,
+  createConnectionCapacities,
+} from '../services/admission/connections/connection-capacity.ts'
 import { HEAP_BYTES_PER_CONNECTION } from '../services/admission/memory/client-memory.ts'
 
 /** Reserved for the log, the database, a snapshot being received, connections to other nodes, and the runtime. */
@@ -31,7 +34,7 @@ export function limitConnections(config: Config): Config {
 
 /** Says if a listener accepts fewer connections than configured, even while the others are idle. */
 export function reportLimit({ limits: { connectionsMax: configured } }: Config, socketsMax: number, log: Log): void {
-  const inFiles = createConnectionRooms({ connectionsMax: configured, socketsMax }).public.countMax
+  const inFiles = createConnectionCapacities({ connectionsMax: configured, socketsMax }).public.countMax
   const connectionsMax = Math.min(inFiles, connectionsInHeap())
   if (connectionsMax === configured) return
   const cause = connectionsMax < inFiles ? 'the size of the heap' : 'the open file limit (ulimit -n)'

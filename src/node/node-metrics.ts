@@ -177,7 +177,7 @@ export function replicaReadings({ clock, replica }: Pick<NodeParts, 'clock' | 'r
 function peerReadings({ http, redis, replica, services, transport }: NodeParts): Readings {
   const { counters } = transport
   const skewsMs = new Map(transport.clockSkewsMs())
-  if (services.timeExcessMs() > 0) skewsMs.set('the cluster', services.timeExcessMs())
+  if (services.clockAheadMs() > 0) skewsMs.set('the cluster', services.clockAheadMs())
   const inSeconds = (durationsMs: ReadonlyMap<string, number>) =>
     by('peer', Object.fromEntries([...durationsMs].map(([peer, durationMs]) => [peer, durationMs / MS_PER_SECOND])))
   return {

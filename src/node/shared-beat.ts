@@ -12,20 +12,20 @@ interface Repeated {
  */
 export function withSharedBeat(clock: Clock, beatMs: number): Clock {
   /** By interval, in the order in which they are due, because each stream can have a timer. */
-  const lines = new Map<number, Set<Repeated>>()
+  const queues = new Map<number, Set<Repeated>>()
   let beats: Timer | undefined
 
   function beat(): void {
     const nowMs = clock.monotonicMs()
-    for (const [intervalMs, line] of Array.from(lines)) {
+    for (const [intervalMs, queue] of Array.from(queues)) {
       // Raft counts its ticks, so a timer for every beat must never skip one.
       const latestMs = intervalMs === beatMs ? Infinity : nowMs - intervalMs + beatMs / 2
-      let leftCount = line.size
-      for (const one of line) {
+      let leftCount = queue.size
+      for (const one of queue) {
         if (leftCount-- === 0 || one.lastMs > latestMs) break
         one.lastMs = clock.monotonicMs()
-        line.delete(one)
-        line.add(one)
+        queue.delete(one)
+        queue.add(one)
         one.callback()
       }
     }
@@ -33,13 +33,13 @@ export function withSharedBeat(clock: Clock, beatMs: number): Clock {
 
   function every(intervalMs: number, callback: () => void): Timer {
     const one = { callback, lastMs: clock.monotonicMs() }
-    const line = lines.get(intervalMs) ?? new Set()
-    lines.set(intervalMs, line.add(one))
+    const queue = queues.get(intervalMs) ?? new Set()
+    queues.set(intervalMs, queue.add(one))
     beats ??= clock.every(beatMs, beat, { unref: true })
     return {
       cancel() {
-        if (line.delete(one) && line.size === 0) lines.delete(intervalMs)
-        if (lines.size > 0) return
+        if (queue.delete(one) && queue.size === 0) queues.delete(intervalMs)
+        if (queues.size > 0) return
         beats?.cancel()
         beats = undefined
       },

@@ -22,7 +22,7 @@ const rateSubject = struct({
   keyUuid: nullable(string),
 })
 
-const tokenDemand = struct({
+const rateTokenDemand = struct({
   ...rateSubject.fields,
   /** Tokens that the node owes, or that its requests are waiting for. */
   waiting: uint,
@@ -32,7 +32,7 @@ const tokenDemand = struct({
   whole: boolean,
 })
 
-const tokenGrant = struct({
+const rateTokenGrant = struct({
   granted: uint,
   /** If not 0, no more tokens will be available for this many milliseconds. See also ASK_AGAIN in services/admission/rates/credit.ts. */
   waitMs: double,
@@ -65,7 +65,7 @@ const cacheBatch = struct({ through: cachePoint, records: cacheRecords })
 /** New types must be added at the end. */
 export const SERVICE_REQUESTS = {
   /** Asks the leader for rate limit tokens. */
-  tokens: struct({ demands: list(tokenDemand) }),
+  tokens: struct({ demands: list(rateTokenDemand) }),
   /** Asks a member for its own operation rates. */
   operations: struct({}),
   /** Asks a member to apply everything that was committed before it received the request. */
@@ -147,11 +147,11 @@ export const SERVICE_REQUESTS = {
     command: bytes,
   }),
   /**
-   * Asks the leader of `term` to run scripts and transactions for an API key, which is null for root. A lane has one request at a time, and
+   * Asks the leader of `term` to run scripts and transactions for an API key, which is null for root. A job stream has one request at a time, and
    * `sequence` grows. See src/executor.
    */
   jobs: struct({
-    laneId: bytes,
+    jobStreamId: bytes,
     sequence: uint,
     term: uint,
     isRepeated: boolean,
@@ -185,7 +185,7 @@ export const SERVICE_REQUESTS = {
 /** The response to each type of request, in the same order. */
 export const SERVICE_RESPONSES = {
   /** One grant for each demand, in the same order. Empty if the node is not the leader. */
-  tokens: struct({ grants: list(tokenGrant) }),
+  tokens: struct({ grants: list(rateTokenGrant) }),
   /** `rates`: in the order of OPERATION_KINDS. `entities`: the ones with the most requests. */
   operations: struct({ rates: list(double), entities: list(struct({ tenantId: uint, perSecond: double })) }),
   /** The member that has caught up. A different incarnation of the node could respond at the same address. */
@@ -254,7 +254,7 @@ export const SERVICE_RESPONSES = {
   'credit-recall': struct({ owed: uint }),
   work: struct({
     entities: list(
-      struct({ tenantId: uint, perSecond: double, idleMs: double, busyLineCount: uint, waitingCount: uint }),
+      struct({ tenantId: uint, perSecond: double, idleMs: double, busyQueueCount: uint, waitingCount: uint }),
     ),
   }),
   strained: struct({}),
@@ -287,8 +287,8 @@ export type RateSubject = ValueOf<typeof rateSubject>
 /** The kind of request that a token bucket limits. */
 export type RateClass = RateSubject['rateClass']
 /** A demand for rate limit tokens. */
-export type TokenDemand = ValueOf<typeof tokenDemand>
-export type TokenGrant = ValueOf<typeof tokenGrant>
+export type RateTokenDemand = ValueOf<typeof rateTokenDemand>
+export type RateTokenGrant = ValueOf<typeof rateTokenGrant>
 /** Content that a majority of the voters has on disk. They keep it until the state's time has passed `deadlineMs`. */
 export type ReadyContent = ValueOf<typeof readyContent>
 /** An upload that takes several requests and is not a blob yet. */

@@ -44,7 +44,7 @@ export class RedisServer {
         : tls.createServer({ ...settings, ...certificate, ...TLS_SETTINGS, handshakeTimeout }, accept)
     acceptInBatches(this.server, {
       clock: deps.clock,
-      room: deps.services.rooms.redis,
+      capacity: deps.services.capacities.redis,
       extraCount: TURNED_AWAY_MAX,
       schedule: (callback) => deps.replicator.channel.schedule(callback),
       nodeLoad: deps.services.deadlines.nodeLoad,
@@ -108,7 +108,7 @@ export class RedisServer {
     if (!this.server.listening) return void socket.destroy()
     const { isEmpty, includesEveryone } = this.#permitted
     const isPermitted = isEmpty || includesEveryone || this.#permitted.has(socket.remoteAddress ?? '')
-    if (!isPermitted || this.#connections.size >= this.#deps.services.rooms.redis.countMax) {
+    if (!isPermitted || this.#connections.size >= this.#deps.services.capacities.redis.countMax) {
       if (isPermitted) this.#noteFull()
       socket.on('error', () => socket.destroy())
       socket.write(isPermitted ? `-${TOO_MANY_CLIENTS}\r\n` : '')
@@ -129,8 +129,8 @@ export class RedisServer {
   #noteFull(): void {
     const { services, tenants } = this.#deps
     tenants.rejectedCount += 1
-    const room = services.rooms.redis
-    services.refusals.note(null, room.refusal(room.countMax), 'connection')
+    const capacity = services.capacities.redis
+    services.refusals.note(null, capacity.refusal(capacity.countMax), 'connection')
   }
 
   #check(): void {

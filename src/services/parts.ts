@@ -6,7 +6,7 @@ import type { Replicator } from '../peers/replicator.ts'
 import type { StateReader } from '../state/state-reader.ts'
 import type { Deadlines } from './admission/deadlines.ts'
 import type { ClientMemory } from './admission/memory/client-memory.ts'
-import type { WorkLines } from './admission/work-lines.ts'
+import type { WorkQueues } from './admission/work-queues.ts'
 import type { WorkShares } from './admission/work-shares.ts'
 import type { LockWaits } from './requests/lock-waits.ts'
 import type { TranslateOperation } from './requests/operation-commands.ts'
@@ -26,11 +26,11 @@ interface AllParts {
   readonly locks: LockWaits
   readonly memory: ClientMemory
   readonly deadlines: Deadlines
-  readonly lines: WorkLines
+  readonly queues: WorkQueues
   readonly shares: WorkShares
 }
 
 export type Parts<Name extends keyof AllParts> = Pick<AllParts, Name>
 
 /** What most services depend on. */
-export type CommonParts = Omit<AllParts, 'commandOf' | 'deadlines' | 'lines' | 'locks' | 'memory' | 'shares'>
+export type CommonParts = Omit<AllParts, 'commandOf' | 'deadlines' | 'queues' | 'locks' | 'memory' | 'shares'>

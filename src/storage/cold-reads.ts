@@ -124,8 +124,8 @@ export class ColdReads {
         onStep?.()
       }
     }
-    const laneCount = Math.min(THREADS_MAX, Math.ceil(missing.length / KEYS_PER_STEP))
-    await Promise.all(Array.from({ length: laneCount }, loadInSteps))
+    const jobStreamCount = Math.min(THREADS_MAX, Math.ceil(missing.length / KEYS_PER_STEP))
+    await Promise.all(Array.from({ length: jobStreamCount }, loadInSteps))
     const left = new Set(missing.slice(begunCount))
     return storeKeys.filter((storeKey) => !left.has(storeKey))
   }

@@ -38,7 +38,7 @@ const WORK = {
   parcelBytes: 0,
   auditOrigin: '',
   canStepAside: false,
-  isToken: false,
+  isOfSignedToken: false,
   tokenEndsAtMs: 0,
   wantsChanged: false,
   wantsReports: false,

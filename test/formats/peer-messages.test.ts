@@ -13,7 +13,11 @@ import type { SentMessage } from './peer-messages.ts'
 const FILES = await readdir(import.meta.dirname, { recursive: true })
 
 /** The names of fields are not sent, so they can change. */
-const CURRENT_NAMES: Record<string, string> = { entityId: 'tenantId' }
+const CURRENT_NAMES: Record<string, string> = {
+  entityId: 'tenantId',
+  busyLineCount: 'busyQueueCount',
+  laneId: 'jobStreamId',
+}
 const withCurrentNames = (text: string): string =>
   text.replaceAll(/(?<=")\w+(?=":)/g, (name) => CURRENT_NAMES[name] ?? name)
 

@@ -7,7 +7,7 @@ import { systemClock } from '../../src/base/clock.ts'
 import { silentLog } from '../../src/base/log.ts'
 import { HttpServer } from '../../src/http/server.ts'
 import type { HttpServerOptions } from '../../src/http/server.ts'
-import { createConnectionRooms } from '../../src/services/admission/connections/connection-room.ts'
+import { createConnectionCapacities } from '../../src/services/admission/connections/connection-capacity.ts'
 import { StopPhases } from '../../src/services/maintenance/stop-phases.ts'
 import { makeCertificate } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
@@ -17,7 +17,7 @@ import { useSteadyTime } from '../support/steady-time.ts'
 useSteadyTime()
 
 const MIB = 1024 * 1024
-const roomFor = (connectionsMax: number) => createConnectionRooms({ connectionsMax, socketsMax: Infinity }).public
+const roomFor = (connectionsMax: number) => createConnectionCapacities({ connectionsMax, socketsMax: Infinity }).public
 
 const OPTIONS: HttpServerOptions = {
   host: '127.0.0.1',
@@ -27,7 +27,7 @@ const OPTIONS: HttpServerOptions = {
   requestTimeoutMs: 60_000,
   keepAliveTimeoutMs: 60_000,
   answerTimeoutMs: 200,
-  room: roomFor(10),
+  capacity: roomFor(10),
   phases: new StopPhases(systemClock, 100),
   isLeaving: () => false,
 }
@@ -128,7 +128,7 @@ test.each(
   const answer: RequestListener = (request, response) => {
     if (request.url !== '/never') response.end()
   }
-  const options = { ...OPTIONS, room: roomFor(30), headersTimeoutMs: 60_000, answerTimeoutMs: 60_000 }
+  const options = { ...OPTIONS, capacity: roomFor(30), headersTimeoutMs: 60_000, answerTimeoutMs: 60_000 }
   server = new HttpServer(answer, { clock: systemClock, log: silentLog }, options)
   const port = await server.start()
   const waiting = Buffer.from(`${head}X-Padding: ${'x'.repeat(50 * 1024)}\r\n\r\n`.repeat(150))

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 import net from 'node:net'
 import { silentLog } from '../../src/base/log.ts'
 import { HttpServer } from '../../src/http/server.ts'
-import { createConnectionRooms } from '../../src/services/admission/connections/connection-room.ts'
+import { createConnectionCapacities } from '../../src/services/admission/connections/connection-capacity.ts'
 import { StopPhases } from '../../src/services/maintenance/stop-phases.ts'
 import { eventually } from '../support/eventually.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
@@ -33,7 +33,7 @@ beforeEach(async () => {
       keepAliveTimeoutMs: TIMEOUT_MS,
       answerTimeoutMs: TIMEOUT_MS,
       phases,
-      room: createConnectionRooms({ connectionsMax: 100, socketsMax: Infinity }).public,
+      capacity: createConnectionCapacities({ connectionsMax: 100, socketsMax: Infinity }).public,
       isLeaving: () => true,
     },
   )

@@ -37,31 +37,31 @@ test('a key that cannot read learns nothing about a value by replacing it', asyn
 })
 
 test('each key of a command counts toward the rate limit', async () => {
-  const { tokens } = node.http.services.admission
-  const limitKey = tokens.limitKey.bind(tokens)
+  const { rateTokens } = node.http.services.admission
+  const limitKey = rateTokens.limitKey.bind(rateTokens)
   const counts: number[] = []
-  tokens.limitKey = (caller, rateClass, count) => {
+  rateTokens.limitKey = (caller, rateClass, count) => {
     counts.push(count)
     return limitKey(caller, rateClass, count)
   }
   await owner.line('MSET a 1 b 2 c 3')
   await owner.line('DEL a b c d')
-  tokens.limitKey = limitKey
+  rateTokens.limitKey = limitKey
   expect(counts).toEqual([3, 4])
 })
 
 test('connections that wait for the same rate limit do not all ask for each token', async () => {
   const key = await createKey({ permissions: ['read'], requests_per_second: 400 })
   const clients = await Promise.all(Array.from({ length: 400 }, () => node.connect(key)))
-  const { tokens } = node.http.services.admission
-  const limitKey = tokens.limitKey.bind(tokens)
+  const { rateTokens } = node.http.services.admission
+  const limitKey = rateTokens.limitKey.bind(rateTokens)
   let askedCount = 0
-  tokens.limitKey = (...args) => {
+  rateTokens.limitKey = (...args) => {
     askedCount += 1
     return limitKey(...args)
   }
   const replies = await Promise.all(clients.map((one) => one.line('GET a').then(() => one.line('GET b'))))
-  tokens.limitKey = limitKey
+  rateTokens.limitKey = limitKey
   expect(new Set(replies)).toEqual(new Set([null]))
   expect(askedCount).toBeLessThan(50 * clients.length)
 })

@@ -160,9 +160,9 @@ describe('the latency of the service', () => {
   }
 
   test("includes commits, but not the wait in a tenant's own line", async () => {
-    const { lines } = node.http.services
-    const enter = lines.enter.bind(lines)
-    lines.enter = (...args) => Promise.resolve(enter(...args)).finally(() => (nowMs += 100))
+    const { queues } = node.http.services
+    const enter = queues.enter.bind(queues)
+    queues.enter = (...args) => Promise.resolve(enter(...args)).finally(() => (nowMs += 100))
     afterCommits(() => (nowMs += 10))
     await set()
     await post('batch', { operations: [{ op: 'set', key: 'a', value: '1' }] })
@@ -171,10 +171,10 @@ describe('the latency of the service', () => {
   })
 
   test('includes a stall for the requests that it holds up in their line', async () => {
-    const { lines } = node.http.services
-    const enter = lines.enter.bind(lines)
+    const { queues } = node.http.services
+    const enter = queues.enter.bind(queues)
     const waiting: (() => void)[] = []
-    lines.enter = (...args) => new Promise<void>((begin) => waiting.push(begin)).then(() => enter(...args))
+    queues.enter = (...args) => new Promise<void>((begin) => waiting.push(begin)).then(() => enter(...args))
     const answers = [set(), set()]
     await eventually('both wait', () => waiting[1])
     const endMs = nowMs + 100

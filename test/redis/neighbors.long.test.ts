@@ -120,12 +120,15 @@ describe.each([0, 1])('in database %d', (number) => {
   })
 
   test('the messages of a script count as events, and its flush is in the audit log', async () => {
-    const { tokens } = node.http.services.admission
-    const limitKey = tokens.limitKey.bind(tokens)
+    const { rateTokens } = node.http.services.admission
+    const limitKey = rateTokens.limitKey.bind(rateTokens)
     const counts = { data: 0, events: 0 }
-    tokens.limitKey = (caller, rateClass, count) => ((counts[rateClass] += count), limitKey(caller, rateClass, count))
+    rateTokens.limitKey = (caller, rateClass, count) => (
+      (counts[rateClass] += count),
+      limitKey(caller, rateClass, count)
+    )
     await client.send('EVAL', 'for at = 1, 5 do redis.call("PUBLISH", "news", at) end', 0)
-    tokens.limitKey = limitKey
+    rateTokens.limitKey = limitKey
     expect(counts).toEqual({ data: 1, events: 5 })
     await lines(client, 'SET a 1', 'MULTI', 'FLUSHDB', `AUTH ${ROOT_KEY}`, 'EXEC')
     const audit = await node.http.call('private', '/db/api/v1/admin/audit?limit=1', { token: ROOT_KEY })

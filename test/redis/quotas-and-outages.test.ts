@@ -105,7 +105,7 @@ test('the rest of a pipeline that has begun waits for a second of its rate limit
   const created = await node.http.call('public', '/db/api/v1/keys/create', { token: key, body })
   client = await node.connect((created.json() as { key: string }).key)
   const counts: number[] = []
-  replace(node.http.services.admission.tokens, { limitKey: (_caller, _class, count) => (counts.push(count), null) })
+  replace(node.http.services.admission.rateTokens, { limitKey: (_caller, _class, count) => (counts.push(count), null) })
   await lines('GET a', ...Array<string>(250).fill('RPUSH list 1'))
   expect(counts).toEqual([1, 100, 100, 50])
 })
@@ -113,7 +113,7 @@ test('the rest of a pipeline that has begun waits for a second of its rate limit
 test('a pipeline gets its turn although other requests never leave enough of the rate limit for all of it', async () => {
   const denial = { limit: 20, burst: 20, retryAfterMs: 1 }
   let takenCount = 0
-  replace(node.http.services.admission.tokens, {
+  replace(node.http.services.admission.rateTokens, {
     limitKey: (_caller, _class, count) => (count > 1 ? denial : ((takenCount += count), null)),
   })
   expect((await lines(...Array<string>(20).fill('RPUSH list 1'))).at(-1)).toBe(20)

@@ -278,10 +278,10 @@ test('quotas and rate limits apply to what a script does', async () => {
   const body = { api_key: limited, limits: { bytes_on_disk: 1_000 } }
   const answer = await node.http.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
   expect(answer.status).toBe(200)
-  const { tokens } = node.http.services.admission
-  const limitKey = tokens.limitKey.bind(tokens)
+  const { rateTokens } = node.http.services.admission
+  const limitKey = rateTokens.limitKey.bind(rateTokens)
   const counts: number[] = []
-  tokens.limitKey = (caller, rateClass, count) => {
+  rateTokens.limitKey = (caller, rateClass, count) => {
     counts.push(count)
     return limitKey(caller, rateClass, count)
   }
@@ -294,7 +294,7 @@ test('quotas and rate limits apply to what a script does', async () => {
   counts.length = 0
   await other.send('EVAL', 'for i = 1, 5 do redis.call("INCR", KEYS[1]) end', 1, 'n')
   await other.line('PING')
-  tokens.limitKey = limitKey
+  rateTokens.limitKey = limitKey
   expect(counts).toEqual([1, 4])
 })
 
@@ -313,11 +313,11 @@ test('if the key is deleted while scripts wait for a rate limit, each still has 
   const slow = await node.connect(slowKey)
   const commands = Array.from({ length: 5 }, () => ['EVAL', 'return 1', 0])
   await slow.sendAll(commands)
-  const { tokens } = node.http.services.admission
+  const { rateTokens } = node.http.services.admission
   // The key is deleted during the wait, however long the deletion takes.
-  const restore = replaceMethod(tokens, 'limitKey', (limitKey) => async (...request) => {
+  const restore = replaceMethod(rateTokens, 'limitKey', (limitKey) => async (...request) => {
     restore()
-    const verdict = await limitKey.apply(tokens, request)
+    const verdict = await limitKey.apply(rateTokens, request)
     await node.http.call('public', '/db/api/v1/keys/delete', { token: key, body: { key: slowKey } })
     return verdict
   })

@@ -1,6 +1,6 @@
 // A simulated cluster without random faults, for tests that inject faults themselves.
 import { must } from '../../src/base/assert.ts'
-import { THRESHOLDS } from '../../src/executor/ceiling.ts'
+import { THRESHOLDS } from '../../src/executor/batch-limits.ts'
 import { REPLICA_DEFAULTS } from '../support/nodes/replica-defaults.ts'
 import { encodeCommand } from '../../src/state/commands/command-codec.ts'
 import { ROOT_TENANT_ID } from '../../src/state/commands/commands.ts'

@@ -3,7 +3,7 @@ import type { Node } from '../../src/collections/nodes.ts'
 import { OverlayPages } from '../../src/collections/overlay-pages.ts'
 import { Executor } from '../../src/executor/executor.ts'
 import { Tracker } from '../../src/redis/session/tracker.ts'
-import { WorkLines } from '../../src/services/admission/work-lines.ts'
+import { WorkQueues } from '../../src/services/admission/work-queues.ts'
 import { KeyWaiters } from '../../src/services/streams/changes/key-waiters.ts'
 import { LivePage } from '../../src/services/streams/changes/live-pages.ts'
 import { LargeCommits } from '../../src/services/values/large-commits.ts'
@@ -21,10 +21,10 @@ export const PLANTED_REDIS_BUGS: readonly PlantedBug[] = [
     name: 'place in a line never freed',
     seed: 1,
     application: impatient,
-    symptom: /all lines are empty/,
+    symptom: /all queues are empty/,
     activate: () =>
-      replaceMethod(WorkLines.prototype, 'enter', (enter) => {
-        return function enterTwice(this: WorkLines, tenantId, kind, ...rest) {
+      replaceMethod(WorkQueues.prototype, 'enter', (enter) => {
+        return function enterTwice(this: WorkQueues, tenantId, kind, ...rest) {
           void enter.call(this, tenantId, kind, 1 / 16)
           return enter.call(this, tenantId, kind, ...rest)
         }

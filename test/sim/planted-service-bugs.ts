@@ -3,7 +3,7 @@ import type { Clock } from '../../src/base/clock.ts'
 import type { Entry } from '../../src/raft/types.ts'
 import { AuthorizationLease, Revocations } from '../../src/services/access/revocations.ts'
 import { WatchService } from '../../src/services/streams/changes/watches.ts'
-import type { WatchAdmission } from '../../src/services/streams/changes/watches.ts'
+import type { WatchReservation } from '../../src/services/streams/changes/watches.ts'
 import { EventHub } from '../../src/services/streams/events/hub.ts'
 import type { EventSink } from '../../src/services/streams/events/subscriber.ts'
 import { SubscriptionSlots } from '../../src/services/streams/events/subscription-slots.ts'
@@ -86,13 +86,15 @@ const WATCH_SKIPS_ON_RESUME: PlantedBug = {
   activate: () =>
     replaceMethod(WatchService.prototype, 'admit', (original) => {
       return async function admitAndSkip(this: WatchService, caller, request) {
-        const admission = await original.call(this, caller, request)
-        return request.since === null ? admission : { ...admission, attach: (sink) => attachAndSkip(admission, sink) }
+        const reservation = await original.call(this, caller, request)
+        return request.since === null
+          ? reservation
+          : { ...reservation, attach: (sink) => attachAndSkip(reservation, sink) }
       }
     }),
 }
 
-function attachAndSkip(admission: WatchAdmission, sink: EventSink): ReturnType<WatchAdmission['attach']> {
+function attachAndSkip(reservation: WatchReservation, sink: EventSink): ReturnType<WatchReservation['attach']> {
   let [frameCount, isAttached] = [0, false]
   const skipping: EventSink = {
     send: (frame, onSent) => {
@@ -101,7 +103,7 @@ function attachAndSkip(admission: WatchAdmission, sink: EventSink): ReturnType<W
     },
     close: (end) => sink.close(end),
   }
-  const watcher = admission.attach(skipping)
+  const watcher = reservation.attach(skipping)
   isAttached = true
   return watcher
 }

@@ -165,7 +165,7 @@ const request: fc.Arbitrary<PeerRequest> = fc.oneof(
   }),
   fc.record({
     type: type('jobs'),
-    laneId: fewBytes,
+    jobStreamId: fewBytes,
     sequence: uint,
     term: uint,
     isRepeated: fc.boolean(),
@@ -319,7 +319,7 @@ const response: fc.Arbitrary<PeerResponse> = fc.oneof(
   fc.record({
     type: type('work'),
     entities: fc.array(
-      fc.record({ tenantId: uint, perSecond: uint, idleMs: uint, busyLineCount: uint, waitingCount: uint }),
+      fc.record({ tenantId: uint, perSecond: uint, idleMs: uint, busyQueueCount: uint, waitingCount: uint }),
     ),
   }),
 )

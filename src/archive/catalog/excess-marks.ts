@@ -1,5 +1,5 @@
 // Converts between wall-clock times and the times in an archived log, which are those of the cluster. Has no side effects.
-import { SLOWDOWN } from '../../base/time-excess.ts'
+import { SLOWDOWN } from '../../base/clock-ahead.ts'
 
 /** Records how far the cluster's time was ahead of the wall clocks at one entry. From there on, the excess shrinks at a known rate. */
 export interface ExcessMark {

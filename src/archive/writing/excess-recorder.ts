@@ -1,5 +1,5 @@
 // Notes in a location how far the time of a cluster is ahead of the wall clocks, so that a restore finds the time that a user means.
-import { EXCESS_SAVE_INTERVAL_MS } from '../../base/time-excess.ts'
+import { CLOCK_AHEAD_SAVE_INTERVAL_MS } from '../../base/clock-ahead.ts'
 import { isDenied } from '../archive.ts'
 import type { Archive } from '../archive.ts'
 import { wallTimeOf } from '../catalog/excess-marks.ts'
@@ -52,7 +52,7 @@ export class ExcessRecorder {
     const sinceMs = this.marks?.at(-1)?.timeMs ?? 0
     if (riseMs < 0) {
       // The cluster was stopped, and has repeated the time since its last command.
-      const timeMs = Math.max(sinceMs, (this.#last?.timeMs ?? 0) - EXCESS_SAVE_INTERVAL_MS)
+      const timeMs = Math.max(sinceMs, (this.#last?.timeMs ?? 0) - CLOCK_AHEAD_SAVE_INTERVAL_MS)
       return wallTimeOf(this.marks, { ...page, timeMs })
     }
     // The clocks have been wrong since the times in the log jumped ahead.

@@ -9,10 +9,10 @@ import { hasData } from '../catalog/timelines.ts'
 import type { StoredCluster } from '../catalog/timelines.ts'
 import { recoverableOf } from '../restoring/restore-plan.ts'
 import type { RestoreSettings } from '../restoring/start-decision.ts'
-import { doubtAbout } from './admission.ts'
 import { stopsOf } from './last-writes.ts'
 import { Elsewhere, LocationWriter, Refused, unusedValues, withdrawAttempts } from './location-writer.ts'
 import type { WriterView, WriterDeps } from './location-writer.ts'
+import { doubtAbout } from './writer-verdict.ts'
 
 /** How often a location with a long log is read. In a directory, even a sample can read every name. */
 const LONG_LOG_MS = 300_000

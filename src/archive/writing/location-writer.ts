@@ -29,12 +29,12 @@ import { hasAgeHeader } from '../formats/encryption.ts'
 import { attemptsAt } from '../restoring/replacement.ts'
 import { unusedCluster, unusedTime } from '../restoring/start-decision.ts'
 import type { RestoreSettings } from '../restoring/start-decision.ts'
-import { decideAdmission, doubtAbout } from './admission.ts'
-import type { Applicant } from './admission.ts'
 import { Continuity } from './continuity.ts'
 import type { ContinuityDeps } from './continuity.ts'
 import { ELSEWHERE, Home } from './home.ts'
 import type { HomeDeps } from './home.ts'
+import { doubtAbout, judgeApplicant } from './writer-verdict.ts'
+import type { Applicant } from './writer-verdict.ts'
 
 /** How soon a cluster that was refused for a lasting reason asks again. */
 export const REFUSAL_MS = 120_000
@@ -108,23 +108,23 @@ export class LocationWriter {
       const isRecorded = view.history.records.some((record) => record.cluster === cluster)
       const origins = isRecorded ? [] : (this.#origins ??= await this.#deps.origins())
       const applicant = { cluster, owner, settings, origins }
-      const admission = decideAdmission(view, applicant, clock.nowMs())
+      const writerVerdict = judgeApplicant(view, applicant, clock.nowMs())
       // A sample is enough to confirm a known writer. The record of a restored cluster only says how far the others have got. Any other
       // new record, and the refusal of a writer, need the whole log.
-      const needsMore = admission.type === 'known' ? admission.record !== null : mayClaim
-      const needed = admission.type !== 'refused' && admission.record?.parent ? 'ends' : 'outline'
+      const needsMore = writerVerdict.type === 'known' ? writerVerdict.record !== null : mayClaim
+      const needed = writerVerdict.type !== 'refused' && writerVerdict.record?.parent ? 'ends' : 'outline'
       if (needsMore && view.sampled.length > 0 && depth !== needed) {
         depth = needed
         continue
       }
-      if (admission.type !== 'known') this.#admittedWith = undefined
-      if (admission.type === 'refused') throw new Refused(admission.problem)
-      if (admission.type === 'claim') {
-        this.#requireSilence(admission.rivals, surveyedAtMs, startedMs)
+      if (writerVerdict.type !== 'known') this.#admittedWith = undefined
+      if (writerVerdict.type === 'refused') throw new Refused(writerVerdict.problem)
+      if (writerVerdict.type === 'claim') {
+        this.#requireSilence(writerVerdict.rivals, surveyedAtMs, startedMs)
         if (!mayClaim) return { ...view, self: undefined, doubt: null }
         assert(view.sampled.length === 0 || depth === 'ends', 'a claim knows the end of every log')
-        await claim(archive, view.history, admission.record)
-      } else if (admission.record !== null) await writeRecord(archive, admission.record)
+        await claim(archive, view.history, writerVerdict.record)
+      } else if (writerVerdict.record !== null) await writeRecord(archive, writerVerdict.record)
       else return this.#stand(view, applicant)
       depth = leastDepth
     }

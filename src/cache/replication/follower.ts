@@ -10,7 +10,7 @@ import type { CacheMachine } from '../cache-machine.ts'
 import type { CacheParts } from '../parts.ts'
 import { forgetKeys, isSame, sizeOfBatch, touches } from './batches.ts'
 import { declinedPoint } from './copy-rules.ts'
-import type { Admission } from './copy-rules.ts'
+import type { CopyVerdict } from './copy-rules.ts'
 import type { SavedCache } from './whole-copy.ts'
 
 const RUN_IDS = 2 ** 47
@@ -19,7 +19,7 @@ const RECENT_BYTES_MAX = 4 * 1024 * 1024
 
 interface FollowerHooks {
   /** Decides about the copy that is arriving. */
-  readonly admit: () => Admission
+  readonly admit: () => CopyVerdict
   /** Called for the first of the copies that are declined in a row. */
   readonly onDeclined: () => void
   /** Called when all in-sync copies have everything up to the index, and this one can show it. */
@@ -35,7 +35,7 @@ export class CacheFollower {
   readonly #termOf: () => number
   readonly #onCommon: FollowerHooks['onCommon']
   readonly #onMoved: (hasCopy: boolean) => void
-  readonly #admit: () => Admission
+  readonly #admit: () => CopyVerdict
   readonly #onDeclined: () => void
   readonly #random: Random
   /** Identifies this copy. */
@@ -352,13 +352,13 @@ export class CacheFollower {
     }
     const copy = this.#copy
     if (copy === null || part !== copy.nextPart) return false
-    const admission = this.#admit()
-    if (admission !== 'continue') {
+    const copyVerdict = this.#admit()
+    if (copyVerdict !== 'continue') {
       // The primary then asks again what this node has.
       await copy.incoming.abort()
       this.#copy = null
-      if (admission === 'dropOld') await this.#drop()
-      if (admission === 'decline') this.decline(term)
+      if (copyVerdict === 'dropOld') await this.#drop()
+      if (copyVerdict === 'decline') this.decline(term)
       return false
     }
     copy.nextPart += 1

@@ -71,7 +71,7 @@ interface QueuedCall extends Call {
   readonly reject: (error: unknown) => void
   readonly onAbort: () => void
   isAborted: boolean
-  readonly line: Line
+  readonly queue: Queue
   batch?: Batch
 }
 
@@ -85,7 +85,7 @@ interface Batch {
 }
 
 /** The calls on one key or topic. */
-interface Line {
+interface Queue {
   runningCount: number
   /** The newest running call is in this batch. */
   batch?: Batch
@@ -114,7 +114,7 @@ export function operationOf(
 
 export class CallQueue {
   readonly #sender: Sender
-  readonly #lines = new Map<string | undefined, Line>()
+  readonly #queues = new Map<string | undefined, Queue>()
   /** The newest request to each route that is waiting for a connection. Further calls can join a batch. */
   readonly #open = new Map<Route | undefined, Batch>()
   readonly #slots = new Map(
@@ -139,21 +139,21 @@ export class CallQueue {
       if (this.#open.get(batch?.route) !== batch && batch?.calls.every((call) => call.isAborted) === true)
         batch.stop.abort(signal?.reason)
     }
-    const line = this.#lines.get(target) ?? { runningCount: 0, waiting: [] }
-    const queued: QueuedCall = { ...call, resolve, reject, onAbort, isAborted: false, line }
+    const queue = this.#queues.get(target) ?? { runningCount: 0, waiting: [] }
+    const queued: QueuedCall = { ...call, resolve, reject, onAbort, isAborted: false, queue }
     signal?.addEventListener('abort', onAbort)
-    if (target !== undefined) this.#lines.set(target, line)
-    line.waiting.push(queued)
-    this.#advance(line)
+    if (target !== undefined) this.#queues.set(target, queue)
+    queue.waiting.push(queued)
+    this.#advance(queue)
     return promise
   }
 
   /** Starts the next calls, except those that have to wait for earlier ones. Reads can run together, and so can the calls of a batch. */
-  #advance(line: Line): void {
+  #advance(queue: Queue): void {
     let count = 0
-    for (const call of line.waiting) {
+    for (const call of queue.waiting) {
       const { options, route, text } = call
-      const newest = line.runningCount > 0 ? line.batch : undefined
+      const newest = queue.runningCount > 0 ? queue.batch : undefined
       // A read can be part of the batch with the write before it.
       const isAmongWrites = isRead(call.batchRoute) && (newest?.route === WRITES || newest?.route === CACHE_WRITES)
       const batchRoute = isAmongWrites ? newest.route : call.batchRoute
@@ -168,11 +168,11 @@ export class CallQueue {
       const batch = canJoin ? open : this.#begin(text === undefined ? route : (batchRoute as Route))
       batch.calls.push(call)
       batch.sizeChars += (text?.length ?? 0) + (isAmongWrites ? READ_CHARS : 0)
-      call.batch = line.batch = batch
-      line.runningCount += 1
+      call.batch = queue.batch = batch
+      queue.runningCount += 1
       count += 1
     }
-    line.waiting.splice(0, count)
+    queue.waiting.splice(0, count)
   }
 
   #begin(route: Route): Batch {
@@ -190,11 +190,11 @@ export class CallQueue {
     if (this.#open.get(route) === batch) this.#open.delete(route)
     await this.#send(calls, batch)
     slots?.release()
-    for (const { line, onAbort, options, target } of calls) {
+    for (const { queue, onAbort, options, target } of calls) {
       options.signal?.removeEventListener('abort', onAbort)
-      if (--line.runningCount > 0) continue
-      if (line.waiting.length === 0) this.#lines.delete(target)
-      else this.#advance(line)
+      if (--queue.runningCount > 0) continue
+      if (queue.waiting.length === 0) this.#queues.delete(target)
+      else this.#advance(queue)
     }
   }
 

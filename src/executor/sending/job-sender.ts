@@ -1,16 +1,16 @@
-// Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a lane, which has one request at a time.
-// Jobs that arrive in the meantime share the next one. The key's signed tokens have another lane, and a job that has to wait gets its own.
+// Takes the jobs of this node's clients to the executor. The jobs of an API key in one space form a job stream, which has one request at a time.
+// Jobs that arrive in the meantime share the next one. The key's signed tokens have another job stream, and a job that has to wait gets its own.
 import { must } from '../../base/assert.ts'
 import { LimitError, asError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { insiError } from '../../contract/errors.ts'
-import { JOBS_PER_LANE_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
+import { JOBS_PER_STREAM_MAX, LARGE_COMMAND_WAIT_MS_MAX } from '../../contract/limits.ts'
 import { LeaderRequests, errorOf } from '../../peers/leader-requests.ts'
 import type { Attempt } from '../../peers/leader-requests.ts'
 import { databasesOf } from '../../redis/nodes/stored-keys.ts'
 import { mayWriteKeys } from '../../services/access/grants.ts'
-import { isPaced } from '../../services/requests/caller.ts'
-import { Turns } from '../../services/requests/turns.ts'
+import { usesSignedToken } from '../../services/requests/caller.ts'
+import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import { whenGathered } from '../../services/values/gathering.ts'
 import { placeId } from '../../state/claims.ts'
 import { IDEMPOTENCY_KEY_BYTES } from '../../state/commands/command-codec.ts'
@@ -22,7 +22,7 @@ import type { ExecutorDeps } from '../executor.ts'
 import { UNWANTED, encodeJobs, errorOfFailure, outcomeFormat, workFormat } from '../formats.ts'
 import type { Job, Outcome, Place, Submitted, Work } from '../formats.ts'
 import type { JobsAnswer, JobsRequest } from '../pending-request.ts'
-import { LANE_TIME_BYTES } from '../receipts.ts'
+import { JOB_STREAM_TIME_BYTES } from '../receipts.ts'
 
 const JOBS_PER_REQUEST_MAX = 256
 /** Larger requests would delay everything else that the nodes send to each other. */
@@ -33,9 +33,9 @@ const HINT_BYTES_MAX = 512
 const ANSWER_MS_MAX = 60_000
 /** How often the leader is asked for a reply that has not arrived completely. */
 const FETCHES_MAX = 5
-/** Receipts are forgotten by the age of their lane's ID, so a lane soon gets a new one. */
-const LANE_ID_MS = 1_000
-const LANES_MAX = 10_000
+/** Receipts are forgotten by the age of their job stream's ID, so a job stream soon gets a new one. */
+const JOB_STREAM_ID_MS = 1_000
+const JOB_STREAMS_MAX = 10_000
 /** There will soon be another leader. */
 const LEADER_ENDS: ReadonlySet<string | undefined> = new Set(['NODE_STOPPING', 'NODE_QUARANTINED'])
 
@@ -46,7 +46,7 @@ interface Waiting extends Submitted {
   withdrawal?: Error
 }
 
-interface Lane {
+interface JobStream {
   /** Null for a request that runs on this node. */
   readonly name: string | null
   readonly space: Space
@@ -60,13 +60,13 @@ export class JobSender {
   readonly #deps: ExecutorDeps
   readonly #executor: Executor
   readonly #requests: LeaderRequests
-  /** Only contains the lanes that have jobs. */
-  readonly #lanes = new Map<string, Waiting[]>()
-  readonly #laneIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(LANES_MAX)
-  readonly #slowTurns = new Turns<string>({ runningMax: 1, waitingMax: Infinity })
+  /** Only contains the job streams that have jobs. */
+  readonly #jobStreams = new Map<string, Waiting[]>()
+  readonly #jobStreamIds = new RecentMap<string, { readonly id: Buffer; readonly sinceMs: number }>(JOB_STREAMS_MAX)
+  readonly #slowTurns = new KeyedSemaphore<string>({ runningMax: 1, waitingMax: Infinity })
   readonly #texts = new SentTexts()
   #sequence = 0
-  #sideLaneCount = 0
+  #sideJobStreamCount = 0
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps
@@ -83,16 +83,16 @@ export class JobSender {
     return waiting.done.promise
   }
 
-  /** Adds jobs to the lanes of their callers. */
+  /** Adds jobs to the job streams of their callers. */
   #join(jobs: readonly Waiting[]): void {
     for (const one of jobs) {
       const { caller } = one
       const space = this.#spaceOf(one)
       // A signed token can have fewer permissions than its key.
-      const name = `${space} ${caller.tenantId} ${caller.presentedKeyUuid} ${isPaced(caller)} ${mayWriteKeys(caller)}`
-      const queue = this.#lanes.get(name)
-      if (queue === undefined) void this.#runLane({ name, space, isShared: true }, [one])
-      else if (queue.length < JOBS_PER_LANE_MAX) queue.push(one)
+      const name = `${space} ${caller.tenantId} ${caller.presentedKeyUuid} ${usesSignedToken(caller)} ${mayWriteKeys(caller)}`
+      const queue = this.#jobStreams.get(name)
+      if (queue === undefined) void this.#runJobStream({ name, space, isShared: true }, [one])
+      else if (queue.length < JOBS_PER_STREAM_MAX) queue.push(one)
       else one.done.reject(new LimitError('pendingCommands', 'OVERLOADED', 'Too many commands are waiting'))
     }
   }
@@ -110,7 +110,7 @@ export class JobSender {
         handOutReports(answer, [submitted])
         return answer
       })
-    const [brief] = isPaced(submitted.caller) ? (await run(true)).outcomes : []
+    const [brief] = usesSignedToken(submitted.caller) ? (await run(true)).outcomes : []
     const encoded =
       brief ??
       (
@@ -124,31 +124,31 @@ export class JobSender {
     return outcome
   }
 
-  async #runLane(lane: Lane & { readonly name: string }, queue: Waiting[]): Promise<void> {
-    this.#lanes.set(lane.name, queue)
+  async #runJobStream(jobStream: JobStream & { readonly name: string }, queue: Waiting[]): Promise<void> {
+    this.#jobStreams.set(jobStream.name, queue)
     while (queue.length > 0) {
       // Other connections may have sent jobs at the same time.
       await new Promise<void>((resolve) =>
         whenGathered(this.#deps.clock, this.#deps.replicator.channel, queue, resolve),
       )
-      if (await this.#sendNext(lane, queue)) continue
+      if (await this.#sendNext(jobStream, queue)) continue
       // The first job has to wait, and only the rest of its connection has to wait with it.
       const all = queue.splice(0)
       const isOwn = (one: Waiting): boolean => one.connectionId === all[0]?.connectionId
       for (const one of all) if (!isOwn(one)) queue.push(one)
-      void this.#runAside(lane.space, all.filter(isOwn))
+      void this.#runAside(jobStream.space, all.filter(isOwn))
     }
-    this.#lanes.delete(lane.name)
+    this.#jobStreams.delete(jobStream.name)
   }
 
-  /** Gives the jobs of a connection a lane that no others join. */
+  /** Gives the jobs of a connection a job stream that no others join. */
   async #runAside(space: Space, queue: Waiting[]): Promise<void> {
-    this.#sideLaneCount += 1
-    const lane = { name: `side ${this.#sideLaneCount}`, space, isShared: false }
+    this.#sideJobStreamCount += 1
+    const jobStream = { name: `side ${this.#sideJobStreamCount}`, space, isShared: false }
     for (let [first] = queue; first !== undefined; [first] = queue) {
-      await this.#inSlowTurn(first, 'leader', () => this.#sendNext(lane, queue))
+      await this.#inSlowTurn(first, 'leader', () => this.#sendNext(jobStream, queue))
       // The next jobs of a token may be brief again.
-      if (isPaced(first.caller)) return this.#join(queue)
+      if (usesSignedToken(first.caller)) return this.#join(queue)
     }
   }
 
@@ -159,7 +159,7 @@ export class JobSender {
     work: () => Promise<Result>,
   ): Promise<Result> {
     const { tenantId, tokenId } = caller
-    if (!isPaced(caller)) return work()
+    if (!usesSignedToken(caller)) return work()
     // The turns and cooldowns of tokens are not measured.
     if (client !== undefined) client.tenantRunningMs = Infinity
     const [own, shared] = [`${destination} ${tokenId}`, `${destination} ${tenantId} ${mayWriteKeys(caller)}`]
@@ -173,12 +173,12 @@ export class JobSender {
   }
 
   /** Takes the first jobs from the queue, and answers them. Resolves with false if the first one has to step aside. Never rejects. */
-  async #sendNext(lane: Lane, queue: Waiting[]): Promise<boolean> {
+  async #sendNext(jobStream: JobStream, queue: Waiting[]): Promise<boolean> {
     // If a slow job of a token shared its request, it would get its time again to find out which job is to blame.
-    const isSlow = !lane.isShared && queue[0] !== undefined && isPaced(queue[0].caller)
+    const isSlow = !jobStream.isShared && queue[0] !== undefined && usesSignedToken(queue[0].caller)
     const taken = queue.splice(0, isSlow ? 1 : countWithRoom(queue)).filter((one) => this.#isWanted(one))
     if (taken.length === 0) return true
-    const outcomes = await this.#outcomesOf(lane, taken, queue).catch((error: unknown) =>
+    const outcomes = await this.#outcomesOf(jobStream, taken, queue).catch((error: unknown) =>
       taken.map(() => asError(error)),
     )
     for (const [at, outcome] of outcomes.entries()) {
@@ -202,11 +202,11 @@ export class JobSender {
 
   /** Those of the first jobs. */
   async #outcomesOf(
-    lane: Lane,
+    jobStream: JobStream,
     taken: readonly Waiting[],
     behind: readonly Waiting[],
   ): Promise<readonly (Outcome | Error)[]> {
-    const { isAlone, outcomes } = await this.#withRequest(lane, taken, (request) =>
+    const { isAlone, outcomes } = await this.#withRequest(jobStream, taken, (request) =>
       this.#fetchAnswer(request, taken, behind),
     )
     for (const one of taken) one.isAlone ||= isAlone
@@ -275,7 +275,7 @@ export class JobSender {
   }
 
   async #withRequest<Result>(
-    lane: Lane,
+    jobStream: JobStream,
     all: readonly Submitted[],
     send: (request: JobsRequest) => Promise<Result>,
   ): Promise<Result> {
@@ -287,14 +287,14 @@ export class JobSender {
     )
     const parcelBytes = pieces.reduce((sum, { length }) => sum + length, 0)
     if (parcelBytes <= this.#deps.thresholds.workBytesMax)
-      return send(this.#requestOf(lane, all, { jobs: Buffer.concat(pieces), parcelId: 0, parcelBytes: 0 }))
+      return send(this.#requestOf(jobStream, all, { jobs: Buffer.concat(pieces), parcelId: 0, parcelBytes: 0 }))
     const { id } = parcels.offer(pieces, LARGE_COMMAND_WAIT_MS_MAX)
-    const request = this.#requestOf(lane, all, { jobs: Buffer.alloc(0), parcelId: id, parcelBytes })
+    const request = this.#requestOf(jobStream, all, { jobs: Buffer.alloc(0), parcelId: id, parcelBytes })
     return services.locks.excusing(request.tenantId, send(request)).finally(() => parcels.confirm(null, id))
   }
 
   #requestOf(
-    lane: Lane,
+    jobStream: JobStream,
     all: readonly Submitted[],
     content: Pick<Work, 'jobs' | 'parcelBytes' | 'parcelId'>,
   ): JobsRequest {
@@ -311,10 +311,12 @@ export class JobSender {
       jobCount: all.length,
       isReader: !mayWriteKeys(caller),
       auditOrigin,
-      canStepAside: lane.isShared,
-      isToken: isPaced(caller),
+      canStepAside: jobStream.isShared,
+      isOfSignedToken: usesSignedToken(caller),
       tokenEndsAtMs:
-        endsAtMs === null || lane.isShared ? 0 : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
+        endsAtMs === null || jobStream.isShared
+          ? 0
+          : Math.ceil(services.clock.nowMs() + endsAtMs - clock.monotonicMs()),
       wantsChanged: all.some(({ onSent }) => onSent !== undefined),
       wantsReports: true,
       wantsCalls: services.traffic.feeds.isWanted(tenantId),
@@ -322,17 +324,17 @@ export class JobSender {
       ...content,
     })
     this.#sequence += 1
-    const name = { laneId: this.#idOf(lane.name ?? ''), sequence: this.#sequence, term: 0, isRepeated: false }
-    return { ...name, tenantId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space: lane.space, work }
+    const name = { jobStreamId: this.#idOf(jobStream.name ?? ''), sequence: this.#sequence, term: 0, isRepeated: false }
+    return { ...name, tenantId, keyUuid: kind === 'root' ? null : presentedKeyUuid, space: jobStream.space, work }
   }
 
-  #idOf(lane: string): Buffer {
+  #idOf(jobStream: string): Buffer {
     const { clock, random, services } = this.#deps
-    const known = this.#laneIds.get(lane)
-    if (known !== undefined && clock.monotonicMs() - known.sinceMs < LANE_ID_MS) return known.id
+    const known = this.#jobStreamIds.get(jobStream)
+    if (known !== undefined && clock.monotonicMs() - known.sinceMs < JOB_STREAM_ID_MS) return known.id
     const id = Buffer.alloc(IDEMPOTENCY_KEY_BYTES, random.bytes(IDEMPOTENCY_KEY_BYTES))
-    id.writeUIntBE(Math.floor(services.clock.nowMs()), 0, LANE_TIME_BYTES)
-    this.#laneIds.set(lane, { id, sinceMs: clock.monotonicMs() })
+    id.writeUIntBE(Math.floor(services.clock.nowMs()), 0, JOB_STREAM_TIME_BYTES)
+    this.#jobStreamIds.set(jobStream, { id, sinceMs: clock.monotonicMs() })
     return id
   }
 }

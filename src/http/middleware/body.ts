@@ -39,7 +39,7 @@ export function readBody(arriving: ByteBudget): Middleware {
     requireJson(ctx)
     ctx.state.unparsed = arriving.begin(ctx.state.caller)
     return collect(ctx, ctx.state.unparsed, bytesMax).then((body) => {
-      // It may have to wait in line, and was probably not counted while it arrived.
+      // It may have to wait in a queue, and was probably not counted while it arrived.
       if (body.length > TINY_BODY_BYTES_MAX && body.length <= SMALL_BODY_BYTES_MAX)
         ctx.state.ticket.requireMemory(body.length)
       ctx.state.body = body

@@ -16,34 +16,34 @@ interface Turn {
 
 /** A write waits for all earlier requests, and a read only for earlier writes. */
 export function keepOrder({ clock }: HttpDeps): Middleware {
-  const lines = new WeakMap<Socket, Turn[]>()
-  const newLine = (socket: Socket): Turn[] => {
-    const line: Turn[] = []
-    lines.set(socket, line)
+  const queues = new WeakMap<Socket, Turn[]>()
+  const newQueue = (socket: Socket): Turn[] => {
+    const queue: Turn[] = []
+    queues.set(socket, queue)
     socket.once('end', () => {
-      for (const { ctx } of line) ctx.state.ticket.patienceMs = clock.monotonicMs() - ctx.state.startedMs
+      for (const { ctx } of queue) ctx.state.ticket.patienceMs = clock.monotonicMs() - ctx.state.startedMs
     })
     socket.once('close', () => {
-      for (const turn of line) {
+      for (const turn of queue) {
         turn.ctx.state.ticket.patienceMs = Infinity
         turn.isDropped = turn.begin !== null
         turn.begin?.()
       }
     })
-    return line
+    return queue
   }
   return (ctx, next) => {
     const { socket } = ctx.req
     const route = ctx.state.endpoint?.route
-    const line = lines.get(socket) ?? newLine(socket)
+    const queue = queues.get(socket) ?? newQueue(socket)
     const turn: Turn = { ctx, isWrite: route?.kind === 'write', isStream: route?.stream === true, begin: null }
-    const mustWait = line.some((one) => !one.isStream && (turn.isWrite || one.isWrite))
-    line.push(turn)
+    const mustWait = queue.some((one) => !one.isStream && (turn.isWrite || one.isWrite))
+    queue.push(turn)
     ctx.state.endTurn = () => {
-      const at = line.indexOf(turn)
-      if (at === 0) line.shift()
-      else line.splice(at, 1)
-      beginNext(line)
+      const at = queue.indexOf(turn)
+      if (at === 0) queue.shift()
+      else queue.splice(at, 1)
+      beginNext(queue)
     }
     if (!mustWait) return next()
     return new Promise<void>((begin) => (turn.begin = begin)).then(() => {
@@ -53,9 +53,9 @@ export function keepOrder({ clock }: HttpDeps): Middleware {
   }
 }
 
-function beginNext(line: readonly Turn[]): void {
+function beginNext(queue: readonly Turn[]): void {
   let isFirst = true
-  for (const turn of line) {
+  for (const turn of queue) {
     if (isFirst || !turn.isWrite) {
       turn.begin?.()
       turn.begin = null

@@ -14,7 +14,7 @@ import {
 import { TRUNCATED_HEADER } from '../../contract/route.ts'
 import { requireEverything } from '../../services/access/grants.ts'
 import type { Caller } from '../../services/requests/caller.ts'
-import { Turns } from '../../services/requests/turns.ts'
+import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import type { Handlers, HttpDeps } from '../context.ts'
 import { wantsEventStream } from '../event-handshake.ts'
 import { sendStreamHead } from '../event-stream.ts'
@@ -28,7 +28,7 @@ const TRUNCATED = [TRUNCATED_HEADER, 'true']
 const rowsOf = (limit: number | null): number => Math.min(limit || ITERATE_LIMIT_DEFAULT, ACTIVITY_ROWS_MAX)
 
 export function activityHandlers(deps: HttpDeps, trustedProxies: NetworkList): Handlers {
-  const turns = new Turns<string>({ runningMax: 1, waitingMax: WAITING_MS_MAX / ACTIVITY_INTERVAL_MS })
+  const turns = new KeyedSemaphore<string>({ runningMax: 1, waitingMax: WAITING_MS_MAX / ACTIVITY_INTERVAL_MS })
   const begin = (caller: Caller, report: string): Promise<void> => {
     requireEverything(caller)
     return new Promise((resolve, reject) => {

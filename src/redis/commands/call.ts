@@ -12,7 +12,7 @@ export interface Call {
   readonly out: Replies
   readonly nowMs: number
   /** See PlanContext. */
-  readonly excessMs: number
+  readonly clockAheadMs: number
   readonly valueBytesMax: number
   /** Throws unless the caller may use this access too. */
   require(access: AccessName): void

@@ -1,5 +1,5 @@
 // The commands for keys of any type, and for their expiration.
-import { shownTime } from '../../base/time-excess.ts'
+import { shownTime } from '../../base/clock-ahead.ts'
 import type { CommandResult } from '../../state/commands/commands.ts'
 import type { UpdateCondition } from '../../state/commands/update-codec.ts'
 import { nameOf } from '../../state/database-keys.ts'
@@ -143,8 +143,8 @@ function timeOf(convert: (atMs: number, nowMs: number) => number, more?: More): 
       reply: (out, [found]) => {
         const record = foundRecord(found)
         if (record === undefined) return out.integer(-2)
-        const atMs = shownTime(record.expiresAtMs, context.excessMs)
-        out.integer(atMs === 0 ? -1 : Math.max(0, convert(atMs, context.nowMs() - context.excessMs)))
+        const atMs = shownTime(record.expiresAtMs, context.clockAheadMs)
+        out.integer(atMs === 0 ? -1 : Math.max(0, convert(atMs, context.nowMs() - context.clockAheadMs)))
       },
     }),
     more,
@@ -178,7 +178,7 @@ function expireCommand(option: TimeOption): Command {
       command: word(name),
       mayBeOver: true,
       nowMs: context.nowMs(),
-      excessMs: context.excessMs,
+      clockAheadMs: context.clockAheadMs,
     })
     return {
       operations: [updateOf(keyOf(key, context), context, { conditions: [EXISTS, ...conditions], expiry })],

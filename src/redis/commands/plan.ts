@@ -16,7 +16,7 @@ interface Surroundings {
   readonly spaceOf: (number: number) => Space
   readonly nowMs: () => number
   /** How far `nowMs` and stored times are ahead of the times that clients send and get. */
-  readonly excessMs: number
+  readonly clockAheadMs: number
   readonly valueBytesMax: number
   /** For cache entries without a TTL. 0 means that they never expire. */
   readonly cacheTtlMs: number
@@ -34,12 +34,12 @@ export interface PlanContext extends Surroundings, Database {
 }
 
 export function planContextOf(number: number, surroundings: Surroundings): PlanContext {
-  const { cacheTtlMs, excessMs, hasReplicas, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
+  const { cacheTtlMs, clockAheadMs, hasReplicas, nowMs, receiverCount, spaceOf, valueBytesMax } = surroundings
   const space = spaceOf(number)
   const standardTtlMs = space === 'cache' ? cacheTtlMs : 0
   return {
     cacheTtlMs,
-    excessMs,
+    clockAheadMs,
     hasReplicas,
     nowMs,
     receiverCount,

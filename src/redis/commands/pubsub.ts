@@ -91,9 +91,9 @@ export function confirm(out: RedisConnection['out'], kind: string, name: Buffer 
 }
 
 async function subscribe(connection: RedisConnection, kind: SubscriptionKind, args: readonly Buffer[]): Promise<void> {
-  const { caller, out, pace, subscriptions } = connection
+  const { caller, out, slicer, subscriptions } = connection
   const [topics, added] = [[] as string[], new Set<string>()]
-  await pace.each(args.slice(1), (name) => {
+  await slicer.each(args.slice(1), (name) => {
     const topic = topicFor(kind, channelOf(name))
     topics.push(topic)
     if (!subscriptions.of(kind).has(topic)) added.add(topic)
@@ -108,7 +108,7 @@ async function subscribe(connection: RedisConnection, kind: SubscriptionKind, ar
     // Clients subscribe again if they lose their connection after this reply, but not after an error.
     connection.quit()
   }
-  await pace.each(topics, (topic) => {
+  await slicer.each(topics, (topic) => {
     if (added.delete(topic)) count += 1
     confirm(out, kind, bytesOfTopic(topic), count)
   })
@@ -116,7 +116,7 @@ async function subscribe(connection: RedisConnection, kind: SubscriptionKind, ar
 
 /** Without names, all subscriptions of the kind end. */
 async function unsubscribe(
-  { out, pace, subscriptions }: RedisConnection,
+  { out, slicer, subscriptions }: RedisConnection,
   kind: SubscriptionKind,
   args: readonly Buffer[],
 ): Promise<void> {
@@ -125,8 +125,8 @@ async function unsubscribe(
     confirm(out, kind.replace('sub', 'unsub'), name, countIn(subscriptions, kind))
   }
   const current = subscriptions.of(kind)
-  if (args.length > 1) await pace.each(args.slice(1), end)
-  else if (current.size > 0) await pace.each(current.keys().map(bytesOfTopic), end)
+  if (args.length > 1) await slicer.each(args.slice(1), end)
+  else if (current.size > 0) await slicer.each(current.keys().map(bytesOfTopic), end)
   else end(null)
 }
 
@@ -141,16 +141,16 @@ async function listChannels(
   kind: SubscriptionKind,
   [, , pattern]: readonly Buffer[],
 ): Promise<void> {
-  const { out, pace } = connection
+  const { out, slicer } = connection
   const { channels } = await countsOf(connection)
   const matches = pattern === undefined ? () => true : channelGlobOf(pattern.toString('latin1'))
   const effort = { left: REDIS_PATTERN_EFFORT_MAX }
   const isListed = (topic: string): boolean =>
     isSharded(topic) === (kind === 'ssubscribe') && matches(latin1OfTopic(topic), effort) && maySee(connection, topic)
   const listed: string[] = []
-  await pace.each(channels.keys(), (topic) => void (isListed(topic) && listed.push(topic)))
+  await slicer.each(channels.keys(), (topic) => void (isListed(topic) && listed.push(topic)))
   out.array(listed.length)
-  await pace.each(listed, (topic) => out.bytes(bytesOfTopic(topic)))
+  await slicer.each(listed, (topic) => out.bytes(bytesOfTopic(topic)))
 }
 
 async function replyCounts(
@@ -158,11 +158,11 @@ async function replyCounts(
   kind: SubscriptionKind,
   args: readonly Buffer[],
 ): Promise<void> {
-  const { out, pace } = connection
+  const { out, slicer } = connection
   const { channels } = await countsOf(connection)
   const names = args.slice(2)
   out.array(names.length * 2)
-  await pace.each(names, (name) => {
+  await slicer.each(names, (name) => {
     const topic = knownAs(kind, name)
     out.bytes(name)
     out.integer(maySee(connection, topic) ? (channels.get(topic) ?? 0) : 0)

@@ -28,9 +28,12 @@ export const TRANSACTION_COMMANDS: Commands = {
   UNWATCH: acting(1, ({ transaction }) => transaction.end()),
 }
 
-async function watch({ caller, database, pace, transaction }: RedisConnection, args: readonly Buffer[]): Promise<void> {
+async function watch(
+  { caller, database, slicer, transaction }: RedisConnection,
+  args: readonly Buffer[],
+): Promise<void> {
   if (transaction.isOpen) fail('ERR WATCH inside MULTI is not allowed')
   const keys: Buffer[] = []
-  await pace.each(args.slice(1), (name) => keys.push(keyOf(name, database)))
-  await transaction.watch(caller, database.space, keys, pace)
+  await slicer.each(args.slice(1), (name) => keys.push(keyOf(name, database)))
+  await transaction.watch(caller, database.space, keys, slicer)
 }

@@ -18,9 +18,9 @@ import { askNode, askOtherNodes } from '../../peers/json-questions.ts'
 import type { PeerChannel } from '../../peers/replicator.ts'
 import { hasAllKeys } from '../../services/access/grants.ts'
 import type { Caller } from '../../services/requests/caller.ts'
-import { Turns } from '../../services/requests/turns.ts'
+import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
-import { Pace } from '../protocol/pace.ts'
+import { TimeSlicer } from '../protocol/time-slicer.ts'
 import { Cursors } from './cursors.ts'
 import type { ScanBookmark } from './cursors.ts'
 import type { RedisDeps } from './deps.ts'
@@ -113,7 +113,7 @@ export class ClusterQuestions {
   readonly #evaluated = new LoadedScripts()
   readonly #deps: QuestionsDeps
   readonly #channel: PeerChannel
-  readonly #pace = new Pace(() => new Promise((resolve) => this.#channel.schedule(resolve)))
+  readonly #slicer = new TimeSlicer(() => new Promise((resolve) => this.#channel.schedule(resolve)))
   readonly cursors = new Cursors()
   /** Replaced once the node can have connections. */
   subscriptionsOf = (_tenantId: TenantId): readonly Subscribed[] => []
@@ -121,7 +121,7 @@ export class ClusterQuestions {
   readonly #answerers = new Map<string, (sent: unknown) => Promise<string>>()
   #announcedMs = -Infinity
   /** For questions whose answers contain all channels or connections of a tenant. */
-  readonly longAnswers = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  readonly longAnswers = new KeyedSemaphore({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
 
   constructor(deps: QuestionsDeps) {
     this.#deps = deps
@@ -244,11 +244,11 @@ export class ClusterQuestions {
     const { channels, patterns } = await this.#ownChannels(tenantId)
     for (const other of await this.answersOfOthers('channelsOf', { channelsOf: tenantId })) {
       const counts = Object(other.channels) as Readonly<Record<string, unknown>>
-      await this.#pace.each(Object.keys(counts), (name) => {
+      await this.#slicer.each(Object.keys(counts), (name) => {
         const added = counts[name]
         if (typeof added === 'number') channels.set(name, (channels.get(name) ?? 0) + added)
       })
-      await this.#pace.each(other.patterns, (name) => patterns.add(name))
+      await this.#slicer.each(other.patterns, (name) => patterns.add(name))
     }
     return { channels, patternCount: patterns.size }
   }
@@ -257,9 +257,9 @@ export class ClusterQuestions {
     const channels = new Map<string, number>()
     const patterns = new Set<string>()
     for (const one of this.subscriptionsOf(tenantId)) {
-      await this.#pace.each(one.patterns.keys(), (name) => patterns.add(name))
+      await this.#slicer.each(one.patterns.keys(), (name) => patterns.add(name))
       for (const names of [one.channels, one.shards])
-        await this.#pace.each(names.keys(), (name) => channels.set(name, (channels.get(name) ?? 0) + 1))
+        await this.#slicer.each(names.keys(), (name) => channels.set(name, (channels.get(name) ?? 0) + 1))
     }
     return { channels, patterns }
   }
@@ -269,8 +269,8 @@ export class ClusterQuestions {
     const { channels, patterns } = await this.#ownChannels(tenantId)
     const counts: string[] = []
     const names: string[] = []
-    await this.#pace.each(channels.keys(), (name) => counts.push(`${JSON.stringify(name)}:${channels.get(name)}`))
-    await this.#pace.each(patterns, (name) => names.push(JSON.stringify(name)))
+    await this.#slicer.each(channels.keys(), (name) => counts.push(`${JSON.stringify(name)}:${channels.get(name)}`))
+    await this.#slicer.each(patterns, (name) => names.push(JSON.stringify(name)))
     return `{"channels":{${counts.join()}},"patternCount":${names.length},"patterns":[${names.join()}]}`
   }
 

@@ -84,10 +84,10 @@ export function requestedExpiry(
   text: Buffer | undefined,
   {
     command,
-    excessMs,
+    clockAheadMs,
     mayBeOver = false,
     nowMs,
-  }: { readonly command: string; readonly excessMs: number; readonly mayBeOver?: boolean; readonly nowMs: number },
+  }: { readonly command: string; readonly clockAheadMs: number; readonly mayBeOver?: boolean; readonly nowMs: number },
 ): Expiry {
   const { type, unitMs } = TIME_OPTIONS[option]
   const exactMs = int64Of(text) * BigInt(unitMs)
@@ -99,5 +99,5 @@ export function requestedExpiry(
   if (atMs > EXPIRES_AT_MS_MAX) return { type: 'at', ms: EXPIRES_AT_MS_MAX }
   // Any time that is over will do.
   if (ms <= 0) return { type: 'at', ms: 1 }
-  return { type, ms: type === 'at' ? Math.min(ms + excessMs, EXPIRES_AT_MS_MAX) : ms }
+  return { type, ms: type === 'at' ? Math.min(ms + clockAheadMs, EXPIRES_AT_MS_MAX) : ms }
 }

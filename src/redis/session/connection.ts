@@ -22,8 +22,8 @@ import type { SentinelRoles } from '../nodes/sentinel-roles.ts'
 import { AFTER_STALL_MS } from '../nodes/stalls.ts'
 import type { Stalls } from '../nodes/stalls.ts'
 import { NO_AUTH, RedisError, WRONG_PASS, closedError, failureOf } from '../protocol/errors.ts'
-import { Pace } from '../protocol/pace.ts'
 import { ReplyWriter } from '../protocol/reply-writer.ts'
+import { TimeSlicer } from '../protocol/time-slicer.ts'
 import { ConnectionMemory } from './connection-memory.ts'
 import { Invalidations } from './invalidations.ts'
 import { Outbox } from './outbox.ts'
@@ -75,7 +75,7 @@ export class RedisConnection {
   readonly dispatcher: Dispatching
   readonly subscriptions: Subscriptions
   readonly invalidations = new Invalidations(this)
-  readonly pace = new Pace(() => this.nextTurn().then(() => this.#requireOpen()))
+  readonly slicer = new TimeSlicer(() => this.nextTurn().then(() => this.#requireOpen()))
   readonly address: string
   name = ''
   readonly library = { name: '', version: '' }
@@ -149,7 +149,7 @@ export class RedisConnection {
       keyNotices: deps.services.keyNotices,
       reader: deps.reader,
       held: this.memory.subscriptions,
-      pace: this.pace,
+      slicer: this.slicer,
       isOverHttp: client.protocol === 'http',
       send: (write) => this.sendMessage(write),
       onEnd: () => this.finish(),
@@ -482,7 +482,7 @@ export class RedisConnection {
     return next ?? this.client.take()
   }
 
-  /** Call this when commands have waited in a line. They will free their memory, so those that need it keep waiting. */
+  /** Call this when commands have waited in a queue. They will free their memory, so those that need it keep waiting. */
   noteQueued(): void {
     if (this.tenant === NO_TENANT) return
     for (const memory of this.memory.heldKinds) this.tenant.queuedUntilMs[memory] = this.deps.clock.monotonicMs()

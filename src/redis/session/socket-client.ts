@@ -87,7 +87,7 @@ export class SocketClient implements SessionClient {
 
   enter(caller: Caller): Error | null {
     const { deps, id, memory } = this.session
-    const room = deps.services.rooms.redis
+    const room = deps.services.capacities.redis
     const hasRoom = deps.tenants.hasRoom(caller.tenantId, room)
     if (hasRoom && memory.logIn(caller)) return null
     const cause = hasRoom ? 'requestMemory' : room.refusal(clientsMaxIn(room))

@@ -19,9 +19,9 @@ import { databasesOf } from '../nodes/stored-keys.ts'
 import { RedisError, closedError } from '../protocol/errors.ts'
 import type { Effort } from '../protocol/glob.ts'
 import { fromEventData } from '../protocol/messages.ts'
-import type { Pace } from '../protocol/pace.ts'
 import type { ReplyWriter } from '../protocol/reply-writer.ts'
 import { isServerChannel } from '../protocol/server-channels.ts'
+import type { TimeSlicer } from '../protocol/time-slicer.ts'
 import { databaseNumberIn, mayBeAboutKeys, notificationsOf } from './key-notifications.ts'
 import { Patterns } from './patterns.ts'
 
@@ -42,7 +42,7 @@ export interface SubscriptionsOptions {
   readonly reader: StateReader
   /** Counts the memory of the channels and patterns. */
   readonly held: HeldBytes
-  readonly pace: Pace
+  readonly slicer: TimeSlicer
   /** Whether it needs a seat among the streams over HTTP. */
   readonly isOverHttp: boolean
   readonly send: (write: (out: ReplyWriter) => void) => void
@@ -86,10 +86,10 @@ export class Subscriptions {
 
   /** `topics` are new. Rejects without changing anything. Afterwards, every event that is published reaches the connection. */
   async add(caller: Caller, kind: SubscriptionKind, topics: ReadonlySet<string>): Promise<void> {
-    const { events, held, pace } = this.#options
+    const { events, held, slicer } = this.#options
     const access = requireAccess(caller, { needs: ['subscribe'] })
     let sizeBytes = 0
-    await pace.each(topics, (topic) => {
+    await slicer.each(topics, (topic) => {
       if (kind !== 'psubscribe') requireTopic(access, topic)
       sizeBytes += memoryOf(kind, topic)
     })
@@ -103,7 +103,7 @@ export class Subscriptions {
       throw outOfClientMemory()
     }
     this.#caller = caller
-    await pace.each(topics, (topic) => {
+    await slicer.each(topics, (topic) => {
       if (mayBeAboutKeys(topic, kind === 'psubscribe')) this.#endNotices ??= this.#hearNotices(caller)
       if (kind === 'psubscribe') {
         const clue = this.#patterns.add(topic, (one) => events.hub.countWithClue(caller.tenantId, one))

@@ -1,7 +1,7 @@
 // What the listener knows about each tenant: its connections, what they have done, and how many keys it has.
 import type { Clock } from '../../base/clock.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import type { ListenerRoom } from '../../services/admission/connections/connection-room.ts'
+import type { ListenerCapacity } from '../../services/admission/connections/connection-capacity.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import { CommandStats } from './command-stats.ts'
 import type { Figures } from './command-stats.ts'
@@ -29,7 +29,7 @@ interface SlowCount {
 export type Facts = Readonly<Record<string, number | string | undefined>>
 
 /** How many connections one tenant can have. The rest is for others. */
-export const clientsMaxIn = ({ countMax }: ListenerRoom): number => Math.ceil(CONNECTIONS_SHARE_MAX * countMax)
+export const clientsMaxIn = ({ countMax }: ListenerCapacity): number => Math.ceil(CONNECTIONS_SHARE_MAX * countMax)
 
 export class Tenant<Connection> {
   readonly connections = new Map<number, Connection>()
@@ -47,7 +47,7 @@ export class Tenant<Connection> {
   commandCount = 0
   /** The commands in progress that get all their phases. */
   tracedCount = 0
-  /** When commands that hold each kind of memory last waited in a line. */
+  /** When commands that hold each kind of memory last waited in a queue. */
   readonly queuedUntilMs = { arriving: -Infinity, commands: -Infinity }
   commandsPerSecond = 0
   /** At the last sample. */
@@ -119,8 +119,8 @@ export class Tenants<Connection extends { readonly id: number }> {
   }
 
   /** Whether the tenant may have another of the listener's connections. */
-  hasRoom(tenantId: TenantId, room: ListenerRoom): boolean {
-    return (this.#connected.get(tenantId)?.connections.size ?? 0) < clientsMaxIn(room)
+  hasRoom(tenantId: TenantId, capacity: ListenerCapacity): boolean {
+    return (this.#connected.get(tenantId)?.connections.size ?? 0) < clientsMaxIn(capacity)
   }
 
   countRejected(tenantId: TenantId): void {

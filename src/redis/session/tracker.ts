@@ -9,7 +9,7 @@ import type { Caller } from '../../services/requests/caller.ts'
 import type { KeyChange } from '../../services/streams/changes/key-feed.ts'
 import type { Database } from '../../state/database-keys.ts'
 import type { RedisDeps } from '../nodes/deps.ts'
-import type { Pace } from '../protocol/pace.ts'
+import type { TimeSlicer } from '../protocol/time-slicer.ts'
 import { OwnWrites } from './own-writes.ts'
 import type { TrackedKeys } from './tracked-keys.ts'
 
@@ -33,7 +33,7 @@ export interface TrackingOptions {
 interface Tracked {
   readonly caller: Caller
   readonly deps: RedisDeps
-  readonly pace: Pace
+  readonly slicer: TimeSlicer
   nextTurn(): Promise<void>
 }
 
@@ -86,11 +86,11 @@ export class Tracker {
 
   /** Call this before keys are read. */
   async onRead({ number, space }: Database, keys: readonly Buffer[]): Promise<void> {
-    const { caller, deps, pace } = this.#connection
+    const { caller, deps, slicer } = this.#connection
     if (this.options.flags.has('optin') !== this.isOverridden) return
     this.#isReading = true
     this.#readSpaces.add(space)
-    await pace.each(this.#isBroadcast ? [] : keys, (key) => {
+    await slicer.each(this.#isBroadcast ? [] : keys, (key) => {
       const name = key.length > KEY_BYTES_MAX ? null : latin1Of(key)
       if (name !== null && mayRead(caller, { name, number, space })) this.#keys.add(name, this)
     })

@@ -10,7 +10,7 @@ import type { Services } from '../../services/services.ts'
 import type { MissingKey } from '../../services/streams/changes/missing-keys.ts'
 import { payloadOf } from '../../state/commands/fixed-size-fields.ts'
 import { RedisError, tooMuchToCopy } from '../protocol/errors.ts'
-import type { Pace } from '../protocol/pace.ts'
+import type { TimeSlicer } from '../protocol/time-slicer.ts'
 import { memoryOfCopies } from './connection-memory.ts'
 
 /** A transaction can have this much, however small the heap is. */
@@ -62,7 +62,7 @@ export class Transaction {
     this.commands.push(packed)
   }
 
-  async watch(caller: Caller, space: Space, keys: readonly Buffer[], pace: Pace): Promise<void> {
+  async watch(caller: Caller, space: Space, keys: readonly Buffer[], slicer: TimeSlicer): Promise<void> {
     const { clock, missingKeys, readGate, transactions } = this.#services
     const { tenantId } = caller
     if (this.watched.length + keys.length > GUARDED_COMMANDS_MAX)
@@ -70,8 +70,8 @@ export class Transaction {
     const places = this.#kept(keys).map((key) => ({ space, key }))
     for (let start = 0; start < places.length; start += REDIS_READS_AT_ONCE_MAX) {
       const part = places.slice(start, start + REDIS_READS_AT_ONCE_MAX)
-      pace.spend(0, part.length)
-      await pace.pause()
+      slicer.spend(0, part.length)
+      await slicer.pause()
       await transactions.read(caller, part, (_, entries) => {
         const watched = part.map(({ key }) => {
           const record = entries.get(space, tenantId, key, clock.nowMs(), true)

@@ -216,8 +216,8 @@ export class Replica {
     return this.#member?.time.nowMs ?? null
   }
 
-  get timeExcessMs(): number {
-    return this.#member?.time.excessMs ?? 0
+  get clockAheadMs(): number {
+    return this.#member?.time.clockAheadMs ?? 0
   }
 
   /** By node ID. */

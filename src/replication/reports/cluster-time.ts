@@ -6,9 +6,9 @@
 //   every member --its wall clock and its cluster time--> every other member
 //   leader: writes the time into each command before it enters the log
 //   others: use the newest time they know to answer reads
+import { SLOWDOWN } from '../../base/clock-ahead.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import { SLOWDOWN } from '../../base/time-excess.ts'
 import { majorityOf } from '../../raft/quorum.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { PeerMessageOf } from '../peer-messages.ts'
@@ -17,8 +17,8 @@ import type { ReplicatedState, ClusterMembers } from '../ports.ts'
 const REPORT_INTERVAL_MS = 5_000
 /** Largest normal difference between clocks in a cluster. Clocks synchronized by a time service differ by milliseconds. */
 const SKEW_MS_MAX = 2_000
-/** The excess changes in steps, so that a client usually reads back exactly the time that it has just written. */
-const EXCESS_STEP_MS = 10
+/** `clockAheadMs` changes in steps, so that a client usually reads back exactly the time that it has just written. */
+const CLOCK_AHEAD_STEP_MS = 10
 /** How often a node that does not know the time yet asks a member for it. */
 const QUESTION_INTERVAL_MS = 100
 
@@ -33,7 +33,7 @@ export class ClusterTime {
   /** How far the wall clock of each member is ahead of this node's monotonic clock. */
   readonly #wallAheadMs = new Map<MemberId, number>()
   /** The same for the cluster's clock. Null until it is known. */
-  #aheadMs: number | null = null
+  #monotonicOffsetMs: number | null = null
   /** The last result of nowMs. */
   #latestMs = 0
   #tickedMs = 0
@@ -42,8 +42,8 @@ export class ClusterTime {
   #nextReportMs = 0
   #skewMs: number | null = null
   /** How far the cluster's time was ahead of each member's wall clock. Both are from one report, so its delay does not matter. */
-  readonly #excessesMs = new Map<MemberId, number>()
-  #excessMs = 0
+  readonly #clocksAheadMs = new Map<MemberId, number>()
+  #clockAheadMs = 0
 
   constructor(deps: ClusterTimeDeps) {
     this.#deps = deps
@@ -51,8 +51,8 @@ export class ClusterTime {
 
   /** Milliseconds since the epoch. Null until this node knows the time. */
   get nowMs(): number | null {
-    if (this.#aheadMs === null) return null
-    this.#latestMs = Math.max(this.#latestMs, Math.floor(this.#deps.clock.monotonicMs() + this.#aheadMs))
+    if (this.#monotonicOffsetMs === null) return null
+    this.#latestMs = Math.max(this.#latestMs, Math.floor(this.#deps.clock.monotonicMs() + this.#monotonicOffsetMs))
     return this.#latestMs
   }
 
@@ -67,13 +67,13 @@ export class ClusterTime {
   }
 
   /** How far the cluster's time is ahead of the wall clocks of most voters. 0 if the difference is small or unknown. */
-  get excessMs(): number {
-    return this.#excessMs
+  get clockAheadMs(): number {
+    return this.#clockAheadMs
   }
 
   /** Leader only: the time for the next command. Null until the clocks of a majority are known. */
   stampMs(): number | null {
-    if (this.#aheadMs === null) this.#lead()
+    if (this.#monotonicOffsetMs === null) this.#lead()
     return this.nowMs
   }
 
@@ -83,22 +83,22 @@ export class ClusterTime {
     this.#wallAheadMs.set(self, clock.nowMs() - clock.monotonicMs())
     this.#slowDown(nowMs)
     if (leader() === self) this.#lead()
-    else if (this.#aheadMs !== null) this.#reach(state.timeMs)
-    const hasJumped = this.#noteOwnExcess()
+    else if (this.#monotonicOffsetMs !== null) this.#reach(state.timeMs)
+    const hasJumped = this.#noteOwnClockAhead()
     if (nowMs < this.#nextReportMs && !hasJumped) return
     this.#forgetFormerVoters()
     this.#noteSkew()
-    this.#nextReportMs = nowMs + (this.#aheadMs === null ? QUESTION_INTERVAL_MS : REPORT_INTERVAL_MS)
-    broadcast(this.#message(this.#aheadMs === null))
+    this.#nextReportMs = nowMs + (this.#monotonicOffsetMs === null ? QUESTION_INTERVAL_MS : REPORT_INTERVAL_MS)
+    broadcast(this.#message(this.#monotonicOffsetMs === null))
   }
 
   onReport(from: MemberId, { isQuestion, timeMs, wallMs }: PeerMessageOf<'ClockReport'>): void {
     this.#wallAheadMs.set(from, wallMs - this.#deps.clock.monotonicMs())
     this.#reach(timeMs)
     // A report without a time may only be late, so this node's clock must confirm it.
-    const excessMs = timeMs === 0 ? this.#bestKnownMs - Math.max(wallMs, this.#deps.clock.nowMs()) : timeMs - wallMs
-    this.#excessesMs.set(from, excessMs)
-    this.#noteExcess()
+    const clockAheadMs = timeMs === 0 ? this.#bestKnownMs - Math.max(wallMs, this.#deps.clock.nowMs()) : timeMs - wallMs
+    this.#clocksAheadMs.set(from, clockAheadMs)
+    this.#noteClockAhead()
     if (isQuestion) this.#deps.send(from, this.#message(false))
   }
 
@@ -106,55 +106,57 @@ export class ClusterTime {
   #lead(): void {
     const majorityMs = this.#ofMajority(this.#wallAheadMs)
     if (majorityMs === null) return
-    this.#aheadMs = Math.max(this.#aheadMs ?? majorityMs, majorityMs)
+    this.#monotonicOffsetMs = Math.max(this.#monotonicOffsetMs ?? majorityMs, majorityMs)
     this.#reach(this.#deps.state.timeMs)
   }
 
   #slowDown(nowMs: number): void {
     const elapsedMs = nowMs - this.#tickedMs
     this.#tickedMs = nowMs
-    if (this.#aheadMs === null || this.#wallsAheadMs === null) return
-    const excessMs = this.#aheadMs - this.#wallsAheadMs
-    if (excessMs > 0) this.#aheadMs -= Math.min(excessMs, elapsedMs * SLOWDOWN)
+    if (this.#monotonicOffsetMs === null || this.#wallsAheadMs === null) return
+    const clockAheadMs = this.#monotonicOffsetMs - this.#wallsAheadMs
+    if (clockAheadMs > 0) this.#monotonicOffsetMs -= Math.min(clockAheadMs, elapsedMs * SLOWDOWN)
   }
 
   #reach(timeMs: number): void {
     if (timeMs === 0) return
     const aheadMs = timeMs - this.#deps.clock.monotonicMs()
-    this.#aheadMs = Math.max(this.#aheadMs ?? aheadMs, aheadMs)
+    this.#monotonicOffsetMs = Math.max(this.#monotonicOffsetMs ?? aheadMs, aheadMs)
   }
 
   #forgetFormerVoters(): void {
     const voters = new Set(this.#deps.voters().map(({ id }) => id))
-    for (const known of [this.#wallAheadMs, this.#excessesMs])
+    for (const known of [this.#wallAheadMs, this.#clocksAheadMs])
       for (const id of known.keys()) if (!voters.has(id)) known.delete(id)
   }
 
   get #bestKnownMs(): number {
-    return this.#aheadMs === null ? this.#deps.state.timeMs : this.#deps.clock.monotonicMs() + this.#aheadMs
+    return this.#monotonicOffsetMs === null
+      ? this.#deps.state.timeMs
+      : this.#deps.clock.monotonicMs() + this.#monotonicOffsetMs
   }
 
   /** Returns true if it has jumped, which the others must learn at once. */
-  #noteOwnExcess(): boolean {
+  #noteOwnClockAhead(): boolean {
     const { clock, self } = this.#deps
     const ownMs = Math.max(0, this.#bestKnownMs - clock.nowMs())
-    const beforeMs = this.#excessesMs.get(self) ?? ownMs
-    this.#excessesMs.set(self, ownMs)
-    if (ownMs > SKEW_MS_MAX || this.#excessMs > 0) this.#noteExcess()
+    const beforeMs = this.#clocksAheadMs.get(self) ?? ownMs
+    this.#clocksAheadMs.set(self, ownMs)
+    if (ownMs > SKEW_MS_MAX || this.#clockAheadMs > 0) this.#noteClockAhead()
     return Math.abs(ownMs - beforeMs) > SKEW_MS_MAX
   }
 
-  #noteExcess(): void {
+  #noteClockAhead(): void {
     const { logger } = this.#deps
-    const measuredMs = Math.round(this.#ofMajority(this.#excessesMs) ?? 0)
+    const measuredMs = Math.round(this.#ofMajority(this.#clocksAheadMs) ?? 0)
     // Measurements near the limit must not turn it on and off.
-    const limitMs = this.#excessMs === 0 ? SKEW_MS_MAX : SKEW_MS_MAX - EXCESS_STEP_MS
+    const limitMs = this.#clockAheadMs === 0 ? SKEW_MS_MAX : SKEW_MS_MAX - CLOCK_AHEAD_STEP_MS
     const aheadMs = measuredMs > limitMs ? measuredMs : 0
-    if (Math.abs(aheadMs - this.#excessMs) < EXCESS_STEP_MS) return
+    if (Math.abs(aheadMs - this.#clockAheadMs) < CLOCK_AHEAD_STEP_MS) return
     if (aheadMs === 0) logger.info({}, "the cluster's time agrees with the clocks again")
-    else if (this.#excessMs === 0)
+    else if (this.#clockAheadMs === 0)
       logger.warn({ aheadMs }, "the cluster's time is ahead of the clocks. See docs/runbooks/InsiClockSkew.md")
-    this.#excessMs = aheadMs
+    this.#clockAheadMs = aheadMs
   }
 
   #noteSkew(): void {

@@ -1,8 +1,8 @@
 // Creates, lists, rotates and deletes the API keys of a tenant, including its aliases.
 import { isDeepStrictEqual } from 'node:util'
+import { expiryText } from '../../base/clock-ahead.ts'
 import { messageOf } from '../../base/errors.ts'
 import { expiryOf } from '../../base/expiry.ts'
-import { expiryText } from '../../base/time-excess.ts'
 import { insiError } from '../../contract/errors.ts'
 import { SPACES, isSimple } from '../../contract/grant.ts'
 import type { AskedRule, Grant, Permission, Role, Rule } from '../../contract/grant.ts'
@@ -95,7 +95,7 @@ export function createApiKeys(deps: ApiKeyParts) {
         return {
           keys: ordered
             .filter((key) => mayChange(caller, key))
-            .map((key) => described(key, deps.replicator.timeExcessMs)),
+            .map((key) => described(key, deps.replicator.clockAheadMs)),
         }
       })
     },
@@ -336,7 +336,7 @@ function rightsOf([first, ...others]: readonly Grant[]): Omit<OutputOf<typeof TE
   }
 }
 
-export function described(record: KeyRecord, excessMs: number): OutputOf<typeof TENANT_KEYS.list>['keys'][number] {
+export function described(record: KeyRecord, clockAheadMs: number): OutputOf<typeof TENANT_KEYS.list>['keys'][number] {
   const { createdAtMs, expiresAtMs, grant, kind, lastUsedAtMs, name } = record
   return {
     id: keyIdOf(record),
@@ -345,7 +345,7 @@ export function described(record: KeyRecord, excessMs: number): OutputOf<typeof 
     ...rightsOf(grant === null ? [] : [grant]),
     requestsPerSecond: grant?.requestsPerSecond ?? null,
     createdAt: new Date(createdAtMs).toISOString(),
-    expiresAt: expiryText(expiresAtMs, excessMs),
+    expiresAt: expiryText(expiresAtMs, clockAheadMs),
     lastUsedAt: lastUsedAtMs === 0 ? null : new Date(lastUsedAtMs).toISOString(),
   }
 }

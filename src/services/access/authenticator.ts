@@ -242,7 +242,7 @@ export class Authenticator {
   requireLifetime({ presentedKeyUuid }: Caller, expiresAtMs: number): void {
     const endsAtMs = this.#deps.reader.key(presentedKeyUuid)?.expiresAtMs ?? 0
     if (endsAtMs === 0 || (expiresAtMs !== 0 && expiresAtMs <= endsAtMs)) return
-    const end = new Date(endsAtMs - this.#deps.replicator.timeExcessMs).toISOString()
+    const end = new Date(endsAtMs - this.#deps.replicator.clockAheadMs).toISOString()
     throw insiError(
       'PERMISSION_DENIED',
       `This API key expires at ${end}, so it cannot create one that is valid for longer`,

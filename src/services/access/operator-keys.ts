@@ -44,7 +44,7 @@ export function createOperatorKeys(deps: ApiKeyParts) {
 
     async list(root: Caller, consistency: Consistency) {
       await readGate.enter(root, consistency)
-      return { keys: valid().map((key) => ({ ...described(key, deps.replicator.timeExcessMs), role: key.role })) }
+      return { keys: valid().map((key) => ({ ...described(key, deps.replicator.clockAheadMs), role: key.role })) }
     },
 
     /** Resolves once no node accepts the key anymore. Two requests at the same time can create the same name, and both keys end. */

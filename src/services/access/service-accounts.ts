@@ -9,7 +9,7 @@ import { ACCOUNT_PREFIX, accountNameOf, idsIn } from '../../contract/service-acc
 import type { ServiceAccountsConfig } from '../../contract/service-accounts.ts'
 import { accountText, mayQuote, shortNameOf } from '../requests/caller.ts'
 import type { Account } from '../requests/caller.ts'
-import { Turns } from '../requests/turns.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import { permissionsOf } from './grants.ts'
 import { expiryIn, partOf, refusedToken } from './signed-tokens.ts'
 
@@ -50,7 +50,7 @@ export const refusedClaims = (name: string, { details }: InsiError): Error =>
 export class ServiceAccounts {
   /** Of the file that is in use. */
   fileSha256: string | null = null
-  readonly #checks = new Turns<null>(CHECKS)
+  readonly #checks = new KeyedSemaphore<null>(CHECKS)
   #config: ServiceAccountsConfig | null = null
   #keys: CompactVerifyGetKey | undefined
   #accounts = new Map<string, OwnAccount>()

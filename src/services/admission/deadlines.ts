@@ -42,13 +42,13 @@ export interface WaitingWork {
   readonly client: Client | undefined
 }
 
-/** What has recently happened in a line. */
-export class LineLoad {
+/** What has recently happened in a queue. */
+export class QueueLoad {
   progressMs = 0
   /** When its work has last been too late. */
   wastedMs = -Infinity
 
-  /** Whether its backlog should wait in the line, where it can still be dropped. */
+  /** Whether its backlog should wait in the queue, where it can still be dropped. */
   isWasteful(nowMs: number): boolean {
     return nowMs - this.wastedMs < OVERLOADED_MS
   }
@@ -71,7 +71,7 @@ export class Deadlines {
   }
 
   /** Call this when work has ended that began at `startMs`. Returns whether it was too late. */
-  noteEnd(load: LineLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): boolean {
+  noteEnd(load: QueueLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): boolean {
     const isTooLate = nowMs - startMs >= TOO_LATE_MS_MIN && client?.isGone === true
     load.progressMs = nowMs
     this.nodeLoad.noteOutcome(nowMs - sinceMs >= GONE_MS_MAX.overloaded && client?.isGone === true, nowMs)
@@ -106,7 +106,7 @@ export class Deadlines {
     return () => this.leftMs(tenantId, sinceMs) < 0
   }
 
-  /** Whether work must leave its line without running. `newest` is the last in that line. */
+  /** Whether work must leave its queue without running. `newest` is the last in that queue. */
   isLate(
     tenantId: TenantId,
     { client, sinceMs }: WaitingWork,

@@ -13,7 +13,7 @@ export class Rounds<Key> {
   readonly #clock: Clock
   readonly #effortMax: (() => number) | undefined
   /** The first has waited the longest. */
-  readonly #lines = new Map<Key, Fifo<Task>>()
+  readonly #queues = new Map<Key, Fifo<Task>>()
   /** A turn is running or scheduled. */
   #isBusy = false
   #stepEffort = 0
@@ -26,18 +26,18 @@ export class Rounds<Key> {
 
   /** Call run() or runLater() afterward. */
   add(key: Key, task: Task): this {
-    const line = this.#lines.get(key) ?? new Fifo()
-    line.push(task)
-    this.#lines.set(key, line)
+    const queue = this.#queues.get(key) ?? new Fifo()
+    queue.push(task)
+    this.#queues.set(key, queue)
     return this
   }
 
   has(key: Key): boolean {
-    return this.#lines.has(key)
+    return this.#queues.has(key)
   }
 
   clear(): void {
-    this.#lines.clear()
+    this.#queues.clear()
   }
 
   /** Returns whether the current step should end. */
@@ -46,11 +46,11 @@ export class Rounds<Key> {
   }
 
   run(): void {
-    if (!this.#isBusy && this.#lines.size > 0) this.#takeTurn()
+    if (!this.#isBusy && this.#queues.size > 0) this.#takeTurn()
   }
 
   runLater(): void {
-    if (this.#isBusy || this.#lines.size === 0) return
+    if (this.#isBusy || this.#queues.size === 0) return
     this.#isBusy = true
     this.#clock.after(0, () => this.#takeTurn(), { unref: true })
   }
@@ -59,12 +59,12 @@ export class Rounds<Key> {
     const endMs = this.#clock.monotonicMs() + TURN_MS
     let effort = 0
     this.#isBusy = true
-    // A line that is added again is visited again.
-    for (const [key, line] of this.#lines) {
+    // A queue that is added again is visited again.
+    for (const [key, queue] of this.#queues) {
       this.#stepEffort = 0
-      if (line.first?.() === true) line.shift()
-      this.#lines.delete(key)
-      if (line.length > 0) this.#lines.set(key, line)
+      if (queue.first?.() === true) queue.shift()
+      this.#queues.delete(key)
+      if (queue.length > 0) this.#queues.set(key, queue)
       effort += this.#stepEffort
       if (this.#effortMax === undefined ? this.#clock.monotonicMs() >= endMs : effort >= this.#effortMax()) break
     }

@@ -15,10 +15,10 @@ interface StrainDeps {
   readonly channel: PeerChannel
   readonly connectionCount: () => number
   readonly shares: { readonly totalUnits: number }
-  readonly lines: { readonly hasBacklog: boolean }
+  readonly queues: { readonly hasBacklog: boolean }
 }
 
-export function watchStrain({ channel, clock, connectionCount, lines, shares }: StrainDeps) {
+export function watchStrain({ channel, clock, connectionCount, queues, shares }: StrainDeps) {
   let timer: Timer | undefined
   let [checkedMs, checkedUnits, toldMs] = [Infinity, 0, -Infinity]
   const bePatient = (): void => channel.bePatientUntil?.(clock.monotonicMs() + PATIENCE_MS)
@@ -28,7 +28,7 @@ export function watchStrain({ channel, clock, connectionCount, lines, shares }: 
     const nowMs = clock.monotonicMs()
     const isLate = nowMs - checkedMs - CHECK_MS >= LATE_MS_MIN && shares.totalUnits - checkedUnits >= UNITS_MIN
     ;[checkedMs, checkedUnits] = [nowMs, shares.totalUnits]
-    if (isLate || lines.hasBacklog || connectionCount() >= CONNECTIONS_MIN) tell()
+    if (isLate || queues.hasBacklog || connectionCount() >= CONNECTIONS_MIN) tell()
   }
 
   function tell(): void {

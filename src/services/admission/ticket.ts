@@ -8,26 +8,26 @@ import { insiError } from '../../contract/errors.ts'
 import type { RedisRequest } from '../../contract/redis-routes.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
 import type { StateReader } from '../../state/state-reader.ts'
-import type { Caller, Yielding } from '../requests/caller.ts'
+import type { Caller, QueueSlot } from '../requests/caller.ts'
 import { KEY_DELETED } from '../requests/read-gate.ts'
 import { hasLostAccess } from '../requests/stream-access.ts'
 import type { Client, Deadlines } from './deadlines.ts'
 import type { HeldBytes } from './memory/byte-budget.ts'
 import { outOfClientMemory } from './memory/client-memory.ts'
 import type { ClientMemory } from './memory/client-memory.ts'
+import type { Pause, RateTokens } from './rate-tokens.ts'
 import { fillMsOf } from './rates/buckets.ts'
 import type { RateDenial } from './rates/limiter.ts'
-import type { Pause, Tokens } from './tokens.ts'
-import type { PlaceInLine, WorkLines } from './work-lines.ts'
+import type { PlaceInQueue, WorkQueues } from './work-queues.ts'
 import type { WorkKind } from './work.ts'
 
 export interface Admission {
   readonly clock: Clock
   readonly deadlines: Deadlines
-  readonly lines: WorkLines
+  readonly queues: WorkQueues
   readonly memory: ClientMemory
   readonly reader: StateReader
-  readonly tokens: Tokens
+  readonly rateTokens: RateTokens
 }
 
 /** Redis commands over HTTP. They use the ticket of their request, and their writes still run when its client has left. */
@@ -35,24 +35,24 @@ export interface TicketedRequest extends RedisRequest {
   readonly ticket?: Ticket
 }
 
-export class Ticket implements Client, Yielding {
+export class Ticket implements Client, QueueSlot {
   /** Null until the client has a valid key. */
   caller: Caller | null = null
   /** Clear this once a part of the work may have had an effect. */
   canBeRefused: boolean
   /** How long the client has waited before it closed its side. Infinity unless that is all that it has closed. */
   patienceMs = Infinity
-  /** Work that is added to the next that enters a line. */
+  /** Work that is added to the next that enters a queue. */
   owedUnits = 0
-  /** How often its work has entered a line. */
+  /** How often its work has entered a queue. */
   enteredCount = 0
   /** Called before a step rejects because the work has waited too long. Nothing more may run for this client. */
   onLate: ((error: Error) => void) | undefined
   readonly #admission: Admission
   readonly #isGone: () => boolean
   #held: HeldBytes | undefined
-  #place: PlaceInLine | undefined
-  /** Of the work that has last entered a line. */
+  #place: PlaceInQueue | undefined
+  /** Of the work that has last entered a queue. */
   #kind: WorkKind | undefined
   #units = 0
   #isClosed = false
@@ -83,11 +83,11 @@ export class Ticket implements Client, Yielding {
   }
 
   /** Counts operations toward the limits of the key and its tenant. Without a `pause`, it refuses instead of waiting. */
-  takeTokens(rateClass: RateClass, count: number, pause?: Pause): Promise<void> | undefined {
-    const { tokens } = this.#admission
+  takeRateTokens(rateClass: RateClass, count: number, pause?: Pause): Promise<void> | undefined {
+    const { rateTokens } = this.#admission
     if (count === 0) return undefined
-    if (pause === undefined) return tokens.takeOrRefuse(this.#caller, rateClass, count)
-    const waiting = tokens.takeOrWait(this.#caller, rateClass, count, pause)
+    if (pause === undefined) return rateTokens.takeOrRefuse(this.#caller, rateClass, count)
+    const waiting = rateTokens.takeOrWait(this.#caller, rateClass, count, pause)
     if (waiting === undefined) this.requireAccess()
     return waiting?.then(() => this.requireAccess())
   }
@@ -101,7 +101,7 @@ export class Ticket implements Client, Yielding {
     return this.#kind !== undefined
   }
 
-  /** Waits in the tenant's line. Rejects with OVERLOADED if that takes too long, or with AUTHENTICATION_FAILED. */
+  /** Waits in the tenant's queue. Rejects with OVERLOADED if that takes too long, or with AUTHENTICATION_FAILED. */
   enter(kind: WorkKind, units: number): Promise<void> | undefined {
     this.#kind = kind
     this.enteredCount += 1
@@ -112,7 +112,7 @@ export class Ticket implements Client, Yielding {
 
   #enter(kind: WorkKind, client: Client): Promise<void> | undefined {
     assert(this.#place === undefined && !this.#isClosed, 'an open ticket has at most one place')
-    const place = this.#admission.lines.enter(this.#caller.tenantId, kind, this.#units, client)
+    const place = this.#admission.queues.enter(this.#caller.tenantId, kind, this.#units, client)
     if (!(place instanceof Promise)) return this.#keep(place)
     return place.then(
       (given) => {
@@ -127,7 +127,7 @@ export class Ticket implements Client, Yielding {
     )
   }
 
-  #keep(place: PlaceInLine): undefined {
+  #keep(place: PlaceInQueue): undefined {
     this.#place = place
     if (this.#kind === 'other' || this.#isClosed) place.leave()
   }

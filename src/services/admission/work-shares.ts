@@ -26,9 +26,9 @@ class Share {
   #recentUnits = 0
   activeMs = 0
   waitingCount = 0
-  /** Its lines in which work waits, here and on the other nodes. */
-  busyLineCount = 0
-  remoteBusyLineCount = 0
+  /** Its queues in which work waits, here and on the other nodes. */
+  busyQueueCount = 0
+  remoteBusyQueueCount = 0
 
   add(units: number, nowMs: number): void {
     if (nowMs - this.activeMs >= 1) [this.#recentUnits, this.activeMs] = [this.#recentAt(nowMs), nowMs]
@@ -96,8 +96,8 @@ export class WorkShares {
   own(): WorkReport[] {
     const nowMs = this.#clock.monotonicMs()
     const all = [...this.#shares].map(([tenantId, share]) => {
-      const { activeMs, busyLineCount, waitingCount } = share
-      return { tenantId, perSecond: share.perSecondAt(nowMs), idleMs: nowMs - activeMs, busyLineCount, waitingCount }
+      const { activeMs, busyQueueCount, waitingCount } = share
+      return { tenantId, perSecond: share.perSecondAt(nowMs), idleMs: nowMs - activeMs, busyQueueCount, waitingCount }
     })
     return all
       .filter(({ idleMs, perSecond }) => idleMs < FORGET_MS && perSecond > 0)
@@ -126,13 +126,14 @@ export class WorkShares {
     this.#heardMs = nowMs
     const rates = new Map<TenantId, number>()
     for (const [tenantId, share] of this.#shares) {
-      share.remoteBusyLineCount = 0
-      if (nowMs - share.activeMs < IDLE_MS_MIN || share.busyLineCount > 0) rates.set(tenantId, share.perSecondAt(nowMs))
+      share.remoteBusyQueueCount = 0
+      if (nowMs - share.activeMs < IDLE_MS_MIN || share.busyQueueCount > 0)
+        rates.set(tenantId, share.perSecondAt(nowMs))
       if (share.waitingCount === 0 && nowMs - share.activeMs > FORGET_MS) this.#shares.delete(tenantId)
     }
-    for (const { busyLineCount, tenantId, idleMs, perSecond } of reports) {
-      this.of(tenantId).remoteBusyLineCount += busyLineCount
-      if (idleMs < IDLE_MS_MIN || busyLineCount > 0) rates.set(tenantId, (rates.get(tenantId) ?? 0) + perSecond)
+    for (const { busyQueueCount, tenantId, idleMs, perSecond } of reports) {
+      this.of(tenantId).remoteBusyQueueCount += busyQueueCount
+      if (idleMs < IDLE_MS_MIN || busyQueueCount > 0) rates.set(tenantId, (rates.get(tenantId) ?? 0) + perSecond)
     }
     const [, ...others] = [...rates.values()].sort((a, b) => b - a)
     this.#areNeighborsIdle = others.reduce((sum, one) => sum + one, 0) < IDLE_UNITS_PER_SECOND_MAX

@@ -14,7 +14,7 @@ export const UNITS = {
   delivery: 1 / 16,
   /** Each millisecond that a script, a long command or a list runs. */
   runningMs: 2,
-  /** Each millisecond of a request that is alone in its line. Otherwise, a client that waits for slow replies would look idle. */
+  /** Each millisecond of a request that is alone in its queue. Otherwise, a client that waits for slow replies would look idle. */
   awaitedMs: 1 / 200,
   receivedByte: 1 / BYTES_PER_UNIT,
   /** Replies and files do not pass through the log. */
@@ -22,7 +22,7 @@ export const UNITS = {
   fileByte: 1 / 4 / BYTES_PER_UNIT,
 } as const
 
-/** Each kind has its own line, so that reads do not wait for the disk, and values not for the cache. `other` may take any time. */
+/** Each kind has its own queue, so that reads do not wait for the disk, and values not for the cache. `other` may take any time. */
 export const WORK_KINDS = [
   'valueRead',
   'valueWrite',
@@ -45,5 +45,5 @@ export function workKindOf(space: Space | 'blob' | undefined, isRead: boolean): 
   return isRead ? 'valueRead' : 'valueWrite'
 }
 
-/** Larger work has its own lines, so that a tenant's small requests do not wait for it. */
+/** Larger work has its own queues, so that a tenant's small requests do not wait for it. */
 export const SMALL_UNITS_MAX = 5

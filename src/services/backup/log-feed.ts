@@ -77,7 +77,7 @@ export class LogFeed {
     if (onWaited && !this.#hasNews(request)) onWaited(await this.#waitForNews(request))
     // The same clock as in the entries. That of this machine may be wrong.
     const askedMs = replicator.clusterTimeMs ?? 0
-    const { timeExcessMs } = replicator
+    const { clockAheadMs } = replicator
     if (!isLocal) {
       blobs.delayRemovals()
       await replicator.readBarrier()
@@ -98,7 +98,7 @@ export class LogFeed {
     const isCurrent = through === index && !isLocal
     const end = {
       timeMs: isCurrent ? askedMs : timeBeforeLast(entries),
-      excessMs: isCurrent && askedMs > 0 ? timeExcessMs : undefined,
+      excessMs: isCurrent && askedMs > 0 ? clockAheadMs : undefined,
       stateHash: through === index ? stateHash : null,
       spans: snapshots.spans.all.filter((span) => span.through >= Math.min(wanted ?? 0, index)),
     }
@@ -151,7 +151,7 @@ export class LogFeed {
     this.#deps.wasArchived?.set(true)
     // An archiver that has not asked the location yet knows nothing.
     if (archivedIndex === null && problem === null) return void (this.archivedMs ||= 1)
-    const wallMs = archivedMs > replicator.timeExcessMs ? archivedMs - replicator.timeExcessMs : archivedMs
+    const wallMs = archivedMs > replicator.clockAheadMs ? archivedMs - replicator.clockAheadMs : archivedMs
     // A time in the future would hide that the archiver has stopped.
     this.archivedMs = Math.min(wallMs, replicator.wallTimeMs ?? Infinity)
     const through = Math.max(archivedIndex ?? 0, this.archiver?.through ?? 0)

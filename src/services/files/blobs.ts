@@ -18,8 +18,8 @@ import type { GroupsPage, StoredBlob } from '../../state/state-reader.ts'
 import { requireUpload } from '../access/grants.ts'
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import { rejectionError } from '../requests/proposer.ts'
-import { Turns } from '../requests/turns.ts'
 import { GROUP_BOUNDS, isCertainlyUnchanged, readKeyPage } from '../values/key-values.ts'
 import type { KeyPage, ListRequest } from '../values/key-values.ts'
 import { allBlobs, isCurrent, contentNameOf } from './blob-storage.ts'
@@ -50,14 +50,17 @@ export class BlobService {
   readonly #deps: BlobDeps
   readonly #stopping = new AbortController()
   #scrubbing: Promise<void> | undefined
-  readonly #pages = new Turns({ runningMax: PAGES_PER_TENANT_MAX, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  readonly #pages = new KeyedSemaphore({
+    runningMax: PAGES_PER_TENANT_MAX,
+    waitingMax: WAITING_REQUESTS_PER_TENANT_MAX,
+  })
   /** Many range deletions of one tenant must not fill the queue of writes. */
-  readonly #deletions = new Turns({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  readonly #deletions = new KeyedSemaphore({ runningMax: 1, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
   /** Content whose blob is being searched for. A search misses a blob that is moved in the meantime. */
   readonly #searches = new Set<{ readonly contentId: Buffer; isFound: boolean }>()
 
-  constructor(node: BlobNode & Parts<'lines' | 'memory'>) {
-    const transfers = new Transfers(node.memory.transfers, node.lines)
+  constructor(node: BlobNode & Parts<'queues' | 'memory'>) {
+    const transfers = new Transfers(node.memory.transfers, node.queues)
     const exchange = new ContentExchange(node)
     const fetcher = new ContentFetcher({ ...node, exchange })
     const repair = new ContentRepair({ ...node, fetcher })

@@ -8,7 +8,7 @@ import { ROOT_TENANT_ID } from '../../state/commands/commands.ts'
 import { NO_TENANT } from '../admission/work-shares.ts'
 import { UNITS } from '../admission/work.ts'
 import type { Parts } from '../parts.ts'
-import { Turns } from '../requests/turns.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import type { BlobNode } from './blob-storage.ts'
 import type { ContentWriter } from './content-writer.ts'
 
@@ -31,12 +31,12 @@ const NOTHING = Buffer.alloc(0)
 const AHEAD_BYTES = BLOB_PIECES_PER_TRANSFER_MAX * BLOB_PIECE_BYTES
 
 export class ContentExchange {
-  readonly #deps: BlobNode & Parts<'lines'>
+  readonly #deps: BlobNode & Parts<'queues'>
   /** Content that is arriving on this node. */
   readonly #arriving = new Map<string, ContentWriter>()
-  readonly #pieces = new Turns({ runningMax: BLOB_PIECES_IN_FLIGHT_MAX, waitingMax: Infinity })
+  readonly #pieces = new KeyedSemaphore({ runningMax: BLOB_PIECES_IN_FLIGHT_MAX, waitingMax: Infinity })
 
-  constructor(deps: BlobNode & Parts<'lines'>) {
+  constructor(deps: BlobNode & Parts<'queues'>) {
     this.#deps = deps
     deps.channel.respond('blob-read', (request) => this.#answer(request))
   }
@@ -105,9 +105,9 @@ export class ContentExchange {
 
   async #piece(address: string, request: Omit<ReadRequest, 'type'>): Promise<Buffer> {
     // Pieces share their connection with the log, so they weigh as much.
-    // Each peer has its own line, so that a silent one does not hold up the others.
+    // Each peer has its own queue, so that a silent one does not hold up the others.
     const owner = NO_TENANT - 1 - this.#deps.channel.otherAddresses().indexOf(address)
-    const ticket = await this.#deps.lines.enter(owner, 'file', request.length * UNITS.receivedByte)
+    const ticket = await this.#deps.queues.enter(owner, 'file', request.length * UNITS.receivedByte)
     const { data } = await this.#ask(address, request).finally(() => ticket.end())
     if (data.length !== request.length) throw new SourceFailed()
     return Buffer.from(data.buffer, data.byteOffset, data.length)

@@ -4,7 +4,7 @@ import type { ErrorDetails } from '../../base/errors.ts'
 import { insiError, isErrorCode } from '../../contract/errors.ts'
 import { BLOB_CROWDED_BYTES, BLOB_PIECE_TIMEOUT_MS, BLOB_WRITE_BYTES } from '../../contract/limits.ts'
 import type { ServiceRequestOf } from '../../peers/service-messages.ts'
-import { Turns } from '../requests/turns.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import type { BlobDeps } from './upload.ts'
 
 /** A node that hangs must not hold up uploads for long. */
@@ -18,7 +18,7 @@ type Place = Omit<ServiceRequestOf<'upload-piece'>, 'data' | 'type'>
 
 export class PartRelay {
   readonly #deps: BlobDeps
-  readonly #pieces = new Turns({ runningMax: PIECES_IN_FLIGHT_MAX, waitingMax: Infinity })
+  readonly #pieces = new KeyedSemaphore({ runningMax: PIECES_IN_FLIGHT_MAX, waitingMax: Infinity })
 
   constructor(deps: BlobDeps) {
     this.#deps = deps

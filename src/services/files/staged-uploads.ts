@@ -23,7 +23,7 @@ import type { TenantId } from '../../state/commands/commands.ts'
 import { requireUpload } from '../access/grants.ts'
 import type { Caller } from '../requests/caller.ts'
 import { isRepeated } from '../requests/idempotency.ts'
-import { Turns } from '../requests/turns.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import { FIND_TIMEOUT_MS, PartRelay } from './part-relay.ts'
 import { tooManyTransfers } from './transfers.ts'
 import { isRepeatedUpload, NO_CONTENT, putBlob, Upload } from './upload.ts'
@@ -107,7 +107,10 @@ export class StagedUploads {
   readonly #relay: PartRelay
   readonly #staged = new Map<string, Staged>()
   /** A list can take up several MiB. */
-  readonly #lists = new Turns({ runningMax: PAGES_PER_TENANT_MAX, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  readonly #lists = new KeyedSemaphore({
+    runningMax: PAGES_PER_TENANT_MAX,
+    waitingMax: WAITING_REQUESTS_PER_TENANT_MAX,
+  })
 
   constructor(deps: BlobDeps) {
     this.#deps = deps

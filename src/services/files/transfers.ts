@@ -4,10 +4,10 @@ import { LimitError } from '../../base/errors.ts'
 import { BLOB_TRANSFER_BYTES } from '../../contract/limits.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import type { ByteBudget } from '../admission/memory/byte-budget.ts'
-import type { WorkLines } from '../admission/work-lines.ts'
+import type { WorkQueues } from '../admission/work-queues.ts'
 import { UNITS } from '../admission/work.ts'
 import type { Caller } from '../requests/caller.ts'
-import { Turns } from '../requests/turns.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 
 /** Up to this many transfers get larger buffers, which are faster. */
 export const FEW_TRANSFERS_MAX = 32
@@ -19,14 +19,14 @@ export const tooManyTransfers = (): Error =>
 
 export class Transfers {
   /** Reading the disk must leave threads for the log. */
-  readonly #reading = new Turns({ runningMax: 8, waitingMax: Infinity })
+  readonly #reading = new KeyedSemaphore({ runningMax: 8, waitingMax: Infinity })
   /** Making an upload durable on a majority of the nodes. */
-  readonly storing = new Turns({ runningMax: FEW_TRANSFERS_MAX, waitingMax: Infinity })
+  readonly storing = new KeyedSemaphore({ runningMax: FEW_TRANSFERS_MAX, waitingMax: Infinity })
   readonly #budget: ByteBudget
-  readonly #lines: WorkLines
+  readonly #queues: WorkQueues
 
-  constructor(budget: ByteBudget, lines: WorkLines) {
-    this.#lines = lines
+  constructor(budget: ByteBudget, queues: WorkQueues) {
+    this.#queues = queues
     this.#budget = budget
   }
 
@@ -39,7 +39,7 @@ export class Transfers {
 
   /** Resolves when it is the turn of a piece of a file. */
   async admit(tenantId: TenantId, sizeBytes: number): Promise<void> {
-    const ticket = await this.#lines.enter(tenantId, 'file', sizeBytes * UNITS.fileByte)
+    const ticket = await this.#queues.enter(tenantId, 'file', sizeBytes * UNITS.fileByte)
     ticket.end()
   }
 

@@ -101,7 +101,7 @@ export class ClusterService {
         release: name,
         state: reader.hasFormatsOf(releasedVersion) ? (isKept ? 'kept' : 'possible') : 'impossible',
         ...(hasEnd
-          ? { until: untilMs === null ? null : new Date(untilMs - this.#deps.replicator.timeExcessMs).toISOString() }
+          ? { until: untilMs === null ? null : new Date(untilMs - this.#deps.replicator.clockAheadMs).toISOString() }
           : {}),
         ...(isOriginal && { neverUpgraded: true }),
       },

@@ -96,7 +96,7 @@ export class AuditService implements ChangeListener {
           ...trail.audited(command),
           note: encodeAuditNote(
             { ...must(changes[0], 'it has removed keys'), ...origin },
-            this.#deps.replicator.timeExcessMs,
+            this.#deps.replicator.clockAheadMs,
           ),
         }),
       } satisfies AuditTrail,
@@ -192,13 +192,13 @@ function entryOf(
 ): AuditEntry {
   const {
     details,
-    excessMs = 0,
+    excessMs: clockAheadMs = 0,
     ...rest
   } = JSON.parse(Buffer.from(note).toString('utf8')) as AuditNote & { excessMs?: number }
   return {
     ...rest,
     id: revision,
-    time: new Date(clock === 'wall' ? timeMs - excessMs : timeMs).toISOString(),
+    time: new Date(clock === 'wall' ? timeMs - clockAheadMs : timeMs).toISOString(),
     details: removedCount === 0 ? details : { ...details, removed: removedCount },
   }
 }
@@ -217,7 +217,7 @@ function requestTrail(deps: CommonParts, callerId: TenantId, origin: AuditTrail[
   // A tenant must not be able to push out what root has done for it.
   const tenantId = origin.by?.kind === 'root' ? ROOT_TENANT_ID : callerId
   const noteOf = (change: AuditChange): Buffer =>
-    encodeAuditNote({ ...change, ...origin }, deps.replicator.timeExcessMs)
+    encodeAuditNote({ ...change, ...origin }, deps.replicator.clockAheadMs)
   return {
     origin,
     audited(command, details) {

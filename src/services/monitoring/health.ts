@@ -1,6 +1,6 @@
 // Readiness and liveness of this node, and what to do about its problems. Liveness never depends on other nodes.
+import { clockAheadText } from '../../base/clock-ahead.ts'
 import type { Timer } from '../../base/clock.ts'
-import { excessText } from '../../base/time-excess.ts'
 import type { CopyGuard } from '../../cache/replication/copy-guard.ts'
 import type { NodeProblems } from '../../contract/node-routes.ts'
 import type { ReplicaStatus } from '../../contract/replica-status.ts'
@@ -113,7 +113,7 @@ export class HealthService {
       this.#serving(isForRollout),
       intact(status, this.#deps.scrubber.status),
       this.#disk(status),
-      clock(status, this.#deps.replicator.timeExcessMs),
+      clock(status, this.#deps.replicator.clockAheadMs),
       ...this.#certificate(),
       ...declarations(this.#deps.declared.refusedCount),
       ...transfer(status),
@@ -262,9 +262,9 @@ function roomRunbook({ areDisksFull, diskRoom }: ReplicaStatus): Runbook | undef
 }
 
 /** A node with a wrong clock is still ready, because nothing depends on its clock. */
-function clock({ clockSkewMs }: ReplicaStatus, excessMs: number): HealthCheck {
-  if (clockSkewMs === null && excessMs > 0) {
-    const text = `the cluster's time is ${excessText(excessMs)} ahead of the clocks`
+function clock({ clockSkewMs }: ReplicaStatus, clockAheadMs: number): HealthCheck {
+  if (clockSkewMs === null && clockAheadMs > 0) {
+    const text = `the cluster's time is ${clockAheadText(clockAheadMs)} ahead of the clocks`
     const cure =
       'Check that the clocks are right now. Clients can keep using the cluster. The runbook shows how to remove the difference.'
     return { name: 'clock', ok: true, text, runbook: 'InsiClockSkew', cure }

@@ -564,7 +564,7 @@ export const LIMITS = {
   pendingCommands: {
     reason: 'capacity',
     name: 'limit on the Redis commands of an API key that wait on a node',
-    size: () => count(FIXED.JOBS_PER_LANE_MAX),
+    size: () => count(FIXED.JOBS_PER_STREAM_MAX),
     remedy: 'more nodes',
     effect: '`OVERLOADED`',
   },

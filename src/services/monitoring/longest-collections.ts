@@ -13,9 +13,9 @@ import { databaseOfKey, nameOf } from '../../state/database-keys.ts'
 import type { Entries } from '../../state/state-reader.ts'
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import { regularWork } from '../requests/regular-work.ts'
 import type { RegularWork } from '../requests/regular-work.ts'
-import { Turns } from '../requests/turns.ts'
 import type { ConsumerGroups, HeadReaders } from '../values/key-values.ts'
 import { LengthRanking, NONE, growthOf, keepsGrowing, longestFirst } from './top-lengths.ts'
 import type { Ranked } from './top-lengths.ts'
@@ -81,7 +81,7 @@ export class LongestCollections {
   readonly #sinceMs: Record<Space, number>
   readonly #stores: Record<Space, unknown>
   readonly #background: RegularWork
-  readonly #turns = new Turns({ runningMax: 2, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  readonly #turns = new KeyedSemaphore({ runningMax: 2, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
   #backlog: Tracked[] = []
   #tickCount = 0
   #sizeBytes = 0

@@ -31,7 +31,10 @@ export interface AuditTrail {
 /** API keys, which begin with their ID, and root keys. People paste them where names belong, and apps use them in the names of values. */
 const SECRETS = /(insi_[\w-]{24})[\w-]+|[\w+/]{80,}==/g
 
-/** The record gets the cluster's time, so the note keeps the excess that this time has. */
-export function encodeAuditNote(note: AuditNote, excessMs = 0): Buffer {
-  return Buffer.from(JSON.stringify(excessMs === 0 ? note : { ...note, excessMs }).replaceAll(SECRETS, '$1…'), 'utf8')
+/** The record gets the cluster's time, so the note keeps how far that time is ahead. */
+export function encodeAuditNote(note: AuditNote, clockAheadMs = 0): Buffer {
+  return Buffer.from(
+    JSON.stringify(clockAheadMs === 0 ? note : { ...note, excessMs: clockAheadMs }).replaceAll(SECRETS, '$1…'),
+    'utf8',
+  )
 }

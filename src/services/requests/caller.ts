@@ -6,8 +6,8 @@ import type { TenantId } from '../../state/commands/commands.ts'
 import type { KeyKind } from '../../state/state-reader.ts'
 import type { Requester } from './idempotency.ts'
 
-/** The place of a write in its line. See admission/ticket.ts. */
-export interface Yielding {
+/** The place of a write in its queue. See admission/ticket.ts. */
+export interface QueueSlot {
   leave(): void
   /** Returns a promise only if it has to wait. */
   rejoin(): Promise<void> | undefined
@@ -51,7 +51,7 @@ export interface Caller extends Requester {
   readonly isLink?: true
   readonly account?: Account
   /** Only for writes. They give up their place while they wait for a lock or a claim. */
-  readonly ticket?: Yielding
+  readonly ticket?: QueueSlot
 }
 
 /** Says what a caller has signed in with. A script or transaction in the executor only has the grants. */
@@ -85,5 +85,5 @@ export const isRenewal = (next: Caller, earlier: Caller): boolean =>
     (next.presentedKeyUuid === earlier.presentedKeyUuid && isDeepStrictEqual(next.grants, earlier.grants)))
 
 /** Any user of an application may have a signed token, so their jobs get only a share of the time. An account is the application itself. */
-export const isPaced = ({ account, tokenId }: Pick<Caller, 'account' | 'tokenId'>): boolean =>
+export const usesSignedToken = ({ account, tokenId }: Pick<Caller, 'account' | 'tokenId'>): boolean =>
   tokenId !== undefined && account === undefined

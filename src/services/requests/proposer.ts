@@ -19,7 +19,7 @@ import type {
 import type { StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import { waitedForLog } from './backpressure.ts'
-import type { Caller, Yielding } from './caller.ts'
+import type { Caller, QueueSlot } from './caller.ts'
 import { once } from './idempotency.ts'
 import type { LockWaits } from './lock-waits.ts'
 import { KEY_DELETED } from './read-gate.ts'
@@ -43,7 +43,7 @@ function withoutAudit(command: Command): Command {
   return 'command' in command ? ({ ...command, command: withoutAudit(command.command) } as Command) : command
 }
 
-async function withoutPlace(ticket: Yielding | undefined, wait: Promise<void>): Promise<void> {
+async function withoutPlace(ticket: QueueSlot | undefined, wait: Promise<void>): Promise<void> {
   ticket?.leave()
   await wait
   await ticket?.rejoin()
@@ -68,7 +68,7 @@ export class Proposer {
   }
 
   /** Resolves with the result of applying `command`. See Replicator.propose() for the errors and `isWanted`. */
-  async submit(command: Command, isWanted?: () => boolean, ticket?: Yielding): Promise<CommandResult> {
+  async submit(command: Command, isWanted?: () => boolean, ticket?: QueueSlot): Promise<CommandResult> {
     const trace = currentTrace()
     trace?.enter('write')
     let waitedMs = 0
@@ -87,7 +87,7 @@ export class Proposer {
       else {
         const pauseMs = Math.min(1 + waitedMs, CLAIM_PAUSE_MS_MAX)
         waitedMs += pauseMs
-        // Most claims end sooner than a wait in line.
+        // Most claims end sooner than a wait in a queue.
         await withoutPlace(pauseMs < CLAIM_PAUSE_MS_MAX ? undefined : ticket, delay(this.#deps.clock, pauseMs))
       }
     }

@@ -11,10 +11,10 @@ import { Fetching, NotFetched, withoutWaiting } from '../../state/fetching.ts'
 import type { Entries, Frozen, Lists, StateReader } from '../../state/state-reader.ts'
 import { HalfApplied } from '../../state/tables/lock-table.ts'
 import type { Caller } from './caller.ts'
+import { KeyedSemaphore } from './keyed-semaphore.ts'
 import type { LockWaits } from './lock-waits.ts'
 import { KeyReads } from './key-reads.ts'
-import { ReadPace } from './read-pace.ts'
-import { Turns } from './turns.ts'
+import { ReadThrottle } from './read-throttle.ts'
 
 /** Message if the key was deleted while its request was in progress. */
 export const KEY_DELETED = 'Unauthorized: the API key was deleted.'
@@ -46,8 +46,8 @@ export class ReadGate {
   readonly keyReads = new KeyReads()
   readonly #deps: ReadGateDeps
   readonly #forwarded: ForwardedReads
-  readonly #pace: ReadPace
-  readonly #forwardings = new Turns({ runningMax: FORWARDED_READS_MAX, waitingMax: FORWARDED_WAITING_MAX })
+  readonly #throttle: ReadThrottle
+  readonly #forwardings = new KeyedSemaphore({ runningMax: FORWARDED_READS_MAX, waitingMax: FORWARDED_WAITING_MAX })
   #endOfTurn: Promise<void> | null = null
   #turnReadCount = 0
   #directCount = 0
@@ -55,7 +55,7 @@ export class ReadGate {
   constructor(deps: ReadGateDeps) {
     this.#deps = deps
     this.#forwarded = new ForwardedReads(deps)
-    this.#pace = new ReadPace((callback) => deps.replicator.channel.schedule(callback))
+    this.#throttle = new ReadThrottle((callback) => deps.replicator.channel.schedule(callback))
   }
 
   /**
@@ -96,7 +96,7 @@ export class ReadGate {
         if (isOnlyValues) series.current = reader.storeOf('value')
       }
       const isLocked = keys !== undefined && locks.isLocked(caller.tenantId, spaces, consistency === 'local')
-      const pause = isLocked ? locks.untilFree(caller.tenantId, spaces) : this.#pace.pause(caller.tenantId)
+      const pause = isLocked ? locks.untilFree(caller.tenantId, spaces) : this.#throttle.pause(caller.tenantId)
       if (pause !== undefined) {
         if (isLocked) series.current = undefined
         await pause
@@ -168,7 +168,7 @@ export class ReadGate {
   }
 
   count({ tenantId }: Caller, sizeBytes: number): void {
-    this.#pace.count(tenantId, sizeBytes)
+    this.#throttle.count(tenantId, sizeBytes)
   }
 
   /**

@@ -1,8 +1,8 @@
 // The clock that reads use to decide whether a record has expired. It follows the cluster's time, regardless of this node's wall clock,
 // and is never behind the newest time in the state. Between updates it advances with the monotonic clock. The wall clock is only used
 // right after the process has started, until the node hears from the cluster.
+import { SLOWDOWN } from '../../base/clock-ahead.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { SLOWDOWN } from '../../base/time-excess.ts'
 import type { Replicator } from '../../peers/replicator.ts'
 import type { StateReader } from '../../state/state-reader.ts'
 
@@ -35,8 +35,8 @@ export class StateClock implements Clock {
   follow(): number {
     const atMs = this.#clock.monotonicMs()
     // It must not outrun the cluster's time while that is slowed down, or keys would expire early.
-    const pace = this.#hasHeard ? 1 - 2 * SLOWDOWN : 1
-    const runningMs = this.#seenMs + Math.floor((atMs - this.#seenAtMs) * pace)
+    const rate = this.#hasHeard ? 1 - 2 * SLOWDOWN : 1
+    const runningMs = this.#seenMs + Math.floor((atMs - this.#seenAtMs) * rate)
     const { timeMs } = this.#state
     if (timeMs <= runningMs) return runningMs
     this.#seenMs = timeMs
@@ -58,8 +58,8 @@ export class StateClock implements Clock {
 }
 
 /** For times that are only shown, or compared with those from outside. It goes back when most clocks are corrected. */
-export const withoutExcess = (clock: Clock, cluster: Pick<Replicator, 'timeExcessMs'>): Clock => ({
-  nowMs: () => clock.nowMs() - cluster.timeExcessMs,
+export const withoutClockAhead = (clock: Clock, cluster: Pick<Replicator, 'clockAheadMs'>): Clock => ({
+  nowMs: () => clock.nowMs() - cluster.clockAheadMs,
   monotonicMs: () => clock.monotonicMs(),
   after: (...args) => clock.after(...args),
   every: (...args) => clock.every(...args),

@@ -81,7 +81,7 @@ export class Creators {
       cure:
         endMs === Infinity
           ? `Replace its generated keys with \`insic --root tenant rotate ${shellQuoted(tenant.name)}\`. That also changes its ID, which \`insic --root tenant show ${shellQuoted(tenant.name)} --no-keys\` prints as the key UUID.`
-          : `The old keys stop working at ${new Date(endMs - this.#deps.replicator.timeExcessMs).toISOString()}.`,
+          : `The old keys stop working at ${new Date(endMs - this.#deps.replicator.clockAheadMs).toISOString()}.`,
     }
   }
 

@@ -1,7 +1,7 @@
 // Removes the data of deleted tenants and of interrupted restores, expired records and events, and old audit records, and finishes
 // interrupted creations. Only the leader does this. The remaining work is in the replicated state, so it continues after a change of leader.
+import { CLOCK_AHEAD_SAVE_INTERVAL_MS } from '../../base/clock-ahead.ts'
 import { messageOf } from '../../base/errors.ts'
-import { EXCESS_SAVE_INTERVAL_MS } from '../../base/time-excess.ts'
 import { EXPIRY_POLL_INTERVAL_MS, RESTORE_SILENCE_MS_MAX, TENANTS_PER_PAGE_MAX } from '../../contract/limits.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import { ExpiryRounds } from '../../state/expiry-rounds.ts'
@@ -131,9 +131,9 @@ export class PurgeDriver {
   /** Whether a command is due that only saves the cluster's time. Without it, a restart of an idle cluster would extend all TTLs. */
   #isTimeUnsaved(): boolean {
     const { reader, replicator } = this.#deps
-    if (replicator.timeExcessMs === 0) return false
+    if (replicator.clockAheadMs === 0) return false
     const nextPollMs = (replicator.clusterTimeMs ?? 0) + EXPIRY_POLL_INTERVAL_MS
-    return nextPollMs - reader.timeIn('value') > EXCESS_SAVE_INTERVAL_MS
+    return nextPollMs - reader.timeIn('value') > CLOCK_AHEAD_SAVE_INTERVAL_MS
   }
 
   #expiredTenants(): TenantId[] {

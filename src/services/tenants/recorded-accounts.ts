@@ -53,7 +53,7 @@ export async function recordAccounts(
           ...(names.length > 1 && { accounts: names }),
         },
       }
-      const encoded = encodeAuditNote({ ...record, ...audit.origin }, deps.replicator.timeExcessMs)
+      const encoded = encodeAuditNote({ ...record, ...audit.origin }, deps.replicator.clockAheadMs)
       return { change, names, audited: (command) => ({ ...audit.audited(command), note: encoded }) }
     })
     if (step.names.length === 0) return done.size > 0

@@ -1,8 +1,8 @@
 // The operations of the value store and the cache. Blobs share the way in which they list keys.
 import { must } from '../../base/assert.ts'
+import { expiryText } from '../../base/clock-ahead.ts'
 import { InsiError } from '../../base/errors.ts'
 import type { Random } from '../../base/random.ts'
-import { expiryText } from '../../base/time-excess.ts'
 import { ERRORS, insiError, isErrorCode } from '../../contract/errors.ts'
 import type { StoreRoutes } from '../../contract/key-value-routes.ts'
 import { ITERATE_PAGE_BYTES_MAX, PAGES_PER_TENANT_MAX, WAITING_REQUESTS_PER_TENANT_MAX } from '../../contract/limits.ts'
@@ -18,10 +18,10 @@ import { UNITS } from '../admission/work.ts'
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
 import { stepOf } from '../requests/idempotency.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import type { ParsedOperation, RequestOf } from '../requests/operation-commands.ts'
 import { rejectionError } from '../requests/proposer.ts'
 import type { AppliedResult } from '../requests/proposer.ts'
-import { Turns } from '../requests/turns.ts'
 import { pickKey } from './random-key.ts'
 
 /** Keys deleted per step of a range deletion, and steps per request. */
@@ -127,7 +127,7 @@ export function createKeyValues(
   space: Space,
 ) {
   /** Each page being read takes up several MiB, and reading many keys delays other requests. */
-  const pages = new Turns({ runningMax: PAGES_PER_TENANT_MAX, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
+  const pages = new KeyedSemaphore({ runningMax: PAGES_PER_TENANT_MAX, waitingMax: WAITING_REQUESTS_PER_TENANT_MAX })
 
   /** Calls `read` when it is the tenant's turn. */
   function inTurn<Result>(
@@ -351,7 +351,7 @@ export function createKeyValues(
       return expiresAtMs === 0 ? null : Math.max(0, expiresAtMs - clock.nowMs())
     },
 
-    expiryText: (expiresAtMs: number) => expiryText(expiresAtMs, replicator.timeExcessMs),
+    expiryText: (expiresAtMs: number) => expiryText(expiresAtMs, replicator.clockAheadMs),
 
     set(caller: Caller, request: Write<'set'>): Promise<AppliedResult> {
       return run(caller, { op: 'set', space, ttlMs: null, ...request })

@@ -14,11 +14,11 @@ import type { Command, CommandOf, CommandResult, TenantId } from '../../state/co
 import type { Lock } from '../../state/tables/lock-table.ts'
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import { LOCKED_PAUSE_MS, rejectionError } from '../requests/proposer.ts'
 import type { AppliedResult } from '../requests/proposer.ts'
 import { regularWork } from '../requests/regular-work.ts'
 import type { RegularWork } from '../requests/regular-work.ts'
-import { Turns } from '../requests/turns.ts'
 
 const POLL_MS = 100
 const ID_COUNT = 2 ** 47
@@ -66,7 +66,7 @@ export class LargeCommits {
   readonly #deps: LargeCommitsDeps
   readonly #upkeep: RegularWork
   /** One commit of a tenant at a time. */
-  readonly #turns = new Turns({ runningMax: 1, waitingMax: Infinity })
+  readonly #turns = new KeyedSemaphore({ runningMax: 1, waitingMax: Infinity })
   readonly #busy = new Set<TenantId>()
   readonly #freedAtMs = new RecentMap<TenantId, number>(TENANTS_MAX)
   /** Until when each reply is needed, by the name of its request. */

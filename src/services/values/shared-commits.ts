@@ -60,7 +60,7 @@ export class SharedCommits {
     const commands = waiting.map(({ command }) => command)
     const timeMs = commands.at(-1)?.timeMs ?? 0
     const batch = { type: 'batch', timeMs, tenantId: caller.tenantId, commands } as const
-    // If each write rejoined its line, those that had their places would wait for those that had none.
+    // If each write rejoined its queue, those that had their places would wait for those that had none.
     const ticket = { leave: () => waiting.forEach((one) => one.caller.ticket?.leave()), rejoin: () => undefined }
     const whole =
       commands.length > 1 ? await proposer.submitFor({ ...caller, ticket }, batch).catch(unlessOverloaded) : null

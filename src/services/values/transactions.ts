@@ -32,11 +32,11 @@ import { decodePieces, joinPieces, pieceKeyOf } from '../../state/string-pieces.
 import type { Parts } from '../parts.ts'
 import type { Caller } from '../requests/caller.ts'
 import { emptyTally } from '../requests/key-reads.ts'
+import { KeyedSemaphore } from '../requests/keyed-semaphore.ts'
 import type { ParsedOperation, StoreOperation } from '../requests/operation-commands.ts'
 import { rejectionError } from '../requests/proposer.ts'
 import type { AppliedResult } from '../requests/proposer.ts'
 import type { ReadSeries } from '../requests/read-gate.ts'
-import { Turns } from '../requests/turns.ts'
 import { rejectionText } from './key-values.ts'
 import { SharedCommits } from './shared-commits.ts'
 
@@ -80,12 +80,12 @@ type Get = Extract<ParsedOperation, { readonly op: 'get' }>
 export class TransactionService {
   readonly shared: SharedCommits
   readonly #deps: TransactionServiceDeps
-  readonly #leaderReads: Turns
+  readonly #leaderReads: KeyedSemaphore
 
   constructor(deps: TransactionServiceDeps) {
     this.#deps = deps
     this.shared = new SharedCommits(deps)
-    this.#leaderReads = new Turns({
+    this.#leaderReads = new KeyedSemaphore({
       runningMax: LEADER_READS_MAX,
       waitingMax: WAITING_REQUESTS_PER_TENANT_MAX,
       deadlineOf: deps.deadlines.startFor,

@@ -11,6 +11,7 @@ import { hashOfBytes } from '../../base/hash-mix.ts'
 import { silentLog } from '../../base/log.ts'
 import { ColdReads } from '../cold-reads.ts'
 import { TABLE_SIZE_BYTES, diskSpaceOf, writeBufferBytes } from '../disk-space.ts'
+import { CompactionThrottle } from './compaction-throttle.ts'
 import { checkDatabase, checkTablesInUse, tablesInUse } from './level-check.ts'
 import type { CheckOptions } from './level-check.ts'
 import { BEFORE_ALL_KEYS, hasMuchDeleted, hasShrunk, partsOf } from './compacted-parts.ts'
@@ -18,7 +19,6 @@ import type { Part, SizedLevel } from './compacted-parts.ts'
 import { levelFigures } from './level-figures.ts'
 import { ScanThread, closed, detached } from './scan-thread.ts'
 import type { ScanOptions } from './scan-thread.ts'
-import { CompactionPace } from './compaction-pace.ts'
 import { BatchLinks } from './level-batch-links.ts'
 import { EmptyRanges } from './empty-ranges.ts'
 import type { Search } from './empty-ranges.ts'
@@ -70,7 +70,7 @@ export class LevelStore implements OrderedStore {
   readonly coldReads: ColdReads
   readonly #db: NodeLevel
   readonly #links: BatchLinks
-  readonly #pace: CompactionPace
+  readonly #throttle: CompactionThrottle
   readonly #emptyRanges = new EmptyRanges()
   /** Null once the store has failed or is closing. */
   #recent: RecentRecords | null = new RecentRecords()
@@ -108,7 +108,7 @@ export class LevelStore implements OrderedStore {
     this.#links = links
     const address = addressOf(db.location)
     this.#shared = address && new SharedLevel(address, (work) => this.#reopener.whileOpen(work))
-    this.#pace = new CompactionPace(
+    this.#throttle = new CompactionThrottle(
       db.location,
       bufferBytes,
       () => this.#stats(),
@@ -315,7 +315,7 @@ export class LevelStore implements OrderedStore {
   }
 
   async #compactAll(): Promise<boolean> {
-    if (this.#isCompact || !this.#pace.isSettled) return false
+    if (this.#isCompact || !this.#throttle.isSettled) return false
     this.#isCompact = true
     for (const { start, end } of this.#parts()) {
       // A read that began in the meantime keeps the replaced tables.
@@ -332,7 +332,7 @@ export class LevelStore implements OrderedStore {
     const mayContinue = async (): Promise<boolean> => (await rest()) && !this.#isClosing
     const compactWhenIdle = async (start: Buffer, end: Buffer): Promise<boolean> => {
       if (this.#isClosing) return false
-      while (this.hasLongReads || !this.#pace.isSettled) if (!(await mayContinue())) return false
+      while (this.hasLongReads || !this.#throttle.isSettled) if (!(await mayContinue())) return false
       await this.#db.compactRange(start, end).catch(fail)
       return true
     }
@@ -367,7 +367,7 @@ export class LevelStore implements OrderedStore {
     return rewriteTables({
       directory: this.#db.location,
       reads: this.#reads,
-      isSettled: () => this.#pace.isSettled,
+      isSettled: () => this.#throttle.isSettled,
       touch: (key) => whileOpen(() => this.#inTurn(() => touch(key))),
       flush: () => whileOpen(() => this.batch([], { sync: true })),
       compactRange: (start, end) => whileOpen(() => this.#db.compactRange(start, end).catch(fail)),
@@ -417,7 +417,7 @@ export class LevelStore implements OrderedStore {
     if (this.#links.exhausted) await this.#flushing
     if (this.#failure !== null) throw this.#failure
     await this.#changing(async () => {
-      await this.#pace.beforeWrite(ops)
+      await this.#throttle.beforeWrite(ops)
       await this.#writeLinked(ops)
     })
   }

@@ -18,7 +18,7 @@ export interface RewrittenLevel {
   readonly directory: string
   /** The snapshots and iterators that are open. */
   readonly reads: Pick<ReadonlySet<unknown>, 'has' | 'keys'>
-  /** See CompactionPace. */
+  /** See CompactionThrottle. */
   isSettled(): boolean
   /** Writes a key again as it is, or deletes it again. */
   touch(key: Buffer): Promise<void>

@@ -4,7 +4,7 @@ import { channelGlobOf } from '../../../src/redis/protocol/glob.ts'
 import { clientsMaxIn } from '../../../src/redis/session/tenants.ts'
 import { CONNECTIONS_MAX } from '../../../src/contract/limits.ts'
 import { AuthorizationLease } from '../../../src/services/access/revocations.ts'
-import { createConnectionRooms } from '../../../src/services/admission/connections/connection-room.ts'
+import { createConnectionCapacities } from '../../../src/services/admission/connections/connection-capacity.ts'
 import { RecordingLog } from '../../support/memory/recording-log.ts'
 import { metricsSourcesOf } from '../../support/nodes/metrics-sources.ts'
 import { RedisNode } from '../../support/nodes/redis-node.ts'
@@ -14,12 +14,12 @@ afterEach(() => node?.stop().then(() => (node = undefined)))
 
 test('listeners share the open files, and each keeps some', () => {
   const socketsMax = 17_500
-  const rooms = createConnectionRooms({ connectionsMax: CONNECTIONS_MAX, socketsMax })
-  expect(clientsMaxIn(rooms.redis)).toBeGreaterThan(10_000)
-  for (const room of Object.values(rooms)) room.count = room.countMax
-  expect(Object.values(rooms).map(({ count }) => count)).toEqual([15_000, 1_732, 256, 256])
-  rooms.public.count = rooms.private.count = 0
-  expect(rooms.redis.countMax).toBe(CONNECTIONS_MAX)
+  const capacities = createConnectionCapacities({ connectionsMax: CONNECTIONS_MAX, socketsMax })
+  expect(clientsMaxIn(capacities.redis)).toBeGreaterThan(10_000)
+  for (const capacity of Object.values(capacities)) capacity.count = capacity.countMax
+  expect(Object.values(capacities).map(({ count }) => count)).toEqual([15_000, 1_732, 256, 256])
+  capacities.public.count = capacities.private.count = 0
+  expect(capacities.redis.countMax).toBe(CONNECTIONS_MAX)
 })
 
 test('a tenant can have maxclients connections, and refusals are counted', async () => {

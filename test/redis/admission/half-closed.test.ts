@@ -56,10 +56,10 @@ function requestOf(route: string, body?: object, version = '1.1', key = token): 
 
 /** Refuses all operations until the result is called. */
 function limitRate(): () => void {
-  const { tokens } = node.http.services.admission
-  const denial = { limit: 1, burst: 100, retryAfterMs: 1 } as ReturnType<typeof tokens.limitKey>
-  tokens.limitKey = () => denial
-  return () => void Reflect.deleteProperty(tokens, 'limitKey')
+  const { rateTokens } = node.http.services.admission
+  const denial = { limit: 1, burst: 100, retryAfterMs: 1 } as ReturnType<typeof rateTokens.limitKey>
+  rateTokens.limitKey = () => denial
+  return () => void Reflect.deleteProperty(rateTokens, 'limitKey')
 }
 
 describe('Redis', () => {

@@ -56,11 +56,11 @@ const redis =
 
 /** Fills the lines of HTTP writes for a second. */
 async function fillLines(): Promise<void> {
-  const { authenticator, lines } = node.http.services
+  const { authenticator, queues } = node.http.services
   const { tenantId } = await authenticator.authenticate(token)
   for (const units of [4, 6])
     for (let count = 0; count < 384 / units; count += 1)
-      await lines.enter(tenantId, 'valueWrite', units, { canBeRefused: true, isGone: false })
+      await queues.enter(tenantId, 'valueWrite', units, { canBeRefused: true, isGone: false })
 }
 
 const EARLIER = {
@@ -104,7 +104,7 @@ const WAITING = ['HTTP set', 'a large HTTP set', 'a batch', 'Redis over HTTP'] a
 test.each(WAITING)('a stall does not drop it: %s', async (name) => {
   await fillLines()
   await EARLIER[name]()
-  await until('it waits', () => node.http.services.lines.hasBacklog)
+  await until('it waits', () => node.http.services.queues.hasBacklog)
   clock.advance(1_500)
   await untilStored()
   expect(node.http.services.refusals.current).toEqual([])
@@ -113,7 +113,7 @@ test.each(WAITING)('a stall does not drop it: %s', async (name) => {
 test.each(WAITING)('it waits no longer than any other, and then counts as a refusal: %s', async (name) => {
   await fillLines()
   await EARLIER[name]()
-  await until('it waits', () => node.http.services.lines.hasBacklog)
+  await until('it waits', () => node.http.services.queues.hasBacklog)
   clock.advance(WAITING_MS_MAX + 1)
   await until('it is counted', () => node.http.services.refusals.current.length > 0)
   expect(await command('DEL k')).toBe(0)

@@ -1,9 +1,9 @@
-// What happens to requests of both protocols while they wait in their tenant's line.
+// What happens to requests of both protocols while they wait in their tenant's queue.
 import { insiError } from '../../../src/contract/errors.ts'
 import { WAITING_MS_MAX } from '../../../src/contract/limits.ts'
 import { overloaded } from '../../../src/replication/proposals/pending-proposals.ts'
 import type { Client } from '../../../src/services/admission/deadlines.ts'
-import { STALL_MS } from '../../../src/services/admission/work-lines.ts'
+import { STALL_MS } from '../../../src/services/admission/work-queues.ts'
 import { BYTES_PER_UNIT } from '../../../src/services/admission/work.ts'
 import type { WorkKind } from '../../../src/services/admission/work.ts'
 import { SEND_AGAIN } from '../../../src/state/commands/commands.ts'
@@ -34,11 +34,11 @@ const othersHaveLeft = (client: RedisClient, count = 1) =>
     async () => ((await client.line('INFO clients')) as string).includes(`connected_clients:${count}`) || undefined,
   )
 
-/** Fills a line with work that never ends. Resolves once the request from `send` waits behind it. */
+/** Fills a queue with work that never ends. Resolves once the request from `send` waits behind it. */
 async function behindOthers<Sent>(kind: WorkKind, client: Client | undefined, send: () => Sent) {
-  const { authenticator, lines, shares } = node.http.services
+  const { authenticator, queues, shares } = node.http.services
   const { tenantId } = await authenticator.authenticate(token)
-  for (let count = 0; count < 96; count += 1) await lines.enter(tenantId, kind, 4, client)
+  for (let count = 0; count < 96; count += 1) await queues.enter(tenantId, kind, 4, client)
   const sent = send()
   await eventually('it waits', () => shares.of(tenantId).waitingCount === 1 || undefined)
   return { sent }
@@ -82,7 +82,7 @@ test('the bytes of Redis commands over HTTP count once', async () => {
 test('large bodies that a rate limit refuses are taken in slowly', async () => {
   const { admission, authenticator, shares } = node.http.services
   const { tenantId } = await authenticator.authenticate(token)
-  admission.tokens.limitKey = () => ({ burst: 1, limit: 1, retryAfterMs: 1_000 })
+  admission.rateTokens.limitKey = () => ({ burst: 1, limit: 1, retryAfterMs: 1_000 })
   const write = () => call('set', { key: 'k', value: 'x'.repeat(1_000_000) })
   expect([(await write()).status, (await write()).status]).toEqual([429, 429])
   const third = write()
@@ -176,13 +176,13 @@ describe.each(['locked', 'claimed'])('a write whose keys are %s', (cause) => {
     }
     const written = write()
     await eventually('it has no place', () => {
-      if (attemptCount > 0 && services.lines.isEmpty) return true
+      if (attemptCount > 0 && services.queues.isEmpty) return true
       clock.advance(1)
       return undefined
     })
     const { promise: committed, resolve: commit } = Promise.withResolvers<void>()
     replicator.propose = (...args) => committed.then(() => propose(...args))
-    await eventually('it has a place again', () => (clock.advance(10), !services.lines.isEmpty || undefined))
+    await eventually('it has a place again', () => (clock.advance(10), !services.queues.isEmpty || undefined))
     commit()
     expect(await written).toBe(true)
   })

@@ -1,6 +1,6 @@
 // The attempts of a follower's request to the executor: late answers, withdrawn jobs, and scripts that the leader lacks.
 import { systemRandom } from '../../../src/base/random.ts'
-import { THRESHOLDS } from '../../../src/executor/ceiling.ts'
+import { THRESHOLDS } from '../../../src/executor/batch-limits.ts'
 import { Executor } from '../../../src/executor/executor.ts'
 import type { ExecutorDeps } from '../../../src/executor/executor.ts'
 import { EMPTY_OUTCOME, UNWANTED, outcomeFormat } from '../../../src/executor/formats.ts'

@@ -1,5 +1,5 @@
 // DBSIZE and RANDOMKEY do not read all keys, so they are compared with KEYS, which does.
-import { ENTRY_CEILING } from '../../../src/executor/ceiling.ts'
+import { ENTRY_LIMITS } from '../../../src/executor/batch-limits.ts'
 import type { RedisNode } from '../../support/nodes/redis-node.ts'
 import { startSteeredNode } from '../../support/nodes/steered-node.ts'
 import type { Steering } from '../../support/nodes/steered-node.ts'
@@ -23,9 +23,9 @@ test.each(SEEDS)('DBSIZE is the number of KEYS after random commands: seed %i', 
   const key = () => Buffer.from(one('a', 'b', 'c', 'd', '', '\xff'), 'latin1')
   // They end between two skips of the clock.
   const ttlMs = () => one(0.5, 1.5, 2.5) * HOUR_MS
-  const { keyCountMax } = ENTRY_CEILING
+  const { keyCountMax } = ENTRY_LIMITS
   // So that the script and the flushes are large commits.
-  Object.assign(ENTRY_CEILING, { keyCountMax: 20 })
+  Object.assign(ENTRY_LIMITS, { keyCountMax: 20 })
   try {
     for (let step = 0; step < 200; step += 1) {
       const command = one<(Buffer | number | string)[]>(
@@ -48,7 +48,7 @@ test.each(SEEDS)('DBSIZE is the number of KEYS after random commands: seed %i', 
       expect([step, ...sizes]).toEqual([step, ...sizes.map(() => (keys as string[]).length)])
     }
   } finally {
-    Object.assign(ENTRY_CEILING, { keyCountMax })
+    Object.assign(ENTRY_LIMITS, { keyCountMax })
   }
 })
 

@@ -211,7 +211,7 @@ test('the removal of small fields between large ones does not become a large com
     await client.line(`HSETEX h EX 1000 FIELDS 1 ${n}:lock 1`)
   }
   let largeCount = 0
-  steering.afterBatch = ({ ceiling }) => void (largeCount += Number(ceiling.isLarge))
+  steering.afterBatch = ({ batchLimits }) => void (largeCount += Number(batchLimits.isLarge))
   const { tenantId } = await node.http.services.authenticator.authenticate(token)
   steering.clock.skip(HOUR_MS)
 

@@ -322,10 +322,10 @@ test('a view of many keys uses at most half of the rate limit', async () => {
   const perSecond = 20
   const body = { api_key: token, limits: { rate_per_second_data_limit: perSecond } }
   await node.call('private', '/db/api/v1/admin/limits/set', { token: ROOT_KEY, body })
-  const { tokens } = node.services.admission
-  const original = { limitKey: tokens.limitKey.bind(tokens) }
+  const { rateTokens } = node.services.admission
+  const original = { limitKey: rateTokens.limitKey.bind(rateTokens) }
   const counts: number[] = []
-  tokens.limitKey = ({ kind }, _rateClass, count) => {
+  rateTokens.limitKey = ({ kind }, _rateClass, count) => {
     if (kind === 'root') counts.push(count)
     return null
   }
@@ -336,7 +336,7 @@ test('a view of many keys uses at most half of the rate limit', async () => {
   await until(() => {
     node.services.keyWrites.onMissed('value')
     expect(usedCount()).toBeGreaterThan(perSecond)
-  }).finally(() => Object.assign(tokens, original))
+  }).finally(() => Object.assign(rateTokens, original))
   expect(usedCount()).toBeLessThanOrEqual((perSecond / 2) * (1.1 + (performance.now() - startMs) / 1_000))
 })
 
@@ -529,9 +529,9 @@ describe('a stream', () => {
     let count = 0
     services.watches.peakLengthOf = (...args) => ((count += 1), peakLengthOf(...args))
     // These writes are applied after the read has begun, as on a follower that is behind.
-    const enter = services.lines.enter.bind(services.lines)
-    services.lines.enter = async (...args) => {
-      services.lines.enter = enter
+    const enter = services.queues.enter.bind(services.queues)
+    services.queues.enter = async (...args) => {
+      services.queues.enter = enter
       for (const command of [DEL, ...changes]) await insi.redis(command)
       return enter(...args)
     }

@@ -14,7 +14,7 @@ beforeAll(async () => {
   node = await RedisNode.start()
   token = await node.http.createKey()
   Object.defineProperty(node.http.replicator, 'clusterTimeMs', { get: () => Date.now() + 2 * HOUR_MS })
-  node.http.replicator.timeExcessMs = 2 * HOUR_MS
+  node.http.replicator.clockAheadMs = 2 * HOUR_MS
   client = await node.connect(token)
 })
 afterAll(() => node.stop())

@@ -62,7 +62,7 @@ function begin() {
 
 test('it does not wait for a script that has locked both spaces', async () => {
   const [reached, release] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  steering.afterBatch = ({ ceiling }) => (ceiling.isLarge ? (reached.resolve(), release.promise) : undefined)
+  steering.afterBatch = ({ batchLimits }) => (batchLimits.isLarge ? (reached.resolve(), release.promise) : undefined)
   const writing = write('<running>')
   await reached.promise
 
@@ -79,7 +79,7 @@ test('it waits for a commit that is half applied, tells its client so, and lets 
   steering.clock.skip(8_000)
   await eventually('the status has arrived', () => backup.status)
   let largeCount = 0
-  steering.afterBatch = ({ ceiling }) => void (largeCount += Number(ceiling.isLarge))
+  steering.afterBatch = ({ batchLimits }) => void (largeCount += Number(batchLimits.isLarge))
   const { largeCommits } = node.http.services
   const asked = Promise.withResolvers<void>()
   // The backup keeps asking for this, but a slow machine could be late.

@@ -1,6 +1,6 @@
 // A flush happens at one moment, whatever its size and its route.
 import { insiError } from '../../../src/contract/errors.ts'
-import { ENTRY_CEILING } from '../../../src/executor/ceiling.ts'
+import { ENTRY_LIMITS } from '../../../src/executor/batch-limits.ts'
 import type { Command } from '../../../src/state/commands/commands.ts'
 import type { RedisClient } from '../../support/connections/redis-client.ts'
 import { ROOT_KEY } from '../../support/nodes/http-node.ts'
@@ -144,13 +144,13 @@ test('a cache that is too large to be locked is flushed in steps', async () => {
 
 test('the room that a flush needs does not grow with its keys', async () => {
   await fill(LARGE)
-  const { memoryBytesMax } = ENTRY_CEILING
-  Object.assign(ENTRY_CEILING, { memoryBytesMax: 256 * 1024 })
+  const { memoryBytesMax } = ENTRY_LIMITS
+  Object.assign(ENTRY_LIMITS, { memoryBytesMax: 256 * 1024 })
   const { services } = node.http
   const { commandBytesMax } = services
-  services.commandBytesMax = ENTRY_CEILING.memoryBytesMax
+  services.commandBytesMax = ENTRY_LIMITS.memoryBytesMax
   const replies = await run('MULTI; FLUSHDB; SET new 1; EXEC').finally(() => {
-    Object.assign(ENTRY_CEILING, { memoryBytesMax })
+    Object.assign(ENTRY_LIMITS, { memoryBytesMax })
     services.commandBytesMax = commandBytesMax
   })
 

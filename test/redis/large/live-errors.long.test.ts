@@ -26,13 +26,13 @@ function fillMemory(): () => void {
 }
 
 const refuseWith = (code: 'NO_LEADER' | 'RATE_LIMITED') => (): (() => void) => {
-  const { tokens } = node.http.services.admission
-  const original = { limitKey: tokens.limitKey.bind(tokens) }
-  tokens.limitKey = ({ kind }) => {
+  const { rateTokens } = node.http.services.admission
+  const original = { limitKey: rateTokens.limitKey.bind(rateTokens) }
+  rateTokens.limitKey = ({ kind }) => {
     if (kind === 'root') throw insiError(code)
     return null
   }
-  return () => Object.assign(tokens, original)
+  return () => Object.assign(rateTokens, original)
 }
 
 test.each([

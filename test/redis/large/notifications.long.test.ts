@@ -27,7 +27,7 @@ test.each([0, 1])(
     const { largeCommits } = node.http.services
     const locking = largeCommits.locking.bind(largeCommits)
     largeCommits.locking = (commit, work) => locking(commit, (lock) => (steering.clock.skip(HOUR_MS), work(lock)))
-    steering.afterBatch = ({ ceiling }) => steering.clock.skip(ceiling.isLarge ? HOUR_MS : 0)
+    steering.afterBatch = ({ batchLimits }) => steering.clock.skip(batchLimits.isLarge ? HOUR_MS : 0)
     const text = `for i = 1, 5000 do redis.call('SET', 'k' .. i, 'x') end
     redis.call('EXPIRE', 'renewed', 1000000) redis.call('PERSIST', 'kept') redis.call('SET', 'replaced', 2)
     redis.call('DEL', 'deleted') redis.call('RENAME', 'moved', 'target') redis.call('PERSIST', 'target') redis.call('SET', 'old', 2)`

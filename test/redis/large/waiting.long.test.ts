@@ -48,8 +48,8 @@ describe('a command that waits for its turn', () => {
   async function takeTurns(command: readonly (string | number)[], count: number): Promise<() => Promise<unknown>> {
     const release = Promise.withResolvers<void>()
     let heldCount = 0
-    steering.afterBatch = ({ ceiling }) =>
-      ceiling.isLarge && heldCount < count ? ((heldCount += 1), release.promise) : undefined
+    steering.afterBatch = ({ batchLimits }) =>
+      batchLimits.isLarge && heldCount < count ? ((heldCount += 1), release.promise) : undefined
     const running = Array.from({ length: count }, async () => (await node.connect()).send(...command))
     await eventually('they have their turns', () => heldCount === count || undefined)
     return () => (release.resolve(), Promise.all(running))

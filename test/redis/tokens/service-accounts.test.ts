@@ -323,7 +323,7 @@ test.each([
   const asToken: boolean[] = []
   const restore = replaceMethod(Executor.prototype, method, (original) => {
     return function (this: Executor, sent: JobsRequest) {
-      asToken.push(workFormat.decode(Buffer.from(sent.work)).isToken)
+      asToken.push(workFormat.decode(Buffer.from(sent.work)).isOfSignedToken)
       return (original as Executor['runHere']).call(this, sent)
     }
   })

@@ -39,7 +39,7 @@ export function expectedOf(interest: Interest, history: CommittedHistory, after 
   }))
 }
 
-/** Nodes show times without the excess that they know of. This adds it again. */
+/** Nodes subtract how far they know the clock to be ahead. This adds it again. */
 export function inClusterTime(
   one: Received,
   expected: readonly Expected[],
@@ -47,9 +47,9 @@ export function inClusterTime(
 ): Received {
   if (one.type !== 'item') return one
   const wanted = expected.find(({ position }) => position === one.position)?.json
-  for (const excessMs of excessesMs) {
+  for (const clockAheadMs of excessesMs) {
     const json = one.json.replaceAll(/(?<="(emitted|expires)_at":")[^"]+/g, (time) =>
-      new Date(Date.parse(time) + excessMs).toISOString(),
+      new Date(Date.parse(time) + clockAheadMs).toISOString(),
     )
     if (json === wanted) return { ...one, json }
   }

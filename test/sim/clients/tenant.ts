@@ -145,7 +145,7 @@ export class Tenant {
     if (/^-(LOADING|TRYAGAIN|OOM|NOGROUP|ERR (CONFIG SET|hash fields) .* upgrade)/m.test(reply)) return null
     // A node also reports an unknown outcome by closing the connection.
     if (reply === '' || reply.startsWith(`-${UNKNOWN_OUTCOME_REPLY}`)) {
-      // Receipts are lost with the cache, and forgotten when the cluster's clock jumps. A lane keeps its ID for a second.
+      // Receipts are lost with the cache, and forgotten when the cluster's clock jumps. A job stream keeps its ID for a second.
       const isForgotten = node.clockSkewMs !== 0 || this.cacheLossesMs.some((atMs) => atMs > startMs - 1_000)
       const isEarly = clock.monotonicMs() - startMs < PATIENCE_MS && !node.isStopping
       if (!DIRECT_WRITES.has(name) && isEarly && !isForgotten) trace.violate(`a lost reply to ${name}`)

@@ -3,7 +3,7 @@ import { socketInternals } from '../../../src/services/admission/connections/soc
 import { Deadlines } from '../../../src/services/admission/deadlines.ts'
 import type { Client } from '../../../src/services/admission/deadlines.ts'
 import { NodeLoad } from '../../../src/services/admission/node-load.ts'
-import { WorkLines } from '../../../src/services/admission/work-lines.ts'
+import { WorkQueues } from '../../../src/services/admission/work-queues.ts'
 import { replaceMethod } from '../replace-method.ts'
 import type { Scenario } from './recovery.ts'
 
@@ -31,7 +31,7 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     },
   },
   {
-    name: 'a line serves clients that have left first',
+    name: 'a queue serves clients that have left first',
     scenario: { bottleneck: 'disks and threads', trouble: 'a stall of 15 s', slowness: 20 },
     activate: () => replaceMethod(Deadlines.prototype, 'isLate', () => () => false),
   },
@@ -55,8 +55,8 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     name: 'dropped work is tried again outside its window',
     scenario: { bottleneck: 'disks and threads' },
     activate: () =>
-      replaceMethod(WorkLines.prototype, 'enter', (enter) => {
-        return function retry(this: WorkLines, tenantId, kind, units, ...rest) {
+      replaceMethod(WorkQueues.prototype, 'enter', (enter) => {
+        return function retry(this: WorkQueues, tenantId, kind, units, ...rest) {
           const place = enter.call(this, tenantId, kind, units, ...rest)
           return place instanceof Promise ? place.catch(() => enter.call(this, tenantId, 'other', units)) : place
         }
@@ -66,10 +66,10 @@ export const RECOVERY_BUGS: readonly RecoveryBug[] = [
     name: 'a window stays closed after a stall',
     scenario: { syncMs: 40 },
     activate: () =>
-      replaceMethod(WorkLines.prototype, 'enter', (enter) => {
+      replaceMethod(WorkQueues.prototype, 'enter', (enter) => {
         const clients = new Set<Client | undefined>()
         let isClosed = false
-        return function oneAtATime(this: WorkLines, tenantId, kind, units, ...rest) {
+        return function oneAtATime(this: WorkQueues, tenantId, kind, units, ...rest) {
           isClosed ||= clients
             .add(rest[0])
             .values()

@@ -194,7 +194,7 @@ class Recovery {
     if (counted.servedCount >= SERVED_SHARE_MIN * counted.sentCount) trace.line(result)
     else trace.violate(`no recovery from ${name}: 5 to 10 s later, ${result}`)
     this.load = 0
-    await cluster.until('all lines are empty', () => nodes.every((node) => node.hasEmptyLines))
+    await cluster.until('all queues are empty', () => nodes.every((node) => node.hasEmptyQueues))
   }
 
   send(done: (isServed: boolean) => void = () => {}, timeoutMs = this.scenario.timeoutMs): void {

@@ -5,7 +5,7 @@ import { createHttp } from '../../../src/http/create-http.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
 import { RedisServer } from '../../../src/redis/server.ts'
 import type { ConnectionDeps } from '../../../src/redis/session/connection.ts'
-import type { PlaceInLine, WorkLines } from '../../../src/services/admission/work-lines.ts'
+import type { PlaceInQueue, WorkQueues } from '../../../src/services/admission/work-queues.ts'
 import { replaceMethod } from '../replace-method.ts'
 import type { ProcessClock } from './sim-clock.ts'
 import { SimPort } from './sim-kernel.ts'
@@ -21,14 +21,14 @@ function notSimulated(): never {
   throw new Error('this route is not simulated')
 }
 
-/** Lines count work in requests of a real node. They learn that requests are heavier here, as they do from large replies. */
-function weighRequests(lines: WorkLines, weight: number): void {
-  replaceMethod(lines, 'enter', (enter) => (tenantId, kind, units, ...rest) => {
-    const weighed = (place: PlaceInLine): PlaceInLine => ({
+/** Queues count work in requests of a real node. They learn that requests are heavier here, as they do from large replies. */
+function weighRequests(queues: WorkQueues, weight: number): void {
+  replaceMethod(queues, 'enter', (enter) => (tenantId, kind, units, ...rest) => {
+    const weighed = (place: PlaceInQueue): PlaceInQueue => ({
       ...place,
       end: (moreUnits = 0) => place.end(moreUnits + (weight - 1) * units),
     })
-    const place = enter.call(lines, tenantId, kind, units, ...rest)
+    const place = enter.call(queues, tenantId, kind, units, ...rest)
     return place instanceof Promise ? place.then(weighed) : weighed(place)
   })
 }
@@ -39,7 +39,7 @@ export async function openDoors(
   process: ProcessClock,
   deps: ConnectionDeps,
 ): Promise<SimDoors> {
-  weighRequests(deps.services.lines, weightOf(slowness))
+  weighRequests(deps.services.queues, weightOf(slowness))
   const { loop } = slowness
   const http = createHttp({
     ...deps,

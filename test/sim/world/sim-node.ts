@@ -92,10 +92,10 @@ class WatchedReplica extends Replica {
     this.#excessesMs = excessesMs
   }
 
-  override get timeExcessMs(): number {
-    const excessMs = super.timeExcessMs
-    this.#excessesMs.add(excessMs)
-    return excessMs
+  override get clockAheadMs(): number {
+    const clockAheadMs = super.clockAheadMs
+    this.#excessesMs.add(clockAheadMs)
+    return clockAheadMs
   }
 }
 
@@ -198,9 +198,9 @@ export class SimNode {
   }
 
   /** Whether no request waits or holds a place. */
-  get hasEmptyLines(): boolean {
+  get hasEmptyQueues(): boolean {
     const { services } = this
-    return services === null || services.lines.isEmpty
+    return services === null || services.queues.isEmpty
   }
 
   get doors(): SimDoors | null {

@@ -1,6 +1,6 @@
 // The types that all nodes of a simulation share.
 import type { Clock } from '../../../src/base/clock.ts'
-import type { Thresholds } from '../../../src/executor/ceiling.ts'
+import type { Thresholds } from '../../../src/executor/batch-limits.ts'
 import type { Entry } from '../../../src/raft/types.ts'
 import type { DurableLog } from '../../../src/replication/ports.ts'
 import type { CommittedLog } from '../checks/committed-log.ts'

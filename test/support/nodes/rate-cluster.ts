@@ -2,7 +2,7 @@
 import { must } from '../../../src/base/assert.ts'
 import { systemRandom } from '../../../src/base/random.ts'
 import { RateExcess } from '../../../src/check/rate-excess.ts'
-import type { RateClass, TokenDemand, TokenGrant } from '../../../src/peers/service-messages.ts'
+import type { RateClass, RateTokenDemand, RateTokenGrant } from '../../../src/peers/service-messages.ts'
 import { Waits } from '../../../src/peers/waits.ts'
 import type { TenantId } from '../../../src/state/commands/commands.ts'
 import type { TenantRecord } from '../../../src/state/state-reader.ts'
@@ -39,7 +39,7 @@ export class RateCluster {
   /** When the requests were sent that have been decided, in the order of the decisions. */
   readonly decided: { sentMs: number; waitedMs: number; isAllowed: boolean }[] = []
   /** What followers asked their leader for. */
-  readonly demands: TokenDemand[] = []
+  readonly demands: RateTokenDemand[] = []
   refused = 0
   /** Requests that were not decided at once. */
   waited = 0
@@ -80,7 +80,7 @@ export class RateCluster {
       clock: this.clock,
       reader: { tenant: () => this.#tenant(nodeId), key: () => undefined },
       channel: this.#channel(nodeId, startNumber, requests),
-      observer: { onLimited: () => {}, onTokenRequest: () => {} },
+      observer: { onLimited: () => {}, onRateTokenRequest: () => {} },
     })
     this.limiters.set(nodeId, limiter)
   }
@@ -102,7 +102,10 @@ export class RateCluster {
   }
 
   /** Asks the leader for tokens, as a node of any release can. */
-  async ask(nodeId: string, demand: Pick<TokenDemand, 'extra' | 'waiting' | 'whole'>): Promise<TokenGrant | undefined> {
+  async ask(
+    nodeId: string,
+    demand: Pick<RateTokenDemand, 'extra' | 'waiting' | 'whole'>,
+  ): Promise<RateTokenGrant | undefined> {
     const demands = [{ tenantId: TENANT, rateClass: 'data', keyUuid: null, ...demand } as const]
     const response = this.#requests.get(nodeId)?.ask(must(this.leader, 'leader'), { type: 'tokens', demands }, 100)
     await this.pass(100)

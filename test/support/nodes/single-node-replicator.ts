@@ -40,7 +40,7 @@ export class SingleNodeReplicator implements Replicator {
   clusterTimeMs: number | null = null
   /** What most clocks show. null: the same as the clock of the services. */
   wallTimeMs: number | null = null
-  timeExcessMs = 0
+  clockAheadMs = 0
   readonly #state: StateMachine
   #queue: Waiting[] = []
   #applying: Promise<void> | null = null

@@ -2,7 +2,7 @@
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { batchFormat } from '../../../src/executor/formats.ts'
-import type { Batch, TokenTime } from '../../../src/executor/formats.ts'
+import type { Batch, SignedTokenTime } from '../../../src/executor/formats.ts'
 import { RedisNode } from './redis-node.ts'
 import { reusedThreads } from './reused-threads.ts'
 
@@ -46,7 +46,7 @@ class SkippingClock implements Clock {
 export interface Steering {
   readonly clock: SkippingClock
   /** Runs when a thread has finished a batch. */
-  afterBatch: (batch: Batch, time?: TokenTime) => Promise<unknown> | void
+  afterBatch: (batch: Batch, time?: SignedTokenTime) => Promise<unknown> | void
 }
 
 export async function startSteeredNode(config = ''): Promise<{ node: RedisNode; steering: Steering }> {

@@ -15,6 +15,6 @@ export function unwatched(clock: Clock): Watching {
     liveMembers: () => null,
     machineLoad: async () => ({ cpuCores: null, diskFreeBytes: null }),
     onDamage: () => {},
-    rateObserver: { onLimited: () => {}, onTokenRequest: () => {} },
+    rateObserver: { onLimited: () => {}, onRateTokenRequest: () => {} },
   }
 }

@@ -4,7 +4,7 @@ import { firstState, nextStep } from '../../../src/executor/request-state.ts'
 import type { Ending, RequestState } from '../../../src/executor/request-state.ts'
 import { NoRoom } from '../../../src/redis/protocol/errors.ts'
 
-const WORK = { auditOrigin: '', canStepAside: true, isToken: false, jobCount: 2, parcelBytes: 0, parcelId: 0 }
+const WORK = { auditOrigin: '', canStepAside: true, isOfSignedToken: false, jobCount: 2, parcelBytes: 0, parcelId: 0 }
 const FIRST = firstState(WORK, ['value'])
 const LARGE = { size: 'large', shares: 'request' } as const
 const HELD = { ...LARGE, turn: 'held' } as const
@@ -33,11 +33,11 @@ test.each<Row>([
   [LARGE, { type: 'no-turn', isTaken: false }, { turn: 'wanted' }],
   [LARGE, { type: 'no-turn', isTaken: true }, '0 outcomes'],
   [{ ...LARGE, canStepAside: false }, { type: 'no-turn', isTaken: true }, { turn: 'wanted' }],
-  [{ isToken: true }, { type: 'no-room' }, '0 outcomes'],
-  [{ isToken: true, canStepAside: false }, { type: 'no-room' }, LARGE],
-  [{ ...LARGE, isToken: true }, { type: 'no-turn', isTaken: false }, '0 outcomes'],
-  [{ isToken: true }, { type: 'failed', error: new NoRoom(), isShared: true }, { shares: 'request' }],
-  [{ isToken: true, jobCount: 1 }, { type: 'failed', error: new NoRoom(), isShared: false }, '0 outcomes'],
+  [{ isOfSignedToken: true }, { type: 'no-room' }, '0 outcomes'],
+  [{ isOfSignedToken: true, canStepAside: false }, { type: 'no-room' }, LARGE],
+  [{ ...LARGE, isOfSignedToken: true }, { type: 'no-turn', isTaken: false }, '0 outcomes'],
+  [{ isOfSignedToken: true }, { type: 'failed', error: new NoRoom(), isShared: true }, { shares: 'request' }],
+  [{ isOfSignedToken: true, jobCount: 1 }, { type: 'failed', error: new NoRoom(), isShared: false }, '0 outcomes'],
   [{}, failed('NO_LEADER', true), 'reject'],
   [{ jobCount: 1 }, failed('DISK_LIMIT_EXCEEDED', true), { shares: 'request' }],
   [{}, QUOTA, { shares: 'nothing' }],
@@ -49,9 +49,9 @@ test.each<Row>([
   [{ jobCount: 1 }, failed('TOO_MUCH_STORED_DATA'), LARGE],
   [HELD, failed('BODY_TOO_LARGE'), '1 outcomes'],
 ])('%j, %j: %j', (given, ending, expected) => {
-  const { canStepAside = true, isToken = false, jobCount = 2, ...changed } = given
+  const { canStepAside = true, isOfSignedToken = false, jobCount = 2, ...changed } = given
   const state = { ...FIRST, ...changed }
-  const step = nextStep({ ...WORK, canStepAside, isToken, jobCount }, state, ending)
+  const step = nextStep({ ...WORK, canStepAside, isOfSignedToken, jobCount }, state, ending)
 
   const seen =
     step.type === 'again' ? step.state : step.type === 'answer' ? `${step.outcomes.length} outcomes` : step.type

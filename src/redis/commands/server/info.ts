@@ -154,7 +154,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
   Clients: async ({ deps }, caller, figures) => ({
     blocked_clients: 0,
     ...only(/^(\w+_clients|clients_\w+|total_watched_keys)$/, await figures()),
-    ...usageFor(caller, { maxclients: clientsMaxIn(deps.services.rooms.redis) }),
+    ...usageFor(caller, { maxclients: clientsMaxIn(deps.services.capacities.redis) }),
   }),
   Memory: async (connection, caller, figures) => {
     const all = await figures()

@@ -14,9 +14,9 @@ const MS_PER_SECOND = 1_000
 export const SERVER_COMMANDS: Commands = {
   INFO: served(-1, info),
 
-  TIME: planned(1, null, (_, { excessMs, nowMs }) => ({
+  TIME: planned(1, null, (_, { clockAheadMs, nowMs }) => ({
     operations: [],
-    reply: (out) => writeTime(out, nowMs() - excessMs),
+    reply: (out) => writeTime(out, nowMs() - clockAheadMs),
   })),
   ROLE,
   // A majority already has every acknowledged write. How large that is, is not the tenant's business.

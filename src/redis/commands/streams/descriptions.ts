@@ -1,5 +1,5 @@
 // XINFO, which describes a stream, its groups and their consumers.
-import { shownTime } from '../../../base/time-excess.ts'
+import { shownTime } from '../../../base/clock-ahead.ts'
 import type { Call } from '../call.ts'
 import { DEPENDS_ON_TIME, command, family } from '../command.ts'
 import type { More } from '../command.ts'
@@ -75,20 +75,20 @@ function positionFacts({ lag, position: { lastId, readCount } }: Group) {
   }
 }
 
-function fullFacts({ excessMs }: Call, group: Group, count: number): Fact {
+function fullFacts({ clockAheadMs }: Call, group: Group, count: number): Fact {
   const pendingOf = (consumer?: string) => ({
     'pel-count': group.pendingCount(consumer),
     pending: firstOf(group.pending({ consumer }), count).map((one) => [
       textOfKey(one.key),
       ...(consumer === undefined ? [one.consumer] : []),
-      shownTime(one.deliveredMs, excessMs),
+      shownTime(one.deliveredMs, clockAheadMs),
       one.deliveryCount,
     ]),
   })
   const consumers = group.consumers.map(({ activeMs, name, seenMs }) => ({
     name,
-    'seen-time': shownTime(seenMs, excessMs),
-    'active-time': shownTime(activeMs, excessMs),
+    'seen-time': shownTime(seenMs, clockAheadMs),
+    'active-time': shownTime(activeMs, clockAheadMs),
     ...pendingOf(name),
   }))
   return { name: group.name, ...positionFacts(group), ...pendingOf(), consumers }

@@ -98,7 +98,7 @@ function add(call: Call, [key, ...args]: readonly string[]): void {
   if (trimming.needsStream && !stream.collection.exists) return call.out.null()
   const { addedCount, lastId } = stream.details
   if (lastId === ID_MAX) fail('ERR The stream has exhausted the last possible ID, unable to add more items')
-  let id = wanted?.id ?? BigInt(Math.floor(call.nowMs) - call.excessMs) << PART_BITS
+  let id = wanted?.id ?? BigInt(Math.floor(call.nowMs) - call.clockAheadMs) << PART_BITS
   if (id <= lastId && (wanted === null || (!wanted.isExact && lastId - id < PART_MAX))) id = lastId + 1n
   if (id <= lastId) fail('ERR The ID specified in XADD is equal or smaller than the target stream top item')
   stream.entries.set(keyOfId(id), pack(texts))

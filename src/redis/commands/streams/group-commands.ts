@@ -134,12 +134,13 @@ function claim(call: Call, [key, name, consumer = '', idleText, ...rest]: readon
     else if (at + 1 === rest.length || !['IDLE', 'TIME', 'RETRYCOUNT', 'LASTID'].includes(option))
       fail(`ERR Unrecognized XCLAIM option '${shown(rest[at])}'`)
     else if (option === 'RETRYCOUNT') claiming.deliveryCount = number()
-    else if (option !== 'LASTID') claiming.deliveredMs = option === 'IDLE' ? nowMs - number() : number() + call.excessMs
+    else if (option !== 'LASTID')
+      claiming.deliveredMs = option === 'IDLE' ? nowMs - number() : number() + call.clockAheadMs
     else if (idOf(rest[(at += 1)]) > group.position.lastId)
       group.position = { ...group.position, lastId: idOf(rest[at]) }
   }
   if ((claiming.deliveryCount ?? 0) < 0) delete claiming.deliveryCount
-  if (claiming.deliveredMs < call.excessMs || claiming.deliveredMs > nowMs) claiming.deliveredMs = nowMs
+  if (claiming.deliveredMs < call.clockAheadMs || claiming.deliveredMs > nowMs) claiming.deliveredMs = nowMs
   const results = rest
     .slice(0, end === -1 ? rest.length : end)
     .map((text) => claimOne(call, group, keyOfId(idOf(text)), claiming))

@@ -10,7 +10,7 @@ import { Fifo } from '../../../base/fifo.ts'
 import { LISTEN_BACKLOG } from '../../../contract/limits.ts'
 import { GONE_CONNECTION_MS_MAX, NEWEST_PER_OLDEST, PAUSE_MS_MIN } from '../deadlines.ts'
 import type { NodeLoad } from '../node-load.ts'
-import type { ListenerRoom } from './connection-room.ts'
+import type { ListenerCapacity } from './connection-capacity.ts'
 import { socketInternals } from './socket-internals.ts'
 
 /** While connections keep arriving, this many are accepted before any are served. */
@@ -18,9 +18,9 @@ const BATCH_COUNT_MAX = 64
 /** In an overload, the kernel keeps only this many waiting, so that they are still fresh when they are accepted. */
 const SHORT_BACKLOG = 128
 /** An overloaded listener serves some connections this often. While the node thrashes, it serves two, and waits longer the more is wasted. */
-const PACE_MS = 20
-/** Clients also give up because of that pace, so it must not last. Each round serves one more after this time. */
-const PACE_STEP_MS = 2_000
+const THROTTLE_MS = 20
+/** Clients also give up because of that throttling, so it must not last. Each round serves one more after this time. */
+const THROTTLE_STEP_MS = 2_000
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
 /** How many connections in a row end each load. */
@@ -36,12 +36,12 @@ type End = 'oldest' | 'newest'
 
 export interface Accepting {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
-  readonly room: ListenerRoom
-  /** Sockets that are accepted beyond the room. */
+  readonly capacity: ListenerCapacity
+  /** Sockets that are accepted beyond the capacity. */
   readonly extraCount?: number
   /** Runs a callback in the next turn of the event loop. */
   readonly schedule?: (callback: () => void) => void
-  /** Absent if the requests of this listener wait in no line. */
+  /** Absent if the requests of this listener wait in no queue. */
   readonly nodeLoad?: NodeLoad | undefined
   /** Called for each connection that is closed because its client has left. Nothing that it has sent runs. */
   readonly onDropped?: () => void
@@ -52,7 +52,7 @@ export interface Accepting {
  * it, closing the port drops them.
  */
 export function acceptInBatches(server: Server, options: Accepting): () => void {
-  const { clock, extraCount = 0, nodeLoad, onDropped, room, schedule = setImmediate } = options
+  const { clock, extraCount = 0, nodeLoad, onDropped, capacity, schedule = setImmediate } = options
   const listeners = server.listeners('connection') as ((this: Server, socket: Socket) => void)[]
   const waiting = new Fifo<Socket>()
   let arrivedCount = 0
@@ -61,7 +61,7 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   let turnMs = 0
   let servedMs = 0
   /** Set while it serves few because the node thrashes. */
-  let pacedSinceMs: number | null = null
+  let throttledSinceMs: number | null = null
   let load: Load = 'normal'
   /** How many connections in a row have pointed to the next higher load. */
   let streakCount = 0
@@ -121,33 +121,33 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     const isArriving = count > seenCount
     const thrashing = nodeLoad?.thrashingAt(nowMs) ?? 0
     if (load === 'normal' && thrashing > 0 && isBehind()) setLoad('suspicious')
-    const paceMs = PACE_MS * Math.max(1, thrashing)
+    const throttleMs = THROTTLE_MS * Math.max(1, thrashing)
     // A suspicious listener accepts many more than it serves, so that it soon reaches the fresh connections.
-    const isDue = load === 'overloaded' ? nowMs - servedMs >= paceMs : count >= BATCH_COUNT_MAX
+    const isDue = load === 'overloaded' ? nowMs - servedMs >= throttleMs : count >= BATCH_COUNT_MAX
     if (isArriving && !isDue) return void schedule(() => takeTurn(count))
     arrivedCount = 0
     servedMs = nowMs
-    pacedSinceMs = load !== 'normal' && thrashing > 0 ? (pacedSinceMs ?? nowMs) : null
+    throttledSinceMs = load !== 'normal' && thrashing > 0 ? (throttledSinceMs ?? nowMs) : null
     const newestCount =
-      pacedSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - pacedSinceMs) / PACE_STEP_MS)
+      throttledSinceMs === null ? NEWEST_PER_OLDEST : 1 + Math.floor((nowMs - throttledSinceMs) / THROTTLE_STEP_MS)
     if (load === 'normal') serveAll()
     else {
       for (let left = newestCount; left > 0; left -= 1) serveOne('newest')
       serveOne('oldest')
     }
     if (!isArriving && waiting.length === 0) {
-      busyMs = pacedSinceMs = null
+      busyMs = throttledSinceMs = null
       setLoad('normal')
-    } else if (pacedSinceMs !== null) clock.after(paceMs, () => takeTurn(), { unref: true })
+    } else if (throttledSinceMs !== null) clock.after(throttleMs, () => takeTurn(), { unref: true })
     else schedule(() => takeTurn())
   }
 
   // Node.js reads these for each new connection.
   Object.assign(server, { pauseOnConnect: true })
-  Object.defineProperty(server, 'maxConnections', { get: () => room.countMax + extraCount })
+  Object.defineProperty(server, 'maxConnections', { get: () => capacity.countMax + extraCount })
   server.removeAllListeners('connection').on('connection', (socket: Socket) => {
-    room.count += 1
-    socket.once('close', () => (room.count -= 1))
+    capacity.count += 1
+    socket.once('close', () => (capacity.count -= 1))
     waiting.push(socket)
     arrivedCount += 1
     if (busyMs !== null) return

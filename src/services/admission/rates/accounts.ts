@@ -4,7 +4,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { WAITING_CLIENTS_MAX } from '../../../contract/limits.ts'
 import type { PeerChannel } from '../../../peers/replicator.ts'
-import type { RateSubject, TokenDemand, TokenGrant } from '../../../peers/service-messages.ts'
+import type { RateSubject, RateTokenDemand, RateTokenGrant } from '../../../peers/service-messages.ts'
 import { fillMsOf } from './buckets.ts'
 import { ASK_AGAIN, RECALL_MS, creditOf } from './credit.ts'
 
@@ -24,22 +24,22 @@ const PAYMENT_WAIT_MS = 1_000
 const LEADER_PROBE_INTERVAL_MS = 100
 
 /** Maximum number of entries in one token request. */
-const TOKEN_ENTRIES_MAX = 512
+const RATE_TOKEN_ENTRIES_MAX = 512
 
 /** Requests per node that can wait for the leader's response, or for a bucket to fill. Any others are rejected. */
-export const TOKEN_WAITERS_MAX = WAITING_CLIENTS_MAX
+export const RATE_TOKEN_WAITERS_MAX = WAITING_CLIENTS_MAX
 
 /** Result of a token request to the leader. It counts as lost after GRANT_WAIT_MS. */
-export type TokenRequestResult = 'answered' | 'refused' | 'lost'
+export type RateTokenRequestResult = 'answered' | 'refused' | 'lost'
 
 export interface RateAccountsDeps {
   readonly clock: Clock
   readonly channel: PeerChannel
-  readonly onTokenRequest: (result: TokenRequestResult) => void
+  readonly onRateTokenRequest: (result: RateTokenRequestResult) => void
   /** Null if unlimited. */
   readonly limitOf: (subject: RateSubject) => number | null
   /** Grants tokens if this node is the leader by now. Otherwise returns null. */
-  readonly grantHere: (demands: readonly TokenDemand[]) => TokenGrant[] | null
+  readonly grantHere: (demands: readonly RateTokenDemand[]) => RateTokenGrant[] | null
   /** Decides without the leader. Returns 0 or the time to wait in milliseconds. */
   readonly decideAlone: (subject: RateSubject, count: number, owed: number) => number
 }
@@ -119,7 +119,7 @@ export class RateAccounts {
       if (shared.owed > 0) this.#ask(shared, 'soon')
       return this.#deps.decideAlone(subject, count, shared.owed)
     }
-    if (this.#waiterCount >= TOKEN_WAITERS_MAX) return GRANT_WAIT_MS
+    if (this.#waiterCount >= RATE_TOKEN_WAITERS_MAX) return GRANT_WAIT_MS
     const { promise, resolve } = Promise.withResolvers<number>()
     account.waiters.push({ count, resolve })
     this.#waiterCount += 1
@@ -177,8 +177,8 @@ export class RateAccounts {
   #sendAll(): void {
     const accounts = [...this.#due].filter(({ owed, waiters }) => owed > 0 || waiters.length > 0)
     this.#due.clear()
-    for (let from = 0; from < accounts.length; from += TOKEN_ENTRIES_MAX) {
-      void this.#send(accounts.slice(from, from + TOKEN_ENTRIES_MAX))
+    for (let from = 0; from < accounts.length; from += RATE_TOKEN_ENTRIES_MAX) {
+      void this.#send(accounts.slice(from, from + RATE_TOKEN_ENTRIES_MAX))
     }
   }
 
@@ -195,13 +195,13 @@ export class RateAccounts {
     })
   }
 
-  async #askLeader(accounts: readonly Account[], demands: TokenDemand[]): Promise<readonly TokenGrant[]> {
-    const { channel, clock, onTokenRequest } = this.#deps
+  async #askLeader(accounts: readonly Account[], demands: RateTokenDemand[]): Promise<readonly RateTokenGrant[]> {
+    const { channel, clock, onRateTokenRequest } = this.#deps
     const { address, epoch } = channel.leadership
     if (address === null) return []
     const isOverdue = (): boolean => accounts[0]?.message === 'overdue'
     const giveUp = (): void => {
-      onTokenRequest('lost')
+      onRateTokenRequest('lost')
       this.#silentEpoch = epoch
       this.#probedMs = clock.monotonicMs()
       for (const account of accounts) {
@@ -216,13 +216,13 @@ export class RateAccounts {
     if (response === null) giveUp()
     else {
       this.#silentEpoch = null
-      onTokenRequest(response.grants.length > 0 ? 'answered' : 'refused')
+      onRateTokenRequest(response.grants.length > 0 ? 'answered' : 'refused')
     }
     return response?.grants ?? []
   }
 
   /** Without a grant, the debt stays until the next request of the account. */
-  #settle(account: Account, grant: TokenGrant | undefined): void {
+  #settle(account: Account, grant: RateTokenGrant | undefined): void {
     account.message = 'none'
     if (grant === undefined) return this.#decideAlone(account)
     const { clock } = this.#deps
@@ -268,12 +268,12 @@ function missingOf({ credit, owed }: Account, count: number): number {
   return owed + count - credit
 }
 
-function retryAfterMsOf(account: Account, count: number, nextTokenMs: number): number {
-  if (nextTokenMs === ASK_AGAIN) return ASK_AGAIN
-  return nextTokenMs + fillMsOf(Math.max(0, missingOf(account, count) - 1), Math.max(1, account.limit))
+function retryAfterMsOf(account: Account, count: number, nextRateTokenMs: number): number {
+  if (nextRateTokenMs === ASK_AGAIN) return ASK_AGAIN
+  return nextRateTokenMs + fillMsOf(Math.max(0, missingOf(account, count) - 1), Math.max(1, account.limit))
 }
 
-function demandOf(account: Account): TokenDemand {
+function demandOf(account: Account): RateTokenDemand {
   const { tenantId, isWhole, keyUuid, limit, owed, rateClass, waiters } = account
   const total = waiters.reduce((sum, { count }) => sum + count, owed)
   const waiting = isWhole ? neededOf(account, limit, total) : total

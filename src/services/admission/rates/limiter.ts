@@ -12,11 +12,18 @@ import { delay } from '../../../base/clock.ts'
 import type { Clock } from '../../../base/clock.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import type { PeerChannel } from '../../../peers/replicator.ts'
-import type { RateSubject, TokenDemand, TokenGrant } from '../../../peers/service-messages.ts'
+import type { RateSubject, RateTokenDemand, RateTokenGrant } from '../../../peers/service-messages.ts'
 import { ROOT_TENANT_ID } from '../../../state/commands/commands.ts'
 import type { StateReader } from '../../../state/state-reader.ts'
-import { GRANT_WAIT_MS, RATE_ENTRIES_MAX, RateAccounts, TOKEN_WAITERS_MAX, neededOf, subjectId } from './accounts.ts'
-import type { TokenRequestResult } from './accounts.ts'
+import {
+  GRANT_WAIT_MS,
+  RATE_ENTRIES_MAX,
+  RATE_TOKEN_WAITERS_MAX,
+  RateAccounts,
+  neededOf,
+  subjectId,
+} from './accounts.ts'
+import type { RateTokenRequestResult } from './accounts.ts'
 import { TokenBuckets } from './buckets.ts'
 import { ASK_AGAIN, Recall, creditOf, heldBackOf } from './credit.ts'
 import type { RecallDeps, Recalled } from './credit.ts'
@@ -55,7 +62,7 @@ export type RateVerdict = RateDenial | null
 /** Receives reports from the limiters. Must be synchronous and cheap. */
 export interface RateObserver {
   onLimited(limiter: 'address' | 'key', rateClass: string): void
-  onTokenRequest(result: TokenRequestResult): void
+  onRateTokenRequest(result: RateTokenRequestResult): void
 }
 
 export interface RateLimiterDeps {
@@ -92,7 +99,7 @@ export class RateLimiter {
     this.#accounts = new RateAccounts({
       clock,
       channel,
-      onTokenRequest: (result) => observer.onTokenRequest(result),
+      onRateTokenRequest: (result) => observer.onRateTokenRequest(result),
       limitOf: (subject) => this.#limitOf(subject),
       grantHere: (demands) => this.#grantAll(demands),
       decideAlone: (subject, count, owed) => this.#decideAlone(subject, count, owed),
@@ -141,7 +148,7 @@ export class RateLimiter {
 
   /** Whether a request that lacks tokens asks again, because credit is on its way or the buckets of a new leader are still filling. */
   #isPatient(waitMs: number): boolean {
-    if (waitMs === 0 || waitMs > PATIENT_WAIT_MS_MAX || this.#patientCount >= TOKEN_WAITERS_MAX) return false
+    if (waitMs === 0 || waitMs > PATIENT_WAIT_MS_MAX || this.#patientCount >= RATE_TOKEN_WAITERS_MAX) return false
     return waitMs === ASK_AGAIN || this.#isLeaderNew()
   }
 
@@ -200,7 +207,7 @@ export class RateLimiter {
   }
 
   /** Takes the tokens for debts and for several requests, as many as there are. */
-  #grant(subject: RateSubject, limit: number, nowMs: number, wanted: number): TokenGrant {
+  #grant(subject: RateSubject, limit: number, nowMs: number, wanted: number): RateTokenGrant {
     const id = subjectId(subject)
     const burst = this.#burstOf(limit)
     const first = this.#buckets.grant(id, limit, burst, nowMs, wanted)
@@ -252,7 +259,7 @@ export class RateLimiter {
   }
 
   /** Null if this node is not the leader. */
-  #grantAll(demands: readonly TokenDemand[]): TokenGrant[] | null {
+  #grantAll(demands: readonly RateTokenDemand[]): RateTokenGrant[] | null {
     const { leader, sinceMs } = this.#deps.channel.leadership
     if (leader !== 'self') return null
     this.#begin(sinceMs)

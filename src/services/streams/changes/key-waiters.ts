@@ -19,16 +19,16 @@ interface Wanted {
 }
 
 /** Those that wait for the same thing from a key. */
-interface Line extends Pick<Wanted, 'group' | 'type'> {
+interface Queue extends Pick<Wanted, 'group' | 'type'> {
   readonly waiters: Set<Waiter>
 }
 
 const idOf = (tenantId: TenantId, space: Space, key: Buffer): string => `${tenantId} ${space} ${latin1Of(key)}`
 
 export class Waiter {
-  /** The lines whose keys have changed since its last attempt began, and those for which it makes that attempt. */
-  readonly #called = new Set<Line>()
-  readonly #answering = new Set<Line>()
+  /** The queues whose keys have changed since its last attempt began, and those for which it makes that attempt. */
+  readonly #called = new Set<Queue>()
+  readonly #answering = new Set<Queue>()
   readonly #clock: Clock
   readonly #onLeave: () => void
   #wake: (() => void) | null = null
@@ -52,7 +52,7 @@ export class Waiter {
       this.#wake = null
       if (!isLate && this.#called.size === 0) return false
     }
-    for (const line of this.#called) this.#answering.add(line)
+    for (const queue of this.#called) this.#answering.add(queue)
     this.#called.clear()
     return true
   }
@@ -66,20 +66,20 @@ export class Waiter {
     this.#wake?.()
   }
 
-  /** Without a line, only this one tries again. */
-  call(line: Line = { type: 'list', group: undefined, waiters: new Set() }): void {
-    this.#called.add(line)
+  /** Without a queue, only this one tries again. */
+  call(queue: Queue = { type: 'list', group: undefined, waiters: new Set() }): void {
+    this.#called.add(queue)
     this.#wake?.()
   }
 
   /** Passes its wake-ups on, because it may not have used them. */
   leave(): void {
     this.#onLeave()
-    for (const line of this.#called.union(this.#answering)) {
+    for (const queue of this.#called.union(this.#answering)) {
       // All other readers have been woken too.
-      if (line.type === 'stream' && line.group === undefined) continue
-      const isFree = (other: Waiter): boolean => !other.#called.has(line) && !other.#answering.has(line)
-      ;(line.waiters.values().find(isFree) ?? line.waiters.values().next().value)?.call(line)
+      if (queue.type === 'stream' && queue.group === undefined) continue
+      const isFree = (other: Waiter): boolean => !other.#called.has(queue) && !other.#answering.has(queue)
+      ;(queue.waiters.values().find(isFree) ?? queue.waiters.values().next().value)?.call(queue)
     }
   }
 }
@@ -87,7 +87,7 @@ export class Waiter {
 export class KeyWaiters implements ChangeListener {
   readonly #clock: Clock
   /** By the key, and then by the type and the group. */
-  readonly #lines = new Map<string, Map<string, Line>>()
+  readonly #queues = new Map<string, Map<string, Queue>>()
   count = 0
 
   constructor(clock: Clock) {
@@ -100,18 +100,18 @@ export class KeyWaiters implements ChangeListener {
     const waiter = new Waiter(this.#clock, () => {
       this.count -= 1
       for (const id of ids) {
-        const lines = this.#lines.get(id)
-        const waiters = lines?.get(name)?.waiters
-        if (waiters?.delete(waiter) === true && waiters.size === 0) lines?.delete(name)
-        if (lines?.size === 0) this.#lines.delete(id)
+        const queues = this.#queues.get(id)
+        const waiters = queues?.get(name)?.waiters
+        if (waiters?.delete(waiter) === true && waiters.size === 0) queues?.delete(name)
+        if (queues?.size === 0) this.#queues.delete(id)
       }
     })
     this.count += 1
     for (const id of ids) {
-      const lines = this.#lines.get(id) ?? new Map<string, Line>()
-      const line = lines.get(name) ?? { type, group, waiters: new Set() }
-      line.waiters.add(waiter)
-      this.#lines.set(id, lines.set(name, line))
+      const queues = this.#queues.get(id) ?? new Map<string, Queue>()
+      const queue = queues.get(name) ?? { type, group, waiters: new Set() }
+      queue.waiters.add(waiter)
+      this.#queues.set(id, queues.set(name, queue))
     }
     return waiter
   }
@@ -122,21 +122,21 @@ export class KeyWaiters implements ChangeListener {
       if (change.type === 'installed' || change.type === 'entity-restored') this.wakeAll()
       if (change.type !== 'write') continue
       const { collection, tenantId, key, space } = change
-      for (const line of this.#lines.get(idOf(tenantId, space, key))?.values() ?? []) {
+      for (const queue of this.#queues.get(idOf(tenantId, space, key))?.values() ?? []) {
         // A group is gone with its stream, and its readers get an error.
-        if (line.group !== undefined) wake(line, GROUP_READERS_WOKEN)
-        else if (line.type === collection?.type)
-          wake(line, line.type === 'stream' ? line.waiters.size : collection.memberCount)
+        if (queue.group !== undefined) wake(queue, GROUP_READERS_WOKEN)
+        else if (queue.type === collection?.type)
+          wake(queue, queue.type === 'stream' ? queue.waiters.size : collection.memberCount)
       }
     }
   }
 
   /** Call this if changes may have been missed. */
   wakeAll(): void {
-    for (const lines of this.#lines.values()) for (const line of lines.values()) wake(line, line.waiters.size)
+    for (const queues of this.#queues.values()) for (const queue of queues.values()) wake(queue, queue.waiters.size)
   }
 }
 
-function wake(line: Line, count: number): void {
-  for (const waiter of line.waiters.values().take(count)) waiter.call(line)
+function wake(queue: Queue, count: number): void {
+  for (const waiter of queue.waiters.values().take(count)) waiter.call(queue)
 }

@@ -12,7 +12,7 @@ import type { TenantId } from '../../../state/commands/commands.ts'
 import { Rounds } from '../../admission/rounds.ts'
 import type { Parts } from '../../parts.ts'
 import type { Caller } from '../../requests/caller.ts'
-import { Turns } from '../../requests/turns.ts'
+import { KeyedSemaphore } from '../../requests/keyed-semaphore.ts'
 import type { EventService } from '../events/events.ts'
 import type { EventFrame } from '../events/frame.ts'
 import type { Outlet, Outlets } from '../events/outlets.ts'
@@ -63,10 +63,10 @@ export class LiveViews {
 
   /** A page is a subscriber without topics. That gives it a slot and a seat, and ends it when its key or its tenant is gone. */
   async admit(caller: Caller, commands: readonly LiveCommand[]): Promise<{ attach: AttachSink; cancel(): void }> {
-    const admission = await this.#deps.events.admit(caller, { topics: [], since: null })
+    const reservation = await this.#deps.events.admit(caller, { topics: [], since: null })
     const attach: AttachSink = (sink) => {
       let target: Pick<Outlet, 'close'> = sink
-      const subscriber = admission.attach({
+      const subscriber = reservation.attach({
         wants: () => false,
         send: () => {},
         close: (end) => target.close(end),
@@ -91,7 +91,7 @@ export class LiveViews {
       for (const [number, command] of commands.entries()) if ('json' in command) page.refuse(number, command)
       return outlet
     }
-    return { attach, cancel: () => admission.cancel() }
+    return { attach, cancel: () => reservation.cancel() }
   }
 
   #viewsOf(tenantId: TenantId): TenantViews {
@@ -166,8 +166,8 @@ class TenantViews {
   readonly #counts: { read: number }
   readonly #views = new Map<string, View>()
   readonly #byPlace = new Map<string, Set<View>>()
-  readonly #turns = new Turns({ runningMax: READS_AT_ONCE_MAX, waitingMax: Infinity })
-  readonly #expensiveTurns = new Turns({ runningMax: 1, waitingMax: Infinity })
+  readonly #turns = new KeyedSemaphore({ runningMax: READS_AT_ONCE_MAX, waitingMax: Infinity })
+  readonly #expensiveTurns = new KeyedSemaphore({ runningMax: 1, waitingMax: Infinity })
   readonly #deliveries: Rounds<TenantId>
   readonly #stopListening: () => void
   /** When the rate limit allows the next read. */

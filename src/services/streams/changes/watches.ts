@@ -4,8 +4,8 @@
 // closed if the window has dropped changes that it had not read yet. One that has read everything sleeps until a key with one of its
 // prefixes changes.
 import { must } from '../../../base/assert.ts'
+import { expiryText } from '../../../base/clock-ahead.ts'
 import { latin1Of } from '../../../base/latin1.ts'
-import { expiryText } from '../../../base/time-excess.ts'
 import { encodeKey, isTextKey } from '../../../contract/encoded-key.ts'
 import type { KeyEncoding } from '../../../contract/encoded-key.ts'
 import { encodeValue } from '../../../contract/encoded-value.ts'
@@ -78,7 +78,7 @@ interface SharedFrame {
 }
 
 /** Permission to open a connection. Either attach() or cancel() must be called, exactly once. */
-export interface WatchAdmission {
+export interface WatchReservation {
   attach(sink: EventSink): { close(end: StreamEnd): void; caughtUpTo(): number | null }
   cancel(): void
 }
@@ -127,7 +127,7 @@ export class WatchService {
    * INVALID_PARAMETER if `since` is newer than the newest write, with TOO_MANY_CONNECTIONS or NODE_STOPPING, or with any error that a
    * read can return.
    */
-  async admit(caller: Caller, request: WatchRequest): Promise<WatchAdmission> {
+  async admit(caller: Caller, request: WatchRequest): Promise<WatchReservation> {
     if (this.#isStopping) throw insiError('NODE_STOPPING')
     const { tenantId } = caller
     this.#seats.check(tenantId)
@@ -336,7 +336,7 @@ export class WatchService {
         shared.changes.every((one, at) => one === changes[at]),
     )
     if (known !== undefined) return known.frame
-    const frame = frameOf(recorded.revision, changes, keyEncoding, this.#deps.replicator.timeExcessMs)
+    const frame = frameOf(recorded.revision, changes, keyEncoding, this.#deps.replicator.clockAheadMs)
     this.#framesBytes += frame.json.length
     this.#frames.set(recorded, [...frames, { changes, keyEncoding, frame }])
     return frame
@@ -392,10 +392,10 @@ function frameOf(
   revision: number,
   changes: readonly RecordedChange[],
   keyEncoding: KeyEncoding | null,
-  excessMs: number,
+  clockAheadMs: number,
 ): EventFrame {
   const parts = changes.map((change, at) =>
-    Buffer.from(`${at === 0 ? '' : ','}${changeJson(change, keyEncoding, excessMs)}`),
+    Buffer.from(`${at === 0 ? '' : ','}${changeJson(change, keyEncoding, clockAheadMs)}`),
   )
   const head = Buffer.from(`{"revision":${revision},"changes":[`)
   return new EventFrame(revision, Buffer.concat([head, ...parts, Buffer.from(']}')]))
@@ -404,7 +404,7 @@ function frameOf(
 function changeJson(
   { key, value, expiresAtMs, longBytes, space, type }: RecordedChange,
   keyEncoding: KeyEncoding | null,
-  excessMs: number,
+  clockAheadMs: number,
 ): string {
   if (space === 'blob') return `{"key":${JSON.stringify(String(key))},${String(value).slice(1)}`
   const name = nameOf(key)
@@ -413,7 +413,7 @@ function changeJson(
     ? JSON.stringify(encodeKey(name, keyEncoding))
     : `"${encodeKey(name, 'base64')}","key_encoding":"base64"`
   if (value === null) return `{"key":${keyJson},"value":null}`
-  const expiryJson = expiresAtMs === 0 ? 'null' : `"${expiryText(expiresAtMs, excessMs)}"`
+  const expiryJson = expiresAtMs === 0 ? 'null' : `"${expiryText(expiresAtMs, clockAheadMs)}"`
   const { text, encoding } = encodeValue(value)
   const typeJson = type === undefined ? '' : `,"type":"${type}"`
   const sizeJson = longBytes === 0 ? '' : `,"size_bytes":${longBytes}`

@@ -43,7 +43,7 @@ export interface SubscribeRequest {
 }
 
 /** Permission to open a connection. Either attach() or cancel() must be called, exactly once. */
-export interface EventAdmission {
+export interface EventReservation {
   /** Every event after this ID is delivered, or can be requested with `since`. */
   readonly beginsAfter: number
   /** Returns undefined if the key or the slot no longer exists. In that case, the sink has been closed with the reason. */
@@ -96,7 +96,7 @@ export class EventService {
   async admit(
     caller: Caller,
     { since, takesBinary = false, isRedis = false, topics }: SubscribeRequest,
-  ): Promise<EventAdmission> {
+  ): Promise<EventReservation> {
     const filters = topics.map(filterOf)
     if (this.#isStopping) throw insiError('NODE_STOPPING')
     const { tenantId } = caller
@@ -115,7 +115,7 @@ export class EventService {
       this.#slots.release(tenantId, epoch)
       throw error
     }
-    return this.#admission(caller, since, { filters, takesBinary, isRedis }, epoch)
+    return this.#reservation(caller, since, { filters, takesBinary, isRedis }, epoch)
   }
 
   /** Ends the tenant's oldest subscriber over HTTP, because another tenant needs its seat. Returns false if there is none. */
@@ -156,12 +156,12 @@ export class EventService {
     }
   }
 
-  #admission(
+  #reservation(
     caller: Caller,
     since: number | null,
     wanted: Pick<SubscriberRequest, 'filters' | 'takesBinary' | 'isRedis'>,
     epoch: number,
-  ): EventAdmission {
+  ): EventReservation {
     const { reader } = this.#deps
     const { tenantId, scope, presentedKeyUuid } = caller
     const newest = (): number => reader.eventWindow(tenantId).lastEventId

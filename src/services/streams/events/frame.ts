@@ -70,13 +70,13 @@ export interface FrameSink {
  * `data` is copied into the frame byte for byte. If it was stored before its nesting was limited, the frame reports a gap instead, because
  * clients that cannot parse the event would never get past it.
  */
-export function eventFrame(scope: string, { eventId, topic, data, timeMs }: EventFields, excessMs = 0): EventFrame {
+export function eventFrame(scope: string, { eventId, topic, data, timeMs }: EventFields, clockAheadMs = 0): EventFrame {
   if (isDeeperThan(data, EVENT_LEVELS_MAX)) return new EventFrame(eventId, gapJson(eventId - 1, eventId))
   const [name, encoding] = isBinaryTopic(topic)
     ? [bytesOfTopic(topic).toString('base64'), ',"topic_encoding":"base64"']
     : [topic, '']
   const head = `{"topic":${JSON.stringify(`${scope}:${name}`)}${encoding},"data":`
-  const tail = `,"emitted_at":"${new Date(timeMs - excessMs).toISOString()}","id":${eventId},"plain_topic":${JSON.stringify(name)}${textMember(data)}}`
+  const tail = `,"emitted_at":"${new Date(timeMs - clockAheadMs).toISOString()}","id":${eventId},"plain_topic":${JSON.stringify(name)}${textMember(data)}}`
   const headBytes = Buffer.from(head, 'utf8')
   const json = Buffer.concat([headBytes, data, Buffer.from(tail)])
   const frame = new EventFrame(eventId, json)

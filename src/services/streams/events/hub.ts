@@ -37,7 +37,7 @@ const EFFORT_PER_DELIVERY = 200
 const COUNT_EFFORT = 10
 
 export interface EventHubDeps extends Parts<'clock' | 'random' | 'reader' | 'shares'> {
-  readonly replicator: { readonly timeExcessMs: number }
+  readonly replicator: { readonly clockAheadMs: number }
   /** Called when a subscriber has ended and its slot can be released. */
   readonly onEnd: (request: SubscriberRequest) => void
   readonly outlets: Outlets
@@ -247,7 +247,7 @@ export class EventHub {
     let frame
     for (const subscriber of subscribers) {
       this.spentEffort = 0
-      subscriber.offer((frame ??= eventFrame(tenant.scope, event, this.#deps.replicator.timeExcessMs)))
+      subscriber.offer((frame ??= eventFrame(tenant.scope, event, this.#deps.replicator.clockAheadMs)))
       if (this.#deliveries.spend(1 + Math.floor(this.spentEffort / EFFORT_PER_DELIVERY))) yield
     }
     this.#undeliveredCount -= 1

@@ -30,7 +30,7 @@ interface EventPage {
 }
 
 export class EventPages {
-  readonly #cluster: { readonly timeExcessMs: number }
+  readonly #cluster: { readonly clockAheadMs: number }
   readonly #reader: StateReader
   /** Sorted by event ID. The pages of a tenant do not overlap. */
   readonly #byTenant = new Map<TenantId, EventPage[]>()
@@ -39,7 +39,7 @@ export class EventPages {
   #count = 0
   #sizeBytes = 0
 
-  constructor(reader: StateReader, cluster: { readonly timeExcessMs: number }) {
+  constructor(reader: StateReader, cluster: { readonly clockAheadMs: number }) {
     this.#cluster = cluster
     this.#reader = reader
   }
@@ -85,7 +85,7 @@ export class EventPages {
         eventId: event.eventId,
         topic: event.topic,
         timeMs: event.timeMs,
-        frame: eventFrame(scope, event, this.#cluster.timeExcessMs),
+        frame: eventFrame(scope, event, this.#cluster.clockAheadMs),
       }))
   }
 

@@ -1,16 +1,16 @@
 // The seats that a node has for subscriptions and watches.
 import { LimitError } from '../../../base/errors.ts'
 import type { TenantId } from '../../../state/commands/commands.ts'
-import type { NoRoomLeft } from '../../admission/connections/connection-room.ts'
+import type { NoCapacityLeft } from '../../admission/connections/connection-capacity.ts'
 
 export interface StreamSeatsOptions {
   /** For all tenants together. */
   readonly countMax: () => number
   /** Says which limit that is. */
-  readonly refusal: (countMax: number) => NoRoomLeft
+  readonly refusal: (countMax: number) => NoCapacityLeft
   /** Ends one stream of the tenant and releases its seat before returning. Returns false if the tenant has no open stream yet. */
   readonly endOne: (tenantId: TenantId) => boolean
-  readonly onEnded: (tenantId: TenantId, cause: NoRoomLeft) => void
+  readonly onEnded: (tenantId: TenantId, cause: NoCapacityLeft) => void
 }
 
 /** With a smaller difference, the tenant that loses a seat could immediately take it back, and the two would alternate forever. */

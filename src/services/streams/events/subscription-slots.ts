@@ -11,10 +11,10 @@ import { SLOT_CHECK_INTERVAL_MS, SLOT_WAIT_MS_MAX } from '../../../contract/limi
 import type { TenantId } from '../../../state/commands/commands.ts'
 import type { CommonParts } from '../../parts.ts'
 import type { Caller } from '../../requests/caller.ts'
+import { KeyedSemaphore } from '../../requests/keyed-semaphore.ts'
 import { rejectionError } from '../../requests/proposer.ts'
 import { regularWork } from '../../requests/regular-work.ts'
 import type { RegularWork } from '../../requests/regular-work.ts'
-import { Turns } from '../../requests/turns.ts'
 
 /** Slots that a tenant proposes at a time, so that the writes of others do not wait behind thousands of them. */
 const PROPOSED_SLOTS_MAX = 256
@@ -40,7 +40,7 @@ export class SubscriptionSlots {
   readonly #deps: CommonParts
   readonly #held = new Map<TenantId, HeldSlots>()
   /** Each one that waits has a connection, which limits their number. */
-  readonly #turns = new Turns({ runningMax: PROPOSED_SLOTS_MAX, waitingMax: Number.POSITIVE_INFINITY })
+  readonly #turns = new KeyedSemaphore({ runningMax: PROPOSED_SLOTS_MAX, waitingMax: Number.POSITIVE_INFINITY })
   /** Acquisitions that may change the slots. The others are still waiting, or will be rejected. */
   #proposingCount = 0
   #releasing: Promise<void> | undefined

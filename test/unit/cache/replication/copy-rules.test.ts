@@ -1,5 +1,5 @@
 // The rules that keep an up-to-date copy of the cache through a rollout.
-import { admissionOf, isCopyNeeded } from '../../../../src/cache/replication/copy-rules.ts'
+import { copyVerdictOf, isCopyNeeded } from '../../../../src/cache/replication/copy-rules.ts'
 import type { CopyStatus } from '../../../../src/cache/replication/copy-rules.ts'
 import { loadCopy, saveCopy } from '../../../../src/cache/replication/whole-copy.ts'
 import { SimCacheFile } from '../../../sim/world/sim-cache-file.ts'
@@ -26,9 +26,9 @@ test.each([
   [41, false, 'dropOld'],
   [140, true, 'continue'],
   [141, true, 'startOver'],
-])('only an outdated copy makes room for a new one: %d bytes, in sync: %s', (arrivedBytes, isInSync, admission) => {
+])('only an outdated copy makes room for a new one: %d bytes, in sync: %s', (arrivedBytes, isInSync, copyVerdict) => {
   const old = { sizeBytes: 60, isInSync: () => isInSync }
-  expect(admissionOf({ sizeBytesMax: 100, arrivedBytes, old })).toBe(admission)
+  expect(copyVerdictOf({ sizeBytesMax: 100, arrivedBytes, old })).toBe(copyVerdict)
 })
 
 test('a file that does not fit is loaded by a later start with more memory', async () => {

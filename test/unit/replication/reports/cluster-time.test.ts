@@ -111,7 +111,7 @@ test('all nodes know at once how far the time is ahead of corrected clocks, even
   for (let count = 0; count < 3; count++) pass(all, 100)
   for (const clock of clocks.slice(1)) clock.skewMs = 0
   pass(all, 100)
-  expect(all.map((member) => member.excessMs)).toEqual([HOUR_MS, HOUR_MS, HOUR_MS])
+  expect(all.map((member) => member.clockAheadMs)).toEqual([HOUR_MS, HOUR_MS, HOUR_MS])
 })
 
 test.each([[[-HOUR_MS, 0, 0]], [[0, HOUR_MS, -HOUR_MS]], [[0, 0, 0]]])(
@@ -119,11 +119,11 @@ test.each([[[-HOUR_MS, 0, 0]], [[0, HOUR_MS, -HOUR_MS]], [[0, 0, 0]]])(
   (skewsMs) => {
     const all = members(skewsMs)
     for (let count = 0; count < 3; count++) pass(all, 5_000)
-    expect(all.map((member) => member.excessMs)).toEqual([0, 0, 0])
+    expect(all.map((member) => member.clockAheadMs)).toEqual([0, 0, 0])
     const timeMs = trueMs() - 60_000
     for (const from of ['1', '2'])
       all[0]?.onReport(from, { type: 'ClockReport', isQuestion: false, timeMs, wallMs: timeMs })
-    expect(all[0]?.excessMs).toBe(0)
+    expect(all[0]?.clockAheadMs).toBe(0)
   },
 )
 
@@ -133,7 +133,7 @@ test('a process that is paused in the middle of a tick does not move the time ah
   const tickMs = clocks[0]?.monotonicMs() ?? 0
   clocks[0]?.advance(60_000)
   all[0]?.tick(tickMs)
-  expect([all[0]?.nowMs, all[0]?.excessMs]).toEqual([trueMs(), 0])
+  expect([all[0]?.nowMs, all[0]?.clockAheadMs]).toEqual([trueMs(), 0])
 })
 
 test('late questions from nodes that have restarted are no excess', () => {
@@ -142,7 +142,7 @@ test('late questions from nodes that have restarted are no excess', () => {
   pass(all, 100)
   for (const from of ['1', '2'])
     all[0]?.onReport(from, { type: 'ClockReport', isQuestion: true, timeMs: 0, wallMs: trueMs() - 60_000 })
-  expect(all[0]?.excessMs).toBe(0)
+  expect(all[0]?.clockAheadMs).toBe(0)
 })
 
 test('the excess ends at once when clocks that were behind are corrected', () => {
@@ -150,6 +150,6 @@ test('the excess ends at once when clocks that were behind are corrected', () =>
   for (const skewMs of [0, 0, -HOUR_MS, 0]) {
     for (const clock of clocks) clock.skewMs = skewMs
     pass(all, 100)
-    expect(all.map((member) => member.excessMs + skewMs)).toEqual([0, 0, 0])
+    expect(all.map((member) => member.clockAheadMs + skewMs)).toEqual([0, 0, 0])
   }
 })

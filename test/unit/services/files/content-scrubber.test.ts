@@ -39,7 +39,7 @@ test('damaged, truncated and missing content is replaced with that of another no
     respond: (_type, responder) => void (answer = responder as unknown as typeof answer),
     ask: async (_address, request) => (await answer(request as never, 'this')) as never,
   }
-  const here = { ...sharedDeps(node), lines: node.services.lines, clock: systemClock, channel, files, rootPrefix: '' }
+  const here = { ...sharedDeps(node), queues: node.services.queues, clock: systemClock, channel, files, rootPrefix: '' }
   const other = new ContentExchange({ ...here, files: others })
   expect(other).toBeDefined()
   const exchange = new ContentExchange({ ...here, channel: { ...channel, respond: () => {} } })

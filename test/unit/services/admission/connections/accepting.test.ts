@@ -4,13 +4,13 @@ import http from 'node:http'
 import net from 'node:net'
 import tls from 'node:tls'
 import { acceptInBatches } from '../../../../../src/services/admission/connections/accepting.ts'
-import { createConnectionRooms } from '../../../../../src/services/admission/connections/connection-room.ts'
+import { createConnectionCapacities } from '../../../../../src/services/admission/connections/connection-capacity.ts'
 import { socketInternals } from '../../../../../src/services/admission/connections/socket-internals.ts'
 import {
   Deadlines,
   GONE_CONNECTION_MS_MAX,
-  LineLoad,
   PAUSE_MS_MIN,
+  QueueLoad,
 } from '../../../../../src/services/admission/deadlines.ts'
 import { makeAuthority } from '../../../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../../../support/eventually.ts'
@@ -33,13 +33,13 @@ async function listen(protocol: Protocol, turnMs: number) {
       : protocol === 'tls'
         ? tls.createServer(await makeAuthority(period), echo)
         : net.createServer(echo)
-  const room = createConnectionRooms({ connectionsMax: 100, socketsMax: Infinity }).public
+  const capacity = createConnectionCapacities({ connectionsMax: 100, socketsMax: Infinity }).public
   const clock = new VirtualClock()
   const turns: (() => void)[] = []
   let hasBegun = false
   const schedule = (callback: () => void): void => void (hasBegun ? setImmediate(callback) : turns.push(callback))
   const begin = (): void => ((hasBegun = true), turns.pop()?.())
-  acceptInBatches(server, { clock, room, schedule, onDropped: () => (seen.droppedCount += 1) })
+  acceptInBatches(server, { clock, capacity, schedule, onDropped: () => (seen.droppedCount += 1) })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const address = { host: '127.0.0.1', port: (server.address() as net.AddressInfo).port }
   const textOf = (name: string): string => (protocol === 'http' ? `GET /${name} HTTP/1.1\r\nHost: a\r\n\r\n` : name)
@@ -61,7 +61,7 @@ async function listen(protocol: Protocol, turnMs: number) {
       return once(socket.end(name && textOf(name)), 'finish')
     })
   const end = async () => {
-    await eventually('all have closed', () => room.count === 0 || undefined)
+    await eventually('all have closed', () => capacity.count === 0 || undefined)
     server.close()
     return seen
   }
@@ -128,16 +128,16 @@ describe('a listener at which a connection arrives each millisecond', () => {
       const atMs = arrivalsMs.get(socket) ?? 0
       return clock.monotonicMs() - atMs >= timeoutMsOf(atMs) ? 'closed' : 'open'
     }
-    const room = createConnectionRooms({ connectionsMax: 100_000, socketsMax: Infinity }).public
+    const capacity = createConnectionCapacities({ connectionsMax: 100_000, socketsMax: Infinity }).public
     const turn = { durationMs: 1 }
     const schedule = (callback: () => void): void => void clock.after(turn.durationMs, callback)
-    acceptInBatches(server, { clock, nodeLoad: deadlines.nodeLoad, room, schedule })
+    acceptInBatches(server, { clock, nodeLoad: deadlines.nodeLoad, capacity, schedule })
     /** Returns when the connections arrived that were served. `wastedPart` of the node's work ends after its client has left. */
     const run = (durationMs: number, wastedPart = 0): number[] => {
       for (let at = 0; at < durationMs; at += 1) {
         const [socket, nowMs] = [new net.Socket(), clock.monotonicMs()]
         const client = { canBeRefused: true, isGone: at % 20 < 20 * wastedPart }
-        deadlines.noteEnd(new LineLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
+        deadlines.noteEnd(new QueueLoad(), { client, sinceMs: nowMs - 100 }, nowMs - 100, nowMs)
         arrivalsMs.set(socket, nowMs)
         server.emit('connection', socket)
         clock.advance(1)

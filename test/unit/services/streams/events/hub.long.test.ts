@@ -173,7 +173,7 @@ test('a tenant with many subscribers does not delay the events of others', async
 test('if many tenants have events, they are delivered over several turns too', () => {
   const { clock, state } = node
   const hub = new EventHub({
-    replicator: { timeExcessMs: 0 },
+    replicator: { clockAheadMs: 0 },
     clock,
     outlets: new Outlets({ clock, memory: node.services.memory, onLimit: () => {} }),
     shares: { add: () => {}, isShared: () => false } as never,

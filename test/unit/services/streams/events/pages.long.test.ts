@@ -21,7 +21,7 @@ beforeEach(async () => {
     reads += 1
     return read(...request)
   }
-  pages = new EventPages(reader, { timeExcessMs: 0 })
+  pages = new EventPages(reader, { clockAheadMs: 0 })
 })
 afterEach(() => node.state.close())
 

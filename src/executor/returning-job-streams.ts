@@ -1,18 +1,18 @@
-// A lane sends its next jobs when it gets its answer. They would just miss the next batch, and the nodes would take turns, so that each job
-// waits for twice as many commits. If commits are slow, the next batch therefore waits briefly for the lanes that were just answered.
+// A job stream sends its next jobs when it gets its answer. They would just miss the next batch, and the nodes would take turns, so that each job
+// waits for twice as many commits. If commits are slow, the next batch therefore waits briefly for the job streams that were just answered.
 import type { Clock } from '../base/clock.ts'
 import { sharesBatchWith } from './pending-request.ts'
 import type { Batch, Pending } from './pending-request.ts'
 
-/** The longest wait, as a share of the usual time of a commit. That time is wasted if a lane has no more jobs. */
+/** The longest wait, as a share of the usual time of a commit. That time is wasted if a job stream has no more jobs. */
 const WAIT_SHARE = 1 / 4
-/** A wait below the minimum is skipped, because lanes rarely return that fast. */
+/** A wait below the minimum is skipped, because job streams rarely return that fast. */
 const [WAIT_MS_MIN, WAIT_MS_MAX] = [2, 10]
 /** The usual time is a moving average, in which the latest commit has this weight. */
 const LATEST_WEIGHT = 1 / 4
 
 /** For one queue of the executor. */
-export class ReturningLanes {
+export class ReturningJobStreams {
   readonly #clock: Clock
   readonly #queue: readonly { readonly one: Pending }[]
   #usualMs: number | undefined

@@ -1,4 +1,4 @@
-// Which requests share the executor's next batch, and how long it waits for the lanes that it has just answered.
+// Which requests share the executor's next batch, and how long it waits for the job streams that it has just answered.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { systemRandom } from '../../../src/base/random.ts'
 import { BatchRunner } from '../../../src/executor/batch-runner.ts'
@@ -8,7 +8,7 @@ import type { Work } from '../../../src/executor/formats.ts'
 import type { JobsRequest } from '../../../src/executor/pending-request.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
-const WORK = { auditOrigin: '', parcelId: 0, isToken: false, isReader: false } as Work
+const WORK = { auditOrigin: '', parcelId: 0, isOfSignedToken: false, isReader: false } as Work
 const original = Object.getOwnPropertyDescriptors(BatchRunner.prototype)
 afterAll(() => Object.defineProperties(BatchRunner.prototype, original))
 
@@ -28,7 +28,7 @@ async function batchesOf(commitMs: number, arrivals: string): Promise<string> {
     const node = arrivals.split(' ').find((one) => Number(one.slice(1)) === ms)?.[0]
     const request = { tenantId: 1, keyUuid: node === 'x' ? 'other' : 'key', sequence: ms, space: 'value', term: 1 }
     if (node !== undefined)
-      void executor.run({ ...request, laneId: Uint8Array.from(Buffer.from(node)) } as JobsRequest, node, WORK)
+      void executor.run({ ...request, jobStreamId: Uint8Array.from(Buffer.from(node)) } as JobsRequest, node, WORK)
     await nextTurn()
     clock.advance(1)
     await nextTurn()

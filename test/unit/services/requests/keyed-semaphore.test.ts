@@ -1,10 +1,10 @@
 // Processing large requests in turns, so that one tenant can neither fill the memory of a node nor delay others.
 import { Deadlines } from '../../../../src/services/admission/deadlines.ts'
-import { Turns } from '../../../../src/services/requests/turns.ts'
+import { KeyedSemaphore } from '../../../../src/services/requests/keyed-semaphore.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 test('a tenant runs a limited number of tasks at a time, in order and without delaying others', async () => {
-  const turns = new Turns({ runningMax: 2, waitingMax: 2 })
+  const turns = new KeyedSemaphore({ runningMax: 2, waitingMax: 2 })
   const started: string[] = []
   const ends = new Map<string, PromiseWithResolvers<void>>()
   const run = (tenantId: number, name: string): Promise<string> =>
@@ -31,7 +31,7 @@ test('a tenant runs a limited number of tasks at a time, in order and without de
 })
 
 test('work that is heavier than the limit runs alone, and light work does not overtake it', async () => {
-  const turns = new Turns({ runningMax: 10, waitingMax: 3 })
+  const turns = new KeyedSemaphore({ runningMax: 10, waitingMax: 3 })
   const started: number[] = []
   const ends: (() => void)[] = []
   const run = (weight: number): Promise<void> => {
@@ -58,7 +58,7 @@ test('work that is heavier than the limit runs alone, and light work does not ov
 
 test('work that has waited too long is rejected without running, because its client may have given up', async () => {
   const clock = new VirtualClock()
-  const turns = new Turns({ runningMax: 1, waitingMax: 3, deadlineOf: new Deadlines(clock, () => 0).startFor })
+  const turns = new KeyedSemaphore({ runningMax: 1, waitingMax: 3, deadlineOf: new Deadlines(clock, () => 0).startFor })
   const first = Promise.withResolvers<void>()
   let runCount = 0
   const running = turns.run(1, () => first.promise)

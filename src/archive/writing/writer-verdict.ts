@@ -33,19 +33,19 @@ export interface Applicant {
   readonly settings: RestoreSettings
 }
 
-export type Admission =
+export type WriterVerdict =
   | { readonly type: 'refused'; readonly problem: string }
   /** It may claim the location with this record, once its rivals are silent. */
   | { readonly type: 'claim'; readonly record: ClusterRecord; readonly rivals: readonly StoredCluster[] }
   /** It has written before. `record` is null unless that must be stored. */
   | { readonly type: 'known'; readonly record: ClusterRecord | null }
 
-const refused = (problem: string, advice = OWN_LOCATION): Admission => ({
+const refused = (problem: string, advice = OWN_LOCATION): WriterVerdict => ({
   type: 'refused',
   problem: `${problem}, so nothing is stored there. ${advice}`,
 })
 
-export function decideAdmission({ clusters, history }: View, applicant: Applicant, nowMs: number): Admission {
+export function judgeApplicant({ clusters, history }: View, applicant: Applicant, nowMs: number): WriterVerdict {
   const { cluster } = applicant
   const self = clusters.find((one) => one.cluster === cluster)
   const others = clusters.filter((one) => one !== self)
@@ -65,7 +65,7 @@ export function decideAdmission({ clusters, history }: View, applicant: Applican
 const replacedText = (successor: StoredCluster): string =>
   `this cluster was replaced, and the location belongs to the cluster ${describe(successor)}`
 
-function decideNew(others: readonly StoredCluster[], applicant: Applicant, nowMs: number): Admission {
+function decideNew(others: readonly StoredCluster[], applicant: Applicant, nowMs: number): WriterVerdict {
   const { owner, settings } = applicant
   const record = recordOf(others, applicant, nowMs)
   if (owner === null) return { type: 'claim', record, rivals: [] }

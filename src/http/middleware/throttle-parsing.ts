@@ -1,7 +1,7 @@
 // Lets a body be parsed once the node has the time and the memory for that.
 import { delay } from '../../base/clock.ts'
 import type { Clock } from '../../base/clock.ts'
-import { Turns } from '../../services/requests/turns.ts'
+import { KeyedSemaphore } from '../../services/requests/keyed-semaphore.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
 import { SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
@@ -9,8 +9,8 @@ import { SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
 /** The heap that a JSON value needs besides its text, with the part of an operation that is made from it. */
 const VALUE_BYTES = 200
 
-export function paceParsing({ clock }: HttpDeps): Middleware {
-  const paced = parsePacer(clock)
+export function throttleParsing({ clock }: HttpDeps): Middleware {
+  const paced = parseThrottle(clock)
   return (ctx, next) => {
     if (ctx.state.body.length <= SMALL_BODY_BYTES_MAX || ctx.state.caller === null) return parse(ctx, next)
     return paced(async () => parse(ctx, next), ctx.state.caller.tenantId)
@@ -33,10 +33,10 @@ const PAUSE_MS_MAX = 50
  * Parsing a large body blocks the event loop. Large bodies are therefore parsed one at a time, each followed by an equally long pause. This
  * leaves at least half of the time for other requests. Only the part of `work` before its first `await` counts as parsing.
  */
-export function parsePacer(clock: Clock): (work: () => Promise<void>, tenantId?: TenantId) => Promise<void> {
+export function parseThrottle(clock: Clock): (work: () => Promise<void>, tenantId?: TenantId) => Promise<void> {
   let latest = Promise.resolve()
   let nextMs = 0
-  const turns = new Turns({ runningMax: 1, waitingMax: Infinity })
+  const turns = new KeyedSemaphore({ runningMax: 1, waitingMax: Infinity })
   const pause = (): Promise<void> => {
     const waitMs = nextMs - clock.monotonicMs()
     return waitMs > 0 ? delay(clock, waitMs) : new Promise((resolve) => setImmediate(resolve))
@@ -49,7 +49,7 @@ export function parsePacer(clock: Clock): (work: () => Promise<void>, tenantId?:
       nextMs = endedMs + Math.min(endedMs - startedMs, PAUSE_MS_MAX)
       return { done }
     }
-    // Tenants take turns, because a batch has not waited in a line yet.
+    // Tenants take turns, because a batch has not waited in a queue yet.
     const { done } = await turns.run(tenantId, () => (latest = latest.then(pause)).then(parseNext))
     return done
   }

@@ -9,15 +9,15 @@ const WOKEN_COUNT_MAX = 128
 /** The memory that is counted for each request covers this. */
 const SMALL_BYTES_MAX = 2 * 1024
 
-interface Line {
+interface Queue {
   readBytes: number
   readonly waiting: Fifo<() => void>
 }
 
-export class ReadPace {
+export class ReadThrottle {
   readonly #schedule: (callback: () => void) => void
   /** Only contains tenants that have read something in this turn, or are waiting. */
-  readonly #lines = new Map<TenantId, Line>()
+  readonly #queues = new Map<TenantId, Queue>()
 
   /** `schedule` calls its callback in a later turn. */
   constructor(schedule: (callback: () => void) => void) {
@@ -26,25 +26,25 @@ export class ReadPace {
 
   /** Undefined if the tenant may read now. Otherwise, resolves in a later turn, when it can ask again. */
   pause(tenantId: TenantId): Promise<void> | undefined {
-    const line = this.#lines.get(tenantId)
-    if (line === undefined || line.readBytes < BYTES_PER_TURN_MAX) return undefined
-    return new Promise((resolve) => line.waiting.push(resolve))
+    const queue = this.#queues.get(tenantId)
+    if (queue === undefined || queue.readBytes < BYTES_PER_TURN_MAX) return undefined
+    return new Promise((resolve) => queue.waiting.push(resolve))
   }
 
   count(tenantId: TenantId, sizeBytes: number): void {
     if (sizeBytes <= SMALL_BYTES_MAX) return
-    const line = this.#lines.get(tenantId)
-    if (line === undefined) this.#beginTurn(tenantId, { readBytes: sizeBytes, waiting: new Fifo() })
-    else line.readBytes += sizeBytes
+    const queue = this.#queues.get(tenantId)
+    if (queue === undefined) this.#beginTurn(tenantId, { readBytes: sizeBytes, waiting: new Fifo() })
+    else queue.readBytes += sizeBytes
   }
 
-  #beginTurn(tenantId: TenantId, line: Line): void {
-    this.#lines.set(tenantId, line)
+  #beginTurn(tenantId: TenantId, queue: Queue): void {
+    this.#queues.set(tenantId, queue)
     this.#schedule(() => {
-      line.readBytes = 0
-      for (let count = 0; count < WOKEN_COUNT_MAX && line.waiting.length > 0; count += 1) line.waiting.shift()?.()
-      if (line.waiting.length > 0) this.#beginTurn(tenantId, line)
-      else this.#lines.delete(tenantId)
+      queue.readBytes = 0
+      for (let count = 0; count < WOKEN_COUNT_MAX && queue.waiting.length > 0; count += 1) queue.waiting.shift()?.()
+      if (queue.waiting.length > 0) this.#beginTurn(tenantId, queue)
+      else this.#queues.delete(tenantId)
     })
   }
 }

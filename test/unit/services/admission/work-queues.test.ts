@@ -1,11 +1,11 @@
-// The lines of tenants, in front of a model of a cluster with a fixed capacity and distance.
+// The queues of tenants, in front of a model of a cluster with a fixed capacity and distance.
 import { delay } from '../../../../src/base/clock.ts'
 import { WAITING_MS_MAX } from '../../../../src/contract/limits.ts'
 import type { PeerChannel } from '../../../../src/peers/replicator.ts'
 import { CommitTime } from '../../../../src/services/admission/commit-time.ts'
 import { Deadlines } from '../../../../src/services/admission/deadlines.ts'
 import type { Client } from '../../../../src/services/admission/deadlines.ts'
-import { STALL_MS, WorkLines } from '../../../../src/services/admission/work-lines.ts'
+import { STALL_MS, WorkQueues } from '../../../../src/services/admission/work-queues.ts'
 import { WorkShares } from '../../../../src/services/admission/work-shares.ts'
 import { SimClock } from '../../../sim/world/sim-clock.ts'
 import { ledBy } from '../../../support/nodes/leadership.ts'
@@ -30,10 +30,10 @@ function start(roundTripMs = 1) {
     () => 0,
     () => 0,
   )
-  const lines = new WorkLines({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, deadlines })
+  const queues = new WorkQueues({ clock, channel, commitTime, shares, windowUnitsMax: 8_192, deadlines })
   let freeMs = 0
   async function write(tenantId: number, units: number, client?: Client): Promise<void> {
-    const ticket = await lines.enter(tenantId, 'valueWrite', units, client)
+    const ticket = await queues.enter(tenantId, 'valueWrite', units, client)
     freeMs = Math.max(freeMs, clock.monotonicMs()) + units / UNITS_PER_MS
     await delay(clock, freeMs - clock.monotonicMs() + roundTripMs)
     ticket.end()
@@ -51,7 +51,7 @@ function start(roundTripMs = 1) {
     return done
   }
   const stall = (durationMs: number): void => void (freeMs = clock.monotonicMs() + durationMs)
-  return { clock, deadlines, keepWriting, lines, shares, stall, write }
+  return { clock, deadlines, keepWriting, queues, shares, stall, write }
 }
 
 test.each([1, 30, 150])(
@@ -99,18 +99,18 @@ test('only work whose client can be refused gives up, and the rest keeps its ord
   expect([...codes]).toEqual([])
   await clock.run(3 * WAITING_MS_MAX)
   expect([[...codes], order]).toEqual([['OVERLOADED'], Array.from({ length: 100 }, (_, at) => at)])
-  expect(shares.own()).toMatchObject([{ waitingCount: 0, busyLineCount: 0 }])
+  expect(shares.own()).toMatchObject([{ waitingCount: 0, busyQueueCount: 0 }])
 })
 
-test('work that never ends delays only its own line, and only for a moment', async () => {
-  const { clock, lines } = start()
-  void lines.enter(1, 'cacheWrite', 10_000)
+test('work that never ends delays only its own queue, and only for a moment', async () => {
+  const { clock, queues } = start()
+  void queues.enter(1, 'cacheWrite', 10_000)
   let hasBegun = false
-  void Promise.resolve(lines.enter(1, 'cacheWrite', 10)).then(() => (hasBegun = true))
+  void Promise.resolve(queues.enter(1, 'cacheWrite', 10)).then(() => (hasBegun = true))
   for (const other of [
-    lines.enter(1, 'valueWrite', 10),
-    lines.enter(1, 'cacheWrite', 1),
-    lines.enter(2, 'cacheWrite', 10),
+    queues.enter(1, 'valueWrite', 10),
+    queues.enter(1, 'cacheWrite', 1),
+    queues.enter(2, 'cacheWrite', 10),
   ])
     expect(other).not.toBeInstanceOf(Promise)
   expect([await clock.run(STALL_MS, () => hasBegun), await clock.run(STALL_MS, () => hasBegun)]).toEqual([false, true])
@@ -211,18 +211,18 @@ test('the large writes of many tenants share one window, and take turns', async 
 })
 
 test('the stalled writes of one tenant do not fill that window', async () => {
-  const { clock, lines } = start()
-  for (let count = 0; count < 20; count += 1) void lines.enter(1, 'largeJob', 4_096)
+  const { clock, queues } = start()
+  for (let count = 0; count < 20; count += 1) void queues.enter(1, 'largeJob', 4_096)
   await clock.run(4 * STALL_MS)
-  expect(lines.enter(2, 'largeJob', 100)).not.toBeInstanceOf(Promise)
+  expect(queues.enter(2, 'largeJob', 100)).not.toBeInstanceOf(Promise)
 })
 
 test('the jobs of an API key do not wait for those of another', () => {
-  const { lines } = start()
+  const { queues } = start()
   const of = (presentedKeyUuid: string) => ({ ...connected(false), caller: { presentedKeyUuid } })
-  const places = Array.from({ length: 1_000 }, () => lines.enter(1, 'valueJob', 1, of('workers')))
+  const places = Array.from({ length: 1_000 }, () => queues.enter(1, 'valueJob', 1, of('workers')))
   expect(places.at(-1)).toBeInstanceOf(Promise)
-  expect(lines.enter(1, 'valueJob', 1, of('web'))).not.toBeInstanceOf(Promise)
+  expect(queues.enter(1, 'valueJob', 1, of('web'))).not.toBeInstanceOf(Promise)
 })
 
 test('a wait that a large command has partly excused ends on time', async () => {

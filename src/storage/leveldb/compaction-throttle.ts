@@ -19,7 +19,7 @@ const BRAKING_TABLES_MIN = 8
 const BRAKE_MS_PER_MIB = 30
 const BRAKE_MS_MAX = 1_000
 
-export class CompactionPace {
+export class CompactionThrottle {
   readonly #directory: string
   readonly #bufferBytes: number
   readonly #stats: () => string

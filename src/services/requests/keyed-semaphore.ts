@@ -4,13 +4,13 @@ import { LimitError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
 import type { TenantId } from '../../state/commands/commands.ts'
 
-interface TurnQueue {
+interface SemaphoreQueue {
   /** Total weight of the running work. */
   running: number
   readonly waiting: Fifo<{ readonly weight: number; readonly begin: () => void }>
 }
 
-interface TurnLimits<Key> {
+interface SemaphoreLimits<Key> {
   readonly runningMax: number
   readonly waitingMax: number
   /** Called when work arrives. The result says whether it has waited too long since. Default: never. */
@@ -20,12 +20,12 @@ interface TurnLimits<Key> {
 const tooManyWaiting = (): Error =>
   new LimitError('waitingRequests', 'OVERLOADED', 'Too many large requests are in progress. Nothing was changed')
 
-export class Turns<Key = TenantId> {
-  readonly #limits: TurnLimits<Key>
+export class KeyedSemaphore<Key = TenantId> {
+  readonly #limits: SemaphoreLimits<Key>
   /** Only contains tenants that have work. */
-  readonly #queues = new Map<Key, TurnQueue>()
+  readonly #queues = new Map<Key, SemaphoreQueue>()
 
-  constructor(limits: TurnLimits<Key>) {
+  constructor(limits: SemaphoreLimits<Key>) {
     this.#limits = limits
   }
 
@@ -58,11 +58,11 @@ export class Turns<Key = TenantId> {
     return queue === undefined || (queue.waiting.length === 0 && this.#fits(queue, 1))
   }
 
-  #fits({ running }: TurnQueue, weight: number): boolean {
+  #fits({ running }: SemaphoreQueue, weight: number): boolean {
     return running === 0 || running + weight <= this.#limits.runningMax
   }
 
-  #beginNext(tenantId: Key, queue: TurnQueue): void {
+  #beginNext(tenantId: Key, queue: SemaphoreQueue): void {
     for (
       let next = queue.waiting.first;
       next !== undefined && this.#fits(queue, next.weight);

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
-import { CompactionPace } from '../../../../src/storage/leveldb/compaction-pace.ts'
+import { CompactionThrottle } from '../../../../src/storage/leveldb/compaction-throttle.ts'
 import { LevelStore } from '../../../../src/storage/leveldb/level-store.ts'
 
 const BUFFER_BYTES = 16 * 1024 * 1024
@@ -24,23 +24,23 @@ test.each([
   { sizesMib: [65, 0, 900], isSettled: false },
   { sizesMib: [0, 31, 900], isSettled: false },
 ])('with levels of $sizesMib MiB, the database has caught up: $isSettled', ({ isSettled, sizesMib }) => {
-  const pace = new CompactionPace(
+  const throttle = new CompactionThrottle(
     os.tmpdir(),
     BUFFER_BYTES,
     () => statsOf(sizesMib),
     async () => {},
   )
-  expect(pace.isSettled).toBe(isSettled)
+  expect(throttle.isSettled).toBe(isSettled)
 })
 
 test('nothing waits for a compaction that LevelDB does not start, because the first level has only a few large tables', () => {
-  const pace = new CompactionPace(
+  const throttle = new CompactionThrottle(
     os.tmpdir(),
     BUFFER_BYTES,
     () => statsOf([70], 3),
     async () => {},
   )
-  expect(pace.isSettled).toBe(true)
+  expect(throttle.isSettled).toBe(true)
 })
 
 test('the store knows whether the tables of a snapshot are still being read', async () => {
@@ -65,8 +65,8 @@ test('writes slow down step by step before LevelDB would stop them, and go on on
   async function lookCountWith(tableCounts: number[]): Promise<number> {
     let lookCount = 0
     const stats = (): string => statsOf([1], tableCounts[lookCount++] ?? tableCounts.at(-1))
-    const pace = new CompactionPace(os.tmpdir(), BUFFER_BYTES, stats, async () => {})
-    await pace.beforeWrite([{ type: 'put', key: Buffer.of(1), value: Buffer.alloc(BUFFER_BYTES / 8) }])
+    const throttle = new CompactionThrottle(os.tmpdir(), BUFFER_BYTES, stats, async () => {})
+    await throttle.beforeWrite([{ type: 'put', key: Buffer.of(1), value: Buffer.alloc(BUFFER_BYTES / 8) }])
     return lookCount
   }
   const [free, slow, slower] = [await lookCountWith([7]), await lookCountWith([8]), await lookCountWith([9])]

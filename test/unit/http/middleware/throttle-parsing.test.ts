@@ -1,4 +1,4 @@
-import { parsePacer } from '../../../../src/http/middleware/pace-parsing.ts'
+import { parseThrottle } from '../../../../src/http/middleware/throttle-parsing.ts'
 import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 /** The pacer also waits for the event loop. */
@@ -6,7 +6,7 @@ const settle = (): Promise<void> => new Promise((resolve) => setImmediate(() => 
 
 test('after each task, the next one is delayed by as long as that task took', async () => {
   const clock = new VirtualClock()
-  const paced = parsePacer(clock)
+  const paced = parseThrottle(clock)
   const began: number[] = []
   const works = [10, 30, 5].map((durationMs) =>
     paced(async () => {
@@ -22,7 +22,7 @@ test('after each task, the next one is delayed by as long as that task took', as
 
 test('work that begins later does not wait', async () => {
   const clock = new VirtualClock()
-  const paced = parsePacer(clock)
+  const paced = parseThrottle(clock)
   await paced(async () => clock.advance(10))
   clock.advance(10)
   let isDone = false
@@ -33,7 +33,7 @@ test('work that begins later does not wait', async () => {
 })
 
 test('a tenant does not wait for all bodies of another one', async () => {
-  const paced = parsePacer(new VirtualClock())
+  const paced = parseThrottle(new VirtualClock())
   const order: number[] = []
   await Promise.all([1, 1, 1, 2].map((tenantId) => paced(async () => void order.push(tenantId), tenantId)))
   expect(order).toEqual([1, 2, 1, 1])

@@ -14,7 +14,7 @@ const BRIEF_MS = 50
 const CHARGED_MS_MAX = 30_000
 const TENANTS_MAX = 10_000
 
-export class TokenPace {
+export class SignedTokenThrottle {
   readonly #clock: Clock
   /** When each cooldown ends, in monotonic time. */
   readonly #endsAtMs = new RecentMap<string, number>(TENANTS_MAX)
@@ -24,7 +24,7 @@ export class TokenPace {
   }
 
   isCoolingDown(one: Pending): boolean {
-    return one.isToken && (this.#endsAtMs.get(groupOf(one)) ?? -Infinity) > this.#clock.monotonicMs()
+    return one.isOfSignedToken && (this.#endsAtMs.get(groupOf(one)) ?? -Infinity) > this.#clock.monotonicMs()
   }
 
   /** Call this after a batch of tokens, with its first request. */

@@ -2,7 +2,7 @@
 import { PEER_MESSAGE_SIZE_BYTES_MAX } from '../base/peer-message-size.ts'
 import { BRIEF_KEYS_MAX, GUARDED_COMMANDS_MAX } from '../contract/limits.ts'
 import { MIB } from '../redis/lua/lua-stack.ts'
-import type { Ceiling } from './formats.ts'
+import type { BatchLimits } from './formats.ts'
 
 /** From which size on jobs and their replies need several log entries or messages. The simulation passes tiny ones. */
 export const THRESHOLDS = {
@@ -16,7 +16,7 @@ export const THRESHOLDS = {
 export type Thresholds = Readonly<typeof THRESHOLDS>
 
 /** All that one log entry can take. */
-export const ENTRY_CEILING: Ceiling = {
+export const ENTRY_LIMITS: BatchLimits = {
   isLarge: false,
   keyCountMax: GUARDED_COMMANDS_MAX,
   changedBytesMax: 32 * MIB,
@@ -42,8 +42,12 @@ interface Kind {
   readonly canLock: boolean
 }
 
-export function ceilingOf({ canLock, isLocal, size }: Kind, commandBytesMax: number, thresholds: Thresholds): Ceiling {
-  const large = (memoryBytesMax: number, usedBytesMax: number): Ceiling => ({
+export function batchLimitsOf(
+  { canLock, isLocal, size }: Kind,
+  commandBytesMax: number,
+  thresholds: Thresholds,
+): BatchLimits {
+  const large = (memoryBytesMax: number, usedBytesMax: number): BatchLimits => ({
     ...thresholds,
     isLarge: true,
     memoryBytesMax,
@@ -52,7 +56,7 @@ export function ceilingOf({ canLock, isLocal, size }: Kind, commandBytesMax: num
     replyBytesMax: Math.floor(memoryBytesMax / 2),
   })
   if (size === 'huge') return large(Math.max(commandBytesMax, isLocal ? 2 * LOCAL_REPLY_BYTES_MIN : 0), Infinity)
-  if (size === 'large') return large(ENTRY_CEILING.memoryBytesMax, ENTRY_CEILING.memoryBytesMax)
-  if (isLocal) return { ...ENTRY_CEILING, replyBytesMax: ENTRY_CEILING.memoryBytesMax / 2 }
-  return canLock ? { ...ENTRY_CEILING, ...thresholds, changedBytesMax: BRIEF_CHANGES_BYTES_MAX } : ENTRY_CEILING
+  if (size === 'large') return large(ENTRY_LIMITS.memoryBytesMax, ENTRY_LIMITS.memoryBytesMax)
+  if (isLocal) return { ...ENTRY_LIMITS, replyBytesMax: ENTRY_LIMITS.memoryBytesMax / 2 }
+  return canLock ? { ...ENTRY_LIMITS, ...thresholds, changedBytesMax: BRIEF_CHANGES_BYTES_MAX } : ENTRY_LIMITS
 }

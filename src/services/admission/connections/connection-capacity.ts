@@ -13,20 +13,20 @@ export const BLOB_FILES_PER_SOCKET = 1 / 7
 
 const LIMIT_OF_LACK = { files: 'openFiles', heap: 'connectionHeap', room: 'connections' } as const
 
-export interface NoRoomLeft {
+export interface NoCapacityLeft {
   readonly code: 'TOO_MANY_CONNECTIONS'
   readonly limit: LimitName
   readonly text: string
 }
 
-/** The room that one listener has. */
-export interface ListenerRoom {
+/** The capacity that one listener has. */
+export interface ListenerCapacity {
   /** Open sockets. See accepting.ts. */
   count: number
   /** How many it can have, given what the others have at the moment. */
   readonly countMax: number
   /** Says why there is no room for more than `allowedCount`, which is `countMax` or a share of it. */
-  refusal(allowedCount: number): NoRoomLeft
+  refusal(allowedCount: number): NoCapacityLeft
 }
 
 export interface ConnectionLimits {
@@ -42,27 +42,30 @@ export interface ConnectionLimits {
 export const reservedSockets = (socketsMax: number): number =>
   Math.max(1, Math.min(RESERVED_MAX, Math.floor(socketsMax * RESERVED_SHARE_MAX)))
 
-export function createConnectionRooms({ connectionsMax, heapBytes = Infinity, socketsMax }: ConnectionLimits) {
+export function createConnectionCapacities({ connectionsMax, heapBytes = Infinity, socketsMax }: ConnectionLimits) {
   const lack = (connectionsMax + 1) * HEAP_BYTES_PER_CONNECTION > heapBytes ? 'heap' : 'room'
   const reserved = reservedSockets(socketsMax)
-  const rooms = LISTENERS.map((): ListenerRoom => {
+  const capacities = LISTENERS.map((): ListenerCapacity => {
     const leftByOthers = (): number =>
-      rooms.reduce((left, one) => left - (one === room ? 0 : Math.max(reserved, one.count)), socketsMax - reserved)
-    const room = {
+      capacities.reduce(
+        (left, one) => left - (one === capacity ? 0 : Math.max(reserved, one.count)),
+        socketsMax - reserved,
+      )
+    const capacity = {
       count: 0,
       get countMax() {
         return Math.min(connectionsMax, Math.max(reserved, leftByOthers()))
       },
-      refusal(allowedCount: number): NoRoomLeft {
+      refusal(allowedCount: number): NoCapacityLeft {
         const lacking = leftByOthers() < connectionsMax ? 'files' : lack
         const text = `this node has no ${lacking} for more. The limit is ${allowedCount}`
         return { code: 'TOO_MANY_CONNECTIONS', limit: LIMIT_OF_LACK[lacking], text }
       },
     }
-    return room
+    return capacity
   })
-  return Object.fromEntries(LISTENERS.map((name, at) => [name, rooms[at]])) as Record<
+  return Object.fromEntries(LISTENERS.map((name, at) => [name, capacities[at]])) as Record<
     (typeof LISTENERS)[number],
-    ListenerRoom
+    ListenerCapacity
   >
 }

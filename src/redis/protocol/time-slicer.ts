@@ -5,7 +5,7 @@ const TURN_BYTES = 128 * 1024
 /** Handling a name takes about as long as this many of its bytes. */
 const NAME_BYTES = 64
 
-export class Pace {
+export class TimeSlicer {
   readonly #nextTurn: () => Promise<void>
   #spentBytes = 0
 

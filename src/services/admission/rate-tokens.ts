@@ -1,4 +1,4 @@
-// Takes the tokens of the rate limits. A client either gets a refusal if there are none, or waits for them.
+// Takes rate tokens, which the rate limits hand out. A client either gets a refusal if there are none, or waits for them.
 import { insiError } from '../../contract/errors.ts'
 import type { Route } from '../../contract/route.ts'
 import type { RateClass } from '../../peers/service-messages.ts'
@@ -13,16 +13,16 @@ type Verdict = RateVerdict | Promise<RateVerdict>
 /** Resolves when it is worth asking again. Rejects to give up. */
 export type Pause = (denial: RateDenial) => Promise<void>
 
-export interface TokensDeps {
+export interface RateTokensDeps {
   readonly addresses: AddressLimiter
   readonly traffic: { countRejected(tenantId: TenantId): void }
   readonly rates: RateLimiter
 }
 
-export class Tokens {
-  readonly #deps: TokensDeps
+export class RateTokens {
+  readonly #deps: RateTokensDeps
 
-  constructor(deps: TokensDeps) {
+  constructor(deps: RateTokensDeps) {
     this.#deps = deps
   }
 
