@@ -425,7 +425,7 @@ export const PER_TENANT_SERIES = seriesTable({
   insi_entity_waiting_requests: {
     unit: 'requests',
     labels: ['entity'],
-    help: 'Requests of each of these tenants that wait in its own lines on this node.',
+    help: 'Requests of each of these tenants that wait in its queues on this node.',
   },
   insi_entity_rate_limited_total: {
     unit: 'requests',

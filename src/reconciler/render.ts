@@ -38,7 +38,7 @@ export function nodesOf(set: SetView, raft: RaftView | null, namedBefore: readon
 
 /**
  * Renders the file for `nodeIds`. All other options are set in the pods, so each pod keeps the ones it was started with. This includes
- * redisBinding, because during an upgrade or a rollback, nodes of the previous release read the file, and reject options they do not know.
+ * redisBinding.
  */
 export function render(set: SetView, nodeIds: readonly string[], addressing: Addressing): string {
   const nodes = Object.fromEntries(nodeIds.map((nodeId) => [nodeId, nodeOf(nodeId, addressing)]))

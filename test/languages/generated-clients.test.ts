@@ -23,7 +23,7 @@ beforeAll(async () => {
   node = await HttpNode.start()
   proxy = await startLossyProxy(node.port('public'))
   const source = await sourceOf(RELEASE)
-  const script = `const { ROUTES } = require('./src/contract/routes.ts'), { openApiOf } = require('./src/contract/openapi.ts')
+  const script = `const { ROUTES } = require('./src/contract/routes.ts'), { openApiOf } = require('./src/contract/openapi/document.ts')
   JSON.stringify(openApiOf(ROUTES.filter(({ listener }) => listener === 'public'), { version: '0' }))`
   const { stdout } = await promisify(execFile)(process.execPath, ['-p', script], { cwd: source })
   rmSync(source, { recursive: true })

@@ -1,15 +1,11 @@
 // `npm run test:long`: the simulations, and the files named *.long.test.ts. They run inside one process, but take long.
-import base, { needsHistory } from '../../jest.config.js'
+import base from '../../jest.config.js'
 import { useDeadlines } from '../support/deadlines.ts'
 
 export default {
   ...base,
   ...useDeadlines('slow'),
   rootDir: '../..',
-  testMatch: [
-    '<rootDir>/test/sim/**/*.test.ts',
-    '<rootDir>/test/**/*.long.test.ts',
-    ...needsHistory('test/sim/restores.test.ts'),
-  ],
+  testMatch: ['<rootDir>/test/sim/**/*.test.ts', '<rootDir>/test/**/*.long.test.ts'],
   testPathIgnorePatterns: [],
 }

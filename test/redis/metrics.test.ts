@@ -109,7 +109,7 @@ test.each([
   ['a limit of the node', new LimitError('pendingReads', 'OVERLOADED', ''), 1],
   ['a node that is short of memory', new LimitError('transfers', 'OVERLOADED', ''), 1],
   ["a tenant's share of the memory", new LimitError('unreadMemory', 'OUTCOME_UNKNOWN', ''), 0],
-  ["a tenant's own line", new LimitError('waitingRequests', 'OVERLOADED', ''), 0],
+  ["a tenant's own queue", new LimitError('waitingRequests', 'OVERLOADED', ''), 0],
   ['a quota', insiError('SUBSCRIBER_LIMIT_EXCEEDED'), 0],
 ])('the service level counts %s alike in both protocols', async (_, error, count) => {
   await start()
@@ -159,7 +159,7 @@ describe('the latency of the service', () => {
     replicator.propose = (command) => propose(command).finally(wait)
   }
 
-  test("includes commits, but not the wait in a tenant's own line", async () => {
+  test("includes commits, but not the wait in a tenant's own queue", async () => {
     const { queues } = node.http.services
     const enter = queues.enter.bind(queues)
     queues.enter = (...args) => Promise.resolve(enter(...args)).finally(() => (nowMs += 100))
@@ -170,7 +170,7 @@ describe('the latency of the service', () => {
     expect(await totalMs()).toBe(30)
   })
 
-  test('includes a stall for the requests that it holds up in their line', async () => {
+  test('includes a stall for the requests that it holds up in their queue', async () => {
     const { queues } = node.http.services
     const enter = queues.enter.bind(queues)
     const waiting: (() => void)[] = []
@@ -245,7 +245,10 @@ describe('the latency of the service', () => {
             const effects = await run.apply(this, args)
             if (behind.length > 0) return { ...effects, reports: [] }
             behind.push(...others.map((one) => one.line('HSET hash field 1')))
-            await eventually('one waits in its lane, and one in the executor', () => requestCount === 2 || undefined)
+            await eventually(
+              'one waits in its job stream, and one in the executor',
+              () => requestCount === 2 || undefined,
+            )
             nowMs += 510
             return { ...effects, reports: [[reportOfStopped(500)]] }
           },

@@ -1,10 +1,8 @@
 // Gets the source of an earlier commit from Git.
 import { execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { mkdtemp, readFile, symlink, writeFile } from 'node:fs/promises'
+import { mkdtemp, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { bundle } from './bundle-programs.ts'
 
 const ROOT = path.join(import.meta.dirname, '../..')
@@ -28,12 +26,6 @@ export async function builtRelease(commit: string, programs: readonly string[]):
   const checkout = await sourceOf(commit)
   // A generated file that the tests do not need.
   await writeFile(path.join(checkout, 'src/http/console.html'), '')
-  if (existsSync(path.join(checkout, 'src/redis/scripts/lua.ts'))) {
-    // Its threads cannot look for a package once they are bundled.
-    const [file, code] = [path.join(checkout, 'src/redis/scripts/lua.ts'), 'wasmoon-lua5.1/dist/liblua5.1.wasm']
-    const url = JSON.stringify(pathToFileURL(path.join(ROOT, 'node_modules', code)))
-    await writeFile(file, (await readFile(file, 'utf8')).replace(`import.meta.resolve('${code}')`, url))
-  }
   await bundle(checkout, path.join(checkout, 'programs'), programs)
   return checkout
 }

@@ -48,7 +48,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
       'Running it again changes nothing and prints the same API key. Quotas that you leave out do not change. To take over a tenant that was created in another way, add --id. Uses the root key from the configuration. In direct mode, set INSI_INSTANCE_SECRET, or set INSI_API_KEY to the root key.',
     args: [parameter('<name>', 'The name of the tenant: 1 to 128 characters.')],
     access: 'implied-root',
-    failure: 'Declaring the entity failed',
+    failure: 'Declaring the tenant failed',
     flags: [
       ...LIMIT_FLAGS,
       CACHE_DATABASES,
@@ -92,7 +92,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
     args: [TENANT],
     flags: [KEY_ONLY, NO_KEYS],
     flagsAround: true,
-    failure: 'Getting the entity failed',
+    failure: 'Getting the tenant failed',
     examples: { 'insic --root tenant show shop --no-keys': 'its name, quotas and usage' },
     load: async () => (await import('../actions/insight.ts')).tenant,
   },
@@ -155,7 +155,7 @@ export const TENANT_COMMANDS = commandsOf('root', {
       YES,
     ],
     flagsAround: true,
-    failure: 'Restoring the entity failed',
+    failure: 'Restoring the tenant failed',
     examples: {
       'insic --root tenant restore shop /var/backups/insi/ --as shop-yesterday':
         'to look something up, or to copy some keys back',
@@ -364,7 +364,7 @@ export const REPLACED_COMMANDS = commandsOf('root', {
     summary: 'Show the tenant that an alias belongs to.',
     args: [ALIAS],
     rootName: 'admin insight',
-    failure: 'Getting the entity failed',
+    failure: 'Getting the tenant failed',
     examples: { 'insic --root admin insight entity-by-alias insi_...': 'shows the API key of the tenant' },
     load: async () => (await import('../actions/insight.ts')).entityByAlias,
   },

@@ -1,11 +1,11 @@
-// Clients that time out, and leave writes behind. These must free their places in the lines.
+// Clients that time out, and leave writes behind. These must free their places in the queues.
 import { delay } from '../../../src/base/clock.ts'
 import type { SimNode } from '../world/sim-node.ts'
 import type { Words } from '../world/sim-redis.ts'
 import { CACHE, VALUES } from './tenant.ts'
 import type { Application } from './tenant.ts'
 
-/** It has its own line. */
+/** It has its own queue. */
 const LARGE = 'v'.repeat(21_000)
 /** Each write needs its own commit, so its client leaves in the middle. */
 const SLOW = Array.from({ length: 15 }, (): Words[] => [['HINCRBY', 'slow', 'f', '1'], ['PING']]).flat()
@@ -38,6 +38,6 @@ export const impatient: Application = (tenant) => {
 
   tenant.repeat(3, 300, (node) => sendAndLeave(node, random.pick([VALUES, CACHE]), `k${keyCount++}`))
 
-  // The simulation itself checks that all lines end up empty.
+  // The simulation itself checks that all queues end up empty.
   return async () => {}
 }

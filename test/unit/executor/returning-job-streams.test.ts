@@ -37,8 +37,8 @@ async function batchesOf(commitMs: number, arrivals: string): Promise<string> {
 }
 
 test.each([
-  ['lanes that return at once join the next batch', 24, 'a0 b5 a25 a50 b51', 'a0 ba25 ab51'],
-  ['a lane that does not return costs a quarter of a commit', 24, 'a0 b5', 'a0 b30'],
+  ['job streams that return at once join the next batch', 24, 'a0 b5 a25 a50 b51', 'a0 ba25 ab51'],
+  ['a job stream that does not return costs a quarter of a commit', 24, 'a0 b5', 'a0 b30'],
   ['it costs at most 10 ms', 80, 'a0 b5', 'a0 b90'],
   ['nothing waits if commits are fast', 7, 'a0 b5', 'a0 b7'],
   ['a single client that changes nodes does not wait', 24, 'a0 b25 c50', 'a0 b25 c50'],

@@ -1,4 +1,4 @@
-// A stream. Its first tree has the packed fields and values of each entry under its ID, which is stored as 16 bytes. See stream-group.ts for
+// A stream. Its first tree has the packed fields and values of each entry under its ID, which is stored as 16 bytes. See group.ts for
 // the other trees.
 import { writeLatin1 } from '../../../base/latin1.ts'
 import type { Collection } from '../../../collections/collection.ts'
