@@ -45,8 +45,8 @@ export async function runBlocking(
   }
   connection.blocked = blocked
   try {
-    // A client that has only closed its side may still read the first reply.
-    let isWanted = (): boolean => !connection.isClosed
+    // A client that has closed its side may be gone, and then the element would be lost.
+    let isWanted = (): boolean => !connection.client.hasLeft
     for (let isLast = false; ;) {
       const reply = await despiteLoad(() => attempt(context, request, isWanted))
       if (reply === UNWANTED) return connection.quit()

@@ -106,10 +106,21 @@ describe('Redis', () => {
   })
 
   test('a command that blocks ends the connection', async () => {
-    expect(await pipeRedis('RPUSH jobs 1\nBLPOP jobs 0\nBLPOP jobs 0\n').all).toBe(
-      '+OK\r\n:1\r\n*2\r\n$4\r\njobs\r\n$1\r\n1\r\n',
-    )
+    expect(await pipeRedis('INCR n\nBLPOP jobs 0\nINCR n\n').all).toBe('+OK\r\n:1\r\n')
   })
+
+  test.each(['BRPOP jobs 0', 'BLMOVE jobs taken LEFT LEFT 0'])(
+    '%s takes no job that is pushed after its client has closed',
+    async (line) => {
+      const { end, held } = stallWrites(node.http, 'slow')
+      const { all } = pipeRedis(`SET done slow\n${line}\n`)
+      await until('it has stopped', () => held.length > 0)
+      await pass(0)
+      await command('LPUSH jobs job')
+      await end()
+      expect([await all, await command('LLEN jobs')]).toEqual(['+OK\r\n+OK\r\n', 1])
+    },
+  )
 })
 
 test.each([
