@@ -143,7 +143,7 @@ function decidingTimeOf(group: SlowGroup): readonly [timeMs: number, activity: s
   return [group.longestWaitingMs, 'waiting']
 }
 
-function slowestCommand({ groups: [first] = [] }: Answers['slow']): Summary {
+function slowestCommand({ groups: [first] }: Answers['slow']): Summary {
   if (first === undefined) return ['Nothing', 'All commands were fast.']
   const { example } = first
   const [timeMs, activity] = decidingTimeOf(first)

@@ -218,12 +218,6 @@ export function mayReceive({ grants }: Granted, topic: string): boolean {
   )
 }
 
-export function mayPublish({ grants }: Granted, topic: string): boolean {
-  return grants.every(({ rules }) =>
-    rules.some((rule) => rule.permissions.includes('publish') && hasTopic(rule, topic)),
-  )
-}
-
 /** `topic` can be a pattern. Throws PERMISSION_DENIED. */
 export function requireTopic(access: Access, topic: string): void {
   const { grants, isPublishing } = access

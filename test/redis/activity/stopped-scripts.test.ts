@@ -20,7 +20,9 @@ test.each([
   const key = await node.http.createKey()
   const insi = connect(`http://127.0.0.1:${node.http.port('public')}`, key)
   const replies = await (await node.connect(key)).sendAll(commands)
-  const { groups: [first] = [] } = await insi.activity.slow().finally(() => insi.close())
+  const {
+    groups: [first],
+  } = await insi.activity.slow().finally(() => insi.close())
 
   expect((replies.at(-1) as Error).message).toContain('takes too long')
   expect(first).toMatchObject({ count: 1, example: { command, key: 'report', script: hash('sha1', ENDLESS) } })
