@@ -4,8 +4,9 @@ import type { Fault } from './faults.ts'
 /** A file that is not text would have thousands. */
 const FOUND_MAX = 10
 const COMMENT = /(^|[ \t])#.*/s
-/** U+FFFD takes the place of bytes that are not UTF-8. */
-const INVISIBLE = /(?![ \t\r])[\p{White_Space}\p{Default_Ignorable_Code_Point}\p{Cc}\u2800\uFFFD]/u
+const INVISIBLE = /(?![ \t\r])[\p{White_Space}\p{Default_Ignorable_Code_Point}\p{Cc}\u2800]/u
+/** It takes the place of bytes that are not UTF-8. They cause no error elsewhere, and can be part of a secret that must not change. */
+const UNDECODED = /\uFFFD/u
 /** Quotes, dashes, colons and full-width characters, or a letter of another alphabet in the key of a line. */
 const LOOK_ALIKE =
   /(?![ -~])[\p{Quotation_Mark}\p{Dash}\u00B4\u02D0\u2032\u2033\u2236\uA789\uFE50-\uFE6B\uFF01-\uFF5E]|[\p{Script=Cyrillic}\p{Script=Greek}](?<=^[\s\p{L}\d_.-]*)/u
@@ -22,8 +23,11 @@ export function oddCharactersIn(text: string, faults: readonly Fault[]): OddChar
   const found: OddCharacter[] = []
   for (const [at, whole] of text.split('\n').entries()) {
     const line = whole.replace(COMMENT, '')
+    const isWrong = wrongLines.has(at + 1)
     const match =
-      INVISIBLE.exec(line) ?? (wrongLines.has(at + 1) ? LOOK_ALIKE.exec(line.slice(0, LOOK_ALIKE_CHARS_MAX)) : null)
+      INVISIBLE.exec(line) ??
+      (isWrong || faults.length === 0 ? UNDECODED.exec(line) : null) ??
+      (isWrong ? LOOK_ALIKE.exec(line.slice(0, LOOK_ALIKE_CHARS_MAX)) : null)
     if (match === null) continue
     const code = (match[0].codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')
     const location = { type: 'file', line: at + 1, column: match.index + 1 } as const

@@ -130,6 +130,7 @@ test('each audited route leaves one record that says who changed what', async ()
     entity: 'blog',
     details: { subscribers: 3, chosen_key: 'set' },
   })
+  expect(declared?.details).not.toHaveProperty('overlap_ms')
   expect((await recordOf('admin.api.rotate', ROOT_KEY, { tenant: 'blog' }))[0]).toMatchObject({
     action: 'key.rotate',
     entity: 'blog',

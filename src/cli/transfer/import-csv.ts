@@ -42,22 +42,25 @@ export async function* rowsOf(
   const header = headerIn(start, columns)
   const delimiter = declared ?? delimiterOf(header?.text ?? start)
   let nextLine = 1
+  // If the header has a space after each separator, those in the rows are not data either.
+  const ltrim =
+    delimiter !== '\t' &&
+    header?.text
+      .split(delimiter)
+      .slice(1)
+      .every((name) => name.startsWith(' ')) === true
   const parser = parse({
-    delimiter,
-    // If the header has a space after each separator, those in the rows are not data either.
-    ltrim:
-      delimiter !== '\t' &&
-      header?.text
-        .split(delimiter)
-        .slice(1)
-        .every((name) => name.startsWith(' ')) === true,
+    delimiter: Buffer.from(delimiter),
+    ltrim,
+    // With UTF-8, the parser would also trim other spaces, which are data.
+    encoding: ltrim ? 'latin1' : 'utf8',
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
     max_record_size: ROW_BYTES_MAX,
     on_record: (cells) => {
       const line = nextLine
       nextLine += 1 + (cells.join().match(LINE_BREAK)?.length ?? 0)
-      return Object.assign(cells, { line })
+      return Object.assign(ltrim ? cells.map((cell) => Buffer.from(cell, 'latin1').toString()) : cells, { line })
     },
   })
   let names: readonly (string | undefined)[] | undefined

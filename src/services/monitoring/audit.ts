@@ -317,7 +317,7 @@ function settingsOf(command: DirectCommand): AuditChange['details'] {
     ...('cacheBits' in command &&
       command.cacheBits !== null && { cache_databases: databasesInBits(command.cacheBits).join() }),
     ...('isProtected' in command && command.isProtected !== null && { flush_protection: command.isProtected }),
-    ...(command.type === 'entity.declare-all' && command.chosen.type === 'set' && { overlap_ms: command.overlapMs }),
+    ...(command.type === 'entity.declare-all' && command.overlapMs > 0 && { overlap_ms: command.overlapMs }),
   }
 }
 

@@ -152,7 +152,8 @@ export function createDeclarations(deps: DeclarationsDeps, config: Config) {
     if (plan.type === 'update' && plan.tenant.name !== wanted.name) await prepareRenaming(plan.tenant, wanted.name)
     const [keyUuid, scopeUuid] = [newUuid(requester, 'key', random), newUuid(requester, 'scope', random)]
     const token = (await secret.needed()).make({ kind: 'entity', keyUuid })
-    const { id, isProtected = null, limits, name, overlapMs = 0 } = declaration
+    const { id, isProtected = null, limits, name } = declaration
+    const overlapMs = plan.type === 'update' && chosen.type === 'set' ? (declaration.overlapMs ?? 0) : 0
     const created = { keyUuid, scopeUuid, tokenDigest: tokenDigest(token), defaultLimits: config.entityDefaults }
     const fields = { timeMs: clock.nowMs(), name, id, limits, chosen, ...created }
     const command = { type: 'entity.declare-all', ...fields, cacheBits, isProtected, overlapMs } as const

@@ -280,6 +280,13 @@ describe('characters that are invisible or look like others', () => {
     expect(warningsOf('insiHome: M\uFFFDller')).toEqual([expect.stringContaining('(U+FFFD)')])
     expect(warningsOf('insiHome: a\u2013b # \u00A0')).toEqual([])
   })
+
+  test('bytes of a secret that are not UTF-8 are not blamed for a mistake in another line', () => {
+    const file = singleNodeFile(`${SECRET_LINE}\uFFFD`, 'consol: none')
+
+    expect(() => parse(file)).toThrow('consol')
+    expect(() => parse(file)).not.toThrow('U+FFFD')
+  })
 })
 
 describe('text that is not valid YAML', () => {
