@@ -78,7 +78,7 @@ export function createApp(deps: AppDeps, { findEndpoint, hasConsole, name }: App
   app.use(checkSite(deps, name))
   if (hasConsole) app.use(checkSession)
   app.use(admitCaller(deps))
-  app.use(readBody(deps.services.memory.arriving))
+  app.use(readBody(deps.services.memory.arriving, deps.clock))
   app.use(admitWork)
   app.use(throttleParsing(deps))
   app.use(authorize(deps))

@@ -29,10 +29,13 @@ const REFUSED_CODE = 'OVERLOADED'
 
 /** Shell scripts do not expect an interim response, so a connection only gets one after this long without any. */
 const PROBE_AFTER_MS = 1_000
-const unprobed = new WeakSet<ServerResponse>()
+/** Old clients in Go accept at most five interim responses. */
+const TLS_PROBES_MAX = 3
+const probeCounts = new WeakMap<ServerResponse, number>()
 
 /** Call this if the work for a response should end when its client leaves. */
-export const probeClientOf = (response: ServerResponse): void => void unprobed.add(response)
+export const probeClientOf = (response: ServerResponse): void =>
+  void probeCounts.set(response, probeCounts.get(response) ?? 0)
 
 interface Held {
   /** Bytes that the socket had received when its latest request ended. */
@@ -219,16 +222,20 @@ export class ConnectionGuard {
 
   /**
    * A client that has left looks like one that has only closed its side, until it answers data with a reset. That only shows at the next
-   * write, which can be empty. HTTP/1.0 has no interim responses.
+   * write, which can be empty, except with TLS. HTTP/1.0 has no interim responses.
    */
   #probeClients(): void {
-    const latestMs = this.#clock.monotonicMs() - PROBE_AFTER_MS
+    const nowMs = this.#clock.monotonicMs()
     for (const [socket, { sinceMs, underWay }] of this.#sockets) {
       const [first] = underWay
       if (first === undefined || !socket.readableEnded || !socket.writable || socket.writableLength > 0) continue
-      const mayProbe = sinceMs <= latestMs && !first.headersSent && first.req.httpVersion === '1.1'
-      if (mayProbe && unprobed.delete(first)) first.writeContinue()
-      else socket.write('')
+      const count = probeCounts.get(first) ?? Infinity
+      const isDue =
+        count < ('encrypted' in socket ? TLS_PROBES_MAX : 1) && nowMs - sinceMs >= (count + 1) * PROBE_AFTER_MS
+      if (isDue && !first.headersSent && first.req.httpVersion === '1.1') {
+        probeCounts.set(first, count + 1)
+        first.writeContinue()
+      } else socket.write('')
     }
   }
 

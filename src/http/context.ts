@@ -79,6 +79,8 @@ export interface RequestState {
   session: ConsoleSession | null
   /** The raw body. Empty for uploads. */
   body: Buffer
+  /** Monotonic time at which `body` was complete. Null before that, and for uploads. */
+  bodyEndMs: number | null
   /** Roughly how many JSON values the body has. 0 if it is tiny. */
   valueCount: number
   /** The memory of the body until it is parsed. */

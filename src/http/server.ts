@@ -225,7 +225,7 @@ export class HttpServer {
   }
 }
 
-function hasBody({ headers }: http.IncomingMessage): boolean {
+export function hasBody({ headers }: http.IncomingMessage): boolean {
   return headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0'
 }
 

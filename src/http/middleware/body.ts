@@ -1,6 +1,7 @@
 // Reads the request body up to its size limit. This happens after authentication, so that unknown callers cannot use up the memory of the node.
 import type { IncomingHttpHeaders } from 'node:http'
 import { addChunk } from '../../base/chunks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { countValues } from '../../base/json-values.ts'
 import { insiError } from '../../contract/errors.ts'
@@ -27,7 +28,7 @@ const JSON_TYPES =
 /** The memory that is counted for each request covers a body of this size. */
 export const TINY_BODY_BYTES_MAX = 256
 
-export function readBody(arriving: ByteBudget): Middleware {
+export function readBody(arriving: ByteBudget, clock: Clock): Middleware {
   return (ctx, next) => {
     const bytesMax = ctx.state.endpoint?.bodyBytesMax ?? 0
     const { headers, method } = ctx.req
@@ -43,6 +44,7 @@ export function readBody(arriving: ByteBudget): Middleware {
       if (body.length > TINY_BODY_BYTES_MAX && body.length <= SMALL_BODY_BYTES_MAX)
         ctx.state.ticket.requireMemory(body.length)
       ctx.state.body = body
+      ctx.state.bodyEndMs = clock.monotonicMs()
       ctx.state.valueCount = countValuesOf(ctx)
       return next()
     })

@@ -1,6 +1,7 @@
 // Makes pipelined requests take effect in the order in which the client sent them.
 import type { Socket } from 'node:net'
 import type { HttpDeps, Middleware, RequestContext } from '../context.ts'
+import { hasBody } from '../server.ts'
 import { RequestAborted } from './body.ts'
 
 /** A request that has not finished. */
@@ -21,7 +22,11 @@ export function keepOrder({ clock }: HttpDeps): Middleware {
     const queue: Turn[] = []
     queues.set(socket, queue)
     socket.once('end', () => {
-      for (const { ctx } of queue) ctx.state.ticket.patienceMs = clock.monotonicMs() - ctx.state.startedMs
+      const last = queue.at(-1)?.ctx
+      // A client only begins to wait when it has sent everything.
+      const sentMs = last && (hasBody(last.req) ? last.state.bodyEndMs : last.state.startedMs)
+      const nowMs = clock.monotonicMs()
+      for (const { ctx } of queue) ctx.state.ticket.patienceMs = nowMs - (sentMs ?? nowMs)
     })
     socket.once('close', () => {
       for (const turn of queue) {

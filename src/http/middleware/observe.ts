@@ -54,6 +54,7 @@ export function observeRequests(deps: AppDeps): Middleware {
       caller: null,
       session: null,
       body: NO_BODY,
+      bodyEndMs: null,
       valueCount: 0,
       unparsed: null,
       input: null,

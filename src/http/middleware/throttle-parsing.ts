@@ -10,10 +10,10 @@ import { SMALL_BODY_BYTES_MAX, TINY_BODY_BYTES_MAX } from './body.ts'
 const VALUE_BYTES = 200
 
 export function throttleParsing({ clock }: HttpDeps): Middleware {
-  const paced = parseThrottle(clock)
+  const throttled = parseThrottle(clock)
   return (ctx, next) => {
     if (ctx.state.body.length <= SMALL_BODY_BYTES_MAX || ctx.state.caller === null) return parse(ctx, next)
-    return paced(async () => parse(ctx, next), ctx.state.caller.tenantId)
+    return throttled(async () => parse(ctx, next), ctx.state.caller.tenantId)
   }
 }
 

@@ -6,8 +6,10 @@ import { SESSION_CHECK_INTERVAL_MS, WAITING_MS_MAX } from '../../contract/limits
 import type { TenantId } from '../../state/commands/commands.ts'
 import { NodeLoad, OVERLOADED_MS } from './node-load.ts'
 
-/** A client that closes its side sooner has not given up, and may still read its reply. This outlasts a pause for a CPU quota. */
-const GIVING_UP_MS_MIN = 200
+/** A client that closes its side sooner has not given up, and may still read its reply. Part of a timeout passes before the node reads. */
+const GIVING_UP_MS_MIN = 500
+/** Fewer clients that give up, one soon after the other, do not overload a tenant. */
+const GIVING_UP_COUNT_MIN = 8
 /** How long work whose client is gone may wait. */
 const GONE_MS_MAX = { usual: 1_000, overloaded: 50 }
 /** The same for connections. It counts from when they began to wait without a break. A pause counts as PAUSE_MS_MIN. */
@@ -58,8 +60,8 @@ export class Deadlines {
   readonly nodeLoad: NodeLoad
   readonly #clock: Clock
   readonly #excusedUntilMs: (tenantId: TenantId) => number
-  /** When work of each tenant was last dropped because its client had given up. */
-  readonly #droppedMs = new RecentMap<TenantId, number>(TENANTS_MAX)
+  /** When work of each tenant was last dropped because its client had given up, and how often in a row. */
+  readonly #drops = new RecentMap<TenantId, { readonly lastMs: number; readonly count: number }>(TENANTS_MAX)
   /** How many clients of each tenant wait for tokens. */
   readonly #rateLimitedCounts = new Map<TenantId, number>()
 
@@ -74,13 +76,21 @@ export class Deadlines {
   noteEnd(load: QueueLoad, { client, sinceMs }: WaitingWork, startMs: number, nowMs: number): boolean {
     const isTooLate = nowMs - startMs >= TOO_LATE_MS_MIN && client?.isGone === true
     load.progressMs = nowMs
-    this.nodeLoad.noteOutcome(nowMs - sinceMs >= GONE_MS_MAX.overloaded && client?.isGone === true, nowMs)
+    this.nodeLoad.noteOutcome(
+      nowMs - sinceMs >= GONE_MS_MAX.overloaded && client !== undefined && hasGivenUp(client),
+      nowMs,
+    )
     if (isTooLate) load.wastedMs = nowMs
     return isTooLate
   }
 
   isOverloaded(tenantId: TenantId, nowMs: number): boolean {
-    return nowMs - (this.#droppedMs.get(tenantId) ?? -Infinity) < OVERLOADED_MS
+    return this.#dropCountOf(tenantId, nowMs) >= GIVING_UP_COUNT_MIN
+  }
+
+  #dropCountOf(tenantId: TenantId, nowMs: number): number {
+    const drops = this.#drops.get(tenantId)
+    return drops !== undefined && nowMs - drops.lastMs < OVERLOADED_MS ? drops.count : 0
   }
 
   /** How much longer work may wait before it is refused. Null is a client without a key. */
@@ -120,7 +130,7 @@ export class Deadlines {
     else if (hasGivenUp(client) && newest?.client?.isGone === false) waitMsMax = GONE_MS_MAX.usual
     if (nowMs - sinceMs <= waitMsMax || nowMs - this.#excusedUntilMs(tenantId) <= waitMsMax) return false
     if (hasGivenUp(client)) {
-      this.#droppedMs.set(tenantId, nowMs)
+      this.#drops.set(tenantId, { lastMs: nowMs, count: this.#dropCountOf(tenantId, nowMs) + 1 })
       this.nodeLoad.noteOutcome(true, nowMs)
     }
     return true

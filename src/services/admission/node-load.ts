@@ -2,7 +2,7 @@
 
 /** How long a sign of overload counts. */
 export const OVERLOADED_MS = 1_000
-/** The node thrashes if more than this part of about this much recent work was for clients that had given up. */
+/** Clients are giving up if more than this part of about this much recent work was for those that had. */
 const WASTED = { partMax: 1 / 8, recentCount: 64 }
 /** That only harms other clients if the event loop is idle for less than this part of such a period. */
 const BUSY_LOOP = { idlePartMax: 1 / 2, periodMs: 100 }
@@ -25,9 +25,13 @@ export class NodeLoad {
     if (isWasted && this.#wastedPart > WASTED.partMax) this.#wastedMs = nowMs
   }
 
+  areClientsGivingUp(nowMs: number): boolean {
+    return nowMs - this.#wastedMs < OVERLOADED_MS
+  }
+
   /** Zero unless the node thrashes. Otherwise, how many times the tolerated part of its work is wasted. */
   thrashingAt(nowMs: number): number {
-    if (nowMs - this.#wastedMs >= OVERLOADED_MS) return 0
+    if (!this.areClientsGivingUp(nowMs)) return 0
     const periodMs = nowMs - this.#loop.atMs
     if (periodMs >= BUSY_LOOP.periodMs) {
       const idleMs = this.#idleMs()

@@ -22,7 +22,7 @@ export class NodeWindow<Queue extends { readonly tenantId: number }> {
     return this.#waiting.size + this.#unitsByTenant.size === 0
   }
 
-  /** Queues the queue, and returns whether it may begin now. If not, it is woken once it is first in the queue. */
+  /** Returns whether the queue may begin work now. If not, it is woken when its turn comes. */
   hasPlaceFor(queue: Queue): boolean {
     const [first] = this.#waiting.add(queue)
     if (first !== queue) return false

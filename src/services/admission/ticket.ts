@@ -1,4 +1,4 @@
-// Admits the work of one HTTP request or Redis connection. docs/architecture/requests.md lists the steps and their invariants.
+// Admits the work of one HTTP request or Redis connection. docs/architecture/requests.md lists the steps.
 //
 // A step returns a promise only if the work has to wait, because every `await` slows down a short read.
 import { assert, must } from '../../base/assert.ts'

@@ -185,7 +185,7 @@ export class WorkQueues {
     const { channel, deadlines, shares } = this.#deps
     const neighbors = shares.neighborsAt(nowMs)
     if (neighbors !== 'active') return neighbors === 'none' ? ALONE : ALMOST_ALONE
-    // A small window would take the crowd's delay for its own backlog, and serve too little to end the overload.
+    // Reconnects raise the latency, which would wrongly shrink the window.
     if (deadlines.nodeLoad.isCrowded(nowMs)) return ALMOST_ALONE
     const { busyQueueCount, remoteBusyQueueCount } = shares.of(tenantId)
     const backlogUnits = SHARED.backlogUnits * (channel.leadership.leader === 'self' ? 1 : FOLLOWER_FACTOR)
@@ -221,7 +221,7 @@ export class WorkQueues {
       free?.()
       this.#placeCount -= Math.sign(units)
       running.units -= units
-      assert(running.units >= 0, 'a line frees only the places that it has taken')
+      assert(running.units >= 0, 'a queue frees only the places that it has taken')
       units = 0
       if (queue.waiting.length > 0) this.#requestTurn(queue)
     }
@@ -290,7 +290,7 @@ export class WorkQueues {
     share.waitingCount -= 1
     if (queue.waiting.length > 0) return next
     share.busyQueueCount -= 1
-    assert(share.busyQueueCount >= 0 && share.waitingCount >= share.busyQueueCount, 'work waits in each busy line')
+    assert(share.busyQueueCount >= 0 && share.waitingCount >= share.busyQueueCount, 'work waits in each busy queue')
     this.#busy.delete(queue)
     queue.nodeWindow?.withdraw(queue)
     return next

@@ -48,9 +48,9 @@ function pipe(connection: ReturnType<typeof read>, text: string) {
 
 const pipeRedis = (lines: string) => pipe(openRedis(), `AUTH ${token}\n${lines}`)
 
-function requestOf(route: string, body?: object, version = '1.1', key = token): string {
+function requestOf(route: string, body?: object, version = '1.1'): string {
   const text = body === undefined ? '' : JSON.stringify(body)
-  const headers = `Host: localhost\r\nAuthorization: ${key}\r\nAccept: text/event-stream\r\nContent-Length: ${text.length}`
+  const headers = `Host: localhost\r\nAuthorization: ${token}\r\nAccept: text/event-stream\r\nContent-Length: ${text.length}`
   return `${body === undefined ? 'GET' : 'POST'} /db/api/v1/${route} HTTP/${version}\r\n${headers}\r\n\r\n${text}`
 }
 
@@ -188,13 +188,29 @@ describe('HTTP', () => {
     ])
   })
 
-  test('TLS makes no difference', async () => {
+  test('a slow body does not count as waiting for a reply', async () => {
+    const allow = limitRate()
+    const request = requestOf('pipeline', [['INCRBY', 'n', '42']])
+    const { all, socket } = openHttp()
+    socket.write(request.slice(0, -5))
+    await pass(2_000)
+    await once(socket.end(request.slice(-5)), 'finish')
+    for (let count = 0; count < 3; count += 1) await pass(100)
+    allow()
+    await until('it has ended', () => (clock.advance(10), socket.closed))
+    expect(await all).toContain('{"result":42}')
+  })
+
+  async function restartWithTls(): Promise<Socket> {
     await node.stop()
     node = await RedisNode.start({ clock, tls: makeCertificate() })
-    const socket = connectTls({ port: node.http.port('public'), host: '127.0.0.1', rejectUnauthorized: false })
-    expect(await responseTo(requestOf('set', { key: 'k', value: 'v' }, '1.1', ROOT_KEY), socket)).toMatch(
-      /^HTTP\/1.1 200/,
-    )
+    token = ROOT_KEY
+    return connectTls({ port: node.http.port('public'), host: '127.0.0.1', rejectUnauthorized: false })
+  }
+
+  test('TLS makes no difference', async () => {
+    const socket = await restartWithTls()
+    expect(await responseTo(requestOf('set', { key: 'k', value: 'v' }), socket)).toMatch(/^HTTP\/1.1 200/)
   })
 
   test.each(['/db/api/v1/watch?prefix=k', '/subscribe/news'])('the stream %s begins, and then ends', async (path) => {
@@ -203,11 +219,11 @@ describe('HTTP', () => {
   })
 
   /** Starts a count that lasts until `end` is called. */
-  async function beginCount() {
+  async function beginCount(connection = openHttp()) {
     const begun = Promise.withResolvers<AbortSignal | undefined>()
     const ended = Promise.withResolvers<number>()
     node.http.services.values.count = (_caller, _prefix, _consistency, signal) => (begun.resolve(signal), ended.promise)
-    return { client: pipe(openHttp(), requestOf('count?prefix=k')), signal: await begun.promise, end: ended.resolve }
+    return { client: pipe(connection, requestOf('count?prefix=k')), signal: await begun.promise, end: ended.resolve }
   }
 
   test('a long read is answered after an interim response', async () => {
@@ -218,8 +234,16 @@ describe('HTTP', () => {
     expect(await client.all).toMatch(/^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 200/)
   })
 
-  test('a long read ends if its client has really left', async () => {
-    const { client, end, signal } = await beginCount()
+  test('with TLS, it gets three at most', async () => {
+    const { client, end } = await beginCount(read(await restartWithTls()))
+    await until('it is probed', () => (clock.advance(250), countOf(/100 Continue/g, client.text) >= 3))
+    clock.advance(3_000)
+    end(7)
+    expect(await client.all).toMatch(/^(HTTP\/1.1 100 Continue\r\n\r\n){3}HTTP\/1.1 200/)
+  })
+
+  test.each([false, true])('a long read ends if its client has really left (TLS: %s)', async (hasTls) => {
+    const { client, end, signal } = await beginCount(hasTls ? read(await restartWithTls()) : openHttp())
     client.socket.destroy()
     await until('it is aborted', () => (clock.advance(250), signal?.aborted === true))
     end(0)

@@ -54,8 +54,8 @@ const redis =
     await roundTrips()
   }
 
-/** Fills the lines of HTTP writes for a second. */
-async function fillLines(): Promise<void> {
+/** Fills the queues of HTTP writes for a second. */
+async function fillQueues(): Promise<void> {
   const { authenticator, queues } = node.http.services
   const { tenantId } = await authenticator.authenticate(token)
   for (const units of [4, 6])
@@ -102,7 +102,7 @@ test.each(['SET', 'a script', 'HTTP set'] as const)(
 const WAITING = ['HTTP set', 'a large HTTP set', 'a batch', 'Redis over HTTP'] as const
 
 test.each(WAITING)('a stall does not drop it: %s', async (name) => {
-  await fillLines()
+  await fillQueues()
   await EARLIER[name]()
   await until('it waits', () => node.http.services.queues.hasBacklog)
   clock.advance(1_500)
@@ -111,7 +111,7 @@ test.each(WAITING)('a stall does not drop it: %s', async (name) => {
 })
 
 test.each(WAITING)('it waits no longer than any other, and then counts as a refusal: %s', async (name) => {
-  await fillLines()
+  await fillQueues()
   await EARLIER[name]()
   await until('it waits', () => node.http.services.queues.hasBacklog)
   clock.advance(WAITING_MS_MAX + 1)
@@ -121,12 +121,13 @@ test.each(WAITING)('it waits no longer than any other, and then counts as a refu
 })
 
 test.each([
-  ['makes way for a connected client if its own has given up', 300, 0],
+  ['makes way for a connected client if its own has given up', 900, 0],
   ['does not if its client has closed its side at once', 0, 1],
+  ['does not if its client has closed its side a little later', 300, 1],
 ])('an HTTP write %s', async (_, patienceMs, storedCount) => {
   const { authenticator, shares } = node.http.services
   const share = shares.of((await authenticator.authenticate(token)).tenantId)
-  await fillLines()
+  await fillQueues()
   const socket = connect(node.http.port('public'), '127.0.0.1')
   socket.write(requestOf('set', { key: 'k', value: 'v' }))
   await until('it waits', () => share.waitingCount === 1)

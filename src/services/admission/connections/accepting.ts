@@ -23,16 +23,15 @@ const THROTTLE_MS = 20
 const THROTTLE_STEP_MS = 2_000
 /** For each connection that is served, so that other work gets its turn. */
 const DROPPED_COUNT_MAX = 256
-/** How many connections in a row end each load. */
-const STREAK_COUNTS = { normal: 16, suspicious: 4, overloaded: Infinity }
+/** This many closed connections in a row make a listener suspicious. */
+const CLOSED_COUNT_MIN = 16
 
 /**
- * A client that has given up looks like one that has only closed its side, and waits for its reply. But it stays connected until its
- * timeout. So if the oldest connections are closed, the listener is `suspicious`, and serves the newest first. If those are open, it is
- * `overloaded`, and also drops the closed ones. Both last until no connection waits.
+ * Here, a client that has given up looks like one that has only closed its side, and waits for its reply. So if the oldest connections are
+ * closed, the listener is only `suspicious`, and serves the newest first. If the node also sees clients give up, the listener is
+ * `overloaded`, and drops the closed connections. Both last until no connection waits.
  */
 type Load = 'normal' | 'suspicious' | 'overloaded'
-type End = 'oldest' | 'newest'
 
 export interface Accepting {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
@@ -63,29 +62,25 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
   /** Set while it serves few because the node thrashes. */
   let throttledSinceMs: number | null = null
   let load: Load = 'normal'
-  /** How many connections in a row have pointed to the next higher load. */
-  let streakCount = 0
+  /** How many connections in a row were closed. */
+  let closedCount = 0
 
   const isBehind = (): boolean => (busyMs ?? 0) > GONE_CONNECTION_MS_MAX
 
   function setLoad(next: Load): void {
     if (next !== load) socketInternals.setBacklog(server, next === 'normal' ? LISTEN_BACKLOG : SHORT_BACKLOG)
     load = next
-    streakCount = 0
+    closedCount = 0
   }
 
-  function noteConnection(end: End, isClosed: boolean): void {
-    if (load === 'normal') streakCount = isClosed ? streakCount + 1 : 0
-    else if (load === 'suspicious' && end === 'newest') streakCount = isClosed ? 0 : streakCount + 1
-    if (streakCount === STREAK_COUNTS[load]) setLoad(load === 'normal' ? 'suspicious' : 'overloaded')
-  }
-
-  function mustDrop(socket: Socket, end: End): boolean {
+  function mustDrop(socket: Socket): boolean {
     if (!server.listening) return true
     if (!isBehind()) return false
     const state = socketInternals.stateOf(socket)
     if (state === 'silent') return true
-    noteConnection(end, state === 'closed')
+    closedCount = state === 'closed' ? closedCount + 1 : 0
+    if (load === 'normal' && closedCount === CLOSED_COUNT_MIN) setLoad('suspicious')
+    if (load === 'suspicious' && nodeLoad?.areClientsGivingUp(clock.monotonicMs()) === true) setLoad('overloaded')
     if (state === 'open' || load !== 'overloaded') return false
     onDropped?.()
     return true
@@ -99,11 +94,11 @@ export function acceptInBatches(server: Server, options: Accepting): () => void 
     Object.assign(server, { pauseOnConnect: true })
   }
 
-  function serveOne(end: End): void {
+  function serveOne(end: 'oldest' | 'newest'): void {
     for (let count = 0; count < DROPPED_COUNT_MAX; count += 1) {
       const socket = end === 'oldest' ? waiting.shift() : waiting.pop()
       if (socket === undefined) return
-      if (!mustDrop(socket, end)) return serve(socket)
+      if (!mustDrop(socket)) return serve(socket)
       socket.destroy()
     }
   }

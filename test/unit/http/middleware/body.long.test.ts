@@ -5,6 +5,7 @@ import { runInNewContext } from 'node:vm'
 import type { RequestContext } from '../../../../src/http/context.ts'
 import { readBody } from '../../../../src/http/middleware/body.ts'
 import { ByteBudget } from '../../../../src/services/admission/memory/byte-budget.ts'
+import { VirtualClock } from '../../../support/virtual-clock.ts'
 
 const COUNT = 100_000
 
@@ -23,7 +24,10 @@ test('a body that arrives in tiny chunks needs little more memory than its conte
   }
   const req = Object.assign(Readable.from(chunks()), { method: 'POST', headers: {} })
   const state = { endpoint: { bodyBytesMax: COUNT, route: {} }, caller: null, trace: null, body: Buffer.alloc(0) }
-  await readBody(new ByteBudget(2 * COUNT))({ req, res: {}, state } as unknown as RequestContext, async () => {})
+  await readBody(new ByteBudget(2 * COUNT), new VirtualClock())(
+    { req, res: {}, state } as unknown as RequestContext,
+    async () => {},
+  )
   expect(heldBytes).toBeLessThan(20 * COUNT)
   expect(state.body.equals(Buffer.from(Array.from({ length: COUNT }, (_, at) => at)))).toBe(true)
 })

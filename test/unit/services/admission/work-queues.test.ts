@@ -200,6 +200,28 @@ test.each([0, 400])(
   },
 )
 
+test('a few clients that time out in a stall do not get those dropped that have only closed their side', async () => {
+  const { clock, stall, write } = start()
+  stall(1_300)
+  void write(1, 800, connected())
+  await clock.run(1)
+  const send = (count: number, client: Client) => Array.from({ length: count }, () => write(1, 800, client))
+  const timedOut = Promise.allSettled(send(3, { canBeRefused: true, isGone: true, patienceMs: 1_000 }))
+  const halfClosed = Promise.allSettled(send(12, { canBeRefused: true, isGone: true, patienceMs: 300 }))
+  void write(1, 800, connected())
+  await clock.run(WAITING_MS_MAX)
+  const droppedCountOf = async (all: typeof timedOut) =>
+    (await all).filter(({ status }) => status === 'rejected').length
+  expect([await droppedCountOf(timedOut), await droppedCountOf(halfClosed)]).toEqual([3, 0])
+})
+
+test('clients that have only closed their side do not make a node thrash', async () => {
+  const { clock, deadlines, write } = start()
+  for (let at = 0; at < 100; at += 1) void write(1, 80, { canBeRefused: true, isGone: true, patienceMs: 0 })
+  await clock.run(1_000)
+  expect(deadlines.nodeLoad.thrashingAt(clock.monotonicMs())).toBe(0)
+})
+
 test('the large writes of many tenants share one window, and take turns', async () => {
   const { clock, keepWriting } = start()
   const busy = Array.from({ length: 100 }, (_, at) => keepWriting(at + 2, 256, 2))

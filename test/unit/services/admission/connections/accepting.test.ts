@@ -12,17 +12,18 @@ import {
   PAUSE_MS_MIN,
   QueueLoad,
 } from '../../../../../src/services/admission/deadlines.ts'
+import { NodeLoad } from '../../../../../src/services/admission/node-load.ts'
 import { makeAuthority } from '../../../../../src/tls/certificate-issuer.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { VirtualClock } from '../../../../support/virtual-clock.ts'
 
 type Protocol = 'tcp' | 'tls' | 'http'
 const namesOf = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}${at}`)
-/** In this order, they look like clients that give up: the old connections are closed, and the new ones are open. */
+/** The old connections are closed, and the new ones are open, as if clients were giving up. */
 const OVERLOAD = [...namesOf('closed', 64), ...namesOf('gone', 10), ...namesOf('open', 4)]
 
 /** Until `begin()`, the listener only takes one turn after each connection, so all of them wait. That turn is `turnMs` later. */
-async function listen(protocol: Protocol, turnMs: number) {
+async function listen(protocol: Protocol, turnMs: number, areGivingUp: boolean) {
   const seen = { received: [] as string[], repliedCount: 0, droppedCount: 0 }
   const echo = (socket: net.Socket): void =>
     void socket.on('error', () => {}).on('data', (data) => (seen.received.push(String(data)), socket.write(data)))
@@ -39,7 +40,9 @@ async function listen(protocol: Protocol, turnMs: number) {
   let hasBegun = false
   const schedule = (callback: () => void): void => void (hasBegun ? setImmediate(callback) : turns.push(callback))
   const begin = (): void => ((hasBegun = true), turns.pop()?.())
-  acceptInBatches(server, { clock, capacity, schedule, onDropped: () => (seen.droppedCount += 1) })
+  const nodeLoad = new NodeLoad(() => clock.monotonicMs())
+  Object.assign(nodeLoad, { areClientsGivingUp: () => areGivingUp, thrashingAt: () => 0 })
+  acceptInBatches(server, { clock, capacity, nodeLoad, schedule, onDropped: () => (seen.droppedCount += 1) })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const address = { host: '127.0.0.1', port: (server.address() as net.AddressInfo).port }
   const textOf = (name: string): string => (protocol === 'http' ? `GET /${name} HTTP/1.1\r\nHost: a\r\n\r\n` : name)
@@ -69,8 +72,8 @@ async function listen(protocol: Protocol, turnMs: number) {
 }
 
 /** Clients whose name begins with `open` stay connected. The others close their side after their request. */
-async function crowd(protocol: Protocol, names: readonly string[], turnMs = PAUSE_MS_MIN) {
-  const { begin, end, leave, stay } = await listen(protocol, turnMs)
+async function crowd(protocol: Protocol, names: readonly string[], { turnMs = PAUSE_MS_MIN, areGivingUp = true } = {}) {
+  const { begin, end, leave, stay } = await listen(protocol, turnMs, areGivingUp)
   for (const name of names) await (name.startsWith('open') ? stay(name) : leave(name))
   begin()
   return end()
@@ -79,22 +82,23 @@ async function crowd(protocol: Protocol, names: readonly string[], turnMs = PAUS
 test.each([
   ['in a crowd that stays connected', [...namesOf('open', 20), 'closed', ...namesOf('opener', 20)], 1],
   ['in a crowd that does the same', namesOf('closed', 90), 90],
+  ['in such a crowd, if later clients stay connected', OVERLOAD, 74],
   ['if every other client does the same', namesOf('', 45).flatMap((at) => [`open${at}`, `closed${at}`]), 45],
 ])('a busy listener serves a client that closes its side and waits for its reply, %s', async (_, names, count) => {
-  const seen = await crowd('tcp', names)
+  const seen = await crowd('tcp', names, { areGivingUp: false })
   expect([seen.received.toSorted(), seen.droppedCount]).toEqual([names.toSorted(), 0])
   await eventually('all have their reply', () => seen.repliedCount === count || undefined)
 })
 
 test('a listener that is not behind drops nothing', async () => {
-  const { droppedCount, received } = await crowd('tcp', OVERLOAD, 1)
+  const { droppedCount, received } = await crowd('tcp', OVERLOAD, { turnMs: 1 })
   expect([received.toSorted(), droppedCount]).toEqual([OVERLOAD.toSorted(), 0])
 })
 
 test.each(['tcp', 'tls', 'http'] as const)('an overload serves only the clients that still wait (%s)', async (one) => {
   const { droppedCount, received } = await crowd(one, OVERLOAD)
   const later = received.filter((name) => !name.startsWith('closed'))
-  expect([later.toSorted(), droppedCount]).toEqual([namesOf('open', 4), 10])
+  expect([later.toSorted(), droppedCount]).toEqual([namesOf('open', 4), 59])
 })
 
 test('probes that only connect are no sign of an overload', async () => {
