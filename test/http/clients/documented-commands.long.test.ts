@@ -44,7 +44,7 @@ const found = (pattern: RegExp, isExempt = (_text: string, _path: string) => fal
 const PRINTS_KEYS_ON_PURPOSE =
   /--key-only|^(root-key|(key|operator|alias|api) add|admin create-key)\b|^tenant (ensure \S+$|restore .* --as )/
 /** The readers of these give the new keys to their applications. On Kubernetes, a Secret does that. */
-const HANDS_OUT_KEYS = /^(docs\/(API|FAILURES|TENANTS)\.md|src\/(cli\/actions\/keys|services\/entities\/creators)\.ts)$/
+const HANDS_OUT_KEYS = /^(docs\/(API|FAILURES|TENANTS)\.md|src\/(cli\/actions\/keys|services\/tenants\/creators)\.ts)$/
 const rotatesByHand = (text: string, path: string): boolean => / rotate\b/.test(text) && HANDS_OUT_KEYS.test(path)
 const NOT_RUN: ReadonlySet<string> = new Set(['lock', 'tenant delete'])
 const ANY_KEY = new RegExp(`insi_[\\w-]{${KEY_ID_CHARS},}`)

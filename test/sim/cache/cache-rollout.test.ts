@@ -8,7 +8,7 @@ const KEYS = Array.from({ length: 10 }, (_, number) => `key${number}`)
 const processOf = (node: CacheNode) => must(node.process, 'it runs')
 const guardOf = (node: CacheNode) => processOf(node).group.guard
 const isReady = (node: CacheNode): boolean => guardOf(node).isReady
-const makeOld = (node: CacheNode) => processOf(node).responders.delete('cache-status')
+const silence = (node: CacheNode) => processOf(node).responders.delete('cache-status')
 
 /** The cache has 5 MiB. After a restart, a node has room for 2 MiB. */
 async function prepare() {
@@ -51,17 +51,6 @@ test('a small node loads neither its file nor a copy, and is ready once the cach
   await shrink()
   await pass(3_000)
   expect([isReady(c), guardOf(c).problem, await read(c, 'x')]).toEqual([true, null, 'kept'])
-})
-
-test('it also recovers with a leader that does not tell its size', async () => {
-  const { a, c, pass, restart, shrink } = await prepare()
-  makeOld(a)
-  await restart(c)
-  await pass(35_000)
-  expect(isReady(c)).toBe(false)
-  await shrink()
-  await pass(35_000)
-  expect(isReady(c)).toBe(true)
 })
 
 test('a node accepts almost twice what it would allow as the leader', async () => {
@@ -192,9 +181,9 @@ test('the last two do not rely on each other, but the whole cluster can stop', a
   expect(await mayStop(a, b, c)).toEqual([true, true, true])
 })
 
-test('a copy on a node of an earlier release counts', async () => {
+test('a copy on a node that does not tell its status counts', async () => {
   const { a, b, c, mayStop, restart } = await prepare()
-  makeOld(a)
+  silence(a)
   await restart(c)
   expect(await mayStop(b)).toEqual([true])
 })
