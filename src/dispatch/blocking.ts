@@ -13,6 +13,7 @@ import { readLocally } from './local-read.ts'
 import { wayFor } from './request.ts'
 import type { DispatchContext, Reply, Request } from './request.ts'
 
+const HALF_CLOSED = 'ERR a blocking command needs an open connection, so it and the later commands were not run'
 /** The heap for each key that a client waits for, beyond what is counted for the arguments of a command. */
 const KEY_BYTES = 600
 
@@ -43,20 +44,24 @@ export async function runBlocking(
     hasTimeout: wait.timeoutMs > 0,
     end: null,
   }
+  const quit = (): void => {
+    if (connection.client.hasLeft) answer(request, new RedisError(HALF_CLOSED))
+    connection.quit()
+  }
   connection.blocked = blocked
   try {
     // A client that has closed its side may be gone, and then the element would be lost.
     let isWanted = (): boolean => !connection.client.hasLeft
     for (let isLast = false; ;) {
       const reply = await despiteLoad(() => attempt(context, request, isWanted))
-      if (reply === UNWANTED) return connection.quit()
+      if (reply === UNWANTED) return quit()
       if (!Buffer.isBuffer(reply) || !isNull(reply)) return answer(request, reply)
       if (isLast) break
       await connection.flush()
       isWanted = () => !connection.client.isLeaving
       isLast = !isWanted() || blocked.end !== null || !(await waiter.sleep(endMs))
       onWake()
-      if (!isWanted()) return connection.quit()
+      if (!isWanted()) return quit()
       if (blocked.end === 'ERROR') throw new RedisError('UNBLOCKED client unblocked via CLIENT UNBLOCK')
       // A node that is cut off hears of no changes.
       if (isLast && !(await despiteLoad(() => services.transactions.read(caller, places, () => waiter.isCalled)))) break

@@ -19,6 +19,8 @@ import { clientsMaxIn } from './tenants.ts'
 
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
+/** The same while a command blocks. It must see a close behind them, or it would take an element for nobody. */
+const BLOCKED_UNPROCESSED_BYTES_MAX = 16 * 1024 * 1024
 /** How long a busy client can still send commands while the node is closing its connection. */
 const LAST_COMMANDS_MS = 1_000
 /** The errors of a socket whose client has closed it without reading all replies. */
@@ -116,9 +118,9 @@ export class SocketClient implements SessionClient {
     this.#isDrained = false
     this.#parser.push(chunk)
     this.#onMoreData?.(true)
+    const bytesMax = session.blocked === null ? REDIS_UNPROCESSED_BYTES_MAX : BLOCKED_UNPROCESSED_BYTES_MAX
     if (!session.isBusy) void session.answerAll()
-    else if (this.heldBytes > REDIS_UNPROCESSED_BYTES_MAX || !session.memory.addBacklog(chunk.length))
-      this.#socket.pause()
+    else if (this.heldBytes > bytesMax || !session.memory.addBacklog(chunk.length)) this.#socket.pause()
   }
 
   take(): Received | undefined {

@@ -10,6 +10,7 @@ import { RedisNode } from '../../support/nodes/redis-node.ts'
 import { stallWrites } from '../../support/nodes/stalled-writes.ts'
 import { VirtualClock } from '../../support/virtual-clock.ts'
 
+const REFUSAL = '-ERR a blocking command needs an open connection, so it and the later commands were not run\r\n'
 let node: RedisNode
 let clock: VirtualClock
 let token: string
@@ -106,7 +107,7 @@ describe('Redis', () => {
   })
 
   test('a command that blocks ends the connection', async () => {
-    expect(await pipeRedis('INCR n\nBLPOP jobs 0\nINCR n\n').all).toBe('+OK\r\n:1\r\n')
+    expect(await pipeRedis('INCR n\nBLPOP jobs 0\nINCR n\n').all).toBe(`+OK\r\n:1\r\n${REFUSAL}`)
   })
 
   test.each(['BRPOP jobs 0', 'BLMOVE jobs taken LEFT LEFT 0'])(
@@ -118,9 +119,14 @@ describe('Redis', () => {
       await pass(0)
       await command('LPUSH jobs job')
       await end()
-      expect([await all, await command('LLEN jobs')]).toEqual(['+OK\r\n+OK\r\n', 1])
+      expect([await all, await command('LLEN jobs')]).toEqual([`+OK\r\n+OK\r\n${REFUSAL}`, 1])
     },
   )
+
+  test('a blocked command sees the close behind a large value', async () => {
+    const { all } = pipeRedis(`BRPOP jobs 0\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$3000000\r\n${'x'.repeat(3_000_000)}\r\n`)
+    expect(await all).toBe(`+OK\r\n${REFUSAL}`)
+  })
 })
 
 test.each([
