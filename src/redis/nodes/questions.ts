@@ -147,7 +147,7 @@ export class ClusterQuestions {
     this.answer('hasTests', () => true)
     this.answer('cursor', ({ cursor }) => {
       const bookmark = this.cursors.use(cursor)
-      return bookmark && { ...bookmark, after: bookmark.after.toString('base64') }
+      return bookmark && QUESTIONS.cursor.answer.toWire({ ...bookmark, after: bookmark.after.toString('base64') })
     })
   }
 

@@ -61,7 +61,7 @@ async function streaming(...words: readonly string[]): Promise<Started & { strea
 }
 
 function frame(data: unknown): unknown {
-  return { topic: 'scope:orders', data, emitted_at: '2026-11-22T19:11:15.601Z' }
+  return { topic: 'scope:orders', plain_topic: 'orders', data, emitted_at: '2026-11-22T19:11:15.601Z' }
 }
 
 test('a command prints its result and nothing on stderr, not even a warning from the runtime', async () => {
@@ -90,7 +90,8 @@ test.each([['export'], ['iterate', 'entries', '', '--all']])(
   '%s waits for a slow reader instead of filling the memory',
   async (...words) => {
     const entries = [{ key: 'k', value: 'x'.repeat(1024 * 1024), revision: 1, expires_at: null }]
-    server.script = () => json({ entries, next: 'k', as_of: 1 })
+    const own = { kind: 'entity', entity: 'shop', permissions: null, spaces: null, key_prefixes: null, topics: null }
+    server.script = ({ path: asked }) => json(asked.endsWith('/keys/own') ? own : { entries, next: 'k', as_of: 1 })
     server.requests.length = 0
     const started = start(words)
     started.child.stdout?.pause()
@@ -169,7 +170,12 @@ test('a subscription closed by the server exits with 0, even if the process was 
 
 test('a subscription to a pattern prints the topic of each event', async () => {
   const started = await streaming('subscribe', 'order.*')
-  started.stream.send(8, { topic: 'scope:order.new', data: 1, emitted_at: '2026-11-22T19:11:15.601Z' })
+  started.stream.send(8, {
+    topic: 'scope:order.new',
+    plain_topic: 'order.new',
+    data: 1,
+    emitted_at: '2026-11-22T19:11:15.601Z',
+  })
   started.stream.close({ code: 1001, reason: 'purged' })
   expect(await started.ended).toBe(0)
   expect(started.stdout).toContain("Received event on topic 'order.new': Data=1\n")
