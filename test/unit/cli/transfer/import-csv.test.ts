@@ -6,7 +6,9 @@ test.each(['\u00A0a', '\u3000a', '\uFEFFa', 'ü'])(
   'they are not data, but the first character of %j is',
   async (value) => {
     const text = `key, value\nk,  ${value}\n`
-    const rows = await Array.fromAsync(rowsOf(Readable.from([text]), text, { key: undefined, value: undefined }, 0))
-    expect(rows.map(({ members }) => members)).toEqual([{ key: 'k', value }])
+    const rows = await Readable.from(
+      rowsOf(Readable.from([text]), text, { key: undefined, value: undefined }, 0),
+    ).toArray()
+    expect(rows).toEqual([{ members: { key: 'k', value }, line: 2 }])
   },
 )
