@@ -19,7 +19,7 @@ import { clientsMaxIn } from './tenants.ts'
 
 /** Unprocessed bytes of a connection after which the node stops reading from it for a moment. */
 const REDIS_UNPROCESSED_BYTES_MAX = 1024 * 1024
-/** The same while a command blocks. It must see a close behind them, or it would take an element for nobody. */
+/** The limit while a command blocks. Reading on shows whether the client has closed, so no element goes to a client that has left. */
 const BLOCKED_UNPROCESSED_BYTES_MAX = 16 * 1024 * 1024
 /** How long a busy client can still send commands while the node is closing its connection. */
 const LAST_COMMANDS_MS = 1_000
