@@ -1,0 +1,142 @@
+// The format of an export: one JSON object per line. The first line says where it is from, and the last one proves that it is complete.
+// Browsers run this too, so whoever wants the hash checked passes one in.
+import type { CollectionType } from './collection-types.ts'
+import { SPACES } from './grant.ts'
+import { choice, count, listOf, named, nullable, object, string, time } from './shape.ts'
+import type { Shape, ValueOf } from './shape.ts'
+
+export const EXPORT_CONTENT_TYPE = 'application/x-ndjson'
+export const EXPORT_VERSION = 1
+
+/** The first member of each line that is not an entry. */
+export const EXPORT_MARKS = { header: 'insi_export', end: 'insi_export_end', failure: 'insi_export_error' } as const
+
+/** Some of a tenant's keys. Prefixes and keys have the key encoding `escaped`. */
+const SCOPE = object({
+  space: choice(...SPACES),
+  /** Null for all databases, and for files. */
+  db: nullable(count()),
+  /** The empty prefix stands for all keys. */
+  prefixes: listOf(string('')),
+  /** Single keys that no prefix includes. */
+  keys: listOf(string()),
+})
+export type ExportScope = ValueOf<typeof SCOPE>
+
+export const EXPORT_HEADER = object({
+  version: named(EXPORT_MARKS.header, count(EXPORT_VERSION)),
+  tenant: string('shop'),
+  clusterId: string(),
+  insiVersion: string(),
+  /** The cluster's time at the moment that the export shows. */
+  createdAt: time,
+  cacheDatabases: listOf(count(1)),
+  /**
+   * What was asked for, as far as the API key may read it. A key in one of these scopes that has no line did not exist. About other keys,
+   * the export says nothing. Scopes do not overlap.
+   */
+  covers: listOf(SCOPE),
+})
+export type ExportHeader = ValueOf<typeof EXPORT_HEADER>
+
+export const EXPORT_END = object({
+  isEnd: named(EXPORT_MARKS.end, { schema: { const: true }, toWire: () => true, fromWire: () => true } as Shape<true>),
+  /** Keys of values and of the cache. One with several lines counts once. */
+  entries: count(),
+  files: count(),
+  /** In hex. Covers all earlier lines, each as UTF-8 followed by a line feed. */
+  sha256: string(),
+})
+export type ExportEnd = ValueOf<typeof EXPORT_END>
+
+/** The server sends this instead of the last line, and then breaks the connection. */
+export const EXPORT_FAILURE = object({ errorType: named(EXPORT_MARKS.failure, string()), message: string() })
+
+/** A line has at most so many bytes of a long string or a file. A line with several members of a collection has fewer. */
+export const EXPORT_PART_BYTES_MAX = 768 * 1024
+
+/** The lines of a key follow each other. `part` counts them and is absent for 0. All but the last have `more`. */
+interface Part {
+  readonly part?: number
+  readonly more?: true
+}
+
+interface Entry extends Part {
+  readonly key: string
+  readonly key_encoding?: 'base64'
+  readonly db: number
+  /** Absent for values. */
+  readonly space?: 'cache'
+  /** Only in the last line of a key. Without it, the key does not expire, even in the cache. */
+  readonly expires_at?: string
+}
+
+export interface StringLine extends Entry {
+  /** Both are present if the string is too long for a write over HTTP or for one line. `size` is that of the whole string, in bytes. */
+  readonly type?: 'string'
+  readonly size?: number
+  readonly value: string
+  /** Applies to this line only. */
+  readonly encoding?: 'base64'
+}
+
+/** Text, or bytes that are not UTF-8. */
+export type ExportWord = string | { readonly base64: string }
+
+/** Only streams have more than members. docs/reference/IMPORT-REFERENCE.md describes the rows. */
+export const EXPORT_SECTIONS = ['members', 'ids', 'groups', 'consumers', 'pending'] as const
+export type ExportSection = (typeof EXPORT_SECTIONS)[number]
+
+/** Each line has exactly one section, which is not empty. */
+export type CollectionLine = Entry & { readonly type: CollectionType } & {
+  readonly [_ in ExportSection]?: readonly (readonly ExportWord[])[]
+}
+
+/** Each line of a file repeats everything but `content`. An empty file has one line. */
+export interface FileLine extends Part {
+  readonly key: string
+  readonly type: 'file'
+  /** Absent if the file has none, like the three headers. */
+  readonly content_type?: string
+  readonly content_disposition?: string
+  readonly cache_control?: string
+  readonly content_language?: string
+  /** Of the whole file, in bytes and in hex. */
+  readonly size: number
+  readonly sha256: string
+  /** In base64. */
+  readonly content: string
+}
+
+/** As `createHash('sha256')` of Node.js returns it. */
+export interface Sha256 {
+  update(data: string | Uint8Array): unknown
+  digest(encoding: 'hex'): string
+}
+
+/** Computes the last line from the lines before it. */
+export class ExportProof {
+  entries = 0
+  files = 0
+  readonly #hash: Sha256
+
+  constructor(hash: Sha256) {
+    this.#hash = hash
+  }
+
+  /** Takes one or more whole lines, each with its line feed. The caller counts `entries` and `files`. */
+  add(lines: string | Uint8Array): void {
+    this.#hash.update(lines)
+  }
+
+  /** Can only be called once. */
+  end(): ExportEnd {
+    return { isEnd: true, entries: this.entries, files: this.files, sha256: this.#hash.digest('hex') }
+  }
+
+  /** Whether `end` belongs to the lines that were added. Can only be called once, instead of end(). */
+  matches(end: ExportEnd): boolean {
+    const own = this.end()
+    return own.sha256 === end.sha256 && own.entries === end.entries && own.files === end.files
+  }
+}
