@@ -147,14 +147,17 @@ export class ClusterQuestions {
     this.answer('hasTests', () => true)
     this.answer('cursor', ({ cursor }) => {
       const bookmark = this.cursors.use(cursor)
-      return bookmark && QUESTIONS.cursor.answer.toWire({ ...bookmark, after: bookmark.after.toString('base64') })
+      return bookmark && { ...bookmark, after: bookmark.after.toString('base64') }
     })
   }
 
   /** Until this is called, the node answers null. */
   answer<Of extends Name>(name: Of, answerer: (asked: Asked<Of>) => unknown): void {
-    const read = (sent: unknown) => QUESTIONS[name].asked.fromWire(sent) as Asked<Of>
-    this.#answerers.set(name, async (sent) => JSON.stringify((await answerer(read(sent))) ?? null))
+    const shapes: { readonly asked: Shape; readonly answer: Shape } = QUESTIONS[name]
+    this.#answerers.set(name, async (sent) => {
+      const answer = await answerer(shapes.asked.fromWire(sent) as Asked<Of>)
+      return JSON.stringify(nullable(shapes.answer).toWire(answer ?? null))
+    })
   }
 
   /** Returns the cursor from which any node continues. */
